@@ -28,11 +28,11 @@ type Headers = Readonly<Record<string, string | readonly string[] | undefined>>;
 /** The returned function expects lowercase header names and never rejects. `monotonic` returns milliseconds. */
 export function authentication(
   callers: Callers,
-  keys: KeyReader,
+  readKeys: KeyReader,
   monotonic: () => number = () => performance.now(),
 ): (headers: Headers) => Promise<TokenVerification> {
   const { appEngine, oidc } = callers;
-  const verify = oidc && tokenVerifier(oidc, keys, { now: () => Date.now(), monotonic });
+  const verify = oidc && tokenVerifier(oidc, readKeys, { now: () => Date.now(), monotonic });
   return async (headers) => {
     const { authorization, 'x-appengine-queuename': queueName } = headers;
     if (appEngine !== false && typeof queueName === 'string' && queueName !== '') {

@@ -80,8 +80,8 @@ function readCallers(environment: Environment, callingQueues: readonly string[])
   const isOnAppEngine =
     optional(environment, 'GAE_ENV') === 'standard' && optional(environment, 'K_SERVICE') === undefined;
   // The header contains only the queue ID.
-  const ids = callingQueues.map((name) => name.slice(name.lastIndexOf('/') + 1));
-  const appEngine: Callers['appEngine'] = isOnAppEngine ? { queues: ids } : false;
+  const queueIds = callingQueues.map((name) => name.slice(name.lastIndexOf('/') + 1));
+  const appEngine: Callers['appEngine'] = isOnAppEngine ? { queues: queueIds } : false;
   const audience = optional(environment, 'OIDC_AUDIENCE');
   const serviceAccount = optional(environment, 'OIDC_SERVICE_ACCOUNT');
   if (isOnAppEngine && audience === undefined && serviceAccount === undefined) return { appEngine };
@@ -103,11 +103,12 @@ function readCallers(environment: Environment, callingQueues: readonly string[])
 }
 
 /** New tasks use the first value. All values are accepted. */
-function readList(environment: Environment, variable: string, accepted: string): readonly string[] {
-  const values = required(environment, variable, accepted)
+function readList(environment: Environment, variable: string, expectedFormat: string): readonly string[] {
+  const values = required(environment, variable, expectedFormat)
     .split(',')
     .map((value) => value.trim());
-  if (values.includes('')) throw bad(variable, values.join(','), `${accepted}, or a comma-separated list`);
+  if (values.includes(''))
+    throw bad(variable, values.join(','), `${expectedFormat}, or a comma-separated list`);
   return values;
 }
 
@@ -156,13 +157,13 @@ function readTarget(environment: Environment, { appEngine, oidc }: Callers): Con
 function readInteger(
   environment: Environment,
   variable: string,
-  from: number,
-  to: number,
+  min: number,
+  max: number,
 ): number | undefined {
   const value = optional(environment, variable);
   if (value === undefined) return undefined;
-  if (!/^[0-9]{1,7}$/.test(value) || Number(value) < from || Number(value) > to) {
-    throw bad(variable, value, `an integer from ${from} to ${to}`);
+  if (!/^[0-9]{1,7}$/.test(value) || Number(value) < min || Number(value) > max) {
+    throw bad(variable, value, `an integer from ${min} to ${max}`);
   }
   return Number(value);
 }

@@ -96,9 +96,9 @@ async function handleRequest(
     response.setHeader('Allow', 'POST');
     return send(response, 405, 'only POST');
   }
-  const authResult = await authenticate(request.headers);
-  if (!authResult.allowed) {
-    const { status, reason, proof } = authResult;
+  const verification = await authenticate(request.headers);
+  if (!verification.allowed) {
+    const { status, reason, proof } = verification;
     // Only invalid credentials trigger an alert. An anonymous request does not mean that a message is late.
     log.warn('Rejected a caller that failed authentication.', {
       ...(proof === 'refused' && { event: 'caller_refused' }),

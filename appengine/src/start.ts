@@ -26,11 +26,11 @@ export async function start(
   log: Log,
   keys: KeyReader = googleKeys(),
 ): Promise<RunningServer> {
-  const stop = new AbortController();
-  const abortPublishes = new AbortController();
+  const stopController = new AbortController();
+  const publishAbortController = new AbortController();
   const pubsub = pubsubClient({ projectId: config.project, emulatorHost: config.emulators.pubsub });
   const rawPublisher = pubsubPublisher(pubsub, { log });
-  const publisher = untilStopped(rawPublisher, abortPublishes.signal);
+  const publisher = untilStopped(rawPublisher, publishAbortController.signal);
   const tasks = taskCreator({ projectId: config.project, emulatorHost: config.emulators.tasks });
   const { collectionPrefix } = config.firestore;
   const firestore = lazyFirestore(config);
@@ -73,7 +73,7 @@ export async function start(
           byteLimiter,
         ),
         allowedTopics: config.allowedTopics,
-        stop: stop.signal,
+        stop: stopController.signal,
         ...(config.maxAttempts !== undefined && { maxAttempts: config.maxAttempts }),
       },
     );
@@ -89,8 +89,8 @@ export async function start(
     return {
       port: server.port,
       async close() {
-        stop.abort();
-        const timer = setTimeout(() => abortPublishes.abort(), shutdownLimits(config).finishMs);
+        stopController.abort();
+        const timer = setTimeout(() => publishAbortController.abort(), shutdownLimits(config).finishMs);
         await server.close();
         clearTimeout(timer);
         await closeClients();

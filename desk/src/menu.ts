@@ -11,7 +11,7 @@ export const pathOf = (name: string, base = '/desk'): string => `${base}/${name.
  * An area is the first segment of a path after `/desk/`, which is also the first word of an action's name. A tab links to
  * its area's `isInMenu` action. If the area has no such action, the tab is a page of the local stack.
  */
-type Entry = Readonly<{
+type MenuEntry = Readonly<{
   name: string;
   /** Tab labels by area. */
   tabs: Readonly<Record<string, string>>;
@@ -25,7 +25,7 @@ type Entry = Readonly<{
 /** Redirects to the sagas, or to the jobs if there are only jobs. */
 export const RUNS_PATH = '/desk/runs';
 
-const ENTRIES: readonly Entry[] = [
+const MENU_ENTRIES: readonly MenuEntry[] = [
   { name: 'Overview', tabs: { overview: 'Overview' }, icon: 'M2 2h5v5H2zM9 2h5v5H9zM2 9h5v5H2zM9 9h5v5H9z' },
   { name: 'Look up', tabs: { lookup: 'Look up' }, icon: 'M2 7a5 5 0 1 0 10 0A5 5 0 0 0 2 7M11 11l3 3' },
   {
@@ -92,7 +92,7 @@ export function drawMenu(
   isLocal: boolean,
   counts: Attention = {},
 ): Readonly<{ menu: Html; tabs: Html | undefined }> {
-  const entries = ENTRIES.map((entry) => {
+  const entries = MENU_ENTRIES.map((entry) => {
     const tabs = Object.entries(entry.tabs)
       .filter(([area]) => isLocal || ACTION_PAGES.has(area))
       .map(([area, label]) => ({
@@ -102,11 +102,11 @@ export function drawMenu(
       }));
     return { ...entry, tabs, isCurrent: tabs.some(({ isCurrent }) => isCurrent) };
   });
-  const items = entries.map(({ name, icon, count, href, tabs: [first, second], isCurrent }) => {
+  const items = entries.map(({ name, icon, count, href, tabs: [firstTab, secondTab], isCurrent }) => {
     const badge = count && counts[count];
     return (
-      first &&
-      html`<li><a href="${href ?? first.href}"${isCurrent && html` aria-current="${second ? 'true' : 'page'}"`}><svg viewBox="0 0 16 16" aria-hidden="true"><path d="${icon}"/></svg>${name}${
+      firstTab &&
+      html`<li><a href="${href ?? firstTab.href}"${isCurrent && html` aria-current="${secondTab ? 'true' : 'page'}"`}><svg viewBox="0 0 16 16" aria-hidden="true"><path d="${icon}"/></svg>${name}${
         badge && html` <span class="count">${badge}<span class="unseen"> to check</span></span>`
       }</a></li>`
     );

@@ -8,7 +8,7 @@ import type { Notice } from './page.ts';
 export type Notices = Readonly<{
   /** Returns the notice's ID. */
   add(notice: Notice): string;
-  of(name: string | undefined): Notice | undefined;
+  of(noticeId: string | undefined): Notice | undefined;
 }>;
 
 const MAX_NOTICES = 100;
@@ -17,12 +17,12 @@ export function notices(): Notices {
   const noticesById = new Map<string, Notice>();
   return {
     add(notice) {
-      const name = randomUUID();
-      noticesById.set(name, notice);
+      const noticeId = randomUUID();
+      noticesById.set(noticeId, notice);
       const [oldest] = noticesById.keys();
       if (noticesById.size > MAX_NOTICES && oldest !== undefined) noticesById.delete(oldest);
-      return name;
+      return noticeId;
     },
-    of: (name) => (name === undefined ? undefined : noticesById.get(name)),
+    of: (noticeId) => (noticeId === undefined ? undefined : noticesById.get(noticeId)),
   };
 }

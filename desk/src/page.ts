@@ -51,7 +51,7 @@ ${stack && clockBar(stack, address)}
 <main id="main" tabindex="-1">
 ${tabs}
 <h1>${title}</h1>
-${notice && noticeOf(notice)}
+${notice && noticeHtml(notice)}
 ${content}
 </main>
 </body>
@@ -59,7 +59,7 @@ ${content}
   return escapeInvisible(pageHtml);
 }
 
-const noticeOf = ({ kind, text }: Notice): Html =>
+const noticeHtml = ({ kind, text }: Notice): Html =>
   html`<p class="notice ${kind}" role="${kind === 'failed' ? 'alert' : 'status'}"><strong>${
     kind === 'failed' ? 'Not done:' : 'Done:'
   }</strong> ${text}</p>`;
@@ -86,9 +86,9 @@ export function table(
   caption: string,
   columns: readonly string[],
   rows: readonly (readonly unknown[])[],
-  empty: string,
+  emptyText: string,
 ): Html {
-  if (rows.length === 0) return html`<p class="empty">${empty}</p>`;
+  if (rows.length === 0) return html`<p class="empty">${emptyText}</p>`;
   return html`<table role="table"><caption class="unseen">${caption}</caption>
 <thead role="rowgroup"><tr role="row">${columns.map((name) => html`<th role="columnheader" scope="col">${name}</th>`)}</tr></thead>
 <tbody role="rowgroup">${rows.map(

@@ -8,17 +8,17 @@ import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { brotliDecompressSync } from 'node:zlib';
 
-const REPOSITORY = resolve(fileURLToPath(new URL('../../', import.meta.url)));
-const BUNDLED = fileURLToPath(new URL('../dist/bundled/', import.meta.url));
-const BUILDER = join(REPOSITORY, 'packaging/src/package.ts');
-const IS_CLONE = existsSync(BUILDER);
+const REPOSITORY_ROOT = resolve(fileURLToPath(new URL('../../', import.meta.url)));
+const BUNDLED_DIR = fileURLToPath(new URL('../dist/bundled/', import.meta.url));
+const PACKAGING_SCRIPT = join(REPOSITORY_ROOT, 'packaging/src/package.ts');
+const IS_SOURCE_CHECKOUT = existsSync(PACKAGING_SCRIPT);
 const LIBRARY_COMMAND = 'bin/pubsub-guarantees.js';
 
 /** The source of each program, relative to the repository. */
 export const PROGRAM_SOURCES = {
   /** Serves several functions in one process. */
   functionHost: 'functions/src/host.ts',
-  /** Serves one function. functions-framework loads it: see `functionsFramework`. */
+  /** Serves one function. functions-framework loads it: see `functionsFrameworkPath`. */
   singleFunction: 'functions/src/main.ts',
   republisher: 'appengine/src/main.ts',
   /** A module that exports `checkFunction`. */
@@ -41,18 +41,20 @@ export const COPIED_ASSETS = {
 export const CONFIG_SCHEMA = fileURLToPath(new URL('../pubsub-guarantees.schema.json', import.meta.url));
 
 /** The Node flags for running the programs in `PROGRAM_SOURCES`. */
-export const PROGRAM_FLAGS: readonly string[] = IS_CLONE ? ['--conditions=source'] : [];
+export const PROGRAM_FLAGS: readonly string[] = IS_SOURCE_CHECKOUT ? ['--conditions=source'] : [];
 
 /** The absolute path of a program. */
 export const programPath = (name: keyof typeof PROGRAM_SOURCES): string =>
-  IS_CLONE ? join(REPOSITORY, PROGRAM_SOURCES[name]) : join(BUNDLED, 'programs', `${name}.js`);
+  IS_SOURCE_CHECKOUT
+    ? join(REPOSITORY_ROOT, PROGRAM_SOURCES[name])
+    : join(BUNDLED_DIR, 'programs', `${name}.js`);
 
 /** The absolute path of a copied file or folder. */
 export const assetPath = (name: keyof typeof COPIED_ASSETS): string =>
-  join(IS_CLONE ? REPOSITORY : BUNDLED, COPIED_ASSETS[name]);
+  join(IS_SOURCE_CHECKOUT ? REPOSITORY_ROOT : BUNDLED_DIR, COPIED_ASSETS[name]);
 
 /** The path of functions-framework's command. Throws if that optional peer dependency is not installed. */
-export function functionsFramework(): string {
+export function functionsFrameworkPath(): string {
   const name = '@google-cloud/functions-framework';
   return join(dirname(resolveOrExplain(name, '--isolate')), 'main.js');
 }
@@ -60,7 +62,7 @@ export function functionsFramework(): string {
 /** The folder of the library package. Throws if it is not installed. */
 export function libraryFolder(): string {
   // A clone and a git install have both packages side by side.
-  const sibling = join(REPOSITORY, 'shared');
+  const sibling = join(REPOSITORY_ROOT, 'shared');
   if (existsSync(join(sibling, LIBRARY_COMMAND))) return sibling;
   return join(dirname(resolveOrExplain('pubsub-guarantees', 'This option')), '../..');
 }
@@ -75,13 +77,13 @@ export const PREBUILT_DEPLOYABLES = 'deployables.json.br';
 
 /** Returns the files of each deployable. `flags` is a subset of `--postgres`, `--mongodb`, in that order. */
 export async function loadDeployables(flags: readonly string[]): Promise<Deployables> {
-  if (IS_CLONE) {
-    const { buildDeployables } = (await import(pathToFileURL(BUILDER).href)) as Readonly<{
+  if (IS_SOURCE_CHECKOUT) {
+    const { buildDeployables } = (await import(pathToFileURL(PACKAGING_SCRIPT).href)) as Readonly<{
       buildDeployables: (root: string, flags: readonly string[]) => Promise<Deployables>;
     }>;
-    return await buildDeployables(REPOSITORY, flags);
+    return await buildDeployables(REPOSITORY_ROOT, flags);
   }
-  const json = brotliDecompressSync(readFileSync(join(BUNDLED, PREBUILT_DEPLOYABLES))).toString();
+  const json = brotliDecompressSync(readFileSync(join(BUNDLED_DIR, PREBUILT_DEPLOYABLES))).toString();
   const deployables = (JSON.parse(json) as Record<string, Deployables>)[flags.join(' ')];
   if (deployables === undefined) throw new Error(`This package has no deployables for "${flags.join(' ')}".`);
   return deployables;

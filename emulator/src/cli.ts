@@ -37,9 +37,9 @@ async function startAll(commandLine: CommandLine): Promise<StartedStack> {
   // output.
   const print = command.length > 0 ? console.error : console.log;
   const write = quiet ? () => undefined : json ? console.error : print;
-  const removeEnv = (): unknown =>
+  const removeEnvFile = (): unknown =>
     writeEnv !== undefined && rmSync(resolveUserPath(writeEnv), { force: true });
-  removeEnv();
+  removeEnvFile();
   if (!json) write('starting …');
   let now: () => number = Date.now;
   const log = jsonLog ? write : (text: string): void => write(terminalLine(text, now()));
@@ -55,7 +55,7 @@ async function startAll(commandLine: CommandLine): Promise<StartedStack> {
   if (command.length === 0) print(json ? JSON.stringify(addresses) : summary(addresses));
   const saveState = (): unknown =>
     save !== undefined && writeFileAtomically(resolveUserPath(save), saveAsText());
-  return { environment, shutdown: [saveState, close, removeEnv] };
+  return { environment, shutdown: [saveState, close, removeEnvFile] };
 }
 
 let options: CommandLine | undefined;

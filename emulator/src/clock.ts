@@ -70,20 +70,20 @@ export function systemClock(timers: RealTimers = NODE_TIMERS): Clock {
     after(milliseconds, callback) {
       let cancel: Cancel;
       let extensions = 0;
-      const arm = (remainingMs: number): void => {
+      const scheduleTimer = (remainingMs: number): void => {
         const stepMs = Math.min(Math.max(remainingMs, 0), MAX_TIMER_MS);
         const dueMs = timers.monotonic() + stepMs;
         cancel = timers.set(stepMs, () => {
-          if (remainingMs > stepMs) return arm(remainingMs - stepMs);
+          if (remainingMs > stepMs) return scheduleTimer(remainingMs - stepMs);
           const lateMs = timers.monotonic() - dueMs;
           // An immediate timer is not a deadline, so it is never extended.
           if (lateMs < STALL_THRESHOLD_MS || milliseconds <= 0 || extensions === MAX_EXTENSIONS)
             return callback();
           extensions += 1;
-          arm(Math.min(lateMs, MAX_EXTENSION_MS));
+          scheduleTimer(Math.min(lateMs, MAX_EXTENSION_MS));
         });
       };
-      arm(milliseconds);
+      scheduleTimer(milliseconds);
       return () => cancel();
     },
   };

@@ -16,7 +16,7 @@ export async function createClaimStore(
   log: Log,
 ): Promise<Claims> {
   if (dedup.postgres !== undefined) {
-    const { claimsInPostgres } = await import('./postgres-clients.ts');
+    const { createPostgresClaimStore: claimsInPostgres } = await import('./postgres-clients.ts');
     return { claims: claimsInPostgres(dedup.postgres, claimCallTimeout(dedup.lease), log) };
   }
   if (dedup.redisUrl === undefined) {

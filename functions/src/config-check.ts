@@ -4,7 +4,7 @@ import { checkTimeouts, type SubscriptionWindows } from 'pubsub-guarantees/dedup
 import type { Environment } from 'pubsub-guarantees/internal/environment';
 import { readConfig } from './config.ts';
 import { checkSelectors } from './selector-check.ts';
-import { windowsOf } from './timeout-warnings.ts';
+import { timeoutSettingsOf } from './timeout-warnings.ts';
 
 /** `variables` are those that can cause the problem, the most likely one first. */
 type Problem = Readonly<{ variables: readonly string[]; text: string }>;
@@ -26,7 +26,7 @@ export function checkFunction(
   try {
     const config = readConfig(environment, kind);
     if (config.policies !== undefined) checkSelectors(config.policies);
-    return checkTimeouts(windowsOf(config, subscription)).map(({ code, text }) => {
+    return checkTimeouts(timeoutSettingsOf(config, subscription)).map(({ code, text }) => {
       const variables = CAUSES[code] ?? [];
       return { variables, text: `${code}: ${text} (${variables.join(', ')})` };
     });

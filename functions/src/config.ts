@@ -1,7 +1,7 @@
 /** Reads and validates a function's environment variables at startup. An invalid value stops the process. */
 import type { Duration } from 'pubsub-guarantees/internal';
 import {
-  CLAIMING_KINDS,
+  DEDUPLICATING_KINDS,
   FUNCTION_KINDS,
   type FunctionKind,
   ORDERING_KINDS,
@@ -131,7 +131,7 @@ function settingsOf(environment: Environment, target: string | undefined): Confi
     order,
     outbox: outboxConfig(environment, hasStreams && order.start === 'counter', { hasRows: name === 'saga' }),
     wake: wakeConfig(environment, project, hasStreams),
-    dedup: CLAIMING_KINDS.includes(name) ? dedupConfig(environment) : undefined,
+    dedup: DEDUPLICATING_KINDS.includes(name) ? dedupConfig(environment) : undefined,
     ...(saga !== undefined && { saga }),
     ...(policies !== undefined && { policies }),
     delay: delay && { ...delay, topic: returnTopic ?? delay.topic },

@@ -8,14 +8,19 @@ import { keepDeadLetters, parseDescription, sweepPlans } from 'pubsub-guarantees
 import { openDesk } from 'pubsub-guarantees/desk/firestore';
 import { type Environment, maxBytesInFlight, required } from 'pubsub-guarantees/internal/environment';
 import { bytesInFlight, httpEndpoint, type HttpResponse } from 'pubsub-guarantees/receive';
-import { handleBodyRequest, handleSweepRequest, type Instance, STOPPING_RESPONSE } from './responses.ts';
+import {
+  handleBodyRequest,
+  handleSweepRequest,
+  type ProcessServices,
+  STOPPING_RESPONSE,
+} from './responses.ts';
 import { listenerFor } from './requests.ts';
 
 /** A sweep must release its plans before the next sweep starts a minute later. */
 const SWEEP_TIMEOUT_MS = 55_000;
 
 /** Throws ConfigError for an invalid variable. */
-export function serveDeadLetters(environment: Environment, instance: Instance): RequestListener {
+export function serveDeadLetters(environment: Environment, instance: ProcessServices): RequestListener {
   const description = parseDescription(
     required(environment, 'DESK_DESCRIPTION', 'the text of guarantees.json'),
   );

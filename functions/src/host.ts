@@ -13,13 +13,13 @@ import { parseArgs } from 'node:util';
 import { ConfigError } from 'pubsub-guarantees/internal';
 import { MAX_HEADER_BYTES } from './requests.ts';
 import { serve } from './serve.ts';
-import { type Stopping, stopOnSignal } from './shutdown.ts';
+import { type ShutdownControl, stopOnSignal } from './shutdown.ts';
 
 const repeatableOption = { type: 'string', multiple: true } as const;
 const { values } = parseArgs({ options: { target: repeatableOption, port: repeatableOption } });
 const { target: targets = [], port: ports = [] } = values;
 const environments = JSON.parse(process.env['ENVIRONMENTS'] ?? '{}') as Record<string, NodeJS.ProcessEnv>;
-let stopping: Stopping | undefined;
+let stopping: ShutdownControl | undefined;
 
 for (const [index, target] of targets.entries()) {
   try {

@@ -29,7 +29,7 @@ export function outboxConfig(
   { hasRows }: Readonly<{ hasRows: boolean }> = { hasRows: false },
 ): OutboxConfig {
   const isOn = choice(environment, 'OUTBOX', hasRows ? ['on'] : ['off', 'on']) === 'on';
-  const shards = shardsOf(environment, isOn);
+  const shards = readShardCount(environment, isOn);
   const baseConfig = {
     isOn,
     ...(shards !== undefined && { shards }),
@@ -48,11 +48,11 @@ export function outboxConfig(
   return { ...baseConfig, counterScope };
 }
 
-function shardsOf(environment: Environment, isOn: boolean): number | undefined {
+function readShardCount(environment: Environment, isOn: boolean): number | undefined {
   const value = optional(environment, 'OUTBOX_SHARDS');
   if (value === undefined) return undefined;
   if (!isOn) throw bad('OUTBOX_SHARDS', value, 'no value, unless OUTBOX=on');
-  const isNumber = /^[1-9][0-9]{0,2}$/.test(value) && Number(value) <= MAX_SHARDS;
-  if (!isNumber) throw bad('OUTBOX_SHARDS', value, `an integer from 1 to ${MAX_SHARDS}`);
+  const isValidShardCount = /^[1-9][0-9]{0,2}$/.test(value) && Number(value) <= MAX_SHARDS;
+  if (!isValidShardCount) throw bad('OUTBOX_SHARDS', value, `an integer from 1 to ${MAX_SHARDS}`);
   return Number(value);
 }

@@ -8,9 +8,9 @@ import type { Stages } from './pipelines/forwarding.ts';
 import type { Pipeline } from './pipelines/pipeline.ts';
 import { payloadSweep } from './pipelines/sweeps.ts';
 
-type Assemble = (config: Config, ports: Ports, policies: Stages) => Pipeline;
+type PipelineBuilder = (config: Config, ports: Ports, policies: Stages) => Pipeline;
 
-const ASSEMBLERS: Readonly<Record<Config['name'], () => Promise<Assemble>>> = {
+const PIPELINE_BUILDER_LOADERS: Readonly<Record<Config['name'], () => Promise<PipelineBuilder>>> = {
   dedup: async () => (await import('./pipelines/dedup.ts')).dedupPipeline,
   delay: async () => (await import('./pipelines/delay.ts')).delayPipeline,
   fifo: async () => (await import('./pipelines/fifo.ts')).fifoPipeline,
@@ -20,7 +20,7 @@ const ASSEMBLERS: Readonly<Record<Config['name'], () => Promise<Assemble>>> = {
 
 /** Rejects with ConfigError if a required port is missing. */
 export async function pipeline(config: Config, ports: Ports): Promise<Pipeline> {
-  const assemble = await ASSEMBLERS[config.name]();
+  const assemble = await PIPELINE_BUILDER_LOADERS[config.name]();
   const policies =
     config.policies &&
     (await import('./pipelines/policies.ts')).functionPolicies(config.policies, config, ports);

@@ -46,12 +46,12 @@ export function policyConfig(
   const policies = Object.fromEntries(entries) as Policies;
   checkRules(environment, kind, policies);
   return DELAYING_KINDS.includes(kind)
-    ? { ...policies, returns: returnPath(environment, project) }
+    ? { ...policies, returns: readReturnPath(environment, project) }
     : policies;
 }
 
 /** Returns a function's settings in the form that the rules and warnings of the config model describe. */
-export function ruleSubject(
+export function toRuleInput(
   environment: Environment,
   kind: FunctionKind,
   policies: Policies = {},
@@ -86,12 +86,12 @@ function readPolicy(environment: Environment, policy: PolicyName): object {
 function readValue(environment: Environment, { variable, format }: PolicyKey): unknown {
   if (format.enum !== undefined) return choice(environment, variable, format.enum);
   if (format === FORMATS.selector) return required(environment, variable, 'a selector such as body:/version');
-  if (format === FORMATS.key) return keySelector(environment, variable);
+  if (format === FORMATS.key) return readKeySelector(environment, variable);
   required(environment, variable, 'a duration such as 30s or 10m');
   return duration(environment, variable, '1s', { least: '1s' });
 }
 
-function keySelector(environment: Environment, variable: string): unknown {
+function readKeySelector(environment: Environment, variable: string): unknown {
   const accepted = 'a selector such as body:/id, or a JSON array such as ["attribute:shop","body:/id"]';
   const text = required(environment, variable, accepted);
   try {
@@ -105,7 +105,7 @@ function keySelector(environment: Environment, variable: string): unknown {
 function checkRules(environment: Environment, kind: FunctionKind, policies: Policies): void {
   const [finding] = evaluate(
     [...COMBINATION_RULES, ...POLICY_LIMITS],
-    ruleSubject(environment, kind, policies),
+    toRuleInput(environment, kind, policies),
   );
   if (finding === undefined) return;
   const variables = new Map<string, string>(
@@ -118,11 +118,11 @@ function checkRules(environment: Environment, kind: FunctionKind, policies: Poli
     return [variable, optional(environment, variable) ?? []].flat().join('=');
   });
   // A finding about a whole policy is reported on the first of its variables that is set.
-  const [, firstSet = finding.key] =
+  const [, firstSetVariable = finding.key] =
     [...variables].find(
       ([key, variable]) => key.startsWith(`${finding.key}.`) && optional(environment, variable),
     ) ?? [];
-  const path = variables.get(finding.key) ?? firstSet;
+  const path = variables.get(finding.key) ?? firstSetVariable;
   const rawValue = optional(environment, path);
   const value = rawValue === undefined ? 'at its default' : JSON.stringify(rawValue);
   const subject = variables.has(finding.key) ? 'it' : finding.key;
@@ -131,7 +131,7 @@ function checkRules(environment: Environment, kind: FunctionKind, policies: Poli
   });
 }
 
-function returnPath(environment: Environment, project: string): NonNullable<PolicyConfig['returns']> {
+function readReturnPath(environment: Environment, project: string): NonNullable<PolicyConfig['returns']> {
   const requireVariable = (variable: string, purpose: string): string =>
     required(environment, variable, `${purpose}. A function that delays messages needs it for any policy`);
   const subscription = (variable: string, purpose: string): string =>

@@ -11,14 +11,14 @@ import type { PostgresConfig } from './postgres-config.ts';
 /** The OAuth scope of an IAM login: https://cloud.google.com/sql/docs/postgres/iam-logins#log-in-with-manual */
 const LOGIN_SCOPE = 'https://www.googleapis.com/auth/sqlservice.login';
 
-export function claimsInPostgres(
+export function createPostgresClaimStore(
   { url, schema, byIam, connections }: PostgresConfig,
   callTimeout: Duration,
   log: Log,
 ): ClaimStore {
   const pool = new Pool({
     ...parseIntoClientConfig(url),
-    ...(byIam && { password: loginToken() }),
+    ...(byIam && { password: createLoginTokenProvider() }),
     application_name: 'pubsub-guarantees',
     max: connections,
     // A hanging connection attempt must free its pool slot.
@@ -31,7 +31,7 @@ export function claimsInPostgres(
 }
 
 /** Called for each new connection. The auth client caches the token until it expires. */
-function loginToken(): () => Promise<string> {
+function createLoginTokenProvider(): () => Promise<string> {
   const auth = new GoogleAuth({ scopes: [LOGIN_SCOPE] });
   return async () => (await auth.getAccessToken()) ?? '';
 }

@@ -24,7 +24,12 @@ export type PostgresConfig = Readonly<{
   connections: number;
 }>;
 
-const VARIABLES = ['POSTGRES_URL', 'POSTGRES_SCHEMA', 'POSTGRES_IAM', 'POSTGRES_CONNECTIONS'] as const;
+const POSTGRES_VARIABLES = [
+  'POSTGRES_URL',
+  'POSTGRES_SCHEMA',
+  'POSTGRES_IAM',
+  'POSTGRES_CONNECTIONS',
+] as const;
 const MAX_CONNECTIONS = 100;
 
 /** Throws ConfigError. */
@@ -51,7 +56,7 @@ export function postgresConfig(environment: Environment): PostgresConfig {
 
 /** Throws ConfigError if a Postgres variable is set for another store. */
 export function rejectPostgresVariables(environment: Environment): void {
-  const strayVariable = VARIABLES.find((variable) => optional(environment, variable) !== undefined);
+  const strayVariable = POSTGRES_VARIABLES.find((variable) => optional(environment, variable) !== undefined);
   if (strayVariable !== undefined)
     throw badSecret(strayVariable, 'set', 'no value, unless DEDUP_STORE=postgres');
 }

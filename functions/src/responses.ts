@@ -4,15 +4,15 @@ import type { Log } from 'pubsub-guarantees/internal';
 import { describeError } from 'pubsub-guarantees/internal/error-text';
 import type { BytesInFlight, HttpRequest, HttpResponse } from 'pubsub-guarantees/receive';
 import { bodyOf, MAX_BODY_BYTES } from './requests.ts';
-import type { Stopping } from './shutdown.ts';
+import type { ShutdownControl } from './shutdown.ts';
 
 export type Endpoint = (request: HttpRequest) => Promise<HttpResponse>;
 
 /** The services that the process provides to a function. */
-export type Instance = Readonly<{
+export type ProcessServices = Readonly<{
   /** Writes a log line. */
   write: (line: string) => void;
-  stopping: (log: Log) => Stopping;
+  stopping: (log: Log) => ShutdownControl;
 }>;
 
 /** Pub/Sub redelivers the message to another instance. */

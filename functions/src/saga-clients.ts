@@ -49,9 +49,9 @@ export async function sagaPorts(
 
 /** A relative path starts at the working directory, which is the source folder of a deployed function. */
 async function loadDefinitions(module: string): Promise<readonly SagaDefinition[]> {
-  let loaded: Readonly<{ default?: unknown }>;
+  let importedModule: Readonly<{ default?: unknown }>;
   try {
-    loaded = (await import(pathToFileURL(resolve(module)).href)) as typeof loaded;
+    importedModule = (await import(pathToFileURL(resolve(module)).href)) as typeof importedModule;
   } catch (error) {
     const reason = describeError(error);
     const value = `${JSON.stringify(module)}, which cannot be loaded: ${reason}`;
@@ -61,7 +61,7 @@ async function loadDefinitions(module: string): Promise<readonly SagaDefinition[
       option,
     });
   }
-  const { default: list } = loaded;
+  const { default: list } = importedModule;
   if (!Array.isArray(list) || list.length === 0) throw bad('SAGA_MODULE', module, EXPECTED_MODULE);
   return list as readonly SagaDefinition[];
 }

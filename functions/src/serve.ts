@@ -14,24 +14,24 @@ import {
   handleBodyRequest,
   handleSweepRequest,
   type Endpoint,
-  type Instance,
+  type ProcessServices,
   STOPPING_RESPONSE,
 } from './responses.ts';
 import { connect } from './clients.ts';
 import { type Config, readConfig } from './config.ts';
 import { deprecationWarnings } from './order-config.ts';
 import { pipeline } from './pipelines.ts';
-import { ruleSubject } from './policy-config.ts';
+import { toRuleInput } from './policy-config.ts';
 import type { OutboxPorts } from './outbox-clients.ts';
 import { listenerFor } from './requests.ts';
 import { runSweeps, withDeprecatedFields, withHandlerTimeout } from './sweeping.ts';
-import { checkWindowsAtStart, enforceWindows } from './timeout-warnings.ts';
+import { warnOnTimeoutConflicts, assertNoTimeoutConflicts } from './timeout-warnings.ts';
 
 /** Rejects with ConfigError if `environment` is invalid for the function `target`. */
 export async function serve(
   environment: NodeJS.ProcessEnv,
   target: string | undefined,
-  instance: Instance,
+  instance: ProcessServices,
 ): Promise<RequestListener> {
   if (target === 'dead-letters')
     return (await import('./dead-letters.ts')).serveDeadLetters(environment, instance);
@@ -45,7 +45,7 @@ export async function serve(
   for (const warning of deprecationWarnings(environment)) log.warn(warning);
   for (const { text } of consumerWarnings(
     config.consumer,
-    ruleSubject(environment, config.name, config.policies),
+    toRuleInput(environment, config.name, config.policies),
   ))
     log.warn(text, { event: 'config_warning' });
   if (environment['COLD_START']) log.warn('COLD_START is deprecated and has no effect. Remove it.');
@@ -58,11 +58,11 @@ export async function serve(
     publisher: untilStopped(publisher, stop),
     payloads: payloads && payloadsThatFit(payloads, byteBudget),
   };
-  await enforceWindows(config, ports);
+  await assertNoTimeoutConflicts(config, ports);
   const { handler, sweeps, wake, stop: releaseStreams } = await pipeline(config, ports);
   if (releaseStreams !== undefined) whenStopped(releaseStreams);
   const hasSweeps = Object.keys(sweeps).length > 0;
-  const endpoint = httpEndpoint(counted(checkWindowsAtStart(config, ports)(handler)), {
+  const endpoint = httpEndpoint(counted(warnOnTimeoutConflicts(config, ports)(handler)), {
     consumer: config.consumer,
     ...(config.source !== undefined && { source: config.source }),
     clock,
@@ -72,7 +72,7 @@ export async function serve(
     deadLetterTopic: config.deadLetterTopic,
     stop,
   });
-  const endpoints = await otherEndpoints(config, clock, log, { wake, outbox: ports.outbox, stop });
+  const endpoints = await loadOptionalEndpoints(config, clock, log, { wake, outbox: ports.outbox, stop });
   const routeRequest = (request: IncomingMessage): Promise<HttpResponse> => {
     const path = request.method === 'POST' ? (request.url?.split('?', 1)[0] ?? '/') : '/';
     if (hasSweeps && path === '/sweep') {
@@ -93,7 +93,7 @@ export async function serve(
 }
 
 /** Returns the function's other endpoints by path, and imports only those that it has. */
-async function otherEndpoints(
+async function loadOptionalEndpoints(
   config: Config,
   clock: Clock,
   log: Log,

@@ -17,13 +17,13 @@ import { inspect } from 'node:util';
 import type { Handler, Log } from 'pubsub-guarantees/internal';
 import { describeError } from 'pubsub-guarantees/internal/error-text';
 
-const SIGNALS = ['SIGTERM', 'SIGINT'] as const;
+const SHUTDOWN_SIGNALS = ['SIGTERM', 'SIGINT'] as const;
 /** Long enough for a publish, the slowest step of a delivery. */
 const GRACE_PERIOD_MS = 6_000;
 /** Starts when FINISH_MS ends, so that a process that got no CPU until then still has the full time. */
 const RELEASE_TIMEOUT_MS = 2_000;
 
-export type Stopping = Readonly<{
+export type ShutdownControl = Readonly<{
   /** Aborted when the grace period ends. */
   stop: AbortSignal;
   /** Returns whether shutdown has begun. */
@@ -35,7 +35,7 @@ export type Stopping = Readonly<{
 }>;
 
 /** Installs the shutdown handlers for the whole process. */
-export function stopOnSignal(log: Log): Stopping {
+export function stopOnSignal(log: Log): ShutdownControl {
   const stop = new AbortController();
   const activeWork = new Set<object>();
   const cleanups: (() => Promise<void>)[] = [];
@@ -75,7 +75,7 @@ export function stopOnSignal(log: Log): Stopping {
     exitWhenIdle();
   };
 
-  for (const signal of SIGNALS) process.on(signal, beginShutdown);
+  for (const signal of SHUTDOWN_SIGNALS) process.on(signal, beginShutdown);
   process.on('unhandledRejection', (error) => {
     log.error('Stopping after an unhandled rejection.', {
       event: 'unhandled_rejection',
@@ -89,7 +89,8 @@ export function stopOnSignal(log: Log): Stopping {
   });
   process.on('newListener', (name: string, listener: () => void) => {
     // Node adds the listener after this event.
-    if ([...SIGNALS, 'unhandledRejection'].includes(name)) queueMicrotask(() => process.off(name, listener));
+    if ([...SHUTDOWN_SIGNALS, 'unhandledRejection'].includes(name))
+      queueMicrotask(() => process.off(name, listener));
   });
   subscribe('http.server.request.start', (event) => {
     const requestEvent = event as Readonly<{

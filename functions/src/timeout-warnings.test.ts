@@ -4,7 +4,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { ack, type Context, type Handler, type LogFields, type Message, silent } from 'pubsub-guarantees';
 import type { SubscriptionWindows } from 'pubsub-guarantees/dedup';
 import { readConfig } from './config.ts';
-import { checkWindowsAtStart, enforceWindows } from './timeout-warnings.ts';
+import { warnOnTimeoutConflicts, assertNoTimeoutConflicts } from './timeout-warnings.ts';
 
 const BASE = { GOOGLE_CLOUD_PROJECT: 'p', TARGET_TOPIC: 'out', DEAD_LETTER_TOPIC: 'dead-letters' };
 
@@ -16,7 +16,7 @@ function setUp(
 ) {
   const asked: string[] = [];
   const lines: (LogFields | undefined)[] = [];
-  const middleware = checkWindowsAtStart(readConfig({ ...BASE, ...environment }, 'dedup'), {
+  const middleware = warnOnTimeoutConflicts(readConfig({ ...BASE, ...environment }, 'dedup'), {
     log: { ...silent, warn: (message, fields) => void lines.push({ message, ...fields }) },
     subscriptionWindows: (subscription) => {
       asked.push(subscription);
@@ -119,7 +119,7 @@ test('with CHECK_WINDOWS=off, a function reads no subscription settings and logs
 });
 
 const start = (environment: Record<string, string>, subscription?: SubscriptionWindows) =>
-  enforceWindows(readConfig({ ...BASE, SOURCE_SUBSCRIPTION: 'orders', ...environment }, 'dedup'), {
+  assertNoTimeoutConflicts(readConfig({ ...BASE, SOURCE_SUBSCRIPTION: 'orders', ...environment }, 'dedup'), {
     subscriptionWindows: async () => subscription,
   });
 

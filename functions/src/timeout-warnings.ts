@@ -12,15 +12,15 @@ import { bad } from 'pubsub-guarantees/internal/environment';
 import type { Ports } from './clients.ts';
 import type { Config } from './config.ts';
 
-type CheckPorts = Pick<Ports, 'log' | 'subscriptionWindows' | 'evictionPolicy'>;
+type TimeoutCheckPorts = Pick<Ports, 'log' | 'subscriptionWindows' | 'evictionPolicy'>;
 
 /** The limit on reads, because they never succeed without permission. */
 const MAX_READ_ATTEMPTS = 3;
 
-export function checkWindowsAtStart(config: Config, ports: CheckPorts): Middleware {
+export function warnOnTimeoutConflicts(config: Config, ports: TimeoutCheckPorts): Middleware {
   let attemptsLeft = config.checkWindows === 'off' ? 0 : MAX_READ_ATTEMPTS;
   let isReading = false;
-  let isWarm = false;
+  let hasFinishedFirstDelivery = false;
 
   const runInBackground = (work: () => Promise<void>): void =>
     void work().catch((error: unknown) =>
@@ -38,7 +38,7 @@ export function checkWindowsAtStart(config: Config, ports: CheckPorts): Middlewa
       const settings = await ports.subscriptionWindows(subscription);
       if (settings !== undefined) attemptsLeft = 0;
       // After the last attempt, check the other settings even if the subscription is unknown.
-      if (attemptsLeft === 0) warn(windowsOf(config, settings));
+      if (attemptsLeft === 0) warn(timeoutSettingsOf(config, settings));
       isReading = false;
     } catch (error) {
       attemptsLeft = 0;
@@ -53,12 +53,12 @@ export function checkWindowsAtStart(config: Config, ports: CheckPorts): Middlewa
     });
   }
   return (next) => async (message, context) => {
-    if (isWarm && !isReading && attemptsLeft > 0)
+    if (hasFinishedFirstDelivery && !isReading && attemptsLeft > 0)
       runInBackground(() => checkSubscription(config.source ?? context.source));
     try {
       return await next(message, context);
     } finally {
-      isWarm = true;
+      hasFinishedFirstDelivery = true;
     }
   };
 }
@@ -67,7 +67,7 @@ export function checkWindowsAtStart(config: Config, ports: CheckPorts): Middlewa
  * With `CHECK_WINDOWS=enforce`, rejects with ConfigError if there is a known conflict. A subscription that is missing
  * or unreadable for 5 seconds is ignored, so that an outage of Pub/Sub's admin API does not prevent startup.
  */
-export async function enforceWindows(
+export async function assertNoTimeoutConflicts(
   config: Config,
   ports: Pick<Ports, 'subscriptionWindows'>,
 ): Promise<void> {
@@ -75,13 +75,15 @@ export async function enforceWindows(
   const subscriptionSettings =
     config.source === undefined ? undefined : await ports.subscriptionWindows(config.source);
   // A warning may assume Pub/Sub's default retention, but a startup failure must not.
-  const problems = checkTimeouts(windowsOf(config, { messageRetentionMs: 0, ...subscriptionSettings }));
+  const problems = checkTimeouts(
+    timeoutSettingsOf(config, { messageRetentionMs: 0, ...subscriptionSettings }),
+  );
   if (problems.length === 0) return;
   const texts = problems.map(({ code, text }) => `${code}: ${text}`);
   throw bad('CHECK_WINDOWS', 'enforce', `no conflicting timeouts or retention periods. ${texts.join(' ')}`);
 }
 
-export function windowsOf(config: Config, subscription: SubscriptionWindows | undefined): Windows {
+export function timeoutSettingsOf(config: Config, subscription: SubscriptionWindows | undefined): Windows {
   const { dedup, functionTimeout } = config;
   return {
     handlerTimeout: config.timeout,

@@ -21,7 +21,7 @@ export type WakeConfig = Readonly<{
   serviceAccount: string;
 }>;
 
-const VARIABLES = ['WAKE_QUEUE', 'WAKE_URL', 'WAKE_SERVICE_ACCOUNT'] as const;
+const WAKE_VARIABLES = ['WAKE_QUEUE', 'WAKE_URL', 'WAKE_SERVICE_ACCOUNT'] as const;
 
 /** Returns undefined if wake-ups are off. `hasStreams` means that the function orders messages. Throws ConfigError. */
 export function wakeConfig(
@@ -33,7 +33,7 @@ export function wakeConfig(
     const accepted = hasStreams
       ? 'no value, unless WAKE_QUEUE is set'
       : 'no value, except in a fifo or pipeline function';
-    for (const variable of VARIABLES) {
+    for (const variable of WAKE_VARIABLES) {
       const value = optional(environment, variable);
       if (value !== undefined) throw bad(variable, value, accepted);
     }

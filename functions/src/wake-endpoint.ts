@@ -11,7 +11,7 @@ import type { HttpRequest, HttpResponse } from 'pubsub-guarantees/receive';
 import { taskHeaders } from 'pubsub-guarantees/tasks';
 
 /** Fits the longest source and key in JSON, where an escaped byte takes up to six. */
-const MAX_BYTES = 16_384;
+const MAX_WAKE_BODY_BYTES = 16_384;
 /** After this many failed calls of one task, the stream is left to the sweep. */
 const MAX_ATTEMPTS = 5;
 
@@ -38,8 +38,8 @@ export async function handleWakeRequest(
     return { status: isLastAttempt ? 200 : status, body: JSON.stringify({ error }) };
   };
   try {
-    if (request.rawBody.length > MAX_BYTES) {
-      return failureResponse(400, `A wake-up body must be at most ${MAX_BYTES} bytes.`);
+    if (request.rawBody.length > MAX_WAKE_BODY_BYTES) {
+      return failureResponse(400, `A wake-up body must be at most ${MAX_WAKE_BODY_BYTES} bytes.`);
     }
     const wakeRequest = readWake(request.rawBody);
     if (wakeRequest.consumer !== consumer) {

@@ -9,7 +9,7 @@ import { type Issue, pathOf, validateIntegers, type ValidationResult } from './c
 import { PermanentError, optionError, textOf } from './core/errors.ts';
 import type { Context, Handler } from './core/handler.ts';
 import { decodeJson } from './input/json.ts';
-import { warnOfChange } from './core/lenient-json.ts';
+import { warnOfLossyConversion } from './core/lenient-json.ts';
 import type { Message } from './core/message.ts';
 import type { Check } from './core/options.ts';
 import type { Outcome } from './core/outcome.ts';
@@ -44,7 +44,7 @@ export function withBody<Body>(schema: BodySchema<Body>, handler: TypedHandler<B
   return async (message, context) => {
     const body = await validateBody(schema, message.data, (issues) => {
       const advice = 'Declare the field with a type that accepts a bigint';
-      warnOfChange(
+      warnOfLossyConversion(
         `the schema rejected a bigint (${formatIssues(issues)}), so it was rounded. ${advice}`,
         context.log,
       );

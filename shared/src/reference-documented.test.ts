@@ -4,7 +4,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { CALL_CODES, CONFIG_CODES, MESSAGE_CODES, TRANSIENT_CODES } from './core/codes.ts';
+import { API_CALL_CODES, CONFIG_CODES, MESSAGE_CODES, TRANSIENT_CODES } from './core/codes.ts';
 import { COLLECTIONS } from './firestore/indexes.ts';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
@@ -102,6 +102,6 @@ test('docs/reference.md lists exactly the dead-letter reason codes that the sour
   const given = found(/new PermanentError\(\s*'([A-Z_]+)'/g);
   assert.ok(given.size > 25, `only ${given.size} codes are found in the sources`);
   const described = named('## Dead-letter reasons');
-  assert.deepEqual(missing(described, missing(new Set(Object.keys(CALL_CODES)), given)), []);
+  assert.deepEqual(missing(described, missing(new Set(Object.keys(API_CALL_CODES)), given)), []);
   assert.deepEqual([...described].toSorted(), Object.keys(MESSAGE_CODES).toSorted());
 });

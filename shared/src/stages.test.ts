@@ -13,7 +13,7 @@ import { guarded } from './guarded.ts';
 import { memoryPayloads } from './payload/memory.ts';
 import { debounce, expire, latest, memoryLatest } from './policies/index.ts';
 import { forward } from './publish/forward.ts';
-import { MAX_SEEN } from './schedules/burst.ts';
+import { MAX_REMEMBERED_MESSAGES } from './schedules/burst.ts';
 import { memoryLedger } from './schedules/memory.ts';
 import { memoryPublisher, memoryTasks, type VirtualClock, virtualClock } from './testing/index.ts';
 
@@ -124,12 +124,12 @@ test('a duplicate of an older message does not replace the debounced message', a
   assert.deepEqual(started, ['B']);
 });
 
-test(`debounce recognizes a duplicate among the last ${MAX_SEEN} messages of its key`, async () => {
+test(`debounce recognizes a duplicate among the last ${MAX_REMEMBERED_MESSAGES} messages of its key`, async () => {
   const { arrive, endBurst, started } = setUp();
-  for (let n = 1; n <= MAX_SEEN; n += 1) await arrive(`${n}`, { dedupId: `${n}` });
+  for (let n = 1; n <= MAX_REMEMBERED_MESSAGES; n += 1) await arrive(`${n}`, { dedupId: `${n}` });
   await arrive('1', { dedupId: '1' });
   await endBurst();
-  assert.deepEqual(started, [`${MAX_SEEN}`]);
+  assert.deepEqual(started, [`${MAX_REMEMBERED_MESSAGES}`]);
 });
 
 test('debounce does not drop a replayed dead letter as a duplicate', async () => {

@@ -7,7 +7,7 @@ import { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
 import { startStack } from 'pubsub-guarantees-emulator';
 import { systemClock } from '#shared/core/clock.ts';
-import type { StreamsLine } from '#shared/cli/firestore-streams.ts';
+import type { StreamsRequest } from '#shared/cli/firestore-streams.ts';
 import { readCommandLine } from '#shared/fixtures/command-line.ts';
 import { runStreams } from '#shared/cli/run-streams.ts';
 import { CommandLineError } from '#shared/cli/usage.ts';
@@ -181,7 +181,7 @@ test('streams reads its settings from environment variables, and flags override 
     DEAD_LETTER_TOPIC: 'dead',
     SOURCE_SUBSCRIPTION: 'sub',
   };
-  const line = readCommandLine<StreamsLine>(['streams', 'resume', '--json', '--', '-42'], environment);
+  const line = readCommandLine<StreamsRequest>(['streams', 'resume', '--json', '--', '-42'], environment);
   assert.deepEqual(
     [line.collection, line.payloadCollection, line.deadLetterTopic, line.consumer, line.source],
     ['x-order', 'x-payload', 'projects/p/topics/dead', 'c', 'projects/p/subscriptions/sub'],
@@ -190,10 +190,10 @@ test('streams reads its settings from environment variables, and flags override 
     [['--source', 'as it is'], 'as it is'],
     [['--scope', 'consumer'], ''],
   ] as const) {
-    const given = readCommandLine<StreamsLine>(['streams', 'inspect', 'k', ...args], environment);
+    const given = readCommandLine<StreamsRequest>(['streams', 'inspect', 'k', ...args], environment);
     assert.equal(given.source, source);
   }
-  const other = readCommandLine<StreamsLine>(
+  const other = readCommandLine<StreamsRequest>(
     ['streams', 'list', '--consumer', 'd', '--collection', 'y', '--database', 'db'],
     environment,
   );

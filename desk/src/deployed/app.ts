@@ -25,7 +25,7 @@ const PLATFORM_HOST = /\.(run\.app|appspot\.com)$/;
 
 export function deployedApp(desk: Desk, config: Config, keys: JWTVerifyGetKey): Hono {
   const app = new Hono();
-  const countChange = createChangeLimiter(desk.clock);
+  const enforceChangeLimit = createChangeLimiter(desk.clock);
   const actorOf = (request: Request): Promise<Actor> => identify(request, config, keys);
   app.get('/health', (context) => context.json({ status: 'ok' }));
   app.use(async ({ req: { raw: request } }, next) => {
@@ -39,7 +39,7 @@ export function deployedApp(desk: Desk, config: Config, keys: JWTVerifyGetKey): 
         throw new HTTPException(403, {
           message: 'Desk rejected the request because it may come from another site.',
         });
-      countChange(actor);
+      enforceChangeLimit(actor);
     }
     await next();
   });

@@ -15,14 +15,14 @@ import { notices as createNotices } from '../notices.ts';
 import { idOf, formatDuration, formatUtc } from '../format.ts';
 import { createBaseApp } from '../site.ts';
 import { collectionPage, collectionsPage } from './documents.ts';
-import { waitingPage } from './queued-tasks.ts';
+import { queuedTasksPage } from './queued-tasks.ts';
 import { examplesFor } from './examples.ts';
 import { faultsPage } from './faults.ts';
 import { logPage } from './log.ts';
 import { fetchDescription, localFrame, localOperator } from './operator.ts';
 import { fieldsOf, publicationOf, publish } from './publish.ts';
 import { type Prefill, publishPage } from './publish-page.ts';
-import { dataOf, subscriptionPage, topicsPage } from './topics.ts';
+import { findMessageData, subscriptionPage, topicsPage } from './topics.ts';
 
 const PUBLISH_PATH = '/desk/publish';
 const FAULTS_PATH = '/desk/faults';
@@ -59,7 +59,7 @@ export function localDesk(ports: DeskPorts): Desk {
     );
     return renderPage(context, 'Publish', publishPage(ports, examples, prefill), renderOptions);
   };
-  const seeOther = (path: string, notice: Notice): Response =>
+  const redirectWithNotice = (path: string, notice: Notice): Response =>
     new Response(null, { status: 303, headers: { location: `${path}?notice=${notices.add(notice)}` } });
 
   app.on('GET', ['/', '/desk'], (context) => context.redirect('/desk/', 302));
@@ -80,7 +80,7 @@ export function localDesk(ports: DeskPorts): Desk {
   });
   app.get('/desk/subscriptions/:project/:id/messages/:message', async (context) => {
     const { project, id, message } = context.req.param();
-    const data = dataOf(ports, `projects/${project}/subscriptions/${id}`, message);
+    const data = findMessageData(ports, `projects/${project}/subscriptions/${id}`, message);
     if (data === undefined) return notFound(context);
     context.header('content-type', 'application/octet-stream');
     context.header(
@@ -89,7 +89,7 @@ export function localDesk(ports: DeskPorts): Desk {
     );
     return context.body(new Uint8Array(data));
   });
-  app.get('/desk/waiting', (context) => renderPage(context, 'Queued messages', waitingPage(ports)));
+  app.get('/desk/waiting', (context) => renderPage(context, 'Queued messages', queuedTasksPage(ports)));
   app.get('/desk/documents', (context) => {
     const { database, path, after = '' } = context.req.query();
     return database === undefined || path === undefined
@@ -102,13 +102,13 @@ export function localDesk(ports: DeskPorts): Desk {
     return renderPage(context, 'Log', logPage(ports, source, words));
   });
   app.post(PUBLISH_PATH, async (context) => {
-    const formData = await formOf(context.req.raw);
+    const formData = await parseForm(context.req.raw);
     try {
       const publication = publicationOf(formData);
       await publish(ports, publication);
       const { copies, topic } = publication;
       const text = `Published ${copies === 1 ? '1 message' : `${copies} copies`} to ${idOf(topic)}.`;
-      return seeOther(PUBLISH_PATH, { kind: 'done', text });
+      return redirectWithNotice(PUBLISH_PATH, { kind: 'done', text });
     } catch (error) {
       return renderPublishPage(
         context,
@@ -118,23 +118,24 @@ export function localDesk(ports: DeskPorts): Desk {
     }
   });
   app.post('/desk/clock/:action', async (context) => {
-    const formData = await formOf(context.req.raw);
-    const back = formText(formData, 'back');
-    const noticePage = NOTICE_PAGE_PATTERN.exec(back)?.[0];
+    const formData = await parseForm(context.req.raw);
+    const returnPath = formText(formData, 'back');
+    const noticePage = NOTICE_PAGE_PATTERN.exec(returnPath)?.[0];
     try {
       const text = await moveClock(ports, context.req.param('action'), formData);
       operator.counts.expire();
-      if (noticePage === undefined && RETURN_PATH_PATTERN.test(back)) return context.redirect(back, 303);
-      return seeOther(noticePage ?? PUBLISH_PATH, { kind: 'done', text });
+      if (noticePage === undefined && RETURN_PATH_PATTERN.test(returnPath))
+        return context.redirect(returnPath, 303);
+      return redirectWithNotice(noticePage ?? PUBLISH_PATH, { kind: 'done', text });
     } catch (error) {
-      return seeOther(noticePage ?? PUBLISH_PATH, failureNotice(error));
+      return redirectWithNotice(noticePage ?? PUBLISH_PATH, failureNotice(error));
     }
   });
   app.post(FAULTS_PATH, async (context) => {
-    const plan = formText(await formOf(context.req.raw), 'plan');
+    const plan = formText(await parseForm(context.req.raw), 'plan');
     try {
       ports.faults.set(parseJsonDocument(plan, 'plan').value);
-      return seeOther(FAULTS_PATH, {
+      return redirectWithNotice(FAULTS_PATH, {
         kind: 'done',
         text: 'The fault plan is active. Calls are counted from now.',
       });
@@ -147,17 +148,20 @@ export function localDesk(ports: DeskPorts): Desk {
   });
   app.post('/desk/faults/clear', () => {
     ports.faults.clear();
-    return seeOther(FAULTS_PATH, { kind: 'done', text: 'Cleared the fault plan.' });
+    return redirectWithNotice(FAULTS_PATH, { kind: 'done', text: 'Cleared the fault plan.' });
   });
   app.post('/desk/reset', async (context) => {
     try {
-      if (formText(await formOf(context.req.raw), 'sure') !== 'yes')
+      if (formText(await parseForm(context.req.raw), 'sure') !== 'yes')
         throw new Error('Tick the box to confirm the reset.');
       await ports.reset();
       operator.counts.expire();
-      return seeOther(PUBLISH_PATH, { kind: 'done', text: 'Reset the stack to its initial state.' });
+      return redirectWithNotice(PUBLISH_PATH, {
+        kind: 'done',
+        text: 'Reset the stack to its initial state.',
+      });
     } catch (error) {
-      return seeOther(FAULTS_PATH, failureNotice(error));
+      return redirectWithNotice(FAULTS_PATH, failureNotice(error));
     }
   });
   app.route('/', operator.app);
@@ -172,7 +176,7 @@ export function localDesk(ports: DeskPorts): Desk {
 
 class FormError extends Error {}
 
-async function formOf(request: Request): Promise<FormData> {
+async function parseForm(request: Request): Promise<FormData> {
   const isMultipart = /^multipart\//i.test(request.headers.get('content-type') ?? '');
   if (hasTooManyFields(await request.clone().text(), isMultipart)) throw new FormError(TOO_MANY_FIELDS);
   try {

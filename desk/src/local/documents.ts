@@ -7,10 +7,10 @@ import { idOf, formatUtc, valueText } from '../format.ts';
 
 const PAGE_SIZE = 50;
 
-const EXTERNAL_FIRESTORE = html`<p class="empty">This stack uses an external Firestore server, so Desk cannot show its contents.</p>`;
+const EXTERNAL_FIRESTORE_NOTICE = html`<p class="empty">This stack uses an external Firestore server, so Desk cannot show its contents.</p>`;
 
 export function collectionsPage({ looks }: DeskPorts): Html {
-  if (looks.firestore === undefined) return EXTERNAL_FIRESTORE;
+  if (looks.firestore === undefined) return EXTERNAL_FIRESTORE_NOTICE;
   const rows = looks.firestore
     .collections()
     .map(({ database, path, documents }) => [
@@ -25,12 +25,17 @@ export function collectionsPage({ looks }: DeskPorts): Html {
   );
 }
 
-const collectionPath = (database: string, path: string, after?: string): string =>
-  `/desk/documents?${new URLSearchParams({ database, path, ...(after !== undefined && { after }) }).toString()}`;
+const collectionPath = (database: string, path: string, afterDocumentId?: string): string =>
+  `/desk/documents?${new URLSearchParams({ database, path, ...(afterDocumentId !== undefined && { after: afterDocumentId }) }).toString()}`;
 
-export function collectionPage({ looks }: DeskPorts, database: string, path: string, after: string): Html {
-  if (looks.firestore === undefined) return EXTERNAL_FIRESTORE;
-  const fetchedDocuments = looks.firestore.documents(database, path, PAGE_SIZE + 1, after);
+export function collectionPage(
+  { looks }: DeskPorts,
+  database: string,
+  path: string,
+  afterDocumentId: string,
+): Html {
+  if (looks.firestore === undefined) return EXTERNAL_FIRESTORE_NOTICE;
+  const fetchedDocuments = looks.firestore.documents(database, path, PAGE_SIZE + 1, afterDocumentId);
   const pageDocuments = fetchedDocuments.slice(0, PAGE_SIZE);
   const last = pageDocuments.at(-1);
   return html`<p><a href="/desk/documents">All collections</a></p>
@@ -38,7 +43,7 @@ ${liveSection(
   'documents',
   'Documents',
   pageDocuments.length === 0
-    ? html`<p class="empty">No ${after === '' ? '' : 'more '}documents.</p>`
+    ? html`<p class="empty">No ${afterDocumentId === '' ? '' : 'more '}documents.</p>`
     : html`${pageDocuments.map(documentCard)}`,
 )}
 ${fetchedDocuments.length > PAGE_SIZE && last !== undefined ? html`<p><a href="${collectionPath(database, path, last.id)}">Next page</a></p>` : ''}`;

@@ -78,12 +78,12 @@ export function examplesFor(consumers: readonly DescribedFunction[]): readonly E
     // Other stages on the topic may reject a message that lacks their attributes.
     const topicConsumers = consumers.filter(({ sourceTopic }) => sourceTopic === topic);
     const uniqueId = `example-${randomUUID().slice(0, 8)}`;
-    const lines = Object.entries({
+    const attributeLines = Object.entries({
       ...(topicConsumers.some(({ claims }) => claims) && { dedupId: uniqueId }),
       ...(topicConsumers.some(({ streams }) => streams) && { sequenceKey: uniqueId, sequence: '1' }),
       ...attributes,
     }).map(([name, value]) => `${name}=${value}`);
-    const fields = { topic: idOf(topic), data: JSON.stringify(data), attributes: lines.join('\n') };
+    const fields = { topic: idOf(topic), data: JSON.stringify(data), attributes: attributeLines.join('\n') };
     return { ...labels, fields: { ...fields, copies: String(copies) } };
   });
 }

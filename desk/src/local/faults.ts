@@ -5,9 +5,9 @@ import type { Html } from '../html.ts';
 import { liveRegion, table } from '../page.ts';
 import { idOf, formatUtc } from '../format.ts';
 
-const MAX_FAULTS = 50;
+const MAX_FAULTS_SHOWN = 50;
 
-const EXAMPLE = {
+const EXAMPLE_FAULT_PLAN = {
   seed: 7,
   rules: [{ service: 'pubsub', method: 'Acknowledge', share: 0.1, action: { type: 'drop-ack' } }],
 };
@@ -21,7 +21,7 @@ export function faultsPage({ faults }: DeskPorts, rejectedPlan?: string): readon
     html`<section aria-labelledby="plan"><h2 id="plan">Fault plan</h2>
 <p>${hasRules ? 'A plan is active, so the menu shows no counts.' : 'No plan is active.'} The first rule that fires applies to a call. See Faults in <code>emulator/README.md</code> for the actions.</p>
 <form method="post" action="/desk/faults" class="fields">
-<label class="wide">Plan, as JSON <textarea name="plan" rows="14" spellcheck="false">${rejectedPlan ?? JSON.stringify(hasRules ? plan : EXAMPLE, null, 2)}</textarea></label>
+<label class="wide">Plan, as JSON <textarea name="plan" rows="14" spellcheck="false">${rejectedPlan ?? JSON.stringify(hasRules ? plan : EXAMPLE_FAULT_PLAN, null, 2)}</textarea></label>
 <p class="submit"><button class="main">Activate plan</button></p>
 </form>
 ${hasRules ? html`<form method="post" action="/desk/faults/clear"><button>Clear plan</button></form>` : ''}</section>`,
@@ -43,7 +43,7 @@ ${table(
   ['Time', 'Fault', 'Call', 'Resource'],
   faults
     .log()
-    .slice(-MAX_FAULTS)
+    .slice(-MAX_FAULTS_SHOWN)
     .toReversed()
     .map(({ timeMs, action, skipped, service, method, n, resource }) => [
       html`<span class="quiet">${formatUtc(timeMs)}</span>`,

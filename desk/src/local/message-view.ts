@@ -15,7 +15,7 @@ export function messageSummary({ data, attributes, orderingKey }: Omit<DisplayMe
   const { text, kind, isCut } = preview(data, 80);
   const singleLine = text.replaceAll(/\s+/g, ' ');
   return html`${kind === 'empty' ? html`<span class="quiet">no data</span>` : html`<code>${singleLine}${isCut ? ' …' : ''}</code>`}
-${tags({ ...attributes, ...(orderingKey !== '' && { 'ordering key': orderingKey }) })}`;
+${attributeTags({ ...attributes, ...(orderingKey !== '' && { 'ordering key': orderingKey }) })}`;
 }
 
 const MAX_TAGS = 6;
@@ -27,7 +27,7 @@ const FORWARDING_ATTRIBUTES = new Set([
   'debounceTime',
 ]);
 
-function tags(attributes: Readonly<Record<string, string>>): Html {
+function attributeTags(attributes: Readonly<Record<string, string>>): Html {
   const entries = Object.entries(attributes).filter(([name]) => !FORWARDING_ATTRIBUTES.has(name));
   const truncate = (text: string): string => (text.length > 60 ? `${text.slice(0, 60)} …` : text);
   return html`<span class="tags">${entries

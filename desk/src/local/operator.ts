@@ -52,12 +52,12 @@ export function localOperator(ports: DeskPorts): Readonly<{ app: Hono; counts: M
       clock: openedDesk.clock,
       log: openedDesk.log,
     } as const;
-    const push = {
+    const pushRequest = {
       method: 'POST',
       headers: request.header(),
       rawBody: Buffer.from(await request.arrayBuffer()),
     };
-    const { status, body } = await httpEndpoint(keepDeadLetters(openedDesk), options)(push);
+    const { status, body } = await httpEndpoint(keepDeadLetters(openedDesk), options)(pushRequest);
     return new Response(body || null, { status });
   });
   return { app, counts };

@@ -4,11 +4,11 @@ import type { DeskPorts } from 'pubsub-guarantees-emulator';
 import type { Html } from '../html.ts';
 import { liveSection, table } from '../page.ts';
 import { idOf, formatRelativeTime } from '../format.ts';
-import { dueTable } from './queued-tasks.ts';
+import { queuedTasksTable } from './queued-tasks.ts';
 import type { Example } from './examples.ts';
 import { messageSummary } from './message-view.ts';
 import { type Fields, MAX_COPIES } from './publish.ts';
-import { deliveriesTable, EXTERNAL_PUBSUB, subscriptionPath } from './subscription.ts';
+import { deliveriesTable, EXTERNAL_PUBSUB_NOTICE, subscriptionPath } from './subscription.ts';
 
 /** The form starts with an example's fields, or with the fields of a rejected form. */
 export type Prefill = Readonly<{ example?: string | undefined; typed?: Fields }>;
@@ -35,8 +35,8 @@ export function publishPage(
   );
   return [
     html`<p class="summary">Send a test message${links.length > 0 && ', or start from an example'}.</p>`,
-    html`<section>${links.length > 0 && html`<ul class="examples" aria-label="Examples">${links}</ul>`}${form(ports, fields)}</section>`,
-    liveSection('due', 'Queued for later', dueTable(ports, MAX_ROWS, '/desk/publish')),
+    html`<section>${links.length > 0 && html`<ul class="examples" aria-label="Examples">${links}</ul>`}${publishForm(ports, fields)}</section>`,
+    liveSection('due', 'Queued for later', queuedTasksTable(ports, MAX_ROWS, '/desk/publish')),
     liveSection('arrived', 'Waiting for a subscriber', pullBacklogTable(ports, nowMs)),
     liveSection(
       'delivered',
@@ -46,14 +46,14 @@ export function publishPage(
   ];
 }
 
-const isInternal = (topic: string): boolean => /[-/]dead-letters$|-return$/.test(topic);
+const isInternalTopic = (topic: string): boolean => /[-/]dead-letters$|-return$/.test(topic);
 
-function form({ looks }: DeskPorts, fields: Fields): Html {
+function publishForm({ looks }: DeskPorts, fields: Fields): Html {
   // Dead-letter and return topics come last, so that they are not preselected.
   const options = (looks.pubsub?.topics() ?? [])
     .map(({ config }) => config.name)
     .toSorted()
-    .toSorted((a, b) => Number(isInternal(a)) - Number(isInternal(b)))
+    .toSorted((a, b) => Number(isInternalTopic(a)) - Number(isInternalTopic(b)))
     .map(
       (name) =>
         html`<option value="${name}"${[name, idOf(name)].includes(fields.topic) && html` selected`}>${idOf(name)}</option>`,
@@ -69,7 +69,7 @@ function form({ looks }: DeskPorts, fields: Fields): Html {
 }
 
 function pullBacklogTable({ looks: { pubsub } }: DeskPorts, nowMs: number): Html {
-  if (pubsub === undefined) return EXTERNAL_PUBSUB;
+  if (pubsub === undefined) return EXTERNAL_PUBSUB_NOTICE;
   const rows = pubsub
     .subscriptions()
     .filter(({ config, waiting, inFlight }) => config.pushConfig === null && waiting + inFlight > 0)

@@ -10,7 +10,7 @@ import { messageSummary } from './message-view.ts';
 
 const MAX_TASKS = 100;
 
-export function waitingPage(ports: DeskPorts): readonly Html[] {
+export function queuedTasksPage(ports: DeskPorts): readonly Html[] {
   const queues = (ports.looks.tasks?.queues() ?? []).map(({ name, isPaused, stats }) => [
     html`${idOf(name)}${isPaused && html` <strong class="warning">paused</strong>`}`,
     stats.pending,
@@ -19,7 +19,7 @@ export function waitingPage(ports: DeskPorts): readonly Html[] {
   ]);
   return [
     html`<p class="summary">The next ${MAX_TASKS} tasks in Cloud Tasks. You can move or cancel a message that has a scheduleKey.</p>`,
-    liveSection('tasks', 'Tasks', dueTable(ports, MAX_TASKS, '/desk/waiting')),
+    liveSection('tasks', 'Tasks', queuedTasksTable(ports, MAX_TASKS, '/desk/waiting')),
     liveSection(
       'queues',
       'Queues',
@@ -28,25 +28,25 @@ export function waitingPage(ports: DeskPorts): readonly Html[] {
   ];
 }
 
-/** Each row has a button that moves the clock to the task's due time and returns to `back`. */
-export function dueTable({ looks, clock }: DeskPorts, limit: number, back: string): Html {
+/** Each row has a button that moves the clock to the task's due time and returns to `returnPath`. */
+export function queuedTasksTable({ looks, clock }: DeskPorts, limit: number, returnPath: string): Html {
   const nowMs = clock.now();
   const findSchedule = scheduleFinder(looks);
   const rows = (looks.tasks?.tasks(limit) ?? []).map((task) => {
-    const delayed = tryDecode(task);
-    const schedule = delayed?.entry && findSchedule(delayed.entry.id);
-    const isObsolete = schedule !== undefined && schedule['generation'] !== delayed?.entry?.generation;
-    const atMs = delayed?.dueTimeMs ?? task.dueMs;
+    const delayedMessage = tryDecode(task);
+    const schedule = delayedMessage?.entry && findSchedule(delayedMessage.entry.id);
+    const isObsolete = schedule !== undefined && schedule['generation'] !== delayedMessage?.entry?.generation;
+    const atMs = delayedMessage?.dueTimeMs ?? task.dueMs;
     return [
       html`<strong>${task.isInFlight ? 'running' : formatRelativeTime(atMs, nowMs)}</strong><br><span class="quiet">${formatUtc(atMs)}</span>`,
       isObsolete
         ? html`<span class="quiet">Obsolete task: its schedule was moved, replaced or cancelled</span>`
-        : html`${describeTask(task, delayed)}${schedule && scheduleLink(schedule)}`,
-      delayed === undefined
+        : html`${describeTask(task, delayedMessage)}${schedule && scheduleLink(schedule)}`,
+      delayedMessage === undefined
         ? html`<code>${task.method} ${task.url}</code>`
-        : html`<span class="whole">${idOf(delayed.topic)}</span>`,
+        : html`<span class="whole">${idOf(delayedMessage.topic)}</span>`,
       html`${task.dispatches}${task.lastStatus && html`<br><span class="quiet">last: ${task.lastStatus.message}</span>`}`,
-      atMs > nowMs && !isObsolete ? moveClockButton(atMs, back) : '',
+      atMs > nowMs && !isObsolete ? moveClockButton(atMs, returnPath) : '',
     ];
   });
   return table('Queued tasks', ['Due', 'Message', 'Target', 'Attempts', 'Clock'], rows, 'Nothing is queued.');
@@ -62,9 +62,11 @@ function tryDecode({ body }: TaskLook): Delayed | undefined {
 
 /** Reads the schedule documents directly, because a fault plan would count a call through the store. */
 function scheduleFinder({ firestore }: Looks): (id: string) => DocumentLook['fields'] | undefined {
-  const ledgers = firestore?.collections().filter(({ path }) => path.endsWith('-schedules')) ?? [];
+  const scheduleCollections =
+    firestore?.collections().filter(({ path }) => path.endsWith('-schedules')) ?? [];
   return (id) =>
-    ledgers.flatMap(({ database, path }) => firestore?.document(database, path, id) ?? [])[0]?.fields;
+    scheduleCollections.flatMap(({ database, path }) => firestore?.document(database, path, id) ?? [])[0]
+      ?.fields;
 }
 
 function scheduleLink({ consumer, key }: DocumentLook['fields']): Html | undefined {
@@ -73,12 +75,12 @@ function scheduleLink({ consumer, key }: DocumentLook['fields']): Html | undefin
   return html`<br><a class="wrap" href="${href}">Schedule ${key}</a>`;
 }
 
-function describeTask(task: TaskLook, delayed: Delayed | undefined): Html {
-  if (delayed === undefined) {
+function describeTask(task: TaskLook, delayedMessage: Delayed | undefined): Html {
+  if (delayedMessage === undefined) {
     const { text, isCut } = preview(task.body, 120);
     return html`<span class="quiet">${idOf(task.queue)}</span> <code>${text.replaceAll(/\s+/g, ' ')}${isCut && ' …'}</code>`;
   }
-  const { message, hop, payload, scheduleTimeMs, dueTimeMs } = delayed;
+  const { message, hop, payload, scheduleTimeMs, dueTimeMs } = delayedMessage;
   const content =
     payload === undefined
       ? messageSummary({ ...message, orderingKey: message.orderingKey ?? '' })
@@ -89,6 +91,6 @@ function describeTask(task: TaskLook, delayed: Delayed | undefined): Html {
   }`;
 }
 
-const moveClockButton = (atMs: number, back: string): Html =>
-  html`<form method="post" action="/desk/clock/to"><input type="hidden" name="back" value="${back}">
+const moveClockButton = (atMs: number, returnPath: string): Html =>
+  html`<form method="post" action="/desk/clock/to"><input type="hidden" name="back" value="${returnPath}">
 <button name="at" value="${Math.ceil(atMs)}">Move clock here</button></form>`;

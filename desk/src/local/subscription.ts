@@ -11,13 +11,13 @@ export const subscriptionPath = (name: string): string => {
   return `/desk/subscriptions/${encodeURIComponent(project)}/${encodeURIComponent(id)}`;
 };
 
-export const EXTERNAL_PUBSUB = html`<p class="empty">This stack uses an external Pub/Sub server, so Desk cannot show its contents.</p>`;
+export const EXTERNAL_PUBSUB_NOTICE = html`<p class="empty">This stack uses an external Pub/Sub server, so Desk cannot show its contents.</p>`;
 
-export function deliveriesTable(ended: readonly Ended[], nowMs: number): Html {
+export function deliveriesTable(finishedDeliveries: readonly Ended[], nowMs: number): Html {
   const list = table(
     'Recent deliveries',
     ['When', 'Subscription', 'Outcome', 'Message'],
-    ended.map(({ subscription, message, endedMs, how, by, failures }) => [
+    finishedDeliveries.map(({ subscription, message, endedMs, how, by, failures }) => [
       formatRelativeTime(endedMs, nowMs),
       html`<a class="whole" href="${subscriptionPath(subscription)}">${idOf(subscription)}</a>`,
       `${how}${by === 'push' ? ' by its endpoint' : ''}${failures > 0 ? `, after ${failures} failed deliver${failures === 1 ? 'y' : 'ies'}` : ''}`,
@@ -25,7 +25,7 @@ export function deliveriesTable(ended: readonly Ended[], nowMs: number): Html {
     ]),
     'No deliveries yet.',
   );
-  if (ended.length === 0) return list;
+  if (finishedDeliveries.length === 0) return list;
   return html`<p class="quiet">A consumer acknowledges a message whether it handles, drops, holds or dead-letters it, so use <a href="/desk/lookup">Look up</a> or the <a href="/desk/log">log</a> to see what happened.</p>${list}`;
 }
 

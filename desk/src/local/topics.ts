@@ -5,14 +5,19 @@ import type { Html } from '../html.ts';
 import { liveSection, table } from '../page.ts';
 import { idOf, formatRelativeTime, formatUtc } from '../format.ts';
 import { messageCard } from './message-view.ts';
-import { deliveriesTable, describeBacklog, EXTERNAL_PUBSUB, subscriptionPath } from './subscription.ts';
+import {
+  deliveriesTable,
+  describeBacklog,
+  EXTERNAL_PUBSUB_NOTICE,
+  subscriptionPath,
+} from './subscription.ts';
 
 const MAX_MESSAGES = 50;
 const MAX_DELIVERIES = 20;
 
 export function topicsPage({ looks }: DeskPorts): Html {
   const { pubsub } = looks;
-  if (pubsub === undefined) return EXTERNAL_PUBSUB;
+  if (pubsub === undefined) return EXTERNAL_PUBSUB_NOTICE;
   const byName = new Map(pubsub.subscriptions().map((each) => [each.config.name, each]));
   const topics = pubsub.topics();
   const attachedNames = new Set(topics.flatMap(({ subscriptions }) => subscriptions));
@@ -56,7 +61,7 @@ export function subscriptionPage({ looks, clock }: DeskPorts, name: string): rea
   const nowMs = clock.now();
   const waiting = pubsub.waiting(name, MAX_MESSAGES);
   const total = subscriptionInfo.waiting + subscriptionInfo.inFlight;
-  const ended = pubsub
+  const finishedDeliveries = pubsub
     .ended()
     .filter(({ subscription }) => subscription === name)
     .slice(0, MAX_DELIVERIES);
@@ -73,20 +78,24 @@ ${config.deadLetterPolicy === null ? '' : html`<dt>Dead letters</dt><dd>to ${idO
       'backlog',
       'Backlog',
       html`<p>${describeBacklog(subscriptionInfo)}${total > waiting.length ? `; the first ${waiting.length} are shown` : ''}</p>
-${waiting.map((each) => messageCard(each.message, stateOf(each, nowMs), `message-${each.message.messageId}`, `${subscriptionPath(name)}/messages/${each.message.messageId}`))}`,
+${waiting.map((each) => messageCard(each.message, describeMessageState(each, nowMs), `message-${each.message.messageId}`, `${subscriptionPath(name)}/messages/${each.message.messageId}`))}`,
     ),
-    liveSection('ended', 'Recent deliveries', deliveriesTable(ended, nowMs)),
+    liveSection('ended', 'Recent deliveries', deliveriesTable(finishedDeliveries, nowMs)),
   ];
 }
 
-function stateOf({ state, untilMs, failures, publishTimeMs }: Waiting, nowMs: number): string {
+function describeMessageState({ state, untilMs, failures, publishTimeMs }: Waiting, nowMs: number): string {
   const until = untilMs === undefined ? '' : ` until ${formatUtc(untilMs)}`;
   const failed = failures === 0 ? '' : `, failed ${failures} time${failures === 1 ? '' : 's'}`;
   return `${state}${until}${failed}, published ${formatRelativeTime(publishTimeMs, nowMs)}`;
 }
 
 /** Returns the data of a message in the subscription's backlog. */
-export function dataOf({ looks }: DeskPorts, name: string, messageId: string): Uint8Array | undefined {
+export function findMessageData(
+  { looks }: DeskPorts,
+  name: string,
+  messageId: string,
+): Uint8Array | undefined {
   return looks.pubsub?.waiting(name, Infinity).find(({ message }) => message.messageId === messageId)?.message
     .data;
 }

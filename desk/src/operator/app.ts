@@ -25,7 +25,7 @@ import { RUNS_PATH } from '../menu.ts';
 import type { Html } from '../html.ts';
 import { type Frame, liveRegion, type Notice, page, pathOf } from '../page.ts';
 import { blockHtml } from './blocks.ts';
-import { actionOf, addressOf, formOf, inputOf, type Reader, valuesOf } from './forms.ts';
+import { actionOf, addressOf, formOf, inputOf, type Viewer, valuesOf } from './forms.ts';
 import type { MenuCounts } from './menu-counts.ts';
 import { searchForm } from './search-form.ts';
 
@@ -109,7 +109,7 @@ async function handlePageRequest(ports: OperatorPorts, action: Action, context: 
   const { req: request } = context;
   const actor = await ports.identify(request.raw);
   const desk = await ports.desk();
-  const reader = readerOf(actor, desk);
+  const viewer = createViewer(actor, desk);
   const isChange = action.outcome !== undefined;
   const isPost = request.method === 'POST';
   const query = isPost ? await request.text() : new URL(request.url).search;
@@ -125,9 +125,9 @@ async function handlePageRequest(ports: OperatorPorts, action: Action, context: 
     return page({ ...frame, counts: ports.counts.latest(), notice }, [summary, ...content]);
   };
   const isSearch = action.name === 'lookup';
-  const form = (isSearch ? searchForm : actionForm)(action, submittedValues, reader);
-  const openForm = form === undefined ? [] : [isSearch ? form : html`<section>${form}</section>`];
-  if (isChange && !isPost) return context.html(renderPage(openForm));
+  const form = (isSearch ? searchForm : actionForm)(action, submittedValues, viewer);
+  const expandedForm = form === undefined ? [] : [isSearch ? form : html`<section>${form}</section>`];
+  if (isChange && !isPost) return context.html(renderPage(expandedForm));
   try {
     const { view, next, download } = await perform(
       desk,
@@ -138,12 +138,12 @@ async function handlePageRequest(ports: OperatorPorts, action: Action, context: 
     if (isPost) ports.counts.expire();
     if (download !== undefined) return attachment(download);
     if (next !== undefined) return context.redirect(addressOf(next), 303);
-    const blocks = view.map((block) => blockHtml(block, reader));
+    const blocks = view.map((block) => blockHtml(block, viewer));
     // Reads cost nothing on the local stack, so its overview refreshes at the fast rate.
-    const isFast =
+    const refreshesQuickly =
       action.isLive === true || (action.name === 'overview' && ports.frame(actor).stack !== undefined);
-    const content = action.isLive ? [liveRegion(isFast ? 'view' : 'slow', blocks)] : blocks;
-    if (isSearch) return context.html(renderPage([...openForm, ...content]));
+    const content = action.isLive ? [liveRegion(refreshesQuickly ? 'view' : 'slow', blocks)] : blocks;
+    if (isSearch) return context.html(renderPage([...expandedForm, ...content]));
     const filter =
       form && !isChange && action.operand === undefined
         ? html`<details class="filter"><summary>Filter ${filterTags(submittedValues)}</summary>${form}</details>`
@@ -151,13 +151,13 @@ async function handlePageRequest(ports: OperatorPorts, action: Action, context: 
     return context.html(renderPage([filter, ...content]));
   } catch (error) {
     const { status, text } = failureOf(error, desk);
-    const isJustOpened = !isPost && Object.keys(submittedValues).length === 0;
+    const isInitialPageLoad = !isPost && Object.keys(submittedValues).length === 0;
     // Opening a page that needs input is not an error until the form is submitted.
-    if (status === 400 && isJustOpened) return context.html(renderPage(openForm));
+    if (status === 400 && isInitialPageLoad) return context.html(renderPage(expandedForm));
     // The menu also links to features that the deployment does not use.
-    if (status === 404 && isJustOpened && action.isInMenu)
-      return context.html(renderPage([blockHtml({ kind: 'text', text }, reader)]));
-    return context.html(renderPage(status === 403 ? [] : openForm, { kind: 'failed', text }), status);
+    if (status === 404 && isInitialPageLoad && action.isInMenu)
+      return context.html(renderPage([blockHtml({ kind: 'text', text }, viewer)]));
+    return context.html(renderPage(status === 403 ? [] : expandedForm, { kind: 'failed', text }), status);
   }
 }
 
@@ -168,12 +168,12 @@ const filterTags = (submittedValues: Values): readonly Html[] =>
     .map(([name, value]) => html`<span class="tag">${labelOf(name)}: ${String(value)}</span> `);
 
 /** Every value is in a visible field, so that a link cannot slip one into a change. */
-function actionForm(action: Action, submittedValues: Values, reader: Reader): Html | undefined {
+function actionForm(action: Action, submittedValues: Values, viewer: Viewer): Html | undefined {
   const { name, parameters, outcome } = action;
   const visibleFields = Object.keys(parameters).filter((field) => field !== 'pageToken');
   if (visibleFields.length === 0 && outcome === undefined) return undefined;
   const input = Object.fromEntries(visibleFields.map((field) => [field, submittedValues[field]]));
-  return formOf({ action: name, input, text: buttonLabelOf(action) }, visibleFields, reader);
+  return formOf({ action: name, input, text: buttonLabelOf(action) }, visibleFields, viewer);
 }
 
 function buttonLabelOf(action: Action): string {
@@ -182,7 +182,7 @@ function buttonLabelOf(action: Action): string {
   return 'download' in action && !action.isInMenu ? 'Download' : 'Show';
 }
 
-const readerOf = ({ role }: Actor, { description }: Desk): Reader => ({
+const createViewer = ({ role }: Actor, { description }: Desk): Viewer => ({
   may: ({ action }) => ROLES.indexOf(role) >= ROLES.indexOf(actionOf(action)?.role ?? 'editor'),
   consumers: [...description.functions, ...description.orchestrators].map(({ consumer }) => consumer),
 });

@@ -4,49 +4,49 @@ import type { Block, Cell, Link, Table } from 'pubsub-guarantees/desk';
 import type { Html } from '../html.ts';
 import { pathOf, table, timeHtml } from '../page.ts';
 import { chartHtml } from './chart.ts';
-import { addressOf, fieldText, formOf, hiddenFields, type Reader } from './forms.ts';
+import { addressOf, fieldText, formOf, hiddenFields, type Viewer } from './forms.ts';
 import { timelineHtml } from './timeline.ts';
 import { topologyHtml } from './topology.ts';
 
-export function blockHtml(block: Block, reader: Reader): Html {
+export function blockHtml(block: Block, viewer: Viewer): Html {
   switch (block.kind) {
     case 'text':
-      return html`<p class="wrap">${cellHtml(block.text, reader)}</p>`;
+      return html`<p class="wrap">${cellHtml(block.text, viewer)}</p>`;
     case 'facts': {
       const facts = block.facts
         .filter(([, value]) => value !== undefined)
-        .map(([name, value]) => html`<dt>${name}</dt><dd>${cellHtml(value, reader)}</dd>`);
+        .map(([name, value]) => html`<dt>${name}</dt><dd>${cellHtml(value, viewer)}</dd>`);
       return section(block, html`<dl>${facts}</dl>`);
     }
     case 'table':
       if (block.layout === 'timeline')
         return section(
           block,
-          timelineHtml(block, (cell) => cellHtml(cell, reader)),
+          timelineHtml(block, (cell) => cellHtml(cell, viewer)),
         );
       if (block.layout === 'topology')
         return section(
           block,
-          topologyHtml(block, (cell) => cellHtml(cell, reader)),
+          topologyHtml(block, (cell) => cellHtml(cell, viewer)),
         );
-      return section(block, tableHtml(block, reader));
+      return section(block, tableHtml(block, viewer));
     case 'charts': {
-      const notes = block.notes.map((note) => html`<p>${cellHtml(note, reader)}</p>`);
+      const notes = block.notes.map((note) => html`<p>${cellHtml(note, viewer)}</p>`);
       const charts = block.charts.map((chart) => chartHtml(chart, block));
       return section(block, html`${notes}<div class="charts">${charts}</div>`);
     }
     case 'data':
       return section(block, html`<pre tabindex="0">${block.text}</pre>`);
     case 'links': {
-      const links = html`<p class="links">${block.label && html`<span class="label">${block.label}</span>`}${block.links.filter(reader.may).map((link) => linkHtml(link, block.current))}</p>`;
+      const links = html`<p class="links">${block.label && html`<span class="label">${block.label}</span>`}${block.links.filter(viewer.may).map((link) => linkHtml(link, block.current))}</p>`;
       if (block.warning === undefined) return links;
       return html`<section><h2 class="warning">${block.warning}</h2>${links}</section>`;
     }
     case 'form':
-      if (!reader.may(block.call)) return html``;
+      if (!viewer.may(block.call)) return html``;
       return block.isFolded
-        ? section({ title: block.call.text, isFolded: true }, formOf(block.call, block.ask, reader))
-        : html`<section>${formOf(block.call, block.ask, reader)}</section>`;
+        ? section({ title: block.call.text, isFolded: true }, formOf(block.call, block.ask, viewer))
+        : html`<section>${formOf(block.call, block.ask, viewer)}</section>`;
   }
 }
 
@@ -61,14 +61,14 @@ const section = (
 const linkHtml = (link: Link, current: string | undefined): Html =>
   html`<a href="${addressOf(link)}"${link.text === current && html` aria-current="true"`}>${link.text}</a>`;
 
-function cellHtml(cell: Cell, reader: Reader): Html | string {
+function cellHtml(cell: Cell, viewer: Viewer): Html | string {
   if (cell instanceof Date) return timeHtml(cell.getTime());
   if (typeof cell !== 'object') return textHtml(String(cell ?? ''));
   if ('isCommand' in cell) return html`<code class="command">${cell.text}</code>`;
   if ('isIncident' in cell) return html`<a href="/desk/${cell.text}">${cell.text}</a>`;
   const text =
     'tone' in cell ? html`<strong class="${cell.tone}">${textHtml(cell.text)}</strong>` : textHtml(cell.text);
-  return 'action' in cell && reader.may(cell) ? html`<a href="${addressOf(cell)}">${text}</a>` : text;
+  return 'action' in cell && viewer.may(cell) ? html`<a href="${addressOf(cell)}">${text}</a>` : text;
 }
 
 /** Only a long word may break anywhere, and a short key does not break at its hyphen. */
@@ -78,10 +78,10 @@ function textHtml(text: string): Html | string {
   return /^\S+-\S+$/.test(text) ? html`<span class="whole">${text}</span>` : text;
 }
 
-function tableHtml({ title, columns, rows, empty, select }: Table, reader: Reader): Html {
-  const cells = rows.map((row) => row.map((cell) => cellHtml(cell, reader)));
-  const calls = select?.calls.filter(reader.may) ?? [];
-  const [first] = calls;
+function tableHtml({ title, columns, rows, empty, select }: Table, viewer: Viewer): Html {
+  const cells = rows.map((row) => row.map((cell) => cellHtml(cell, viewer)));
+  const allowedActions = select?.calls.filter(viewer.may) ?? [];
+  const [first] = allowedActions;
   if (select === undefined || first === undefined || rows.length === 0)
     return table(title, columns, cells, empty);
   const selectableRows = select.values.map((value, row) => [
@@ -91,5 +91,5 @@ function tableHtml({ title, columns, rows, empty, select }: Table, reader: Reade
   // A GET: the next page is the action's form with the selection filled in.
   return html`<form action="${pathOf(first.action)}">${hiddenFields(first.input)}
 ${table(title, ['Select', ...columns], selectableRows, empty)}
-<p class="links">${calls.map(({ action, text }) => html`<button formaction="${pathOf(action)}">${text}</button>`)}</p></form>`;
+<p class="links">${allowedActions.map(({ action, text }) => html`<button formaction="${pathOf(action)}">${text}</button>`)}</p></form>`;
 }

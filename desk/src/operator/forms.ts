@@ -14,7 +14,7 @@ import { pathOf } from '../page.ts';
 import { escapeInvisible } from '../format.ts';
 
 /** The current user. A page offers only the actions that this user may perform. */
-export type Reader = Readonly<{ may(call: Call): boolean; consumers: readonly string[] }>;
+export type Viewer = Readonly<{ may(call: Call): boolean; consumers: readonly string[] }>;
 
 export const actionOf = (name: string): Action | undefined =>
   ACTIONS.find((candidate) => candidate.name === name);
@@ -37,7 +37,7 @@ function unquote(text: string): string {
   }
 }
 
-const pairsOf = (input: Values): [string, string][] =>
+const toQueryPairs = (input: Values): [string, string][] =>
   Object.entries(input).flatMap(([name, value]) =>
     value === undefined || value === false
       ? []
@@ -45,18 +45,18 @@ const pairsOf = (input: Values): [string, string][] =>
   );
 
 export function addressOf({ action, input }: Call): string {
-  const query = new URLSearchParams(pairsOf(input)).toString();
+  const query = new URLSearchParams(toQueryPairs(input)).toString();
   return query === '' ? pathOf(action) : `${pathOf(action)}?${query}`;
 }
 
 export const hiddenFields = (input: Values): readonly Html[] =>
-  pairsOf(input).map(([name, value]) => html`<input type="hidden" name="${name}" value="${value}">`);
+  toQueryPairs(input).map(([name, value]) => html`<input type="hidden" name="${name}" value="${value}">`);
 
 /** A form with a field for each parameter of `visibleFields`. The rest of the call's input is fixed. */
 export function formOf(
   { action: name, input, text }: Link,
   visibleFields: readonly string[],
-  reader: Reader,
+  viewer: Viewer,
 ): Html {
   const { parameters = {}, outcome } = actionOf(name) ?? {};
   const hiddenInput = Object.fromEntries(
@@ -72,10 +72,10 @@ export function formOf(
   // The fold is open if it holds a value, so that a link cannot hide one in a change.
   const advancedSection =
     advanced.length > 0 &&
-    html`<details class="advanced"${advanced.some(isSet) && ' open'}><summary>Advanced options</summary>${advanced.map(fieldHtml)}</details>`;
+    html`<details class="advanced"${advanced.some(hasNonDefaultValue) && ' open'}><summary>Advanced options</summary>${advanced.map(fieldHtml)}</details>`;
   return html`<form ${formAttributes} class="parameters">
 ${hiddenFields(hiddenInput)}${fields.filter(({ parameter }) => !parameter.isAdvanced).map(fieldHtml)}${advancedSection}<p class="submit"><button class="main">${text}</button></p>
-${visibleFields.includes('consumer') && html`<datalist id="consumers">${reader.consumers.map((consumerName) => html`<option value="${consumerName}"></option>`)}</datalist>`}</form>`;
+${visibleFields.includes('consumer') && html`<datalist id="consumers">${viewer.consumers.map((consumerName) => html`<option value="${consumerName}"></option>`)}</datalist>`}</form>`;
 }
 
 type Field = Readonly<{ name: string; parameter: Parameter; value: string }>;
@@ -87,16 +87,16 @@ const textOf = (value: Values[string] = ''): string =>
     : String(value).replaceAll('\r\n', '\n');
 
 /** A `version` is filled in by the page, and can only prevent a change. */
-const isSet = ({ name, parameter, value }: Field): boolean =>
+const hasNonDefaultValue = ({ name, parameter, value }: Field): boolean =>
   name !== 'version' && value !== '' && value !== textOf(parameter.parse(name, undefined) as Values[string]);
 
 function fieldHtml(field: Field): Html {
   const { kind, help, isRequired } = field.parameter;
-  return html`<label><span><strong>${labelOf(field.name)}</strong>${isRequired && ' (required)'}</span> ${controlOf(field)}
+  return html`<label><span><strong>${labelOf(field.name)}</strong>${isRequired && ' (required)'}</span> ${inputControlHtml(field)}
 <span class="quiet">${help}${kind === 'list' && '; one per line'}</span></label>`;
 }
 
-function controlOf({ name, parameter: { kind, choices, isRequired }, value }: Field): Html {
+function inputControlHtml({ name, parameter: { kind, choices, isRequired }, value }: Field): Html {
   const commonAttributes = html`name="${name}"${isRequired && ' required'}`;
   if (kind === 'flag')
     return html`<input type="checkbox" ${commonAttributes} value="true"${value === 'true' && ' checked'}>`;

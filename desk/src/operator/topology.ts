@@ -12,7 +12,7 @@ type DrawCell = (cell: Cell) => Html | string;
 /** Each step of a chain nests two containers, and indents on a narrow screen. A longer chain continues as a new tree. */
 const MAX_DEPTH = 4;
 
-export function topologyHtml({ rows, empty }: Table, draw: DrawCell): Html {
+export function topologyHtml({ rows, empty }: Table, drawCell: DrawCell): Html {
   if (rows.length === 0) return html`<p class="empty">${empty}</p>`;
   const undrawnConsumers = Map.groupBy(rows, ([from]) => from);
   const sources = new Set(undrawnConsumers.keys());
@@ -23,14 +23,14 @@ export function topologyHtml({ rows, empty }: Table, draw: DrawCell): Html {
     // A topic in a cycle, or with several publishers, lists its consumers only once.
     const isDrawnElsewhere = consumers === undefined && sources.has(topic);
     const continuationNote = undrawnConsumers.has(topic) ? 'continues below' : 'continues above';
-    const node = html`<p class="topic"><span class="unseen">${depth === 0 ? 'Topic' : 'Publishes to topic'} </span>${draw(topic)}${
+    const node = html`<p class="topic"><span class="unseen">${depth === 0 ? 'Topic' : 'Publishes to topic'} </span>${drawCell(topic)}${
       isDrawnElsewhere && html` <small>${continuationNote}</small>`
     }</p>`;
     if (consumers === undefined) return html`<div class="flow">${node}</div>`;
     undrawnConsumers.delete(topic);
     const branches = consumers.map((row) => {
       const [, , , to] = row;
-      return html`<li><div class="branch">${consumerHtml(row, draw)}${
+      return html`<li><div class="branch">${consumerHtml(row, drawCell)}${
         to !== undefined && html`<div class="next">${topicHtml(to, depth + 1)}</div>`
       }</div></li>`;
     });
@@ -46,11 +46,14 @@ export function topologyHtml({ rows, empty }: Table, draw: DrawCell): Html {
   return html`<ul class="topology" role="list">${trees}</ul>`;
 }
 
-function consumerHtml([, name, kind, , queue, delayed, deadLetters, ...counts]: Row, draw: DrawCell): Html {
-  const countLabels = counts.filter((count) => count !== undefined).map((count) => html`${draw(count)} `);
+function consumerHtml(
+  [, name, kind, , queue, delayed, deadLetters, ...counts]: Row,
+  drawCell: DrawCell,
+): Html {
+  const countLabels = counts.filter((count) => count !== undefined).map((count) => html`${drawCell(count)} `);
   return html`<div class="stage">
-<div class="consumer"><p><b>${draw(name)}</b> <small>${draw(kind)}</small></p>${countLabels.length > 0 && html`<p>${countLabels}</p>`}</div>
+<div class="consumer"><p><b>${drawCell(name)}</b> <small>${drawCell(kind)}</small></p>${countLabels.length > 0 && html`<p>${countLabels}</p>`}</div>
 <div class="sides">${
-    queue !== undefined && html`<p>${draw(queue)} ${draw(delayed)}</p>`
-  }${deadLetters !== undefined && html`<p>${draw(deadLetters)}</p>`}</div></div>`;
+    queue !== undefined && html`<p>${drawCell(queue)} ${drawCell(delayed)}</p>`
+  }${deadLetters !== undefined && html`<p>${drawCell(deadLetters)}</p>`}</div></div>`;
 }

@@ -32,7 +32,7 @@ export type HttpSender = Readonly<{
  */
 export function createHttpSender(clock: Clock, remoteTargets = false): HttpSender {
   const agents = sendingAgents(remoteTargets);
-  const aborts = new Set<() => void>();
+  const abortCallbacks = new Set<() => void>();
 
   const openRequest = ({ url, method, headers, body }: OutgoingRequest): ClientRequest => {
     const target = new URL(url);
@@ -61,13 +61,13 @@ export function createHttpSender(clock: Clock, remoteTargets = false): HttpSende
         if (settled) return;
         settled = true;
         cancelDeadline();
-        aborts.delete(abort);
+        abortCallbacks.delete(abort);
         if (outcome?.kind !== 'response') request.destroy();
         if (outcome !== undefined) done(outcome);
       };
       const abort = (): void => settle(undefined);
       const cancelDeadline = clock.after(outgoing.deadlineMs, () => settle({ kind: 'timeout' }));
-      aborts.add(abort);
+      abortCallbacks.add(abort);
       request.on('error', (error) => settle({ kind: 'unreachable', error: messageOf(error) }));
       request.once('close', () => settle({ kind: 'unreachable', error: 'the connection was closed' }));
       request.once('response', (response) => {
@@ -79,7 +79,7 @@ export function createHttpSender(clock: Clock, remoteTargets = false): HttpSende
       request.end(outgoing.body);
     },
     close() {
-      for (const abort of aborts) abort();
+      for (const abort of abortCallbacks) abort();
       agents['http:'].destroy();
       agents['https:'].destroy();
     },

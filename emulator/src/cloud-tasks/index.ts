@@ -119,13 +119,13 @@ export type RunningCloudTasks = RunningServer &
 export async function startCloudTasks(options: CloudTasksOptions = {}): Promise<RunningCloudTasks> {
   const { clock = systemClock(), port = 0, log = () => undefined } = options;
   const maxTaskBytes = checkRange('maxTaskBytes', options.maxTaskBytes ?? 1_048_569, 1, 2 ** 25);
-  const taskNamesMs = checkRange(
+  const taskNameRetentionMs = checkRange(
     'rememberTaskNamesForMs',
     options.rememberTaskNamesForMs ?? HOUR_MS,
     0,
     24 * HOUR_MS,
   );
-  const queueNamesMs = checkRange(
+  const queueNameRetentionMs = checkRange(
     'rememberQueueNamesForMs',
     options.rememberQueueNamesForMs ?? 168 * HOUR_MS,
     0,
@@ -135,9 +135,9 @@ export async function startCloudTasks(options: CloudTasksOptions = {}): Promise<
   const definition = cloudTasksDefinition();
   const sender = createHttpSender(options.deadlineClock ?? systemClock(), options.remoteTargets);
   const queues = new Map<string, Queue>();
-  const onWire = new Set<AttemptRecord>();
+  const attemptsInFlight = new Set<AttemptRecord>();
   const { appEngine, identity, faults } = options;
-  const requests = createOutgoingFaults<AttemptOutcome>({
+  const outgoingFaults = createOutgoingFaults<AttemptOutcome>({
     faults,
     clock,
     service: 'tasks',
@@ -145,17 +145,25 @@ export async function startCloudTasks(options: CloudTasksOptions = {}): Promise<
     answered: (status) => ({ kind: 'response', status }),
     broken: (error) => ({ kind: 'unreachable', error }),
   });
-  const ports = { clock, log, sender, requests, appEngine, identity, onWire };
-  const deletedNames = createRememberedNames(clock, queueNamesMs);
-  const open = (config: QueueConfig, past?: QueueHistory): Queue =>
-    createQueue(ports, config, createRememberedNames(clock, taskNamesMs), past);
+  const ports = {
+    clock,
+    log,
+    sender,
+    requests: outgoingFaults,
+    appEngine,
+    identity,
+    onWire: attemptsInFlight,
+  };
+  const deletedNames = createRememberedNames(clock, queueNameRetentionMs);
+  const openQueue = (config: QueueConfig, history?: QueueHistory): Queue =>
+    createQueue(ports, config, createRememberedNames(clock, taskNameRetentionMs), history);
   let sequence = 0;
   const nextSequence = (): number => ++sequence;
-  const rules = { appEngine: appEngine !== undefined, oidcTokens: identity !== undefined };
+  const supportedFeatures = { appEngine: appEngine !== undefined, oidcTokens: identity !== undefined };
   const dropRequests = (): void => {
-    requests.close();
+    outgoingFaults.close();
     sender.close();
-    onWire.clear();
+    attemptsInFlight.clear();
   };
   const policies = createPolicies(clock.now);
   const state = savedTasks({
@@ -163,9 +171,9 @@ export async function startCloudTasks(options: CloudTasksOptions = {}): Promise<
     queues,
     deletedNames,
     policies,
-    open,
+    open: openQueue,
     nextSequence,
-    rules,
+    rules: supportedFeatures,
     dropRequests,
   });
   const iam: IamPorts = {
@@ -174,11 +182,11 @@ export async function startCloudTasks(options: CloudTasksOptions = {}): Promise<
     caller: options.caller ?? (() => undefined),
   };
   const methods = withPermissionChecks(iam, {
-    ...queueMethods({ clock, queues, deletedNames, open }),
+    ...queueMethods({ clock, queues, deletedNames, open: openQueue }),
     ...taskMethods({
       clock,
       queues,
-      ...rules,
+      ...supportedFeatures,
       maxTaskBytes,
       nextSequence,
       sizeOf: (task) => definition.CreateTask?.responseSerialize(task).length ?? 0,
@@ -190,16 +198,16 @@ export async function startCloudTasks(options: CloudTasksOptions = {}): Promise<
     ...(faults && { intercept: rpcFaults(faults, 'tasks') }),
   });
 
-  const inFlight = (): number => onWire.size + requests.beyond();
-  const restarts = makeRestartable(faults, 'tasks', clock, server, state, log);
+  const inFlight = (): number => attemptsInFlight.size + outgoingFaults.beyond();
+  const restartableState = makeRestartable(faults, 'tasks', clock, server, state, log);
   return {
     ...server,
-    save: restarts.save,
-    capture: restarts.capture,
-    load: restarts.load,
-    prepare: restarts.prepare,
+    save: restartableState.save,
+    capture: restartableState.capture,
+    load: restartableState.load,
+    prepare: restartableState.prepare,
     async close() {
-      restarts.detach();
+      restartableState.detach();
       for (const queue of queues.values()) queue.close();
       dropRequests();
       await server.close();

@@ -29,7 +29,7 @@ export type QueueMethodPorts = Readonly<{
 export function queueMethods({ clock, queues, deletedNames, open }: QueueMethodPorts) {
   const find = (name: string): Queue => findQueue(queues, name);
 
-  const add = (config: QueueConfig): object => {
+  const addQueue = (config: QueueConfig): object => {
     if (deletedNames.has(config.name)) {
       throw new StatusError(
         status.FAILED_PRECONDITION,
@@ -51,7 +51,7 @@ export function queueMethods({ clock, queues, deletedNames, open }: QueueMethodP
       }
       const config = parseQueueConfig(queue);
       if (queues.has(queue.name)) throw new StatusError(status.ALREADY_EXISTS, 'Queue already exists');
-      return add(config);
+      return addQueue(config);
     },
 
     /** "Creates the queue if it does not exist and updates the queue if it does exist" (API reference). */
@@ -64,8 +64,8 @@ export function queueMethods({ clock, queues, deletedNames, open }: QueueMethodP
         queue.reconfigure(applyUpdateMask(queue.config, message, paths));
         return queue.toMessage();
       }
-      if (paths.length === 0) return add(parseQueueConfig(message));
-      return add(applyUpdateMask(defaultQueueConfig(message.name), message, paths));
+      if (paths.length === 0) return addQueue(parseQueueConfig(message));
+      return addQueue(applyUpdateMask(defaultQueueConfig(message.name), message, paths));
     },
 
     getQueue: ({ name }: NameRequest): object => find(name).toMessage(),

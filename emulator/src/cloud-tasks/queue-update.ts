@@ -55,15 +55,15 @@ export function applyUpdateMask(
 function patchForPath(merged: QueueMessage, message: QueueMessage, path: string): Partial<QueueMessage> {
   if (UNSUPPORTED_PATHS.test(path)) throw unsupportedPathError(path);
   if (OUTPUT_ONLY.has(path)) return {};
-  const [part, field] = MASK_PATHS[path] ?? [];
-  if (part === undefined) {
+  const [section, field] = MASK_PATHS[path] ?? [];
+  if (section === undefined) {
     throw invalidArgument(
       `UpdateQueueRequest.updateMask: the path ${JSON.stringify(path)} cannot be updated. Accepted are ${Object.keys(MASK_PATHS).join(', ')}.`,
     );
   }
-  if (field === undefined) return { [part]: message[part] };
-  const requestedSection: Readonly<Record<string, unknown>> = message[part] ?? {};
-  return { [part]: { ...merged[part], [field]: requestedSection[field] } };
+  if (field === undefined) return { [section]: message[section] };
+  const requestedSection: Readonly<Record<string, unknown>> = message[section] ?? {};
+  return { [section]: { ...merged[section], [field]: requestedSection[field] } };
 }
 
 const unsupportedPathError = (path: string): Error =>

@@ -54,28 +54,28 @@ export type QueueHistory = Readonly<{ paused?: boolean; purgedMs?: number | unde
 
 export function createQueue(
   ports: QueuePorts,
-  initial: QueueConfig,
+  initialConfig: QueueConfig,
   recentNames: RememberedNames,
-  past: QueueHistory = {},
+  history: QueueHistory = {},
 ): Queue {
   const { clock, log } = ports;
-  const { maxDispatchesPerSecond, maxBurstSize } = initial.rateLimits;
+  const { maxDispatchesPerSecond, maxBurstSize } = initialConfig.rateLimits;
   const tasks = largeMap<string, Task>();
-  const waiting = createHeap<Task>();
+  const waitingTasks = createHeap<Task>();
   const bucket = createTokenBucket(maxDispatchesPerSecond, maxBurstSize, clock.now());
-  let config = initial;
+  let config = initialConfig;
   const counts = { dispatched: 0, succeeded: 0, givenUp: 0 };
   let inFlight = 0;
-  let paused = past.paused ?? false;
+  let paused = history.paused ?? false;
   let closed = false;
-  let { purgedMs } = past;
+  let { purgedMs } = history;
 
   /**
    * For each snapshot that is still being read, the earlier state of the tasks that have changed since it was taken.
    * The references are weak, because a reader may abandon its iterator.
    */
   const snapshots = new Set<WeakRef<Map<Task, Task>>>();
-  const beforeChange = (task: Task): void => {
+  const preserveForSnapshots = (task: Task): void => {
     for (const snapshot of snapshots) {
       const copies = snapshot.deref();
       if (copies === undefined) snapshots.delete(snapshot);
@@ -89,7 +89,7 @@ export function createQueue(
   let earliestExpiryMs = Number.POSITIVE_INFINITY;
 
   // Expiry is checked on every access instead of by a timer, because a timer would make a paused queue look busy.
-  const expire = (): void => {
+  const deleteExpiredTasks = (): void => {
     if (clock.now() < earliestExpiryMs) return;
     for (const task of expiredTasks(tasks.values(), clock.now())) giveUp(task, 'is 31 days old');
     const [oldest] = tasks.values();
@@ -97,18 +97,18 @@ export function createQueue(
   };
 
   const pump = (): void => {
-    expire();
+    deleteExpiredTasks();
     if (closed || paused) return alarm.set(undefined);
     for (;;) {
       const now = clock.now();
-      const task = waiting.first();
+      const task = waitingTasks.first();
       if (task === undefined) return alarm.set(undefined);
       if (task.dueMs > now) return alarm.set(task.dueMs);
       // No timer is needed, because `pump` runs again when an attempt ends.
       if (inFlight >= config.rateLimits.maxConcurrentDispatches) return alarm.set(undefined);
       const waitMs = bucket.take(now);
       if (waitMs > 0) return alarm.set(now + waitMs);
-      waiting.remove(task);
+      waitingTasks.remove(task);
       dispatch(task, undefined);
     }
   };
@@ -117,18 +117,23 @@ export function createQueue(
   const dispatch = (task: Task, forcedAtMs: number | undefined): void => {
     inFlight += 1;
     counts.dispatched += 1;
-    beforeChange(task);
+    preserveForSnapshots(task);
     startAttempt(ports, task, config.name, clock.now(), (outcome, record) => {
       if (closed) return;
       inFlight -= 1;
-      beforeChange(task);
+      preserveForSnapshots(task);
       recordOutcome(task, record, outcome, clock.now());
-      settle(task, outcome, record, forcedAtMs);
+      handleAttemptOutcome(task, outcome, record, forcedAtMs);
       pump();
     });
   };
 
-  const settle = (task: Task, outcome: AttemptOutcome, record: AttemptRecord, forcedAtMs?: number): void => {
+  const handleAttemptOutcome = (
+    task: Task,
+    outcome: AttemptOutcome,
+    record: AttemptRecord,
+    forcedAtMs?: number,
+  ): void => {
     // The task was deleted, purged or completed by another attempt (RunTask) in the meantime.
     if (tasks.get(task.name) !== task) return;
     if (isSuccess(outcome)) {
@@ -149,7 +154,7 @@ export function createQueue(
     log(`task ${task.name}: ${failure}, next in ${Math.max(retryMs - now, 0)} ms`);
     task.scheduleMicros = Math.floor(retryMs * 1000);
     task.dueMs = Math.min(Math.ceil(retryMs), expiryMsOf(task));
-    waiting.add(task);
+    waitingTasks.add(task);
   };
 
   const giveUp = (task: Task, reason: string): void => {
@@ -159,7 +164,7 @@ export function createQueue(
   };
 
   const removeTask = (task: Task): void => {
-    waiting.remove(task);
+    waitingTasks.remove(task);
     tasks.delete(task.name);
     recentNames.add(task.name);
   };
@@ -169,7 +174,7 @@ export function createQueue(
       return config;
     },
     get tasks() {
-      expire();
+      deleteExpiredTasks();
       return tasks;
     },
     *held() {
@@ -188,7 +193,7 @@ export function createQueue(
     add(task) {
       earliestExpiryMs = Math.min(earliestExpiryMs, expiryMsOf(task));
       tasks.set(task.name, task);
-      waiting.add(task);
+      waitingTasks.add(task);
     },
     remove(task) {
       removeTask(task);
@@ -196,7 +201,7 @@ export function createQueue(
     },
     purge() {
       purgedMs = clock.now();
-      waiting.clear();
+      waitingTasks.clear();
       for (const { name } of tasks.values()) recentNames.add(name);
       tasks.clear();
       pump();
@@ -214,7 +219,7 @@ export function createQueue(
       pump();
     },
     run(task) {
-      waiting.remove(task);
+      waitingTasks.remove(task);
       dispatch(task, clock.now());
     },
     pump,

@@ -20,8 +20,8 @@ export type RetryConfig = Readonly<{
  */
 export function backoffMs(retry: RetryConfig, failures: number): number {
   const doublings = Math.min(failures - 1, retry.maxDoublings);
-  const steps = Math.max(failures - retry.maxDoublings, 1);
-  return Math.min(retry.minBackoffMs * 2 ** doublings * steps, retry.maxBackoffMs);
+  const linearFactor = Math.max(failures - retry.maxDoublings, 1);
+  return Math.min(retry.minBackoffMs * 2 ** doublings * linearFactor, retry.maxBackoffMs);
 }
 
 /**

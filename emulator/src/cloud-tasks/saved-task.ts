@@ -32,10 +32,14 @@ import { createTask, TASK_TTL_MS, type AttemptRecord, type Task } from './task.t
 const optionalCount = optional(integerBetween(0, 2 ** 31 - 1), 0);
 const optionalText = optional(text, '');
 
-export const SAVED_ROUTING = record({ service: optionalText, version: optionalText, instance: optionalText });
+export const SAVED_ROUTING_SCHEMA = record({
+  service: optionalText,
+  version: optionalText,
+  instance: optionalText,
+});
 
-const timeMicros: Reader<number> = (value, place) => {
-  const { seconds, nanos } = time(value, place);
+const timeMicros: Reader<number> = (value, fieldPath) => {
+  const { seconds, nanos } = time(value, fieldPath);
   return Number(seconds) * 1_000_000 + Math.floor(nanos / 1000);
 };
 
@@ -45,14 +49,14 @@ const REQUEST_FIELDS = {
   body: optional(bytes, Buffer.alloc(0)),
 };
 
-const SAVED_ATTEMPT = record({
+const SAVED_ATTEMPT_SCHEMA = record({
   scheduleTime: timeMicros,
   dispatchTime: timeMs,
   responseTime: optional(timeMs, undefined),
   responseStatus: optional(record({ code: optionalCount, message: optionalText }), undefined),
 });
 
-export const SAVED_TASK = record({
+export const SAVED_TASK_SCHEMA = record({
   name: text,
   httpRequest: optional(
     record({
@@ -63,7 +67,11 @@ export const SAVED_TASK = record({
     null,
   ),
   appEngineHttpRequest: optional(
-    record({ ...REQUEST_FIELDS, relativeUri: optionalText, appEngineRouting: optional(SAVED_ROUTING, null) }),
+    record({
+      ...REQUEST_FIELDS,
+      relativeUri: optionalText,
+      appEngineRouting: optional(SAVED_ROUTING_SCHEMA, null),
+    }),
     null,
   ),
   scheduleTime: timeMicros,
@@ -71,8 +79,8 @@ export const SAVED_TASK = record({
   dispatchDeadline: optional(duration, null),
   dispatchCount: optionalCount,
   responseCount: optionalCount,
-  firstAttempt: optional(SAVED_ATTEMPT, undefined),
-  lastAttempt: optional(SAVED_ATTEMPT, undefined),
+  firstAttempt: optional(SAVED_ATTEMPT_SCHEMA, undefined),
+  lastAttempt: optional(SAVED_ATTEMPT_SCHEMA, undefined),
   executionCount: optionalCount,
   previousResponse: optional(record({ response: optionalCount, reason: optionalText }), undefined),
   inFlight: optional(bool, false),
@@ -135,20 +143,22 @@ const saveAttempt = ({ scheduleMicros, dispatchMs, responseMs, status }: Attempt
   });
 
 /** Throws a one-line error if this server cannot accept the task. */
-export function taskOf(
-  saved: ReturnType<typeof SAVED_TASK>,
-  place: string,
+export function restoreTask(
+  saved: ReturnType<typeof SAVED_TASK_SCHEMA>,
+  fieldPath: string,
   sequence: number,
   now: number,
   rules: TargetRules,
 ): Task {
   const { name, httpRequest, appEngineHttpRequest, dispatchDeadline, scheduleTime, createTime } = saved;
   if (httpRequest !== null && appEngineHttpRequest !== null) {
-    throw new SavedError(`${place} has httpRequest and appEngineHttpRequest. Expected: only one of them.`);
+    throw new SavedError(
+      `${fieldPath} has httpRequest and appEngineHttpRequest. Expected: only one of them.`,
+    );
   }
   // The schedule time is set afterwards, because a retry may be later than a request is allowed to specify.
   const message = { name, httpRequest, appEngineHttpRequest, dispatchDeadline, scheduleTime: null };
-  const task = checkAtLocation(place, () => createTask(message, name, sequence, createTime, rules));
+  const task = checkAtLocation(fieldPath, () => createTask(message, name, sequence, createTime, rules));
   const dueMs = Math.min(Math.ceil(scheduleTime / 1000), createTime + TASK_TTL_MS);
   return Object.assign(task, {
     scheduleMicros: scheduleTime,
@@ -156,13 +166,13 @@ export function taskOf(
     dispatches: saved.dispatchCount,
     responses: saved.responseCount,
     executions: saved.executionCount,
-    ...(saved.firstAttempt && { first: attemptOf(saved.firstAttempt) }),
-    ...(saved.lastAttempt && { last: attemptOf(saved.lastAttempt) }),
+    ...(saved.firstAttempt && { first: restoreAttempt(saved.firstAttempt) }),
+    ...(saved.lastAttempt && { last: restoreAttempt(saved.lastAttempt) }),
     ...(saved.previousResponse && { previous: saved.previousResponse }),
   });
 }
 
-const attemptOf = (saved: ReturnType<typeof SAVED_ATTEMPT>): AttemptRecord => ({
+const restoreAttempt = (saved: ReturnType<typeof SAVED_ATTEMPT_SCHEMA>): AttemptRecord => ({
   scheduleMicros: saved.scheduleTime,
   dispatchMs: saved.dispatchTime,
   ...(saved.responseTime !== undefined && { responseMs: saved.responseTime }),

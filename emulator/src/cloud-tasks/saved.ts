@@ -11,7 +11,7 @@
  * `stats()` counters are not saved, so a loaded queue starts with a full bucket.
  */
 import type { Clock } from '../clock.ts';
-import type { State } from '../faults/restart.ts';
+import type { ServerState } from '../faults/restart.ts';
 import type { Policies } from '../iam/policies.ts';
 import { POLICY, readPolicy, savePolicy } from '../iam/saved-policy.ts';
 import {
@@ -40,7 +40,7 @@ import { checkQueueName, parseTaskName } from './names.ts';
 import { parseQueueConfig, type QueueConfig } from './queue-config.ts';
 import type { Queue, QueueHistory } from './queue.ts';
 import type { RememberedNames } from './remembered-names.ts';
-import { SAVED_ROUTING, saveRouting, saveTask, SAVED_TASK, taskOf } from './saved-task.ts';
+import { SAVED_ROUTING_SCHEMA, saveRouting, saveTask, SAVED_TASK_SCHEMA, restoreTask } from './saved-task.ts';
 import type { TargetRules } from './target.ts';
 
 export type SavedTasksPorts = Readonly<{
@@ -49,20 +49,20 @@ export type SavedTasksPorts = Readonly<{
   /** The names of recently deleted queues. */
   deletedNames: RememberedNames;
   policies: Policies;
-  open(config: QueueConfig, past: QueueHistory): Queue;
+  open(config: QueueConfig, history: QueueHistory): Queue;
   nextSequence(): number;
   rules: Omit<TargetRules, 'routingOverride'>;
   /** Aborts all requests in flight and ignores their outcomes. */
   dropRequests(): void;
 }>;
 
-const RESERVED_NAMES = longList(record({ name: text, until: timeMs }), 'name');
+const RESERVED_NAMES_SCHEMA = longList(record({ name: text, until: timeMs }), 'name');
 const optionalCount = optional(integerBetween(-1, 2 ** 31 - 1), 0);
 const optionalDuration = optional(duration, null);
 
-const SAVED_QUEUE = record({
+const SAVED_QUEUE_SCHEMA = record({
   name: text,
-  appEngineRoutingOverride: optional(SAVED_ROUTING, null),
+  appEngineRoutingOverride: optional(SAVED_ROUTING_SCHEMA, null),
   rateLimits: optional(
     record({ maxDispatchesPerSecond: optional(number, 0), maxConcurrentDispatches: optionalCount }),
     null,
@@ -79,14 +79,17 @@ const SAVED_QUEUE = record({
   ),
   state: optional(oneOf('RUNNING', 'PAUSED'), 'RUNNING'),
   purgeTime: optional(timeMs, undefined),
-  tasks: longList(SAVED_TASK, 'name'),
-  rememberedTaskNames: RESERVED_NAMES,
+  tasks: longList(SAVED_TASK_SCHEMA, 'name'),
+  rememberedTaskNames: RESERVED_NAMES_SCHEMA,
   iamPolicy: POLICY,
 });
 
-const SAVED_STATE = record({ queues: optional(list(SAVED_QUEUE), []), rememberedQueueNames: RESERVED_NAMES });
+const SAVED_STATE_SCHEMA = record({
+  queues: optional(list(SAVED_QUEUE_SCHEMA), []),
+  rememberedQueueNames: RESERVED_NAMES_SCHEMA,
+});
 
-export function savedTasks(ports: SavedTasksPorts): State {
+export function savedTasks(ports: SavedTasksPorts): ServerState {
   const { queues, deletedNames, policies } = ports;
   return {
     capture: () => ({
@@ -97,7 +100,7 @@ export function savedTasks(ports: SavedTasksPorts): State {
       rememberedQueueNames: saveNames(deletedNames),
     }),
     *prepare(saved) {
-      const state = SAVED_STATE(saved, 'tasks');
+      const state = SAVED_STATE_SCHEMA(saved, 'tasks');
       assertUnique(state.queues, 'tasks.queues', '.name', ({ name }) => name);
       const usedNames = new Set(state.queues.map(({ name }) => name));
       const deleted = yield* readNames(
@@ -106,7 +109,7 @@ export function savedTasks(ports: SavedTasksPorts): State {
         checkQueueName,
       );
       const restoredQueues = yield* mapSteps(state.queues, (queue, i) =>
-        openQueue(queue, `tasks.queues[${i}]`, ports),
+        restoreQueue(queue, `tasks.queues[${i}]`, ports),
       );
       return () => {
         for (const queue of queues.values()) queue.close();
@@ -158,10 +161,14 @@ function saveQueue(queue: Queue): object {
 }
 
 /** Restores a queue and its tasks. The queue sets no timer and dispatches nothing until its first `pump`. */
-function* openQueue(saved: ReturnType<typeof SAVED_QUEUE>, place: string, ports: SavedTasksPorts) {
+function* restoreQueue(
+  saved: ReturnType<typeof SAVED_QUEUE_SCHEMA>,
+  statePath: string,
+  ports: SavedTasksPorts,
+) {
   const { tasks, rememberedTaskNames, state, purgeTime, iamPolicy, ...settings } = saved;
-  checkAtLocation(`${place}.name`, () => checkQueueName(settings.name));
-  const config = checkAtLocation(place, () =>
+  checkAtLocation(`${statePath}.name`, () => checkQueueName(settings.name));
+  const config = checkAtLocation(statePath, () =>
     parseQueueConfig({ ...settings, stackdriverLoggingConfig: null }),
   );
   const checkTaskInQueue = (name: string, fieldPath: string): void => {
@@ -175,22 +182,22 @@ function* openQueue(saved: ReturnType<typeof SAVED_QUEUE>, place: string, ports:
   const liveTasks = queue.tasks;
   yield* tasks((task, fieldPath) => {
     checkTaskInQueue(task.name, `${fieldPath}.name`);
-    queue.add(taskOf(task, fieldPath, ports.nextSequence(), ports.clock.now(), rules));
+    queue.add(restoreTask(task, fieldPath, ports.nextSequence(), ports.clock.now(), rules));
   });
   const names = yield* readNames(rememberedTaskNames, (name) => liveTasks.has(name), checkTaskInQueue);
   yield* forEach(names, ({ name, until }) => queue.remembered.restore(name, until));
-  return { queue, policy: readPolicy(iamPolicy, place) };
+  return { queue, policy: readPolicy(iamPolicy, statePath) };
 }
 
 /** Returns the reserved names, oldest first. A name cannot be both in use and reserved. */
 function* readNames(
   saved: LongList<ReservedName>,
   isUsed: (name: string) => boolean,
-  check: (name: string, place: string) => void,
+  check: (name: string, statePath: string) => void,
 ): Steps<readonly ReservedName[]> {
   const names: ReservedName[] = [];
-  yield* saved(({ name, until }, place) => {
-    const fieldPath = `${place}.name`;
+  yield* saved(({ name, until }, statePath) => {
+    const fieldPath = `${statePath}.name`;
     checkAtLocation(fieldPath, () => check(name, fieldPath));
     if (isUsed(name)) throw invalidValueError(fieldPath, name, 'a name that nothing has now');
     names.push({ name, until });

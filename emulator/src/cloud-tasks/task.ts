@@ -47,7 +47,7 @@ const HOUR_MS = 3_600_000;
 /** "After a task is 31 days old, the task will be deleted" (API reference, CreateQueue). */
 export const TASK_TTL_MS = 31 * 24 * HOUR_MS;
 /** "Schedule time must be no more than 720h in the future" (the service's own message). */
-const MAX_AHEAD_MS = 720 * HOUR_MS;
+const MAX_SCHEDULE_AHEAD_MS = 720 * HOUR_MS;
 /** Default and accepted deadlines (API reference, Task.dispatch_deadline; App Engine: automatic scaling). */
 const DEFAULT_DEADLINE_MS = 600_000;
 const MIN_DEADLINE_MS = 15_000;
@@ -85,7 +85,7 @@ function parseSchedule(message: TaskMessage, now: number): { scheduleMicros: num
   const { seconds, nanos } = parseTimestamp(message.scheduleTime, 'Task.scheduleTime');
   const dueMs = seconds * 1000 + Math.ceil(nanos / 1e6);
   if (dueMs <= now) return immediate;
-  if (dueMs > now + MAX_AHEAD_MS) throw scheduleTooFarError(dueMs);
+  if (dueMs > now + MAX_SCHEDULE_AHEAD_MS) throw scheduleTooFarError(dueMs);
   return { scheduleMicros: seconds * 1e6 + Math.floor(nanos / 1000), dueMs };
 }
 

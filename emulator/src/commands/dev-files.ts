@@ -12,7 +12,7 @@ export type DevFiles = Readonly<{
 }>;
 
 /** Throws if another `dev` is running in this folder. Replaces the files of a `dev` that was killed. */
-export function claimDevFiles(folder: string): DevFiles {
+export function lockAndCreateDevFiles(folder: string): DevFiles {
   const lockFile = join(folder, 'dev.pid');
   const envFile = join(folder, 'dev.env');
   const credentialsFile = join(folder, 'no-credentials.json');

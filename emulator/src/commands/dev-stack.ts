@@ -53,16 +53,16 @@ export async function startDevStack(
 }
 
 /** Bundles the definitions as `deploy` does. Node cannot run every TypeScript file that the bundler accepts. */
-async function withBundledSagas(each: DerivedFunction, config: Config): Promise<DerivedFunction> {
-  if (each.module === undefined) return each;
-  const bundle = await packDefinitions(each.module).catch((error: Error) => {
-    throw new Error(`${config.locate(['functions', each.name, 'module'])}: ${error.message}`, {
+async function withBundledSagas(derivedFunction: DerivedFunction, config: Config): Promise<DerivedFunction> {
+  if (derivedFunction.module === undefined) return derivedFunction;
+  const bundle = await packDefinitions(derivedFunction.module).catch((error: Error) => {
+    throw new Error(`${config.locate(['functions', derivedFunction.name, 'module'])}: ${error.message}`, {
       cause: error,
     });
   });
-  const module = join(createWorkFolder(config), `sagas-${each.name}.mjs`);
+  const module = join(createWorkFolder(config), `sagas-${derivedFunction.name}.mjs`);
   await writeFile(module, bundle);
-  return { ...each, module };
+  return { ...derivedFunction, module };
 }
 
 /** The same subscriptions as in terraform/modules/desk. */

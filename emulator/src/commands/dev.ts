@@ -7,7 +7,7 @@ import { explainBusyPort, runInForeground, type StartedStack } from '../stack/fo
 import { readLogLine, terminalLine } from '../stack/log-line.ts';
 import { DEFAULT_PORT_BASE } from '../stack/services.ts';
 import { portCount } from '../stack/topology.ts';
-import { claimDevFiles } from './dev-files.ts';
+import { lockAndCreateDevFiles } from './dev-files.ts';
 import { startDevStack } from './dev-stack.ts';
 import { devSummary } from './dev-summary.ts';
 import { createWorkFolder } from './work-folder.ts';
@@ -38,7 +38,7 @@ async function start({
 }: DevOptions): Promise<StartedStack> {
   const config = loadConfig(path);
   checkPortBase(portBase, config);
-  const files = claimDevFiles(createWorkFolder(config));
+  const files = lockAndCreateDevFiles(createWorkFolder(config));
   await checkConfig(config);
 
   // If there is a command, standard output is reserved for it.

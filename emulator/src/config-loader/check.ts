@@ -3,7 +3,7 @@ import { statSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { programPath } from '../assets.ts';
 import { policySettings } from '../model/index.js';
-import type { Config, Keys, Problem, Variables } from './config.ts';
+import type { Config, ConfigPath, Problem, Variables } from './config.ts';
 import { deriveTopology } from './derive.ts';
 import type { Subscription } from './topology.ts';
 
@@ -29,9 +29,9 @@ export async function checkConfig(config: Config): Promise<void> {
     // The address of the wake-up queue's target is not known before the function runs.
     const { WAKE_QUEUE: _queue, ...environment } = variables;
     const subscription = subscriptions.find(({ pushTo }) => pushTo === name);
-    for (const problem of checkFunction(kind, environment, windowsOf(subscription))) {
+    for (const problem of checkFunction(kind, environment, subscriptionTimingsOf(subscription))) {
       const [keys = ['env']] = problem.variables
-        .map((variable) => keysOf(config, name, variable))
+        .map((variable) => configPathOfVariable(config, name, variable))
         .filter((each) => each !== undefined);
       problems.push({ keys: ['functions', name, ...keys], text: `${name}: ${problem.text}` });
     }
@@ -44,12 +44,12 @@ export async function checkConfig(config: Config): Promise<void> {
  * Returns the config path, relative to a function, of the setting that defines `variable`. Returns undefined if the
  * file does not set it.
  */
-function keysOf({ functions }: Config, name: string, variable: string): Keys | undefined {
+function configPathOfVariable({ functions }: Config, name: string, variable: string): ConfigPath | undefined {
   if (functions[name]?.env[variable] !== undefined) return ['env', variable];
   return policySettings(functions[name] ?? {}).find((setting) => setting.variable === variable)?.keys;
 }
 
-function windowsOf(subscription: Subscription | undefined): object {
+function subscriptionTimingsOf(subscription: Subscription | undefined): object {
   if (subscription?.retry === undefined) return {};
   return {
     ackDeadlineMs: subscription.ackDeadlineSeconds * 1_000,

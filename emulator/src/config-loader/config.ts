@@ -21,7 +21,7 @@ export type Config = Readonly<{
   /** The absolute path of the file. */
   path: string;
   /** Returns `FILE:LINE` of a key such as `['functions', 'orders-once']`, for error messages. */
-  locate(keys: Keys): string;
+  locate(keys: ConfigPath): string;
   project: string | undefined;
   region: string | undefined;
   topics: Readonly<Record<string, Readonly<{ existing: boolean }>>>;
@@ -34,10 +34,10 @@ export type Config = Readonly<{
   desk: boolean;
 }>;
 
-export type Keys = readonly (string | number)[];
+export type ConfigPath = readonly (string | number)[];
 
 /** A mistake in the file, at the key that has it. */
-export type Problem = Readonly<{ keys: Keys; text: string }>;
+export type Problem = Readonly<{ keys: ConfigPath; text: string }>;
 
 export function withDefaults(file: ConfigFile): Omit<Config, 'path' | 'locate'> {
   const service = file.republisher?.createApp === true && { service: 'default' };

@@ -61,11 +61,15 @@ export function deriveTopology(config: Config, naming: Naming = DEPLOYED_NAMING)
     Object.entries(config.subscribers).map(([name, each]) => [name, deriveSubscriber(name, each, context)]),
   );
   const republisher = deriveRepublisher(Object.values(subscribers), context);
-  const owners = [...functions, ...Object.values(subscribers), ...(republisher ? [republisher] : [])];
+  const deadLetterOwners = [
+    ...functions,
+    ...Object.values(subscribers),
+    ...(republisher ? [republisher] : []),
+  ];
   const subscriptions = [
     ...functions.flatMap(pushSubscriptions),
     ...Object.values(subscribers).flatMap(pullSubscriptions),
-    ...unique(owners.map((owner) => owner.deadLetterTopic)).map((topic) => ({
+    ...unique(deadLetterOwners.map((owner) => owner.deadLetterTopic)).map((topic) => ({
       name: naming.deadLetterSubscription(topic),
       topic,
       ackDeadlineSeconds: 60,
@@ -95,25 +99,25 @@ export function deriveTopology(config: Config, naming: Naming = DEPLOYED_NAMING)
   };
 }
 
-function deriveFunction(name: string, each: FunctionConfig, context: Context): DerivedFunction {
+function deriveFunction(name: string, functionConfig: FunctionConfig, context: Context): DerivedFunction {
   const { config, naming } = context;
-  const { kind, from } = each;
+  const { kind, from } = functionConfig;
   const subscription = naming.pushSubscription(name, from);
   const deadLetterTopic = naming.deadLetterTopic(name);
   const returnTopic = returnTopicOf(name);
-  const env = envVariables(each);
+  const env = envVariables(functionConfig);
   const hasOutbox = env['OUTBOX'] === 'on';
   const isStateless = kind === 'delay' && env['DELAY_LEDGER'] === 'off' && env['DELAY_PAYLOADS'] === 'off';
   return {
     name,
     kind,
     from,
-    targets: targetsOf(each),
-    ...(each.kind === 'saga' && { module: resolve(dirname(config.path), each.module) }),
+    targets: targetsOf(functionConfig),
+    ...(functionConfig.kind === 'saga' && { module: resolve(dirname(config.path), functionConfig.module) }),
     subscription,
     deadLetterTopic,
-    ...((config.desk || usesReturnTopic(each)) && { returnTopic }),
-    ...(each.env['OUTBOX'] === 'on' && { outboxTopics: namedTopics(config) }),
+    ...((config.desk || usesReturnTopic(functionConfig)) && { returnTopic }),
+    ...(functionConfig.env['OUTBOX'] === 'on' && { outboxTopics: namedTopics(config) }),
     swept: kind !== 'dedup' || hasOutbox,
     variables: {
       GOOGLE_CLOUD_PROJECT: context.project,
@@ -121,9 +125,9 @@ function deriveFunction(name: string, each: FunctionConfig, context: Context): D
       SOURCE_SUBSCRIPTION: subscription,
       DEAD_LETTER_TOPIC: deadLetterTopic,
       LOG_EXECUTION_ID: 'true',
-      ...(each.kind === 'saga'
+      ...(functionConfig.kind === 'saga'
         ? { SAGA_TOPIC: from, SAGA_MODULE: `sagas-${name}.js` }
-        : { TARGET_TOPIC: each.to }),
+        : { TARGET_TOPIC: functionConfig.to }),
       ...(kind === 'pipeline' && { SOURCE_TOPIC: from }),
       ...((hasOutbox || !isStateless) && databaseVariables(config)),
       ...(ORDERING_KINDS.includes(kind) && { WAKE_QUEUE: context.wakeQueue }),
@@ -131,9 +135,9 @@ function deriveFunction(name: string, each: FunctionConfig, context: Context): D
         DELAY_QUEUES: context.delayQueue,
         REPUBLISHER_SERVICE: config.republisher.service,
       }),
-      ...(usesReturnTopic(each) && { RETURN_TOPIC: returnTopic, RETURN_SUBSCRIPTION: returnTopic }),
+      ...(usesReturnTopic(functionConfig) && { RETURN_TOPIC: returnTopic, RETURN_SUBSCRIPTION: returnTopic }),
       ...env,
-      ...policyVariables(each),
+      ...policyVariables(functionConfig),
     },
   };
 }
@@ -142,11 +146,15 @@ const returnTopicOf = (owner: string): string => owner + NAME_SUFFIXES.returnTop
 
 function deriveSubscriber(
   name: string,
-  each: SubscriberConfig,
+  subscriberConfig: SubscriberConfig,
   { config, naming }: Context,
 ): DerivedSubscriber {
-  const { topic, ...options } = each;
-  const warnings = chainWarnings(name, { ...each, kind: 'subscriber' }, publishersTo(config, topic));
+  const { topic, ...options } = subscriberConfig;
+  const warnings = chainWarnings(
+    name,
+    { ...subscriberConfig, kind: 'subscriber' },
+    publishersTo(config, topic),
+  );
   return {
     topic,
     subscription: name,
@@ -189,20 +197,23 @@ function deriveRepublisher(
   };
 }
 
-function pushSubscriptions(each: DerivedFunction): Subscription[] {
-  const settings = { pushTo: each.name, ...deliverySettings(each.deadLetterTopic, each.variables) };
-  const { returnTopic } = each;
+function pushSubscriptions(derivedFunction: DerivedFunction): Subscription[] {
+  const settings = {
+    pushTo: derivedFunction.name,
+    ...deliverySettings(derivedFunction.deadLetterTopic, derivedFunction.variables),
+  };
+  const { returnTopic } = derivedFunction;
   return [
-    { name: each.subscription, topic: each.from, ...settings },
+    { name: derivedFunction.subscription, topic: derivedFunction.from, ...settings },
     ...(returnTopic === undefined ? [] : [{ name: returnTopic, topic: returnTopic, ...settings }]),
   ];
 }
 
-function pullSubscriptions(each: DerivedSubscriber): Subscription[] {
-  const settings = deliverySettings(each.deadLetterTopic, {});
+function pullSubscriptions(subscriber: DerivedSubscriber): Subscription[] {
+  const settings = deliverySettings(subscriber.deadLetterTopic, {});
   return [
-    { name: each.subscription, topic: each.topic, ...settings },
-    { name: each.returnSubscription, topic: each.returnTopic, ...settings },
+    { name: subscriber.subscription, topic: subscriber.topic, ...settings },
+    { name: subscriber.returnSubscription, topic: subscriber.returnTopic, ...settings },
   ];
 }
 

@@ -1,6 +1,6 @@
 /** Applies a function's `env:` to the defaults of terraform/modules/policy. */
 import {
-  CLAIMING_KINDS,
+  DEDUPLICATING_KINDS,
   DELAYING_KINDS,
   ENV_KEYS,
   millisecondsOf,
@@ -26,8 +26,9 @@ const defaults = (...names: readonly (keyof typeof ENV_KEYS)[]): Variables =>
   Object.fromEntries(names.map((name) => [name, String(Reflect.get(ENV_KEYS[name], 'default'))]));
 
 /** Whether the republisher sends the function's delayed messages to its return topic. */
-export const usesReturnTopic = (each: FunctionConfig): boolean =>
-  DELAYING_KINDS.includes(each.kind) && POLICY_NAMES.some((policy) => each[policy] !== undefined);
+export const usesReturnTopic = (functionConfig: FunctionConfig): boolean =>
+  DELAYING_KINDS.includes(functionConfig.kind) &&
+  POLICY_NAMES.some((policy) => functionConfig[policy] !== undefined);
 
 /** A process needs 160 MiB without any message, and 5 bytes for each byte in flight. */
 export const maxBytesInFlight = (memoryBytes: number): string =>
@@ -48,7 +49,7 @@ export function envVariables({ kind, env }: FunctionConfig): Variables {
     ...defaults('HANDLER_TIMEOUT'),
     FUNCTION_TIMEOUT: `${timeoutsOf(env).platform}s`,
     MAX_BYTES_IN_FLIGHT: maxBytesInFlight(512 * 2 ** 20),
-    ...(CLAIMING_KINDS.includes(kind) && defaults('DEDUP_LEASE', 'DEDUP_RETENTION')),
+    ...(DEDUPLICATING_KINDS.includes(kind) && defaults('DEDUP_LEASE', 'DEDUP_RETENTION')),
     ...(ORDERING_KINDS.includes(kind) && defaults('ORDER_LEASE')),
     ...(DELAYING_KINDS.includes(kind) && defaults('DELAY_LEDGER', 'DELAY_PAYLOADS')),
     ...(kind === 'saga' && { OUTBOX: 'on' }),

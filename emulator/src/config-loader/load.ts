@@ -8,22 +8,22 @@ import { ruleProblems } from './rules.ts';
 import { schemaProblems } from './validate-schema.ts';
 import { wiringProblems } from './wiring.ts';
 
-const MAX_BYTES = 64 * 1_024;
+const MAX_CONFIG_BYTES = 64 * 1_024;
 const MAX_REPORTED_PROBLEMS = 50;
 
 /** Reads and validates a config file. Throws an error with one `FILE:LINE: PROBLEM` line for each problem. */
 export function loadConfig(path: string = CONFIG_FILE): Config {
   if (path === CONFIG_FILE && !existsSync(path)) throw new InputError(path, undefined, explainMissingFile());
-  const source = toUtf8(readBytes(path, { maxBytes: MAX_BYTES }), path).toString();
+  const source = toUtf8(readBytes(path, { maxBytes: MAX_CONFIG_BYTES }), path).toString();
   const document = parseYamlOrJson(source, path);
   if (document.value === undefined)
     throw new InputError(path, undefined, 'the file is empty. Declare a function or a subscriber');
   const portabilityErrors = portabilityProblems(source, document.value);
   // The validator cannot report on a key that is not valid Unicode.
-  if (/\\ud[89a-f]/i.test(JSON.stringify(document.value))) rejectLines(path, portabilityErrors);
+  if (/\\ud[89a-f]/i.test(JSON.stringify(document.value))) throwIfProblems(path, portabilityErrors);
   const schemaErrors = schemaProblems(document.value);
   const config: Config = {
-    ...withDefaults(validPart(document.value, schemaErrors)),
+    ...withDefaults(omitInvalidEntries(document.value, schemaErrors)),
     path: resolve(path),
     locate: (keys) => `${path}:${document.lineOf(keys)}`,
   };
@@ -31,7 +31,7 @@ export function loadConfig(path: string = CONFIG_FILE): Config {
     .map(({ keys, text }) => ({ line: document.lineOf(keys), text }))
     // Omits other errors on a line with a YAML portability problem, because that problem usually causes them.
     .filter(({ line }) => !portabilityErrors.some((problem) => problem.line === line));
-  rejectLines(path, [...portabilityErrors, ...otherErrors]);
+  throwIfProblems(path, [...portabilityErrors, ...otherErrors]);
   return config;
 }
 
@@ -44,7 +44,7 @@ function explainMissingFile(): string {
 }
 
 /** Omits each section or entry that the schema rejects, so that the remaining checks can run on the rest. */
-function validPart(file: unknown, problems: readonly Problem[]): ConfigFile {
+function omitInvalidEntries(file: unknown, problems: readonly Problem[]): ConfigFile {
   if (problems.some(({ keys }) => keys.length === 0)) return {};
   const valid = structuredClone(file) as Record<string, Record<string, unknown> | undefined>;
   for (const [section = '', entry] of problems.map(({ keys }) => keys)) {
@@ -54,7 +54,7 @@ function validPart(file: unknown, problems: readonly Problem[]): ConfigFile {
   return valid;
 }
 
-function rejectLines(path: string, problems: readonly LineProblem[]): void {
+function throwIfProblems(path: string, problems: readonly LineProblem[]): void {
   const sorted = problems.toSorted((left, right) => left.line - right.line);
   const lines = [...new Set(sorted.map(({ line, text }) => `${path}:${line}: ${text}`))];
   if (lines.length === 0) return;

@@ -1,6 +1,6 @@
 /** Applies the rules and the warnings of the config model to the functions and subscribers of a file. */
 import { chainWarnings, describeFinding, evaluate, fileRules, consumerWarnings } from '../model/index.js';
-import { type Config, type FunctionConfig, type Keys, type Problem, targetsOf } from './config.ts';
+import { type Config, type FunctionConfig, type ConfigPath, type Problem, targetsOf } from './config.ts';
 
 type Consumer = Readonly<{
   section: string;
@@ -24,7 +24,7 @@ const consumersOf = ({ functions, subscribers }: Config): Consumer[] => [
   })),
 ];
 
-const keysOf = ({ section, name }: Consumer, path: string): Keys => [section, name, ...path.split('.')];
+const keysOf = ({ section, name }: Consumer, path: string): ConfigPath => [section, name, ...path.split('.')];
 
 export function ruleProblems(config: Config): Problem[] {
   const rules = fileRules();

@@ -3,7 +3,7 @@ import { createRequire } from 'node:module';
 import { type OutputUnit, type Schema, Validator } from '@cfworker/json-schema';
 import { CONFIG_SCHEMA } from '../assets.ts';
 import { nearest } from '../input/index.js';
-import type { Keys, Problem } from './config.ts';
+import type { ConfigPath, Problem } from './config.ts';
 import { explainUnsettable } from './variables.ts';
 
 const schema = createRequire(import.meta.url)(CONFIG_SCHEMA) as Schema;
@@ -29,14 +29,17 @@ const TYPE_ADVICE: Readonly<Record<string, string>> = {
 export function schemaProblems(file: unknown): Problem[] {
   const { errors } = new Validator(schema, '7', false).validate(file);
   const rules = new Map<string, OutputUnit>();
-  // The validator reports `required` and `additionalProperties` once for each key, but `explain` covers all keys.
+  // The validator reports `required` and `additionalProperties` once for each key, but `explainSchemaError` covers all keys.
   for (const error of errors) rules.set(`${error.instanceLocation} ${error.keywordLocation}`, error);
   return [...rules.values()]
     .filter(({ keyword }) => !WRAPPER_KEYWORDS.has(keyword))
-    .flatMap((error) => explain(error, file));
+    .flatMap((error) => explainSchemaError(error, file));
 }
 
-function explain({ keyword, keywordLocation, instanceLocation }: OutputUnit, file: unknown): Problem[] {
+function explainSchemaError(
+  { keyword, keywordLocation, instanceLocation }: OutputUnit,
+  file: unknown,
+): Problem[] {
   const keys = keysOf(instanceLocation);
   const rule = ruleAt(keysOf(keywordLocation).slice(0, -1));
   const value = keys.reduce(getMember, file);
@@ -54,7 +57,7 @@ function explain({ keyword, keywordLocation, instanceLocation }: OutputUnit, fil
   const subject = keywordLocation.includes('/propertyNames/')
     ? `${formatValue(keys.at(-1))} is not a valid name in ${nameOf(keys.slice(0, -1))}`
     : `${nameOf(keys)} is ${formatValue(value)}`;
-  return [{ keys, text: `${subject}. ${advise(rule, value)}` }];
+  return [{ keys, text: `${subject}. ${adviceFor(rule, value)}` }];
 }
 
 function unknownKeys(value: unknown, { properties = {}, patternProperties = {} }: Schema): string[] {
@@ -64,7 +67,7 @@ function unknownKeys(value: unknown, { properties = {}, patternProperties = {} }
   );
 }
 
-function explainKey(key: string, parent: Keys, rule: Schema): string {
+function explainKey(key: string, parent: ConfigPath, rule: Schema): string {
   const isVariable = parent.at(-1) === 'env';
   const reason = isVariable ? explainUnsettable(key) : undefined;
   if (reason !== undefined) return `${formatValue(key)} cannot be set in ${nameOf(parent)}: ${reason}`;
@@ -78,7 +81,7 @@ function explainKey(key: string, parent: Keys, rule: Schema): string {
   return `unknown ${isVariable ? 'variable' : 'key'} ${formatValue(key)} in ${nameOf(parent)}. ${advice}`;
 }
 
-function advise(rule: Schema, value: unknown): string {
+function adviceFor(rule: Schema, value: unknown): string {
   if (rule.enum === undefined)
     return (rule['errorMessage'] as string | undefined) ?? TYPE_ADVICE[String(rule.type)] ?? '';
   const values = rule.enum.map(String);
@@ -108,7 +111,7 @@ const keysOf = (pointer: string): string[] =>
 const getMember = (value: unknown, key: string): unknown => Reflect.get(value as object, key);
 
 const MAX_VALUE_LENGTH = 60;
-const nameOf = (keys: Keys): string =>
+const nameOf = (keys: ConfigPath): string =>
   keys.map((key) => formatValue(key).replace(/^"([\w-]+)"$/, '$1')).join('.') || 'the file';
 
 function formatValue(value: unknown): string {

@@ -1,7 +1,7 @@
 /** Explains why `env:` rejects some variables that a function reads. */
 import { POLICY_NAMES } from '../model/index.js';
 
-const UNSETTABLE: readonly (readonly [RegExp, string])[] = [
+const UNSETTABLE_VARIABLES: readonly (readonly [RegExp, string])[] = [
   [/^(?:SOURCE_|TARGET_TOPIC$|SAGA_)/, 'it is derived from the keys from, to and module'],
   [/^(?:FIRESTORE_DATABASE|COLLECTION_PREFIX)$/, 'it is derived from the top-level key database'],
   [/^(?:GOOGLE_CLOUD_PROJECT|TASKS_LOCATION)$/, 'it is derived from the top-level keys project and region'],
@@ -26,4 +26,4 @@ const UNSETTABLE: readonly (readonly [RegExp, string])[] = [
 
 /** Returns why a known variable cannot be set, or undefined if the name is not such a variable. */
 export const explainUnsettable = (name: string): string | undefined =>
-  UNSETTABLE.find(([pattern]) => pattern.test(name))?.[1];
+  UNSETTABLE_VARIABLES.find(([pattern]) => pattern.test(name))?.[1];

@@ -1,6 +1,6 @@
 /** Finds mistakes that involve several keys of a config file. */
 import { NAME_SUFFIXES, ORDERING_KINDS, RESERVED_NAMES } from '../model/index.js';
-import { type Config, type FunctionConfig, type Keys, type Problem, targetsOf } from './config.ts';
+import { type Config, type FunctionConfig, type ConfigPath, type Problem, targetsOf } from './config.ts';
 import { deriveTopology } from './derive.ts';
 
 export const wiringProblems = (config: Config): Problem[] => [
@@ -54,7 +54,11 @@ function* findNameCollisions(config: Config): Generator<Problem> {
   }
 }
 
-function* topicMentions({ topics, functions, subscribers }: Config): Generator<readonly [Keys, string]> {
+function* topicMentions({
+  topics,
+  functions,
+  subscribers,
+}: Config): Generator<readonly [ConfigPath, string]> {
   for (const topic of Object.keys(topics)) yield [['topics', topic], topic];
   for (const [name, each] of Object.entries(functions)) {
     yield [['functions', name, 'from'], each.from];

@@ -26,7 +26,7 @@ type Session = Readonly<{
 type PingState = { session: Session; acts: (() => void)[]; pinging: boolean };
 
 /** The number of event loop turns that @grpc/grpc-js needs to write a reply and its trailers. */
-const REPLY_TURNS = 3;
+const REPLY_EVENT_LOOP_TURNS = 3;
 /** The timeout for a client that does not acknowledge the PING, because it is stopped or disconnecting. */
 const PING_TIMEOUT_MS = 100;
 
@@ -46,7 +46,7 @@ export function createAfterReply(server: Server): AfterReply {
 
   function ping(pingState: PingState): void {
     pingState.pinging = true;
-    afterTurns(REPLY_TURNS, () => {
+    afterEventLoopTurns(REPLY_EVENT_LOOP_TURNS, () => {
       const callbacks = pingState.acts.splice(0);
       const timeout = setTimeout(() => done(), PING_TIMEOUT_MS);
       let isFinished = false;
@@ -64,12 +64,12 @@ export function createAfterReply(server: Server): AfterReply {
 
   return (peer, callback) => {
     const pingState = connections.get(peer);
-    if (pingState === undefined) return afterTurns(REPLY_TURNS, callback);
+    if (pingState === undefined) return afterEventLoopTurns(REPLY_EVENT_LOOP_TURNS, callback);
     pingState.acts.push(callback);
     if (!pingState.pinging) ping(pingState);
   };
 }
 
-function afterTurns(turns: number, callback: () => void): void {
-  setImmediate(() => (turns > 1 ? afterTurns(turns - 1, callback) : callback()));
+function afterEventLoopTurns(turns: number, callback: () => void): void {
+  setImmediate(() => (turns > 1 ? afterEventLoopTurns(turns - 1, callback) : callback()));
 }

@@ -10,7 +10,7 @@ import {
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
 import { type AfterReply, createAfterReply } from './after-reply.ts';
-import { boundDeadlines, onCall } from './grpc-timeout.ts';
+import { capCallDeadlines, onCall } from './grpc-timeout.ts';
 import { detectProtocol, restServer } from './http.ts';
 import type { Definition, Rpc } from './protos.ts';
 import { type RestHandler, createRestGateway } from './rest.ts';
@@ -57,12 +57,12 @@ export type ServeOptions = Readonly<{
   emulatorPaths?: RestHandler;
 }>;
 
-/** `name` is a method name such as `CreateTopic`. `cut` destroys a peer's connection. */
+/** `name` is a method name such as `CreateTopic`. `dropConnection` destroys a peer's connection. */
 export type Intercept = (
   name: string,
   definition: Rpc,
   handler: UntypedHandleCall,
-  cut: (peer: string) => void,
+  dropConnection: (peer: string) => void,
 ) => UntypedHandleCall;
 
 /**
@@ -81,7 +81,7 @@ export async function serve(
     'grpc.max_send_message_length': MAX_RESPONSE_BYTES,
   });
   const sockets = new Map<string, Socket>();
-  const cut = (peer: string): void => void sockets.get(peer)?.destroy();
+  const dropConnection = (peer: string): void => void sockets.get(peer)?.destroy();
   const unimplementedCounter = countUnimplemented();
   const implemented = new Set<string>();
   for (const [definition, implementation] of services) {
@@ -92,12 +92,12 @@ export async function serve(
       implemented.add(method.path);
       const countingHandler = unimplementedCounter.watched(method.path, method, handler);
       handlers[name] =
-        intercept === undefined ? countingHandler : intercept(name, method, countingHandler, cut);
+        intercept === undefined ? countingHandler : intercept(name, method, countingHandler, dropConnection);
     }
     server.addService(withUnknownFieldCheck(definition), handlers);
   }
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
-  boundDeadlines(server);
+  capCallDeadlines(server);
   const afterReply = createAfterReply(server);
   onCall(server, ({ ':path': path }) => {
     if (typeof path === 'string' && !implemented.has(path)) unimplementedCounter.count(methodOf(path));

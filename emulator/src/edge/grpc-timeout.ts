@@ -26,7 +26,7 @@ export function boundedTimeout(value: string): string {
 }
 
 /** Caps the deadline of every later call to the server. Throws like `onCall`. */
-export function boundDeadlines(server: Server): void {
+export function capCallDeadlines(server: Server): void {
   onCall(server, (headers) => {
     const timeout = headers['grpc-timeout'];
     if (typeof timeout === 'string') headers['grpc-timeout'] = boundedTimeout(timeout);

@@ -15,15 +15,15 @@ import { invalidArgument, notFound } from './status.ts';
 export const MAX_BODY_BYTES = 16 * 1024 * 1024;
 
 /** The start of the HTTP/2 client preface (RFC 9113, 3.4). No HTTP/1 method starts with it. */
-const PREFACE = 'PRI';
+const HTTP2_PREFACE_START = 'PRI';
 
 /** Peeks at a connection's first bytes and reports whether the client uses HTTP/2. */
 export function detectProtocol(socket: Socket, onDetected: (isHttp2: boolean) => void): void {
   const peek = (): void => {
-    const firstBytes = socket.read(PREFACE.length) as Buffer | null;
+    const firstBytes = socket.read(HTTP2_PREFACE_START.length) as Buffer | null;
     if (firstBytes === null) return;
     socket.off('readable', peek).unshift(firstBytes);
-    onDetected(firstBytes.toString('latin1') === PREFACE);
+    onDetected(firstBytes.toString('latin1') === HTTP2_PREFACE_START);
   };
   socket.on('readable', peek).on('error', () => socket.destroy());
 }

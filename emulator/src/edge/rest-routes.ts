@@ -10,7 +10,7 @@ export type Route = Readonly<{
   body: HttpRule['body'];
 }>;
 
-const VARIABLE = /\{([a-z_.]+)(?:=([^}]+))?\}/g;
+const PATH_VARIABLE_PATTERN = /\{([a-z_.]+)(?:=([^}]+))?\}/g;
 
 /** Pub/Sub also accepts GET for IAM policies. That binding is in its service configuration, not in a proto. */
 const EXTRA_BINDINGS: Readonly<Record<string, HttpRule>> = {
@@ -23,7 +23,7 @@ const EXTRA_BINDINGS: Readonly<Record<string, HttpRule>> = {
 
 /** Returns the field paths in a template, such as `queue.name`. */
 export const variablesOf = (template: string): readonly string[] =>
-  [...template.matchAll(VARIABLE)].map(([, field = '']) => camelCase(field));
+  [...template.matchAll(PATH_VARIABLE_PATTERN)].map(([, field = '']) => camelCase(field));
 
 /** Returns a router, which returns undefined if no method matches. Client-streaming methods have no REST route. */
 export function createRouter(definition: Definition): (method: string, path: string) => Route | undefined {
@@ -58,7 +58,10 @@ const WILDCARDS: Readonly<Record<string, string>> = {
 };
 
 function patternOf(template: string): RegExp {
-  const grouped = template.replace(VARIABLE, (_all, _field, segments?: string) => `(${segments ?? '*'})`);
+  const grouped = template.replace(
+    PATH_VARIABLE_PATTERN,
+    (_all, _field, segments?: string) => `(${segments ?? '*'})`,
+  );
   return new RegExp(
     `^${grouped.replace(/\/\*\/\*\*|\/?\*\*|\*/g, (wildcard) => WILDCARDS[wildcard] ?? '')}$`,
   );

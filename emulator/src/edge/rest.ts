@@ -47,7 +47,7 @@ export function createRestGateway(address: string, definition: Definition): Rest
     if (route === undefined) return undefined;
     try {
       const parameters = new URLSearchParams(query);
-      const enumsAsInts = wantsInts(parameters.get('alt') ?? parameters.get('$alt') ?? 'json');
+      const enumsAsInts = requestsNumericEnums(parameters.get('alt') ?? parameters.get('$alt') ?? 'json');
       const request = fromJson(route.rpc.request, requestOf(route, parameters, body));
       client ??= createGrpcClient(address, definition, CALL_TIMEOUT_MS);
       const reply = await client.call(route.name, request);
@@ -63,7 +63,7 @@ export function createRestGateway(address: string, definition: Definition): Rest
 }
 
 /** Google's own clients request enums as numbers. */
-function wantsInts(alt: string): boolean {
+function requestsNumericEnums(alt: string): boolean {
   if (alt === 'json' || alt === 'json;enum-encoding=int') return alt !== 'json';
   throw invalidArgument(
     `The parameter alt is ${JSON.stringify(alt)}; accepted are json and json;enum-encoding=int.`,

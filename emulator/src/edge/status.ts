@@ -10,7 +10,7 @@ const MAX_UNTRUNCATED_BYTES = 8_000;
  * Makes a message that quotes request data safe to send in a status. A truncated quote may contain half of a surrogate
  * pair, which would make @grpc/grpc-js throw and crash the process.
  */
-export const fitForHeader = (text: string): string =>
+export const toSafeStatusMessage = (text: string): string =>
   (text.length > MAX_CHARACTERS && Buffer.byteLength(text) > MAX_UNTRUNCATED_BYTES
     ? `${text.slice(0, MAX_CHARACTERS)}…`
     : text
@@ -20,7 +20,7 @@ export const fitForHeader = (text: string): string =>
 export class StatusError extends Error {
   readonly code: number;
   constructor(code: number, message: string) {
-    super(fitForHeader(message));
+    super(toSafeStatusMessage(message));
     this.name = 'StatusError';
     this.code = code;
   }

@@ -87,7 +87,7 @@ export function createFaults({ log = () => {} }: Readonly<{ log?: (line: string)
   const records = createFaultLog();
   let caller: Caller | undefined;
   let plan = EMPTY_PLAN;
-  let fired: number[] = [];
+  let fireCounts: number[] = [];
   let rulesByMethod = new Map<string, readonly CompiledRule[]>();
   let counters = new Map<string, Counter>();
 
@@ -98,7 +98,7 @@ export function createFaults({ log = () => {} }: Readonly<{ log?: (line: string)
       throw new PlanError(`${problem}, but no caller is attached. Call faults.attachCaller({ kill }) first.`);
     }
     plan = next;
-    fired = next.rules.map(() => 0);
+    fireCounts = next.rules.map(() => 0);
     rulesByMethod = groupByMethod(next.rules);
     counters = new Map();
     records.clear();
@@ -129,7 +129,7 @@ export function createFaults({ log = () => {} }: Readonly<{ log?: (line: string)
     set: (value) => activatePlan(parsePlan(value)),
     clear: () => activatePlan(EMPTY_PLAN),
     plan: () => plan,
-    fired: () => fired,
+    fired: () => fireCounts,
     log: records.all,
     dropped: records.dropped,
     async restart(service, spec) {
@@ -187,7 +187,7 @@ export function createFaults({ log = () => {} }: Readonly<{ log?: (line: string)
         });
         if (skipped !== undefined) return undefined;
         ruleState.fired += 1;
-        fired[index] = (fired[index] ?? 0) + 1;
+        fireCounts[index] = (fireCounts[index] ?? 0) + 1;
         return { action, rule: index, n };
       }
       return undefined;

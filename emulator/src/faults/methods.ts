@@ -87,7 +87,7 @@ const ACTION_FIELDS: Readonly<Record<MethodKind, Readonly<Partial<Record<ActionT
   };
 
 /** Returns the action's allowed fields for this method, or undefined if the method does not support the action. */
-export function fieldsOf({ kind, also }: Method, type: ActionType): readonly string[] | undefined {
+export function allowedActionFields({ kind, also }: Method, type: ActionType): readonly string[] | undefined {
   return also === type ? [] : ACTION_FIELDS[kind][type];
 }
 

@@ -41,22 +41,32 @@ export type OutgoingPorts<Outcome> = Readonly<{
 }>;
 
 export function createOutgoingFaults<Outcome>(ports: OutgoingPorts<Outcome>): OutgoingFaults<Outcome> {
-  const { faults, clock, service, method, answered, broken, lost, duplicateTimeoutMs: copyLimitMs } = ports;
+  const {
+    faults,
+    clock,
+    service,
+    method,
+    answered,
+    broken,
+    lost,
+    duplicateTimeoutMs: getDuplicateTimeoutMs,
+  } = ports;
   const brokenResult = (): Outcome => broken('the connection was broken by the faults');
   const delayedRequests = new Set<Abort>();
   const duplicates = new Set<Abort>();
 
   function sendDuplicate(send: Send<Outcome>): void {
-    const end = (): void => {
+    const cleanUp = (): void => {
       duplicates.delete(abort);
-      cancel();
+      cancelTimeout();
     };
-    const stop = send(end);
+    const abortRequest = send(cleanUp);
     const abort = (): void => {
-      end();
-      stop();
+      cleanUp();
+      abortRequest();
     };
-    const cancel = copyLimitMs === undefined ? () => {} : clock.after(copyLimitMs(), abort);
+    const cancelTimeout =
+      getDuplicateTimeoutMs === undefined ? () => {} : clock.after(getDuplicateTimeoutMs(), abort);
     duplicates.add(abort);
   }
 

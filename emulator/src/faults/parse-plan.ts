@@ -11,10 +11,10 @@ import {
   rejectUnknownFields,
   PlanError,
   planError,
-  text,
+  expectNonEmptyString,
   expectInteger,
 } from './validators.ts';
-import { actionsOf, fieldsOf, isRpc, type Method, methodsOf } from './methods.ts';
+import { actionsOf, allowedActionFields, isRpc, type Method, methodsOf } from './methods.ts';
 import {
   type Action,
   type ActionType,
@@ -45,7 +45,7 @@ const ACTION_TYPES: readonly ActionType[] = [
   'reorder',
   'restart',
 ];
-const CODES = Object.keys(status).filter((name) => /^[A-Z_]+$/.test(name) && name !== 'OK');
+const GRPC_ERROR_CODE_NAMES = Object.keys(status).filter((name) => /^[A-Z_]+$/.test(name) && name !== 'OK');
 
 /** Throws a one-line PlanError if the plan is invalid. */
 export function parsePlan(value: unknown): Plan {
@@ -83,7 +83,7 @@ function parseRule(fieldPath: string, value: unknown): Rule {
   return {
     service,
     method,
-    resource: text(`${fieldPath}.resource`, rule['resource'] ?? '*'),
+    resource: expectNonEmptyString(`${fieldPath}.resource`, rule['resource'] ?? '*'),
     ...(nth !== undefined && { nth: parseNth(`${fieldPath}.nth`, nth) }),
     ...(share !== undefined && { share: parseShare(`${fieldPath}.share`, share) }),
     ...(times !== undefined && { times: expectInteger(`${fieldPath}.times`, times, 1, MAX_COUNT) }),
@@ -125,7 +125,7 @@ function assertMethodSupports(
   fields: Json,
 ): void {
   const methodInfo = methodsOf(service)[method];
-  const allowedFields = methodInfo && fieldsOf(methodInfo, type);
+  const allowedFields = methodInfo && allowedActionFields(methodInfo, type);
   if (methodInfo === undefined || allowedFields === undefined) {
     const supportedActions = methodInfo === undefined ? [] : actionsOf(methodInfo);
     throw planError(
@@ -141,11 +141,13 @@ function assertMethodSupports(
 function assertSomeRpcSupports(fieldPath: string, service: Service, type: ActionType, fields: Json): void {
   const allMethods = Object.entries(methodsOf(service));
   if (allMethods.some(([, method]) => isRpc(method) && supportsAllFields(method, type, fields))) return;
-  const supportingMethods = allMethods.filter(([, method]) => fieldsOf(method, type) !== undefined);
+  const supportingMethods = allMethods.filter(
+    ([, method]) => allowedActionFields(method, type) !== undefined,
+  );
   const rpcs = supportingMethods.filter(([, method]) => isRpc(method));
   if (rpcs.length > 0) {
     rejectUnknownFields(fieldPath, fields, [
-      ...new Set(rpcs.flatMap(([, method]) => fieldsOf(method, type) ?? [])),
+      ...new Set(rpcs.flatMap(([, method]) => allowedActionFields(method, type) ?? [])),
     ]);
     throw new PlanError(
       `${fieldPath} has fields that no single method supports. Name a method instead of "*".`,
@@ -160,7 +162,7 @@ function assertSomeRpcSupports(fieldPath: string, service: Service, type: Action
 }
 
 function supportsAllFields(method: Method, type: ActionType, fields: object): boolean {
-  const allowedFields = fieldsOf(method, type);
+  const allowedFields = allowedActionFields(method, type);
   return allowedFields !== undefined && Object.keys(fields).every((field) => allowedFields.includes(field));
 }
 
@@ -172,14 +174,16 @@ export function rpcSupportsAction(method: Method, { type, ...fields }: Action): 
 function parseActionFields(fieldPath: string, type: ActionType, fields: Json): Action {
   const pathOfField = (name: string): string => `${fieldPath}.${name}`;
   const code = fields['code'] !== undefined && {
-    code: expectOneOf(pathOfField('code'), fields['code'], CODES),
+    code: expectOneOf(pathOfField('code'), fields['code'], GRPC_ERROR_CODE_NAMES),
   };
   switch (type) {
     case 'fail':
       return {
         type,
         ...code,
-        ...(fields['message'] !== undefined && { message: text(pathOfField('message'), fields['message']) }),
+        ...(fields['message'] !== undefined && {
+          message: expectNonEmptyString(pathOfField('message'), fields['message']),
+        }),
         ...(fields['status'] !== undefined && {
           status: expectInteger(pathOfField('status'), fields['status'], 300, 599),
         }),

@@ -49,4 +49,4 @@ export type Rule = Readonly<{
 export type Plan = Readonly<{ seed: number; rules: readonly Rule[] }>;
 
 /** The default limit, in milliseconds, on how long a reordered message waits for later messages. */
-export const REORDER_AT_MOST_MS = 1_000;
+export const DEFAULT_MAX_REORDER_WAIT_MS = 1_000;

@@ -21,12 +21,13 @@ import type { RestartSpec, Service } from './plan.ts';
  * returns a function that installs the state, which cannot fail and does no work per message, document or task.
  * Discarding that function leaves no timer behind.
  */
-export type State = Readonly<{ capture(): object; prepare(saved: unknown): Steps<() => void> }>;
+export type ServerState = Readonly<{ capture(): object; prepare(saved: unknown): Steps<() => void> }>;
 
 /**
  * The server's externally visible state. `detach` stops further restart faults, and a server that is down stays down.
  */
-export type Restartable = State & Readonly<{ save(): object; load(saved: unknown): void; detach(): void }>;
+export type Restartable = ServerState &
+  Readonly<{ save(): object; load(saved: unknown): void; detach(): void }>;
 
 type Outage = {
   /** The state to restore when the outage ends. */
@@ -44,7 +45,7 @@ export function makeRestartable(
   service: Service,
   clock: Clock,
   server: Pick<GrpcServer, 'down' | 'up' | 'isDown'>,
-  state: State,
+  state: ServerState,
   log: (line: string) => void,
 ): Restartable {
   const load = (saved: unknown): void => runAtOnce(state.prepare(saved))();
@@ -54,7 +55,7 @@ export function makeRestartable(
   let outage: Outage | undefined;
   let closed = false;
 
-  async function comeUp({ kept }: Outage): Promise<void> {
+  async function restoreAndListen({ kept }: Outage): Promise<void> {
     if (closed) return;
     load(kept);
     outage = undefined;
@@ -65,12 +66,12 @@ export function makeRestartable(
   function endOutage(currentOutage: Outage): Promise<void> {
     currentOutage.cancel();
     currentOutage.over ??= currentOutage.isDown
-      ? comeUp(currentOutage)
-      : currentOutage.down.then(() => comeUp(currentOutage));
+      ? restoreAndListen(currentOutage)
+      : currentOutage.down.then(() => restoreAndListen(currentOutage));
     return currentOutage.over;
   }
 
-  const target: FaultTarget = {
+  const faultTarget: FaultTarget = {
     clock,
     async restart({ state: statePolicy, downMs }: RestartSpec) {
       if (outage !== undefined) throw new PlanError(`service is "${service}", which is down`);
@@ -96,13 +97,13 @@ export function makeRestartable(
     // Without an outage, the server may still be down because its port was in use.
     up: () => (outage === undefined ? server.up() : endOutage(outage)),
   };
-  const detach = faults.attach(service, target);
-  const prepare: State['prepare'] = function* (saved) {
-    const apply = yield* state.prepare(saved);
+  const detach = faults.attach(service, faultTarget);
+  const prepare: ServerState['prepare'] = function* (saved) {
+    const installState = yield* state.prepare(saved);
     return () => {
       // The server may have been closed while the state was built.
       if (closed) return;
-      apply();
+      installState();
       if (outage === undefined) return;
       outage.kept = save();
       load(emptyState);

@@ -26,7 +26,7 @@ type Stream = ServerWritableStream<unknown, unknown>;
 type Duplex = ServerDuplexStream<unknown, unknown>;
 
 /** Returns a reason if the real service never has this fault on such a call. */
-export type SkipCall = (action: Action, resource: string) => string | undefined;
+export type GetSkipReason = (action: Action, resource: string) => string | undefined;
 
 type MethodContext = Readonly<{
   faults: Faults;
@@ -37,17 +37,17 @@ type MethodContext = Readonly<{
   decide: (request: unknown) => Fault | undefined;
 }>;
 
-export function rpcFaults(faults: Faults, service: Service, skip?: SkipCall): Intercept {
-  return (name, rpc, handler, cut) => {
+export function rpcFaults(faults: Faults, service: Service, skip?: GetSkipReason): Intercept {
+  return (name, rpc, handler, dropConnection) => {
     const { requestStream, responseStream } = rpc;
     const method = rpcMethod(name, rpc);
     const decide = (request: unknown): Fault | undefined => {
       const resource = resourceOf(method, request);
       return faults.decide(service, name, resource, skip && { skip: (action) => skip(action, resource) });
     };
-    const context: MethodContext = { faults, service, name, method, cut, decide };
-    if (requestStream) return duplex(context, handler);
-    return responseStream ? serverStream(context, handler) : unary(context, handler);
+    const context: MethodContext = { faults, service, name, method, cut: dropConnection, decide };
+    if (requestStream) return wrapDuplexHandler(context, handler);
+    return responseStream ? wrapServerStreamHandler(context, handler) : wrapUnaryHandler(context, handler);
   };
 }
 
@@ -55,7 +55,7 @@ export function rpcFaults(faults: Faults, service: Service, skip?: SkipCall): In
 function withFault(
   { faults, service, name, method, decide }: MethodContext,
   request: unknown,
-  proceed: (fault: Fault | undefined, applied?: CallVerdict['applied']) => void,
+  proceed: (fault: Fault | undefined, onApplied?: CallVerdict['applied']) => void,
 ): void {
   const faultFromRules = (): Fault | undefined =>
     faults.concern(service, name) ? decide(request) : undefined;
@@ -70,10 +70,10 @@ function withFault(
 }
 
 const withStatusReport =
-  (handler: UnaryHandler, applied: (status: string) => void): UnaryHandler =>
+  (handler: UnaryHandler, onApplied: (status: string) => void): UnaryHandler =>
   (call, callback) =>
     handler(call, (error, ...response) => {
-      applied(status[error ? (error.code ?? status.UNKNOWN) : status.OK]);
+      onApplied(status[error ? (error.code ?? status.UNKNOWN) : status.OK]);
       callback(error, ...response);
     });
 
@@ -81,14 +81,14 @@ function killCaller({ faults }: MethodContext, onKilled: () => void): void {
   void Promise.resolve(faults.caller()?.kill()).then(onKilled, onKilled);
 }
 
-function unary(context: MethodContext, originalHandler: UntypedHandleCall): UntypedHandleCall {
+function wrapUnaryHandler(context: MethodContext, originalHandler: UntypedHandleCall): UntypedHandleCall {
   const handler = originalHandler as UnaryHandler;
   return (call: UnaryCall, callback: sendUnaryData<unknown>): void =>
-    withFault(context, call.request, (fault, applied) =>
+    withFault(context, call.request, (fault, onApplied) =>
       applyUnaryFault(
         context,
         fault,
-        applied === undefined ? handler : withStatusReport(handler, applied),
+        onApplied === undefined ? handler : withStatusReport(handler, onApplied),
         call,
         callback,
       ),
@@ -135,7 +135,10 @@ function applyUnaryFault(
   }
 }
 
-function serverStream(context: MethodContext, originalHandler: UntypedHandleCall): UntypedHandleCall {
+function wrapServerStreamHandler(
+  context: MethodContext,
+  originalHandler: UntypedHandleCall,
+): UntypedHandleCall {
   const handler = originalHandler as (call: Stream) => void;
   return (call: Stream): void =>
     withFault(context, call.request, (fault) => {
@@ -145,7 +148,7 @@ function serverStream(context: MethodContext, originalHandler: UntypedHandleCall
 }
 
 /** The stream's resource is named in its first request, which reaches the handler after the fault is decided. */
-function duplex(context: MethodContext, originalHandler: UntypedHandleCall): UntypedHandleCall {
+function wrapDuplexHandler(context: MethodContext, originalHandler: UntypedHandleCall): UntypedHandleCall {
   const { faults, service, name, decide } = context;
   const handler = originalHandler as (call: Duplex) => void;
   return (call: Duplex): void => {

@@ -42,7 +42,7 @@ export function expectArray(fieldPath: string, value: unknown, maxLength: number
     : planError(fieldPath, value, 'an array');
 }
 
-export function text(fieldPath: string, value: unknown): string {
+export function expectNonEmptyString(fieldPath: string, value: unknown): string {
   if (typeof value === 'string' && value !== '') return value;
   throw planError(fieldPath, value, 'a string');
 }

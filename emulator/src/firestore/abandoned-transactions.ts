@@ -14,8 +14,8 @@ export type AbandonedTransactionTracker = Readonly<{
 
 export type TrackedCall = Readonly<{ peer: string; method: string; request: unknown }>;
 
-const GRACE_MS = 1_000;
-const ENDING_METHODS = /\/(Commit|Rollback)$/;
+const DISCONNECT_GRACE_MS = 1_000;
+const TRANSACTION_ENDING_METHODS = /\/(Commit|Rollback)$/;
 
 type TransactionUse = Readonly<{ peer: string; database: string; transaction: Uint8Array }>;
 
@@ -51,14 +51,14 @@ export function trackAbandonedTransactions(
         recordUse(call, transactionIn(Array.isArray(response) ? response[0] : response));
         return response;
       } finally {
-        if (transactionId !== undefined && ENDING_METHODS.test(call.method))
+        if (transactionId !== undefined && TRANSACTION_ENDING_METHODS.test(call.method))
           lastUses.delete(keyOf(transactionId));
       }
     },
     disconnected(peer) {
       const orphanedUses = [...lastUses].filter(([, use]) => use.peer === peer);
       if (orphanedUses.length === 0) return;
-      const cancel = clock.after(GRACE_MS, () => {
+      const cancel = clock.after(DISCONNECT_GRACE_MS, () => {
         timers.delete(cancel);
         // A transaction that was used again on another connection has a new entry and is kept.
         for (const [key, use] of orphanedUses) if (lastUses.get(key) === use) rollBackAbandoned(key, use);

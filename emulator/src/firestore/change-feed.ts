@@ -26,7 +26,7 @@ export type ChangeFeed = Readonly<{
   /** Reports that all documents were removed. */
   cleared(): void;
   /** Calls `notify` asynchronously after a matching change. Watchers that share a `notify` function cause one call. */
-  watch(interest: WatchTarget, notify: () => void): Watcher;
+  watch(watchTarget: WatchTarget, notify: () => void): Watcher;
   /** Distributes the pending changes to the watchers, so that `isTouched` reflects every commit so far. */
   settle(): void;
   watched(): number;
@@ -68,9 +68,9 @@ export function createChangeFeed(): ChangeFeed {
   }
 
   function settle(): void {
-    const touched = pendingChanges;
+    const changedDocuments = pendingChanges;
     pendingChanges = new Map();
-    for (const [fullName, changed] of touched) {
+    for (const [fullName, changed] of changedDocuments) {
       for (const entry of watchersOf(changed.name)) {
         if (!entry.touched.has(fullName)) entry.touched.set(fullName, changed);
         pendingNotifications.add(entry.notify);
@@ -103,23 +103,28 @@ export function createChangeFeed(): ChangeFeed {
       }
       if (pendingNotifications.size > 0) schedule();
     },
-    watch(interest, notify) {
-      const entry: WatcherEntry = { interest, notify, touched: new Map(), isEverythingChanged: false };
-      const watcherSets = watcherSetsFor(interest, watchersByKey, multiCollectionWatchers);
+    watch(watchTarget, notify) {
+      const entry: WatcherEntry = {
+        interest: watchTarget,
+        notify,
+        touched: new Map(),
+        isEverythingChanged: false,
+      };
+      const watcherSets = watcherSetsFor(watchTarget, watchersByKey, multiCollectionWatchers);
       entries.add(entry);
       for (const watcherSet of watcherSets) watcherSet.add(entry);
       return {
         take() {
-          const touched = entry.isEverythingChanged ? undefined : entry.touched;
+          const changedDocuments = entry.isEverythingChanged ? undefined : entry.touched;
           entry.touched = new Map();
           entry.isEverythingChanged = false;
-          return touched;
+          return changedDocuments;
         },
         isTouched: () => entry.isEverythingChanged || entry.touched.size > 0,
         end() {
           entries.delete(entry);
           multiCollectionWatchers.delete(entry);
-          for (const key of keysOf(interest)) {
+          for (const key of keysOf(watchTarget)) {
             const watcherSet = watchersByKey.get(key);
             watcherSet?.delete(entry);
             if (watcherSet?.size === 0) watchersByKey.delete(key);
@@ -136,17 +141,17 @@ export function createChangeFeed(): ChangeFeed {
  * Document names and collection paths cannot collide as keys: a full name starts with `projects/` and contains
  * `/documents/`, and a collection path has an odd number of segments.
  */
-function keysOf(interest: WatchTarget): readonly string[] {
-  if ('documents' in interest) return [...interest.documents];
-  return isOneCollection(interest.scope) ? [collectionOf(interest.scope)] : [];
+function keysOf(watchTarget: WatchTarget): readonly string[] {
+  if ('documents' in watchTarget) return [...watchTarget.documents];
+  return isOneCollection(watchTarget.scope) ? [collectionOf(watchTarget.scope)] : [];
 }
 
 function watcherSetsFor(
-  interest: WatchTarget,
+  watchTarget: WatchTarget,
   watchersByKey: Map<string, Set<WatcherEntry>>,
   multiCollectionWatchers: Set<WatcherEntry>,
 ): readonly Set<WatcherEntry>[] {
-  const keys = keysOf(interest);
+  const keys = keysOf(watchTarget);
   if (keys.length === 0) return [multiCollectionWatchers];
   return keys.map((key) => {
     const watcherSet = watchersByKey.get(key) ?? new Set();

@@ -15,16 +15,16 @@ import { createHistory } from './history.ts';
 import { parseDefinitions } from './index-definitions.ts';
 import { indexEntryCheck } from './index-entry-limits.ts';
 import type { Index } from './indexes.ts';
-import type { Attempt, Owner } from './lock-types.ts';
+import type { LockAttempt, LockOwner } from './lock-types.ts';
 import { lockTable } from './locks.ts';
 import type { Query } from './query.ts';
-import { alters, overlap, type QueryRange, indexRangesOf } from './query-run.ts';
+import { changeAltersResult, overlap, type QueryRange, indexRangesOf } from './query-run.ts';
 import type { ReadOperation, ConsistencySelector } from './reading.ts';
 import { databaseTime, type Microseconds } from './time.ts';
 import { type Transaction, type TransactionOptions, transactions } from './transactions.ts';
 import { type Plan, parseWrite, planWrites, type WireWrite } from './writes.ts';
 
-type ReadResult<T> = Readonly<{
+type TimedReadResult<T> = Readonly<{
   result: T;
   readTime: Microseconds;
   /** The transaction that this read began. */
@@ -45,9 +45,9 @@ export type DatabaseStats = Readonly<{
 export type Database = Readonly<{
   read<T>(
     selector: ConsistencySelector,
-    reading: ReadOperation<T>,
+    readOperation: ReadOperation<T>,
     signal?: AbortSignal,
-  ): Promise<ReadResult<T>>;
+  ): Promise<TimedReadResult<T>>;
   /** Builds a query's indexes without blocking other calls. Returns undefined if they are already complete. */
   buildIndexes(query: Query): Promise<unknown> | undefined;
   /** Returns the number of index builds in progress. */
@@ -89,10 +89,10 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
   const { onWritten = () => undefined, after = 0 } = options;
   const { checkEntries = indexEntryCheck(parseDefinitions({}, 'indexes')) } = options;
   const store = documents();
-  const time = databaseTime(clock, after);
+  const timestampSource = databaseTime(clock, after);
   const changeHistory = createHistory();
-  const locks = lockTable<QueryRange, Change>(clock, { overlap, alters });
-  const openTransactions = transactions(clock, locks, store, time, changeHistory);
+  const locks = lockTable<QueryRange, Change>(clock, { overlap, alters: changeAltersResult });
+  const openTransactions = transactions(clock, locks, store, timestampSource, changeHistory);
   const feed = createChangeFeed();
   /** Queries that need the same index share one build, and therefore one time slice per event loop turn. */
   const builds = new Map<Index, Promise<void>>();
@@ -119,30 +119,30 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
 
   function readInTransaction<T>(
     transaction: Transaction,
-    reading: ReadOperation<T>,
+    readOperation: ReadOperation<T>,
     signal: AbortSignal | undefined,
   ): Promise<Readonly<{ result: T; readTime: Microseconds }>> {
     const { snapshot, owner } = transaction;
     if (snapshot !== undefined) {
-      return Promise.resolve({ result: reading.look(snapshot.view).result, readTime: snapshot.time });
+      return Promise.resolve({ result: readOperation.look(snapshot.view).result, readTime: snapshot.time });
     }
-    let readResult: ReturnType<typeof reading.look> | undefined;
-    const attempt: Attempt<QueryRange, Change, Readonly<{ result: T; readTime: Microseconds }>> = {
-      ...(reading.range === undefined ? {} : { range: reading.range }),
+    let readResult: ReturnType<typeof readOperation.look> | undefined;
+    const attempt: LockAttempt<QueryRange, Change, Readonly<{ result: T; readTime: Microseconds }>> = {
+      ...(readOperation.range === undefined ? {} : { range: readOperation.range }),
       look() {
-        readResult = reading.look(store);
+        readResult = readOperation.look(store);
         return readResult;
       },
       run() {
         if (readResult === undefined) throw new Error('a read got its locks before it looked');
-        return { result: readResult.result, readTime: time.read() };
+        return { result: readResult.result, readTime: timestampSource.read() };
       },
     };
     return openTransactions.during(transaction, () => locks.request(owner, attempt, signal));
   }
 
-  async function commitAs(
-    owner: Owner,
+  async function commitWithLockOwner(
+    lockOwner: LockOwner,
     writes: readonly WireWrite[],
     signal: AbortSignal | undefined,
   ): Promise<CommitResult> {
@@ -150,11 +150,11 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
     const names = [...new Set(parsed.map((write) => write.name.full))];
     let commitTime: Microseconds = 0;
     let plan: Plan = { changes: [], results: [] };
-    const attempt: Attempt<QueryRange, Change, CommitResult> = {
+    const attempt: LockAttempt<QueryRange, Change, CommitResult> = {
       isLast: true,
       look: () => ({ documents: names }),
       plan() {
-        commitTime = time.commit();
+        commitTime = timestampSource.commit();
         plan = planWrites(store, parsed, commitTime, checkEntries);
         return plan.changes;
       },
@@ -166,21 +166,21 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
         return { commitTime, results: plan.results };
       },
     };
-    return await locks.request(owner, attempt, signal);
+    return await locks.request(lockOwner, attempt, signal);
   }
 
   function clear(): void {
     clearCount += 1;
     openTransactions.endAll();
     store.clear();
-    changeHistory.forget(time.latest());
+    changeHistory.forget(timestampSource.latest());
     feed.cleared();
   }
 
   return {
-    async read(selector, reading, signal) {
+    async read(selector, readOperation, signal) {
       const initialClearCount = clearCount;
-      const indexBuild = reading.range && buildIndexes(reading.range.query);
+      const indexBuild = readOperation.range && buildIndexes(readOperation.range.query);
       if (indexBuild !== undefined) {
         await (selector.kind === 'transaction'
           ? openTransactions.during(openTransactions.get(selector.id), () => indexBuild)
@@ -191,13 +191,16 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
       switch (selector.kind) {
         case 'transaction':
           return {
-            ...(await readInTransaction(openTransactions.get(selector.id), reading, signal)),
+            ...(await readInTransaction(openTransactions.get(selector.id), readOperation, signal)),
             began: undefined,
           };
         case 'newTransaction': {
           const transaction = openTransactions.begin(selector.options);
           try {
-            return { ...(await readInTransaction(transaction, reading, signal)), began: transaction.id };
+            return {
+              ...(await readInTransaction(transaction, readOperation, signal)),
+              began: transaction.id,
+            };
           } catch (error) {
             // The client never received the transaction's ID, so it cannot end the transaction itself.
             openTransactions.end(transaction);
@@ -205,17 +208,21 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
           }
         }
         case 'readTime': {
-          const view = store.before(changeHistory.since(selector.time, time.read()));
-          return { result: reading.look(view).result, readTime: selector.time, began: undefined };
+          const view = store.before(changeHistory.since(selector.time, timestampSource.read()));
+          return { result: readOperation.look(view).result, readTime: selector.time, began: undefined };
         }
         case 'strong':
-          return { result: reading.look(store).result, readTime: time.read(), began: undefined };
+          return {
+            result: readOperation.look(store).result,
+            readTime: timestampSource.read(),
+            began: undefined,
+          };
       }
     },
     async commit(writes, id, signal) {
       if (id === undefined) {
-        const owner = locks.owner(openTransactions.nextAge(), () => undefined);
-        return await commitAs(owner, writes, signal);
+        const lockOwner = locks.owner(openTransactions.nextAge(), () => undefined);
+        return await commitWithLockOwner(lockOwner, writes, signal);
       }
       const transaction = openTransactions.get(id);
       try {
@@ -223,7 +230,9 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
           throw invalidArgument('a read-only transaction may not write');
         }
         openTransactions.supersede(transaction);
-        return await openTransactions.during(transaction, () => commitAs(transaction.owner, writes, signal));
+        return await openTransactions.during(transaction, () =>
+          commitWithLockOwner(transaction.owner, writes, signal),
+        );
       } finally {
         openTransactions.end(transaction);
       }
@@ -233,7 +242,7 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
     begin: (options) => openTransactions.begin(options).id,
     rollback: (id) => openTransactions.rollback(id),
     committed: store,
-    current: () => ({ view: store, readTime: time.read() }),
+    current: () => ({ view: store, readTime: timestampSource.read() }),
     feed,
     stats: () => ({
       documents: store.count(),
@@ -250,10 +259,10 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
     *restore(docs) {
       yield* forEach(docs, (doc) => store.apply([{ name: doc.name, before: undefined, after: doc }]));
       return (latest) => {
-        time.skipTo(latest);
+        timestampSource.skipTo(latest);
         changeHistory.forget(Math.max(Math.floor(clock.now() * 1_000), latest));
       };
     },
-    latest: time.latest,
+    latest: timestampSource.latest,
   };
 }

@@ -15,7 +15,7 @@ import { toWireDocument } from './requests.ts';
 
 const CREATED_EVENT_TYPE = 'google.cloud.firestore.document.v1.created';
 
-const SCHEMA =
+const EVENT_DATA_SCHEMA_URL =
   'https://github.com/googleapis/google-cloudevents/blob/main/proto/google/events/cloud/firestore/v1/data.proto';
 /** Eventarc reports the database's location. Local databases have none, so a fixed value is used. */
 const LOCATION = 'us-central1';
@@ -35,7 +35,7 @@ export function createdEvent(definition: ServiceDefinition, doc: Doc, id: string
     source: `//firestore.googleapis.com/projects/${project}/databases/${database}`,
     subject: `documents/${document}`,
     time: writeMicros(doc.createTime),
-    dataschema: SCHEMA,
+    dataschema: EVENT_DATA_SCHEMA_URL,
     project,
     location: LOCATION,
     database,
@@ -49,11 +49,11 @@ export function createdEvent(definition: ServiceDefinition, doc: Doc, id: string
       ),
       'content-type': 'application/protobuf',
     },
-    body: dataOf(definition, doc),
+    body: encodeEventData(definition, doc),
   };
 }
 
-function dataOf(definition: ServiceDefinition, doc: Doc): Buffer {
+function encodeEventData(definition: ServiceDefinition, doc: Doc): Buffer {
   const serialize = definition['GetDocument']?.responseSerialize;
   if (serialize === undefined) throw new Error('the service has no method GetDocument');
   const document = serialize(toWireDocument(doc, undefined));

@@ -5,7 +5,7 @@
  */
 
 /** Scaling down by this factor prevents intermediate overflow for up to 2^64 values. */
-const SCALE = 2 ** 64;
+const OVERFLOW_SCALE_FACTOR = 2 ** 64;
 
 /** Follows IEEE 754 for infinities and NaN. The sum starts at zero, so it is never -0. */
 export function exactSum(values: readonly number[]): number {
@@ -13,7 +13,8 @@ export function exactSum(values: readonly number[]): number {
   // A non-finite sum of finite values may be an intermediate overflow. Scaling avoids it without a visible loss of
   // precision.
   if (Number.isFinite(sum)) return 0 + sum;
-  if (values.every(Number.isFinite)) return sumExactly(values.map((value) => value / SCALE)) * SCALE;
+  if (values.every(Number.isFinite))
+    return sumExactly(values.map((value) => value / OVERFLOW_SCALE_FACTOR)) * OVERFLOW_SCALE_FACTOR;
   return values.filter((value) => !Number.isFinite(value)).reduce((total, value) => total + value, 0);
 }
 

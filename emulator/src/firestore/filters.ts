@@ -129,24 +129,24 @@ function checkOperandShape(wire: WireValue, errorContext: string): Value {
   return { valueType: 'arrayValue', arrayValue: { values } };
 }
 
-function fieldFilter(path: FieldPath, test: FieldPredicate, operand: Value | undefined): Filter {
-  const { operator } = test;
+function fieldFilter(path: FieldPath, predicate: FieldPredicate, operand: Value | undefined): Filter {
+  const { operator } = predicate;
   const isList = DISJUNCTIVE_OPERATORS.has(operator) && operand?.valueType === 'arrayValue';
   const constraints =
     isList || operand === undefined ? UNCONSTRAINED : constraintsOf(path, operator, operand);
   return {
     matches(doc) {
       const value = fieldOf(doc, path);
-      return value !== undefined && test.holds(value);
+      return value !== undefined && predicate.holds(value);
     },
     ...constraints,
     branches: () =>
       isList ? operand.arrayValue.values.map((value) => constraintsOf(path, operator, value)) : [constraints],
     isRange: boundSideOf(operator) !== undefined,
-    inequalities: test.isInequality ? [path] : [],
-    alternatives: test.alternatives,
-    arrayFilters: ARRAY_OPERATORS.has(test.operator) ? 1 : 0,
-    operators: [test.operator],
+    inequalities: predicate.isInequality ? [path] : [],
+    alternatives: predicate.alternatives,
+    arrayFilters: ARRAY_OPERATORS.has(predicate.operator) ? 1 : 0,
+    operators: [predicate.operator],
   };
 }
 

@@ -17,8 +17,8 @@ import {
   type QueryScope,
   type VectorIndex,
 } from './index-definitions.ts';
-import { fieldsOf, type Shape, shapesOf } from './index-shapes.ts';
-import type { Nearest } from './nearest.ts';
+import { fieldsOf, type QueryShape, shapesOf } from './index-shapes.ts';
+import type { VectorSearch } from './nearest.ts';
 import type { Query } from './query.ts';
 
 /** An index definition in the format of firestore.indexes.json. */
@@ -76,7 +76,7 @@ export function indexPlans(
 function vectorPlans(
   definitions: IndexDefinitions,
   query: Query,
-  { path, vector }: Nearest,
+  { path, vector }: VectorSearch,
   where: WireFilter | null,
 ): readonly IndexPlan[] {
   const { collectionId: collectionGroup, allDescendants } = query.scope;
@@ -110,18 +110,18 @@ function vectorPlans(
 const indexOf = (fields: readonly IndexField[]): Index => ({ fields, nameOrder: impliedNameOrder(fields) });
 
 /** The built-in index of every collection: by document name, ascending. */
-const BY_NAME = indexOf([]);
+const DOCUMENT_NAME_INDEX = indexOf([]);
 
-function findServingIndexes(shape: Shape, indexes: readonly Index[]): readonly Index[] | undefined {
+function findServingIndexes(shape: QueryShape, indexes: readonly Index[]): readonly Index[] | undefined {
   const { equal, contains, nameOrder } = shape;
   // A lookup by document name needs no other index.
-  if (equal.has(NAME_FIELD)) return [BY_NAME];
-  if (fieldsOf(shape).length === 0 && nameOrder === 'ASCENDING') return [BY_NAME];
+  if (equal.has(NAME_FIELD)) return [DOCUMENT_NAME_INDEX];
+  if (fieldsOf(shape).length === 0 && nameOrder === 'ASCENDING') return [DOCUMENT_NAME_INDEX];
   const equalityKeys = [...[...equal].map((path) => ` ${path}`), ...[...contains].map((path) => `∋ ${path}`)];
   const usable = indexes.flatMap((index) => {
     const prefix = prefixFor(shape, index);
-    const serves = prefix?.map(({ path, kind }) => `${kind === 'CONTAINS' ? '∋' : ''} ${path}`);
-    return serves === undefined ? [] : [{ index, serves: new Set(serves) }];
+    const coveredKeys = prefix?.map(({ path, kind }) => `${kind === 'CONTAINS' ? '∋' : ''} ${path}`);
+    return coveredKeys === undefined ? [] : [{ index, serves: new Set(coveredKeys) }];
   });
   const coveringIndex = usable.find(({ serves }) => equalityKeys.every((each) => serves.has(each)));
   if (coveringIndex !== undefined) return [coveringIndex.index];
@@ -136,24 +136,24 @@ function findServingIndexes(shape: Shape, indexes: readonly Index[]): readonly I
 }
 
 /** Returns the index's leading equality fields, or undefined if the remaining fields do not match the query's order. */
-function prefixFor(shape: Shape, { fields, nameOrder }: Index): readonly IndexField[] | undefined {
+function prefixFor(shape: QueryShape, { fields, nameOrder }: Index): readonly IndexField[] | undefined {
   const { equal, contains, sorted, aggregated } = shape;
   const length = fields.length - sorted.length - aggregated.length;
   if (length < 0) return undefined;
   const prefix = fields.slice(0, length);
   const rest = fields.slice(length);
   const aggregationFields = rest.slice(sorted.length).filter(({ kind }) => kind !== 'CONTAINS');
-  const fits =
+  const matchesQuery =
     prefix.every(({ path, kind }) => (kind === 'CONTAINS' ? contains : equal).has(path)) &&
     sorted.every(({ path, kind }, i) => rest[i]?.path === path && rest[i].kind === kind) &&
     aggregated.every((path) => aggregationFields.some((field) => field.path === path)) &&
     // An aggregation does not depend on the order of the documents.
     (aggregated.length > 0 || nameOrder === shape.nameOrder);
-  return fits ? prefix : undefined;
+  return matchesQuery ? prefix : undefined;
 }
 
 /** Returns the single index that would serve the query shape. */
-function indexFor({ equal, contains, sorted, aggregated, nameOrder }: Shape): Index {
+function indexFor({ equal, contains, sorted, aggregated, nameOrder }: QueryShape): Index {
   const ascending = (path: string): IndexField => ({ path, kind: 'ASCENDING' });
   const equalities = [
     ...[...equal].map(ascending),
@@ -165,22 +165,27 @@ function indexFor({ equal, contains, sorted, aggregated, nameOrder }: Shape): In
 
 function missing(
   { fields, nameOrder }: Index,
-  { equal }: Shape,
+  { equal }: QueryShape,
   collectionGroup: string,
   queryScope: QueryScope,
   fieldIndexes: readonly (readonly [string, readonly FieldIndex[]])[],
 ): MissingIndex {
-  const isImplied = impliedNameOrder(fields) === nameOrder;
+  const isNameOrderImplied = impliedNameOrder(fields) === nameOrder;
   const [field] = fields;
-  const [single] = fieldIndexes;
-  const isEqual = field !== undefined && equal.has(field.path);
-  if (field !== undefined && single !== undefined && fields.length === 1 && (isImplied || isEqual)) {
-    const kind = isEqual ? nameOrder : field.kind;
-    const all = [...single[1], { queryScope, kind }];
+  const [firstFieldIndexes] = fieldIndexes;
+  const hasEqualityFilter = field !== undefined && equal.has(field.path);
+  if (
+    field !== undefined &&
+    firstFieldIndexes !== undefined &&
+    fields.length === 1 &&
+    (isNameOrderImplied || hasEqualityFilter)
+  ) {
+    const kind = hasEqualityFilter ? nameOrder : field.kind;
+    const all = [...firstFieldIndexes[1], { queryScope, kind }];
     const indexes = all.map((each) => ({ ...toFieldConfig(each.kind), queryScope: each.queryScope }));
     return { indexes: [], fieldOverrides: [{ collectionGroup, fieldPath: field.path, indexes }] };
   }
-  const fieldsWithName = isImplied ? fields : [...fields, { path: NAME_FIELD, kind: nameOrder }];
+  const fieldsWithName = isNameOrderImplied ? fields : [...fields, { path: NAME_FIELD, kind: nameOrder }];
   const fieldDefinitions = fieldsWithName.map(({ path, kind }) => ({
     fieldPath: path,
     ...toFieldConfig(kind),

@@ -10,7 +10,7 @@ import type { Query } from './query.ts';
 
 type Conjunction = Readonly<{ equal: ReadonlySet<string>; contains: ReadonlySet<string> }>;
 
-export type Shape = Conjunction &
+export type QueryShape = Conjunction &
   Readonly<{
     sorted: readonly IndexField[];
     nameOrder: 'ASCENDING' | 'DESCENDING';
@@ -24,14 +24,15 @@ export const shapesOf = (
   query: Query,
   where: WireFilter | null,
   aggregated: readonly FieldPath[],
-): readonly Shape[] => conjunctionsOf(where).map((conjunction) => shapeOf(conjunction, query, aggregated));
+): readonly QueryShape[] =>
+  conjunctionsOf(where).map((conjunction) => shapeOf(conjunction, query, aggregated));
 
 /** Returns the distinct field paths of the shape, with the equality fields first. */
-export const fieldsOf = ({ equal, contains, sorted, aggregated }: Shape): readonly string[] => [
+export const fieldsOf = ({ equal, contains, sorted, aggregated }: QueryShape): readonly string[] => [
   ...new Set([...equal, ...contains, ...sorted.map(({ path }) => path), ...aggregated]),
 ];
 
-function shapeOf(conjunction: Conjunction, { orders }: Query, aggregated: readonly FieldPath[]): Shape {
+function shapeOf(conjunction: Conjunction, { orders }: Query, aggregated: readonly FieldPath[]): QueryShape {
   const { equal } = conjunction;
   const sorted = orders
     // Ordering by a field that has an equality filter has no effect.

@@ -112,7 +112,7 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
   checkTriggers(triggers());
   const policies = parsePolicies(ttl);
   const definitions = parseDefinitions(indexes.definitions ?? {}, 'indexes.definitions');
-  const checks = indexChecks(indexes.mode, definitions, log);
+  const indexChecksByDatabase = indexChecks(indexes.mode, definitions, log);
   const checkEntries = indexEntryCheck(definitions);
   const databases = new Map<string, Database>();
   const streams: OpenStreams = new Set();
@@ -146,8 +146,15 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
   const transactionTracker = trackAbandonedTransactions(clock, (name, transaction) =>
     getDatabase(name).rollback(transaction),
   );
-  const calls = createCallAdmission(CALLS_PER_TURN);
-  const service = firestoreService(getDatabase, checks, transactionTracker, log, streams, calls);
+  const callAdmission = createCallAdmission(CALLS_PER_TURN);
+  const service = firestoreService(
+    getDatabase,
+    indexChecksByDatabase,
+    transactionTracker,
+    log,
+    streams,
+    callAdmission,
+  );
   const server = await serve(port, [[definition, service]], {
     onDisconnect: transactionTracker.disconnected,
     async emulatorPaths(method, path) {
@@ -169,7 +176,7 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
         return { name, latestTime, filled, open: yield* filled.restore(docs) };
       });
       return () => {
-        endAll();
+        shutDownDatabases();
         for (const { name, latestTime, filled, open } of restored) {
           databases.set(name, filled);
           open(Math.max(latestTime, latestTimes.get(name) ?? 0));
@@ -177,7 +184,7 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
       };
     },
   };
-  function endAll(): void {
+  function shutDownDatabases(): void {
     const error = new StatusError(status.UNAVAILABLE, 'The server begins anew with another state.');
     for (const end of streams) end(error);
     for (const [name, each] of databases) {
@@ -188,27 +195,30 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
     triggerDispatcher.clear();
     transactionTracker.close();
   }
-  const restarts = makeRestartable(faults, 'firestore', clock, server, state, log);
+  const restartableState = makeRestartable(faults, 'firestore', clock, server, state, log);
   return {
     ...server,
-    save: restarts.save,
-    capture: restarts.capture,
-    load: restarts.load,
-    prepare: restarts.prepare,
+    save: restartableState.save,
+    capture: restartableState.capture,
+    load: restartableState.load,
+    prepare: restartableState.prepare,
     stats: () => sumStats([...databases.values()]),
     inFlight: () =>
       databases
         .values()
-        .reduce((count, each) => count + each.building(), triggerDispatcher.inFlight() + calls.waiting()),
+        .reduce(
+          (count, each) => count + each.building(),
+          triggerDispatcher.inFlight() + callAdmission.waiting(),
+        ),
     look: createFirestoreInspector(databases),
     clear,
     async close() {
-      restarts.detach();
+      restartableState.detach();
       // Clear first so that waiting calls cannot block shutdown. Clear again afterwards so that calls that arrived in
       // between leave no timers.
       clear();
       await server.close();
-      await calls.enter();
+      await callAdmission.enter();
       transactionTracker.close();
       clear();
       triggerDispatcher.clear();

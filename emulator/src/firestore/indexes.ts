@@ -54,34 +54,35 @@ function createIndex(orders: readonly Order[], docs: Iterable<Doc>): Index & Pic
    * Changes made during the build, by document name. Each holds the version that the build may have read and the
    * current version.
    */
-  const deferred = new Map<string, Change>();
+  const deferredChanges = new Map<string, Change>();
   let isSorted = false;
   /**
    * Cleared when the build finishes, because V8 retains a finished generator's variables, including every document that
    * it read.
    */
-  let buildSteps: Steps | undefined = fill();
+  let buildSteps: Steps | undefined = populateIndex();
 
-  function* fill(): Steps {
+  function* populateIndex(): Steps {
     const all: Entry[] = [];
     yield* forEach(docs, (doc) => {
-      if (!deferred.has(doc.name.full)) for (const entry of indexEntriesOf(orders, doc)) all.push(entry);
+      if (!deferredChanges.has(doc.name.full))
+        for (const entry of indexEntriesOf(orders, doc)) all.push(entry);
     });
     yield* forEach(yield* sort(all, (a, b) => compareEntries(a, b, orders)), entries.append);
     // From here on, changes are applied immediately, so that constant writes cannot keep the build from finishing.
     isSorted = true;
-    yield* forEach(deferred.values(), apply);
+    yield* forEach(deferredChanges.values(), apply);
   }
   function apply({ name, before, after }: Change): void {
-    deferred.delete(name.full);
+    deferredChanges.delete(name.full);
     if (before) for (const entry of indexEntriesOf(orders, before)) entries.remove(entry);
     if (after) for (const entry of indexEntriesOf(orders, after)) entries.insert(entry);
   }
   function change(latest: Change): void {
-    const earlier = deferred.get(latest.name.full);
+    const earlier = deferredChanges.get(latest.name.full);
     const combinedChange = earlier ? { ...latest, before: earlier.before } : latest;
     if (isSorted) apply(combinedChange);
-    else deferred.set(combinedChange.name.full, combinedChange);
+    else deferredChanges.set(combinedChange.name.full, combinedChange);
   }
   function build(steps: number): boolean {
     for (let stepCount = 0; buildSteps !== undefined && stepCount < steps; stepCount += 1) {

@@ -13,7 +13,7 @@ import type { FieldPath } from './field-path.ts';
 import type { IndexCheck } from './index-check.ts';
 import { type DocumentName, parseDocument } from './names.ts';
 import { parseQuery, type Query, rejectVectorSearch } from './query.ts';
-import { alters, type QueryRange, rangeOf, runQuery } from './query-run.ts';
+import { changeAltersResult, type QueryRange, rangeOf, runQuery } from './query-run.ts';
 import type { WireTarget } from './requests.ts';
 
 export type Update = Readonly<
@@ -28,10 +28,10 @@ export type Target = Readonly<{
   interest: WatchTarget;
   query?: Query;
   /**
-   * Returns the updates to send to the client. If `touched` is undefined, as on the first call, any document may have
+   * Returns the updates to send to the client. If `changedDocuments` is undefined, as on the first call, any document may have
    * changed.
    */
-  refresh(view: View, touched: ReadonlyMap<string, ChangedDocument> | undefined): readonly Update[];
+  refresh(view: View, changedDocuments: ReadonlyMap<string, ChangedDocument> | undefined): readonly Update[];
 }>;
 
 /** Throws INVALID_ARGUMENT, or UNIMPLEMENTED for a query that this server does not run. */
@@ -56,10 +56,10 @@ function documentsTarget(names: readonly DocumentName[]): Target {
   const sentDocs = new Map<string, Doc | undefined>();
   return {
     interest: { documents: new Set(names.map(({ full }) => full)) },
-    refresh(view, touched) {
+    refresh(view, changedDocuments) {
       const updates: Update[] = [];
       for (const name of names) {
-        if (touched?.has(name.full) === false) continue;
+        if (changedDocuments?.has(name.full) === false) continue;
         const doc = view.get(name);
         if (sentDocs.has(name.full) && sentDocs.get(name.full) === doc) continue;
         sentDocs.set(name.full, doc);
@@ -77,7 +77,7 @@ function documentsTarget(names: readonly DocumentName[]): Target {
 function queryTarget(query: Query): Target {
   const { select } = query;
   const fullRange = rangeOf(query);
-  const isBounded = query.offset > 0 || query.limit !== Number.POSITIVE_INFINITY;
+  const hasLimitOrOffset = query.offset > 0 || query.limit !== Number.POSITIVE_INFINITY;
   const sentDocs = new Map<string, Doc>();
   /** The range covered by the last run of the query. */
   let range: QueryRange | undefined;
@@ -114,17 +114,17 @@ function queryTarget(query: Query): Target {
   return {
     interest: { scope: query.scope },
     query,
-    refresh(view, touched) {
-      if (touched === undefined || range === undefined) return run(view);
-      if (isBounded) {
+    refresh(view, changedDocuments) {
+      if (changedDocuments === undefined || range === undefined) return run(view);
+      if (hasLimitOrOffset) {
         const lastRange = range;
-        const isAltered = [...touched.values()].some(({ name, before }) =>
-          alters({ name, before, after: view.get(name) }, lastRange),
+        const isAltered = [...changedDocuments.values()].some(({ name, before }) =>
+          changeAltersResult({ name, before, after: view.get(name) }, lastRange),
         );
         return isAltered ? run(view) : [];
       }
       const updates: Update[] = [];
-      for (const { name } of touched.values()) {
+      for (const { name } of changedDocuments.values()) {
         const doc = view.get(name);
         updateDocument(name, doc, doc !== undefined && fullRange.covers(doc), updates);
       }

@@ -28,7 +28,7 @@ export function listen(
   streams: OpenStreams,
 ): handleBidiStreamingCall<ListenRequest, object> {
   return (call) => {
-    let isSlow = false;
+    let isBackpressured = false;
     let targets: Targets | undefined;
     let hasEnded = false;
     const end = (): void => {
@@ -44,11 +44,11 @@ export function listen(
       call.emit('error', toStatus(error, call.getPath()));
     };
     const send: Send = (response) => {
-      if (!hasEnded && !call.write(response)) isSlow = true;
+      if (!hasEnded && !call.write(response)) isBackpressured = true;
     };
     const refresh = (): void => {
       try {
-        if (!hasEnded && !isSlow) targets?.refresh();
+        if (!hasEnded && !isBackpressured) targets?.refresh();
       } catch (error) {
         fail(error);
       }
@@ -61,7 +61,7 @@ export function listen(
       requestQueue = requestQueue.then(() => (hasEnded ? undefined : handle())).catch(fail);
     };
     call.on('drain', () => {
-      isSlow = false;
+      isBackpressured = false;
       refresh();
     });
     call.on('data', (request: ListenRequest) =>
@@ -94,7 +94,7 @@ function createTargets(
 ): Targets {
   const database = databases(name);
   const targets = new Map<number, ActiveTarget>();
-  let assignsIds = false;
+  let serverAssignsTargetIds = false;
   let isClosed = false;
 
   /** Sends the pending updates of all targets. Returns true if it sent any. */
@@ -122,10 +122,10 @@ function createTargets(
     }
     const id = wire.targetId === 0 ? nextId(targets) : wire.targetId;
     try {
-      if (assignsIds && wire.targetId !== 0) {
+      if (serverAssignsTargetIds && wire.targetId !== 0) {
         throw invalidArgument('after a target with target_id 0 all targets must have target_id 0');
       }
-      assignsIds ||= wire.targetId === 0;
+      serverAssignsTargetIds ||= wire.targetId === 0;
       const target = parseTarget(wire, name, checks(name));
       if (target.query) await database.buildIndexes(target.query);
       if (!isClosed) startTarget(id, target, wire);

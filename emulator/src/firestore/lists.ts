@@ -53,9 +53,11 @@ export const listDocuments =
     if (request.showMissing && request.orderBy !== '') {
       throw invalidArgument('show_missing may not go with order_by');
     }
-    const reading = request.showMissing ? readWithMissing(request, page) : readPage(request, page, checks);
+    const readOperation = request.showMissing
+      ? readWithMissing(request, page)
+      : readPage(request, page, checks);
     const database = databases(databaseOf(request.parent));
-    const { result } = await database.read(parseSelector(request), reading, signal);
+    const { result } = await database.read(parseSelector(request), readOperation, signal);
     return {
       documents: result.rows.map(({ name, doc }) =>
         doc === undefined
@@ -68,17 +70,19 @@ export const listDocuments =
 
 export async function listCollectionIds(databases: GetDatabase, request: ListCollectionIdsRequest) {
   const size = parsePageSize(request, MAX_COLLECTIONS_PER_PAGE);
-  const after = parseToken(request);
+  const lastPosition = parseToken(request);
   const database = databaseOf(request.parent);
   const parent = parseParent(request.parent, database);
   const prefix = parent.length === 0 ? '' : `${parent.join('/')}/`;
-  const look = (view: View) => {
+  const readCollectionIds = (view: View) => {
     const descendantPaths = [...view.collections()].filter((path) => path.startsWith(prefix));
     const ids = new Set(descendantPaths.map((path) => path.slice(prefix.length).split('/', 1)[0] ?? ''));
     return { documents: [], result: [...ids].sort(compareStrings) };
   };
-  const { result } = await databases(database).read(parseSelector(request), { look });
-  const rest = result.filter((id) => typeof after !== 'string' || compareStrings(id, after) > 0);
+  const { result } = await databases(database).read(parseSelector(request), { look: readCollectionIds });
+  const rest = result.filter(
+    (id) => typeof lastPosition !== 'string' || compareStrings(id, lastPosition) > 0,
+  );
   const collectionIds = rest.slice(0, size);
   return {
     collectionIds,

@@ -3,39 +3,39 @@
  * Reads share a lock, and a write waits for all readers. A read waits only for earlier writes, so writes do not starve.
  * If a waiting request's document set changes, as a query result can, the request keeps its arrival position.
  */
-import type { Owner, Request } from './lock-types.ts';
+import type { LockOwner, LockRequest } from './lock-types.ts';
 import { createWaitsForCheck } from './wait-graph.ts';
 
 export type DocumentQueues = Readonly<{
   /** Moves the request from its current queues to the queues of these documents. */
-  move(request: Request, documents: readonly string[]): void;
+  move(request: LockRequest, documents: readonly string[]): void;
   /** Adds every owner that blocks the request's documents to the request's `holders` or `ahead`. */
-  block(request: Request): void;
+  block(request: LockRequest): void;
   /**
    * Gives the owner a lock on the documents. Waiting requests that conflict with the lock now also wait for this owner.
    */
-  hold(owner: Owner, documents: readonly string[]): void;
-  free(owner: Owner): void;
+  hold(owner: LockOwner, documents: readonly string[]): void;
+  free(owner: LockOwner): void;
   /** Returns the number of locks held, counting each owner of each document. */
   held(): number;
 }>;
 
 /** Both lists are in arrival order. `changes` holds the requests in `all` that need an exclusive lock. */
-type Queue = Readonly<{ all: Request[]; changes: Request[] }>;
+type Queue = Readonly<{ all: LockRequest[]; changes: LockRequest[] }>;
 
 export function documentQueues(): DocumentQueues {
-  const holders = new Map<string, Set<Owner>>();
+  const holders = new Map<string, Set<LockOwner>>();
   let queues = new Map<string, Queue>();
   let lockCount = 0;
 
-  const leave = (request: Request, document: string): void => {
+  const leaveQueue = (request: LockRequest, document: string): void => {
     const queue = queues.get(document);
     if (queue === undefined) return;
     remove(queue.all, request);
     if (request.isChange) remove(queue.changes, request);
     if (queue.all.length === 0) queues.delete(document);
   };
-  const join = (request: Request, document: string): void => {
+  const joinQueue = (request: LockRequest, document: string): void => {
     const queue = queues.get(document) ?? { all: [], changes: [] };
     queues.set(document, queue);
     insert(queue.all, request);
@@ -47,8 +47,8 @@ export function documentQueues(): DocumentQueues {
       if (documents === request.documents) return;
       const newDocuments = new Set(documents);
       const current = new Set(request.documents);
-      for (const document of current) if (!newDocuments.has(document)) leave(request, document);
-      for (const document of newDocuments) if (!current.has(document)) join(request, document);
+      for (const document of current) if (!newDocuments.has(document)) leaveQueue(request, document);
+      for (const document of newDocuments) if (!current.has(document)) joinQueue(request, document);
       request.documents = documents;
       // Replaces the Map when it is empty. V8 keeps a Map's old internal hash tables linked together, so a long-lived
       // Map would retain every request until a full garbage collection.
@@ -97,10 +97,10 @@ export function documentQueues(): DocumentQueues {
 
 /** Returns the owner of the nearest earlier request. Skips this request's own owner and any owner that waits for it. */
 function nearestAhead(
-  queue: readonly Request[],
-  request: Request,
-  waitsForRequester: (owner: Owner) => boolean,
-): Owner | undefined {
+  queue: readonly LockRequest[],
+  request: LockRequest,
+  waitsForRequester: (owner: LockOwner) => boolean,
+): LockOwner | undefined {
   for (let i = lowerBound(queue, request.number) - 1; i >= 0; i--) {
     const owner = queue[i]?.owner;
     if (owner !== undefined && owner !== request.owner && !waitsForRequester(owner)) return owner;
@@ -109,21 +109,21 @@ function nearestAhead(
 }
 
 /** Returns the index of the first request whose arrival number is at least `number`. */
-function lowerBound(queue: readonly Request[], number: number): number {
+function lowerBound(queue: readonly LockRequest[], arrivalNumber: number): number {
   let [low, high] = [0, queue.length];
   while (low < high) {
     const middle = (low + high) >> 1;
-    if ((queue[middle]?.number ?? Number.POSITIVE_INFINITY) < number) low = middle + 1;
+    if ((queue[middle]?.number ?? Number.POSITIVE_INFINITY) < arrivalNumber) low = middle + 1;
     else high = middle;
   }
   return low;
 }
 
-function insert(queue: Request[], request: Request): void {
+function insert(queue: LockRequest[], request: LockRequest): void {
   queue.splice(lowerBound(queue, request.number), 0, request);
 }
 
-function remove(queue: Request[], request: Request): void {
+function remove(queue: LockRequest[], request: LockRequest): void {
   const index = lowerBound(queue, request.number);
   if (queue[index] === request) queue.splice(index, 1);
 }

@@ -3,7 +3,7 @@
  * waits for all of them, which prevents phantom reads. If two owners read a range and both write into it, they deadlock
  * at commit and the younger is aborted.
  */
-import type { LockRules, Owner, WaitingRequest } from './lock-types.ts';
+import type { LockRules, LockOwner, WaitingRequest } from './lock-types.ts';
 import { createWaitsForCheck } from './wait-graph.ts';
 
 export type RangeLocks<R, C> = Readonly<{
@@ -17,15 +17,15 @@ export type RangeLocks<R, C> = Readonly<{
    * Gives the owner a shared lock on the range. Waiting requests that would write into the range now also wait for this
    * owner.
    */
-  hold(owner: Owner, range: R): void;
-  free(owner: Owner): void;
+  hold(owner: LockOwner, range: R): void;
+  free(owner: LockOwner): void;
 }>;
 
 export function rangeLocks<R, C>(
   rules: LockRules<R, C>,
   waiting: ReadonlySet<WaitingRequest<R, C>>,
 ): RangeLocks<R, C> {
-  const rangesByOwner = new Map<Owner, R[]>();
+  const rangesByOwner = new Map<LockOwner, R[]>();
   const wouldAlter = ({ changes }: WaitingRequest<R, C>, range: R): boolean =>
     changes.some((change) => rules.alters(change, range));
 

@@ -3,7 +3,7 @@
  * until it ends, and other owners' conflicting requests wait for it.
  */
 
-export type Owner = {
+export type LockOwner = {
   /** A smaller value means an older owner. */
   readonly age: number;
   readonly documents: Set<string>;
@@ -14,19 +14,19 @@ export type Owner = {
   /**
    * The earlier attempt that this owner retries. The attempt may still be active, but this owner does not wait for it.
    */
-  readonly predecessor: Owner | undefined;
+  readonly predecessor: LockOwner | undefined;
   /** The owner's waiting requests. */
-  readonly requests: Set<Request>;
+  readonly requests: Set<LockRequest>;
   /** Whether the owner has ever held a lock that other owners could wait for. */
   hasHeld: boolean;
   /** Called just before the lock table aborts this owner. */
   readonly onAbort: (error: Error) => void;
 };
 
-export type Request = {
+export type LockRequest = {
   /** The request's position in arrival order. */
   readonly number: number;
-  readonly owner: Owner;
+  readonly owner: LockOwner;
   /** True if the request needs exclusive locks. Otherwise it shares its locks with other readers. */
   readonly isChange: boolean;
   /** The documents whose queues contain this request. */
@@ -34,8 +34,8 @@ export type Request = {
   /**
    * The owners that this request waits for. `holders` hold a conflicting lock, and `ahead` are only earlier in a queue.
    */
-  holders: Set<Owner>;
-  ahead: Set<Owner>;
+  holders: Set<LockOwner>;
+  ahead: Set<LockOwner>;
   settled: boolean;
 };
 
@@ -43,7 +43,7 @@ export type Request = {
  * Describes the locks that a request needs. They are evaluated again on every attempt. `R` is a query range and `C` is
  * a change.
  */
-export type Attempt<R, C, T> = Readonly<{
+export type LockAttempt<R, C, T> = Readonly<{
   /**
    * The query range to read, known before the documents are looked up. The request waits behind earlier requests that
    * would write into this range.
@@ -67,8 +67,8 @@ export type LockRules<R, C> = Readonly<{
   alters(change: C, range: R): boolean;
 }>;
 
-export type WaitingRequest<R, C> = Request & {
-  readonly attempt: Attempt<R, C, unknown>;
+export type WaitingRequest<R, C> = LockRequest & {
+  readonly attempt: LockAttempt<R, C, unknown>;
   /** The changes planned by the latest attempt. */
   changes: readonly C[];
   readonly resolve: (value: unknown) => void;
@@ -77,4 +77,4 @@ export type WaitingRequest<R, C> = Request & {
   forget: () => void;
 };
 
-export const isBlocked = (request: Request): boolean => request.holders.size + request.ahead.size > 0;
+export const isBlocked = (request: LockRequest): boolean => request.holders.size + request.ahead.size > 0;

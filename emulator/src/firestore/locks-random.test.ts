@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { manualClock } from '../manual-clock.ts';
-import type { Owner } from './lock-types.ts';
+import type { LockOwner } from './lock-types.ts';
 import { lockTable } from './locks.ts';
 
 type Asked = { readonly owner: number; readonly documents: readonly string[]; readonly isChange: boolean };
@@ -55,7 +55,7 @@ test('random lock requests never cause conflicting locks, unnecessary waits or a
       const clock = manualClock();
       const locks = lockTable<string, string>(clock, { overlap: () => false, alters: () => false });
       const { shares, waiting, sharersOf, before, waitsFor } = plain();
-      const owners = new Map<number, { owner: Owner; id: number }>();
+      const owners = new Map<number, { owner: LockOwner; id: number }>();
       let ids = 0;
       const gone = (id: number): void => {
         shares.delete(id);
@@ -63,7 +63,7 @@ test('random lock requests never cause conflicting locks, unnecessary waits or a
           waiting.splice(waiting.indexOf(asked), 1);
         for (const [slot, each] of owners) if (each.id === id) owners.delete(slot);
       };
-      const at = (slot: number): { owner: Owner; id: number } => {
+      const at = (slot: number): { owner: LockOwner; id: number } => {
         const known = owners.get(slot);
         if (known !== undefined) return known;
         const id = (ids += 1);

@@ -16,11 +16,11 @@ import { StatusError } from '../edge/status.ts';
 import { documentQueues } from './lock-queues.ts';
 import { rangeLocks } from './lock-ranges.ts';
 import {
-  type Attempt,
+  type LockAttempt,
   isBlocked,
   type LockRules,
-  type Owner,
-  type Request,
+  type LockOwner,
+  type LockRequest,
   type WaitingRequest,
 } from './lock-types.ts';
 import { breakCycle } from './wait-graph.ts';
@@ -30,14 +30,18 @@ export type Locks<R, C> = Readonly<{
    * Creates an owner. With `retry`, the owner shares read locks only with its predecessor, if the predecessor is still
    * known.
    */
-  owner(age: number, onAbort: Owner['onAbort'], retry?: Readonly<{ predecessor: Owner | undefined }>): Owner;
+  owner(
+    age: number,
+    onAbort: LockOwner['onAbort'],
+    retry?: Readonly<{ predecessor: LockOwner | undefined }>,
+  ): LockOwner;
   /**
    * Resolves with the result of `run`. Rejects with the error from `plan`, with the error passed to `release`, or with
    * ABORTED. ABORTED means that the owner has ended, because it was a deadlock victim or it waited for LOCK_WAIT_MS.
    */
-  request<T>(owner: Owner, attempt: Attempt<R, C, T>, signal?: AbortSignal): Promise<T>;
+  request<T>(owner: LockOwner, attempt: LockAttempt<R, C, T>, signal?: AbortSignal): Promise<T>;
   /** Ends an owner, releases its locks and rejects its waiting requests with the error. Safe to call twice. */
-  release(owner: Owner, error?: Error): void;
+  release(owner: LockOwner, error?: Error): void;
   /** Rejects all waiting requests with the error. Held locks are not released. */
   rejectWaiting(error: Error): void;
   held(): number;
@@ -57,10 +61,10 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
    * `changedOwners` holds the owners whose locks or waiting requests changed since the last retry pass. `endedOwners`
    * holds the owners that have ended.
    */
-  const changedOwners = new Set<Owner>();
-  const endedOwners = new Set<Owner>();
+  const changedOwners = new Set<LockOwner>();
+  const endedOwners = new Set<LockOwner>();
   let lastRequestNumber = 0;
-  let isDraining = false;
+  let isRetrying = false;
 
   /** Tries to grant the request now. Returns true if the request was resolved or rejected. */
   function attempt(request: WaitingRequest<R, C>): boolean {
@@ -108,20 +112,20 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
     respond();
   }
 
-  function release(owner: Owner, error: Error = abortedError('the transaction has ended')): void {
+  function release(owner: LockOwner, error: Error = abortedError('the transaction has ended')): void {
     for (const request of waiting) {
       if (request.owner === owner) settle(request, () => request.reject(error));
     }
     queues.free(owner);
     ranges.free(owner);
     endedOwners.add(owner);
-    drain();
+    retryAffectedRequests();
   }
 
   /** Retries, in arrival order, every request that the changed or ended owners may affect, until nothing changes. */
-  function drain(): void {
-    if (isDraining) return;
-    isDraining = true;
+  function retryAffectedRequests(): void {
+    if (isRetrying) return;
+    isRetrying = true;
     try {
       while (changedOwners.size + endedOwners.size > 0) {
         const [changedSet, endedSet] = [new Set(changedOwners), new Set(endedOwners)];
@@ -134,7 +138,7 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
         }
       }
     } finally {
-      isDraining = false;
+      isRetrying = false;
     }
   }
 
@@ -148,17 +152,17 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
     });
   }
 
-  function abort(owner: Owner, reason: string): void {
+  function abort(owner: LockOwner, reason: string): void {
     const error = abortedError(`Too much contention on these documents. Please try again: ${reason}`);
     owner.onAbort(error);
     release(owner, error);
   }
 
   /** Fails the waiting request if it times out or the client cancels the call. */
-  function limitWait(request: WaitingRequest<R, C>, signal: AbortSignal | undefined): Cancel {
+  function startWaitTimeout(request: WaitingRequest<R, C>, signal: AbortSignal | undefined): Cancel {
     const cancelWait = (): void => {
       settle(request, () => request.reject(cancelledError()));
-      drain();
+      retryAffectedRequests();
     };
     const cancelTimer = clock.after(LOCK_WAIT_MS, () =>
       abort(request.owner, `a lock was not free for ${LOCK_WAIT_MS} ms`),
@@ -180,7 +184,7 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
       requests: new Set(),
       hasHeld: false,
     }),
-    request<T>(owner: Owner, lockAttempt: Attempt<R, C, T>, signal?: AbortSignal) {
+    request<T>(owner: LockOwner, lockAttempt: LockAttempt<R, C, T>, signal?: AbortSignal) {
       if (signal?.aborted === true) return Promise.reject<T>(cancelledError());
       return new Promise<T>((resolve, reject) => {
         const request: WaitingRequest<R, C> = {
@@ -200,10 +204,10 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
         if (!attempt(request)) {
           waiting.add(request);
           owner.requests.add(request);
-          request.forget = limitWait(request, signal);
+          request.forget = startWaitTimeout(request, signal);
           resolveDeadlock(request);
         }
-        drain();
+        retryAffectedRequests();
       });
     },
     release,
@@ -223,7 +227,11 @@ const cancelledError = (): Error =>
  * Returns true if the request may now be able to run or to move in a queue. Also removes ended owners from the
  * request's blockers.
  */
-function needsRetry(request: Request, changedSet: ReadonlySet<Owner>, endedSet: ReadonlySet<Owner>): boolean {
+function needsRetry(
+  request: LockRequest,
+  changedSet: ReadonlySet<LockOwner>,
+  endedSet: ReadonlySet<LockOwner>,
+): boolean {
   const { owner, holders, ahead } = request;
   let [hasHolderEnded, hasOwnerAheadEnded] = [false, false];
   for (const each of endedSet) {

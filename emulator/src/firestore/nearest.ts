@@ -16,7 +16,7 @@ export type WireNearest = Readonly<{
   distanceThreshold?: Readonly<{ value: number }> | null;
 }>;
 
-export type Nearest = Readonly<{
+export type VectorSearch = Readonly<{
   path: FieldPath;
   vector: readonly number[];
   measure: Measure;
@@ -26,12 +26,12 @@ export type Nearest = Readonly<{
   resultField: FieldPath | undefined;
 }>;
 
-type Measure = keyof typeof MEASURES;
+type Measure = keyof typeof DISTANCE_MEASURES;
 
 /** The maximum number of neighbours per query, from the documentation linked above. */
 const MAX_NEIGHBOURS = 1_000;
 
-const MEASURES = {
+const DISTANCE_MEASURES = {
   EUCLIDEAN: (a: readonly number[], b: readonly number[]) =>
     Math.hypot(...a.map((each, i) => each - (b[i] ?? 0))),
   /** 1 minus the cosine of the angle, from 0 to 2. NaN for a zero vector. */
@@ -41,7 +41,7 @@ const MEASURES = {
 } as const;
 
 /** Throws INVALID_ARGUMENT for options that the service rejects. */
-export function parseNearest(wire: WireNearest): Nearest {
+export function parseNearest(wire: WireNearest): VectorSearch {
   if (wire.vectorField === null) throw invalidArgument('find_nearest must name its vector_field');
   const vector = vectorOf(checkValue(wire.queryVector, 'find_nearest.query_vector'));
   if (vector === undefined) throw invalidArgument('find_nearest.query_vector must be a vector');
@@ -60,9 +60,9 @@ export function parseNearest(wire: WireNearest): Nearest {
 }
 
 /** Returns the documents nearest first, with their distances if requested. Ties keep their input order. */
-export function findNearest(docs: readonly Doc[], nearest: Nearest): readonly Doc[] {
+export function findNearest(docs: readonly Doc[], nearest: VectorSearch): readonly Doc[] {
   const { path, vector, limit, threshold, resultField } = nearest;
-  const measureDistance = MEASURES[nearest.measure];
+  const measureDistance = DISTANCE_MEASURES[nearest.measure];
   // A larger dot product means more similar vectors, so its order is reversed.
   const sign = nearest.measure === 'DOT_PRODUCT' ? -1 : 1;
   const candidates: Readonly<{ doc: Doc; at: number }>[] = [];
@@ -70,10 +70,10 @@ export function findNearest(docs: readonly Doc[], nearest: Nearest): readonly Do
     const value = fieldOf(doc, path);
     const docVector = value === undefined ? undefined : vectorOf(value);
     if (docVector === undefined || docVector.length !== vector.length) continue;
-    const at = measureDistance(docVector.map(numberOf), vector);
-    if (Number.isNaN(at)) continue;
-    if (threshold !== undefined && at * sign > threshold * sign) continue;
-    candidates.push({ doc, at });
+    const distance = measureDistance(docVector.map(numberOf), vector);
+    if (Number.isNaN(distance)) continue;
+    if (threshold !== undefined && distance * sign > threshold * sign) continue;
+    candidates.push({ doc, at: distance });
   }
   candidates.sort((a, b) => (a.at - b.at) * sign);
   return candidates.slice(0, limit).map(({ doc, at }) => {
@@ -84,8 +84,8 @@ export function findNearest(docs: readonly Doc[], nearest: Nearest): readonly Do
 }
 
 function parseMeasure(measure: string | number): Measure {
-  if (Object.hasOwn(MEASURES, measure)) return measure as Measure;
-  const accepted = Object.keys(MEASURES).join(', ');
+  if (Object.hasOwn(DISTANCE_MEASURES, measure)) return measure as Measure;
+  const accepted = Object.keys(DISTANCE_MEASURES).join(', ');
   throw invalidArgument(`find_nearest.distance_measure is ${measure}. Expected: ${accepted}.`);
 }
 

@@ -7,7 +7,7 @@ import { type DocumentName, idOf, numericId } from './names.ts';
 import type { WireTimestamp } from './time.ts';
 import { type Fields, type GeoPoint, type Value, vectorOf } from './values.ts';
 
-const RANK: Readonly<Record<Value['valueType'], number>> = {
+const TYPE_SORT_RANK: Readonly<Record<Value['valueType'], number>> = {
   nullValue: 0,
   booleanValue: 1,
   integerValue: 2,
@@ -27,7 +27,7 @@ const SLASH = 0x2f;
 export function rankOf(value: Value): number {
   return value.valueType === 'mapValue' && vectorOf(value) !== undefined
     ? VECTOR_RANK
-    : RANK[value.valueType];
+    : TYPE_SORT_RANK[value.valueType];
 }
 
 /**

@@ -29,17 +29,17 @@ export async function partitionQuery(
   const query = parseQuery(request.structuredQuery, request.parent, database);
   rejectVectorSearch(query, 'PartitionQuery');
   checkPartitionable(query);
-  const size = parsePageSize(request, MAX_PARTITIONS);
-  const from = Number(parseToken(request) ?? 0);
-  const reading = readQuery(query, ({ docs }) => docs.map(({ name }) => name.full));
-  const { result } = await databases(database).read(parseSelector(request), reading, signal);
+  const pageSize = parsePageSize(request, MAX_PARTITIONS);
+  const startIndex = Number(parseToken(request) ?? 0);
+  const readOperation = readQuery(query, ({ docs }) => docs.map(({ name }) => name.full));
+  const { result } = await databases(database).read(parseSelector(request), readOperation, signal);
   const splitPoints = findSplitPoints(result, count);
   return {
-    partitions: splitPoints.slice(from, from + size).map((referenceValue) => ({
+    partitions: splitPoints.slice(startIndex, startIndex + pageSize).map((referenceValue) => ({
       values: [{ valueType: 'referenceValue', referenceValue }],
       before: true,
     })),
-    nextPageToken: from + size < splitPoints.length ? toToken(request, from + size) : '',
+    nextPageToken: startIndex + pageSize < splitPoints.length ? toToken(request, startIndex + pageSize) : '',
   };
 }
 

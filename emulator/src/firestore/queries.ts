@@ -28,20 +28,25 @@ export const runQueryMethod =
     const database = databaseOf(request.parent);
     if (request.structuredQuery === undefined) throw invalidArgument('RunQuery needs a structured_query');
     const query = parseQuery(request.structuredQuery, request.parent, database);
-    const plans = checks(database)(query, request.structuredQuery.where);
+    const getIndexPlans = checks(database)(query, request.structuredQuery.where);
     const { explainOptions } = request;
-    if (explainOptions?.analyze === false) return [{ explainMetrics: explainMetrics(plans(), undefined) }];
+    if (explainOptions?.analyze === false)
+      return [{ explainMetrics: explainMetrics(getIndexPlans(), undefined) }];
     const startedAt = performance.now();
-    const reading = readQuery(query, ({ docs, skipped }) => ({ docs, skipped }));
-    const read = await databases(database).read(parseSelector(request), reading, signal);
-    const readTime = toWire(read.readTime);
-    const { docs, skipped } = read.result;
+    const readOperation = readQuery(query, ({ docs, skipped }) => ({ docs, skipped }));
+    const readResult = await databases(database).read(parseSelector(request), readOperation, signal);
+    const readTime = toWire(readResult.readTime);
+    const { docs, skipped } = readResult.result;
     const documentResponses = docs.map((doc, i) => ({
       document: toWireDocument(doc, query.select),
       readTime,
       ...(i === 0 && skipped > 0 ? { skippedResults: skipped } : {}),
     }));
-    const responses = withTransaction(documentResponses, { readTime, skippedResults: skipped }, read.began);
+    const responses = withTransaction(
+      documentResponses,
+      { readTime, skippedResults: skipped },
+      readResult.began,
+    );
     if (!explainOptions) return responses;
     const milliseconds = performance.now() - startedAt;
     const executionStats = {
@@ -50,7 +55,7 @@ export const runQueryMethod =
       isAggregation: false,
       milliseconds,
     };
-    return [...responses, { readTime, explainMetrics: explainMetrics(plans(), executionStats) }];
+    return [...responses, { readTime, explainMetrics: explainMetrics(getIndexPlans(), executionStats) }];
   };
 
 export const runAggregationQuery =
@@ -68,28 +73,29 @@ export const runAggregationQuery =
     rejectVectorSearch(parsed, 'RunAggregationQuery');
     const query = requireAggregatedFields(parsed, aggregations);
     const aggregatedFields = aggregations.flatMap(({ field }) => (field === undefined ? [] : [field]));
-    const plans = checks(database)(query, aggregationQuery.structuredQuery.where, aggregatedFields);
+    const getIndexPlans = checks(database)(query, aggregationQuery.structuredQuery.where, aggregatedFields);
     const { explainOptions } = request;
-    if (explainOptions?.analyze === false) return [{ explainMetrics: explainMetrics(plans(), undefined) }];
+    if (explainOptions?.analyze === false)
+      return [{ explainMetrics: explainMetrics(getIndexPlans(), undefined) }];
     const startedAt = performance.now();
     const isByName = aggregationQuery.structuredQuery.orderBy.some(
       ({ field }) => field?.fieldPath === NAME_FIELD,
     );
-    const reading = readQuery(
+    const readOperation = readQuery(
       isByName ? query : inIndexOrder(query, aggregatedFields),
       ({ docs, skipped }) => ({
         aggregateFields: aggregate(aggregations, docs),
         entries: docs.length + skipped,
       }),
     );
-    const read = await databases(database).read(parseSelector(request), reading, signal);
-    const { aggregateFields, entries } = read.result;
-    const readTime = toWire(read.readTime);
-    const responses = withTransaction([{ result: { aggregateFields }, readTime }], {}, read.began);
+    const readResult = await databases(database).read(parseSelector(request), readOperation, signal);
+    const { aggregateFields, entries } = readResult.result;
+    const readTime = toWire(readResult.readTime);
+    const responses = withTransaction([{ result: { aggregateFields }, readTime }], {}, readResult.began);
     if (!explainOptions) return responses;
     const milliseconds = performance.now() - startedAt;
     const executionStats = { resultsReturned: 1, read: entries, isAggregation: true, milliseconds };
-    return [...responses, { readTime, explainMetrics: explainMetrics(plans(), executionStats) }];
+    return [...responses, { readTime, explainMetrics: explainMetrics(getIndexPlans(), executionStats) }];
   };
 
 /**

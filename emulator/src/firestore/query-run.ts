@@ -39,7 +39,7 @@ export function runQuery(view: View, query: Query): QueryResult {
   const found = indexRangesOf(view, query).map((indexRange) => readIndexRange(indexRange, query, maxEntries));
   const entries = (found.length === 0 ? scanAndSort(view, query) : union(found, query)).slice(0, maxEntries);
   const last = entries.length === maxEntries ? entries.at(-1) : undefined;
-  const isBounded = entries.length === maxEntries;
+  const reachedLimit = entries.length === maxEntries;
   const docs = entries.slice(query.offset).map(({ doc }) => doc);
   return {
     docs: query.nearest === undefined ? docs : findNearest(docs, query.nearest),
@@ -49,7 +49,7 @@ export function runQuery(view: View, query: Query): QueryResult {
       covers(doc) {
         const entry = isInScope(doc, query.scope) ? entryOf(doc, query) : undefined;
         if (entry === undefined) return false;
-        return !isBounded || (last !== undefined && compareEntries(entry, last, query.orders) <= 0);
+        return !reachedLimit || (last !== undefined && compareEntries(entry, last, query.orders) <= 0);
       },
     },
   };
@@ -62,7 +62,7 @@ export const rangeOf = (query: Query): QueryRange => ({
 });
 
 /** Whether the change would alter the query's result. */
-export const alters = ({ before, after }: Change, range: QueryRange): boolean =>
+export const changeAltersResult = ({ before, after }: Change, range: QueryRange): boolean =>
   (before !== undefined && range.covers(before)) || (after !== undefined && range.covers(after));
 
 /** Whether two queries could have a document in common, now or later. */
@@ -160,14 +160,17 @@ export function indexRangesOf(view: View, query: Query): readonly IndexRange[] {
       bounds: constraints.bounds.filter(({ path }) => path === firstOrderPath),
     };
   };
-  const narrows = ({ equal, bounds }: Omit<IndexRange, 'index'>): boolean => equal.length + bounds.length > 0;
+  const narrowsIndexRange = ({ equal, bounds }: Omit<IndexRange, 'index'>): boolean =>
+    equal.length + bounds.length > 0;
   let plans = (filter?.branches() ?? [UNCONSTRAINED]).map(planOf);
   // If the branches need more indexes than the cache holds, every run would rebuild them all.
   if (
-    !plans.every(narrows) ||
+    !plans.every(narrowsIndexRange) ||
     new Set(plans.map(({ fields }) => JSON.stringify(fields))).size > MAX_INDEXES
   ) {
-    plans = [planOf(filter ?? UNCONSTRAINED)].filter((plan) => narrows(plan) || Number.isFinite(limit));
+    plans = [planOf(filter ?? UNCONSTRAINED)].filter(
+      (plan) => narrowsIndexRange(plan) || Number.isFinite(limit),
+    );
   }
   return plans.flatMap(({ fields, equal, bounds }) => {
     const index = view.ordered(pathOf(scope), fields);
@@ -214,12 +217,12 @@ function readIndexRange({ index, equal, bounds }: IndexRange, query: Query, coun
     const cursor = side === 1 ? end : start;
     return cursor !== undefined && isAfter(stripEqualityKeys(entry), cursor, query) === (side === 1);
   };
-  const isOneRange = filter?.isRange === true && bounds.length === filter.bounds.length;
+  const isSingleFieldRange = filter?.isRange === true && bounds.length === filter.bounds.length;
   const found: Entry[] = [];
   for (const entry of index.from((each) => isOutside(each, -1))) {
     if (found.length === count || isOutside(entry, 1)) break;
     if (filter?.matches(entry.doc) === false) continue;
-    if (isOneRange && count > 1) return readAdjacentMatches(index, query, entry, count);
+    if (isSingleFieldRange && count > 1) return readAdjacentMatches(index, query, entry, count);
     found.push(stripEqualityKeys(entry));
   }
   return found;

@@ -7,7 +7,7 @@ import type { Order } from './entries.ts';
 import { type FieldPath, formatFieldPath, isName, NAME_FIELD, parseFieldPath } from './field-path.ts';
 import { type Filter, parseFilter, type WireFilter } from './filters.ts';
 import { checkCollectionId, parseParent } from './names.ts';
-import { type Nearest, parseNearest, type WireNearest } from './nearest.ts';
+import { type VectorSearch, parseNearest, type WireNearest } from './nearest.ts';
 import { compareStrings } from './order.ts';
 import { checkValue, type Value, type WireValue } from './values.ts';
 
@@ -44,7 +44,7 @@ export type Query = Readonly<{
   offset: number;
   limit: number;
   /** The vector search to run on the documents that the fields above select. */
-  nearest: Nearest | undefined;
+  nearest: VectorSearch | undefined;
   /** The fields to return. Undefined means all fields. */
   select: readonly FieldPath[] | undefined;
 }>;

@@ -35,15 +35,15 @@ export async function batchGetDocuments(
   const database = parseDatabase(request.database);
   const mask = parseMask(request.mask);
   const names = [...new Set(request.documents)].map((name) => parseDocument(name, database));
-  const read = await databases(database).read(parseSelector(request), readDocuments(names), signal);
-  const readTime = toWire(read.readTime);
+  const readResult = await databases(database).read(parseSelector(request), readDocuments(names), signal);
+  const readTime = toWire(readResult.readTime);
   // The service guarantees no order but returns missing documents last, and the Python client's system tests rely on
   // that.
-  const missingLast = read.result.toSorted((a, b) => Number(!a.doc) - Number(!b.doc));
+  const missingLast = readResult.result.toSorted((a, b) => Number(!a.doc) - Number(!b.doc));
   const responses = missingLast.map(({ name, doc }) =>
     doc === undefined ? { missing: name.full, readTime } : { found: toWireDocument(doc, mask), readTime },
   );
-  return withTransaction(responses, { readTime }, read.began);
+  return withTransaction(responses, { readTime }, readResult.began);
 }
 
 type FoundDocument = Readonly<{ name: DocumentName; doc: Doc | undefined }>;

@@ -45,19 +45,19 @@ const micros: Reader<Microseconds> = (value, location) => {
   throw invalidValueError(location, value, 'a time from 1970 to the year 2255');
 };
 
-const DOCUMENT = record({
+const SAVED_DOCUMENT_SCHEMA = record({
   name: text,
   fields: optional(fields, fields({}, '')),
   createTime: micros,
   updateTime: micros,
 });
 
-const STATE = record({
+const SAVED_STATE_SCHEMA = record({
   databases: optional(
     list(
       record({
         name: text,
-        documents: longList(DOCUMENT, 'name'),
+        documents: longList(SAVED_DOCUMENT_SCHEMA, 'name'),
         latestTime: optional(micros, 0),
       }),
     ),
@@ -87,7 +87,7 @@ const saveDocument = ({ name, fields: held, createTime, updateTime }: Doc): obje
 
 /** Validates and parses a saved state. Throws a one-line error that gives the location of the invalid data. */
 export function parseFirestore(saved: unknown): Steps<readonly ParsedDatabase[]> {
-  const { databases } = STATE(saved, 'firestore');
+  const { databases } = SAVED_STATE_SCHEMA(saved, 'firestore');
   assertUnique(databases, 'firestore.databases', '.name', ({ name }) => name);
   return mapSteps(databases, function* ({ name, documents, latestTime }, index) {
     checkAtLocation(`firestore.databases[${index}].name`, () => parseDatabase(name));
@@ -101,7 +101,7 @@ export function parseFirestore(saved: unknown): Steps<readonly ParsedDatabase[]>
   });
 }
 
-function toDoc(document: ReturnType<typeof DOCUMENT>, database: string, location: string): Doc {
+function toDoc(document: ReturnType<typeof SAVED_DOCUMENT_SCHEMA>, database: string, location: string): Doc {
   const name = checkAtLocation(`${location}.name`, () => parseDocument(document.name, database));
   if (document.createTime > document.updateTime) {
     throw invalidValueError(

@@ -45,7 +45,7 @@ export function firestoreService(
   callAdmission: CallAdmission,
 ): UntypedServiceImplementation {
   const context: HandlerContext = { follow, log };
-  const bind =
+  const withAdmission =
     <Request, Answer>(
       method: (databases: (name: string) => Database, request: Request, signal: AbortSignal) => Answer,
     ) =>
@@ -54,21 +54,21 @@ export function firestoreService(
       return await method(databases, request, signal);
     };
   return {
-    getDocument: unaryHandler(bind(getDocument), context),
-    createDocument: unaryHandler(bind(createDocument), context),
-    updateDocument: unaryHandler(bind(updateDocument), context),
-    deleteDocument: unaryHandler(bind(deleteDocument), context),
-    batchGetDocuments: streamingHandler(bind(batchGetDocuments), context),
-    runQuery: streamingHandler(bind(runQueryMethod(checks)), context),
-    runAggregationQuery: streamingHandler(bind(runAggregationQuery(checks)), context),
-    listDocuments: unaryHandler(bind(listDocuments(checks)), context),
-    partitionQuery: unaryHandler(bind(partitionQuery), context),
-    listCollectionIds: unaryHandler(bind(listCollectionIds), context),
+    getDocument: unaryHandler(withAdmission(getDocument), context),
+    createDocument: unaryHandler(withAdmission(createDocument), context),
+    updateDocument: unaryHandler(withAdmission(updateDocument), context),
+    deleteDocument: unaryHandler(withAdmission(deleteDocument), context),
+    batchGetDocuments: streamingHandler(withAdmission(batchGetDocuments), context),
+    runQuery: streamingHandler(withAdmission(runQueryMethod(checks)), context),
+    runAggregationQuery: streamingHandler(withAdmission(runAggregationQuery(checks)), context),
+    listDocuments: unaryHandler(withAdmission(listDocuments(checks)), context),
+    partitionQuery: unaryHandler(withAdmission(partitionQuery), context),
+    listCollectionIds: unaryHandler(withAdmission(listCollectionIds), context),
     listen: listen(databases, checks, (error, method) => toStatus(error, method, log), streams),
-    beginTransaction: unaryHandler(bind(beginTransaction), context),
-    rollback: unaryHandler(bind(rollback), context),
-    commit: unaryHandler(bind(commit), context),
-    batchWrite: unaryHandler(bind(batchWrite), context),
+    beginTransaction: unaryHandler(withAdmission(beginTransaction), context),
+    rollback: unaryHandler(withAdmission(rollback), context),
+    commit: unaryHandler(withAdmission(commit), context),
+    batchWrite: unaryHandler(withAdmission(batchWrite), context),
     // Wrapped in `streamingHandler` so that the client gets the error immediately instead of retrying.
     executePipeline: streamingHandler(unimplementedMethod('ExecutePipeline'), context),
   };

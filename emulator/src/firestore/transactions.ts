@@ -10,7 +10,7 @@ import { invalidArgument, StatusError } from '../edge/status.ts';
 import type { Change } from './doc.ts';
 import type { Documents, Snapshot } from './documents.ts';
 import type { History } from './history.ts';
-import type { Owner } from './lock-types.ts';
+import type { LockOwner } from './lock-types.ts';
 import type { Locks } from './locks.ts';
 import type { QueryRange } from './query-run.ts';
 import type { DatabaseTime, Microseconds } from './time.ts';
@@ -23,7 +23,7 @@ export type TransactionOptions = Readonly<
 
 export type Transaction = Readonly<{
   id: Buffer;
-  owner: Owner;
+  owner: LockOwner;
   /** Set only for read-only transactions, which read from this snapshot. */
   snapshot: Readonly<{ view: Snapshot; time: Microseconds }> | undefined;
 }>;

@@ -4,28 +4,28 @@
  * If a cycle depends only on a request's position in a queue, that request skips ahead. If a cycle consists of held
  * locks, its youngest owner is aborted. The oldest owner is never aborted, so some work always finishes.
  */
-import type { Owner, Request } from './lock-types.ts';
+import type { LockOwner, LockRequest } from './lock-types.ts';
 
 export type DeadlockActions = Readonly<{
   /** Retries a request, which lets it skip requests that wait for its own owner. */
-  retry(request: Request): void;
-  abort(owner: Owner): void;
+  retry(request: LockRequest): void;
+  abort(owner: LockOwner): void;
 }>;
 
 /**
  * Returns a predicate that tests whether an owner waits for `to`, directly or transitively. Results are cached across
  * calls, so each owner is visited once. The predicate is valid until the graph changes.
  */
-export function createWaitsForCheck(to: Owner): (from: Owner) => boolean {
+export function createWaitsForCheck(to: LockOwner): (from: LockOwner) => boolean {
   // Fast path for the common case: no owner can wait for an owner that holds no locks and has no other request queued.
   if (!to.hasHeld && to.requests.size <= 1) return () => false;
-  const reachesTarget = new Map<Owner, boolean>([[to, true]]);
+  const reachesTarget = new Map<LockOwner, boolean>([[to, true]]);
   return (from) => {
     const cached = reachesTarget.get(from);
     if (cached !== undefined) return cached;
-    const cameFrom = new Map<Owner, Owner | undefined>([[from, undefined]]);
-    let lastOnPath: Owner | undefined;
-    const queue: Owner[] = [from];
+    const cameFrom = new Map<LockOwner, LockOwner | undefined>([[from, undefined]]);
+    let lastOnPath: LockOwner | undefined;
+    const queue: LockOwner[] = [from];
     for (let next = queue.pop(); next !== undefined && lastOnPath === undefined; next = queue.pop()) {
       for (const { to: other } of edgesFrom(next)) {
         if (reachesTarget.get(other) === true) {
@@ -46,8 +46,8 @@ export function createWaitsForCheck(to: Owner): (from: Owner) => boolean {
 }
 
 /** Resolves every cycle that goes through the request's owner. */
-export function breakCycle(request: Request, actions: DeadlockActions): void {
-  const retried = new Set<Request>();
+export function breakCycle(request: LockRequest, actions: DeadlockActions): void {
+  const retried = new Set<LockRequest>();
   while (!request.settled) {
     const cycle = cycleThrough(request.owner);
     if (cycle === undefined) return;
@@ -61,9 +61,9 @@ export function breakCycle(request: Request, actions: DeadlockActions): void {
   }
 }
 
-type WaitEdge = Readonly<{ edge: Request; to: Owner }>;
+type WaitEdge = Readonly<{ edge: LockRequest; to: LockOwner }>;
 
-function cycleThrough(owner: Owner): readonly WaitEdge[] | undefined {
+function cycleThrough(owner: LockOwner): readonly WaitEdge[] | undefined {
   for (const step of edgesFrom(owner)) {
     const rest = step.to === owner ? [] : pathBetween(step.to, owner);
     if (rest !== undefined) return [step, ...rest];
@@ -72,10 +72,10 @@ function cycleThrough(owner: Owner): readonly WaitEdge[] | undefined {
 }
 
 /** Searches breadth first, so the result is a shortest path. */
-function pathBetween(from: Owner, to: Owner): readonly WaitEdge[] | undefined {
+function pathBetween(from: LockOwner, to: LockOwner): readonly WaitEdge[] | undefined {
   if (from.requests.size === 0) return undefined;
-  const incomingEdges = new Map<Owner, WaitEdge>();
-  const queue: Owner[] = [from];
+  const incomingEdges = new Map<LockOwner, WaitEdge>();
+  const queue: LockOwner[] = [from];
   for (const node of queue) {
     for (const step of edgesFrom(node)) {
       if (step.to === from || incomingEdges.has(step.to)) continue;
@@ -87,7 +87,11 @@ function pathBetween(from: Owner, to: Owner): readonly WaitEdge[] | undefined {
   return undefined;
 }
 
-function tracePath(incomingEdges: ReadonlyMap<Owner, WaitEdge>, from: Owner, to: Owner): readonly WaitEdge[] {
+function tracePath(
+  incomingEdges: ReadonlyMap<LockOwner, WaitEdge>,
+  from: LockOwner,
+  to: LockOwner,
+): readonly WaitEdge[] {
   const path: WaitEdge[] = [];
   for (let node = to; node !== from; ) {
     const step = incomingEdges.get(node);
@@ -98,7 +102,7 @@ function tracePath(incomingEdges: ReadonlyMap<Owner, WaitEdge>, from: Owner, to:
   return path;
 }
 
-function* edgesFrom(node: Owner): Iterable<WaitEdge> {
+function* edgesFrom(node: LockOwner): Iterable<WaitEdge> {
   for (const edge of node.requests) {
     for (const to of edge.holders) yield { edge, to };
     for (const to of edge.ahead) if (!edge.holders.has(to)) yield { edge, to };

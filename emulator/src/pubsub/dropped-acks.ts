@@ -4,7 +4,7 @@
  * effect.
  */
 import type { Faults } from '../faults/faults.ts';
-import type { SkipCall } from '../faults/rpc.ts';
+import type { GetSkipReason } from '../faults/rpc.ts';
 import type { SubscriptionState } from './subscription-state.ts';
 
 /** Decides whether to discard an ack or a deadline change for this subscription. */
@@ -13,7 +13,7 @@ export type DropsAck = (method: 'Acknowledge' | 'ModifyAckDeadline', subscriptio
 /** Returns the subscription with this name, or undefined if it does not exist. */
 type FindSubscription = (name: string) => SubscriptionState | undefined;
 
-export function skipDropAck(find: FindSubscription): SkipCall {
+export function skipDropAck(find: FindSubscription): GetSkipReason {
   return ({ type }, subscription) => {
     if (type !== 'drop-ack') return undefined;
     const state = find(subscription);

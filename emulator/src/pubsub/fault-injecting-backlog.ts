@@ -11,7 +11,7 @@
  * Delayed and reordered messages count as waiting. Restarting a subscription's delivery discards pending faults.
  */
 import type { Faults } from '../faults/faults.ts';
-import { type Action, REORDER_AT_MOST_MS } from '../faults/plan.ts';
+import { type Action, DEFAULT_MAX_REORDER_WAIT_MS } from '../faults/plan.ts';
 import { type Backlog, createBacklog, type Entry, type ConsumerCapacity } from './backlog.ts';
 import { createAlarm, type Alarm, type Deadlines } from './deadlines.ts';
 import type { Subscription } from './wire.ts';
@@ -113,7 +113,7 @@ function withDeliveryFaults(
       const action = decide(entry);
       if (action?.type === 'delay') delay(entry, action.ms);
       else if (action?.type === 'reorder') {
-        hold(entry, action.window, action.atMostMs ?? REORDER_AT_MOST_MS);
+        hold(entry, action.window, action.atMostMs ?? DEFAULT_MAX_REORDER_WAIT_MS);
       } else {
         addToBatch(entry);
         countDelivery();

@@ -1,5 +1,5 @@
 /** The command and environment of each process: the variables of a deployed instance, with local addresses. */
-import { functionsFramework, programPath } from '../assets.ts';
+import { functionsFrameworkPath, programPath } from '../assets.ts';
 import type { DerivedFunction, Topology } from '../config-loader/index.ts';
 import { type Child, createChild } from './child.ts';
 import { shouldShowLine } from './log-line.ts';
@@ -30,7 +30,7 @@ export function functionChild(derivedFunction: DerivedFunction, settings: ChildS
     port,
     log: filteredLog(settings),
     args: [
-      functionsFramework(),
+      functionsFrameworkPath(),
       `--target=${derivedFunction.kind}`,
       `--source=${programPath('singleFunction')}`,
       `--port=${port}`,

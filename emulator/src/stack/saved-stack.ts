@@ -1,5 +1,5 @@
 /** The saved state of a stack as plain JSON: each server's data and the time. A load is all or nothing. */
-import type { State } from '../faults/restart.ts';
+import type { ServerState } from '../faults/restart.ts';
 import type { MovableClock } from '../movable-clock.ts';
 import { mapSteps, runInTurns } from '../steps.ts';
 import { SERVICES, type Service, SERVICE_TITLES } from './services.ts';
@@ -24,7 +24,7 @@ export class StateError extends Error {
 }
 
 /** The part of a server that saves and restores its state. */
-export type StatefulServer = State;
+export type StatefulServer = ServerState;
 export type StatefulServers = Readonly<Partial<Record<Service, StatefulServer>>>;
 
 /**

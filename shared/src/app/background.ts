@@ -23,7 +23,7 @@ export type Task = Readonly<{
 export class Background {
   readonly #clock: AppClock;
   readonly #log: Log;
-  readonly #sweeps = new Set<string>();
+  readonly #repeatingTaskKeys = new Set<string>();
   readonly #running = new Map<Promise<void>, Task>();
   /** How many times in a row each repeating task has failed. */
   readonly #failures = new WeakMap<Task, number>();
@@ -39,8 +39,8 @@ export class Background {
   /** Runs the task now and then every minute. A task that is already repeating is ignored. */
   repeat(task: Task): void {
     const key = JSON.stringify([task.consumer, task.name]);
-    if (this.#sweeps.has(key)) return;
-    this.#sweeps.add(key);
+    if (this.#repeatingTaskKeys.has(key)) return;
+    this.#repeatingTaskKeys.add(key);
     const { signal } = this.#scheduleController;
     const loop = async (): Promise<void> => {
       while (!signal.aborted) {

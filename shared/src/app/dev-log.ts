@@ -43,13 +43,13 @@ const REPORT_TIMEOUT_MS = 2_000;
 /** Reports beyond this many open requests are dropped. The message's next failure is reported again. */
 const MAX_OPEN_REPORTS = 16;
 
-/** Wraps a subscriber's log, so that the local stack at `control` gets the error of each failed delivery for Desk. */
-export function withFailureReports(log: Log, consumer: string, control: string): Log {
+/** Wraps a subscriber's log, so that the local stack at `controlUrl` gets the error of each failed delivery for Desk. */
+export function withFailureReports(log: Log, consumer: string, controlUrl: string): Log {
   let openReports = 0;
   function report({ outcome, messageId, code, error }: LogFields = {}): void {
     if (outcome === undefined || error === undefined || openReports >= MAX_OPEN_REPORTS) return;
     openReports += 1;
-    void fetch(`${control}/deployment/failures`, {
+    void fetch(`${controlUrl}/deployment/failures`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
       body: JSON.stringify({ consumer, messageId, code, error }),

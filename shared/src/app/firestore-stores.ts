@@ -51,11 +51,11 @@ export function firestoreStores(settings: Settings, providedClient: Firestore | 
         database: client().databaseId,
         prefix,
       };
-      if (describe(actualNames) === describe(deployed)) return;
+      if (describeLocation(actualNames) === describeLocation(deployed)) return;
       throw describedOptionError(
         'firestore',
-        describe(actualNames),
-        `${describe(deployed)}, where the republisher reads the delayed messages of "${subscriber}". ` +
+        describeLocation(actualNames),
+        `${describeLocation(deployed)}, where the republisher reads the delayed messages of "${subscriber}". ` +
           'Remove the option, or name your database under `database` in pubsub-guarantees.yaml',
       );
     },
@@ -63,5 +63,5 @@ export function firestoreStores(settings: Settings, providedClient: Firestore | 
   };
 }
 
-const describe = ({ project, database, prefix }: FirestoreNames): string =>
+const describeLocation = ({ project, database, prefix }: FirestoreNames): string =>
   `database "${database}" of project "${project}" with prefix "${prefix}"`;

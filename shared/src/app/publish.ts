@@ -2,7 +2,7 @@
 import { type BodySchema, standardSchema, validateBody } from '../body-schema.ts';
 import { TransientError } from '../core/errors.ts';
 import type { OutgoingMessage } from '../core/message.ts';
-import { anything, checkOptions } from '../core/options.ts';
+import { acceptAnyValue, checkOptions } from '../core/options.ts';
 import { propertyOf } from '../core/format-value.ts';
 import { type MessageParts, outgoing } from '../publish/compose-message.ts';
 import { jsonOf } from '../sagas/json.ts';
@@ -25,16 +25,16 @@ export async function composeMessage<Body>(
   // `outgoing` checks the values.
   checkOptions<PublishOptions>(options, {
     schema: standardSchema,
-    attributes: anything,
-    orderingKey: anything,
-    dedupId: anything,
-    delay: anything,
-    deliverAt: anything,
-    scheduleKey: anything,
-    cancel: anything,
-    sequence: anything,
-    sequenceKey: anything,
-    sequenceEpoch: anything,
+    attributes: acceptAnyValue,
+    orderingKey: acceptAnyValue,
+    dedupId: acceptAnyValue,
+    delay: acceptAnyValue,
+    deliverAt: acceptAnyValue,
+    scheduleKey: acceptAnyValue,
+    cancel: acceptAnyValue,
+    sequence: acceptAnyValue,
+    sequenceKey: acceptAnyValue,
+    sequenceEpoch: acceptAnyValue,
   });
   const { schema, ...parts } = options;
   const data = body === undefined || body instanceof Uint8Array ? body : jsonOf('body', body);

@@ -43,8 +43,8 @@ export class Transport implements Publisher {
     const { settings, clock, log } = this.#options;
     this.#publisher ??= pubsubPublisher(this.#pubsub(), { clock, log });
     // The caller's client may default to another project.
-    const isId = !message.topic.includes('/');
-    const topic = isId ? `projects/${settings.project}/topics/${message.topic}` : message.topic;
+    const isShortTopicName = !message.topic.includes('/');
+    const topic = isShortTopicName ? `projects/${settings.project}/topics/${message.topic}` : message.topic;
     return this.#publisher.publish({ ...message, topic });
   };
 

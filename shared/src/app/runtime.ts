@@ -10,7 +10,7 @@ import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { ConfigError, textOf } from '../core/errors.ts';
 import { compose } from '../core/compose.ts';
 import type { Handler, Middleware } from '../core/handler.ts';
-import { consoleLog, type Log, withoutIdentifiers } from '../core/log.ts';
+import { consoleLog, type Log, withHashedIdentifiers } from '../core/log.ts';
 import { emulators, type Environment, optional } from '../environment/index.ts';
 import type { ReceiveOptions, Receiver } from '../receive/pubsub.ts';
 import { Background, type Task } from './background.ts';
@@ -39,7 +39,7 @@ type RuntimeOptions = Readonly<{
 }>;
 
 /** The deadline after `closeTimeout`. With CLIENTS_MS, it leaves a second of the promised seven for the exit. */
-const DEADLINE_MS = 5_000;
+const SHUTDOWN_GRACE_MS = 5_000;
 /** How long aborted handlers have to return, so that their messages, claims and streams are released. */
 const RELEASE_TIMEOUT_MS = 2_000;
 /** A client closes at once, unless it is waiting for a call that it keeps retrying. */
@@ -58,9 +58,9 @@ export class Runtime {
   readonly #logFor: (source: string) => Log | undefined;
   readonly #consumers = new Map<string, Consumer>();
   readonly #receivers: Receiver[] = [];
-  readonly #calls = new Set<Promise<unknown>>();
+  readonly #pendingCalls = new Set<Promise<unknown>>();
   /** Includes handlers that are still running after their delivery was aborted. */
-  readonly #handlers = new Set<Promise<unknown>>();
+  readonly #runningHandlers = new Set<Promise<unknown>>();
   readonly #closeTimeoutMs: number;
   readonly #closed = new AbortController();
   readonly #removeSigtermHandler: () => void;
@@ -77,10 +77,12 @@ export class Runtime {
     this.settings = settings;
     this.clock = clock;
     const isDev = DEV_VARIABLES.every((name) => optional(environment, name) !== undefined);
-    const control = isDev ? optional(environment, 'LOCAL_STACK_CONTROL') : undefined;
+    const controlUrl = isDev ? optional(environment, 'LOCAL_STACK_CONTROL') : undefined;
     this.#logFor = (source) =>
-      control === undefined ? log : withFailureReports(log ?? devLog(source, clock.now), source, control);
-    this.log = withoutIdentifiers(this.#logFor('app') ?? consoleLog());
+      controlUrl === undefined
+        ? log
+        : withFailureReports(log ?? devLog(source, clock.now), source, controlUrl);
+    this.log = withHashedIdentifiers(this.#logFor('app') ?? consoleLog());
     this.transport = new Transport({
       settings,
       emulators: emulators(environment),
@@ -119,7 +121,7 @@ export class Runtime {
 
   /** Makes a shutdown wait for the call. */
   track<Result>(call: Promise<Result>): Promise<Result> {
-    return trackIn(this.#calls, call);
+    return trackIn(this.#pendingCalls, call);
   }
 
   close(): Promise<void> {
@@ -127,7 +129,7 @@ export class Runtime {
       // A program with its own SIGTERM listener may publish and close long after the drain.
       if (this.clock.monotonic() > this.#deadlineMs) this.#setDeadline();
       await this.#drain();
-      await this.#waitUntil(this.#deadlineMs, this.#calls);
+      await this.#waitUntil(this.#deadlineMs, this.#pendingCalls);
       this.#closed.abort();
       const clients = [this.transport.close(!this.#areReceiversClosed), this.stores.close()].map((closing) =>
         closing.catch((error: unknown) =>
@@ -146,7 +148,7 @@ export class Runtime {
     logWarnings(consumer.subscriber, this.log);
     const syncClock: Middleware = (next) => async (message, context) => {
       await this.clock.sync();
-      return trackIn(this.#handlers, next(message, context));
+      return trackIn(this.#runningHandlers, next(message, context));
     };
     const handler = compose(consumer.handler, [syncClock]);
     // Claims, streams and schedules are scoped by the source, so a message that returns must have the same one.
@@ -166,7 +168,7 @@ export class Runtime {
   #drain(): Promise<void> {
     this.#draining ??= (async () => {
       this.#setDeadline();
-      const abortAtMs = this.#deadlineMs - DEADLINE_MS;
+      const abortAtMs = this.#deadlineMs - SHUTDOWN_GRACE_MS;
       const orderedConsumers = [...this.#consumers.values()].filter(({ stop }) => stop !== undefined);
       const stopStreams = () => orderedConsumers.map(async ({ stop }) => stop?.());
       this.background.pause();
@@ -178,23 +180,23 @@ export class Runtime {
       const releasing = [this.background.stop(), ...stopStreams()];
       const releaseDeadlineMs = this.clock.monotonic() + RELEASE_TIMEOUT_MS;
       this.#areReceiversClosed = await this.#waitUntil(releaseDeadlineMs, receivers);
-      await this.#waitUntil(releaseDeadlineMs, [...releasing, ...this.#handlers]);
+      await this.#waitUntil(releaseDeadlineMs, [...releasing, ...this.#runningHandlers]);
       const isDone = await this.#waitUntil(this.#deadlineMs, [
         ...receivers,
         ...stopStreams(),
-        ...this.#calls,
+        ...this.#pendingCalls,
       ]);
       if (isDone) return;
       this.log.error('The shutdown passed its deadline and abandoned unfinished work.', {
         event: 'stopped_late',
-        inFlight: this.#handlers.size + this.#calls.size,
+        inFlight: this.#runningHandlers.size + this.#pendingCalls.size,
       });
     })();
     return this.#draining;
   }
 
   #setDeadline(): void {
-    this.#deadlineMs = this.clock.monotonic() + this.#closeTimeoutMs + DEADLINE_MS;
+    this.#deadlineMs = this.clock.monotonic() + this.#closeTimeoutMs + SHUTDOWN_GRACE_MS;
   }
 
   /** Returns whether all of the work settled in time. Never rejects. */

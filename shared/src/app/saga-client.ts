@@ -1,5 +1,5 @@
 /** Starts instances of a saga and waits for their results. */
-import { type BackoffRange, pauseAfter } from '../async/backoff.ts';
+import { type BackoffRange, exponentialBackoffMs } from '../async/backoff.ts';
 import { sleep } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { TransientError } from '../core/errors.ts';
@@ -43,7 +43,7 @@ export function sagaClient<Data>(
         if (view?.isEnded === true) return view;
         const remainingMs = deadline - clock.monotonic();
         if (remainingMs <= 0) throw noResultError(name, `after ${timeout}. ${describeProgress(view)}`);
-        await sleep(clock, Math.min(pauseAfter(reads, POLL_BACKOFF), remainingMs), closed);
+        await sleep(clock, Math.min(exponentialBackoffMs(reads, POLL_BACKOFF), remainingMs), closed);
       }
       throw noResultError(name, 'yet, and close() was called.');
     },

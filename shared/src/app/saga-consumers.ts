@@ -15,8 +15,8 @@ import { retryUnknownStep } from '../sagas/participant.ts';
 import { sweepSagas } from '../sagas/sweep.ts';
 import type { Consumer, Runtime } from './runtime.ts';
 import { type AppStep, checkStep, inTransaction, stepHandler } from './saga-steps.ts';
-import { HOW_TO_DECLARE, type Settings, type Subscriber } from './settings.ts';
-import { ALL_CONSUMERS, subscriberStages } from './stages.ts';
+import { DECLARE_SUBSCRIBER_HINT, type Settings, type Subscriber } from './settings.ts';
+import { SHARED_SWEEP_CONSUMER, subscriberStages } from './stages.ts';
 
 export type Orchestrator = Subscriber & Readonly<{ topic: string }>;
 
@@ -27,7 +27,7 @@ export function findOrchestrator({ subscribers }: Settings, saga: string): Orche
   throw describedOptionError(
     `subscribers.${saga}`,
     subscriber === undefined ? 'not declared' : 'missing `topic` or `later`',
-    `\`${saga}: { topic: ${saga}, later: true }\`, which runs the saga's orchestrator. ${HOW_TO_DECLARE}`,
+    `\`${saga}: { topic: ${saga}, later: true }\`, which runs the saga's orchestrator. ${DECLARE_SUBSCRIBER_HINT}`,
   );
 }
 
@@ -37,16 +37,17 @@ function findParticipant({ subscribers, project }: Settings, step: string, topic
   const candidates = [...subscribers.values()].filter(
     (subscriber) => subscriber.topic === toFullTopicName(topic, project),
   );
-  const found = candidates.length === 1 ? candidates[0] : candidates.find(({ name }) => name === id);
-  if (found !== undefined) return found;
+  const participantSubscriber =
+    candidates.length === 1 ? candidates[0] : candidates.find(({ name }) => name === id);
+  if (participantSubscriber !== undefined) return participantSubscriber;
   throw describedOptionError(
     `steps.${step}`,
     `on the topic "${id}", which has ${candidates.length} subscribers`,
-    `one subscriber, or one named after the topic: \`${id}: { topic: ${id} }\`. ${HOW_TO_DECLARE}`,
+    `one subscriber, or one named after the topic: \`${id}: { topic: ${id} }\`. ${DECLARE_SUBSCRIBER_HINT}`,
   );
 }
 
-const routeOf = (subscriber: string, saga: string, step: string): string =>
+const toRouteKey = (subscriber: string, saga: string, step: string): string =>
   JSON.stringify([subscriber, saga, step]);
 
 export class SagaConsumers {
@@ -86,7 +87,7 @@ export class SagaConsumers {
       const handler = stepHandler(this.#runtime, name, step, sagaOrchestrator.topic);
       for (const topic of topics) {
         const subscriber = findParticipant(this.#runtime.settings, name, topic);
-        routes.set(routeOf(subscriber.name, sagaOrchestrator.name, name), handler);
+        routes.set(toRouteKey(subscriber.name, sagaOrchestrator.name, name), handler);
         if (!this.#participants.has(subscriber.name)) newParticipants.set(subscriber.name, subscriber);
       }
     }
@@ -97,13 +98,15 @@ export class SagaConsumers {
         'steps on other topics',
       );
     }
-    const participants = [...newParticipants.values()].map((subscriber) => this.#participant(subscriber));
-    this.#runtime.start([this.#orchestrator(sagaOrchestrator, versions), ...participants]);
+    const participants = [...newParticipants.values()].map((subscriber) =>
+      this.#buildParticipant(subscriber),
+    );
+    this.#runtime.start([this.#buildOrchestrator(sagaOrchestrator, versions), ...participants]);
     for (const [route, handler] of routes) this.#routes.set(route, handler);
     for (const name of newParticipants.keys()) this.#participants.add(name);
   }
 
-  #orchestrator(subscriber: Orchestrator, versions: readonly SagaDefinition[]): Consumer {
+  #buildOrchestrator(subscriber: Orchestrator, versions: readonly SagaDefinition[]): Consumer {
     const { stores, transport, clock, settings } = this.#runtime;
     const { name, topic } = subscriber;
     const store = stores.sagas();
@@ -118,7 +121,7 @@ export class SagaConsumers {
       this.#runtime,
       orchestrator(store, versions, { topic, projectId: settings.project }),
     );
-    const consumer = this.#consumer(subscriber, handler);
+    const consumer = this.#buildConsumer(subscriber, handler);
     const sweep = { name: 'saga sweep', consumer: name, run: sweepSagas(store, transport, { topic, clock }) };
     return {
       subscriber,
@@ -127,16 +130,16 @@ export class SagaConsumers {
     };
   }
 
-  #participant(subscriber: Subscriber): Consumer {
-    return this.#consumer(subscriber, async (message, context) => {
+  #buildParticipant(subscriber: Subscriber): Consumer {
+    return this.#buildConsumer(subscriber, async (message, context) => {
       const command = parseCommand(message);
-      const handler = this.#routes.get(routeOf(subscriber.name, command.saga, command.step));
+      const handler = this.#routes.get(toRouteKey(subscriber.name, command.saga, command.step));
       return handler === undefined ? retryUnknownStep(command) : handler(message, context);
     });
   }
 
   /** The inbox and the step records drop duplicates and tolerate any order, so `once` and `inOrder` are not applied. */
-  #consumer(subscriber: Subscriber, handler: Handler): Consumer {
+  #buildConsumer(subscriber: Subscriber, handler: Handler): Consumer {
     const policy = POLICY_NAMES.find((name) => subscriber.policies[name] !== undefined);
     if (policy !== undefined) {
       throw describedOptionError(
@@ -155,7 +158,7 @@ export class SagaConsumers {
         deadLetterTopic: subscriber.deadLetterTopic,
         ...stages,
       }),
-      sweeps: [...sweeps, { name: 'outbox sweep', consumer: ALL_CONSUMERS, run: sweep }],
+      sweeps: [...sweeps, { name: 'outbox sweep', consumer: SHARED_SWEEP_CONSUMER, run: sweep }],
     };
   }
 }

@@ -71,12 +71,12 @@ export function stepHandler(runtime: Runtime, name: string, step: AppStep, reply
       ...(step.call && {
         call: async (body: unknown, context: OutsideContext) => {
           const result = await step.call?.(body, context);
-          return propertyOf(result, 'kind') === 'voided' ? (result as Voided) : resultOr(done(), result);
+          return propertyOf(result, 'kind') === 'voided' ? (result as Voided) : toStepResult(done(), result);
         },
       }),
       ...(step.refund && {
         refund: async (body: unknown, context: OutsideContext) =>
-          resultOr(undone(), await step.refund?.(body, context)),
+          toStepResult(undone(), await step.refund?.(body, context)),
       }),
     };
     return publishing(transport)(outsideParticipant(records, { ...options, steps: { [name]: functions } }));
@@ -85,18 +85,18 @@ export function stepHandler(runtime: Runtime, name: string, step: AppStep, reply
   const functions = {
     ...(step.do && {
       do: async (body: unknown, context: StepContext<Transaction>) =>
-        resultOr(done(), await step.do?.(body, { ...context, firestore })),
+        toStepResult(done(), await step.do?.(body, { ...context, firestore })),
     }),
     ...(step.undo && {
       undo: async (body: unknown, context: StepContext<Transaction>) =>
-        resultOr(undone(), await step.undo?.(body, { ...context, firestore })),
+        toStepResult(undone(), await step.undo?.(body, { ...context, firestore })),
     }),
   };
   return inTransaction(runtime, participant(records, { ...options, steps: { [name]: functions } }));
 }
 
 /** Ignores any value that is not a step result, such as the transaction that `transaction.set` returns. */
-function resultOr<Success extends Readonly<{ kind: string }>>(
+function toStepResult<Success extends Readonly<{ kind: string }>>(
   success: Success,
   value: unknown,
 ): Success | Refused {

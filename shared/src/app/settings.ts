@@ -24,19 +24,19 @@ import { DEFAULT_COLLECTION_PREFIX, type Environment, fullName, optional } from 
 import { DEPLOYED_SUBSCRIBER_SHAPE, SUBSCRIBER_SHAPE } from '../environment/subscriber-shape.ts';
 import { nearest } from '../input/nearest.ts';
 
-const VARIABLE = 'PUBSUB_GUARANTEES';
+const SETTINGS_VARIABLE = 'PUBSUB_GUARANTEES';
 const VARIABLE_SOURCE_HINT =
   'the value that `pubsub-guarantees dev -- COMMAND` or the `environment` output of a deployment supplies';
 
-type Reader = (message: Message) => unknown;
-type SubscriberSettings = SubscriberEntry<Reader> & Pick<DeployedSubscriber, 'warnings'>;
+type SelectorFunction = (message: Message) => unknown;
+type SubscriberSettings = SubscriberEntry<SelectorFunction> & Pick<DeployedSubscriber, 'warnings'>;
 
 /**
  * An entry of the option `subscribers`. Without `deadLetterTopic` it is merged with the config file's entry, and so is
  * each of its policies. With `deadLetterTopic` it replaces that entry.
  */
 export type SubscriberOverride = Partial<Omit<SubscriberEntry, PolicyName>> &
-  Readonly<{ [Policy in keyof Policies]?: Partial<NonNullable<Policies<Reader>[Policy]>> }>;
+  Readonly<{ [Policy in keyof Policies]?: Partial<NonNullable<Policies<SelectorFunction>[Policy]>> }>;
 
 /** Where delayed messages wait, and the service that publishes them when they are due. */
 export type DelaySettings = Readonly<{
@@ -55,7 +55,7 @@ type Overrides = Readonly<{
   delay?: DelaySettings;
 }>;
 
-type Variable = Readonly<{
+type DeployedSettings = Readonly<{
   project: string;
   firestore: Readonly<{ database: string; prefix: string }>;
   subscribers: Readonly<Record<string, DeployedSubscriber>>;
@@ -85,12 +85,12 @@ export type Subscriber = Readonly<{
   /** Messages can wait in the queue: `later` or `debounce` is set. */
   later: boolean;
   /** The options as they were declared. */
-  policies: SubscriberOptions<Reader>;
+  policies: SubscriberOptions<SelectorFunction>;
   /** What the deployment found about the functions in front of the subscriber. */
   warnings: readonly string[];
 }>;
 
-const delayCheckOf = (object: (shape: Readonly<Record<string, Check>>) => Check): Check =>
+const createDelaySettingsCheck = (object: (shape: Readonly<Record<string, Check>>) => Check): Check =>
   object({
     queues: required(listOf(text, 'a list of queue names')),
     republisher: required(object({ service: text, url: text, serviceAccount: text })),
@@ -101,11 +101,11 @@ export const OVERRIDES_SHAPE: Shape<Required<Overrides>> = {
   projectId: text,
   prefix: text,
   subscribers: recordOf(objectOf({ ...SUBSCRIBER_SHAPE, deadLetterTopic: text })),
-  delay: delayCheckOf(objectOf),
+  delay: createDelaySettingsCheck(objectOf),
 };
 
 /** In the variable, an unknown key comes from a newer deployment. */
-const checkVariable = looseObjectOf({
+const checkDeployedSettings = looseObjectOf({
   version: required((path, value) => {
     if (value !== 1)
       throw optionError(path, value, '1. Upgrade pubsub-guarantees to the version that deployed it');
@@ -113,19 +113,19 @@ const checkVariable = looseObjectOf({
   project: required(text),
   firestore: required(looseObjectOf({ database: required(text), prefix: required(text) })),
   subscribers: required(recordOf(looseObjectOf(DEPLOYED_SUBSCRIBER_SHAPE))),
-  delay: delayCheckOf(looseObjectOf),
+  delay: createDelaySettingsCheck(looseObjectOf),
 });
 
 const variableNotSetError = (): ConfigError =>
   describedOptionError(
-    VARIABLE,
+    SETTINGS_VARIABLE,
     'not set',
     `${VARIABLE_SOURCE_HINT}, or the options projectId and subscribers in code`,
   );
 
 /** Throws ConfigError if the variable is set and invalid. */
-export function readVariable(environment: Environment): Variable | undefined {
-  const json = optional(environment, VARIABLE);
+export function readDeployedSettings(environment: Environment): DeployedSettings | undefined {
+  const json = optional(environment, SETTINGS_VARIABLE);
   if (json === undefined) return undefined;
   let value: unknown;
   try {
@@ -133,13 +133,13 @@ export function readVariable(environment: Environment): Variable | undefined {
     value = JSON.parse(json, (_key, member: unknown) => member ?? undefined);
   } catch {
     throw describedOptionError(
-      VARIABLE,
+      SETTINGS_VARIABLE,
       'not JSON',
       `${VARIABLE_SOURCE_HINT}. In a shell, put it in single quotes`,
     );
   }
-  checkVariable(VARIABLE, value);
-  return value as Variable;
+  checkDeployedSettings(SETTINGS_VARIABLE, value);
+  return value as DeployedSettings;
 }
 
 /** `clientProject` is the project of the caller's Pub/Sub client. Throws ConfigError. */
@@ -148,7 +148,7 @@ export function readSettings(
   overrides: Overrides,
   clientProject?: string,
 ): Settings {
-  const variable = readVariable(environment);
+  const variable = readDeployedSettings(environment);
   const explicitProject = overrides.projectId ?? variable?.project ?? clientProject;
   if (explicitProject === undefined && overrides.subscribers === undefined) {
     throw variableNotSetError();
@@ -159,9 +159,9 @@ export function readSettings(
   const entries = new Map<string, SubscriberSettings>(Object.entries(variable?.subscribers ?? {}));
   const replaced: string[] = [];
   for (const [name, override] of Object.entries(overrides.subscribers ?? {})) {
-    const isComplete = override.deadLetterTopic !== undefined;
-    if (isComplete && entries.has(name)) replaced.push(name);
-    entries.set(name, mergeEntry(name, isComplete ? undefined : entries.get(name), override));
+    const replacesDeclaredEntry = override.deadLetterTopic !== undefined;
+    if (replacesDeclaredEntry && entries.has(name)) replaced.push(name);
+    entries.set(name, mergeEntry(name, replacesDeclaredEntry ? undefined : entries.get(name), override));
   }
   return {
     project,
@@ -187,7 +187,7 @@ function mergeEntry(
 ): SubscriberSettings {
   const merged: Record<string, unknown> = { ...declared, ...withoutUndefined(override) };
   if (merged['deadLetterTopic'] === undefined) {
-    const accepted = `a topic, because ${VARIABLE} does not declare this subscriber. ${HOW_TO_DECLARE}`;
+    const accepted = `a topic, because ${SETTINGS_VARIABLE} does not declare this subscriber. ${DECLARE_SUBSCRIBER_HINT}`;
     throw describedOptionError(`subscribers.${name}.deadLetterTopic`, 'missing', accepted);
   }
   for (const policy of POLICY_NAMES) {
@@ -235,8 +235,12 @@ export function findSubscriber({ subscribers, deployed }: Settings, name: string
   const similar = nearest(name, names);
   const hint = similar === undefined ? '' : ` Did you mean "${similar}"?`;
   const declared = names.length === 0 ? 'there are none' : names.join(', ');
-  throw optionError('subscriber', name, `a declared subscriber (${declared}).${hint} ${HOW_TO_DECLARE}`);
+  throw optionError(
+    'subscriber',
+    name,
+    `a declared subscriber (${declared}).${hint} ${DECLARE_SUBSCRIBER_HINT}`,
+  );
 }
 
-export const HOW_TO_DECLARE =
+export const DECLARE_SUBSCRIBER_HINT =
   'Declare subscribers in pubsub-guarantees.yaml, then restart `dev` or deploy again';

@@ -14,11 +14,11 @@ import type { Runtime } from './runtime.ts';
 import type { Subscriber } from './settings.ts';
 
 /** The consumer name of sweeps that cover the whole database, so that a process runs each of them once. */
-export const ALL_CONSUMERS = 'app';
+export const SHARED_SWEEP_CONSUMER = 'app';
 
 export const payloadSweep = ({ stores }: Runtime): Task => ({
   name: 'payload sweep',
-  consumer: ALL_CONSUMERS,
+  consumer: SHARED_SWEEP_CONSUMER,
   run: stores.payloads().sweep,
 });
 
@@ -86,7 +86,7 @@ function ignoresOrderingKey(
  * Warns about misspelled attributes. Warns once about an ordering key, and once about each requested guarantee that the
  * subscriber does not apply.
  */
-export function checkRequests({ clock }: Runtime, subscriber: Subscriber): Middleware {
+export function checkRequestedGuarantees({ clock }: Runtime, subscriber: Subscriber): Middleware {
   const warned = new Set<Guarantee | 'orderingKey'>();
   const checkSpelling = checkAttributes({ clock, applied: ['later', 'inOrder'] });
   const advice = (guarantee: Guarantee): string =>

@@ -43,20 +43,23 @@ export function streamLimits(clock: Clock, concurrency: number, timeoutMs: numbe
     handle: (context: Context) => Promise<Outcome>,
     context: Context,
   ): Promise<Outcome> {
-    const run = new AbortController();
+    const handlerController = new AbortController();
     // The abort frees the slot, so that a hung handler does not keep it.
-    const removeRelease = onAbort(run.signal, freeSlot);
-    const removeListener = onAbort(context.signal, () => run.abort(context.signal.reason));
+    const removeSlotReleaseListener = onAbort(handlerController.signal, freeSlot);
+    const removeListener = onAbort(context.signal, () => handlerController.abort(context.signal.reason));
     // This code uses no attempt, like every other timeout in a stream.
     const timeOut = (): void =>
-      run.abort(new TransientError('TIMED_OUT', `The handler did not finish within ${timeoutMs} ms.`));
+      handlerController.abort(
+        new TransientError('TIMED_OUT', `The handler did not finish within ${timeoutMs} ms.`),
+      );
     const deadline = Math.min(context.deadline, clock.monotonic() + timeoutMs);
     const cancelTimeout = deadline < context.deadline ? clock.after(timeoutMs, timeOut) : undefined;
-    const outcome = await handle({ ...context, deadline, signal: run.signal }).catch(outcomeOf);
+    const outcome = await handle({ ...context, deadline, signal: handlerController.signal }).catch(outcomeOf);
     cancelTimeout?.();
     removeListener();
-    removeRelease();
-    if (run.signal.aborted) return outcome.kind === 'ack' ? outcome : retry(run.signal.reason);
+    removeSlotReleaseListener();
+    if (handlerController.signal.aborted)
+      return outcome.kind === 'ack' ? outcome : retry(handlerController.signal.reason);
     freeSlot();
     return outcome;
   }

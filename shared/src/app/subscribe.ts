@@ -15,7 +15,7 @@ import { orderedDelivery } from '../order/in-order.ts';
 import { BATCH_SHAPE, batched, type BatchMessage, type BatchOptions } from '../policies/batched.ts';
 import type { Consumer, Runtime } from './runtime.ts';
 import type { Subscriber } from './settings.ts';
-import { checkRequests, payloadSweep, subscriberStages } from './stages.ts';
+import { checkRequestedGuarantees, payloadSweep, subscriberStages } from './stages.ts';
 import { streamLimits } from './stream-limits.ts';
 
 /** A message as a subscriber receives it. */
@@ -89,10 +89,10 @@ export function subscriberConsumer<Body>(
   const { transport: publisher, stores, clock, background } = runtime;
   const { name: consumer, deadLetterTopic, returnSubscription } = subscriber;
   const { stages, sweeps } = subscriberStages(runtime, subscriber);
-  const guards: GuardedOptions = {
+  const guardedOptions: GuardedOptions = {
     publisher,
     deadLetterTopic,
-    attributes: checkRequests(runtime, subscriber),
+    attributes: checkRequestedGuarantees(runtime, subscriber),
     ...(returnSubscription !== undefined && { returnSubscription }),
     ...stages,
     ...(subscriber.once && { once: dedup(stores.claims(), { clock }) }),
@@ -101,7 +101,7 @@ export function subscriberConsumer<Body>(
     ? toBatchHandler(handle as AppBatchHandler<Body>, schema, { ...batch, clock })
     : toHandler(handle as AppHandler<Body>, schema);
   if (!subscriber.inOrder) {
-    const handler = guarded(withTraits(baseHandler, { ignoresOrder: true }), guards);
+    const handler = guarded(withTraits(baseHandler, { ignoresOrder: true }), guardedOptions);
     return { subscriber, handler, sweeps, options: receiveOptions };
   }
 
@@ -120,7 +120,7 @@ export function subscriberConsumer<Body>(
       background.runAt(atMs, { ...task, name: 'stream retry', run: (context) => wake(stream, context) }),
   });
   const handler = guarded(compose(baseHandler, [slots.middleware]), {
-    ...guards,
+    ...guardedOptions,
     inOrder: streams.middleware,
   });
   const wake = streams.wake(handler.inner);
@@ -153,14 +153,14 @@ function toBatchHandler<Body>(
   options: BatchOptions,
 ): Handler {
   const collect = batched<AppMessage<Body>>(
-    async (messages, context) => toOutcome(await handle(messages.map(withInvalidDataSettled), context)),
+    async (messages, context) => toOutcome(await handle(messages.map(deadLetterOnInvalidData), context)),
     options,
   );
   return withTraits(toHandler(collect, schema), { isBatch: true });
 }
 
 /** Without this, one unreadable message would fail every batch that it joins. */
-function withInvalidDataSettled<Body>(
+function deadLetterOnInvalidData<Body>(
   message: BatchMessage<AppMessage<Body>>,
 ): BatchMessage<AppMessage<Body>> {
   const read = <Value>(parse: () => Value): Value => {

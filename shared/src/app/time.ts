@@ -29,13 +29,13 @@ export function appClock(environment: Environment): AppClock {
   if (!isHttpUrl(url))
     throw bad('LOCAL_STACK_CONTROL', url, 'the address of the local stack, http://host:port');
   const stack = stackClock(url, realClock);
-  let publishedMs = 0;
-  const now = (): number => Math.max(stack.now(), publishedMs);
+  let latestPublishTimeMs = 0;
+  const now = (): number => Math.max(stack.now(), latestPublishTimeMs);
   return {
     ...stack,
     now,
     observe(publishTime) {
-      publishedMs = Math.max(publishedMs, publishTime.getTime());
+      latestPublishTimeMs = Math.max(latestPublishTimeMs, publishTime.getTime());
     },
     async sleepUntil(atMs, signal) {
       while (now() < atMs) {

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { virtualClock } from '../testing/index.ts';
-import { pauseAfter, retryTransient } from './backoff.ts';
+import { exponentialBackoffMs, retryTransient } from './backoff.ts';
 
 test('the backoff doubles with each failure, up to maxMs', () => {
   const growth = { minMs: 100, maxMs: 1_000 };
   assert.deepEqual(
-    [0, 1, 2, 3, 4, 5, 1e9].map((failures) => pauseAfter(failures, growth)),
+    [0, 1, 2, 3, 4, 5, 1e9].map((failures) => exponentialBackoffMs(failures, growth)),
     [100, 100, 200, 400, 800, 1_000, 1_000],
   );
-  assert.equal(pauseAfter(1e9, { minMs: 0, maxMs: 1_000 }), 0);
+  assert.equal(exponentialBackoffMs(1e9, { minMs: 0, maxMs: 1_000 }), 0);
 });
 
 test('a transient failure is retried until the deadline, and a permanent failure is not retried', async () => {

@@ -7,7 +7,7 @@ export type BackoffRange = Readonly<{ minMs: number; maxMs: number }>;
 const MAX_DOUBLINGS = 60;
 
 /** The delay after `failures` consecutive failures. It starts at `minMs` and doubles up to `maxMs`. */
-export const pauseAfter = (failures: number, { minMs, maxMs }: BackoffRange): number =>
+export const exponentialBackoffMs = (failures: number, { minMs, maxMs }: BackoffRange): number =>
   Math.min(maxMs, minMs * 2 ** Math.min(Math.max(failures - 1, 0), MAX_DOUBLINGS));
 
 export type TransientRetryLimits = Readonly<{
@@ -36,7 +36,7 @@ export async function retryTransient<Value>(
       return await call();
     } catch (error) {
       // 50% jitter, so that callers that failed together do not retry together.
-      const delayMs = pauseAfter(failures, RETRY_BACKOFF) * (0.5 + random() / 2);
+      const delayMs = exponentialBackoffMs(failures, RETRY_BACKOFF) * (0.5 + random() / 2);
       if (!isMomentary(error) || clock.monotonic() + delayMs > until) throw error;
       await sleep(clock, delayMs, signal);
       if (signal?.aborted === true) throw error;

@@ -12,7 +12,7 @@ type Drainable = Readonly<{ close: () => Promise<void>; hurry: (() => void) | un
 /** Marks the listeners of every copy of this library in the process. */
 const DRAIN_LISTENER_MARK = Symbol.for('pubsub-guarantees.drains');
 /** npm forwards Ctrl-C to a process that has already received it from the terminal. */
-const FORWARDED_WITHIN_MS = 1_000;
+const DUPLICATE_SIGINT_WINDOW_MS = 1_000;
 /** How long a raised signal has to end the process. */
 const SIGNAL_EXIT_TIMEOUT_MS = 200;
 /** What a shell reports for a process that the signal has ended. */
@@ -42,7 +42,7 @@ export function oncePerInterrupt(listener: (isFirst: boolean) => void): () => vo
   let previousMs: number | undefined;
   return () => {
     const isFirst = previousMs === undefined;
-    if (performance.now() - (previousMs ?? -Infinity) < FORWARDED_WITHIN_MS) return;
+    if (performance.now() - (previousMs ?? -Infinity) < DUPLICATE_SIGINT_WINDOW_MS) return;
     previousMs = performance.now();
     listener(isFirst);
   };
@@ -52,7 +52,10 @@ function listen(): void {
   if (listeners !== undefined) return;
   const interrupt = oncePerInterrupt(onSigint);
   // A SIGINT that the program handles is not counted, because its listener may remove itself and raise the signal again.
-  listeners = { SIGTERM: onSigterm, SIGINT: () => (hasOwnListener('SIGINT') ? undefined : interrupt()) };
+  listeners = {
+    SIGTERM: onSigterm,
+    SIGINT: () => (hasApplicationListener('SIGINT') ? undefined : interrupt()),
+  };
   // Runs first, so that it can count the program's listeners, including those added with `once`.
   for (const [signal, listener] of Object.entries(listeners))
     process.prependListener(signal as Signal, Object.assign(listener, { [DRAIN_LISTENER_MARK]: true }));
@@ -66,7 +69,7 @@ function stopListening(): void {
 function onSigterm(): void {
   // Platforms may send SIGTERM twice, so a second one does not end the process.
   if (drain !== undefined) for (const { hurry } of registered) hurry?.();
-  else void drainAll(hasOwnListener('SIGTERM') ? undefined : 'SIGTERM');
+  else void drainAll(hasApplicationListener('SIGTERM') ? undefined : 'SIGTERM');
 }
 
 function onSigint(isFirst: boolean): void {
@@ -92,7 +95,8 @@ function exitWithSignal(signal: Signal): void {
   // Another copy of the library is still draining, and ends the process afterwards.
   if (process.listeners(signal).some((listener) => DRAIN_LISTENER_MARK in listener)) return;
   // The kernel drops a signal that a container's first process does not handle.
-  if (!hasOwnListener(signal)) setTimeout(() => process.exit(EXIT_CODES[signal]), SIGNAL_EXIT_TIMEOUT_MS);
+  if (!hasApplicationListener(signal))
+    setTimeout(() => process.exit(EXIT_CODES[signal]), SIGNAL_EXIT_TIMEOUT_MS);
   process.kill(process.pid, signal);
 }
 
@@ -100,7 +104,7 @@ function exitWithSignal(signal: Signal): void {
  * The package signal-exit, which many others use, ends the process only if no other listener exists. Its versions 4
  * and 3 publish how many listeners they have added.
  */
-function hasOwnListener(signal: Signal): boolean {
+function hasApplicationListener(signal: Signal): boolean {
   const emitters: readonly unknown[] = [
     Reflect.get(globalThis, Symbol.for('signal-exit emitter')),
     Reflect.get(process, '__signal_exit_emitter__'),

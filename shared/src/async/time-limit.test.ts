@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '../core/clock.ts';
 import { virtualClock } from '../testing/index.ts';
-import { budget, inTime, unlessAborted, withSignal } from './time-limit.ts';
+import { createTimeBudget, resultOrTimeout, unlessAborted, withTimeoutSignal } from './time-limit.ts';
 
 test('unlessAborted does not start the work if the signal is already aborted', async () => {
   const over = new AbortController();
@@ -26,7 +26,7 @@ test("unlessAborted returns the work's result, or rejects when the signal aborts
 
 test('calls made through budget() share one timeout, and no call starts after it expires', async () => {
   const clock = virtualClock();
-  const within = budget(clock, 100, () => new Error('too slow'));
+  const within = createTimeBudget(clock, 100, () => new Error('too slow'));
   await clock.until(within(() => sleep(clock, 60)));
   await assert.rejects(clock.until(within(() => sleep(clock, 60))), /too slow/);
   let calls = 0;
@@ -39,7 +39,7 @@ test('calls made through budget() share one timeout, and no call starts after it
 
 test('withSignal aborts its signal at the timeout and waits for the work to finish', async () => {
   const clock = virtualClock();
-  const work = withSignal(clock, 50, new AbortController().signal, async (limited) => {
+  const work = withTimeoutSignal(clock, 50, new AbortController().signal, async (limited) => {
     await sleep(clock, 200, limited);
     return [limited.aborted, clock.monotonic()];
   });
@@ -50,7 +50,7 @@ test('inTime resolves with undefined after a timeout or an abort', async () => {
   const clock = virtualClock();
   const { signal } = new AbortController();
   const answer = (afterMs: number) => sleep(clock, afterMs).then(() => 'answer');
-  assert.equal(await clock.until(inTime(clock, 100, signal, answer(50))), 'answer');
-  assert.equal(await clock.until(inTime(clock, 100, signal, answer(150))), undefined);
-  assert.equal(await clock.until(inTime(clock, 100, AbortSignal.abort(), answer(50))), undefined);
+  assert.equal(await clock.until(resultOrTimeout(clock, 100, signal, answer(50))), 'answer');
+  assert.equal(await clock.until(resultOrTimeout(clock, 100, signal, answer(150))), undefined);
+  assert.equal(await clock.until(resultOrTimeout(clock, 100, AbortSignal.abort(), answer(50))), undefined);
 });

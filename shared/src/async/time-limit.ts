@@ -33,13 +33,17 @@ export const timeoutError = (service: string, milliseconds: number): TransientEr
   new TransientError('TIMED_OUT', `${service} did not respond within ${milliseconds} ms.`);
 
 /** Runs `call`, for at most what is left of a budget. */
-export type Budget = <Value>(call: () => Promise<Value>) => Promise<Value>;
+export type TimeBudget = <Value>(call: () => Promise<Value>) => Promise<Value>;
 
 /**
  * One timeout for all calls of an operation. After it expires, the running call and any further call reject with the
  * error from `createTimeoutError`.
  */
-export function budget(clock: Clock, milliseconds: number, createTimeoutError: () => Error): Budget {
+export function createTimeBudget(
+  clock: Clock,
+  milliseconds: number,
+  createTimeoutError: () => Error,
+): TimeBudget {
   const deadlineMs = clock.monotonic() + milliseconds;
   return (call) => {
     const remainingMs = deadlineMs - clock.monotonic();
@@ -50,7 +54,7 @@ export function budget(clock: Clock, milliseconds: number, createTimeoutError: (
 }
 
 /** Runs `work` with a signal that is aborted by `signal` or after `milliseconds`. Always waits for `work` to settle. */
-export async function withSignal<Result>(
+export async function withTimeoutSignal<Result>(
   clock: Clock,
   milliseconds: number,
   signal: AbortSignal,
@@ -66,7 +70,7 @@ export async function withSignal<Result>(
 }
 
 /** Resolves with `result`, or with undefined if `milliseconds` pass or the signal is aborted first. */
-export async function inTime<Value>(
+export async function resultOrTimeout<Value>(
   clock: Clock,
   milliseconds: number,
   signal: AbortSignal,

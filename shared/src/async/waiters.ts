@@ -1,10 +1,10 @@
-import { pauseAfter } from './backoff.ts';
-import { type Clock, type Moment, momentOf, sleep } from '../core/clock.ts';
+import { exponentialBackoffMs } from './backoff.ts';
+import { type Clock, type ClockReading, readClocks, sleep } from '../core/clock.ts';
 
 const POLL_BACKOFF = { minMs: 250, maxMs: 2_000 };
 
 /** The deliveries of this process that wait for a lease. If its holder is in the same process, they need not poll. */
-export class Waiters {
+export class LeaseWaiters {
   readonly #clock: Clock;
   readonly #byId = new Map<string, Set<AbortController>>();
 
@@ -17,14 +17,14 @@ export class Waiters {
     id: string,
     until: number,
     signal: AbortSignal,
-    claim: (sentAt: Moment) => Promise<Readonly<{ answer: Answer; isBusy: boolean }>>,
-  ): Promise<Readonly<{ answer: Answer; sentAt: Moment }>> {
+    claim: (sentAt: ClockReading) => Promise<Readonly<{ answer: Answer; isBusy: boolean }>>,
+  ): Promise<Readonly<{ answer: Answer; sentAt: ClockReading }>> {
     for (let polls = 1; ; polls += 1) {
-      const sentAt = momentOf(this.#clock);
+      const sentAt = readClocks(this.#clock);
       const { answer, isBusy } = await claim(sentAt);
       const remainingMs = until - this.#clock.monotonic();
       if (!isBusy || remainingMs <= 0) return { answer, sentAt };
-      await this.#sleep(id, Math.min(pauseAfter(polls, POLL_BACKOFF), remainingMs), signal);
+      await this.#sleep(id, Math.min(exponentialBackoffMs(polls, POLL_BACKOFF), remainingMs), signal);
       if (signal.aborted) return { answer, sentAt };
     }
   }

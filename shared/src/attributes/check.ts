@@ -5,7 +5,7 @@
  * The message is passed on, because a later consumer may apply the attribute. Each case is counted, and logged at
  * most once a minute per name. In strict mode, the message is dead-lettered instead.
  */
-import { asksForDelay, ATTRIBUTE, PUBLISHED_ATTRIBUTES } from '../core/attributes.ts';
+import { asksForDelay, ATTRIBUTE, PUBLISHER_ATTRIBUTES } from '../core/attributes.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { PermanentError, describedOptionError } from '../core/errors.ts';
 import type { Middleware } from '../core/handler.ts';
@@ -40,7 +40,7 @@ type Finding = Readonly<{
   text: string;
 }>;
 
-const FEATURES = { later: 'delayed delivery', inOrder: 'ordering' } as const;
+const FEATURE_LABELS = { later: 'delayed delivery', inOrder: 'ordering' } as const;
 const MINUTE_MS = 60_000;
 /** How many names are remembered for rate limiting. A publisher can send any number of different names. */
 const MAX_TRACKED_NAMES = 100;
@@ -111,7 +111,7 @@ function findingsIn({ attributes }: Message, options: CheckAttributesOptions): r
 
 function* findMisspelled(attributes: Attributes): Generator<Finding> {
   for (const name of Object.keys(attributes)) {
-    const meant = NAMES_BY_NORMALIZED.get(normalizeName(name));
+    const meant = ATTRIBUTE_BY_NORMALIZED_NAME.get(normalizeName(name));
     if (meant === undefined || meant === name) continue;
     const text = `Attribute ${truncateName(name)} has no effect. Did you mean "${meant}"?`;
     yield { kind: 'misspelled', meant, name, text };
@@ -127,7 +127,7 @@ function* findNotApplied(attributes: Attributes, { applied }: CheckAttributesOpt
   ];
   for (const [name, feature] of requestedFeatures) {
     if (attributes[name] === undefined || applied.includes(feature)) continue;
-    const text = `Attribute ${name} has no effect here, because this consumer does not provide ${FEATURES[feature]}.`;
+    const text = `Attribute ${name} has no effect here, because this consumer does not provide ${FEATURE_LABELS[feature]}.`;
     yield { kind: 'not_applied', meant: name, name, text };
   }
 }
@@ -144,6 +144,6 @@ function* findMissing(
 
 /** Normalizes case and separators. */
 const normalizeName = (name: string): string => name.toLowerCase().replace(/[-_.\s]/g, '');
-const NAMES_BY_NORMALIZED = new Map(PUBLISHED_ATTRIBUTES.map((name) => [normalizeName(name), name]));
+const ATTRIBUTE_BY_NORMALIZED_NAME = new Map(PUBLISHER_ATTRIBUTES.map((name) => [normalizeName(name), name]));
 
 const truncateName = (name: string): string => (name.length > 60 ? `${name.slice(0, 60)}…` : name);

@@ -1,4 +1,4 @@
-import { inTime } from '../async/time-limit.ts';
+import { resultOrTimeout } from '../async/time-limit.ts';
 import { systemClock } from '../core/clock.ts';
 import type { CommandOutput } from './usage.ts';
 
@@ -8,9 +8,9 @@ export async function closeAfter(
   close: () => Promise<void>,
   timeoutMs = 10_000,
 ): Promise<CommandOutput> {
-  const printed = await work;
+  const output = await work;
   // A client waits for its open calls when it closes. A silent server must not hold back the result.
   const closed = close().then(() => true);
-  const isClosed = await inTime(systemClock(), timeoutMs, new AbortController().signal, closed);
-  return isClosed ? printed : { ...printed, hasOpenClient: true };
+  const isClosed = await resultOrTimeout(systemClock(), timeoutMs, new AbortController().signal, closed);
+  return isClosed ? output : { ...output, hasOpenClient: true };
 }

@@ -65,9 +65,9 @@ export const commandGroup =
       group.read(input as InputOf<Shared>, declaration.read(input as InputOf<Own>, environment), environment),
   });
 
-export const optionOf = (name: string): string =>
+export const toOptionName = (name: string): string =>
   name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 
 /** The name of a parameter in help and errors: `KEY` or `--page-size`. */
 export const labelOf = ({ operands = [] }: Command, name: string): string =>
-  operands.includes(name) ? name.toUpperCase() : `--${optionOf(name)}`;
+  operands.includes(name) ? name.toUpperCase() : `--${toOptionName(name)}`;

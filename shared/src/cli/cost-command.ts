@@ -1,11 +1,11 @@
 /** The `cost` command. It needs no project and no network. */
 import { choice, flag, required, withDefault } from '../desk/core/parameters.ts';
 import { type Command, command } from './command.ts';
-import { type CostInputs, costs } from './cost.ts';
+import { type CostInputs, estimateCosts } from './cost.ts';
 import * as p from './parameters.ts';
 import { formatColumns, type CommandOutput } from './usage.ts';
 
-function decimal(help: string, min: number, max: number) {
+function decimalParameter(help: string, min: number, max: number) {
   const parse = (text: string, label: string): number =>
     /^\d{1,8}(\.\d{1,6})?$/.test(text) && Number(text) >= min && Number(text) <= max
       ? Number(text)
@@ -27,16 +27,16 @@ export const COST_COMMAND: Command = command({
   example: '--rate 500 --size 1kb --once firestore --later ledger --order',
   isLenient: true,
   parameters: {
-    rate: required(decimal('average messages per second', 0.000_001, 10_000_000)),
+    rate: required(decimalParameter('average messages per second', 0.000_001, 10_000_000)),
     size: withDefault(p.custom('bytes per message with attributes, such as 1kb or 2.5mb', parseBytes), 1_000),
     once: withDefault(choice('the deduplication store', ['off', 'firestore', 'redis']), 'firestore'),
     later: withDefault(choice('the delay mode', ['off', 'queue', 'ledger']), 'off'),
     order: flag('include ordered delivery'),
-    duplicates: withDefault(decimal('duplicate deliveries per message', 0, 10), 0),
+    duplicates: withDefault(decimalParameter('duplicate deliveries per message', 0, 10), 0),
     region: withDefault(choice('the Firestore location', ['us-west1', 'nam5']), 'us-west1'),
     json: p.JSON_OUTPUT,
-    project: p.IGNORED,
-    database: p.IGNORED,
+    project: p.IGNORED_OPTION,
+    database: p.IGNORED_OPTION,
   },
   read: ({ rate, size, once, later, order, duplicates, region }) => ({
     rate,
@@ -51,7 +51,7 @@ export const COST_COMMAND: Command = command({
 });
 
 /** `what` identifies a line in the JSON output, so its values never change. The table prints these labels. */
-const LABELS: Readonly<Record<string, string>> = {
+const COST_LINE_LABELS: Readonly<Record<string, string>> = {
   'Pub/Sub, in and out of the function': 'Pub/Sub, into and out of the function',
   'once, in Firestore': 'Deduplication in Firestore',
   'once, duplicates': 'Deduplication, dropped duplicates',
@@ -66,22 +66,22 @@ const LABELS: Readonly<Record<string, string>> = {
 };
 
 export function reportCost(question: CostInputs): CommandOutput {
-  const lines = costs(question);
+  const lines = estimateCosts(question);
   const total = lines.reduce((sum, { dollars = 0 }) => sum + dollars, 0);
   const formatDollars = (value: number): string => `$${value.toFixed(2)}`;
-  const perMillion = total / ((question.rate * 30 * 86_400) / 1e6);
+  const dollarsPerMillionMessages = total / ((question.rate * 30 * 86_400) / 1e6);
   return {
-    object: { question, lines, total, perMillionMessages: perMillion },
+    object: { question, lines, total, perMillionMessages: dollarsPerMillionMessages },
     lines: [
       ...formatColumns([
         ...lines.map(({ what, amount, dollars }) => [
-          LABELS[what] ?? what,
+          COST_LINE_LABELS[what] ?? what,
           amount,
           dollars === undefined ? 'not priced' : formatDollars(dollars),
         ]),
         ['Total, excluding items that are not priced', '', formatDollars(total)],
       ]),
-      `${formatDollars(perMillion)} per million messages`,
+      `${formatDollars(dollarsPerMillionMessages)} per million messages`,
     ],
   };
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { type CostInputs, costs } from './cost.ts';
+import { type CostInputs, estimateCosts } from './cost.ts';
 import { reportCost } from './cost-command.ts';
 import { readCommandLine } from '../fixtures/command-line.ts';
 import { CommandLineError } from './usage.ts';
@@ -17,7 +17,7 @@ const MILLION: CostInputs = {
   region: 'us-west1',
 };
 const dollars = (question: Partial<CostInputs>, what: RegExp): string => {
-  const line = costs({ ...MILLION, ...question }).find((one) => what.test(one.what));
+  const line = estimateCosts({ ...MILLION, ...question }).find((one) => what.test(one.what));
   return (line?.dollars ?? Number.NaN).toFixed(2);
 };
 

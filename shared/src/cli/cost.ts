@@ -46,20 +46,21 @@ const SECONDS_PER_MONTH = 30 * 86_400;
 const MIN_BILLED_BYTES = 1_000;
 /** A typical size of a Cloud Run request log entry. */
 const LOG_LINE_BYTES = 1_200;
-const TASK_BYTES = 100_000;
+const MAX_TASK_BYTES = 100_000;
 const TASK_OPERATION_BYTES = 32_768;
 const CHUNK_BYTES = 900_000;
 
 type DocumentOperations = Readonly<{ reads: number; writes: number; deletes: number }>;
 
-export function costs(inputs: CostInputs): readonly CostLine[] {
+export function estimateCosts(inputs: CostInputs): readonly CostLine[] {
   const { rate, bytes, once, later, order, duplicates, region } = inputs;
   const messages = rate * SECONDS_PER_MONTH;
   const deliveries = messages * (1 + duplicates);
   // A delayed message passes through the source topic twice if it is also deduplicated or ordered.
-  const passes = later !== 'off' && (once !== 'off' || order) ? 2 : 1;
+  const sourceTopicPasses = later !== 'off' && (once !== 'off' || order) ? 2 : 1;
   const billedBytes = Math.max(bytes, MIN_BILLED_BYTES);
-  const pubsubBytes = deliveries * billedBytes * passes + messages * billedBytes * passes;
+  const pubsubBytes =
+    deliveries * billedBytes * sourceTopicPasses + messages * billedBytes * sourceTopicPasses;
 
   const firestoreLine = (
     what: string,
@@ -69,14 +70,14 @@ export function costs(inputs: CostInputs): readonly CostLine[] {
     const price = PRICES.firestore[region];
     return {
       what,
-      amount: `${round(count * reads)} reads, ${round(count * writes)} writes, ${round(count * deletes)} deletes`,
+      amount: `${formatCount(count * reads)} reads, ${formatCount(count * writes)} writes, ${formatCount(count * deletes)} deletes`,
       dollars: count * (reads * price.read + writes * price.write + deletes * price.remove),
     };
   };
   const lines: CostLine[] = [
     {
       what: 'Pub/Sub, in and out of the function',
-      amount: gib(pubsubBytes),
+      amount: formatGib(pubsubBytes),
       dollars: pubsubBytes * PRICES.pubsubByte,
     },
   ];
@@ -88,21 +89,21 @@ export function costs(inputs: CostInputs): readonly CostLine[] {
       );
   }
   if (once === 'redis') {
-    lines.push({ what: 'once, in Redis: memory for 8 days', amount: gib(rate * 8 * 86_400 * 104) });
+    lines.push({ what: 'once, in Redis: memory for 8 days', amount: formatGib(rate * 8 * 86_400 * 104) });
   }
   if (order)
     lines.push(firestoreLine('in order, in its turn', messages, { reads: 0, writes: 2, deletes: 0 }));
   if (later !== 'off') {
-    const isLarge = bytes > TASK_BYTES;
+    const isLarge = bytes > MAX_TASK_BYTES;
     const operations = messages * 2 * Math.ceil((isLarge ? 1_000 : bytes) / TASK_OPERATION_BYTES);
     lines.push({
       what: 'later, tasks and their calls',
-      amount: `${round(operations)} operations`,
+      amount: `${formatCount(operations)} operations`,
       dollars: operations * PRICES.task,
     });
     lines.push({
       what: 'later, published when due',
-      amount: gib(messages * billedBytes),
+      amount: formatGib(messages * billedBytes),
       dollars: messages * billedBytes * PRICES.pubsubByte,
     });
     if (isLarge) lines.push(firestoreLine('later, large messages', messages, payloadOperations(bytes)));
@@ -110,14 +111,17 @@ export function costs(inputs: CostInputs): readonly CostLine[] {
       lines.push(firestoreLine('later, the schedule ledger', messages, { reads: 3, writes: 3, deletes: 1 }));
     }
   }
-  const requests = deliveries * passes + (later === 'off' ? 0 : messages);
+  const requests = deliveries * sourceTopicPasses + (later === 'off' ? 0 : messages);
   const logBytes = requests * LOG_LINE_BYTES;
   lines.push({
     what: 'request logs of the functions and the republisher',
-    amount: gib(logBytes),
+    amount: formatGib(logBytes),
     dollars: logBytes * PRICES.logByte,
   });
-  lines.push({ what: 'requests, and the time of their instances', amount: `${round(requests)} requests` });
+  lines.push({
+    what: 'requests, and the time of their instances',
+    amount: `${formatCount(requests)} requests`,
+  });
   return lines;
 }
 
@@ -128,5 +132,5 @@ function payloadOperations(bytes: number): DocumentOperations {
   return { reads: chunks + 3, writes: 2 * chunks + 2 + rewrittenChunks, deletes: chunks + 1 };
 }
 
-const round = (value: number): string => Math.round(value).toLocaleString('en-US');
-const gib = (bytes: number): string => `${(bytes / 2 ** 30).toFixed(1)} GiB`;
+const formatCount = (value: number): string => Math.round(value).toLocaleString('en-US');
+const formatGib = (bytes: number): string => `${(bytes / 2 ** 30).toFixed(1)} GiB`;

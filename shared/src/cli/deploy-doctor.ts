@@ -19,13 +19,13 @@ export async function doctorAfterDeploy(
 ): Promise<number> {
   const { clock } = deployment;
   const deadline = clock.monotonic() + MAX_WAIT_MINUTES * 60_000;
-  for (let previous = ''; ; await sleep(clock, POLL_INTERVAL_MS)) {
+  for (let previousPending = ''; ; await sleep(clock, POLL_INTERVAL_MS)) {
     let diagnosis = await runChecks(deployment);
     // The wait makes thousands of calls, and one lost call must not fail the deployment.
-    if (hasFault(diagnosis)) diagnosis = await runChecks(deployment);
+    if (hasNonPendingFailure(diagnosis)) diagnosis = await runChecks(deployment);
     const { findings } = diagnosis;
     const pending = [...new Set(findings.flatMap(({ awaits }) => awaits ?? []))].toSorted().join(', ');
-    const isWaiting = pending !== '' && !hasFault(diagnosis);
+    const isWaiting = pending !== '' && !hasNonPendingFailure(diagnosis);
     if (!isWaiting || clock.monotonic() >= deadline) {
       printView(output, [
         ...doctor.view(diagnosis, { all: false }).filter((block) => typeof block === 'object'),
@@ -33,14 +33,14 @@ export async function doctorAfterDeploy(
       ]);
       return hasPassed(diagnosis) ? 0 : 1;
     }
-    if (previous === '')
+    if (previousPending === '')
       output.progress(`Not ready yet. Checking again for up to ${MAX_WAIT_MINUTES} minutes. Ctrl-C is safe.`);
-    if (pending !== previous) output.progress(`Waiting for ${pending}.`);
-    previous = pending;
+    if (pending !== previousPending) output.progress(`Waiting for ${pending}.`);
+    previousPending = pending;
   }
 }
 
-const hasFault = ({ at, findings }: Diagnosis): boolean =>
+const hasNonPendingFailure = ({ at, findings }: Diagnosis): boolean =>
   !hasPassed({ at, findings: findings.filter(({ awaits }) => awaits === undefined) });
 
 const timeoutText = (pending: string): string =>

@@ -4,10 +4,10 @@ import { flag, type Parameter } from '../desk/core/parameters.ts';
 import type { Call } from '../desk/core/view.ts';
 import { ACTIONS } from '../desk/perform.ts';
 import { fitsShellWord, shellWord } from '../input/shell-word.ts';
-import { type Command, type CommandParameters, optionOf } from './command.ts';
+import { type Command, type CommandParameters, toOptionName } from './command.ts';
 import { JSON_OUTPUT, string } from './parameters.ts';
 
-export type DeskLine = Readonly<{
+export type DeskRequest = Readonly<{
   action: Action;
   input: Readonly<Record<string, unknown>>;
   config: string | undefined;
@@ -18,7 +18,7 @@ export type DeskLine = Readonly<{
 
 type ReadFile = (path: string) => Buffer;
 
-const COMMON = {
+const COMMON_PARAMETERS = {
   config: {
     ...string(
       "the deployment description (default: the local stack's at LOCAL_STACK_CONTROL, guarantees.json, or the running dev's)",
@@ -28,16 +28,16 @@ const COMMON = {
   json: JSON_OUTPUT,
 };
 
-const APPLY = {
+const APPLY_PARAMETERS = {
   yes: flag('apply the plan immediately, and follow it until it ends'),
   reason: string('why you make this change (required with --yes)'),
 };
 
 export const deskCommands = (
   readFile: ReadFile,
-  run: (line: DeskLine) => Promise<number>,
+  run: (line: DeskRequest) => Promise<number>,
 ): readonly Command[] =>
-  ACTIONS.map((action): Command<CommandParameters, DeskLine> => {
+  ACTIONS.map((action): Command<CommandParameters, DeskRequest> => {
     const actionParameters = Object.entries(action.parameters);
     return {
       name: `desk ${action.name}`,
@@ -47,8 +47,8 @@ export const deskCommands = (
         ...Object.fromEntries(
           actionParameters.map(([name, parameter]) => [name, validateOnly(parameter, readFile)]),
         ),
-        ...(action.isDraft && APPLY),
-        ...COMMON,
+        ...(action.isDraft && APPLY_PARAMETERS),
+        ...COMMON_PARAMETERS,
       },
       operands: action.operand === undefined ? [] : [action.operand],
       read(values) {
@@ -81,7 +81,7 @@ const validateOnly = (parameter: Parameter, readFile: ReadFile): Parameter => ({
 });
 
 /** Values for the examples, by parameter name, or by action and parameter name. */
-const SAMPLES: Readonly<Record<string, string>> = {
+const EXAMPLE_VALUES: Readonly<Record<string, string>> = {
   consumer: 'billing',
   key: 'order-42',
   keys: 'order-42',
@@ -106,16 +106,16 @@ const SAMPLES: Readonly<Record<string, string>> = {
 function exampleOf({ name: action, parameters, operand }: Action): string {
   const samples = Object.entries(parameters).flatMap(([name, { isRequired, placeholder }]) => {
     const isNeeded = isRequired || placeholder !== undefined || name === operand || name === 'consumer';
-    const sample = SAMPLES[`${action} ${name}`] ?? (isNeeded ? SAMPLES[name] : undefined);
+    const sample = EXAMPLE_VALUES[`${action} ${name}`] ?? (isNeeded ? EXAMPLE_VALUES[name] : undefined);
     return sample === undefined ? [] : [[name, sample] as const];
   });
-  return commandOf({ action, input: Object.fromEntries(samples) }).slice(
+  return formatDeskCommand({ action, input: Object.fromEntries(samples) }).slice(
     `npx pubsub-guarantees desk ${action} `.length,
   );
 }
 
 /** The command line of a call, safe to paste into bash or zsh. It has a placeholder for each needed value that is missing. */
-export function commandOf({ action: command, input }: Call): string {
+export function formatDeskCommand({ action: command, input }: Call): string {
   const { parameters = {}, operand } = ACTIONS.find(({ name }) => name === command) ?? {};
   const operands: string[] = [];
   const options: string[] = [];
@@ -127,11 +127,14 @@ export function commandOf({ action: command, input }: Call): string {
       continue;
     const texts = [value].flat().map(String);
     if (!texts.every(fitsShellWord)) return `(no shell can pass this ${name}; use Desk in a browser)`;
-    const words = texts.map(shellWord);
-    if (name === operand) operands.push(...words);
-    else options.push(...words.map((word) => `--${optionOf(name)}${value === true ? '' : `=${word}`}`));
+    const quotedValues = texts.map(shellWord);
+    if (name === operand) operands.push(...quotedValues);
+    else
+      options.push(
+        ...quotedValues.map((word) => `--${toOptionName(name)}${value === true ? '' : `=${word}`}`),
+      );
   }
-  const isLikeOption = operands.some((word) => /^\$?'?-/.test(word));
-  const rest = isLikeOption ? [...options, '--', ...operands] : [...operands, ...options];
+  const hasOperandWithHyphen = operands.some((word) => /^\$?'?-/.test(word));
+  const rest = hasOperandWithHyphen ? [...options, '--', ...operands] : [...operands, ...options];
   return ['npx pubsub-guarantees desk', command, ...rest].join(' ');
 }

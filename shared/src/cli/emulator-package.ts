@@ -7,9 +7,11 @@ import { pathToFileURL } from 'node:url';
 import { textOf } from '../core/errors.ts';
 import { CommandError } from './usage.ts';
 
-const EMULATOR = 'pubsub-guarantees-emulator';
+const EMULATOR_PACKAGE_NAME = 'pubsub-guarantees-emulator';
 const LIBRARY_FOLDER = join(import.meta.dirname, '../..');
-const ENTRY = import.meta.filename.endsWith('.ts') ? 'src/commands/index.ts' : 'dist/commands/index.js';
+const COMMANDS_ENTRY_FILE = import.meta.filename.endsWith('.ts')
+  ? 'src/commands/index.ts'
+  : 'dist/commands/index.js';
 
 type Manifest = Readonly<{ name?: string; version?: string }>;
 
@@ -24,30 +26,34 @@ function readManifest(folder: string): Manifest {
  */
 export function findEmulatorPackage(library: string, cwd: string): string {
   const { version } = readManifest(library);
-  const installed = [cwd, library]
-    .flatMap((from) => createRequire(join(from, 'package.json')).resolve.paths(EMULATOR) ?? [])
-    .map((modules) => join(modules, EMULATOR));
-  const folder = [join(library, '../emulator'), ...installed].find(
-    (candidate) => readManifest(candidate).name === EMULATOR,
+  const installCandidates = [cwd, library]
+    .flatMap((from) => createRequire(join(from, 'package.json')).resolve.paths(EMULATOR_PACKAGE_NAME) ?? [])
+    .map((modules) => join(modules, EMULATOR_PACKAGE_NAME));
+  const folder = [join(library, '../emulator'), ...installCandidates].find(
+    (candidate) => readManifest(candidate).name === EMULATOR_PACKAGE_NAME,
   );
   const advice =
     'Install the tarball that was packed with the library:\n' +
-    `  npm install --save-dev ./${EMULATOR}-${version}.tgz`;
+    `  npm install --save-dev ./${EMULATOR_PACKAGE_NAME}-${version}.tgz`;
   if (folder === undefined)
-    throw new CommandError(`This command needs the package ${EMULATOR}, which is not installed. ${advice}`);
+    throw new CommandError(
+      `This command needs the package ${EMULATOR_PACKAGE_NAME}, which is not installed. ${advice}`,
+    );
   const installedVersion = readManifest(folder).version;
   if (installedVersion !== version)
     throw new CommandError(
-      `${EMULATOR} is at version ${installedVersion}, but the library is at ${version}. ${advice}`,
+      `${EMULATOR_PACKAGE_NAME} is at version ${installedVersion}, but the library is at ${version}. ${advice}`,
     );
-  if (!existsSync(join(folder, ENTRY)))
-    throw new CommandError(`The installed ${EMULATOR} is an older build without this command. ${advice}`);
+  if (!existsSync(join(folder, COMMANDS_ENTRY_FILE)))
+    throw new CommandError(
+      `The installed ${EMULATOR_PACKAGE_NAME} is an older build without this command. ${advice}`,
+    );
   return folder;
 }
 
 /** Returns the command's exit code. */
 export async function callEmulatorPackage<Name extends string>(name: Name, options: object): Promise<number> {
-  const entry = pathToFileURL(join(findEmulatorPackage(LIBRARY_FOLDER, process.cwd()), ENTRY));
+  const entry = pathToFileURL(join(findEmulatorPackage(LIBRARY_FOLDER, process.cwd()), COMMANDS_ENTRY_FILE));
   const commands = (await import(entry.href)) as Record<Name, (options: object) => Promise<number>>;
   try {
     return await commands[name](options);

@@ -20,7 +20,7 @@ export const ERASE_COMMAND: Command = command({
     subscription: p.string("the function's subscription, except with --latest-key", 'SOURCE_SUBSCRIPTION'),
     dryRun: flag('show the record without deleting it'),
     collection: p.collection('claims'),
-    ...p.FIRESTORE,
+    ...p.FIRESTORE_PARAMETERS,
   },
   read({ dedupId, messageId, latestKey, consumer, subscription, dryRun, ...input }, environment) {
     const { prefix, ...firestore } = p.readFirestore(input, environment);

@@ -19,12 +19,12 @@ import {
 } from '../input/index.ts';
 import type { Command } from './command.ts';
 import { doctorAfterDeploy } from './deploy-doctor.ts';
-import { type DeskLine, deskCommands } from './desk-command.ts';
+import { type DeskRequest, deskCommands } from './desk-command.ts';
 import { readDevEnvironment } from './pubsub-target.ts';
 import { type Output, runDesk } from './run-desk.ts';
 import { CommandLineError } from './usage.ts';
 
-const DEFAULT_FILE = 'guarantees.json';
+const DEFAULT_DESCRIPTION_FILE = 'guarantees.json';
 
 export const DESK_COMMANDS: readonly Command[] = deskCommands(readBytes, runInFirestore);
 
@@ -32,41 +32,46 @@ export const DESK_COMMANDS: readonly Command[] = deskCommands(readBytes, runInFi
  * Returns the exit code, and the caller exits the process. The clients stay open, because closing the Firestore client
  * during a retry throws an error that cannot be caught.
  */
-async function runInFirestore(line: DeskLine): Promise<number> {
+async function runInFirestore(line: DeskRequest): Promise<number> {
   const name = `${userName()}@${hostname()}`;
-  return runDesk(await open(line.config), { name, how: 'command line', role: 'editor' }, line, OUTPUT);
+  return runDesk(
+    await openDeskFromDescription(line.config),
+    { name, how: 'command line', role: 'editor' },
+    line,
+    PROCESS_OUTPUT,
+  );
 }
 
 /** Checks the guarantees.json that `deploy` wrote. Like a command, it returns the exit code and leaves its clients open. */
 export async function runDeployDoctor(descriptionFile: string): Promise<number> {
   // Google's clients read these variables themselves, and would check an emulator instead of the deployed project.
   for (const name of Object.keys(process.env)) if (name.endsWith('_EMULATOR_HOST')) delete process.env[name];
-  return doctorAfterDeploy(await open(descriptionFile), OUTPUT);
+  return doctorAfterDeploy(await openDeskFromDescription(descriptionFile), PROCESS_OUTPUT);
 }
 
-const OUTPUT: Output = {
+const PROCESS_OUTPUT: Output = {
   isTerminal: process.stdout.isTTY,
   write: (content) => void process.stdout.write(content),
   progress: (text) => void process.stderr.write(`${text}\n`),
 };
 
-async function open(file: string | undefined): Promise<Desk> {
+async function openDeskFromDescription(file: string | undefined): Promise<Desk> {
   const environment = await chooseEnvironment(file);
   const description = await readDescription(file, environment);
   const { openDesk } = await import('../desk/firestore.ts');
   return openDesk(description, { environment, clock: await clockOf(description.localStack) });
 }
 
-/** Without any description, the running `dev` replaces the shell's variables, which may name real databases. */
+/** Without any description, the running `devEnvironment` replaces the shell's variables, which may name real databases. */
 async function chooseEnvironment(file: string | undefined): Promise<Environment> {
-  const isDescribed =
+  const hasDescriptionSource =
     file !== undefined ||
     optional(process.env, 'LOCAL_STACK_CONTROL') !== undefined ||
-    existsSync(DEFAULT_FILE);
-  const dev = isDescribed ? undefined : await readDevEnvironment();
+    existsSync(DEFAULT_DESCRIPTION_FILE);
+  const devEnvironment = hasDescriptionSource ? undefined : await readDevEnvironment();
   // Google's clients prefer the variables of the process to their options.
-  Object.assign(process.env, dev);
-  return dev ?? process.env;
+  Object.assign(process.env, devEnvironment);
+  return devEnvironment ?? process.env;
 }
 
 /** The clock of a local stack may have been moved, and drafts and records expire by it. */
@@ -87,13 +92,14 @@ function userName(): string {
 }
 
 async function readDescription(file: string | undefined, environment: Environment): Promise<Description> {
-  const control = file === undefined ? optional(environment, 'LOCAL_STACK_CONTROL') : undefined;
-  const location = control === undefined ? (file ?? DEFAULT_FILE) : `${control}/guarantees.json`;
+  const controlUrl = file === undefined ? optional(environment, 'LOCAL_STACK_CONTROL') : undefined;
+  const location =
+    controlUrl === undefined ? (file ?? DEFAULT_DESCRIPTION_FILE) : `${controlUrl}/guarantees.json`;
   let text: string;
   let document: Document;
   try {
     text =
-      control === undefined
+      controlUrl === undefined
         ? readText(location)
         : await (await fetch(location, { signal: AbortSignal.timeout(30_000) })).text();
     document = parseJsonDocument(text, location);

@@ -9,7 +9,7 @@ import { dataOf } from '../firestore/values.ts';
 import type { CommandOutput } from './usage.ts';
 
 /** `key` is the hash of the message's identity, which names the record. */
-export type EraseLine = Readonly<{
+export type EraseRequest = Readonly<{
   project: string;
   database: string;
   collection: string;
@@ -22,7 +22,7 @@ export async function runErase({
   database,
   collection,
   command,
-}: EraseLine): Promise<CommandOutput> {
+}: EraseRequest): Promise<CommandOutput> {
   const firestore = new Firestore({ projectId: project, databaseId: database });
   const record = firestore.collection(collection).doc(command.key);
   const { call } = boundedCalls({ callTimeout: '30s' });

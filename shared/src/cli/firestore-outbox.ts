@@ -5,7 +5,7 @@ import { closeAfter } from './close-after.ts';
 import { type OutboxCommand, runOutbox } from './run-outbox.ts';
 import type { CommandOutput } from './usage.ts';
 
-export type OutboxLine = Readonly<
+export type OutboxRequest = Readonly<
   Record<'project' | 'database' | 'rows' | 'streams' | 'counters', string> & {
     command: OutboxCommand;
     scope?: string;
@@ -17,7 +17,7 @@ export function runInFirestore({
   database,
   command,
   ...options
-}: OutboxLine): Promise<CommandOutput> {
+}: OutboxRequest): Promise<CommandOutput> {
   const firestore = new Firestore({ projectId: project, databaseId: database });
   return closeAfter(runOutbox(firestoreOutbox(firestore, options), command), () => firestore.terminate());
 }

@@ -9,12 +9,12 @@ import { closeAfter } from './close-after.ts';
 import { runSagas, type SagasCommand } from './run-sagas.ts';
 import type { CommandOutput } from './usage.ts';
 
-export type SagasLine = Readonly<Record<'project' | 'database' | 'collection' | 'consumer', string>> &
+export type SagasRequest = Readonly<Record<'project' | 'database' | 'collection' | 'consumer', string>> &
   Readonly<{ command: SagasCommand; topic?: string; wait: Duration }>;
 
-export function runInFirestore(line: SagasLine): Promise<CommandOutput> {
+export function runInFirestore(request: SagasRequest): Promise<CommandOutput> {
   // The topic is absent only if the command publishes nothing.
-  const { project, database, collection, consumer, topic = 'none', wait: answerTimeout } = line;
+  const { project, database, collection, consumer, topic = 'none', wait: answerTimeout } = request;
   const firestore = new Firestore({ projectId: project, databaseId: database });
   const client = new PubSub({ projectId: project });
   const publisher = pubsubPublisher(client);
@@ -24,7 +24,7 @@ export function runInFirestore(line: SagasLine): Promise<CommandOutput> {
     publisher,
     answerTimeout,
   });
-  return closeAfter(runSagas(operations, line.command), async () => {
+  return closeAfter(runSagas(operations, request.command), async () => {
     await publisher.close();
     await client.close();
     await firestore.terminate();

@@ -7,7 +7,7 @@ import { closeAfter } from './close-after.ts';
 import { runStreams, type StreamsCommand } from './run-streams.ts';
 import type { CommandOutput } from './usage.ts';
 
-export type StreamsLine = Readonly<{
+export type StreamsRequest = Readonly<{
   project: string;
   database: string;
   command: StreamsCommand;
@@ -23,13 +23,13 @@ export type StreamsLine = Readonly<{
   isOrders?: true;
 }>;
 
-export async function runInFirestore(line: StreamsLine): Promise<CommandOutput> {
-  const firestore = new Firestore({ projectId: line.project, databaseId: line.database });
-  const store = firestoreStreams(firestore, { collection: line.collection });
-  const { deadLetterTopic, command, scope: streamScope } = line;
+export async function runInFirestore(request: StreamsRequest): Promise<CommandOutput> {
+  const firestore = new Firestore({ projectId: request.project, databaseId: request.database });
+  const store = firestoreStreams(firestore, { collection: request.collection });
+  const { deadLetterTopic, command, scope: streamScope } = request;
   // Only one command publishes, so the others do not pay for loading the Pub/Sub client.
   if (command.kind !== 'skip' || deadLetterTopic === undefined) {
-    return closeAfter(runStreams(orderedDelivery(store, { streamScope }), line, command), () =>
+    return closeAfter(runStreams(orderedDelivery(store, { streamScope }), request, command), () =>
       firestore.terminate(),
     );
   }
@@ -38,12 +38,12 @@ export async function runInFirestore(line: StreamsLine): Promise<CommandOutput> 
     import('../publish/pubsub.ts'),
     import('../payload/firestore/index.ts'),
   ]);
-  const payloads = firestorePayloads(firestore, { collection: line.payloadCollection });
-  const client = new PubSub({ projectId: line.project });
+  const payloads = firestorePayloads(firestore, { collection: request.payloadCollection });
+  const client = new PubSub({ projectId: request.project });
   const publisher = pubsubPublisher(client);
   const deadLetters = deadLettering(publisher, deadLetterTopic);
   const streams = orderedDelivery(store, { streamScope, deadLetters, payloads });
-  return closeAfter(runStreams(streams, line, command), async () => {
+  return closeAfter(runStreams(streams, request, command), async () => {
     await publisher.close();
     await client.close();
     await firestore.terminate();

@@ -1,12 +1,12 @@
 /** Runs `pubsub-guarantees upgrade` with Google's client, and formats its progress and its report. */
 import { Firestore } from '@google-cloud/firestore';
-import { type Counts, type Kind, MAX_PROBLEMS, type UpgradeReport } from '../upgrade/report.ts';
+import { type Counts, type DocumentKind, MAX_PROBLEMS, type UpgradeReport } from '../upgrade/report.ts';
 import { upgrade, type UpgradeOptions } from '../upgrade/upgrade.ts';
 import { formatColumns, type CommandOutput } from './usage.ts';
 
-export type UpgradeLine = Readonly<{ project: string; database: string; options: UpgradeOptions }>;
+export type UpgradeRequest = Readonly<{ project: string; database: string; options: UpgradeOptions }>;
 
-const LABELS: Readonly<Record<Kind, string>> = {
+const LABELS: Readonly<Record<DocumentKind, string>> = {
   schedules: 'schedules',
   outboxStreams: 'outbox streams',
   outboxRows: 'outbox rows',
@@ -15,30 +15,30 @@ const LABELS: Readonly<Record<Kind, string>> = {
   heldMessages: 'held messages',
 };
 
-export async function runUpgrade({ project, database, options }: UpgradeLine): Promise<CommandOutput> {
+export async function runUpgrade({ project, database, options }: UpgradeRequest): Promise<CommandOutput> {
   const firestore = new Firestore({ projectId: project, databaseId: database });
   const progress = progressDisplay(process.stderr);
   const report = await upgrade(firestore, { ...options, onProgress: progress.update }).finally(
     progress.clear,
   );
   await firestore.terminate();
-  const pairs = [...options.sources].map(
+  const sourceLines = [...options.sources].map(
     ([consumer, source]) => `Streams of ${consumer}: ${source === '' ? 'consumer scope' : source}`,
   );
   return {
     object: report,
-    lines: [...pairs, ...table(report), '', ...problemLines(report), summary(report)],
+    lines: [...sourceLines, ...formatCountsTable(report), '', ...problemLines(report), summary(report)],
     exitCode: report.problems.length > 0 ? 1 : 0,
   };
 }
 
 /** Rewrites one line on a terminal. Elsewhere it logs a line for each step, and every five seconds. */
 function progressDisplay(output: NodeJS.WriteStream): Readonly<{
-  update: (kind: Kind, counts: Readonly<Counts>) => void;
+  update: (kind: DocumentKind, counts: Readonly<Counts>) => void;
   clear: () => void;
 }> {
   const intervalMs = output.isTTY ? 100 : 5_000;
-  let latest: Readonly<{ kind: Kind; atMs: number }> | undefined;
+  let lastUpdate: Readonly<{ kind: DocumentKind; atMs: number }> | undefined;
   const clear = (): void => {
     if (output.isTTY) output.write('\r\u001b[K');
   };
@@ -46,17 +46,17 @@ function progressDisplay(output: NodeJS.WriteStream): Readonly<{
     clear,
     update(kind, { upgraded, current, failed }) {
       const atMs = performance.now();
-      if (latest?.kind === kind && atMs - latest.atMs < intervalMs) return;
-      latest = { kind, atMs };
+      if (lastUpdate?.kind === kind && atMs - lastUpdate.atMs < intervalMs) return;
+      lastUpdate = { kind, atMs };
       clear();
       output.write(`${LABELS[kind]}: ${upgraded + current + failed} checked${output.isTTY ? '' : '\n'}`);
     },
   };
 }
 
-function table({ dryRun, counts }: UpgradeReport): readonly string[] {
+function formatCountsTable({ dryRun, counts }: UpgradeReport): readonly string[] {
   const rows = Object.entries(LABELS).map(([kind, label]) => {
-    const { upgraded, current, failed } = counts[kind as Kind];
+    const { upgraded, current, failed } = counts[kind as DocumentKind];
     // Held messages move with their stream, so only the streams can be current or fail.
     const values = kind === 'heldMessages' ? [upgraded] : [upgraded, current, failed];
     return [label, ...values.map(String)];

@@ -5,7 +5,7 @@ const PROGRAM = 'pubsub-guarantees';
 const MAX_COLUMNS = 100;
 
 /** The entries that the help of a group lists. The empty group is the top level. */
-export const listedUnder = (table: CommandTable, group: readonly string[]): CommandTable =>
+export const entriesInGroup = (table: CommandTable, group: readonly string[]): CommandTable =>
   table.filter(
     (entry) =>
       !('deprecation' in entry) &&
@@ -13,12 +13,12 @@ export const listedUnder = (table: CommandTable, group: readonly string[]): Comm
   );
 
 export function groupHelp(table: CommandTable, group: readonly string[]): string {
-  const entries = listedUnder(table, group);
-  const first = (group.length === 0 ? table : entries).find((entry) => 'run' in entry);
-  return paragraphs(
+  const entries = entriesInGroup(table, group);
+  const firstCommand = (group.length === 0 ? table : entries).find((entry) => 'run' in entry);
+  return joinParagraphs(
     `Usage: ${[PROGRAM, ...group].join(' ')} <command> [options]\n` +
-      list(entries.map(({ name, summary }) => [name, summary])),
-    first && exampleOf(first),
+      formatRows(entries.map(({ name, summary }) => [name, summary])),
+    firstCommand && exampleOf(firstCommand),
     'Add --help to a command for its options. Commands use an emulator if its *_EMULATOR_HOST is set.\n' +
       'Exit codes: 0 success, 1 failed or unhealthy, 2 usage error, 3 Desk plan drafted but not applied.',
   );
@@ -31,25 +31,25 @@ export function commandHelp(command: Command): string {
       const { kind, placeholder = kind === 'bytes' ? 'FILE' : 'VALUE' } = parameter;
       const takesValue = kind !== 'flag' && !command.operands?.includes(name);
       const label = `${labelOf(command, name)}${takesValue ? ` ${placeholder}` : ''}`;
-      return [kind === 'list' ? `${label}...` : label, describe(parameter)];
+      return [kind === 'list' ? `${label}...` : label, describeParameter(parameter)];
     });
-  return paragraphs(
+  return joinParagraphs(
     `Usage: ${PROGRAM} ${usageOf(command)} [options]`,
     ...[command.summary, command.details, command.deprecation].map((text) => text && wrap(text, 0)),
-    list(rows),
+    formatRows(rows),
     exampleOf(command),
   );
 }
 
 export function usageOf({ name, parameters, operands = [] }: Command): string {
-  const words = operands.map((operand) => {
+  const operandLabels = operands.map((operand) => {
     const word = `${operand.toUpperCase()}${parameters[operand]?.kind === 'list' ? '...' : ''}`;
     return parameters[operand]?.isRequired ? word : `[${word}]`;
   });
-  return [name, ...words].join(' ');
+  return [name, ...operandLabels].join(' ');
 }
 
-function describe({ help, choices, variable, isRequired }: CommandParameter): string {
+function describeParameter({ help, choices, variable, isRequired }: CommandParameter): string {
   const text = choices === undefined ? help : help.replace(/(?= \(default: )|$/, `: ${choices.join(', ')}`);
   if (variable !== undefined) return `${text} (${isRequired ? 'required, or set ' : 'or set '}${variable})`;
   return isRequired ? `${text} (required)` : text;
@@ -62,11 +62,12 @@ function exampleOf({ name, example }: Command): string {
   return `Example:\n${breakIndex < 0 ? line : `${line.slice(0, breakIndex)} \\\n   ${line.slice(breakIndex)}`}`;
 }
 
-const paragraphs = (...texts: readonly (string | undefined)[]): string => texts.filter(Boolean).join('\n\n');
+const joinParagraphs = (...texts: readonly (string | undefined)[]): string =>
+  texts.filter(Boolean).join('\n\n');
 
 type Row = readonly [label: string, text: string];
 
-function list(rows: readonly Row[]): string {
+function formatRows(rows: readonly Row[]): string {
   const width = Math.max(...rows.map(([label]) => label.length));
   return rows.map(([label, text]) => `  ${label.padEnd(width)}  ${wrap(text, width + 4)}`).join('\n');
 }

@@ -5,16 +5,16 @@ import { createRequire } from 'node:module';
 import { join, relative, sep } from 'node:path';
 import { CommandError, type CommandOutput } from './usage.ts';
 
-const SCHEMA = 'pubsub-guarantees.schema.json';
+const SCHEMA_FILE_NAME = 'pubsub-guarantees.schema.json';
 
-const CONFIG = `# project: my-project # "deploy" needs a project and a region
+const CONFIG_TEMPLATE = `# project: my-project # "deploy" needs a project and a region
 # region: europe-west1
 # republisher: { createApp: true, service: republisher } # if the project has no App Engine app; permanent
 subscribers:
   billing: { topic: orders, once: true, inOrder: true, later: true }
 `;
 
-const SUBSCRIBER = `import { guarantees } from 'pubsub-guarantees/app';
+const SUBSCRIBER_TEMPLATE = `import { guarantees } from 'pubsub-guarantees/app';
 
 const app = guarantees();
 
@@ -28,8 +28,8 @@ export function runInit(folder: string): CommandOutput {
   // Node runs .mts and .mjs files as ES modules whatever the project's package.json says.
   const subscriber = process.features.typescript ? 'subscriber.mts' : 'subscriber.mjs';
   const files = {
-    'pubsub-guarantees.yaml': `# yaml-language-server: $schema=${findSchema(folder)}\n${CONFIG}`,
-    [subscriber]: SUBSCRIBER,
+    'pubsub-guarantees.yaml': `# yaml-language-server: $schema=${findSchema(folder)}\n${CONFIG_TEMPLATE}`,
+    [subscriber]: SUBSCRIBER_TEMPLATE,
   };
   const report = Object.entries(files).map(([name, text]) =>
     createFile(join(folder, name), text) ? `Created ${name}` : `Kept ${name}, which already exists`,
@@ -62,11 +62,13 @@ function createFile(path: string, text: string): boolean {
 /** Avoids the package's real path, which contains its version under pnpm. A git install has the emulator inside. */
 function findSchema(folder: string): string {
   const packageFolders = ['pubsub-guarantees-emulator', 'pubsub-guarantees/emulator'];
-  const found = (createRequire(join(folder, 'package.json')).resolve.paths('pubsub-guarantees') ?? [])
-    .flatMap((modules) => packageFolders.map((packageFolder) => join(modules, packageFolder, SCHEMA)))
+  const schemaPath = (createRequire(join(folder, 'package.json')).resolve.paths('pubsub-guarantees') ?? [])
+    .flatMap((modules) =>
+      packageFolders.map((packageFolder) => join(modules, packageFolder, SCHEMA_FILE_NAME)),
+    )
     .find((path) => existsSync(path));
-  if (found === undefined) return `./node_modules/${packageFolders[0]}/${SCHEMA}`;
-  return relative(folder, found)
+  if (schemaPath === undefined) return `./node_modules/${packageFolders[0]}/${SCHEMA_FILE_NAME}`;
+  return relative(folder, schemaPath)
     .replaceAll(sep, '/')
     .replace(/^(?!\.)/, './');
 }

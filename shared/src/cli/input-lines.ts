@@ -2,7 +2,7 @@
 import { CommandError } from './usage.ts';
 
 const [LF, CR] = [0x0a, 0x0d];
-const UTF8_MARK = 'efbbbf';
+const UTF8_BOM_HEX = 'efbbbf';
 
 /** `number` counts from 1 and includes empty lines. */
 export type Line = Readonly<{ number: number; bytes: Buffer }>;
@@ -46,5 +46,5 @@ export async function* readLines(
 function stripByteOrderMark(line: Buffer): Buffer {
   const start = line.toString('hex', 0, 3);
   if (/^(?:fffe|feff)/.test(start)) throw new CommandError('The input is UTF-16. Save it as UTF-8.');
-  return start === UTF8_MARK ? line.subarray(3) : line;
+  return start === UTF8_BOM_HEX ? line.subarray(3) : line;
 }

@@ -13,7 +13,7 @@ import {
 } from './database-options.ts';
 import { PRINT_SQL } from './migrate-commands.ts';
 import * as p from './parameters.ts';
-import type { AlsoMigrated, Grants, JobsCommand } from './run-jobs.ts';
+import type { AdditionalStoreName, Grants, JobsCommand } from './run-jobs.ts';
 
 function checkUrl(url: string, label: string): string {
   if (!isMongodb(url)) return checkPostgresUrl(url, label);
@@ -42,8 +42,8 @@ const command = commandGroup({
   read(input, operation: JobsCommand, environment) {
     const option = isMongodb(input.url) ? postgresOnlyOption(operation) : undefined;
     if (option !== undefined) throw new Error(`${option} does not work with MongoDB.`);
-    const isOffline = operation.kind === 'migrate' && operation.print;
-    const database: Database = isOffline ? { schema: input.schema } : readDatabase(input, environment);
+    const onlyPrintsSql = operation.kind === 'migrate' && operation.print;
+    const database: Database = onlyPrintsSql ? { schema: input.schema } : readDatabase(input, environment);
     return { ...database, command: operation };
   },
   async run({ command: operation, ...database }) {
@@ -61,25 +61,25 @@ const command = commandGroup({
   },
 });
 
-const jobId = (help: string) =>
+const jobIdParameter = (help: string) =>
   p.custom(help, (text, label) =>
     isJobId(text) ? text : p.reject(label, text, 'a job ID from "jobs list"'),
   );
 
 const LIST_PARAMETERS = {
   role: p.string('filter by role'),
-  page: jobId(p.PAGE_TOKEN.help),
+  page: jobIdParameter(p.PAGE_TOKEN.help),
   pageSize: p.PAGE_SIZE,
 };
-const ALSO_MIGRATED_STORES: readonly AlsoMigrated[] = ['outbox', 'inbox', 'sagas'];
+const ADDITIONAL_STORE_NAMES: readonly AdditionalStoreName[] = ['outbox', 'inbox', 'sagas'];
 
-const parseAlso = (text: string, label: string): readonly AlsoMigrated[] =>
+const parseAdditionalStores = (text: string, label: string): readonly AdditionalStoreName[] =>
   text
     .split(',')
     .map(
       (name) =>
-        ALSO_MIGRATED_STORES.find((feature) => feature === name) ??
-        p.reject(label, name, ALSO_MIGRATED_STORES.join(', ')),
+        ADDITIONAL_STORE_NAMES.find((feature) => feature === name) ??
+        p.reject(label, name, ADDITIONAL_STORE_NAMES.join(', ')),
     );
 
 /** Several grants for the same account add up. */
@@ -103,7 +103,7 @@ const singleJobCommand = (kind: 'show' | 'cancel', summary: string): Command =>
     name: `jobs ${kind}`,
     summary,
     example: '17',
-    parameters: { id: required(jobId('the job ID')) },
+    parameters: { id: required(jobIdParameter('the job ID')) },
     operands: ['id'],
     read: ({ id }) => ({ kind, id }),
   });
@@ -113,7 +113,7 @@ const deadJobsCommand = (kind: 'relaunch' | 'discard', summary: string): Command
     name: `jobs ${kind}`,
     summary,
     example: '17 18',
-    parameters: { id: required(p.repeated(jobId('the IDs of dead jobs'))) },
+    parameters: { id: required(p.repeated(jobIdParameter('the IDs of dead jobs'))) },
     operands: ['id'],
     read: ({ id }) => ({ kind, ids: id }),
   });
@@ -126,7 +126,7 @@ export const JOBS_COMMANDS: readonly Command[] = [
     parameters: { state: choice('filter by state', ['ready', 'running', 'waiting']), ...LIST_PARAMETERS },
     read: ({ state, role, page, pageSize }) => ({
       kind: 'list',
-      query: { pageSize, ...p.defined({ pageToken: page, state, role }) },
+      query: { pageSize, ...p.omitUndefined({ pageToken: page, state, role }) },
     }),
   }),
   singleJobCommand('show', 'Show the payload, lease, last error and runs of a job.'),
@@ -136,7 +136,7 @@ export const JOBS_COMMANDS: readonly Command[] = [
     summary: 'List dead jobs with their errors, newest first.',
     example: '--role export',
     parameters: LIST_PARAMETERS,
-    read: ({ role, page, pageSize }) => ({ kind: 'dead', pageSize, ...p.defined({ page, role }) }),
+    read: ({ role, page, pageSize }) => ({ kind: 'dead', pageSize, ...p.omitUndefined({ page, role }) }),
   }),
   deadJobsCommand('relaunch', 'Run dead jobs again, with the same ID and key.'),
   deadJobsCommand('discard', 'Delete dead jobs permanently.'),
@@ -152,7 +152,7 @@ export const JOBS_COMMANDS: readonly Command[] = [
     },
     read: ({ backlog, backlogFor, pickUpP95, snapshotAge }) => ({
       kind: 'health',
-      accepted: p.defined({ backlog, backlogFor, pickUpP95, snapshotAge }),
+      accepted: p.omitUndefined({ backlog, backlogFor, pickUpP95, snapshotAge }),
     }),
   }),
   command({
@@ -169,7 +169,7 @@ export const JOBS_COMMANDS: readonly Command[] = [
     parameters: {
       also: p.custom(
         'also migrate outbox, inbox or sagas, each in the schema of that name',
-        parseAlso,
+        parseAdditionalStores,
         'NAME,NAME',
       ),
       grant: p.repeated(p.custom('let an account run these roles, or * for all', String, 'ACCOUNT=ROLES')),
@@ -199,7 +199,7 @@ export const JOBS_COMMANDS: readonly Command[] = [
     read: ({ module, concurrency, directUrl }) => ({
       kind: 'work',
       module,
-      ...p.defined({ concurrency, directUrl }),
+      ...p.omitUndefined({ concurrency, directUrl }),
     }),
   }),
 ];

@@ -8,12 +8,15 @@ import type { ListedState } from '../order/stream-store.ts';
 import { reject } from './parameters.ts';
 import { escapeForTerminal } from './usage.ts';
 
-const OLD_STATES: Readonly<Partial<Record<StreamStatus, string>>> = { blocked: 'halted', due: 'ready' };
+const DEPRECATED_STATE_NAMES: Readonly<Partial<Record<StreamStatus, string>>> = {
+  blocked: 'halted',
+  due: 'ready',
+};
 
-export const oldState = ({ status }: StreamView): string => OLD_STATES[status] ?? status;
+export const oldState = ({ status }: StreamView): string => DEPRECATED_STATE_NAMES[status] ?? status;
 
 /** Translates the value of `orders list --state` to the value of `streams list --state`. */
-export function currentState(state: string, label: string): ListedState {
+export function parseDeprecatedState(state: string, label: string): ListedState {
   if (state === 'any' || state === 'waiting') return state;
   if (state === 'halted') return 'blocked';
   return state === 'ready' ? 'due' : reject(label, state, 'any, waiting, halted, ready');
@@ -36,12 +39,12 @@ export async function findSource(streams: StreamOperations, consumer: string, ke
     pageToken = page.nextPageToken;
   } while (pageToken !== undefined);
   if (sources.length <= 1) return sources[0] ?? '';
-  const found = sources
+  const sourceList = sources
     .toSorted()
     .map((source) => source || '(consumer scope)')
     .join(', ');
   throw new PermanentError(
     'STREAM_UNKNOWN',
-    `The key ${escapeForTerminal(key)} has a stream in several sources: ${found}. Use \`streams\` with --source or --scope.`,
+    `The key ${escapeForTerminal(key)} has a stream in several sources: ${sourceList}. Use \`streams\` with --source or --scope.`,
   );
 }

@@ -19,19 +19,19 @@ const command = commandGroup({
     collection: p.collection('outbox', 'the collection name before -rows and -streams'),
     counters: p.collection('counters', "the collection of the publishers' counters"),
     counterScope: p.string("the scope of the publishers' counters", 'COUNTER_SCOPE'),
-    ...p.FIRESTORE,
-    epoch: p.IGNORED,
-    pageSize: p.IGNORED,
+    ...p.FIRESTORE_PARAMETERS,
+    epoch: p.IGNORED_OPTION,
+    pageSize: p.IGNORED_OPTION,
   },
   read(input, operation: OutboxCommand, environment) {
-    const variable = optional(environment, 'DATABASE_URL');
+    const databaseUrl = optional(environment, 'DATABASE_URL');
     const hasPostgres =
-      variable?.startsWith('postgres') === true || optional(environment, 'PGHOST') !== undefined;
+      databaseUrl?.startsWith('postgres') === true || optional(environment, 'PGHOST') !== undefined;
     // A project selects Firestore even if DATABASE_URL is set, because that database may hold only jobs.
     if ((input.url ?? input.schema) !== undefined || (hasPostgres && input.project === undefined)) {
       if ((input.collection ?? input.counters) !== undefined)
         throw new Error('--collection and --counters work only with Firestore.');
-      const url = input.url ?? (variable && checkPostgresUrl(variable, 'DATABASE_URL'));
+      const url = input.url ?? (databaseUrl && checkPostgresUrl(databaseUrl, 'DATABASE_URL'));
       return { ...readDatabase({ url, schema: input.schema ?? 'outbox' }, environment), command: operation };
     }
     const { prefix, ...firestore } = p.readFirestore(input, environment);
@@ -42,7 +42,7 @@ const command = commandGroup({
       rows: `${collection}-rows`,
       streams: `${collection}-streams`,
       counters: p.checkCollection('--counters', input.counters ?? `${prefix}-counters`),
-      ...p.defined({ scope: input.counterScope }),
+      ...p.omitUndefined({ scope: input.counterScope }),
       hasPostgres,
     };
   },
@@ -57,12 +57,12 @@ const command = commandGroup({
   },
 });
 
-const STREAM = {
+const STREAM_PARAMETERS = {
   key: required(p.string('the sequence key of the stream')),
   epoch: p.string('select the stream of an earlier counter, as "outbox list" shows it'),
 };
 
-const LIST = command({
+const LIST_COMMAND = command({
   name: 'outbox list',
   summary: 'List the streams and rows that are blocked, failed or being retried.',
   example: '--page-size 20',
@@ -72,23 +72,31 @@ const LIST = command({
 
 export const OUTBOX_COMMANDS: readonly Command[] = [
   OUTBOX_RELAY_COMMAND,
-  LIST,
-  { ...LIST, name: 'outbox troubled', deprecation: '`outbox troubled` is deprecated; use `outbox list`' },
+  LIST_COMMAND,
+  {
+    ...LIST_COMMAND,
+    name: 'outbox troubled',
+    deprecation: '`outbox troubled` is deprecated; use `outbox list`',
+  },
   command({
     name: 'outbox resume',
     summary: 'Retry the row that blocks a stream.',
     example: 'order-42',
-    parameters: STREAM,
+    parameters: STREAM_PARAMETERS,
     operands: ['key'],
-    read: ({ key, epoch }) => ({ kind: 'resume', key, ...p.defined({ epoch }) }),
+    read: ({ key, epoch }) => ({ kind: 'resume', key, ...p.omitUndefined({ epoch }) }),
   }),
   command({
     name: 'outbox skip',
     summary: 'Skip the row that blocks a stream. Every consumer gets a gap.',
     example: 'order-42 7',
-    parameters: { key: STREAM.key, number: required(p.SEQUENCE_NUMBER), epoch: STREAM.epoch },
+    parameters: {
+      key: STREAM_PARAMETERS.key,
+      number: required(p.SEQUENCE_NUMBER),
+      epoch: STREAM_PARAMETERS.epoch,
+    },
     operands: ['key', 'number'],
-    read: ({ key, number, epoch }) => ({ kind: 'skip', key, number, ...p.defined({ epoch }) }),
+    read: ({ key, number, epoch }) => ({ kind: 'skip', key, number, ...p.omitUndefined({ epoch }) }),
   }),
   command({
     name: 'outbox reopen',

@@ -1,19 +1,19 @@
 /** Parameter types that the command line adds to Desk's, and the parameters that several commands share. */
-import { readVariable } from '../app/settings.ts';
+import { readDeployedSettings } from '../app/settings.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { optionError } from '../core/errors.ts';
 import { flag, withDefault } from '../desk/core/parameters.ts';
 import { type Environment, firestoreNames, optional, project } from '../environment/index.ts';
 import type { CommandParameter } from './command.ts';
 
-type Optional<Value> = CommandParameter<Value | undefined>;
+type OptionalParameter<Value> = CommandParameter<Value | undefined>;
 
 /** An optional parameter. `convert` throws if the string is invalid. */
 export const custom = <Value>(
   help: string,
   convert: (text: string, label: string) => Value,
   placeholder = 'VALUE',
-): Optional<Value> => ({
+): OptionalParameter<Value> => ({
   kind: 'text',
   help,
   placeholder,
@@ -21,7 +21,7 @@ export const custom = <Value>(
 });
 
 /** An option that can be repeated, or all remaining operands. */
-export const repeated = <Value>(parameter: Optional<Value>): CommandParameter<readonly Value[]> => ({
+export const repeated = <Value>(parameter: OptionalParameter<Value>): CommandParameter<readonly Value[]> => ({
   ...parameter,
   kind: 'list',
   parse: (label, rawValue = []) =>
@@ -33,7 +33,7 @@ export const hidden = <Value>(parameter: CommandParameter<Value>): CommandParame
   isHidden: true,
 });
 
-export const string = (help: string, variable?: string): Optional<string> => ({
+export const string = (help: string, variable?: string): OptionalParameter<string> => ({
   ...custom(help, (text) => text),
   ...(variable !== undefined && { variable }),
 });
@@ -42,7 +42,12 @@ export function reject(label: string, text: string, expected: string): never {
   throw optionError(label, text, expected);
 }
 
-export function integer(help: string, min: number, max = Infinity, digits = /^\d{1,9}$/): Optional<number> {
+export function integer(
+  help: string,
+  min: number,
+  max = Infinity,
+  digits = /^\d{1,9}$/,
+): OptionalParameter<number> {
   const expected = max === Infinity ? `an integer of ${min} or more` : `an integer from ${min} to ${max}`;
   const isValid = (text: string): boolean => digits.test(text) && Number(text) >= min && Number(text) <= max;
   return custom(help, (text, label) => (isValid(text) ? Number(text) : reject(label, text, expected)), 'N');
@@ -53,22 +58,23 @@ function parseDuration(text: string, label: string): Duration {
   return text as Duration;
 }
 
-export const duration = (help: string): Optional<Duration> => custom(help, parseDuration, 'DURATION');
+export const duration = (help: string): OptionalParameter<Duration> =>
+  custom(help, parseDuration, 'DURATION');
 
 export const checkCollection = (label: string, name: string): string =>
   /^[A-Za-z][A-Za-z0-9-]{0,120}$/.test(name) ? name : reject(label, name, 'letters, digits and hyphens');
 
-export const collection = (suffix: string, help = 'the Firestore collection'): Optional<string> =>
+export const collection = (suffix: string, help = 'the Firestore collection'): OptionalParameter<string> =>
   string(`${help} (default: $COLLECTION_PREFIX-${suffix}, or pubsub-guarantees-${suffix})`);
 
 /** An option that a release accepted on a command that does not use it. */
-export const IGNORED = hidden(string(''));
+export const IGNORED_OPTION = hidden(string(''));
 export const JSON_OUTPUT = flag('print the result as one JSON object');
 export const PAGE_SIZE = withDefault(integer('rows per page, 1 to 500', 1, 500, /^\d{1,3}$/), 100);
 export const PAGE_TOKEN = string('the token printed at the end of the previous page');
 export const SEQUENCE_NUMBER = integer('the sequence number', 1, Infinity, /^[1-9]\d{0,15}$/);
 
-export const FIRESTORE = {
+export const FIRESTORE_PARAMETERS = {
   project: string('the Google Cloud project', 'GOOGLE_CLOUD_PROJECT'),
   database: string('a named Firestore database', 'FIRESTORE_DATABASE'),
   json: JSON_OUTPUT,
@@ -84,7 +90,7 @@ export function readFirestore(
 ): Readonly<{ project: string; database: string; prefix: string }> {
   if (input.project === undefined)
     throw new Error('Missing --project. Pass it, or set GOOGLE_CLOUD_PROJECT.');
-  const variable = readVariable(environment);
+  const variable = readDeployedSettings(environment);
   const defaults = variable?.project === input.project ? variable.firestore : undefined;
   const merged = {
     ...environment,
@@ -97,7 +103,7 @@ export function readFirestore(
 }
 
 /** Drops the properties that are undefined. */
-export const defined = <Values extends object>(values: Values) =>
+export const omitUndefined = <Values extends object>(values: Values) =>
   Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)) as {
     [Name in keyof Values]?: Exclude<Values[Name], undefined>;
   };

@@ -3,8 +3,8 @@ import { parseArgs, type ParseArgsOptionsConfig } from 'node:util';
 import { ConfigError, textOf } from '../core/errors.ts';
 import { nearest } from '../core/options.ts';
 import { type Environment, optional } from '../environment/index.ts';
-import { type Command, type CommandTable, labelOf, optionOf } from './command.ts';
-import { commandHelp, groupHelp, listedUnder, usageOf } from './help.ts';
+import { type Command, type CommandTable, labelOf, toOptionName } from './command.ts';
+import { commandHelp, groupHelp, entriesInGroup, usageOf } from './help.ts';
 import { CommandLineError } from './usage.ts';
 
 export type Invocation = Readonly<{ command: Command; request: unknown; json: boolean }>;
@@ -22,7 +22,7 @@ export function parseCommandLine(
       .toSorted((a, b) => b.name.length - a.name.length)[0];
   // To find a name among options, the parser must know which options take a value.
   const lenientCommands = commands.filter(({ isLenient }) => isLenient);
-  const lenientParse = tokenize(lenientCommands, moveRowIds(args));
+  const lenientParse = tokenize(lenientCommands, moveRowIdsToOperands(args));
   const command = find(args) ?? find(lenientParse.positionals);
   if (command === undefined) {
     const group = groupOf(table, lenientParse.positionals);
@@ -35,7 +35,7 @@ export function parseCommandLine(
       checkOptions(commands, lenientParse);
     throw unknownCommand(table, group, lenientParse.positionals[group.length]);
   }
-  const parsed = tokenize([command], command.isLenient ? moveRowIds(args) : args);
+  const parsed = tokenize([command], command.isLenient ? moveRowIdsToOperands(args) : args);
   if (parsed.values['help'] === true) return commandHelp(command);
   try {
     if (!command.isLenient && !startsWith(args, command.name))
@@ -44,7 +44,7 @@ export function parseCommandLine(
     const input = readInput(command, parsed, environment);
     return { command, request: command.read(input, environment), json: input['json'] === true };
   } catch (error) {
-    throw new CommandLineError(`${describe(error)} See "${command.name} --help".`);
+    throw new CommandLineError(`${describeUsageError(error)} See "${command.name} --help".`);
   }
 }
 
@@ -52,7 +52,7 @@ const startsWith = (words: readonly string[], name: string): boolean =>
   name.split(' ').every((word, index) => words[index] === word);
 
 /** An outbox row ID is 43 characters of URL-safe base64, so it can start with a hyphen. No option is that long. */
-function moveRowIds(args: readonly string[]): readonly string[] {
+function moveRowIdsToOperands(args: readonly string[]): readonly string[] {
   const ids = args.filter((arg) => /^-[\w-]{42}$/.test(arg));
   if (ids.length === 0 || args.includes('--')) return args;
   return [...args.filter((arg) => !ids.includes(arg)), '--', ...ids];
@@ -63,7 +63,10 @@ function optionsOf(commands: readonly Command[]): ParseArgsOptionsConfig {
   for (const { parameters, operands = [] } of commands)
     for (const [name, { kind }] of Object.entries(parameters))
       if (!operands.includes(name))
-        options[optionOf(name)] = { type: kind === 'flag' ? 'boolean' : 'string', multiple: kind === 'list' };
+        options[toOptionName(name)] = {
+          type: kind === 'flag' ? 'boolean' : 'string',
+          multiple: kind === 'list',
+        };
   return options;
 }
 
@@ -91,19 +94,21 @@ function checkOptions(commands: readonly Command[], { tokens }: Parsed): void {
 
 function readInput(command: Command, parsed: Parsed, environment: Environment): Record<string, unknown> {
   const { parameters, operands = [] } = command;
-  const rest = parsed.positionals.slice(command.name.split(' ').length);
+  const operandValues = parsed.positionals.slice(command.name.split(' ').length);
   const takesList = operands.some((name) => parameters[name]?.kind === 'list');
-  if (!takesList && rest.length > operands.length)
+  if (!takesList && operandValues.length > operands.length)
     throw new Error(`Too many arguments. Expected: ${usageOf(command)}.`);
   // An unset shell variable must not select everything.
-  if (rest.includes('')) throw new Error(`An argument is empty. Expected: ${usageOf(command)}.`);
+  if (operandValues.includes('')) throw new Error(`An argument is empty. Expected: ${usageOf(command)}.`);
   const input: Record<string, unknown> = {};
   for (const [name, { kind, help, variable, isRequired, parse }] of Object.entries(parameters)) {
     const operandIndex = operands.indexOf(name);
     const operand =
-      kind === 'list' && operandIndex < rest.length ? rest.slice(operandIndex) : rest[operandIndex];
+      kind === 'list' && operandIndex < operandValues.length
+        ? operandValues.slice(operandIndex)
+        : operandValues[operandIndex];
     const rawValue =
-      (operandIndex < 0 ? parsed.values[optionOf(name)] : operand) ??
+      (operandIndex < 0 ? parsed.values[toOptionName(name)] : operand) ??
       (variable && optional(environment, variable));
     const label = labelOf(command, name);
     if (rawValue === undefined && isRequired)
@@ -115,13 +120,13 @@ function readInput(command: Command, parsed: Parsed, environment: Environment): 
 
 /** Returns the leading words that name a group, such as `desk plans`. */
 function groupOf(table: CommandTable, words: readonly string[]): readonly string[] {
-  const end = words.findIndex((_, index) => listedUnder(table, words.slice(0, index + 1)).length === 0);
+  const end = words.findIndex((_, index) => entriesInGroup(table, words.slice(0, index + 1)).length === 0);
   return end < 0 ? words : words.slice(0, end);
 }
 
 function unknownCommand(table: CommandTable, group: readonly string[], word?: string): CommandLineError {
   const names = [
-    ...new Set(listedUnder(table, group).map(({ name }) => name.split(' ')[group.length] ?? '')),
+    ...new Set(entriesInGroup(table, group).map(({ name }) => name.split(' ')[group.length] ?? '')),
   ];
   const hint = word === 'help' ? ' Did you mean "--help"?' : suggest(word ?? '', names);
   const problem =
@@ -137,7 +142,7 @@ function suggest(word: string, knownNames: readonly string[]): string {
   return match === undefined ? '' : ` Did you mean "${match}"?`;
 }
 
-function describe(error: unknown): string {
+function describeUsageError(error: unknown): string {
   const option = error instanceof ConfigError ? error.option : undefined;
   if (option !== undefined) return `${option.path} is ${option.value}. Expected: ${option.accepted}.`;
   return (textOf(error).split('\n')[0] ?? '').replace(/(?<![.?])$/, '.');

@@ -6,10 +6,10 @@ import { openDatabase } from './postgres-jobs.ts';
 import type { CommandOutput } from './usage.ts';
 
 /** Rejects with ConfigError `CLIENT_MISSING` if `pg` is not installed. */
-export async function tidyClaims(line: Database): Promise<CommandOutput> {
-  const { pool, close } = await openDatabase(line, 2);
+export async function tidyClaims(database: Database): Promise<CommandOutput> {
+  const { pool, close } = await openDatabase(database, 2);
   const tidy = async (): Promise<CommandOutput> => {
-    const deleted = await postgresClaims(pool, { schema: line.schema }).deleteExpired();
+    const deleted = await postgresClaims(pool, { schema: database.schema }).deleteExpired();
     return { object: { deleted }, lines: [`deleted rows: ${deleted}`] };
   };
   return closeAfter(tidy(), close);

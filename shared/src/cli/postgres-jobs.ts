@@ -9,7 +9,7 @@ import { migrateOutbox } from '../outbox/postgres/index.ts';
 import type { ListeningClient } from '../postgres/listen.ts';
 import { migrateSagas } from '../sagas/postgres/index.ts';
 import type { Database } from './database-options.ts';
-import type { AlsoMigrated, JobsPorts } from './run-jobs.ts';
+import type { AdditionalStoreName, JobsPorts } from './run-jobs.ts';
 
 type Connection = Readonly<{
   pool: PostgresPool;
@@ -34,9 +34,11 @@ export async function openDatabase({ url }: Database, connections: number): Prom
   };
 }
 
-export async function openJobs(line: Database): Promise<JobsPorts & Readonly<{ close(): Promise<void> }>> {
-  const { schema } = line;
-  const { pool, close } = await openDatabase(line, 2);
+export async function openJobs(
+  database: Database,
+): Promise<JobsPorts & Readonly<{ close(): Promise<void> }>> {
+  const { schema } = database;
+  const { pool, close } = await openDatabase(database, 2);
   return {
     queue: jobs(postgresJobs(pool, { schema })),
     views: postgresJobViews(pool, schema),
@@ -48,7 +50,7 @@ export async function openJobs(line: Database): Promise<JobsPorts & Readonly<{ c
   };
 }
 
-const MIGRATIONS: Readonly<Record<AlsoMigrated, typeof migrateOutbox>> = {
+const MIGRATIONS: Readonly<Record<AdditionalStoreName, typeof migrateOutbox>> = {
   outbox: migrateOutbox,
   inbox: migrateInbox,
   sagas: migrateSagas,

@@ -7,8 +7,8 @@ import { type OutboxCommand, runOutbox } from './run-outbox.ts';
 import type { CommandOutput } from './usage.ts';
 
 export async function runInPostgres(
-  line: Database & Readonly<{ command: OutboxCommand }>,
+  request: Database & Readonly<{ command: OutboxCommand }>,
 ): Promise<CommandOutput> {
-  const { pool, close } = await openDatabase(line, 2);
-  return closeAfter(runOutbox(postgresOutboxAdmin(pool, line.schema), line.command), close);
+  const { pool, close } = await openDatabase(request, 2);
+  return closeAfter(runOutbox(postgresOutboxAdmin(pool, request.schema), request.command), close);
 }

@@ -3,7 +3,11 @@ import { choice, flag, required, withDefault } from '../desk/core/parameters.ts'
 import { type Command, command } from './command.ts';
 import * as p from './parameters.ts';
 
-const CONFIG = p.custom('the config file (default: pubsub-guarantees.yaml)', (path) => path, 'FILE');
+const CONFIG_PARAMETER = p.custom(
+  'the config file (default: pubsub-guarantees.yaml)',
+  (path) => path,
+  'FILE',
+);
 
 const runInEmulator = (name: 'runDev' | 'runDeploy' | 'runPackage') => async (options: object) =>
   (await import('./emulator-package.ts')).callEmulatorPackage(name, options);
@@ -31,10 +35,10 @@ export const DEV_COMMAND: Command = command({
   operands: ['command'],
   parameters: {
     command: p.repeated(p.string('a program to run against the emulators; put "--" before it')),
-    config: CONFIG,
+    config: CONFIG_PARAMETER,
     portBase: p.integer('the first port to listen on, or 0 for free ports (default: 8700)', 0, 65_535),
   },
-  read: p.defined,
+  read: p.omitUndefined,
   run: runInEmulator('runDev'),
 });
 
@@ -60,9 +64,9 @@ export const DEPLOY_COMMAND: Command = command({
       (path) => path,
       'FILE',
     ),
-    config: CONFIG,
+    config: CONFIG_PARAMETER,
   },
-  read: (input) => ({ ...p.defined(input), doctor: runDoctor }),
+  read: (input) => ({ ...p.omitUndefined(input), doctor: runDoctor }),
   run: runInEmulator('runDeploy'),
 });
 
@@ -75,8 +79,8 @@ export const PACKAGE_COMMAND: Command = command({
     sagas: p.custom('a module with saga definitions to include', (path) => path, 'FILE'),
     postgres: flag('include the Postgres driver'),
     mongodb: flag('include the MongoDB driver'),
-    config: CONFIG,
+    config: CONFIG_PARAMETER,
   },
-  read: p.defined,
+  read: p.omitUndefined,
   run: runInEmulator('runPackage'),
 });

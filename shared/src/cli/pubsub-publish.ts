@@ -8,7 +8,7 @@ import { NOT_FOUND, openTarget, type TopicRequest } from './pubsub-target.ts';
 import { CommandError, type CommandOutput } from './usage.ts';
 
 /** The most messages that are in flight, which is also Pub/Sub's limit for one request. */
-const BATCH_MESSAGES = 1_000;
+const MAX_BATCH_MESSAGES = 1_000;
 
 type PublishRequest = TopicRequest & Readonly<{ parts: MessageParts }>;
 type Publish = (message: OutgoingMessage) => Promise<string>;
@@ -17,16 +17,16 @@ export async function runPublish(request: PublishRequest): Promise<CommandOutput
   const { parts } = request;
   const { client, topic, label, notFound } = await openTarget(request);
   const { pubsubPublisher } = await import('../publish/pubsub.ts');
-  const publisher = pubsubPublisher(client, { batchMessages: BATCH_MESSAGES });
+  const publisher = pubsubPublisher(client, { batchMessages: MAX_BATCH_MESSAGES });
   const publish: Publish = (message) =>
     publisher.publish(message).catch((error: Error) => {
       throw new CommandError(statusOf(error.cause) === NOT_FOUND ? notFound : error.message);
     });
-  const published =
+  const publishedLabel =
     parts.data !== undefined || parts.cancel
       ? `message ${await publish(outgoing(topic, parts))}`
       : formatMessageCount(await publishInput(publish, topic, parts));
-  return { object: {}, lines: [`Published ${published} to ${label}.`], hasOpenClient: true };
+  return { object: {}, lines: [`Published ${publishedLabel} to ${label}.`], hasOpenClient: true };
 }
 
 const formatMessageCount = (messages: number): string =>
@@ -40,7 +40,7 @@ async function publishInput(publish: Publish, topic: string, parts: MessageParts
   if (process.stdin.isTTY) process.stderr.write('Type one message per line. Press Ctrl-D to finish.\n');
   const input = readLines(process.stdin, LIMITS.messageBytes);
   const { dedupId, scheduleKey, sequence } = parts.attributes ?? {};
-  const namesOneMessage =
+  const identifiesSingleMessage =
     (parts.dedupId ?? parts.scheduleKey ?? dedupId ?? scheduleKey ?? sequence) !== undefined;
   let count = 0;
   const toMessage = (line: Line, index: number): OutgoingMessage => {
@@ -55,9 +55,9 @@ async function publishInput(publish: Publish, topic: string, parts: MessageParts
     }
   };
   try {
-    for await (const lines of namesOneMessage ? singleLine(input) : input) {
-      for (let offset = 0; offset < lines.length; offset += BATCH_MESSAGES) {
-        const batch = lines.slice(offset, offset + BATCH_MESSAGES);
+    for await (const lines of identifiesSingleMessage ? requireSingleLine(input) : input) {
+      for (let offset = 0; offset < lines.length; offset += MAX_BATCH_MESSAGES) {
+        const batch = lines.slice(offset, offset + MAX_BATCH_MESSAGES);
         // The whole batch is validated first, so that nothing after an invalid line is published.
         const results = await Promise.allSettled(batch.map(toMessage).map(publish));
         count += results.filter(({ status }) => status === 'fulfilled').length;
@@ -73,14 +73,14 @@ async function publishInput(publish: Publish, topic: string, parts: MessageParts
 }
 
 /** Several lines under one key would replace each other or be dropped as duplicates. */
-async function* singleLine(input: AsyncIterable<readonly Line[]>): AsyncGenerator<readonly Line[]> {
-  let all: readonly Line[] = [];
+async function* requireSingleLine(input: AsyncIterable<readonly Line[]>): AsyncGenerator<readonly Line[]> {
+  let allLines: readonly Line[] = [];
   for await (const lines of input) {
-    all = [...all, ...lines];
-    if (all.length > 1)
+    allLines = [...allLines, ...lines];
+    if (allLines.length > 1)
       throw new CommandError(
         'The input has several lines, but a dedupId, scheduleKey or fixed sequence names one message. Publish each separately.',
       );
   }
-  yield all;
+  yield allLines;
 }

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { type protos, v1 } from '@google-cloud/pubsub';
 import { textOf } from '../core/errors.ts';
 import { statusOf } from '../core/faults.ts';
-import { guardClientStart } from '../google/client.ts';
+import { preventCredentialCrash } from '../google/client.ts';
 import { NOT_FOUND, openTarget, type TopicRequest } from './pubsub-target.ts';
 import { CommandError, escapeForTerminal } from './usage.ts';
 
@@ -37,7 +37,7 @@ const report = (text: string): void => void process.stderr.write(`${escapeForTer
 export async function runTail(request: TopicRequest & Readonly<{ json: boolean }>): Promise<number> {
   const { client, topic, label, notFound, hasStopped } = await openTarget(request);
   const config = (await client.getClientConfig()) as ConstructorParameters<typeof v1.SubscriberClient>[0];
-  const subscriber = guardClientStart(new v1.SubscriberClient(config));
+  const subscriber = preventCredentialCrash(new v1.SubscriberClient(config));
   const subscription = `projects/${client.projectId}/subscriptions/tail-${randomUUID()}`;
   const stop = stopSignal();
   const stopped = once(stop, 'abort');

@@ -33,16 +33,16 @@ export type Target = Readonly<{
 
 /** Throws CommandError if there is no project and no running stack. */
 export async function openTarget({ topic, project }: TopicRequest): Promise<Target> {
-  const dev =
+  const devEnvironment =
     project === undefined && !optional(process.env, HOST_VARIABLE) ? await readDevEnvironment() : undefined;
-  const environment = dev ?? process.env;
+  const environment = devEnvironment ?? process.env;
   const emulatorHost = optional(environment, HOST_VARIABLE);
   if (emulatorHost === undefined && project === undefined)
     throw new CommandError(
       `No local stack is running for this folder. ${START_HINT}, or pass --project to use Google Cloud.`,
     );
   if (emulatorHost !== undefined) {
-    if (dev === undefined && !(await isListening(emulatorHost)))
+    if (devEnvironment === undefined && !(await isListening(emulatorHost)))
       throw new CommandError(
         `No local stack is running at ${emulatorHost} (${HOST_VARIABLE}). ${START_HINT}, or unset the variable.`,
       );
@@ -65,7 +65,7 @@ export async function openTarget({ topic, project }: TopicRequest): Promise<Targ
   };
 }
 
-/** Returns undefined if no `dev` has left its file. Throws CommandError if that `dev` has stopped. */
+/** Returns undefined if no `devEnvironment` has left its file. Throws CommandError if that `devEnvironment` has stopped. */
 export async function readDevEnvironment(): Promise<Environment | undefined> {
   const file = findDevEnv(process.cwd());
   if (file === undefined) return undefined;
@@ -80,8 +80,8 @@ function findDevEnv(folder: string): string | undefined {
   const file = join(folder, '.pubsub-guarantees', 'dev.env');
   if (existsSync(file)) return file;
   // The stack of an enclosing project is not this project's stack.
-  const isLast = existsSync(join(folder, 'pubsub-guarantees.yaml')) || dirname(folder) === folder;
-  return isLast ? undefined : findDevEnv(dirname(folder));
+  const isSearchBoundary = existsSync(join(folder, 'pubsub-guarantees.yaml')) || dirname(folder) === folder;
+  return isSearchBoundary ? undefined : findDevEnv(dirname(folder));
 }
 
 async function isListening(address: string): Promise<boolean> {

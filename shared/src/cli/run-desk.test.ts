@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readDeskLine } from '../fixtures/command-line.ts';
 import { type DeskWorld, deskWorld, EDITOR } from '../fixtures/desk-world.ts';
-import { commandOf } from './desk-command.ts';
+import { formatDeskCommand } from './desk-command.ts';
 import { runDesk } from './run-desk.ts';
 
 const read = (...args: string[]) => readDeskLine(args, () => assert.fail());
@@ -48,7 +48,7 @@ test('control characters in a dead letter are escaped before they reach the term
 
 test('a printed command quotes a hostile key so that it is not parsed as an option', () => {
   assert.equal(
-    commandOf({ action: 'streams skip', input: { keys: "--yes '$(id)", consumer: 'fifo' } }),
+    formatDeskCommand({ action: 'streams skip', input: { keys: "--yes '$(id)", consumer: 'fifo' } }),
     `npx pubsub-guarantees desk streams skip --consumer=fifo -- '--yes '\\''$(id)'`,
   );
 });

@@ -7,7 +7,7 @@ import { tryToRunPlan } from '../desk/actions/plan-engine.ts';
 import { isActive, progressOf, readPlan } from '../desk/plans/plan.ts';
 import type { PlanReport } from '../desk/actions/plan-report.ts';
 import type { Block, Cell, Link } from '../desk/core/view.ts';
-import { commandOf, type DeskLine } from './desk-command.ts';
+import { formatDeskCommand, type DeskRequest } from './desk-command.ts';
 import { formatColumns, escapeForTerminal } from './usage.ts';
 
 export type Output = Readonly<{
@@ -17,8 +17,8 @@ export type Output = Readonly<{
 }>;
 
 /** Returns the exit code. */
-export async function runDesk(desk: Desk, actor: Actor, line: DeskLine, output: Output): Promise<number> {
-  const { result, view, download, exitCode } = await performLine(desk, actor, line, output);
+export async function runDesk(desk: Desk, actor: Actor, line: DeskRequest, output: Output): Promise<number> {
+  const { result, view, download, exitCode } = await performCommand(desk, actor, line, output);
   if (download === undefined) print(output, line.json ? [JSON.stringify(result)] : linesOf(view));
   else if (output.isTerminal) print(output, Buffer.from(download.bytes).toString().split(/\r?\n/));
   else output.write(download.bytes);
@@ -31,10 +31,10 @@ const print = (output: Pick<Output, 'write'>, lines: readonly string[]): void =>
 export const printView = (output: Pick<Output, 'write'>, view: readonly Block[]): void =>
   print(output, linesOf(view));
 
-async function performLine(
+async function performCommand(
   desk: Desk,
   actor: Actor,
-  { action, input, applyFor }: DeskLine,
+  { action, input, applyFor }: DeskRequest,
   output: Output,
 ): Promise<Performed> {
   const performed = await perform(desk, actor, action.name, input);
@@ -63,7 +63,7 @@ async function followPlan(desk: Desk, id: string, { progress }: Output): Promise
     if (!isActive(plan)) return plan.state === 'done' && plan.counts.failed === 0;
     if (lastLine === '')
       progress(
-        `Ctrl-C leaves the plan running. To stop it: ${commandOf({ action: 'plans stop', input: { id } })}`,
+        `Ctrl-C leaves the plan running. To stop it: ${formatDeskCommand({ action: 'plans stop', input: { id } })}`,
       );
     const line = escapeForTerminal(
       `plan ${id}: ${progressOf(plan)}${plan.note === undefined ? '' : `; ${plan.note}`}`,
@@ -116,7 +116,7 @@ function blockLines(block: Block): readonly string[] {
 
 const commandLines = (calls: readonly Link[]): readonly string[] =>
   formatColumns(
-    calls.map((call) => [`${escapeForTerminal(call.text).replace(/\.$/, '')}:`, commandOf(call)]),
+    calls.map((call) => [`${escapeForTerminal(call.text).replace(/\.$/, '')}:`, formatDeskCommand(call)]),
   );
 
 function cellText(cell: Cell): string {

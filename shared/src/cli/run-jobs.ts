@@ -10,11 +10,11 @@ import {
 } from '../jobs/job-views.ts';
 import type { DeadJob } from '../jobs/job-store.ts';
 import type { Jobs } from '../jobs/jobs.ts';
-import { OUTBOX_NOTICE } from '../outbox/postgres/tables.ts';
+import { OUTBOX_MIGRATION_NOTICE } from '../outbox/postgres/tables.ts';
 import { formatColumns, type CommandOutput, escapeForTerminal } from './usage.ts';
 
 /** The features that have their own tables in Postgres. */
-export type AlsoMigrated = 'outbox' | 'inbox' | 'sagas';
+export type AdditionalStoreName = 'outbox' | 'inbox' | 'sagas';
 /** The roles that each database account may run. */
 export type Grants = Readonly<Record<string, '*' | readonly string[]>>;
 
@@ -25,13 +25,13 @@ export type JobsCommand =
   | Readonly<{ kind: 'relaunch' | 'discard'; ids: readonly string[] }>
   | Readonly<{ kind: 'health'; accepted: HealthOptions }>
   | Readonly<{ kind: 'tidy' }>
-  | Readonly<{ kind: 'migrate'; grants: Grants; also: readonly AlsoMigrated[]; print?: true }>
+  | Readonly<{ kind: 'migrate'; grants: Grants; also: readonly AdditionalStoreName[]; print?: true }>
   | Readonly<{ kind: 'work'; module: string; concurrency?: number; directUrl?: string }>;
 
 export type JobsPorts = Readonly<{
   queue: Pick<Jobs<never>, 'cancel' | 'dead' | 'relaunch' | 'discard' | 'health' | 'tidy'>;
   views: JobViews;
-  migrate(grants: Grants, also: readonly AlsoMigrated[]): Promise<void>;
+  migrate(grants: Grants, also: readonly AdditionalStoreName[]): Promise<void>;
 }>;
 
 type OneShotCommand = Exclude<JobsCommand, Readonly<{ kind: 'work' }>>;
@@ -44,7 +44,7 @@ export async function runJobs(
   switch (command.kind) {
     case 'list': {
       const list = await views.list(command.query);
-      return { object: list, lines: [...table(list.jobs), ...nextPageLines(list.nextPageToken)] };
+      return { object: list, lines: [...formatJobTable(list.jobs), ...nextPageLines(list.nextPageToken)] };
     }
     case 'show': {
       const job = await views.show(command.id);
@@ -76,7 +76,7 @@ export async function runJobs(
       }));
       return {
         object: { jobs, ...(page.next !== undefined && { nextPageToken: page.next }) },
-        lines: [...deadTable(page.items), ...nextPageLines(page.next)],
+        lines: [...formatDeadJobTable(page.items), ...nextPageLines(page.next)],
       };
     }
     case 'relaunch':
@@ -103,7 +103,10 @@ export async function runJobs(
       await migrate(command.grants, command.also);
       return {
         object: { migrated: true },
-        lines: ['The database is up to date.', ...(command.also.includes('outbox') ? [OUTBOX_NOTICE] : [])],
+        lines: [
+          'The database is up to date.',
+          ...(command.also.includes('outbox') ? [OUTBOX_MIGRATION_NOTICE] : []),
+        ],
       };
   }
 }
@@ -120,7 +123,7 @@ const nextPageLines = (token: string | undefined): readonly string[] =>
 const formatAttempts = (attempts: number, maxAttempts: number | undefined): string =>
   maxAttempts === undefined ? String(attempts) : `${attempts}/${maxAttempts}`;
 
-function table(jobs: readonly JobView[]): readonly string[] {
+function formatJobTable(jobs: readonly JobView[]): readonly string[] {
   if (jobs.length === 0) return ['no jobs'];
   const rows = jobs.map(({ id, role, kind, state, priority, attempts, maxAttempts, runAt, error }) => [
     id,
@@ -135,7 +138,7 @@ function table(jobs: readonly JobView[]): readonly string[] {
   return formatColumns([['ID', 'ROLE', 'KIND', 'STATE', 'PRIORITY', 'RUNS', 'RUN AT', ''], ...rows]);
 }
 
-function deadTable(jobs: readonly DeadJob[]): readonly string[] {
+function formatDeadJobTable(jobs: readonly DeadJob[]): readonly string[] {
   if (jobs.length === 0) return ['no dead jobs'];
   const rows = jobs.map(({ id, role, kind, attempt, maxAttempts, diedMs, reason }) => [
     id,

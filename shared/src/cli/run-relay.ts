@@ -1,6 +1,6 @@
 /** Runs `outbox relay`. A killed relay loses nothing: the next relay takes over its rows when their leases expire. */
 import { oncePerInterrupt } from '../async/drain-on-sigterm.ts';
-import { inTime } from '../async/time-limit.ts';
+import { resultOrTimeout } from '../async/time-limit.ts';
 import { systemClock } from '../core/clock.ts';
 import type { Duration } from '../core/duration.ts';
 import { codeOf, ConfigError, textOf } from '../core/errors.ts';
@@ -10,7 +10,7 @@ import { postgresTail } from '../outbox/postgres/tail.ts';
 import { relay } from '../outbox/relay.ts';
 import { pubsubClient, pubsubPublisher } from '../publish/pubsub.ts';
 import type { Database } from './database-options.ts';
-import { defined } from './parameters.ts';
+import { omitUndefined } from './parameters.ts';
 import { openDatabase } from './postgres-jobs.ts';
 import { serveProbes } from './probes.ts';
 
@@ -28,7 +28,7 @@ export type RelayRequest = Readonly<{
   shards: number | undefined;
 }>;
 
-const CONNECTIONS = 8;
+const POOL_SIZE = 8;
 /** Cloud Run sends SIGKILL 10 s after SIGTERM. */
 const STOP_TIMEOUT_MS = 8_000;
 
@@ -39,12 +39,12 @@ export async function runRelay(request: RelayRequest): Promise<number> {
   const log = fullConsoleLog();
   // Google's client would otherwise wait for a metadata server, although an emulator needs no credentials.
   if (emulatorHost !== undefined) process.env['METADATA_SERVER_DETECTION'] ??= 'none';
-  const { pool, close } = await openDatabase(database, CONNECTIONS);
-  const store = postgresOutbox(pool, { projectId, schema, log, ...defined({ retention, shards }) });
+  const { pool, close } = await openDatabase(database, POOL_SIZE);
+  const store = postgresOutbox(pool, { projectId, schema, log, ...omitUndefined({ retention, shards }) });
   const connection = request.directUrl ?? database.url;
-  const tail = request.tail ? postgresTail({ schema, ...defined({ connection }) }) : undefined;
+  const tail = request.tail ? postgresTail({ schema, ...omitUndefined({ connection }) }) : undefined;
   const publisher = pubsubPublisher(pubsubClient({ projectId, emulatorHost }), { log });
-  const outboxRelay = relay(store, publisher, { log, ...defined({ interval, tail }) });
+  const outboxRelay = relay(store, publisher, { log, ...omitUndefined({ interval, tail }) });
   const checkStore = (): Promise<unknown> => store.countBlocked();
   // A wrong URL or a missing migration fails the start. Later failures are logged and retried.
   await checkStore().catch((cause: unknown) => {
@@ -55,15 +55,16 @@ export async function runRelay(request: RelayRequest): Promise<number> {
   const listeningPort =
     port === undefined ? undefined : await serveProbes({ port, host, metrics }, checkStore);
 
-  const [stop, force] = [new AbortController(), new AbortController()];
+  const [stop, forceStop] = [new AbortController(), new AbortController()];
   const stopping = new Promise((resolve) => stop.signal.addEventListener('abort', resolve));
-  const onSignal = (): void => (stop.signal.aborted ? force : stop).abort();
+  const onSignal = (): void => (stop.signal.aborted ? forceStop : stop).abort();
   process.on('SIGTERM', onSignal).on('SIGINT', oncePerInterrupt(onSignal));
   log.info('The relay has started.', { event: 'outbox_relay_started', schema, port: listeningPort });
   const finished = outboxRelay.run(stop.signal).then(() => Promise.all([publisher.close(), close()]));
   await Promise.race([stopping, finished]);
-  const isClean = (await inTime(systemClock(), STOP_TIMEOUT_MS, force.signal, finished)) !== undefined;
-  if (isClean) log.info('The relay has stopped.');
+  const stoppedInTime =
+    (await resultOrTimeout(systemClock(), STOP_TIMEOUT_MS, forceStop.signal, finished)) !== undefined;
+  if (stoppedInTime) log.info('The relay has stopped.');
   else log.warn('The relay stopped with unfinished work. The next relay retries it when the leases expire.');
-  return isClean ? 0 : 1;
+  return stoppedInTime ? 0 : 1;
 }

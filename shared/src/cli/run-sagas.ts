@@ -20,7 +20,7 @@ export async function runSagas(sagas: Sagas, command: SagasCommand): Promise<Com
     case 'list': {
       const list = await sagas.list(command.options);
       const nextPageLines = list.nextPageToken === undefined ? [] : [`more: --page ${list.nextPageToken}`];
-      return { object: list, lines: [...table(list.sagas), ...nextPageLines] };
+      return { object: list, lines: [...formatSagaTable(list.sagas), ...nextPageLines] };
     }
     case 'inspect': {
       const { saga, id } = command;
@@ -67,7 +67,7 @@ const unknownInstanceError = (saga: string, id: string): PermanentError =>
     `This consumer has no instance ${escapeForTerminal(id)} of ${escapeForTerminal(saga)}. Use an instance from "sagas list".`,
   );
 
-function table(sagas: readonly SagaView[]): readonly string[] {
+function formatSagaTable(sagas: readonly SagaView[]): readonly string[] {
   if (sagas.length === 0) return ['no sagas'];
   const rows = sagas.map((view) => [
     escapeForTerminal(view.saga),

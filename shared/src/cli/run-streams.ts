@@ -11,11 +11,16 @@ export type StreamsCommand =
   | Readonly<{ kind: 'skip'; key: string; number: number }>;
 
 /** Whose streams these are. `source` is empty if they span all sources. `isOrders` selects the deprecated output. */
-type Owner = Readonly<{ consumer: string; source: string; scope?: 'source' | 'consumer'; isOrders?: true }>;
+type StreamSelection = Readonly<{
+  consumer: string;
+  source: string;
+  scope?: 'source' | 'consumer';
+  isOrders?: true;
+}>;
 
 export async function runStreams(
   streams: StreamOperations,
-  { consumer, source: requestedSource, scope, isOrders }: Owner,
+  { consumer, source: requestedSource, scope, isOrders }: StreamSelection,
   command: StreamsCommand,
 ): Promise<CommandOutput> {
   const needsSource = isOrders && scope === 'source' && requestedSource === '' && command.kind !== 'list';
@@ -35,7 +40,7 @@ export async function runStreams(
       return {
         object: { ...list, streams: list.streams.map(asJson), unreadable },
         lines: [
-          ...table(list.streams, isOrders),
+          ...formatStreamTable(list.streams, isOrders),
           ...unreadable.map(({ key, error }) => `${escapeForTerminal(key)}  unreadable: ${error}`),
           ...(list.nextPageToken === undefined ? [] : [`more: --page ${list.nextPageToken}`]),
         ],
@@ -72,7 +77,7 @@ export async function runStreams(
   }
 }
 
-function table(streams: readonly StreamView[], isOrders = false): readonly string[] {
+function formatStreamTable(streams: readonly StreamView[], isOrders = false): readonly string[] {
   if (streams.length === 0) return ['no streams'];
   if (isOrders) {
     const rows = streams.map((stream) => [

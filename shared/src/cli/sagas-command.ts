@@ -14,7 +14,7 @@ const command = commandGroup({
   parameters: {
     consumer: required(p.string("the orchestrator's consumer name", 'CONSUMER')),
     collection: p.collection('sagas'),
-    ...p.FIRESTORE,
+    ...p.FIRESTORE_PARAMETERS,
     topic: p.hidden(topic),
     wait: p.hidden(wait),
   },
@@ -69,7 +69,7 @@ export const SAGAS_COMMANDS: readonly Command[] = [
     },
     read: ({ saga, state, version, olderThan, parked, page: pageToken, pageSize }) => ({
       kind: 'list',
-      options: p.defined({
+      options: p.omitUndefined({
         saga,
         state,
         version,
@@ -100,7 +100,7 @@ export const SAGAS_COMMANDS: readonly Command[] = [
       example: 'trip trip-42 --consumer trips --topic trips',
       parameters: { ...INSTANCE_PARAMETERS, ...CALL_PARAMETERS },
       operands: ['saga', 'id'],
-      read: ({ saga, id, call }) => ({ kind, saga, id, ...p.defined({ call }) }),
+      read: ({ saga, id, call }) => ({ kind, saga, id, ...p.omitUndefined({ call }) }),
     }),
   ),
   command({
@@ -119,7 +119,7 @@ export const SAGAS_COMMANDS: readonly Command[] = [
     read({ saga, id, step, outcome, reason, reply, call }) {
       if (reason === '') throw new Error('--reason needs a value.');
       if (reply !== undefined && outcome !== 'done') throw new Error('--reply works only with done.');
-      return { kind: 'settle', saga, id, step, outcome, reason, ...p.defined({ reply, call }) };
+      return { kind: 'settle', saga, id, step, outcome, reason, ...p.omitUndefined({ reply, call }) };
     },
   }),
 ];

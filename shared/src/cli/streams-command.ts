@@ -2,7 +2,7 @@
 import { choice, required, withDefault } from '../desk/core/parameters.ts';
 import { fullName, optional } from '../environment/index.ts';
 import { type Command, commandGroup } from './command.ts';
-import { currentState } from './orders-command.ts';
+import { parseDeprecatedState } from './orders-command.ts';
 import * as p from './parameters.ts';
 import type { StreamsCommand } from './run-streams.ts';
 
@@ -12,24 +12,24 @@ const deadLetterTopic = p.string(
   'the topic for a skipped message that blocks its stream',
   'DEAD_LETTER_TOPIC',
 );
-const STATE = withDefault(choice('filter by state', ['any', 'due', 'waiting', 'blocked']), 'any');
-const SCOPE = withDefault(choice("the consumer's stream scope", ['source', 'consumer']), 'source');
+const STATE_PARAMETER = withDefault(choice('filter by state', ['any', 'due', 'waiting', 'blocked']), 'any');
+const SCOPE_PARAMETER = withDefault(choice("the consumer's stream scope", ['source', 'consumer']), 'source');
 
 function declareCommands(group: 'streams' | 'orders'): readonly Command[] {
   const isOrders = group === 'orders';
-  const oldState = withDefault(p.custom('any, waiting, halted or ready', currentState), 'any');
+  const oldState = withDefault(p.custom('any, waiting, halted or ready', parseDeprecatedState), 'any');
   const command = commandGroup({
     isLenient: true,
     parameters: {
       consumer: required(p.string('the consumer that owns the streams', 'CONSUMER')),
-      scope: { ...SCOPE, variable: 'ORDER_SCOPE' },
+      scope: { ...SCOPE_PARAMETER, variable: 'ORDER_SCOPE' },
       collection: p.collection('order'),
-      ...p.FIRESTORE,
+      ...p.FIRESTORE_PARAMETERS,
       source: p.hidden(source),
       deadLetterTopic: p.hidden(deadLetterTopic),
-      state: isOrders ? p.hidden(oldState) : p.IGNORED,
-      page: p.IGNORED,
-      pageSize: p.IGNORED,
+      state: isOrders ? p.hidden(oldState) : p.IGNORED_OPTION,
+      page: p.IGNORED_OPTION,
+      pageSize: p.IGNORED_OPTION,
     },
     read(input, operation: StreamsCommand, environment) {
       const { prefix, ...firestore } = p.readFirestore(input, environment);
@@ -66,8 +66,8 @@ function declareCommands(group: 'streams' | 'orders'): readonly Command[] {
       name: `${group} list`,
       summary: 'List the streams of a consumer.',
       example: '--consumer billing --state blocked',
-      parameters: { state: isOrders ? oldState : STATE, page: p.PAGE_TOKEN, pageSize: p.PAGE_SIZE },
-      read: ({ state, page, pageSize }) => ({ kind: 'list', state, pageSize, ...p.defined({ page }) }),
+      parameters: { state: isOrders ? oldState : STATE_PARAMETER, page: p.PAGE_TOKEN, pageSize: p.PAGE_SIZE },
+      read: ({ state, page, pageSize }) => ({ kind: 'list', state, pageSize, ...p.omitUndefined({ page }) }),
     }),
     ...(
       [

@@ -7,7 +7,7 @@ import { type MessageParts, outgoing } from '../publish/compose-message.ts';
 import { type Command, command } from './command.ts';
 import * as p from './parameters.ts';
 
-const TOPIC = required(
+const TOPIC_PARAMETER = required(
   p.custom("the topic's ID or full name", (topic, label) => {
     fullName('-', 'topics', label, topic);
     return topic;
@@ -15,7 +15,7 @@ const TOPIC = required(
 );
 
 /** It has no environment variable, so that a command never reaches a real project by accident. */
-const PROJECT = p.custom(
+const PROJECT_PARAMETER = p.custom(
   'use this Google Cloud project instead of the running "dev" stack',
   (id, label) => (/^[^\s/]+$/.test(id) ? id : p.reject(label, id, 'a project ID')),
   'ID',
@@ -45,7 +45,7 @@ export const PUBLISH_COMMAND: Command = command({
   example: 'orders hello --dedup-id order-1 --delay 5m',
   operands: ['topic', 'data'],
   parameters: {
-    topic: TOPIC,
+    topic: TOPIC_PARAMETER,
     data: p.string('the text of the message; put "--" before a text that starts with "-"'),
     dedupId: p.string('your idempotency key: a repeat with the same key is dropped'),
     delay: p.custom('deliver after this time, such as 90s, 5m or 3d', parseDelay, 'DURATION'),
@@ -55,7 +55,7 @@ export const PUBLISH_COMMAND: Command = command({
     sequence: { ...p.SEQUENCE_NUMBER, help: 'the position in an ordered stream, from 1' },
     sequenceKey: p.string('the stream, such as a customer ID'),
     attribute: p.repeated(p.custom('another attribute', (pair) => pair, 'KEY=VALUE')),
-    project: PROJECT,
+    project: PROJECT_PARAMETER,
   },
   read({ topic, project, attribute, cancel, ...options }) {
     const parts: MessageParts = {
@@ -80,7 +80,11 @@ export const TAIL_COMMAND: Command = command({
     'The subscription is deleted on exit. If the process is killed, it expires after one day.',
   example: 'orders',
   operands: ['topic'],
-  parameters: { topic: TOPIC, json: flag('print each message as one JSON object'), project: PROJECT },
+  parameters: {
+    topic: TOPIC_PARAMETER,
+    json: flag('print each message as one JSON object'),
+    project: PROJECT_PARAMETER,
+  },
   read: (input) => input,
   run: async (request) => (await import('./pubsub-tail.ts')).runTail(request),
 });

@@ -1,10 +1,10 @@
 /** The `upgrade` command. */
 import { flag } from '../desk/core/parameters.ts';
 import { fullName } from '../environment/index.ts';
-import { type Command, command, optionOf } from './command.ts';
+import { type Command, command, toOptionName } from './command.ts';
 import * as p from './parameters.ts';
 
-const shards = (owner: string, max: number) =>
+const shardCountParameter = (owner: string, max: number) =>
   p.integer(`the "shards" option of ${owner}, 1 to ${max} (default: 16)`, 1, max, /^[1-9]\d*$/);
 
 export const UPGRADE_COMMAND: Command = command({
@@ -23,7 +23,7 @@ export const UPGRADE_COMMAND: Command = command({
       ),
     ),
     dryRun: flag('read and report, but write nothing'),
-    ...p.FIRESTORE,
+    ...p.FIRESTORE_PARAMETERS,
     pubsubProject: p.string('the project of short topic and subscription names (default: --project)'),
     literalSources: flag('use each SUBSCRIPTION as typed, for receivers with a custom "source" option'),
     prefix: p.string('the collection prefix, if it is not pubsub-guarantees', 'COLLECTION_PREFIX'),
@@ -32,14 +32,14 @@ export const UPGRADE_COMMAND: Command = command({
     outboxStreams: p.string('default: PREFIX-outbox-streams'),
     inboxRows: p.string("the old inbox's outgoing messages (default: PREFIX-outbox)"),
     order: p.string('default: PREFIX-order'),
-    scheduleShards: shards('firestoreLedger', 256),
-    outboxShards: shards('firestoreOutbox', 256),
-    orderShards: shards('firestoreStreams', 100),
+    scheduleShards: shardCountParameter('firestoreLedger', 256),
+    outboxShards: shardCountParameter('firestoreOutbox', 256),
+    orderShards: shardCountParameter('firestoreStreams', 100),
   },
   operands: ['pair'],
   read(input, environment) {
-    const empty = Object.entries(input).find(([, value]) => value === '');
-    if (empty !== undefined) throw new Error(`--${optionOf(empty[0])} needs a value.`);
+    const emptyOption = Object.entries(input).find(([, value]) => value === '');
+    if (emptyOption !== undefined) throw new Error(`--${toOptionName(emptyOption[0])} needs a value.`);
     const { prefix, ...firestore } = p.readFirestore(input, {
       ...environment,
       COLLECTION_PREFIX: input.prefix,
@@ -61,7 +61,7 @@ export const UPGRADE_COMMAND: Command = command({
         : fullName(pubsubProject, 'subscriptions', 'SUBSCRIPTION', name);
     const options = {
       project: pubsubProject,
-      sources: parsePairs(input.pair, toSource),
+      sources: parseConsumerSources(input.pair, toSource),
       prefix,
       collections: { schedules, outboxRows, outboxStreams, inboxRows, order },
       shards: { schedules: input.scheduleShards, outbox: input.outboxShards, order: input.orderShards },
@@ -72,7 +72,7 @@ export const UPGRADE_COMMAND: Command = command({
   run: async (line) => (await import('./firestore-upgrade.ts')).runUpgrade(line),
 });
 
-function parsePairs(
+function parseConsumerSources(
   pairs: readonly string[],
   toSource: (name: string) => string,
 ): ReadonlyMap<string, string> {

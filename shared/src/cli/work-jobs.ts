@@ -28,18 +28,18 @@ type WorkModule = Readonly<{
   outbox?: (database: unknown) => JobOutboxWriter<unknown>;
 }>;
 
-type Work = Extract<JobsCommand, Readonly<{ kind: 'work' }>>;
+type WorkCommand = Extract<JobsCommand, Readonly<{ kind: 'work' }>>;
 
 const EXPECTED_MODULE = 'a file that exports "roles" in the format of worker(store, roles)';
 /** In addition to one per handler: for claiming jobs, for maintenance, and for jobs that handlers enqueue. */
-const OTHER_CONNECTIONS = 3;
+const EXTRA_POOL_CONNECTIONS = 3;
 const CLOSE_TIMEOUT_MS = 2_000;
 
 /** Resolves when the worker has stopped. Rejects with ConfigError before it claims any job. */
-export async function workJobs(line: Database, command: Work): Promise<CommandOutput> {
+export async function workJobs(databaseLocation: Database, command: WorkCommand): Promise<CommandOutput> {
   const { roles: exportedRoles, options = {}, outbox } = await loadWorkModule(command.module);
   const { concurrency = options.concurrency ?? 1, directUrl } = command;
-  const work = async <Tx>(
+  const runWorker = async <Tx>(
     store: JobStore<Tx>,
     database: unknown,
     close: () => Promise<void>,
@@ -59,18 +59,24 @@ export async function workJobs(line: Database, command: Work): Promise<CommandOu
     // A handler that ignores its signal may still hold a connection, which the pool would wait for.
     return closeAfter(stopped, close, CLOSE_TIMEOUT_MS);
   };
-  if (isMongodb(line.url)) {
-    const db = await openMongodb(line.url);
-    const store = mongodbJobs(db, { collection: line.schema, ...(outbox && { outbox: outbox(db) }) });
-    return work(store, db, () => db.client.close());
+  if (isMongodb(databaseLocation.url)) {
+    const db = await openMongodb(databaseLocation.url);
+    const store = mongodbJobs(db, {
+      collection: databaseLocation.schema,
+      ...(outbox && { outbox: outbox(db) }),
+    });
+    return runWorker(store, db, () => db.client.close());
   }
-  const { pool, listenAt, close } = await openDatabase(line, concurrency + OTHER_CONNECTIONS);
+  const { pool, listenAt, close } = await openDatabase(
+    databaseLocation,
+    concurrency + EXTRA_POOL_CONNECTIONS,
+  );
   const store = postgresJobs(pool, {
-    schema: line.schema,
+    schema: databaseLocation.schema,
     ...(outbox && { outbox: outbox(pool) }),
     ...(directUrl !== undefined && { listen: () => listenAt(directUrl) }),
   });
-  return work(store, pool, close);
+  return runWorker(store, pool, close);
 }
 
 /** The worker handles SIGTERM itself, including a second one, so Ctrl-C is forwarded as SIGTERM. */

@@ -1,6 +1,6 @@
 /** The variables that a function's `env:` can set. */
 import {
-  CLAIMING_KINDS,
+  DEDUPLICATING_KINDS,
   DELAYING_KINDS,
   FORMATS,
   FORWARDING_KINDS,
@@ -49,19 +49,19 @@ export const ENV_KEYS = {
     description: 'How long a claim lasts after its process has crashed.',
     format: FORMATS.duration,
     default: '30s',
-    kinds: CLAIMING_KINDS,
+    kinds: DEDUPLICATING_KINDS,
   },
   DEDUP_RETENTION: {
     description: 'How long a processed message is remembered. At least 7d.',
     format: FORMATS.duration,
     default: '8d',
-    kinds: CLAIMING_KINDS,
+    kinds: DEDUPLICATING_KINDS,
   },
   DEDUP_ON_CONFLICT: {
     description: 'The outcome if a known dedupId arrives with different data.',
     format: { enum: ['deadLetter', 'ack', 'process'] },
     default: 'deadLetter',
-    kinds: CLAIMING_KINDS,
+    kinds: DEDUPLICATING_KINDS,
   },
   DEDUP_ON_STORE_UNAVAILABLE: {
     description: 'The outcome while the store is down.',

@@ -4,7 +4,7 @@ export const FUNCTION_KINDS = ['dedup', 'delay', 'fifo', 'pipeline', 'saga'] as 
 export type FunctionKind = (typeof FUNCTION_KINDS)[number];
 
 export const FORWARDING_KINDS: readonly FunctionKind[] = ['dedup', 'delay', 'fifo', 'pipeline'];
-export const CLAIMING_KINDS: readonly FunctionKind[] = ['dedup', 'pipeline', 'saga'];
+export const DEDUPLICATING_KINDS: readonly FunctionKind[] = ['dedup', 'pipeline', 'saga'];
 export const ORDERING_KINDS: readonly FunctionKind[] = ['fifo', 'pipeline'];
 export const DELAYING_KINDS: readonly FunctionKind[] = ['delay', 'pipeline', 'saga'];
 

@@ -6,7 +6,7 @@ import { POLICIES } from './subscriber.ts';
 
 const TIMING_SELECTORS = ['select.delay', 'select.deliverAt', 'select.scheduleKey'];
 const ORDER_SELECTORS = ['select.sequence', 'select.sequenceKey'];
-const IS_SUBSCRIBER = ['kind=subscriber'];
+const SUBSCRIBER_CONDITIONS = ['kind=subscriber'];
 
 /** Options that cannot work together. Subscribers and functions also check these rows when they start. */
 export const COMBINATION_RULES: readonly Rule[] = [
@@ -18,19 +18,19 @@ export const COMBINATION_RULES: readonly Rule[] = [
   },
   {
     keys: ['select.dedupId'],
-    when: IS_SUBSCRIBER,
+    when: SUBSCRIBER_CONDITIONS,
     unless: ['once'],
     reason: 'has no effect without once: true',
   },
   {
     keys: TIMING_SELECTORS,
-    when: IS_SUBSCRIBER,
+    when: SUBSCRIBER_CONDITIONS,
     unless: ['later', 'debounce'],
     reason: 'has no effect without later: true',
   },
   {
     keys: ORDER_SELECTORS,
-    when: IS_SUBSCRIBER,
+    when: SUBSCRIBER_CONDITIONS,
     unless: ['inOrder'],
     reason: 'has no effect without inOrder: true',
   },
@@ -108,7 +108,7 @@ export const POLICY_LIMITS: readonly Rule[] = [
   maxDurationRule('expire.after', MAX_DURATION),
 ];
 
-const HAS_OUTBOX = ['kind=saga', 'env.OUTBOX=on'];
+const OUTBOX_ENABLED_CONDITIONS = ['kind=saga', 'env.OUTBOX=on'];
 const GAP_SKIP_REASON = 'with ORDER_ON_GAP skip, or a message could be skipped while it is being delivered';
 
 /** The limits of `env:` in a config file. A function that is deployed in another way can exceed some of them. */
@@ -116,7 +116,7 @@ const ENV_RULES: readonly Rule[] = [
   maxDurationRule('env.DEDUP_RETENTION', MAX_RETENTION),
   {
     keys: ['env.OUTBOX_RETENTION'],
-    when: HAS_OUTBOX,
+    when: OUTBOX_ENABLED_CONDITIONS,
     all: [`env.OUTBOX_RETENTION>${MAX_RETENTION}`],
     reason: `must be at most ${MAX_RETENTION}`,
   },
@@ -142,11 +142,15 @@ const ENV_RULES: readonly Rule[] = [
     unless: ['route=script'],
   })),
   { keys: ['env.OUTBOX_RETENTION'], when: ['env.OUTBOX_RETENTION<1m'], reason: 'must be at least 1m' },
-  { keys: ['env.OUTBOX_RETENTION'], unless: HAS_OUTBOX, reason: 'has no effect without OUTBOX: "on"' },
-  { keys: ['env.OUTBOX_SHARDS'], unless: HAS_OUTBOX, reason: 'needs OUTBOX: "on"' },
+  {
+    keys: ['env.OUTBOX_RETENTION'],
+    unless: OUTBOX_ENABLED_CONDITIONS,
+    reason: 'has no effect without OUTBOX: "on"',
+  },
+  { keys: ['env.OUTBOX_SHARDS'], unless: OUTBOX_ENABLED_CONDITIONS, reason: 'needs OUTBOX: "on"' },
   {
     keys: ['env.COUNTER_SCOPE'],
-    unless: [...HAS_OUTBOX, 'env.ORDER_START=counter'],
+    unless: [...OUTBOX_ENABLED_CONDITIONS, 'env.ORDER_START=counter'],
     reason: 'needs OUTBOX: "on", or counter as ORDER_START',
   },
   {

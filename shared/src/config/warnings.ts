@@ -8,7 +8,7 @@ import { conditionsOf, describeFinding, evaluate, type Rule } from './evaluate.t
 
 const TIMING_SELECTORS = ['select.delay', 'select.deliverAt', 'select.scheduleKey'];
 const UPSTREAM_TIMING_SELECTORS = TIMING_SELECTORS.map((path) => `upstream.${path}`);
-const NOT_DELAYABLE = 'because a message in a stream cannot be delayed';
+const STREAM_DELAY_REASON = 'because a message in a stream cannot be delayed';
 
 export const WARNINGS: readonly Rule[] = [
   {
@@ -21,19 +21,19 @@ export const WARNINGS: readonly Rule[] = [
     keys: ['select.sequenceKey'],
     when: TIMING_SELECTORS,
     unless: ['select.onMissing=continue'],
-    reason: `makes every message a dead letter together with a selector for delay, deliverAt or scheduleKey, ${NOT_DELAYABLE}. Remove one of them`,
+    reason: `makes every message a dead letter together with a selector for delay, deliverAt or scheduleKey, ${STREAM_DELAY_REASON}. Remove one of them`,
   },
   {
     keys: ['select.sequenceKey'],
     when: UPSTREAM_TIMING_SELECTORS,
     unless: ['select.sequence', 'select.onMissing=continue', 'upstream.select.onMissing=continue'],
-    reason: `needs a sequence attribute, which the function dead-letters ${NOT_DELAYABLE}. Add select.sequence`,
+    reason: `needs a sequence attribute, which the function dead-letters ${STREAM_DELAY_REASON}. Add select.sequence`,
   },
   {
     keys: TIMING_SELECTORS,
     when: ['upstream.kind=fifo', 'upstream.select.sequence', 'upstream.select.sequenceKey'],
     unless: ['select.onMissing=continue'],
-    reason: `makes every numbered message a dead letter, ${NOT_DELAYABLE}. Delay the messages in front of the function`,
+    reason: `makes every numbered message a dead letter, ${STREAM_DELAY_REASON}. Delay the messages in front of the function`,
   },
   {
     keys: ['inOrder'],
@@ -78,7 +78,7 @@ export const WARNINGS: readonly Rule[] = [
   },
 ];
 
-export const isChainRule = (rule: Rule): boolean =>
+export const hasUpstreamCondition = (rule: Rule): boolean =>
   conditionsOf(rule).some((condition) => condition.includes('upstream.'));
 
 type Consumer = Readonly<{ kind: string }>;
@@ -87,7 +87,7 @@ type Warning = Readonly<{ key: string; text: string }>;
 /** Returns the warnings about the options of one function or subscriber. */
 export const consumerWarnings = (name: string, consumer: Consumer): Warning[] =>
   evaluate(
-    WARNINGS.filter((rule) => !isChainRule(rule)),
+    WARNINGS.filter((rule) => !hasUpstreamCondition(rule)),
     consumer,
   ).map((finding) => ({ key: finding.key, text: `${describeFinding(name, finding)}.` }));
 
@@ -104,7 +104,7 @@ export const chainWarnings = (
     .toSorted()
     .flatMap((source) => {
       const chain = { ...consumer, upstream: upstreams[source] };
-      return evaluate(WARNINGS.filter(isChainRule), chain).map((finding) => ({
+      return evaluate(WARNINGS.filter(hasUpstreamCondition), chain).map((finding) => ({
         key: finding.key,
         text: `Behind ${source}, ${describeFinding(name, finding)}.`,
       }));

@@ -44,7 +44,7 @@ export const ATTRIBUTE = {
 } as const;
 
 /** The attributes with which publishers ask for a guarantee. */
-export const PUBLISHED_ATTRIBUTES: readonly string[] = [
+export const PUBLISHER_ATTRIBUTES: readonly string[] = [
   ATTRIBUTE.dedupId,
   ATTRIBUTE.delay,
   ATTRIBUTE.deliverAt,

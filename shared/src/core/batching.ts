@@ -3,7 +3,7 @@ import { ConfigError } from './errors.ts';
 import { traitsOf } from './traits.ts';
 
 /** A symbol key survives the copies that stages make of a context, and stays out of the public type. */
-export const RECEIVER = Symbol('receiver');
+export const RECEIVER_STATE_KEY = Symbol('receiver');
 
 /** The limits that keep a pull receiver from filling a batch. */
 export type ReceiverState = Readonly<{ concurrency: number; closing: AbortSignal }>;

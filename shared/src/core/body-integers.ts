@@ -34,9 +34,10 @@ export async function validateIntegers<Body>(
 ): Promise<ValidationResult<Body>> {
   if (!hasLeaf(parsed, (leaf) => isLargeNumber(leaf) || typeof leaf === 'bigint')) return validate(parsed);
   // Each attempt gets a copy, because a schema may modify its input.
-  const attempt = async (value: unknown): Promise<ValidationResult<Body>> => validate(structuredClone(value));
+  const validateCopy = async (value: unknown): Promise<ValidationResult<Body>> =>
+    validate(structuredClone(value));
   let input = parsed;
-  let result = await attempt(input);
+  let result = await validateCopy(input);
 
   if (hasLeaf(parsed, isLargeNumber)) {
     const output = result.issues === undefined ? result.value : undefined;
@@ -46,19 +47,19 @@ export async function validateIntegers<Body>(
         : leaf,
     );
     // A transformation that expects a number throws on a bigint.
-    const exactResult = await attempt(exactInput).catch(() => undefined);
+    const exactResult = await validateCopy(exactInput).catch(() => undefined);
     if (exactResult !== undefined) {
-      input = toNumbers(
+      input = convertRejectedBigints(
         exactInput,
         exactResult.issues ?? [],
         (leaf) => String(Number(leaf)) === String(leaf),
       );
-      result = exactResult.issues === undefined ? exactResult : await attempt(input).catch(() => result);
+      result = exactResult.issues === undefined ? exactResult : await validateCopy(input).catch(() => result);
     }
   }
 
   if (result.issues === undefined || onRounded === undefined) return result;
-  const roundedResult = await attempt(toNumbers(input, result.issues, () => true));
+  const roundedResult = await validateCopy(convertRejectedBigints(input, result.issues, () => true));
   if (roundedResult.issues !== undefined) return result;
   onRounded(result.issues);
   return roundedResult;
@@ -69,12 +70,16 @@ const isLargeNumber = (leaf: unknown): leaf is number =>
   typeof leaf === 'number' && Math.abs(leaf) > Number.MAX_SAFE_INTEGER && Math.abs(leaf) < 1e21;
 
 /** Converts the allowed bigints at or below the path of an issue. */
-function toNumbers(value: unknown, issues: readonly Issue[], allows: (leaf: bigint) => boolean): unknown {
+function convertRejectedBigints(
+  value: unknown,
+  issues: readonly Issue[],
+  canConvert: (leaf: bigint) => boolean,
+): unknown {
   const rejected = new Set(issues.map((issue) => JSON.stringify(pathOf(issue))));
   const isRejected = (path: Path): boolean =>
     rejected.has('[]') || path.some((_key, index) => rejected.has(JSON.stringify(path.slice(0, index + 1))));
   return mapLeaves(value, (leaf, path) =>
-    typeof leaf === 'bigint' && allows(leaf) && isRejected(path) ? Number(leaf) : leaf,
+    typeof leaf === 'bigint' && canConvert(leaf) && isRejected(path) ? Number(leaf) : leaf,
   );
 }
 

@@ -20,9 +20,9 @@ export type Clock = Readonly<{
 }>;
 
 /** One moment on both clocks of a process. */
-export type Moment = Readonly<{ monotonicMs: number; wallMs: number }>;
+export type ClockReading = Readonly<{ monotonicMs: number; wallMs: number }>;
 
-export const momentOf = (clock: Clock): Moment => ({
+export const readClocks = (clock: Clock): ClockReading => ({
   monotonicMs: clock.monotonic(),
   wallMs: clock.now(),
 });
@@ -32,7 +32,7 @@ export const momentOf = (clock: Clock): Moment => ({
  * stops while the machine is suspended (https://man7.org/linux/man-pages/man2/clock_gettime.2.html). If the wall
  * clock jumps forward, a lease ends early and the work may be repeated.
  */
-export const elapsedMs = (clock: Clock, since: Moment): number =>
+export const elapsedMs = (clock: Clock, since: ClockReading): number =>
   Math.max(clock.monotonic() - since.monotonicMs, clock.now() - since.wallMs);
 
 /** Node's largest timer delay: 2^31 - 1 ms (https://nodejs.org/api/timers.html#settimeoutcallback-delay-args). */

@@ -4,14 +4,14 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { CALL_CODES, CONFIG_CODES, MESSAGE_CODES, TRANSIENT_CODES } from './codes.ts';
+import { API_CALL_CODES, CONFIG_CODES, MESSAGE_CODES, TRANSIENT_CODES } from './codes.ts';
 import { CLASSIFICATIONS } from './faults.ts';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const OTHER = /(?:^|\/)(?:testing|legacy|contracts|fixtures)\/|\.test\.ts$|(?:^|\/)codes\.ts$/;
 const KINDS: Readonly<Record<string, ReadonlySet<string>>> = {
   Config: new Set(Object.keys(CONFIG_CODES)),
-  Permanent: new Set([...Object.keys(MESSAGE_CODES), ...Object.keys(CALL_CODES)]),
+  Permanent: new Set([...Object.keys(MESSAGE_CODES), ...Object.keys(API_CALL_CODES)]),
   Transient: new Set(Object.keys(TRANSIENT_CODES)),
 };
 const ALL = new Set(Object.values(KINDS).flatMap((codes) => [...codes]));

@@ -65,7 +65,7 @@ export const MESSAGE_CODES = {
 } as const;
 
 /** PermanentError: a library call or a command cannot be carried out. */
-export const CALL_CODES = {
+export const API_CALL_CODES = {
   DEAD_LETTER_TOPIC_MISSING: 'Skipping a held message requires a dead-letter topic.',
   DESK_FORBIDDEN: "The operator's role in Desk does not allow the action.",
   DESK_NOT_FOUND: 'Desk has no such action, dead letter, plan, stream or schedule.',

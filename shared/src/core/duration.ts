@@ -5,7 +5,7 @@ import { optionError } from './errors.ts';
 export type Duration = `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`;
 
 const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
-export const DURATION_FORM = 'a duration such as "30s" (an integer followed by ms, s, m, h or d)';
+export const EXPECTED_DURATION_FORMAT = 'a duration such as "30s" (an integer followed by ms, s, m, h or d)';
 const DURATION_PATTERN = /^(0|[1-9][0-9]{0,11})(ms|s|m|h|d)$/;
 
 /**
@@ -17,7 +17,7 @@ const DURATION_PATTERN = /^(0|[1-9][0-9]{0,11})(ms|s|m|h|d)$/;
  */
 export function toMilliseconds(duration: string, name = 'duration'): number {
   const milliseconds = parseDuration(duration);
-  if (milliseconds === undefined) throw optionError(name, duration, DURATION_FORM);
+  if (milliseconds === undefined) throw optionError(name, duration, EXPECTED_DURATION_FORMAT);
   return milliseconds;
 }
 

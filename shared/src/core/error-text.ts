@@ -20,12 +20,12 @@ const CODE_PROPERTIES = ['code', 'status', 'statusCode'];
  * The message of `error`, then the members of an AggregateError, then the chain of causes. A cause that the message already
  * quotes is not repeated. Throws only if a getter of `error` itself throws.
  */
-export const describeError = (error: unknown): string => describe(error, new Set());
+export const describeError = (error: unknown): string => describeWithCauses(error, new Set());
 
-function describe(error: unknown, seen: Set<unknown>): string {
+function describeWithCauses(error: unknown, seen: Set<unknown>): string {
   if (typeof error !== 'object' || error === null) return String(error);
   seen.add(error);
-  const errorText = ownText(error);
+  const errorText = textWithoutCauses(error);
   const inner = innerErrors(error)
     .map((cause) => describeCause(cause, seen, errorText))
     .filter((text) => text !== '');
@@ -41,12 +41,12 @@ function describeCause(cause: unknown, seen: Set<unknown>, outerText: string): s
   try {
     // A parser's message quotes the data, which must stay out of logs.
     if (cause instanceof SyntaxError && outerText !== '') return '';
-    const text = describe(cause, seen);
+    const text = describeWithCauses(cause, seen);
     if (outerText.includes(text)) return '';
     // A wrapper often quotes the message of its cause, but not the rest of the chain.
-    const quoted =
+    const repeatedPrefix =
       cause instanceof Error && outerText.endsWith(cause.message) ? withCauseSeparator(cause.message) : '';
-    return text.startsWith(quoted) ? text.slice(quoted.length) : text;
+    return text.startsWith(repeatedPrefix) ? text.slice(repeatedPrefix.length) : text;
   } catch {
     return '';
   }
@@ -64,7 +64,7 @@ function innerErrors(error: object): readonly unknown[] {
   ].filter((inner) => inner !== undefined && inner !== null);
 }
 
-function ownText(error: object): string {
+function textWithoutCauses(error: object): string {
   if (error instanceof Error && typeof error.message === 'string' && error.message !== '')
     return error.message;
   const read = (names: readonly string[]): string[] =>

@@ -80,10 +80,12 @@ export function invalidOption(message: string, option: RefusedOption): ConfigErr
  */
 function keepCallerFrames(stack: string): string {
   const [message, ...frames] = stack.split(/(?=\n {4}at )/);
-  const library = /\((.+[/\\])core[/\\]errors\.[jt]s:/.exec(frames[0] ?? '')?.[1];
-  if (library === undefined) return stack;
-  const callers = frames.filter((frame) => !frame.includes(library) && !/node:|\(<anonymous>\)/.test(frame));
-  return callers.length === 0 ? stack : [message, ...callers].join('');
+  const libraryFolder = /\((.+[/\\])core[/\\]errors\.[jt]s:/.exec(frames[0] ?? '')?.[1];
+  if (libraryFolder === undefined) return stack;
+  const callerFrames = frames.filter(
+    (frame) => !frame.includes(libraryFolder) && !/node:|\(<anonymous>\)/.test(frame),
+  );
+  return callerFrames.length === 0 ? stack : [message, ...callerFrames].join('');
 }
 
 export const inProgressElsewhere = (message: string): TransientError =>

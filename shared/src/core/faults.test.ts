@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MongoServerError } from 'mongodb';
 import { translateError } from '../tasks/cloud-tasks-errors.ts';
-import { unavailable } from '../firestore/errors.ts';
+import { toStoreUnavailableError } from '../firestore/errors.ts';
 import {
   codeOf,
   ConfigError,
@@ -45,7 +45,7 @@ test('only the gRPC statuses INVALID_ARGUMENT and OUT_OF_RANGE are classified as
     blamed((error) => translateError(error, 'q')),
     ['3 TASK_REFUSED', '11 TASK_REFUSED'],
   );
-  assert.deepEqual(blamed(unavailable), []);
+  assert.deepEqual(blamed(toStoreUnavailableError), []);
 });
 
 test('a missing topic or queue is a TransientError that does not count as a failed attempt', () => {

@@ -26,7 +26,7 @@ type ClassificationsByStatus = Readonly<Record<number, Classification>>;
 const classification = (fault: Fault, code: string, text: string): Classification => ({ fault, code, text });
 
 /** By gRPC status: https://grpc.io/docs/guides/status-codes/ */
-const PUBSUB: ClassificationsByStatus = {
+const PUBSUB_CLASSIFICATIONS: ClassificationsByStatus = {
   // A limit, a schema of the topic, a malformed name.
   3: classification('message', 'PUBLISH_REFUSED', 'the topic rejected the message'),
   4: classification('target', 'PUBLISH_TIMEOUT', 'the request timed out'),
@@ -43,7 +43,7 @@ const PUBSUB: ClassificationsByStatus = {
   16: classification('deployment', 'PUBLISH_DENIED', 'no valid credentials'),
 };
 
-const CLOUD_TASKS: ClassificationsByStatus = {
+const CLOUD_TASKS_CLASSIFICATIONS: ClassificationsByStatus = {
   // The task is too large or malformed.
   3: classification('message', 'TASK_REFUSED', 'rejected the task'),
   4: classification('target', 'TASK_QUEUE_UNAVAILABLE', 'did not respond in time'),
@@ -68,7 +68,7 @@ const CLOUD_TASKS: ClassificationsByStatus = {
 const storeFault = (text: string): Classification => classification('store', 'STORE_UNAVAILABLE', text);
 
 /** Each text is a hint for the operator. No Firestore error is blamed on the message. */
-const FIRESTORE: ClassificationsByStatus = {
+const FIRESTORE_CLASSIFICATIONS: ClassificationsByStatus = {
   3: storeFault('invalid request'),
   5: storeFault('the database does not exist'),
   7: storeFault('permission denied: the service account needs roles/datastore.user'),
@@ -79,9 +79,12 @@ const FIRESTORE: ClassificationsByStatus = {
 };
 
 export const CLASSIFICATIONS = {
-  pubsub: { known: PUBSUB, otherwise: classification('target', 'PUBLISH_FAILED', 'failed') },
-  cloudTasks: { known: CLOUD_TASKS, otherwise: classification('target', 'TASK_QUEUE_UNAVAILABLE', 'failed') },
-  firestore: { known: FIRESTORE, otherwise: storeFault('') },
+  pubsub: { known: PUBSUB_CLASSIFICATIONS, otherwise: classification('target', 'PUBLISH_FAILED', 'failed') },
+  cloudTasks: {
+    known: CLOUD_TASKS_CLASSIFICATIONS,
+    otherwise: classification('target', 'TASK_QUEUE_UNAVAILABLE', 'failed'),
+  },
+  firestore: { known: FIRESTORE_CLASSIFICATIONS, otherwise: storeFault('') },
 } as const satisfies Readonly<
   Record<string, Readonly<{ known: ClassificationsByStatus; otherwise: Classification }>>
 >;
@@ -162,18 +165,18 @@ function isGrpcError(error: unknown): boolean {
 
 export function isMongoError(error: unknown): boolean {
   const name = propertyOf(error, 'name');
-  return typeof name === 'string' && (name.startsWith('Mongo') || MONGO_UNREACHABLE.has(name));
+  return typeof name === 'string' && (name.startsWith('Mongo') || MONGO_CONNECTION_ERROR_NAMES.has(name));
 }
 
 /** WriteConflict and LockTimeout: https://www.mongodb.com/docs/manual/reference/error-codes/ */
-const MONGO_CONTENTION: ReadonlySet<unknown> = new Set([112, 24]);
+const MONGO_CONTENTION_CODES: ReadonlySet<unknown> = new Set([112, 24]);
 /** NoSuchTransaction and TransactionExceededLifetimeLimitSeconds. */
-const MONGO_EXPIRED: ReadonlySet<unknown> = new Set([251, 290]);
+const MONGO_EXPIRED_TRANSACTION_CODES: ReadonlySet<unknown> = new Set([251, 290]);
 const MONGO_RETRY_LABELS: ReadonlySet<unknown> = new Set([
   'TransientTransactionError',
   'RetryableWriteError',
 ]);
-const MONGO_UNREACHABLE: ReadonlySet<unknown> = new Set([
+const MONGO_CONNECTION_ERROR_NAMES: ReadonlySet<unknown> = new Set([
   'MongoNetworkError',
   'MongoNetworkTimeoutError',
   'MongoPoolClearedError',
@@ -181,19 +184,22 @@ const MONGO_UNREACHABLE: ReadonlySet<unknown> = new Set([
   'PoolClearedOnNetworkError',
 ]);
 /** serialization_failure, deadlock_detected and lock_not_available. */
-const POSTGRES_CONTENTION: ReadonlySet<unknown> = new Set(['40001', '40P01', '55P03']);
+const POSTGRES_CONTENTION_CODES: ReadonlySet<unknown> = new Set(['40001', '40P01', '55P03']);
 
 /** Whether a driver's error from a handler's own statement reports contention, or a MongoDB server that is unreachable. */
 export function isDatabaseFault(thrown: unknown): boolean {
   const error = driverErrorOf(thrown);
   const code = propertyOf(error, 'code');
   if (!isMongoError(error))
-    return POSTGRES_CONTENTION.has(code) && propertyOf(error, 'severity') !== undefined;
-  if (MONGO_CONTENTION.has(code) || MONGO_UNREACHABLE.has(propertyOf(error, 'name'))) return true;
+    return POSTGRES_CONTENTION_CODES.has(code) && propertyOf(error, 'severity') !== undefined;
+  if (MONGO_CONTENTION_CODES.has(code) || MONGO_CONNECTION_ERROR_NAMES.has(propertyOf(error, 'name')))
+    return true;
   const labels = propertyOf(error, 'errorLabels');
   // A handler that always outlasts its transaction must run out of attempts.
   return (
-    !MONGO_EXPIRED.has(code) && Array.isArray(labels) && labels.some((label) => MONGO_RETRY_LABELS.has(label))
+    !MONGO_EXPIRED_TRANSACTION_CODES.has(code) &&
+    Array.isArray(labels) &&
+    labels.some((label) => MONGO_RETRY_LABELS.has(label))
   );
 }
 

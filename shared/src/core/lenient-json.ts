@@ -8,7 +8,7 @@ import { consoleLog, type Log } from './log.ts';
 let hasWarned = false;
 
 /** Warns once in a process, because the same line of a program usually changes a value in every message. */
-export function warnOfChange(problem: string, log: Log = consoleLog()): void {
+export function warnOfLossyConversion(problem: string, log: Log = consoleLog()): void {
   if (hasWarned) return;
   hasWarned = true;
   log.warn(`A value was changed: ${problem}. Further changes are not logged.`, {
@@ -20,14 +20,14 @@ export function warnOfChange(problem: string, log: Log = consoleLog()): void {
  * Like `encodeJson`, but writes a value such as NaN or a Map as `JSON.stringify` does, with a warning. Throws a
  * JsonError if `JSON.stringify` has no text for the value either, or if the value nests too deeply.
  */
-export function encodeLeniently(value: unknown, name: string, allows?: BigintRule): string {
+export function encodeLeniently(value: unknown, name: string, bigintRule?: BigintRule): string {
   try {
-    return encodeJson(value, name, allows);
+    return encodeJson(value, name, bigintRule);
   } catch (error) {
-    const text = error instanceof JsonError ? stringify(value, allows) : undefined;
+    const text = error instanceof JsonError ? stringify(value, bigintRule) : undefined;
     if (text === undefined) throw error;
     checkJsonDepth(text, name);
-    warnOfChange(`${(error as JsonError).message}. It was converted as by JSON.stringify`);
+    warnOfLossyConversion(`${(error as JsonError).message}. It was converted as by JSON.stringify`);
     return text;
   }
 }

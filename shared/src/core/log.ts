@@ -70,14 +70,14 @@ export function jsonLog(write: (line: string) => void, options: JsonLogOptions =
       }
     };
   const log = { info: writerFor('INFO'), warn: writerFor('WARNING'), error: writerFor('ERROR') };
-  return withoutIdentifiers(debug ? { ...log, debug: writerFor('DEBUG') } : log);
+  return withHashedIdentifiers(debug ? { ...log, debug: writerFor('DEBUG') } : log);
 }
 
-const IDENTIFIERS = ['dedupId', 'scheduleKey', 'sequenceKey', 'orderingKey'] as const;
+const IDENTIFIER_FIELDS = ['dedupId', 'scheduleKey', 'sequenceKey', 'orderingKey'] as const;
 const HASH_PATTERN = /^#[0-9a-f]{12}$/;
 
 /** Wraps a log so that publishers' identifiers are hashed, except in DEBUG lines. */
-export function withoutIdentifiers(log: Log): Log {
+export function withHashedIdentifiers(log: Log): Log {
   return {
     ...(log.debug !== undefined && { debug: (message, fields) => log.debug?.(message, fields) }),
     info: (message, fields) => log.info(message, hashIdentifiers(fields)),
@@ -89,7 +89,7 @@ export function withoutIdentifiers(log: Log): Log {
 function hashIdentifiers(fields: LogFields | undefined): LogFields | undefined {
   if (fields === undefined) return undefined;
   const hashedFields: Record<string, string> = {};
-  for (const name of IDENTIFIERS) {
+  for (const name of IDENTIFIER_FIELDS) {
     const value = fields[name];
     if (typeof value === 'string' && !HASH_PATTERN.test(value)) hashedFields[name] = identifierHash(value);
   }

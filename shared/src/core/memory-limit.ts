@@ -6,7 +6,7 @@ const MIB = 1_048_576;
  * The memory of an idle process, and the memory that each body byte needs while it is in flight. A body exists in
  * several copies: raw, as a string, decoded and in outgoing requests. `npm run bench -- memory` measures both.
  */
-const BASE_BYTES = 160 * MIB;
+const IDLE_PROCESS_BYTES = 160 * MIB;
 const MEMORY_PER_BODY_BYTE = 5;
 /** A message of 10 MB in base64, with its attributes. */
 const MAX_BODY_BYTES = 14 * MIB;
@@ -21,5 +21,5 @@ const MAX_BODY_BYTES = 14 * MIB;
  */
 export function bytesFor(memoryBytes: number): number {
   number('memoryBytes', memoryBytes);
-  return Math.max(MAX_BODY_BYTES, Math.floor((memoryBytes - BASE_BYTES) / MEMORY_PER_BODY_BYTE));
+  return Math.max(MAX_BODY_BYTES, Math.floor((memoryBytes - IDLE_PROCESS_BYTES) / MEMORY_PER_BODY_BYTE));
 }

@@ -74,11 +74,11 @@ function sizeOf({ data, attributes }: Pick<OutgoingMessage, 'data' | 'attributes
 
 /** Throws a PermanentError that names the field if a JavaScript caller passed a value of the wrong type. */
 export function checkTypes(message: OutgoingMessage): void {
-  const given: unknown = message;
-  if (typeof given !== 'object' || given === null) {
+  const uncheckedMessage: unknown = message;
+  if (typeof uncheckedMessage !== 'object' || uncheckedMessage === null) {
     throw permanentError(
       'INVALID_MESSAGE',
-      `The message is of type ${typeName(given)}. Expected: an object with topic, data and attributes.`,
+      `The message is of type ${typeName(uncheckedMessage)}. Expected: an object with topic, data and attributes.`,
     );
   }
   if (!(message.data instanceof Uint8Array)) {
@@ -101,7 +101,7 @@ export function checkTypes(message: OutgoingMessage): void {
       `attributes is of type ${typeName(attributes)}. Expected: a plain object.`,
     );
   }
-  for (const [key, value] of Object.entries(attributes)) checkText(key, value);
+  for (const [key, value] of Object.entries(attributes)) checkAttributeIsString(key, value);
 }
 
 /**
@@ -139,7 +139,7 @@ export function checkOutgoing(message: OutgoingMessage, maxBytes: number = LIMIT
     throw limitExceededError(`The data and attributes have ${size} bytes`, `${maxBytes} bytes`);
 }
 
-function checkText(key: string, value: unknown): void {
+function checkAttributeIsString(key: string, value: unknown): void {
   if (typeof value === 'string') return;
   throw permanentError(
     'INVALID_ATTRIBUTE',

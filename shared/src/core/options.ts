@@ -64,7 +64,7 @@ export function required(check: Check): Check {
   return requiredCheck;
 }
 
-export const anything: Check = () => undefined;
+export const acceptAnyValue: Check = () => undefined;
 /** A duration, which may be zero. */
 export const duration: Check = (path, value) => void toMilliseconds(value as string, path);
 /** A duration within inclusive limits. Timeouts use a minimum of `1ms`, because nothing can finish in zero time. */
@@ -149,8 +149,9 @@ export const objectOf =
 export const looseObjectOf =
   <Options extends object>(shape: Shape<Required<Options>>): Check =>
   (path, value) => {
-    const isMap = typeof value === 'object' && value !== null && !Array.isArray(value);
-    const knownEntries = isMap && Object.entries(value).filter(([name]) => Object.hasOwn(shape, name));
+    const isPlainObject = typeof value === 'object' && value !== null && !Array.isArray(value);
+    const knownEntries =
+      isPlainObject && Object.entries(value).filter(([name]) => Object.hasOwn(shape, name));
     checkOptions<Options>(knownEntries ? Object.fromEntries(knownEntries) : value, shape, path);
   };
 
@@ -203,24 +204,29 @@ type DurationOption = Readonly<{ path: string; given: Duration | undefined; stan
  * Throws ConfigError if the first duration exceeds the second. `checkBelow` also rejects equal durations. The error
  * names the option that the caller set, or the first option if both are set.
  */
-export const checkAtMost = (small: DurationOption, large: DurationOption, because?: string): void =>
-  checkFit(small, large, false, because);
-export const checkBelow = (small: DurationOption, large: DurationOption, because?: string): void =>
-  checkFit(small, large, true, because);
+export const checkAtMost = (small: DurationOption, large: DurationOption, explanation?: string): void =>
+  checkDurationOrder(small, large, false, explanation);
+export const checkBelow = (small: DurationOption, large: DurationOption, explanation?: string): void =>
+  checkDurationOrder(small, large, true, explanation);
 
-function checkFit(small: DurationOption, large: DurationOption, isBelow: boolean, because = ''): void {
+function checkDurationOrder(
+  small: DurationOption,
+  large: DurationOption,
+  isStrict: boolean,
+  explanation = '',
+): void {
   const [low, high] = [small.given ?? small.standard, large.given ?? large.standard];
   const [lowMs, highMs] = [toMilliseconds(low, small.path), toMilliseconds(high, large.path)];
-  if (isBelow ? lowMs < highMs : lowMs <= highMs) return;
-  const reason = because === '' ? '' : `, because ${because}`;
+  if (isStrict ? lowMs < highMs : lowMs <= highMs) return;
+  const reason = explanation === '' ? '' : `, because ${explanation}`;
   if (small.given === undefined && large.given !== undefined) {
-    const comparison = isBelow ? 'more than' : 'at least';
+    const comparison = isStrict ? 'more than' : 'at least';
     throw optionError(large.path, high, `${comparison} ${small.path} ("${low}")${reason}`);
   }
   throw optionError(
     small.path,
     low,
-    `${isBelow ? 'less than' : 'at most'} ${large.path} ("${high}")${reason}`,
+    `${isStrict ? 'less than' : 'at most'} ${large.path} ("${high}")${reason}`,
   );
 }
 

@@ -18,7 +18,7 @@ export type Outcome =
   /** A permanent failure. The message is acknowledged only if `published` is set, which confirms its dead letter. */
   | Readonly<{ kind: 'deadLetter'; error: unknown; published?: true }>;
 
-const REASONS: readonly string[] = [
+const ACK_REASONS: readonly string[] = [
   'handled',
   'duplicate',
   'scheduled',
@@ -37,7 +37,7 @@ const REASONS: readonly string[] = [
  * const forwarded = ack('handled', [{ topic: 'out', data: Buffer.from('x'), attributes: {} }]);
  */
 export function ack(reason: AckReason = 'handled', publish: readonly OutgoingMessage[] = []): Outcome {
-  if (!REASONS.includes(reason)) throw optionError('reason', reason, `one of ${REASONS.join(', ')}`);
+  if (!ACK_REASONS.includes(reason)) throw optionError('reason', reason, `one of ${ACK_REASONS.join(', ')}`);
   if (!Array.isArray(publish)) throw optionError('publish', publish, 'an array of messages');
   return publish.length === 0 ? { kind: 'ack', reason } : { kind: 'ack', reason, publish };
 }
@@ -65,10 +65,10 @@ export const deadLetter = (error: unknown): Outcome => ({ kind: 'deadLetter', er
 export const outcomeOf = (error: unknown): Outcome =>
   error instanceof PermanentError ? deadLetter(error) : retry(error);
 
-const KINDS: ReadonlySet<unknown> = new Set<Outcome['kind']>(['ack', 'retry', 'deadLetter']);
+const OUTCOME_KINDS: ReadonlySet<unknown> = new Set<Outcome['kind']>(['ack', 'retry', 'deadLetter']);
 
 export const isOutcome = (value: unknown): value is Outcome =>
-  typeof value === 'object' && value !== null && 'kind' in value && KINDS.has(value.kind);
+  typeof value === 'object' && value !== null && 'kind' in value && OUTCOME_KINDS.has(value.kind);
 
 /** The retry delay that an outcome asks for, in milliseconds. An invalid duration counts as 0. */
 export function requestedDelayMs(outcome: Exclude<Outcome, { kind: 'ack' }>): number {

@@ -6,29 +6,29 @@ import type { Message } from './message.ts';
  * - `arrival`: the message has not been delayed or debounced yet, although it comes through the return topic.
  * - `unordered`: no selector may give it a sequence number.
  */
-type Request = 'arrival' | 'unordered';
+type ResendMode = 'arrival' | 'unordered';
 
-const requestsOf = ({ attributes }: Message): string[] => attributes[ATTRIBUTE.resentAs]?.split(',') ?? [];
+const resendModesOf = ({ attributes }: Message): string[] => attributes[ATTRIBUTE.resentAs]?.split(',') ?? [];
 
 /** An older Desk asks for `arrival` by leaving this reason on the message. */
 const hasSelectorFailed = ({ attributes }: Message): boolean =>
   attributes[ATTRIBUTE.deadLetterReason] === 'SELECTOR_FAILED';
 
-export const isResentAs = (message: Message, request: Request): boolean =>
-  requestsOf(message).includes(request) || (request === 'arrival' && hasSelectorFailed(message));
+export const isResentAs = (message: Message, request: ResendMode): boolean =>
+  resendModesOf(message).includes(request) || (request === 'arrival' && hasSelectorFailed(message));
 
-function withRequests(message: Message, requests: readonly string[]): Message {
+function withResendModes(message: Message, requests: readonly string[]): Message {
   const attributes = without(message.attributes, [ATTRIBUTE.resentAs]);
   const resentAs = requests.length > 0 && { [ATTRIBUTE.resentAs]: [...new Set(requests)].join() };
   return { ...message, attributes: { ...attributes, ...resentAs } };
 }
 
-export const resentAs = (message: Message, request: Request): Message =>
-  withRequests(message, [...requestsOf(message), request]);
+export const resentAs = (message: Message, request: ResendMode): Message =>
+  withResendModes(message, [...resendModesOf(message), request]);
 
 /** The request applies once. Otherwise the message would be delayed again each time it returns. */
 export function withoutArrivalRequest(message: Message): Message {
   const attributes = without(message.attributes, [ATTRIBUTE.deadLetterReason]);
-  const others = requestsOf(message).filter((request) => request !== 'arrival');
-  return withRequests({ ...message, attributes }, others);
+  const otherModes = resendModesOf(message).filter((request) => request !== 'arrival');
+  return withResendModes({ ...message, attributes }, otherModes);
 }

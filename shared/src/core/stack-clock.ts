@@ -10,12 +10,12 @@ export type StackClock = Clock &
     sync(): Promise<void>;
   }>;
 
-type Reading = Readonly<{ nowMs: number; frozen: boolean }>;
+type StackClockReading = Readonly<{ nowMs: number; frozen: boolean }>;
 
-async function readClock(controlUrl: string): Promise<Reading> {
+async function readClock(controlUrl: string): Promise<StackClockReading> {
   try {
     const response = await fetch(`${controlUrl}/clock`, { signal: AbortSignal.timeout(TIMEOUT_MS) });
-    const { nowMs, frozen } = (await response.json()) as Partial<Reading>;
+    const { nowMs, frozen } = (await response.json()) as Partial<StackClockReading>;
     if (response.ok && typeof nowMs === 'number' && typeof frozen === 'boolean') return { nowMs, frozen };
     throw new Error(`The response (status ${response.status}) has no time.`);
   } catch (cause) {
@@ -25,8 +25,8 @@ async function readClock(controlUrl: string): Promise<Reading> {
 }
 
 export function stackClock(controlUrl: string, realClock: Clock): StackClock {
-  let lastReading: (Reading & Readonly<{ request: number; readAt: number }>) | undefined;
-  let requests = 0;
+  let lastReading: (StackClockReading & Readonly<{ request: number; readAt: number }>) | undefined;
+  let requestCount = 0;
   return {
     now() {
       if (lastReading === undefined) return realClock.now();
@@ -37,8 +37,8 @@ export function stackClock(controlUrl: string, realClock: Clock): StackClock {
     monotonic: () => realClock.monotonic(),
     after: (milliseconds, callback) => realClock.after(milliseconds, callback),
     async sync() {
-      requests += 1;
-      const request = requests;
+      requestCount += 1;
+      const request = requestCount;
       const reading = await readClock(controlUrl);
       // A slow response from before a move must not set the clock back.
       if (request > (lastReading?.request ?? 0))

@@ -6,11 +6,11 @@ export const STALLED_AFTER_FAILURES = 5;
 /** Work that is overdue by this much counts as stalled. The backlog alerts use the same age. */
 export const STALLED_AFTER_MS = 600_000;
 
-type Work = 'stream' | 'schedule' | 'saga' | 'job' | 'sweep';
+type WorkKind = 'stream' | 'schedule' | 'saga' | 'job' | 'sweep';
 
 /** The fields that turn a log line into a stall report. */
-export const stallFields = (work: Work): LogFields => ({ event: 'work_stalled', work });
+export const stallFields = (work: WorkKind): LogFields => ({ event: 'work_stalled', work });
 
-export function reportStall(log: Log, work: Work, text: string, fields: LogFields): void {
+export function reportStall(log: Log, work: WorkKind, text: string, fields: LogFields): void {
   log.error(text, { ...stallFields(work), ...fields });
 }

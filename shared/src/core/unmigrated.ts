@@ -12,7 +12,7 @@ import type { Log } from './log.ts';
 /** Resolves to the error that describes the unmigrated data, if there is any. Rejects if the store cannot be read. */
 export type MigrationCheck = (consumer: string) => Promise<ConfigError | undefined>;
 
-const CHECK = Symbol('migration check');
+const MIGRATION_CHECK_KEY = Symbol('migration check');
 const RECHECK_MS = 60_000;
 
 const UPGRADE_ADVICE = 'Run "pubsub-guarantees upgrade" (see docs/upgrades.md).';
@@ -24,19 +24,19 @@ export const notMigratedError = (data: string): ConfigError =>
   );
 
 /** For the error about a document whose version is not `current`. Names the command if the version is older. */
-export function describeVersion(found: unknown, current: number): string {
-  const text = `format version ${String(found)}, but this release reads version ${current}`;
-  return typeof found === 'number' && found < current ? `${text}. ${UPGRADE_ADVICE}` : text;
+export function describeVersion(storedVersion: unknown, current: number): string {
+  const text = `format version ${String(storedVersion)}, but this release reads version ${current}`;
+  return typeof storedVersion === 'number' && storedVersion < current ? `${text}. ${UPGRADE_ADVICE}` : text;
 }
 
 export const withMigrationCheck = <Store extends object>(check: MigrationCheck, store: Store): Store => ({
   ...store,
-  [CHECK]: check,
+  [MIGRATION_CHECK_KEY]: check,
 });
 
 /** Runs the store's check. A store without a check has no earlier format. */
 export async function findUnmigrated(store: object, consumer = ''): Promise<ConfigError | undefined> {
-  return (store as { [CHECK]?: MigrationCheck })[CHECK]?.(consumer);
+  return (store as { [MIGRATION_CHECK_KEY]?: MigrationCheck })[MIGRATION_CHECK_KEY]?.(consumer);
 }
 
 /**

@@ -9,7 +9,7 @@ import { ATTRIBUTE, without } from '../core/attributes.ts';
 import { codeOf, textOf } from '../core/errors.ts';
 import { type Attributes, byteLength, LIMITS } from '../core/message.ts';
 import { type Annotated, annotate } from '../publish/annotate.ts';
-import { publishable } from '../publish/identity.ts';
+import { withoutReservedAttributes } from '../publish/identity.ts';
 import { schemaAttributes } from '../publish/schema.ts';
 import { truncateText } from './truncate-text.ts';
 
@@ -30,7 +30,7 @@ export type DeadLetterParts = Readonly<{
 export function composeDeadLetter(parts: DeadLetterParts): Annotated {
   const { topic, data, orderingKey, error, from, origin = {}, maxBytes = LIMITS.messageBytes } = parts;
   // A retried dead letter that fails again gets a new reason.
-  const originalAttributes = without(publishable(parts.attributes), [
+  const originalAttributes = without(withoutReservedAttributes(parts.attributes), [
     ...CONSUMER_ATTRIBUTES,
     ...REASON_ATTRIBUTES,
   ]);
@@ -41,11 +41,13 @@ export function composeDeadLetter(parts: DeadLetterParts): Annotated {
     attributes: originalAttributes,
     ...(orderingKey !== undefined && { orderingKey }),
   };
-  const missing = Object.entries(origin).filter(([name]) => !Object.hasOwn(originalAttributes, name));
+  const missingOriginAttributes = Object.entries(origin).filter(
+    ([name]) => !Object.hasOwn(originalAttributes, name),
+  );
   // Most important first.
   const toolkitAttributes = [
     { [ATTRIBUTE.deadLetterReason]: truncateValue(codeOf(error)) },
-    ...missing.map(([name, value]) => ({ [name]: value })),
+    ...missingOriginAttributes.map(([name, value]) => ({ [name]: value })),
     schemaAttributes(parts.attributes),
     { [ATTRIBUTE.deadLetterError]: truncateValue(textOf(error)) },
     source === undefined ? {} : { [ATTRIBUTE.deadLetterSource]: truncateValue(source) },
@@ -59,9 +61,9 @@ const REASON_ATTRIBUTES = [ATTRIBUTE.deadLetterReason, ATTRIBUTE.deadLetterError
 const truncateValue = (text: string): string => truncateText(text, LIMITS.attributeValueBytes);
 
 /** Keeps only the attributes that Pub/Sub would accept in a publish. */
-export function legalAttributes(attributes: Attributes): Attributes {
+export function attributesWithinLimits(attributes: Attributes): Attributes {
   return Object.fromEntries(
-    Object.entries({ ...publishable(attributes), ...schemaAttributes(attributes) })
+    Object.entries({ ...withoutReservedAttributes(attributes), ...schemaAttributes(attributes) })
       .filter(
         ([key, value]) =>
           byteLength(key) <= LIMITS.attributeKeyBytes && byteLength(value) <= LIMITS.attributeValueBytes,

@@ -2,7 +2,7 @@
  * Claims a message or waits for another delivery's claim, then runs the matching step. `dedup` and the inbox supply
  * their own steps. A copy is acknowledged only after its key is recorded as done.
  */
-import { type Clock, type Moment, momentOf } from '../core/clock.ts';
+import { type Clock, type ClockReading, readClocks } from '../core/clock.ts';
 import { inProgressElsewhere, PermanentError, TransientError } from '../core/errors.ts';
 import type { Context, Handler } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
@@ -17,9 +17,9 @@ import { adaptClaimResult, sharedPolls, type PollResult } from './shared-polls.t
 export type ReceivedDelivery = Readonly<{ message: Message; context: Context; identity: Identity }>;
 export type GrantedClaim = Extract<ClaimAnswer, { kind: 'claimed' }>;
 
-export type Steps = Readonly<{
+export type ClaimResultHandlers = Readonly<{
   /** `sentAt` is when the claim was sent. For an adopted claim, it is the owner's first attempt. */
-  claimed(received: ReceivedDelivery, answer: GrantedClaim, sentAt: Moment): Promise<Outcome>;
+  claimed(received: ReceivedDelivery, answer: GrantedClaim, sentAt: ClockReading): Promise<Outcome>;
   /** Another delivery has already finished the message. */
   duplicate(received: ReceivedDelivery): Promise<Outcome> | Outcome;
   /** The message runs without a claim. `reason` is the text for the log. */
@@ -31,13 +31,13 @@ export function claimingHandler(
   store: ClaimStore,
   clock: Clock,
   settings: DedupSettings,
-  steps: Steps,
+  steps: ClaimResultHandlers,
 ): Handler {
   const polls = sharedPolls(store, clock);
-  const inFlight = new Map<string, Promise<ClaimAnswer>>();
-  let warned = settings.retentionMs >= SUBSCRIPTION_RETENTION_MS;
+  const pendingClaimsByKey = new Map<string, Promise<ClaimAnswer>>();
+  let skipRetentionWarning = settings.retentionMs >= SUBSCRIPTION_RETENTION_MS;
 
-  const latestStart = (context: Context): number => context.deadline - settings.minimumHandlerMs;
+  const latestHandlerStartMs = (context: Context): number => context.deadline - settings.minimumHandlerMs;
 
   const handleConflict = (received: ReceivedDelivery, firstId: string): Promise<Outcome> | Outcome => {
     const { message, identity, context } = received;
@@ -57,22 +57,22 @@ export function claimingHandler(
   /** Concurrent deliveries of one key in this process share a single request to the store. */
   const claimOrShare = async (request: ClaimRequest, mayTakeOver: boolean): Promise<ClaimAnswer> => {
     const { key } = request;
-    const sharedClaim = inFlight.get(key);
+    const sharedClaim = pendingClaimsByKey.get(key);
     if (sharedClaim !== undefined) return adaptClaimResult(await sharedClaim, request);
     const pendingClaim = store.claim({ ...request, mayTakeOver });
-    inFlight.set(key, pendingClaim);
+    pendingClaimsByKey.set(key, pendingClaim);
     try {
       return await pendingClaim;
     } finally {
-      inFlight.delete(key);
+      pendingClaimsByKey.delete(key);
     }
   };
 
   const claimOrWait = async (request: ClaimRequest, context: Context): Promise<PollResult> => {
-    const sentAt = momentOf(clock);
-    const answer = await claimOrShare(request, sentAt.monotonicMs <= latestStart(context));
+    const sentAt = readClocks(clock);
+    const answer = await claimOrShare(request, sentAt.monotonicMs <= latestHandlerStartMs(context));
     if (answer.kind !== 'inProgress') return { answer, sentAt };
-    const until = Math.min(clock.monotonic() + settings.waitBudgetMs, latestStart(context));
+    const until = Math.min(clock.monotonic() + settings.waitBudgetMs, latestHandlerStartMs(context));
     const waitStartMs = clock.monotonic();
     const waitResult = await polls.wait(request, { answer, sentAt }, until, context.signal);
     const { kind } = waitResult.answer;
@@ -113,8 +113,8 @@ export function claimingHandler(
   return observeStage('once', async (message, context) => {
     const identity = identify(message, context);
     const received: ReceivedDelivery = { message, context, identity };
-    if (!warned) {
-      warned = true;
+    if (!skipRetentionWarning) {
+      skipRetentionWarning = true;
       context.log.warn(
         "The deduplication retention is shorter than Pub/Sub's default of 7 days, so late copies may run again.",
         {
@@ -132,8 +132,8 @@ export function claimingHandler(
     try {
       waitResult = await claimOrWait(request, context);
     } catch (error) {
-      const isDown = error instanceof TransientError && error.code === 'STORE_UNAVAILABLE';
-      if (!isDown || settings.onStoreUnavailable === 'retry') return retry(error);
+      const isStoreUnavailable = error instanceof TransientError && error.code === 'STORE_UNAVAILABLE';
+      if (!isStoreUnavailable || settings.onStoreUnavailable === 'retry') return retry(error);
       const text = `The claim store is unavailable, so the handler runs without deduplication: ${error.message}`;
       return steps.unguarded(received, text, 'dedup_store_unavailable');
     }

@@ -7,8 +7,8 @@
  */
 import type { Clock } from '../core/clock.ts';
 import { storeUnavailable } from '../core/errors.ts';
-import type { Budget } from '../async/time-limit.ts';
-import { claimBudget } from './claim-budget.ts';
+import type { TimeBudget } from '../async/time-limit.ts';
+import { createClaimTimeBudget } from './claim-budget.ts';
 import type { ClaimAnswer, ClaimRequest, ClaimStore, HeldClaim, RenewalAnswer } from './claim-store.ts';
 
 export type ClaimRecord = Readonly<{
@@ -23,7 +23,7 @@ export type ClaimRecord = Readonly<{
   nonce: number;
 }>;
 
-export type FoundClaim =
+export type ClaimReadResult =
   | Readonly<{ kind: 'absent' }>
   | Readonly<{ kind: 'unrecognised'; what: string }>
   /** `readAtMs` is on the store's clock. */
@@ -40,7 +40,7 @@ export type WriteResult = Readonly<{ kind: 'written'; revision: string }> | Read
 /** Writes are atomic and stamp the store's time. Every method rejects with TransientError when the outcome is unknown. */
 export type ClaimDocuments = Readonly<{
   create(key: string, write: ClaimWrite): Promise<WriteResult>;
-  read(key: string): Promise<FoundClaim>;
+  read(key: string): Promise<ClaimReadResult>;
   /** A claim replaces the whole record; the others change their own fields. */
   update(key: string, revision: string, write: ClaimWrite): Promise<WriteResult>;
   remove(key: string, revision: string): Promise<'removed' | 'refused'>;
@@ -55,18 +55,20 @@ const MAX_CONFLICT_ROUNDS = 3;
 
 export function documentClaims(documents: ClaimDocuments, clock: Clock, timeoutMs: number): ClaimStore {
   return {
-    claim: (request) => claim(documents, request, claimBudget(clock, timeoutMs, 'the claim')),
+    claim: (request) => claim(documents, request, createClaimTimeBudget(clock, timeoutMs, 'the claim')),
     renew: (held, nonce) =>
-      renew(documents, held, nonce, claimBudget(clock, timeoutMs, 'the renewal of a claim')),
-    complete: (held) => complete(documents, held, claimBudget(clock, timeoutMs, 'the completion of a claim')),
-    release: (held) => release(documents, held, claimBudget(clock, timeoutMs, 'the release of a claim')),
+      renew(documents, held, nonce, createClaimTimeBudget(clock, timeoutMs, 'the renewal of a claim')),
+    complete: (held) =>
+      complete(documents, held, createClaimTimeBudget(clock, timeoutMs, 'the completion of a claim')),
+    release: (held) =>
+      release(documents, held, createClaimTimeBudget(clock, timeoutMs, 'the release of a claim')),
   };
 }
 
 async function claim(
   documents: ClaimDocuments,
   request: ClaimRequest,
-  withinBudget: Budget,
+  withinBudget: TimeBudget,
 ): Promise<ClaimAnswer> {
   const { key } = request;
   const write: ClaimWrite = { kind: 'claim', request };
@@ -92,8 +94,8 @@ async function claim(
       if (!request.mayTakeOver) return { kind: 'inProgress', remainingMs: 0 };
       const takeover = await withinBudget(() => documents.update(key, found.revision, write));
       if (takeover.kind === 'written') {
-        const renewed = toClaimedResult(takeover.revision, false);
-        return found.record.state === 'claimed' ? { ...renewed, recovered: true } : renewed;
+        const takenOverClaim = toClaimedResult(takeover.revision, false);
+        return found.record.state === 'claimed' ? { ...takenOverClaim, recovered: true } : takenOverClaim;
       }
     }
   }
@@ -101,7 +103,7 @@ async function claim(
 }
 
 function classifyRecord(
-  { record, readAtMs }: Extract<FoundClaim, { kind: 'found' }>,
+  { record, readAtMs }: Extract<ClaimReadResult, { kind: 'found' }>,
   request: ClaimRequest,
 ): ClaimAnswer | 'mine' | 'expired' {
   const { fingerprint, messageId } = record;
@@ -120,7 +122,7 @@ async function renew(
   documents: ClaimDocuments,
   held: HeldClaim,
   nonce: number,
-  withinBudget: Budget,
+  withinBudget: TimeBudget,
 ): Promise<RenewalAnswer> {
   const { request } = held;
   const renewed = await withinBudget(() =>
@@ -137,7 +139,7 @@ async function renew(
 async function complete(
   documents: ClaimDocuments,
   held: HeldClaim,
-  withinBudget: Budget,
+  withinBudget: TimeBudget,
 ): Promise<'completed' | 'stolen'> {
   const { request } = held;
   const write: ClaimWrite = { kind: 'done', request };
@@ -160,7 +162,7 @@ async function complete(
   return 'completed';
 }
 
-async function release(documents: ClaimDocuments, held: HeldClaim, withinBudget: Budget): Promise<void> {
+async function release(documents: ClaimDocuments, held: HeldClaim, withinBudget: TimeBudget): Promise<void> {
   const { request } = held;
   let { revision } = held;
   for (let round = 1; round <= MAX_CONFLICT_ROUNDS; round += 1) {
@@ -173,9 +175,9 @@ async function release(documents: ClaimDocuments, held: HeldClaim, withinBudget:
   throw contentionError('release');
 }
 
-type Found = Extract<FoundClaim, { kind: 'found' }>;
+type ExistingClaim = Extract<ClaimReadResult, { kind: 'found' }>;
 
-function isHeldBy(found: FoundClaim, request: ClaimRequest): found is Found {
+function isHeldBy(found: ClaimReadResult, request: ClaimRequest): found is ExistingClaim {
   return found.kind === 'found' && found.record.state === 'claimed' && found.record.owner === request.owner;
 }
 

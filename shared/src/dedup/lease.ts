@@ -5,16 +5,16 @@
  * uses both clocks, because the monotonic clock stops while the machine is suspended. Only one write is in flight at
  * a time, and renewals stop before the claim is completed or released.
  */
-import { type Clock, elapsedMs, type Moment, momentOf } from '../core/clock.ts';
+import { type Clock, elapsedMs, type ClockReading, readClocks } from '../core/clock.ts';
 import { leaseLost, textOf, TransientError } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 import type { HeldClaim } from './claim-store.ts';
 import { deadlineSignal } from '../async/deadline-signal.ts';
 
 /** What a lease needs to know about its claim. */
-type Leased = Readonly<{ request: Readonly<{ key: string; leaseMs: number }> }>;
+type LeasedClaim = Readonly<{ request: Readonly<{ key: string; leaseMs: number }> }>;
 
-type Renewer<Held> = Readonly<{
+type RenewingStore<Held> = Readonly<{
   renew(
     held: Held,
     nonce: number,
@@ -39,7 +39,7 @@ export type Lease<Held = HeldClaim> = Readonly<{
 export type LeaseOptions<Held = HeldClaim> = Readonly<{
   held: Held;
   /** When the claim was sent. For an adopted claim, it is the owner's first attempt. */
-  sentAt: Moment;
+  sentAt: ClockReading;
   /** The delivery's deadline on the monotonic clock. Renewals stop then. */
   deliveryDeadline: number;
   parent: AbortSignal;
@@ -49,8 +49,8 @@ export type LeaseOptions<Held = HeldClaim> = Readonly<{
 /** Pause before a renewal of unknown outcome is tried again. */
 const RENEWAL_RETRY_MS = 1_000;
 
-export function holdLease<Held extends Leased>(
-  store: Renewer<Held>,
+export function holdLease<Held extends LeasedClaim>(
+  store: RenewingStore<Held>,
   clock: Clock,
   options: LeaseOptions<Held>,
 ): Lease<Held> {
@@ -75,7 +75,7 @@ export function holdLease<Held extends Leased>(
       : new TransientError('DELIVERY_TIMED_OUT', 'The delivery timed out while the handler was running.');
   };
   const abortDeadline = (): number => Math.min(leaseDeadline(), deliveryDeadline);
-  const guard = deadlineSignal(clock, options.parent, abortDeadline(), createAbortReason, hasExpired);
+  const leaseSignal = deadlineSignal(clock, options.parent, abortDeadline(), createAbortReason, hasExpired);
   let isRenewing = true;
   let cancel = (): void => {};
   let pendingRenewal: Promise<void> | undefined;
@@ -83,20 +83,20 @@ export function holdLease<Held extends Leased>(
   const renew = async (): Promise<number> => {
     nonce += 1;
     const renewalNonce = nonce;
-    sentAtByNonce[renewalNonce] = momentOf(clock);
+    sentAtByNonce[renewalNonce] = readClocks(clock);
     certain = false;
     try {
       const answer = await store.renew(held, renewalNonce);
       certain = true;
       if (answer.kind === 'lost') {
         lost = true;
-        guard.abort(leaseLost('Another delivery has taken over the claim.'));
+        leaseSignal.abort(leaseLost('Another delivery has taken over the claim.'));
         return 0;
       }
       held = answer.held;
       const writtenAt = sentAtByNonce[answer.nonce] ?? options.sentAt;
       if (writtenAt.monotonicMs > confirmedAt.monotonicMs) confirmedAt = writtenAt;
-      guard.moveTo(abortDeadline());
+      leaseSignal.moveTo(abortDeadline());
       return Math.max(writtenAt.monotonicMs + leaseMs / 3 - clock.monotonic(), retryDelayMs);
     } catch (error) {
       log.warn('Could not renew a claim.', { event: 'dedup_renewal_failed', key, error: textOf(error) });
@@ -110,9 +110,9 @@ export function holdLease<Held extends Leased>(
   };
   /** Sets only a timer, because most handlers finish before the first renewal. */
   const schedule = (waitMs: number): void => {
-    if (guard.isAborted()) return;
+    if (leaseSignal.isAborted()) return;
     cancel = clock.after(waitMs, () => {
-      if (!guard.isAborted()) pendingRenewal = renewAndReschedule();
+      if (!leaseSignal.isAborted()) pendingRenewal = renewAndReschedule();
     });
   };
   const start = (): void => schedule(leaseDeadline() - (leaseMs * 2) / 3 - clock.monotonic());
@@ -126,7 +126,7 @@ export function holdLease<Held extends Leased>(
 
   return {
     get signal() {
-      return guard.signal;
+      return leaseSignal.signal;
     },
     isLost: () => lost || hasExpired(),
     pause,
@@ -139,7 +139,7 @@ export function holdLease<Held extends Leased>(
       isRenewing = false;
       cancel();
       if (pendingRenewal !== undefined) await pendingRenewal;
-      guard.close();
+      leaseSignal.close();
       return held;
     },
   };

@@ -41,17 +41,17 @@ export type MemoryDocuments = ClaimDocuments &
 /** For tests that inject faults below the protocol. Writes are applied synchronously. */
 export function memoryDocuments({ clock }: Readonly<{ clock: Clock }>): MemoryDocuments {
   const documents = new Map<string, Document>();
-  let cleanupSize = MIN_CLEANUP_SIZE;
+  let nextCleanupAtSize = MIN_CLEANUP_SIZE;
   let lastRevision = 0n;
 
   const clearExpired = (): void => {
-    if (documents.size < cleanupSize) return;
+    if (documents.size < nextCleanupAtSize) return;
     const now = clock.monotonic();
     for (const [key, { record, retentionMs }] of documents) {
       const validForMs = record.state === 'done' ? retentionMs : record.leaseMs;
       if (now - record.sinceMs >= validForMs) documents.delete(key);
     }
-    cleanupSize = Math.max(MIN_CLEANUP_SIZE, documents.size * 2);
+    nextCleanupAtSize = Math.max(MIN_CLEANUP_SIZE, documents.size * 2);
   };
 
   const put = (key: string, record: ClaimRecord, retentionMs: number): WriteResult => {

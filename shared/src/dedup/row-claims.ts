@@ -4,10 +4,10 @@
  * A statement may be repeated or arrive late. Each is conditional on its owner, so it never changes another
  * delivery's row or a completed row. At worst it creates an unused claim, which expires after one lease.
  */
-import type { Budget } from '../async/time-limit.ts';
+import type { TimeBudget } from '../async/time-limit.ts';
 import type { Clock } from '../core/clock.ts';
 import { storeUnavailable, TransientError } from '../core/errors.ts';
-import { claimBudget } from './claim-budget.ts';
+import { createClaimTimeBudget } from './claim-budget.ts';
 import type { ClaimAnswer, ClaimRequest, ClaimStore, HeldClaim } from './claim-store.ts';
 
 /** Format of the rows. */
@@ -52,7 +52,7 @@ const MAX_ATTEMPTS = 3;
 
 /** Each operation settles within `timeoutMs`. */
 export function rowClaims(rows: ClaimRows, clock: Clock, timeoutMs: number): ClaimStore {
-  const budgetFor = (operation: string): Budget => claimBudget(clock, timeoutMs, operation);
+  const budgetFor = (operation: string): TimeBudget => createClaimTimeBudget(clock, timeoutMs, operation);
   return {
     claim: (request) => claim(rows, request, budgetFor('the claim')),
     async renew(held, nonce) {
@@ -73,7 +73,7 @@ export function rowClaims(rows: ClaimRows, clock: Clock, timeoutMs: number): Cla
   };
 }
 
-async function claim(rows: ClaimRows, request: ClaimRequest, budget: Budget): Promise<ClaimAnswer> {
+async function claim(rows: ClaimRows, request: ClaimRequest, budget: TimeBudget): Promise<ClaimAnswer> {
   for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt += 1) {
     const { token, seen } = await retryOnContention('claim', budget, () => rows.take(request));
     if (token !== undefined) {
@@ -96,8 +96,8 @@ function explainFailedClaim(seen: ObservedRow, request: ClaimRequest): ClaimAnsw
     return { kind: 'unrecognised', what: `format version ${version}, not ${ROW_VERSION}` };
   if (state === 'free') return undefined;
   if (leftMs <= 0) {
-    const isForbidden = state === 'claimed' && owner !== request.owner && !request.mayTakeOver;
-    return isForbidden ? { kind: 'inProgress', remainingMs: 0 } : undefined;
+    const isTakeoverForbidden = state === 'claimed' && owner !== request.owner && !request.mayTakeOver;
+    return isTakeoverForbidden ? { kind: 'inProgress', remainingMs: 0 } : undefined;
   }
   if (state === 'done') {
     const kind = fingerprint === request.fingerprint ? 'duplicate' : 'conflict';
@@ -123,7 +123,7 @@ const toClaimedResult = (
 /** Retries a statement after a conflict, which has changed nothing. */
 async function retryOnContention<Answer>(
   operation: string,
-  withinBudget: Budget,
+  withinBudget: TimeBudget,
   send: () => Promise<Answer>,
 ): Promise<Answer> {
   for (let attempt = 1; ; attempt += 1) {

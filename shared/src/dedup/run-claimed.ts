@@ -4,7 +4,7 @@
  * If the outcome of the completion is unknown, the claim is not released, because the completion may still be
  * applied. The lease then expires by itself.
  */
-import { type Clock, elapsedMs, type Moment, sleep } from '../core/clock.ts';
+import { type Clock, elapsedMs, type ClockReading, sleep } from '../core/clock.ts';
 import { ConfigError, leaseLost, textOf } from '../core/errors.ts';
 import type { Context, Handler } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
@@ -21,7 +21,7 @@ type Delivery = Readonly<{ message: Message; context: Context; next: Handler }>;
 export type RunClaimed = (
   delivery: Delivery,
   claimed: Extract<ClaimAnswer, { kind: 'claimed' }>,
-  sentAt: Moment,
+  sentAt: ClockReading,
 ) => Promise<Outcome>;
 
 /** The maximum number of attempts to complete a claim. Repeating a completion is harmless. */
@@ -92,7 +92,7 @@ export function runClaimed(
 /** Returns why the handler must not start. It names the setting, because a bad setting would block every message. */
 export function reasonNotToStart(
   clock: Clock,
-  sentAt: Moment,
+  sentAt: ClockReading,
   { deadline, signal }: Context,
   { leaseMs, minimumHandlerMs }: DedupSettings,
 ): string | undefined {

@@ -5,15 +5,15 @@
  * A delivery never stops waiting while its own request is in flight. An abandoned claim would block the key for a
  * lease.
  */
-import { pauseAfter } from '../async/backoff.ts';
-import { inTime } from '../async/time-limit.ts';
-import { type Clock, type Moment, momentOf, sleep } from '../core/clock.ts';
+import { exponentialBackoffMs } from '../async/backoff.ts';
+import { resultOrTimeout } from '../async/time-limit.ts';
+import { type Clock, type ClockReading, readClocks, sleep } from '../core/clock.ts';
 import type { ClaimAnswer, ClaimRequest, ClaimStore } from './claim-store.ts';
 
 export type PollResult = Readonly<{
   answer: ClaimAnswer;
   /** When the request that produced this result was sent. */
-  sentAt: Moment;
+  sentAt: ClockReading;
 }>;
 
 export type SharedPolls = Readonly<{
@@ -30,7 +30,7 @@ type Poll = { result: Promise<PollResult | undefined>; hurry: AbortController };
 
 const POLL_BACKOFF = { minMs: 250, maxMs: 2_000 };
 /** Added to the remaining lease, so that the next poll does not come just before it expires. */
-const MARGIN_MS = 10;
+const LEASE_EXPIRY_MARGIN_MS = 10;
 
 export function sharedPolls(store: ClaimStore, clock: Clock): SharedPolls {
   const polls = new Map<string, Poll>();
@@ -49,7 +49,7 @@ export function sharedPolls(store: ClaimStore, clock: Clock): SharedPolls {
         const remainingMs = deadline - clock.monotonic();
         await sleep(clock, Math.min(backoffMs, remainingMs), AbortSignal.any([hurry.signal, signal]));
         if (signal.aborted || clock.monotonic() >= deadline) return undefined;
-        const sentAt = momentOf(clock);
+        const sentAt = readClocks(clock);
         return { answer: await store.claim(request), sentAt };
       } finally {
         polls.delete(key);
@@ -62,25 +62,34 @@ export function sharedPolls(store: ClaimStore, clock: Clock): SharedPolls {
 
   return {
     async wait(request, first, deadline, signal) {
-      let last = first;
-      for (let pollCount = 1; last.answer.kind === 'inProgress'; pollCount += 1) {
-        if (signal.aborted || clock.monotonic() >= deadline) return last;
+      let latestResult = first;
+      for (let pollCount = 1; latestResult.answer.kind === 'inProgress'; pollCount += 1) {
+        if (signal.aborted || clock.monotonic() >= deadline) return latestResult;
         const activePoll = polls.get(request.key);
         if (activePoll === undefined) {
-          const { remainingMs } = last.answer;
-          const backoffMs = pauseAfter(pollCount, POLL_BACKOFF);
+          const { remainingMs } = latestResult.answer;
+          const backoffMs = exponentialBackoffMs(pollCount, POLL_BACKOFF);
           // Zero means contention or rejected writes, and polling faster would make that worse.
-          const delayMs = remainingMs > 0 ? Math.min(backoffMs, remainingMs + MARGIN_MS) : backoffMs;
+          const delayMs =
+            remainingMs > 0 ? Math.min(backoffMs, remainingMs + LEASE_EXPIRY_MARGIN_MS) : backoffMs;
           const pollResult = await startPoll(request, delayMs, deadline, signal).result;
-          if (pollResult === undefined) return last;
-          last = pollResult;
+          if (pollResult === undefined) return latestResult;
+          latestResult = pollResult;
         } else {
-          const sharedResult = await inTime(clock, deadline - clock.monotonic(), signal, activePoll.result);
+          const sharedResult = await resultOrTimeout(
+            clock,
+            deadline - clock.monotonic(),
+            signal,
+            activePoll.result,
+          );
           if (sharedResult !== undefined)
-            last = { answer: adaptClaimResult(sharedResult.answer, request), sentAt: sharedResult.sentAt };
+            latestResult = {
+              answer: adaptClaimResult(sharedResult.answer, request),
+              sentAt: sharedResult.sentAt,
+            };
         }
       }
-      return last;
+      return latestResult;
     },
     wake: (key) => polls.get(key)?.hurry.abort(),
   };

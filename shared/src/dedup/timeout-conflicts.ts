@@ -2,7 +2,7 @@
  * Finds timeouts and retention periods that conflict with each other. They are configured in different places, so
  * each can look correct by itself. Values that the caller does not pass are not checked.
  */
-import { pauseAfter } from '../async/backoff.ts';
+import { exponentialBackoffMs } from '../async/backoff.ts';
 import { type Duration, formatDuration, toMilliseconds } from '../core/duration.ts';
 import type { SubscriptionWindows } from '../core/subscription-timeouts.ts';
 import { type DedupOptions, dedupDurations, SUBSCRIPTION_RETENTION_MS } from './settings.ts';
@@ -159,7 +159,7 @@ export function compareTimeouts(windows: Windows): readonly Comparison[] {
       ? []
       : [
           ...compareRetention(dedupTimes, subscription),
-          ...compareRepeatWindows(dedupTimes, windows),
+          ...compareRetentionWithLateCopies(dedupTimes, windows),
           ...compareMinimumHandlerTime(timeouts, dedupTimes),
         ]),
     ...compareDeadlines(timeouts),
@@ -198,15 +198,15 @@ function* compareRetention(
     text: `The deduplication retention is ${formatDuration(retentionMs)}, but ${retentionSource} for ${formatDuration(subscriptionRetentionMs)}, so a late redelivery could run again. Set the retention to more than ${formatDuration(subscriptionRetentionMs)}.`,
   };
   const snapshotMs = hasSnapshots ? MAX_SNAPSHOT_AGE_MS : 0;
-  const seekMs = Math.max(topicRetentionMs, snapshotMs);
+  const maxSeekAgeMs = Math.max(topicRetentionMs, snapshotMs);
   // Ordinary redeliveries were checked above.
-  if (subscriptionRetentionMs < seekMs) {
+  if (subscriptionRetentionMs < maxSeekAgeMs) {
     const seekSource =
       topicRetentionMs >= snapshotMs ? 'the topic keeps them' : 'there is a snapshot of the topic';
     yield {
       code: 'SEEK_OUTLIVES_RECORDS',
-      ...compareDurations(['record lifetime', retentionMs], '≥', ['reach of a seek', seekMs]),
-      text: `The deduplication retention is ${formatDuration(retentionMs)}, but a seek can replay messages as old as ${formatDuration(seekMs)} (${seekSource}). Messages whose record has expired would run again. Set the retention to more than ${formatDuration(seekMs)}, or seek no further back than ${formatDuration(retentionMs)}.`,
+      ...compareDurations(['record lifetime', retentionMs], '≥', ['reach of a seek', maxSeekAgeMs]),
+      text: `The deduplication retention is ${formatDuration(retentionMs)}, but a seek can replay messages as old as ${formatDuration(maxSeekAgeMs)} (${seekSource}). Messages whose record has expired would run again. Set the retention to more than ${formatDuration(maxSeekAgeMs)}, or seek no further back than ${formatDuration(retentionMs)}.`,
     };
   }
   yield {
@@ -216,16 +216,19 @@ function* compareRetention(
   };
 }
 
-function* compareRepeatWindows({ retentionMs }: DedupTimes, windows: Windows): Generator<Comparison> {
+function* compareRetentionWithLateCopies(
+  { retentionMs }: DedupTimes,
+  windows: Windows,
+): Generator<Comparison> {
   const { publisherRepeatsWithin = '0s', delaySpread = '0s', republisherOutage, subscription } = windows;
   const recordLifetime: NamedDuration = ['record lifetime', retentionMs];
   const copyDelayMs = toMilliseconds(publisherRepeatsWithin) + toMilliseconds(delaySpread);
   if (copyDelayMs > 0) {
-    const latestMs = copyDelayMs + (subscription?.messageRetentionMs ?? SUBSCRIPTION_RETENTION_MS);
+    const maxCopyAgeMs = copyDelayMs + (subscription?.messageRetentionMs ?? SUBSCRIPTION_RETENTION_MS);
     yield {
       code: 'REPEAT_OUTLIVES_RECORDS',
-      ...compareDurations(recordLifetime, '≥', ['latest copy', latestMs]),
-      text: `The deduplication retention is ${formatDuration(retentionMs)}, but a copy may be published ${formatDuration(copyDelayMs)} after the first and then wait in the subscription. That copy would run again. Set the retention to at least ${formatDuration(latestMs)}.`,
+      ...compareDurations(recordLifetime, '≥', ['latest copy', maxCopyAgeMs]),
+      text: `The deduplication retention is ${formatDuration(retentionMs)}, but a copy may be published ${formatDuration(copyDelayMs)} after the first and then wait in the subscription. That copy would run again. Set the retention to at least ${formatDuration(maxCopyAgeMs)}.`,
     };
   }
   if (republisherOutage !== undefined) {
@@ -301,15 +304,15 @@ function* compareAttemptsDuringClaim(
   );
   // After a crash a claim remains for a lease. A handler that outlives the ack deadline holds it for its whole time.
   const outlivesAckDeadline = ackMs !== undefined && timeoutMs !== undefined && ackMs < timeoutMs;
-  const heldMs = outlivesAckDeadline ? Math.max(leaseMs, timeoutMs - ackMs) : leaseMs;
-  const attemptsUsed = 1 + Math.ceil(heldMs / nackCycleMs);
+  const claimDurationMs = outlivesAckDeadline ? Math.max(leaseMs, timeoutMs - ackMs) : leaseMs;
+  const attemptsUsed = 1 + Math.ceil(claimDurationMs / nackCycleMs);
   yield {
     code: 'DEAD_LETTERED_IN_PROGRESS',
     left: ['delivery attempts', String(maxDeliveryAttempts)],
     must: '>',
     right: ['attempts during one claim', String(attemptsUsed)],
     holds: maxDeliveryAttempts > attemptsUsed,
-    text: `A claim can last ${formatDuration(heldMs)}, and a waiting copy is redelivered every ${formatDuration(nackCycleMs)}. That uses ${attemptsUsed} attempts, but the dead-letter policy allows ${maxDeliveryAttempts}, so a good message could be dead-lettered. Raise maxDeliveryAttempts, waitBudget or the minimum backoff, or shorten the lease.`,
+    text: `A claim can last ${formatDuration(claimDurationMs)}, and a waiting copy is redelivered every ${formatDuration(nackCycleMs)}. That uses ${attemptsUsed} attempts, but the dead-letter policy allows ${maxDeliveryAttempts}, so a good message could be dead-lettered. Raise maxDeliveryAttempts, waitBudget or the minimum backoff, or shorten the lease.`,
   };
 }
 
@@ -331,7 +334,7 @@ function totalBackoffMs(
 ): number {
   let sum = 0;
   for (let retryIndex = 0; retryIndex < retryCount; retryIndex += 1)
-    sum += pauseAfter(retryIndex + 1, { minMs: minimumBackoffMs, maxMs: maximumBackoffMs });
+    sum += exponentialBackoffMs(retryIndex + 1, { minMs: minimumBackoffMs, maxMs: maximumBackoffMs });
   return sum;
 }
 

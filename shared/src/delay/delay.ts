@@ -99,7 +99,7 @@ export function delay(queue: TaskQueue, options: DelayOptions): Middleware {
   const needsLedger = ({ scheduleKey, deliverAtMs }: DeliveryOptions): boolean =>
     scheduleKey !== undefined || (ledgerFor === 'all' && deliverAtMs !== undefined);
 
-  const agreedClock = agreedTime(clock);
+  const pubsubTimeEstimate = agreedTime(clock);
 
   const schedule = async (
     message: Message,
@@ -115,7 +115,7 @@ export function delay(queue: TaskQueue, options: DelayOptions): Middleware {
     });
     warnOfDropped(message, context, composed);
     // Prefer the agreed time: a fast local clock could exceed the queue's scheduling limit.
-    const scheduleTimeMs = scheduleTimeFor(dueTimeMs, agreedClock.nowMs() ?? clock.now());
+    const scheduleTimeMs = scheduleTimeFor(dueTimeMs, pubsubTimeEstimate.nowMs() ?? clock.now());
     const encoding = { queue, payloads, maxTaskBytes, plain: composed.plain };
     const task = await encodeTask({ ...composed.delayed, scheduleTimeMs }, encoding);
     const answer = await queue.create(task, { deadline: context.deadline, signal: context.signal });
@@ -125,14 +125,14 @@ export function delay(queue: TaskQueue, options: DelayOptions): Middleware {
   const middleware =
     (next: Handler): Handler =>
     async (message, context) => {
-      agreedClock.saw(message);
+      pubsubTimeEstimate.saw(message);
       const deliveryOptions = parseDeliveryOptions(message);
       if (scheduleInLedger === undefined) rejectSchedule(deliveryOptions);
       else if (needsLedger(deliveryOptions)) return scheduleInLedger(message, context, deliveryOptions);
       // A redelivery may take the other branch, so both branches need the same identity.
       const dedupId = dedupIdOf(message, context);
       const dueTimeMs = deliveryOptions.deliverAtMs;
-      if (dueTimeMs === undefined || dueTimeMs <= (agreedClock.nowMs() ?? -Infinity)) {
+      if (dueTimeMs === undefined || dueTimeMs <= (pubsubTimeEstimate.nowMs() ?? -Infinity)) {
         const due = composeDue(message, dedupId, context);
         warnOfDropped(message, context, due);
         return next(due.message, context);

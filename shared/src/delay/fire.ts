@@ -6,7 +6,7 @@
  * the same `dedupId`.
  */
 import { randomUUID } from 'node:crypto';
-import { type Clock, elapsedMs, momentOf } from '../core/clock.ts';
+import { type Clock, elapsedMs, readClocks } from '../core/clock.ts';
 import { leaseLost, optionError, TransientError } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 import { fireTask, markDeadLettered, markDelivered } from '../schedules/decide.ts';
@@ -68,7 +68,7 @@ export function createScheduleFiring(
       const { change, times } = requireLedger();
       const token = newToken();
       // Measured before the request, so the local lease expires before the store's lease does.
-      const sentAt = momentOf(clock);
+      const sentAt = readClocks(clock);
       const leaseRequest = { generation, token, leaseMs: times.firingLeaseMs };
       const { answer } = await change(id, fireTask(delayed, leaseRequest));
       if (answer === 'drop') {
@@ -89,7 +89,7 @@ export function createScheduleFiring(
         },
         async delivered() {
           await change(id, markDelivered({ ...leaseRequest, ...answer.entry }));
-          countScheduleResult('delivered');
+          incrementScheduleMetric('delivered');
         },
       };
     },
@@ -97,7 +97,7 @@ export function createScheduleFiring(
     async deadLettered({ entry }) {
       if (entry === undefined) return;
       await requireLedger().change(entry.id, markDeadLettered(entry));
-      countScheduleResult('deadLettered');
+      incrementScheduleMetric('deadLettered');
     },
   };
 }
@@ -106,9 +106,9 @@ const NO_LEDGER_PERMIT = { assertLease: () => undefined, delivered: () => Promis
 
 /** Records a task whose schedule was already replaced, canceled or delivered. */
 function recordDroppedTask(log: Log, generation: string): void {
-  countScheduleResult('dropped');
+  incrementScheduleMetric('dropped');
   log.info('Dropped a task whose schedule was already replaced, canceled or delivered.', { generation });
 }
 
-const countScheduleResult = (result: string): void =>
+const incrementScheduleMetric = (result: string): void =>
   count('schedules', { [ATTR.consumer]: 'republisher', [ATTR.answer]: result });

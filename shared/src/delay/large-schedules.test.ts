@@ -13,7 +13,7 @@ import type { Message } from '../core/message.ts';
 import { ack } from '../core/outcome.ts';
 import { bytesOf } from '../contracts/payload/store.ts';
 import { memoryPayloads } from '../payload/memory.ts';
-import { GRACE_MS, type PayloadStore } from '../payload/payload-store.ts';
+import { DONE_CONTENT_RETENTION_MS, type PayloadStore } from '../payload/payload-store.ts';
 import type { Ledger } from '../schedules/ledger.ts';
 import { memoryLedger } from '../schedules/memory.ts';
 import { memoryPublisher } from '../testing/memory-publisher.ts';
@@ -81,7 +81,7 @@ function world(wraps: Wraps = {}) {
         run({ body: task.body, etaMs: task.scheduleTimeMs, retryCount }),
       ),
     stored: async (): Promise<number> => {
-      await clock.advance(GRACE_MS + 1);
+      await clock.advance(DONE_CONTENT_RETENTION_MS + 1);
       await payloads.sweep({ signal });
       return payloads.stored();
     },
@@ -96,7 +96,7 @@ test('replacing a large schedule deletes the old payload and delivers the new pa
   assert.equal(payloads.stored(), 2);
   assert.equal(await stored(), 1);
   dispatch();
-  await clock.advance(20 * GRACE_MS);
+  await clock.advance(20 * DONE_CONTENT_RETENTION_MS);
   assert.deepEqual(
     target.published.map(({ data }) => data.length),
     [200_001],
@@ -111,7 +111,7 @@ test("replacing a schedule with identical content does not delete the new schedu
   await deliver(message('2', { delay: String(10 * DAY_S) }));
   assert.equal(await stored(), 1);
   dispatch();
-  await clock.advance(10 * GRACE_MS);
+  await clock.advance(10 * DONE_CONTENT_RETENTION_MS);
   assert.equal(target.published.length, 1);
   assert.equal(await stored(), 0);
 });
@@ -125,7 +125,7 @@ test('a 9 MB message is stored once, even if it is redelivered before or after i
   assert.equal(Math.round(payloads.storedBytes() / 1_000_000), 9);
   assert.equal(payloads.calls(), 1);
   dispatch();
-  await clock.advance(10 * GRACE_MS);
+  await clock.advance(10 * DONE_CONTENT_RETENTION_MS);
   assert.equal(target.published.length, 1);
   const calls = payloads.calls();
   assert.deepEqual(await deliver(given), ack('duplicate'));
@@ -155,7 +155,7 @@ test('after a crash before the ledger write, the redelivery reuses the stored pa
   assert.deepEqual(await deliver(given), ack('scheduled'));
   assert.equal(payloads.stored(), 1);
   dispatch();
-  await clock.advance(10 * GRACE_MS);
+  await clock.advance(10 * DONE_CONTENT_RETENTION_MS);
   assert.equal(target.published.length, 1);
   assert.equal(await stored(), 0);
 });
@@ -198,7 +198,7 @@ test('the cleanup after a rejected task does not delete the payload of the next 
   slow.resolve();
   assert.equal((await first).kind, 'deadLetter');
   dispatch();
-  await clock.advance(10 * GRACE_MS);
+  await clock.advance(10 * DONE_CONTENT_RETENTION_MS);
   assert.equal(target.published.length, 1, 'the content was gone before its task ran');
   assert.equal(await stored(), 0);
 });
@@ -212,7 +212,7 @@ test('a redelivery leaves no second payload, and a cancellation deletes the payl
   await deliver(message('2', { cancel: 'true' }, 1));
   assert.equal(await stored(), 0);
   dispatch();
-  await clock.advance(10 * GRACE_MS);
+  await clock.advance(10 * DONE_CONTENT_RETENTION_MS);
   assert.equal(target.published.length, 0);
 });
 
@@ -228,9 +228,9 @@ test("if releasing a replaced schedule's payload fails, the outdated task releas
     await deliver(second);
     assert.equal(payloads.stored(), 1);
     dispatch();
-    await clock.advance(days * GRACE_MS);
+    await clock.advance(days * DONE_CONTENT_RETENTION_MS);
     assert.equal(await stored(), 0, `${days} days`);
-    await clock.advance(60 * GRACE_MS);
+    await clock.advance(60 * DONE_CONTENT_RETENTION_MS);
     assert.deepEqual(
       target.published.map(({ data }) => data.length),
       [1_000],

@@ -111,13 +111,13 @@ export function ledgerScheduler(queue: TaskQueue, options: LedgerSchedulerSettin
   ): Promise<Decision<Scheduled>> => {
     const { version, delayed } = request;
     // A stale debounced message may be the one that is being delivered. If it is not, its payload expires.
-    const mayRelease = debounce === undefined;
+    const mayReleasePayload = debounce === undefined;
     const payloadOwnerFor = (after: string): string =>
       hashOf('entry', id, topic, String(version.atMs), version.id, after);
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
       const { answer: preview } = await ledger.change(id, previewSchedule(request, debounce?.rule));
       // An earlier delivery may have stored the payload and crashed before writing the entry.
-      if (preview === 'stale' && mayRelease)
+      if (preview === 'stale' && mayReleasePayload)
         return { answer: preview, released: payloadRefOf(delayed, payloadOwnerFor(''), encoding.plain) };
       if (typeof preview === 'string' || preview.kind === 'enqueue') return { answer: preview };
       const { after } = preview;
@@ -128,8 +128,10 @@ export function ledgerScheduler(queue: TaskQueue, options: LedgerSchedulerSettin
       );
       const { answer, ...rest } = decision;
       if (answer === 'again') continue;
-      const unused = mayRelease ? await findUnusedPayload(id, offloaded.payload, answer) : undefined;
-      return { answer, ...rest, ...(unused !== undefined && { released: unused }) };
+      const unusedPayload = mayReleasePayload
+        ? await findUnusedPayload(id, offloaded.payload, answer)
+        : undefined;
+      return { answer, ...rest, ...(unusedPayload !== undefined && { released: unusedPayload }) };
     }
     throw new TransientError(
       'SCHEDULE_CONTENTION',

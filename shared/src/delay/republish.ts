@@ -18,7 +18,7 @@ import { consoleLog, type Log } from '../core/log.ts';
 import { checkOutgoing, LIMITS, type Message } from '../core/message.ts';
 import { ack, deadLetter, type Outcome, outcomeOf, retry } from '../core/outcome.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
-import { publishable } from '../publish/identity.ts';
+import { withoutReservedAttributes } from '../publish/identity.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import { schemaAttributes } from '../publish/schema.ts';
 import type { Ledger } from '../schedules/ledger.ts';
@@ -136,8 +136,8 @@ export function republish(
   const { clock = systemClock(), log: given = consoleLog(), payloads, ledger } = options;
   const { allowedTopics, publishTimeout = '30s', maxAttempts, stop = new AbortController().signal } = options;
   const timeoutMs = toMilliseconds(publishTimeout, 'publishTimeout');
-  const messages = messageLoader(payloads);
-  const schedules = createScheduleFiring(ledger, clock, timeoutMs);
+  const payloadLoader = messageLoader(payloads);
+  const scheduleFiring = createScheduleFiring(ledger, clock, timeoutMs);
   if (allowedTopics.length === 0) throw optionError('allowedTopics', allowedTopics, 'at least one topic');
 
   const publish = async ({ topic, message, dueTimeMs }: Delayed, log: Log): Promise<void> => {
@@ -145,7 +145,10 @@ export function republish(
     const outgoingMessage = {
       topic,
       data,
-      attributes: { ...publishable(message.attributes), ...schemaAttributes(message.attributes) },
+      attributes: {
+        ...withoutReservedAttributes(message.attributes),
+        ...schemaAttributes(message.attributes),
+      },
       ...(orderingKey !== undefined && orderingKey !== '' && { orderingKey }),
     };
     checkOutgoing(outgoingMessage);
@@ -164,10 +167,10 @@ export function republish(
   };
 
   const loadAndPublish = async (delayed: Delayed, log: Log): Promise<Outcome> => {
-    const permit = await schedules.fire(delayed, log);
+    const permit = await scheduleFiring.fire(delayed, log);
     if (permit !== undefined) {
       try {
-        const loaded = await messages.load(permit.delayed, log);
+        const loaded = await payloadLoader.load(permit.delayed, log);
         permit.assertLease();
         if (loaded !== undefined) await publish(loaded, log);
       } catch (error) {
@@ -177,7 +180,7 @@ export function republish(
       }
       await permit.delivered();
     }
-    await messages.done(permit?.delayed ?? delayed, log);
+    await payloadLoader.done(permit?.delayed ?? delayed, log);
     return ack(permit === undefined ? 'stale' : undefined);
   };
 
@@ -197,8 +200,8 @@ export function republish(
   };
 
   const reschedule = async (delayed: Delayed, etaMs: number | undefined, log: Log): Promise<Outcome> => {
-    if (!(await schedules.isCurrent(delayed, log))) {
-      await messages.done(delayed, log);
+    if (!(await scheduleFiring.isCurrent(delayed, log))) {
+      await payloadLoader.done(delayed, log);
       return ack('stale');
     }
     // The queue's clock has reached the task's time. A fast local clock could exceed the queue's scheduling limit.
@@ -259,15 +262,15 @@ export function republish(
   ): Promise<Outcome> => {
     let loaded: Delayed | undefined = delayed;
     try {
-      loaded = await messages.load(delayed, log);
+      loaded = await payloadLoader.load(delayed, log);
     } catch (failure) {
       if (!isLastAttempt && !isPayloadLost(failure)) return retry(failure);
     }
     if (loaded === undefined) return ack();
     const outcome = await publishDeadLetter(loaded.message, error, log);
     if (outcome.kind !== 'deadLetter' || outcome.published !== true) return outcome;
-    await schedules.deadLettered(delayed);
-    if (loaded !== delayed) await messages.done(delayed, log);
+    await scheduleFiring.deadLettered(delayed);
+    if (loaded !== delayed) await payloadLoader.done(delayed, log);
     return outcome;
   };
 

@@ -6,7 +6,7 @@ import { ATTRIBUTE, without } from '../core/attributes.ts';
 import type { Context } from '../core/handler.ts';
 import { checkOutgoing, type Message } from '../core/message.ts';
 import { annotateIfRoom, outgoing } from '../publish/annotate.ts';
-import { dedupIdOf, publishable } from '../publish/identity.ts';
+import { dedupIdOf, withoutReservedAttributes } from '../publish/identity.ts';
 import { originOf } from '../publish/origin.ts';
 import { firstIdAttribute } from '../publish/position.ts';
 import { schemaAttributes } from '../publish/schema.ts';
@@ -25,9 +25,10 @@ export function attemptOf({ attributes }: Message): number {
  * could then run twice or repeat forever.
  */
 export function rescheduledMessage(message: Message, context: Context, attempt: number): Message {
-  const existingAttributes = without(publishable(withDelayApplied(message, context).attributes), [
-    ATTRIBUTE.originPublishTime,
-  ]);
+  const existingAttributes = without(
+    withoutReservedAttributes(withDelayApplied(message, context).attributes),
+    [ATTRIBUTE.originPublishTime],
+  );
   const dedupId = dedupIdOf(message, context);
   const requiredAttributes = {
     [ATTRIBUTE.dedupId]: dedupId,

@@ -130,8 +130,8 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
     const dueTimeMs = Math.ceil(Math.max(clock.now(), publishedMs) + delayMs);
     // Use the message ID, not `dedupId`, so that a retried dead letter does not collide with its earlier task names.
     const key = messageKey(message, context);
-    const plain = rescheduledMessage(message, context, attempt);
-    const traced = withTraceContext({ ...plain, topic }, message.attributes).attributes;
+    const untracedMessage = rescheduledMessage(message, context, attempt);
+    const tracedAttributes = withTraceContext({ ...untracedMessage, topic }, message.attributes).attributes;
     const delayed = {
       key,
       topic,
@@ -139,9 +139,9 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
       scheduleTimeMs: scheduleTimeFor(dueTimeMs, clock.now()),
       attempt,
       hop: 0,
-      message: { ...plain, attributes: traced },
+      message: { ...untracedMessage, attributes: tracedAttributes },
     };
-    const task = await encodeTask(delayed, { queue, payloads, maxTaskBytes, plain });
+    const task = await encodeTask(delayed, { queue, payloads, maxTaskBytes, plain: untracedMessage });
     // The name omits the due time, which changes on redelivery, so that one attempt creates one task.
     const name = hashOf('retry later', key, topic, String(attempt));
     const limits = { deadline: context.deadline, signal: context.signal };
@@ -156,16 +156,19 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
       const received = withDedupId(message, dedupIdOf(message, context));
       const outcome = await next(received, context);
       if (outcome.kind !== 'retry') return outcome;
-      const brokenRecordMs = brokenRecordDelayMs(message, outcome.error, clock.now());
-      const delayMs = brokenRecordMs ?? retryDelayMs(outcome, defaultDelays);
-      if (delayMs === 0 || (brokenRecordMs === undefined && isInStreamOrSchedule(message, !withoutSequence)))
+      const brokenRecordBackoffMs = brokenRecordDelayMs(message, outcome.error, clock.now());
+      const delayMs = brokenRecordBackoffMs ?? retryDelayMs(outcome, defaultDelays);
+      if (
+        delayMs === 0 ||
+        (brokenRecordBackoffMs === undefined && isInStreamOrSchedule(message, !withoutSequence))
+      )
         return outcome;
       // The delivery has already ended, so Pub/Sub will redeliver the message.
       if (context.signal.aborted) return outcome;
       // An ack would complete the outer claim, and the returning message would be dropped as a duplicate.
       if (context.fencingToken !== undefined) return retry(middlewareOrderError(outcome.error));
       const previousAttempts = attemptOf(message);
-      const isCountedAttempt = brokenRecordMs === undefined && countsAsAttempt(outcome.error);
+      const isCountedAttempt = brokenRecordBackoffMs === undefined && countsAsAttempt(outcome.error);
       const attempt = isCountedAttempt ? previousAttempts + 1 : previousAttempts;
       if (isCountedAttempt && attempt >= maxAttempts)
         return deadLetter(retriesExhaustedError(attempt, outcome.error));
@@ -176,7 +179,7 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
         context.log.warn('Could not reschedule the message. Pub/Sub will redeliver it instead.', fields);
         return outcome;
       }
-      if (brokenRecordMs !== undefined) {
+      if (brokenRecordBackoffMs !== undefined) {
         const fields = { messageId: message.id, code: codeOf(outcome.error), error: textOf(outcome.error) };
         context.log.error(
           'Rescheduled the message, because a record that it needs is unreadable or missing. Repair the record.',

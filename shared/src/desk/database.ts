@@ -8,7 +8,7 @@ import { ConfigError, describedOptionError } from '../core/errors.ts';
 import { checkIdentifier } from '../postgres/names.ts';
 import type { Desk, Stores } from './core/desk.ts';
 
-const CLIENTS = {
+const DATABASE_DRIVERS = {
   postgres: { name: 'pg', load: () => import('./postgres-database.ts') },
   mongodb: { name: 'mongodb', load: () => import('./mongodb-database.ts') },
 } as const;
@@ -24,7 +24,7 @@ export function lazyDatabase(environment: Environment): Database {
   const open = loadOnce(async () => {
     if (url === undefined) throw describedOptionError('DATABASE_URL', 'not set', POSTGRES_URL_HELP);
     const kind = url.startsWith('mongodb') ? 'mongodb' : 'postgres';
-    const { name, load } = CLIENTS[kind];
+    const { name, load } = DATABASE_DRIVERS[kind];
     const client = await load().catch((cause: unknown) => {
       const text = `DATABASE_URL needs the package ${name}. Run "npm install ${name}", or build the deployment packages with --${kind}.`;
       throw new ConfigError('CLIENT_MISSING', text, { cause });

@@ -3,7 +3,7 @@
  * first use.
  */
 import { Firestore } from '@google-cloud/firestore';
-import { inTime } from '../async/time-limit.ts';
+import { resultOrTimeout } from '../async/time-limit.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { emulators, type Environment, firestoreNames, optional } from '../environment/index.ts';
 import { GRPC_KEEPALIVE } from '../google/grpc-keepalive.ts';
@@ -99,7 +99,7 @@ export function openDesk(description: Description, options: DeskOptions = {}): O
         await Promise.all([publisher.close(), claims.close(), database.close()]);
         await Promise.all([pubsub.close(), ...[...databases.values()].map((client) => client.terminate())]);
       };
-      await inTime(clock, CLOSE_TIMEOUT_MS, new AbortController().signal, closeAll());
+      await resultOrTimeout(clock, CLOSE_TIMEOUT_MS, new AbortController().signal, closeAll());
     },
   };
 }

@@ -12,11 +12,11 @@ export type Attention = Readonly<
 
 type Count = number | `${number}+`;
 
-const MAX_SHOWN = 99;
+const MAX_DISPLAYED_COUNT = 99;
 /** Counting sagas, jobs and outbox failures reads whole records, so it stops early. */
-const MAX_READ = 10;
+const MAX_RECORDS_READ = 10;
 
-const markCapped = (count: number): Count => (count < MAX_READ ? count : `${count}+`);
+const markCapped = (count: number): Count => (count < MAX_RECORDS_READ ? count : `${count}+`);
 
 /** Counts open dead letters, blocked or waiting streams, parked sagas plus dead jobs, and outbox failures. */
 export async function readMenuCounts(desk: Desk): Promise<Attention> {
@@ -30,8 +30,8 @@ export async function readMenuCounts(desk: Desk): Promise<Attention> {
         ),
       ),
     ),
-    toLabel([countParkedSagas, countDeadJobs].map((count) => count(desk, MAX_READ).then(markCapped))),
-    toLabel([countOutboxFailures(desk, MAX_READ).then(markCapped)]),
+    toLabel([countParkedSagas, countDeadJobs].map((count) => count(desk, MAX_RECORDS_READ).then(markCapped))),
+    toLabel([countOutboxFailures(desk, MAX_RECORDS_READ).then(markCapped)]),
   ]);
   return { deadLetters, streams, runs, outbox };
 }
@@ -41,6 +41,6 @@ async function toLabel(reads: readonly Promise<Count>[]): Promise<string | undef
   const parts = await Promise.all(reads.map((read) => read.catch((): Count => '0+')));
   const sum = parts.reduce<number>((total, part) => total + Number.parseInt(String(part), 10), 0);
   if (sum === 0) return undefined;
-  const isExact = sum <= MAX_SHOWN && parts.every((part) => typeof part === 'number');
-  return isExact ? String(sum) : `${Math.min(sum, MAX_SHOWN)}+`;
+  const isExact = sum <= MAX_DISPLAYED_COUNT && parts.every((part) => typeof part === 'number');
+  return isExact ? String(sum) : `${Math.min(sum, MAX_DISPLAYED_COUNT)}+`;
 }

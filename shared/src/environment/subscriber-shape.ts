@@ -6,12 +6,21 @@ import {
   SUBSCRIBER_OPTIONS,
   type SubscriberEntry,
 } from '../config/index.ts';
-import { anything, type Check, flag, isObject, listOf, required, type Shape, text } from '../core/options.ts';
+import {
+  acceptAnyValue,
+  type Check,
+  flag,
+  isObject,
+  listOf,
+  required,
+  type Shape,
+  text,
+} from '../core/options.ts';
 
 // Each stage checks its own options when its subscriber starts.
 const optionChecks = Object.entries(SUBSCRIBER_OPTIONS).map(([name, { format, keys }]) => [
   name,
-  format === FORMATS.flag ? flag : keys === undefined ? anything : isObject,
+  format === FORMATS.flag ? flag : keys === undefined ? acceptAnyValue : isObject,
 ]);
 
 export const SUBSCRIBER_SHAPE: Shape<Required<SubscriberEntry>> = {

@@ -8,7 +8,7 @@ import { type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { ConfigError, PermanentError, storeUnavailable, TransientError } from '../core/errors.ts';
 import { clock as aClock, type Shape, durationFrom, integer } from '../core/options.ts';
-import { unavailable } from './errors.ts';
+import { toStoreUnavailableError } from './errors.ts';
 
 export type CallOptions = Readonly<{
   /** The timeout for one read or write (default `10s`, at least `1ms`). */
@@ -26,7 +26,7 @@ export type Calls = Readonly<{
   maxAttempts: number;
   /** Rejects with `STORE_UNAVAILABLE` after a timeout or a server error. `cause` has the server's error. */
   call<Result>(name: string, work: () => Promise<Result>): Promise<Result>;
-  /** `alive` throws after the timeout. Call it first in the transaction, so that the client stops retrying. */
+  /** `throwIfTimedOut` throws after the timeout. Call it first in the transaction, so that the client stops retrying. */
   transaction<Result>(
     name: string,
     work: (assertNotTimedOut: () => void) => Promise<Result>,
@@ -43,8 +43,8 @@ export const CALL_SHAPE: Shape<Required<CallOptions>> = {
 
 export function boundedCalls(options: CallOptions): Calls {
   const { callTimeout = '10s', transactionTimeout = '20s', maxAttempts = 5, clock = systemClock() } = options;
-  const callMs = toMilliseconds(callTimeout, 'callTimeout');
-  const transactionMs = toMilliseconds(transactionTimeout, 'transactionTimeout');
+  const callTimeoutMs = toMilliseconds(callTimeout, 'callTimeout');
+  const transactionTimeoutMs = toMilliseconds(transactionTimeout, 'transactionTimeout');
 
   const runWithTimeout = <Result>(
     name: string,
@@ -58,12 +58,12 @@ export function boundedCalls(options: CallOptions): Calls {
       hasTimedOut = true;
       return timeoutError();
     };
-    const alive = (): void => {
+    const throwIfTimedOut = (): void => {
       if (hasTimedOut) throw timeoutError();
     };
     const call = async (): Promise<Result> => {
       try {
-        return await work(alive);
+        return await work(throwIfTimedOut);
       } catch (error) {
         throw translateError(name, error);
       }
@@ -73,8 +73,8 @@ export function boundedCalls(options: CallOptions): Calls {
   return {
     clock,
     maxAttempts,
-    call: (name, work) => runWithTimeout(name, callMs, work),
-    transaction: (name, work) => runWithTimeout(name, transactionMs, work),
+    call: (name, work) => runWithTimeout(name, callTimeoutMs, work),
+    transaction: (name, work) => runWithTimeout(name, transactionTimeoutMs, work),
   };
 }
 
@@ -82,5 +82,5 @@ export function boundedCalls(options: CallOptions): Calls {
 function translateError(name: string, error: unknown): unknown {
   if (error instanceof TransientError || error instanceof PermanentError || error instanceof ConfigError)
     return error;
-  return unavailable(error, name);
+  return toStoreUnavailableError(error, name);
 }

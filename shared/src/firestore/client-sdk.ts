@@ -5,7 +5,7 @@
  */
 import type { FieldPath, FieldValue, Firestore, Timestamp } from '@google-cloud/firestore';
 import { describedOptionError } from '../core/errors.ts';
-import { guardedFirestore } from '../google/client.ts';
+import { preventFirestoreCredentialCrash } from '../google/client.ts';
 
 /** The value classes of one copy of the package. */
 export type FirestoreSdk = Readonly<{
@@ -29,5 +29,5 @@ export function sdkOf(client: Firestore): FirestoreSdk {
 /** Returns the client, which from here on survives missing credentials. Throws like `sdkOf`. */
 export function checkedFirestore(client: Firestore): Firestore {
   sdkOf(client);
-  return guardedFirestore(client);
+  return preventFirestoreCredentialCrash(client);
 }

@@ -28,7 +28,7 @@ export type EventDocument = Readonly<{
 const CREATED_EVENT_TYPE = 'google.cloud.firestore.document.v1.created';
 const CREATED_TYPES: readonly string[] = [CREATED_EVENT_TYPE, `${CREATED_EVENT_TYPE}.withAuthContext`];
 /** The only content type that Eventarc uses for Firestore events. */
-const PROTOBUF = 'application/protobuf';
+const PROTOBUF_CONTENT_TYPE = 'application/protobuf';
 
 const VALUE_FIELD = 1;
 const NAME_FIELD = 1;
@@ -40,8 +40,10 @@ export function readCreatedDocument({ headers, rawBody }: DocumentEvent): EventD
     throw invalidEventError(`Header ce-type is ${formatForError(type)}. Expected: ${CREATED_EVENT_TYPE}.`);
   }
   const contentType = headerOf(headers, 'content-type');
-  if (contentType?.split(';', 1)[0]?.trim().toLowerCase() !== PROTOBUF) {
-    throw invalidEventError(`Header content-type is ${formatForError(contentType)}. Expected: ${PROTOBUF}.`);
+  if (contentType?.split(';', 1)[0]?.trim().toLowerCase() !== PROTOBUF_CONTENT_TYPE) {
+    throw invalidEventError(
+      `Header content-type is ${formatForError(contentType)}. Expected: ${PROTOBUF_CONTENT_TYPE}.`,
+    );
   }
   const value = fieldOf(rawBody, VALUE_FIELD);
   if (value === undefined) throw invalidEventError('The event body has no document (field 1, value).');
@@ -70,7 +72,7 @@ function headerOf(headers: DocumentEvent['headers'], name: string): string | und
 /** How a field is written: https://protobuf.dev/programming-guides/encoding/#structure. */
 const VARINT = 0;
 const FIXED_64 = 1;
-const BYTES = 2;
+const LENGTH_DELIMITED = 2;
 const FIXED_32 = 5;
 
 /** Returns the bytes of a protobuf field. If the field occurs several times, the last one counts. */
@@ -78,19 +80,19 @@ function fieldOf(message: Uint8Array, fieldNumber: number): Uint8Array | undefin
   let fieldBytes: Uint8Array | undefined;
   for (let offset = 0; offset < message.length; ) {
     const tag = varintAt(message, offset);
-    const [number, kind] = [Math.floor(tag.value / 8), tag.value % 8];
-    const length = kind === BYTES ? varintAt(message, tag.end) : undefined;
+    const [number, wireType] = [Math.floor(tag.value / 8), tag.value % 8];
+    const length = wireType === LENGTH_DELIMITED ? varintAt(message, tag.end) : undefined;
     const from = length?.end ?? tag.end;
-    const to = from + (length?.value ?? lengthOf(message, kind, from));
+    const to = from + (length?.value ?? lengthOf(message, wireType, from));
     if (number === 0 || to > message.length) throw notProtobufError();
-    if (number === fieldNumber && kind === BYTES) fieldBytes = message.subarray(from, to);
+    if (number === fieldNumber && wireType === LENGTH_DELIMITED) fieldBytes = message.subarray(from, to);
     offset = to;
   }
   return fieldBytes;
 }
 
-function lengthOf(message: Uint8Array, kind: number, from: number): number {
-  switch (kind) {
+function lengthOf(message: Uint8Array, wireType: number, from: number): number {
+  switch (wireType) {
     case VARINT:
       return varintAt(message, from).end - from;
     case FIXED_64:

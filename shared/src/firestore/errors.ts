@@ -7,7 +7,7 @@
 import { storeUnavailable, textOf, TransientError } from '../core/errors.ts';
 import { classifyServiceError } from '../core/faults.ts';
 
-const CODE = {
+const GRPC_CODE = {
   invalidArgument: 3,
   notFound: 5,
   alreadyExists: 6,
@@ -19,11 +19,13 @@ const CODE = {
 /** Whether a precondition failed: the document exists, has another update time, or is missing. */
 export function isPreconditionFailure(error: unknown): boolean {
   const code = codeOf(error);
-  return code === CODE.alreadyExists || code === CODE.failedPrecondition || code === CODE.notFound;
+  return (
+    code === GRPC_CODE.alreadyExists || code === GRPC_CODE.failedPrecondition || code === GRPC_CODE.notFound
+  );
 }
 
 /** Whether the transaction lost to concurrent writers. Its last attempt was not applied. */
-export const isContention = (error: unknown): boolean => codeOf(error) === CODE.aborted;
+export const isContention = (error: unknown): boolean => codeOf(error) === GRPC_CODE.aborted;
 
 /**
  * Whether a write outside a transaction was rejected. ABORTED counts, because REST returns 409 for both it and
@@ -33,7 +35,7 @@ export const isWriteRejected = (error: unknown): boolean =>
   isPreconditionFailure(error) || isContention(error);
 
 /** Wraps a server error in `STORE_UNAVAILABLE`. `name` describes the call. */
-export function unavailable(error: unknown, name = 'a call'): TransientError {
+export function toStoreUnavailableError(error: unknown, name = 'a call'): TransientError {
   const code = codeOf(error);
   const { text: hint } = classifyServiceError('firestore', error);
   const codeSuffix = code === undefined ? '' : ` with code ${code}`;
@@ -43,11 +45,11 @@ export function unavailable(error: unknown, name = 'a call'): TransientError {
 
 /** Codes that mean that the last commit attempt was not applied. The handler's own writes may be the cause. */
 const NOT_COMMITTED_CODES: ReadonlySet<unknown> = new Set([
-  CODE.invalidArgument,
-  CODE.notFound,
-  CODE.alreadyExists,
-  CODE.failedPrecondition,
-  CODE.outOfRange,
+  GRPC_CODE.invalidArgument,
+  GRPC_CODE.notFound,
+  GRPC_CODE.alreadyExists,
+  GRPC_CODE.failedPrecondition,
+  GRPC_CODE.outOfRange,
 ]);
 
 /** Classifies a failed transaction as rejected, contended or of unknown outcome. */
@@ -57,12 +59,12 @@ export function transactionFailure(error: unknown): TransientError {
     const text = `Firestore rejected the commit: ${textOf(error)}`;
     return new TransientError('TRANSACTION_REFUSED', text, options);
   }
-  if (!isContention(error)) return unavailable(error, 'the transaction');
+  if (!isContention(error)) return toStoreUnavailableError(error, 'the transaction');
   const text = 'The transaction conflicted with other writers on every attempt.';
   return new TransientError('TRANSACTION_CONTENTION', text, options);
 }
 
-/** Returns the gRPC code of a server error, also if `unavailable` has wrapped it. */
+/** Returns the gRPC code of a server error, also if `toStoreUnavailableError` has wrapped it. */
 function codeOf(error: unknown): number | undefined {
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
   const code: unknown = cause instanceof Error && 'code' in cause ? cause.code : undefined;

@@ -28,32 +28,32 @@ type OldStreams = Readonly<{
   assertNew(consumer: string, key: string): Promise<void>;
 }>;
 
-export function oldStreams(order: CollectionReference, calls: Calls): OldStreams {
-  const parentOf = (consumer: string): DocumentReference => order.doc(hashOf(consumer));
+export function oldStreamChecks(orderCollection: CollectionReference, calls: Calls): OldStreams {
+  const parentOf = (consumer: string): DocumentReference => orderCollection.doc(hashOf(consumer));
   const keysOf = (consumer: string): CollectionReference =>
-    parentOf(consumer).collection(`${order.path}-keys`);
+    parentOf(consumer).collection(`${orderCollection.path}-keys`);
   const check = cachedQuery(calls, async (consumer) => {
     if ((await selectFields(keysOf(consumer)).limit(1).get()).empty) return undefined;
     // The upgrade keeps the old documents, and sets this flag after it has moved all of them.
     if ((await parentOf(consumer).get()).get('upgraded') === true) return undefined;
-    return notMigratedError(`ordered streams of the consumer "${consumer}" in ${order.path}`);
+    return notMigratedError(`ordered streams of the consumer "${consumer}" in ${orderCollection.path}`);
   });
   // Saves a read per redelivery. The IDs expire with their finding.
-  const oldStreamIdsByFinding = new WeakMap<ConfigError, Set<string>>();
+  const oldStreamIdsByError = new WeakMap<ConfigError, Set<string>>();
   return {
     check,
     async assertNew(consumer, key) {
-      const finding = await check(consumer);
-      if (finding === undefined) return;
+      const migrationError = await check(consumer);
+      if (migrationError === undefined) return;
       const id = hashOf(consumer, key);
-      const ids = oldStreamIdsByFinding.get(finding) ?? new Set<string>();
-      oldStreamIdsByFinding.set(finding, ids);
+      const ids = oldStreamIdsByError.get(migrationError) ?? new Set<string>();
+      oldStreamIdsByError.set(migrationError, ids);
       if (!ids.has(id)) {
         const oldDocument = await calls.call(CALL_NAME, () => keysOf(consumer).doc(id).get());
         if (!oldDocument.exists || oldDocument.get('v') === 'moved') return;
         ids.add(id);
       }
-      throw finding;
+      throw migrationError;
     },
   };
 }
@@ -64,7 +64,11 @@ type OldOutbox = Readonly<{
   assertNoInboxRows(prefix: string): Promise<void>;
 }>;
 
-export function oldOutbox(rows: CollectionReference, streams: CollectionReference, calls: Calls): OldOutbox {
+export function oldOutboxChecks(
+  rows: CollectionReference,
+  streams: CollectionReference,
+  calls: Calls,
+): OldOutbox {
   const sdk = sdkOf(rows.firestore);
   // The old inbox kept its rows in PREFIX-outbox, next to the outbox's PREFIX-outbox-rows.
   const inboxPath = /^(.*[^/])-rows$/.exec(rows.path)?.[1] ?? 'pubsub-guarantees-outbox';
@@ -87,14 +91,14 @@ export function oldOutbox(rows: CollectionReference, streams: CollectionReferenc
   return {
     check: async () => (await checkOutbox('')) ?? checkInbox(''),
     async assertNoInboxRows(prefix) {
-      const finding = await checkInbox('');
-      if (finding === undefined) return;
+      const migrationError = await checkInbox('');
+      if (migrationError === undefined) return;
       const query = inboxRows
         .orderBy(sdk.FieldPath.documentId())
         .startAt(prefix)
         .endAt(`${prefix}~`)
         .limit(1);
-      if (!(await calls.call(CALL_NAME, () => query.get())).empty) throw finding;
+      if (!(await calls.call(CALL_NAME, () => query.get())).empty) throw migrationError;
     },
   };
 }
@@ -103,7 +107,7 @@ function isOldInboxRow(document: DocumentSnapshot): boolean {
   return fieldOf(document, 'v') === 1 && document.id.startsWith(`${String(document.get('key'))}.`);
 }
 
-export function oldSchedules(entries: CollectionReference, calls: Calls): MigrationCheck {
+export function oldScheduleCheck(entries: CollectionReference, calls: Calls): MigrationCheck {
   return cachedQuery(calls, async (consumer) => {
     // After the consumer's hash, an old `sweep` has a 16-digit time. A current one has a 3-digit shard and a slash.
     const range = { field: 'sweep', from: `${hashOf(consumer)}/0000`, to: `${hashOf(consumer)}/000:` };

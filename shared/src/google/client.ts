@@ -6,7 +6,7 @@
  * also caches the failure forever. These wrappers handle the second promise and clear the cached failure.
  */
 
-type Startable = { initialize(): Promise<unknown> };
+type InitializableClient = { initialize(): Promise<unknown> };
 
 /** https://grpc.io/docs/guides/status-codes/ */
 const UNAUTHENTICATED = 16;
@@ -14,15 +14,15 @@ const UNAUTHENTICATED = 16;
 const patchedClients = new WeakSet<object>();
 
 /** Patches and returns the client. A second call changes nothing. */
-export function guardClientStart<Client extends object>(client: Client): Client {
-  if (patchedClients.has(client) || !isStartable(client)) return client;
+export function preventCredentialCrash<Client extends object>(client: Client): Client {
+  if (patchedClients.has(client) || !hasInitializeMethod(client)) return client;
   patchedClients.add(client);
   const initialize = client.initialize.bind(client);
-  return Object.assign(client, { initialize: () => handleStartFailure(client, initialize()) });
+  return Object.assign(client, { initialize: () => handleInitializeFailure(client, initialize()) });
 }
 
-function handleStartFailure(client: Startable, stub: Promise<unknown>): Promise<unknown> {
-  const handled = stub.catch((error: unknown) => {
+function handleInitializeFailure(client: InitializableClient, stub: Promise<unknown>): Promise<unknown> {
+  const handledStub = stub.catch((error: unknown) => {
     for (const [name, value] of Object.entries<unknown>(client)) {
       if (value === stub) Reflect.set(client, name, undefined);
     }
@@ -31,23 +31,23 @@ function handleStartFailure(client: Startable, stub: Promise<unknown>): Promise<
     throw error;
   });
   // Older clients call `this.initialize()` and ignore the result.
-  handled.then(undefined, () => undefined);
+  handledStub.then(undefined, () => undefined);
   const catchHandled = (onFailure: (error: unknown) => unknown): Promise<unknown> => {
-    const next = handled.then(undefined, onFailure);
+    const next = handledStub.then(undefined, onFailure);
     next.then(undefined, () => undefined);
     return next;
   };
-  return Object.assign(handled, { catch: catchHandled });
+  return Object.assign(handledStub, { catch: catchHandled });
 }
 
 const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null;
-const isStartable = (client: object): client is Startable =>
+const hasInitializeMethod = (client: object): client is InitializableClient =>
   typeof Reflect.get(client, 'initialize') === 'function';
 
 /**
  * Firestore creates generated clients on demand in a private pool. If a version has no such pool, nothing is patched.
  */
-export function guardedFirestore<Client extends object>(firestore: Client): Client {
+export function preventFirestoreCredentialCrash<Client extends object>(firestore: Client): Client {
   const pool: unknown = Reflect.get(firestore, '_clientPool');
   if (patchedClients.has(firestore) || typeof pool !== 'object' || pool === null) return firestore;
   patchedClients.add(firestore);
@@ -55,22 +55,23 @@ export function guardedFirestore<Client extends object>(firestore: Client): Clie
   if (typeof factory === 'function') {
     Reflect.set(pool, 'clientFactory', (...args: unknown[]): unknown => {
       const created: unknown = Reflect.apply(factory, pool, args);
-      return isObject(created) ? guardClientStart(created) : created;
+      return isObject(created) ? preventCredentialCrash(created) : created;
     });
   }
-  const made: unknown = Reflect.get(pool, 'activeClients');
-  if (made instanceof Map) for (const client of made.keys()) if (isObject(client)) guardClientStart(client);
+  const activeClients: unknown = Reflect.get(pool, 'activeClients');
+  if (activeClients instanceof Map)
+    for (const client of activeClients.keys()) if (isObject(client)) preventCredentialCrash(client);
   return firestore;
 }
 
 /** The Pub/Sub client creates one generated client per service, on first use. */
-export function guardedPubsub<Client extends object>(pubsub: Client): Client {
+export function preventPubsubCredentialCrash<Client extends object>(pubsub: Client): Client {
   const getClient: unknown = Reflect.get(pubsub, 'getClientAsync_');
   if (patchedClients.has(pubsub) || typeof getClient !== 'function') return pubsub;
   patchedClients.add(pubsub);
   Reflect.set(pubsub, 'getClientAsync_', async (...args: unknown[]): Promise<unknown> => {
     const client: unknown = await Reflect.apply(getClient, pubsub, args);
-    return isObject(client) ? guardClientStart(client) : client;
+    return isObject(client) ? preventCredentialCrash(client) : client;
   });
   return pubsub;
 }

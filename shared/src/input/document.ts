@@ -7,8 +7,8 @@ export const MAX_DOCUMENT_DEPTH = 100;
 /** A small file can hold millions of values, and a parser needs far more memory for each than the file does. */
 export const MAX_DOCUMENT_VALUES = 250_000;
 
-export const TOO_DEEP = `lists and objects are nested more than ${MAX_DOCUMENT_DEPTH} levels deep`;
-export const TOO_MANY_VALUES = `there are more than ${MAX_DOCUMENT_VALUES} values`;
+export const TOO_DEEP_MESSAGE = `lists and objects are nested more than ${MAX_DOCUMENT_DEPTH} levels deep`;
+export const TOO_MANY_VALUES_MESSAGE = `there are more than ${MAX_DOCUMENT_VALUES} values`;
 
 type Path = readonly (string | number)[];
 
@@ -45,7 +45,7 @@ export function rejectCodeFence(text: string, name: string, line = 1): void {
   throw new InputError(name, line, 'the text is wrapped in a Markdown code fence. Remove the ``` lines');
 }
 
-export const duplicateKey = (key: string, firstLine: number): string =>
+export const duplicateKeyMessage = (key: string, firstLine: number): string =>
   `duplicate key ${JSON.stringify(key.slice(0, 60))} (first on line ${firstLine}). Remove one of them`;
 
 /** Returns the problem if `value` is not the number that `literal` spells. */

@@ -4,14 +4,14 @@ import type * as Jsonc from 'jsonc-parser';
 import {
   type Document,
   documentOf,
-  duplicateKey,
+  duplicateKeyMessage,
   MAX_DOCUMENT_DEPTH,
   MAX_DOCUMENT_VALUES,
   type MemberLines,
   numberProblem,
   rejectCodeFence,
-  TOO_DEEP,
-  TOO_MANY_VALUES,
+  TOO_DEEP_MESSAGE,
+  TOO_MANY_VALUES_MESSAGE,
 } from './document.ts';
 import { InputError, normalize } from './text.ts';
 
@@ -48,12 +48,12 @@ export function parseJsonDocument(source: string, name: string, firstLine = 1): 
   const addMember = (member: string, line: number): void => {
     const members = lines.get(openContainers.at(-1)) ?? new Map<string, number>();
     const firstSeenLine = members.get(member);
-    if (firstSeenLine !== undefined) reject(line, duplicateKey(member, firstSeenLine));
+    if (firstSeenLine !== undefined) reject(line, duplicateKeyMessage(member, firstSeenLine));
     lines.set(openContainers.at(-1), members.set(member, firstLine + line));
     key = member;
   };
   const add = (value: unknown, line: number): void => {
-    if (++count > MAX_DOCUMENT_VALUES) reject(line, TOO_MANY_VALUES);
+    if (++count > MAX_DOCUMENT_VALUES) reject(line, TOO_MANY_VALUES_MESSAGE);
     const container = openContainers.at(-1);
     if (Array.isArray(container)) addMember(String(container.length), line);
     // Assignment would treat the key __proto__ as the prototype.
@@ -61,7 +61,7 @@ export function parseJsonDocument(source: string, name: string, firstLine = 1): 
   };
   const beginContainer = (container: object, line: number): void => {
     add(container, line);
-    if (openContainers.push(container) > MAX_DOCUMENT_DEPTH + 1) reject(line, TOO_DEEP);
+    if (openContainers.push(container) > MAX_DOCUMENT_DEPTH + 1) reject(line, TOO_DEEP_MESSAGE);
   };
 
   const { printParseErrorCode, visit } = (jsonc ??= loadJsonc());

@@ -43,7 +43,11 @@ export function encodeJson(value: unknown, name: string, isBigintAllowed?: Bigin
     const steps = keys.slice(1).map((key, index) => pathStep(key, Array.isArray(ancestors[index])));
     return new JsonError(`${name}${steps.join('').slice(0, 200)} ${problem}`);
   };
-  function check(this: Readonly<Record<string, unknown>>, key: string, rawValue: unknown): unknown {
+  function checkingReplacer(
+    this: Readonly<Record<string, unknown>>,
+    key: string,
+    rawValue: unknown,
+  ): unknown {
     const member = withRawBigint(rawValue, isBigintAllowed);
     while (ancestors.length > 0 && ancestors.at(-1) !== this) ancestors.pop();
     keys.length = ancestors.length;
@@ -53,11 +57,11 @@ export function encodeJson(value: unknown, name: string, isBigintAllowed?: Bigin
     if (kind !== undefined) throw reject(`is ${kind}, which JSON cannot represent`);
     if (typeof member !== 'object' || member === null) return member;
     if (ancestors.includes(member)) throw reject('is a circular reference, which JSON cannot represent');
-    if (ancestors.push(member) > MAX_JSON_DEPTH) throw tooDeep(name, MAX_JSON_DEPTH);
+    if (ancestors.push(member) > MAX_JSON_DEPTH) throw tooDeepError(name, MAX_JSON_DEPTH);
     return member;
   }
   try {
-    return JSON.stringify(value, check);
+    return JSON.stringify(value, checkingReplacer);
   } catch (cause) {
     if (cause instanceof JsonError) throw cause;
     throw new JsonError(`${name} cannot be converted to JSON: ${String(cause)}`, { cause });
@@ -85,7 +89,7 @@ function unsupportedKind(value: unknown): string | undefined {
   return tag === 'Object' ? 'an iterable' : `${/^[AEIO]/.test(tag) ? 'an' : 'a'} ${tag}`;
 }
 
-const tooDeep = (name: string, maxDepth: number): JsonError =>
+const tooDeepError = (name: string, maxDepth: number): JsonError =>
   new JsonError(`${name} is nested more than ${maxDepth} levels deep`);
 
 const [QUOTE, BACKSLASH, OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = Buffer.from('"\\[]{}');
@@ -108,7 +112,7 @@ export function checkJsonDepth(json: string | Uint8Array, name: string, maxDepth
       if (index < 0) return;
     } else if (code === CLOSE_ARRAY || code === CLOSE_OBJECT) depth -= 1;
     else if ((code === OPEN_ARRAY || code === OPEN_OBJECT) && ++depth > maxDepth)
-      throw tooDeep(name, maxDepth);
+      throw tooDeepError(name, maxDepth);
   }
 }
 
@@ -119,7 +123,7 @@ export function isRoundedInteger(literal: string): boolean {
 }
 
 /** Text without a match has no number that `JSON.parse` changes, and needs no reviver. */
-const LARGE_NUMBER = /(?:^|[\s:,[])-?(?:\d{16}|[\d.]+[eE]\+?\d{3})/;
+const LARGE_NUMBER_PATTERN = /(?:^|[\s:,[])-?(?:\d{16}|[\d.]+[eE]\+?\d{3})/;
 
 /** `JSON.parse` that passes the digits of an integer that a number would round to `onLargeInteger`, with its key. */
 export function parseJson(
@@ -133,7 +137,7 @@ export function parseJson(
     const literal = context?.source ?? '';
     return isRoundedInteger(literal) ? onLargeInteger(literal.replace(/\.0+$/, ''), key) : value;
   }
-  return LARGE_NUMBER.test(text) ? JSON.parse(text, revive) : JSON.parse(text);
+  return LARGE_NUMBER_PATTERN.test(text) ? JSON.parse(text, revive) : JSON.parse(text);
 }
 
 /** Returns the result of `parse`. Throws a JsonError for invalid UTF-8, invalid JSON and too much nesting. */

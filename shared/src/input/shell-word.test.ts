@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { commandOf } from '../cli/desk-command.ts';
+import { formatDeskCommand } from '../cli/desk-command.ts';
 import { escapeControls } from '../core/format-value.ts';
 import { fitsShellWord, shellWord } from './shell-word.ts';
 
@@ -22,7 +22,8 @@ test('bash parses each shellWord result back to the original value', { skip }, (
 test('a printed Desk command quotes a stream key for the shell, or explains why the key cannot be passed', {
   skip,
 }, () => {
-  const command = (key: string): string => commandOf({ action: 'streams skip', input: { keys: key } });
+  const command = (key: string): string =>
+    formatDeskCommand({ action: 'streams skip', input: { keys: key } });
   assert.deepEqual(pasted(command('-order-7\n')).slice(-2), ['--', '-order-7\n']);
   assert.equal(fitsShellWord('a\0b'), false);
   assert.match(command('a\0b'), /^\(no shell can pass/);

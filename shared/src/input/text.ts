@@ -49,7 +49,7 @@ export function readBytes(path: string | URL, options: FileOptions = {}): Buffer
     const { code = String(error) } = error as NodeJS.ErrnoException;
     throw new InputError(name, undefined, READ_ERRORS[code] ?? `cannot be read (${code})`);
   }
-  if (bytes === undefined) throw tooLarge(name, maxBytes);
+  if (bytes === undefined) throw fileTooLargeError(name, maxBytes);
   return bytes;
 }
 
@@ -67,7 +67,7 @@ function readAtMost(descriptor: number, maxBytes: number): Buffer | undefined {
   return undefined;
 }
 
-function tooLarge(name: string, maxBytes: number): InputError {
+function fileTooLargeError(name: string, maxBytes: number): InputError {
   const limit = maxBytes < 1_048_576 ? `${maxBytes} bytes` : `${Math.floor(maxBytes / 1_048_576)} MiB`;
   return new InputError(name, undefined, `the file is larger than the limit of ${limit}`);
 }
@@ -83,13 +83,14 @@ const SAVE_AS_UTF8 = 'Save the file as UTF-8';
 
 /** Returns valid UTF-8 without a byte order mark. UTF-8 input is not copied. Throws an InputError. */
 export function toUtf8(bytes: Buffer, name: string): Buffer {
-  const start = bytes.toString('hex', 0, 4);
-  if (/^(?:fffe0000|0000feff|..000000|000000..)$/.test(start)) {
+  const firstBytesHex = bytes.toString('hex', 0, 4);
+  if (/^(?:fffe0000|0000feff|..000000|000000..)$/.test(firstBytesHex)) {
     throw new InputError(name, 1, `the file is UTF-32 or binary. ${SAVE_AS_UTF8}`);
   }
   // Without a byte order mark, the zero byte of the first ASCII character shows the byte order.
-  const isBigEndian = /^(?:feff|00)/.test(start);
-  const utf8 = isBigEndian || /^(?:fffe|..00)/.test(start) ? fromUtf16(bytes, isBigEndian, name) : bytes;
+  const isBigEndian = /^(?:feff|00)/.test(firstBytesHex);
+  const utf8 =
+    isBigEndian || /^(?:fffe|..00)/.test(firstBytesHex) ? fromUtf16(bytes, isBigEndian, name) : bytes;
   const invalidAt = isUtf8(utf8) ? utf8.indexOf(0) : firstInvalidByte(utf8);
   if (invalidAt < 0) return utf8.toString('hex', 0, 3) === 'efbbbf' ? utf8.subarray(3) : utf8;
   const byte = `byte 0x${utf8.toString('hex', invalidAt, invalidAt + 1).toUpperCase()}`;

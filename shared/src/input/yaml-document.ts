@@ -5,14 +5,14 @@ import type * as Yaml from 'yaml';
 import {
   type Document,
   documentOf,
-  duplicateKey,
+  duplicateKeyMessage,
   MAX_DOCUMENT_DEPTH,
   MAX_DOCUMENT_VALUES,
   type MemberLines,
   numberProblem,
   rejectCodeFence,
-  TOO_DEEP,
-  TOO_MANY_VALUES,
+  TOO_DEEP_MESSAGE,
+  TOO_MANY_VALUES_MESSAGE,
 } from './document.ts';
 import { JsonSyntaxError, parseJsonDocument } from './json-document.ts';
 import { InputError, normalize } from './text.ts';
@@ -95,7 +95,7 @@ function* tokensOf(text: string, counter: Yaml.LineCounter, source: Source): Gen
       yield token;
     }
     // The stack also holds the document and the current scalar.
-    if (parser.stack.length > MAX_DOCUMENT_DEPTH + 2) source.reject(parser.offset, TOO_DEEP);
+    if (parser.stack.length > MAX_DOCUMENT_DEPTH + 2) source.reject(parser.offset, TOO_DEEP_MESSAGE);
     if (++count > maxTokens) {
       source.reject(parser.offset, `there are more than ${maxTokens} YAML tokens. Use JSON instead`);
     }
@@ -125,7 +125,7 @@ function checkNodes(document: Yaml.Document, { yaml, lineAt, reject }: Source): 
       for (const key of node.items.map((pair) => pair.key).filter(yaml.isScalar)) {
         const [keyOffset = offset] = key.range ?? [];
         const first = firstLines.get(String(key.value));
-        if (first !== undefined) reject(keyOffset, duplicateKey(String(key.value), first));
+        if (first !== undefined) reject(keyOffset, duplicateKeyMessage(String(key.value), first));
         firstLines.set(String(key.value), lineAt(keyOffset));
       }
     },
@@ -146,7 +146,7 @@ function checkExpandedSize(document: Yaml.Document, { yaml, reject }: Source): v
     if (!yaml.isNode(node)) return { values: 1, characters: 0 };
     const [offset = 0] = node.range ?? [];
     // An anchor has no size until its node ends, so an alias without a size is inside its own anchor.
-    if (yaml.isAlias(node)) return sizes.get(anchors.get(node.source)) ?? reject(offset, TOO_DEEP);
+    if (yaml.isAlias(node)) return sizes.get(anchors.get(node.source)) ?? reject(offset, TOO_DEEP_MESSAGE);
     if (node.anchor !== undefined) anchors.set(node.anchor, node);
     const size = { values: 1, characters: yaml.isScalar(node) ? (node.source?.length ?? 0) : 0 };
     for (const item of yaml.isCollection(node) ? node.items : []) {
@@ -154,7 +154,8 @@ function checkExpandedSize(document: Yaml.Document, { yaml, reject }: Source): v
       size.values += values;
       size.characters += characters;
     }
-    if (size.values > MAX_DOCUMENT_VALUES) reject(offset, `${TOO_MANY_VALUES} when aliases are expanded`);
+    if (size.values > MAX_DOCUMENT_VALUES)
+      reject(offset, `${TOO_MANY_VALUES_MESSAGE} when aliases are expanded`);
     if (size.characters > MAX_EXPANDED_CHARACTERS) {
       reject(offset, `there are more than ${MAX_EXPANDED_CHARACTERS} characters when aliases are expanded`);
     }
@@ -188,7 +189,7 @@ function memberLines(contents: unknown, root: unknown, { yaml, lineAt, reject }:
   };
   function walk(node: unknown, value: unknown, offset: number, depth: number): void {
     if (typeof value !== 'object' || value === null) return;
-    if (depth > MAX_DOCUMENT_DEPTH) reject(offset, TOO_DEEP);
+    if (depth > MAX_DOCUMENT_DEPTH) reject(offset, TOO_DEEP_MESSAGE);
     const nodes = new Map(membersOf(node));
     const members = new Map<string, number>();
     if (!lines.has(value)) lines.set(value, members);

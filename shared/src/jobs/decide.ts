@@ -2,7 +2,7 @@
  * The job state machine. Each function is pure and takes a record and the store's time, so a store only has to read,
  * decide and write atomically. A function returns undefined if nothing changes.
  */
-import { type BackoffRange, pauseAfter } from '../async/backoff.ts';
+import { type BackoffRange, exponentialBackoffMs } from '../async/backoff.ts';
 import { hashOf } from '../core/hash.ts';
 import type { ClaimQuery, Ending, HeldJob } from './job-store.ts';
 import {
@@ -58,8 +58,8 @@ export type Change = Readonly<
 
 export type Claim = Readonly<{ owner: string; call: number; leaseMs: number }>;
 
-const NO_ERROR: JobError = { code: '', text: '' };
-export const CRASHED: JobError = {
+const EMPTY_JOB_ERROR: JobError = { code: '', text: '' };
+export const CRASHED_ERROR: JobError = {
   code: 'CRASHED',
   text: 'The lease expired because the worker crashed, stalled or lost its connection.',
 };
@@ -97,14 +97,14 @@ export function settle(record: JobRecord, held: HeldJob, ending: Ending, nowMs: 
 function applyEnding(record: JobRecord, ending: Ending, nowMs: number): Change {
   switch (ending.kind) {
     case 'done':
-      return { kind: 'ended', state: 'done', record, reason: NO_ERROR };
+      return { kind: 'ended', state: 'done', record, reason: EMPTY_JOB_ERROR };
     case 'dead':
       return { kind: 'ended', state: 'dead', record, reason: ending.error };
     case 'cancelled':
-      return { kind: 'ended', state: 'cancelled', record, reason: NO_ERROR };
+      return { kind: 'ended', state: 'cancelled', record, reason: EMPTY_JOB_ERROR };
     case 'released': {
       const attempts = record.attempts - 1;
-      if (record.cancelAsked) return { kind: 'ended', state: 'cancelled', record, reason: NO_ERROR };
+      if (record.cancelAsked) return { kind: 'ended', state: 'cancelled', record, reason: EMPTY_JOB_ERROR };
       return { kind: 'kept', record: { ...record, state: 'ready', attempts } };
     }
     case 'failed': {
@@ -127,11 +127,12 @@ export function rescue(record: JobRecord, nowMs: number): Change | undefined {
   if (record.state !== 'running' || record.leaseUntilMs >= nowMs) return undefined;
   const crashes = record.crashes + 1;
   const crashed = { ...record, crashes, owner: undefined, call: undefined };
-  if (record.cancelAsked) return { kind: 'ended', state: 'cancelled', record: crashed, reason: NO_ERROR };
+  if (record.cancelAsked)
+    return { kind: 'ended', state: 'cancelled', record: crashed, reason: EMPTY_JOB_ERROR };
   if (record.attempts >= record.maxAttempts || crashes >= MAX_CRASHES) {
-    return { kind: 'ended', state: 'dead', record: crashed, reason: CRASHED };
+    return { kind: 'ended', state: 'dead', record: crashed, reason: CRASHED_ERROR };
   }
-  return { kind: 'kept', record: { ...crashed, state: 'ready', error: CRASHED } };
+  return { kind: 'kept', record: { ...crashed, state: 'ready', error: CRASHED_ERROR } };
 }
 
 export const promote = (record: JobRecord, nowMs: number): JobRecord | undefined =>
@@ -141,7 +142,7 @@ export const promote = (record: JobRecord, nowMs: number): JobRecord | undefined
 export const cancel = (record: JobRecord): Change =>
   record.state === 'running'
     ? { kind: 'kept', record: { ...record, cancelAsked: true } }
-    : { kind: 'ended', state: 'cancelled', record, reason: NO_ERROR };
+    : { kind: 'ended', state: 'cancelled', record, reason: EMPTY_JOB_ERROR };
 
 /** Makes a dead job ready again. It keeps its ID and its last token, so later tokens stay higher. */
 export const relaunch = (record: JobRecord, nowMs: number): JobRecord => ({
@@ -222,7 +223,7 @@ export function chooseJobs(records: Iterable<JobRecord>, query: ClaimQuery): rea
   const roles = new Set(query.roles.map(({ role }) => role));
   const ready = [...records].filter(({ state, role }) => state === 'ready' && roles.has(role));
   const byTime = (a: JobRecord, b: JobRecord): number => a.runAtMs - b.runAtMs || a.id - b.id;
-  const levels = [
+  const priorityGroups = [
     ...Map.groupBy(
       ready.filter(({ crashes }) => crashes === 0),
       ({ role, priority }) => `${role} ${priority}`,
@@ -230,7 +231,7 @@ export function chooseJobs(records: Iterable<JobRecord>, query: ClaimQuery): rea
   ].map((level) => level.toSorted(byTime));
   const rank = (record: JobRecord | undefined): number =>
     record === undefined ? Infinity : rankOf(record, query.ageingMs);
-  const regularJobs = levels.toSorted((a, b) => rank(a[0]) - rank(b[0])).flat();
+  const regularJobs = priorityGroups.toSorted((a, b) => rank(a[0]) - rank(b[0])).flat();
   const suspect = query.suspect
     ? ready.filter(({ crashes }) => crashes > 0).toSorted((a, b) => rank(a) - rank(b))[0]
     : undefined;
@@ -245,7 +246,7 @@ export type Backoff = BackoffRange;
 
 /** Exponential backoff with 50% jitter, so that jobs that failed together are not retried together. */
 export const backoffMs = (attempt: number, backoff: Backoff, random: number): number =>
-  Math.round(pauseAfter(attempt, backoff) * (1 - random / 2));
+  Math.round(exponentialBackoffMs(attempt, backoff) * (1 - random / 2));
 
 export const keyHash = (key: string): string => hashOf('job key', key);
 

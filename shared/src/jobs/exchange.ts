@@ -4,21 +4,21 @@
  * If a call fails, its renewals and settlements are sent again. Its claim may have been applied, so the worker asks the
  * store which jobs it took (`adopt`) before it claims more.
  */
-import { elapsedMs, type Moment, momentOf } from '../core/clock.ts';
+import { elapsedMs, type ClockReading, readClocks } from '../core/clock.ts';
 import { faultOf } from '../core/errors.ts';
 import type { ClaimedJob } from './job.ts';
-import type { ClaimQuery, Ending, ExchangeAnswer, JobStore, Settled } from './job-store.ts';
+import type { ClaimQuery, Ending, ExchangeResponse, JobStore, SettlementResult } from './job-store.ts';
 import { measureRun, measureStart } from './job-metrics.ts';
 import { rejectionToEnding } from './outcome.ts';
 import { reportLostLease, reportRejectedResult, reportSettled, reportStolen } from './report.ts';
 import { type Run, type RunEnd, startRun } from './run.ts';
-import { addJitter, type StoreLink } from './store-link.ts';
+import { addJitter, type StoreRequestPacer } from './store-link.ts';
 import type { WorkerSettings } from './worker-options.ts';
 
 /** The rules that a worker follows. Mutation tests replace one at a time to show that it is needed. */
 export type WorkerRules = Readonly<{
   /** When a lease starts: `sent` is when the call was sent, `arrived` when its response was read. */
-  leaseFrom(sent: Moment, arrived: Moment): Moment;
+  leaseFrom(sent: ClockReading, arrived: ClockReading): ClockReading;
   /** Whether a handler may start with this much of its lease left. */
   mayStart(leftMs: number, leaseMs: number): boolean;
   /** Whether a suspect (a job that has crashed before) may be claimed beside those in flight. */
@@ -31,7 +31,7 @@ export type ExchangePorts<Tx> = Readonly<{
   rules: WorkerRules;
   store: Pick<JobStore<Tx>, 'exchange' | 'adopt' | 'begin'>;
   settings: WorkerSettings<Tx>;
-  link: StoreLink;
+  link: StoreRequestPacer;
   owner: string;
   isStopping(): boolean;
   /** Called when something may have become due. */
@@ -54,22 +54,22 @@ const CONTENTION_BACKOFF_MS = 1_000;
 export class JobExchange<Tx> {
   readonly runs = new Set<Run>();
   readonly #ports: ExchangePorts<Tx>;
-  readonly #unsettled = new Set<PendingSettlement>();
+  readonly #pendingSettlements = new Set<PendingSettlement>();
   /** When each claim with an unknown outcome was sent, by call number. */
-  readonly #unknownClaims = new Map<number, Moment>();
+  readonly #unknownClaims = new Map<number, ClockReading>();
   /** Its handler may ignore an abort, and crash the process after its run has ended. */
   #lastSuspect: Run | undefined;
-  #calls = 0;
+  #callCount = 0;
   /** -Infinity: a claim was requested after the last claim was sent. */
-  #claimAtMs = -Infinity;
-  #wasAdoptionLast = false;
+  #nextClaimAtMs = -Infinity;
+  #wasLastCallAdoption = false;
 
   constructor(ports: ExchangePorts<Tx>) {
     this.#ports = ports;
   }
 
   holdsJobs(): boolean {
-    return this.runs.size > 0 || this.#unsettled.size > 0;
+    return this.runs.size > 0 || this.#pendingSettlements.size > 0;
   }
 
   hasUnknownClaims(): boolean {
@@ -77,16 +77,16 @@ export class JobExchange<Tx> {
   }
 
   requestClaim(): void {
-    this.#claimAtMs = -Infinity;
+    this.#nextClaimAtMs = -Infinity;
     this.#ports.wakeLoop();
   }
 
   /** When `sendDue` next has something to send. */
   dueAtMs(): number {
     if (this.hasUnknownClaims()) return -Infinity;
-    let atMs = this.#mayClaim() ? this.#claimAtMs : Infinity;
+    let atMs = this.#mayClaim() ? this.#nextClaimAtMs : Infinity;
     for (const run of this.runs) atMs = Math.min(atMs, run.renewAtMs());
-    for (const { dueMs } of this.#unsettled) atMs = Math.min(atMs, dueMs);
+    for (const { dueMs } of this.#pendingSettlements) atMs = Math.min(atMs, dueMs);
     return atMs;
   }
 
@@ -95,9 +95,9 @@ export class JobExchange<Tx> {
     const batch = this.#collectBatch();
     const isEmpty = batch.renewing.length === 0 && batch.settling.length === 0 && batch.claim === undefined;
     const [unknownClaim] = this.#unknownClaims;
-    const adopts = unknownClaim !== undefined && (isEmpty || !this.#wasAdoptionLast);
-    this.#wasAdoptionLast = adopts;
-    if (adopts) this.#sendAdoption(...unknownClaim);
+    const shouldAdopt = unknownClaim !== undefined && (isEmpty || !this.#wasLastCallAdoption);
+    this.#wasLastCallAdoption = shouldAdopt;
+    if (shouldAdopt) this.#sendAdoption(...unknownClaim);
     else this.#sendBatch(batch);
   }
 
@@ -105,8 +105,8 @@ export class JobExchange<Tx> {
     const nowMs = this.#ports.settings.clock.monotonic();
     return {
       renewing: [...this.runs].filter((run) => run.renewAtMs() <= nowMs),
-      settling: [...this.#unsettled].filter(({ dueMs }) => dueMs <= nowMs).slice(0, MAX_SETTLEMENTS),
-      claim: this.#mayClaim() && nowMs >= this.#claimAtMs ? this.#buildClaim() : undefined,
+      settling: [...this.#pendingSettlements].filter(({ dueMs }) => dueMs <= nowMs).slice(0, MAX_SETTLEMENTS),
+      claim: this.#mayClaim() && nowMs >= this.#nextClaimAtMs ? this.#buildClaim() : undefined,
     };
   }
 
@@ -138,7 +138,7 @@ export class JobExchange<Tx> {
     };
   }
 
-  #sendAdoption(call: number, claimSent: Moment): void {
+  #sendAdoption(call: number, claimSent: ClockReading): void {
     const { link, store, owner } = this.#ports;
     void link.send({
       call: () => store.adopt(owner, call),
@@ -153,9 +153,9 @@ export class JobExchange<Tx> {
   #sendBatch(batch: Batch): void {
     const { link, store, owner, rules, settings } = this.#ports;
     const { renewing, settling, claim } = batch;
-    this.#calls += 1;
-    const call = this.#calls;
-    if (claim !== undefined) this.#claimAtMs = settings.clock.monotonic();
+    this.#callCount += 1;
+    const call = this.#callCount;
+    if (claim !== undefined) this.#nextClaimAtMs = settings.clock.monotonic();
     void link.send({
       call: () =>
         store.exchange(owner, call, {
@@ -164,14 +164,18 @@ export class JobExchange<Tx> {
           ...(claim !== undefined && { claim }),
         }),
       onResponse: (response, sent) =>
-        this.#applyResponse(batch, response, rules.leaseFrom(sent, momentOf(settings.clock))),
+        this.#applyResponse(batch, response, rules.leaseFrom(sent, readClocks(settings.clock))),
       onFailure: (sent) => {
         if (claim !== undefined && rules.adopts) this.#unknownClaims.set(call, sent);
       },
     });
   }
 
-  #applyResponse({ renewing, settling, claim }: Batch, response: ExchangeAnswer, leaseStart: Moment): void {
+  #applyResponse(
+    { renewing, settling, claim }: Batch,
+    response: ExchangeResponse,
+    leaseStart: ClockReading,
+  ): void {
     const { clock, pollMs, random } = this.#ports.settings;
     for (const [index, run] of renewing.entries()) {
       const renewal = response.renewed[index];
@@ -182,18 +186,18 @@ export class JobExchange<Tx> {
     for (const [index, pending] of settling.entries()) {
       const result = response.settled[index];
       // The settlements of an overdue call are repeated, and only the first response is reported.
-      if (this.#unsettled.delete(pending) && result !== undefined)
+      if (this.#pendingSettlements.delete(pending) && result !== undefined)
         this.#handleSettled(pending.job, pending.ending, result);
     }
     const isQueueEmpty = claim !== undefined && response.claimed.length < claim.limit;
     // A claim that was requested while this call was open stays due: the call may have missed its job.
-    if (isQueueEmpty && this.#claimAtMs !== -Infinity)
-      this.#claimAtMs = clock.monotonic() + addJitter(pollMs, random());
+    if (isQueueEmpty && this.#nextClaimAtMs !== -Infinity)
+      this.#nextClaimAtMs = clock.monotonic() + addJitter(pollMs, random());
     if (settling.some(({ job }) => this.#hasLimits(job))) this.requestClaim();
     this.#startOrRelease(response.claimed, leaseStart);
   }
 
-  #startOrRelease(jobs: readonly ClaimedJob[], leaseStart: Moment): void {
+  #startOrRelease(jobs: readonly ClaimedJob[], leaseStart: ClockReading): void {
     const { rules, store, settings } = this.#ports;
     const { clock, log, random } = settings;
     // If the claim was overdue, a later claim may have taken the free slots or a suspect.
@@ -244,7 +248,7 @@ export class JobExchange<Tx> {
     }
   }
 
-  #handleSettled(job: ClaimedJob, ending: Ending, result: Settled): void {
+  #handleSettled(job: ClaimedJob, ending: Ending, result: SettlementResult): void {
     const { clock, log, roles, random } = this.#ports.settings;
     switch (result.kind) {
       case 'settled':
@@ -265,7 +269,7 @@ export class JobExchange<Tx> {
   }
 
   #queueSettlement(job: ClaimedJob, ending: Ending, dueMs = -Infinity): void {
-    this.#unsettled.add({ job, ending, dueMs });
+    this.#pendingSettlements.add({ job, ending, dueMs });
     this.#ports.wakeLoop();
   }
 

@@ -34,7 +34,7 @@ export type Vitals = Readonly<{
 }>;
 
 /** A job counts towards `Vitals.failing` from this many consecutive uncounted failures. */
-export const FAILING_THRESHOLD = 5;
+export const CONSECUTIVE_FAILURE_THRESHOLD = 5;
 
 export const SAMPLE_INTERVAL_MS = 60_000;
 export const SAMPLE_RETENTION_MS = 86_400_000;
@@ -108,8 +108,8 @@ export function thresholdsOf(options: HealthOptions): Thresholds {
 export function evaluateHealth(vitals: Vitals, thresholds: Thresholds): Health {
   const problems: HealthProblem[] = [];
   const { meanBacklog, coveredMs, pickUpP95Ms, longestWaitMs, snapshot, failing = 0 } = vitals;
-  const isCovered = coveredMs >= thresholds.backlogForMs / 2;
-  if (meanBacklog !== undefined && isCovered && meanBacklog > thresholds.backlog) {
+  const hasEnoughSamples = coveredMs >= thresholds.backlogForMs / 2;
+  if (meanBacklog !== undefined && hasEnoughSamples && meanBacklog > thresholds.backlog) {
     const text = `On average, ${Math.round(meanBacklog)} jobs were waiting for a worker. The threshold is ${thresholds.backlog}.`;
     problems.push({ code: 'BACKLOG', text });
   }
@@ -128,7 +128,7 @@ export function evaluateHealth(vitals: Vitals, thresholds: Thresholds): Health {
     problems.push({ code: 'OLD_SNAPSHOT', text });
   }
   if (failing > 0) {
-    const text = `${failing} ${failing === 1 ? 'job has' : 'jobs have'} failed at least ${FAILING_THRESHOLD} times in a row without using an attempt. Run "jobs list" to see the errors.`;
+    const text = `${failing} ${failing === 1 ? 'job has' : 'jobs have'} failed at least ${CONSECUTIVE_FAILURE_THRESHOLD} times in a row without using an attempt. Run "jobs list" to see the errors.`;
     problems.push({ code: 'FAILING', text });
   }
   return { ok: problems.length === 0, problems, vitals };

@@ -59,19 +59,19 @@ export type Exchange = Readonly<{
 }>;
 
 /** `renewed` and `settled` are in the order of the request. */
-export type ExchangeAnswer = Readonly<{
-  renewed: readonly Renewed[];
-  settled: readonly Settled[];
+export type ExchangeResponse = Readonly<{
+  renewed: readonly RenewalResult[];
+  settled: readonly SettlementResult[];
   claimed: readonly ClaimedJob[];
 }>;
 
-export type Renewed = Readonly<
+export type RenewalResult = Readonly<
   | { kind: 'renewed'; cancelAsked: boolean }
   /** The run has lost the job, which has a different token or is no longer running. */
   | { kind: 'lost' }
 >;
 
-export type Settled = Readonly<
+export type SettlementResult = Readonly<
   | { kind: 'settled'; state: JobState }
   /** This run was already settled, for example by a call whose response was lost. `state` is the result. */
   | { kind: 'already'; state: JobState }
@@ -95,7 +95,7 @@ export type JobTransaction<Tx> = Readonly<{
    * results `stolen` and `refused` mean that everything was rolled back. `refused` carries the error, such as
    * `KEY_CONFLICT` or an outbox error. If it rejects with `STORE_UNAVAILABLE`, the commit may have been applied.
    */
-  commit(completion: Completion): Promise<Settled>;
+  commit(completion: Completion): Promise<SettlementResult>;
   /** Never rejects. Does nothing after `commit`. */
   rollback(): Promise<void>;
 }>;
@@ -195,7 +195,7 @@ export type JobStore<Tx> = JobWriter<Tx> &
      * stored on claimed jobs. A claim counts an attempt and must be durable when this resolves. A call never claims a
      * job that it settles.
      */
-    exchange(owner: string, call: number, request: Exchange): Promise<ExchangeAnswer>;
+    exchange(owner: string, call: number, request: Exchange): Promise<ExchangeResponse>;
     /**
      * Returns the jobs that an earlier call with an unknown outcome has claimed. If that call is applied later, its
      * leases expire.

@@ -6,7 +6,7 @@
  * `maxAttempts`, and `crashes` counts runs whose lease expired. A job that has crashed is a **suspect**. The fencing
  * **token** increases with every claim.
  */
-import { type Duration, DURATION_FORM, parseDuration } from '../core/duration.ts';
+import { type Duration, EXPECTED_DURATION_FORMAT, parseDuration } from '../core/duration.ts';
 import { PermanentError, textOf } from '../core/errors.ts';
 import { encodeLeniently } from '../core/lenient-json.ts';
 import { byteLength, type OutgoingMessage } from '../core/message.ts';
@@ -120,7 +120,7 @@ export const JOB_LIMITS = {
 } as const;
 
 export const DEFAULT_PRIORITY: Priority = 5;
-export const DEFAULT_ATTEMPTS = 3;
+export const DEFAULT_MAX_ATTEMPTS = 3;
 /** A job is dead after this many crashes, even if it has attempts left. */
 export const MAX_CRASHES = 3;
 
@@ -159,7 +159,7 @@ function checkJob(path: string, job: NewJob, traceparent: string | undefined): C
   if (typeof input !== 'object' || input === null)
     throw invalidJobError(path, input, 'an object with role, kind and payload');
   const { role, kind, payload, key, limitKey, priority = DEFAULT_PRIORITY, after, at } = job;
-  const { maxAttempts = DEFAULT_ATTEMPTS } = job;
+  const { maxAttempts = DEFAULT_MAX_ATTEMPTS } = job;
   for (const name of Object.keys(job)) {
     if (!JOB_FIELDS.has(name))
       throw new PermanentError(
@@ -185,7 +185,7 @@ function checkJob(path: string, job: NewJob, traceparent: string | undefined): C
     throw invalidJobError(`${path}.at`, at, 'no value, because "after" is set');
   const atMs = at === undefined ? undefined : checkTime(`${path}.at`, at);
   const delayMs = after === undefined ? 0 : parseDuration(after);
-  if (delayMs === undefined) throw invalidJobError(`${path}.after`, after, DURATION_FORM);
+  if (delayMs === undefined) throw invalidJobError(`${path}.after`, after, EXPECTED_DURATION_FORMAT);
   return { role, kind, payload, key, limitKey, priority, delayMs, atMs, maxAttempts, traceparent };
 }
 
@@ -248,8 +248,8 @@ function checkPayload(path: string, payload: unknown): void {
 }
 
 function checkTime(path: string, at: unknown): number {
-  const isTime = at instanceof Date && at.getTime() >= 0 && at.getTime() < MAX_TIME_MS;
-  if (!isTime) throw invalidJobError(path, at, 'a Date from 1970 to 9999');
+  const isValidDate = at instanceof Date && at.getTime() >= 0 && at.getTime() < MAX_TIME_MS;
+  if (!isValidDate) throw invalidJobError(path, at, 'a Date from 1970 to 9999');
   return at.getTime();
 }
 

@@ -89,7 +89,7 @@ const MAX_PAGE_SIZE = 1_000;
 export function jobs<Tx>(store: JobStore<Tx>, options: JobsOptions = {}): JobQueue<Tx> {
   port(
     ['write', 'submit', 'wake', 'cancel', 'dead', 'relaunch', 'discard', 'look', 'vitals', 'tidy'],
-    EXPECTED_STORE,
+    EXPECTED_STORE_DESCRIPTION,
   )('store', store);
   checkOptions<JobsOptions>(options, {
     clock: aClock,
@@ -139,15 +139,15 @@ export function jobs<Tx>(store: JobStore<Tx>, options: JobsOptions = {}): JobQue
     counts,
     look: counts,
     async health(thresholds = {}) {
-      const checked = thresholdsOf(thresholds);
-      return evaluateHealth(await store.vitals(checked.backlogForMs), checked);
+      const resolvedThresholds = thresholdsOf(thresholds);
+      return evaluateHealth(await store.vitals(resolvedThresholds.backlogForMs), resolvedThresholds);
     },
     deleteExpired,
     tidy: deleteExpired,
   };
 }
 
-const EXPECTED_STORE = 'a job store, for example postgresJobs(pool)';
+const EXPECTED_STORE_DESCRIPTION = 'a job store, for example postgresJobs(pool)';
 
 function checkId(id: unknown): string {
   if (typeof id === 'string' && isJobId(id)) return id;

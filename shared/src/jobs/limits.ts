@@ -49,10 +49,10 @@ export type RoleLimits = Readonly<{
 }>;
 
 /** The longest period that a rate limit can have. */
-export const MAX_PERIOD_MS = 86_400_000;
+export const MAX_RATE_PERIOD_MS = 86_400_000;
 
 const MAX_LIMIT = 100_000;
-const rate = objectOf<Rate>({
+const checkRate = objectOf<Rate>({
   most: required(integer(1, MAX_LIMIT)),
   per: required(durationFrom('1s', '24h')),
 });
@@ -64,8 +64,8 @@ export const checkRoleLimits: Check = (path, value) => {
     {
       running: integer(1, MAX_LIMIT),
       runningPerKey: integer(1, MAX_LIMIT),
-      starts: rate,
-      startsPerKey: rate,
+      starts: checkRate,
+      startsPerKey: checkRate,
     },
     path,
   );
@@ -75,12 +75,12 @@ export const checkRoleLimits: Check = (path, value) => {
 
 /** Converts validated limits to milliseconds. */
 export function toClaimLimits({ running, runningPerKey, starts, startsPerKey }: RoleLimits): ClaimLimits {
-  const inMs = ({ most, per }: Rate) => ({ most, perMs: toMilliseconds(per) });
+  const toRateInMs = ({ most, per }: Rate) => ({ most, perMs: toMilliseconds(per) });
   return {
     ...(running !== undefined && { running }),
     ...(runningPerKey !== undefined && { runningPerKey }),
-    ...(starts !== undefined && { starts: inMs(starts) }),
-    ...(startsPerKey !== undefined && { startsPerKey: inMs(startsPerKey) }),
+    ...(starts !== undefined && { starts: toRateInMs(starts) }),
+    ...(startsPerKey !== undefined && { startsPerKey: toRateInMs(startsPerKey) }),
   };
 }
 
@@ -115,11 +115,11 @@ export function chooseWithinLimits(
   );
   const rank = (record: JobRecord | undefined): number =>
     record === undefined ? Infinity : rankOf(record, ageingMs);
-  const levels = Map.groupBy(
+  const priorityGroups = Map.groupBy(
     ready.filter(({ crashes }) => crashes === 0),
     ({ role, priority, limitKey }) => JSON.stringify([role, priority, limitKey]),
   );
-  const regularJobs = [...levels.values()]
+  const regularJobs = [...priorityGroups.values()]
     .map((level) =>
       level.toSorted(
         (record, otherRecord) => record.runAtMs - otherRecord.runAtMs || record.id - otherRecord.id,
@@ -160,9 +160,9 @@ export function remainingCapacity(
   role: string,
   key: string | undefined,
 ): number {
-  const isRole = key === undefined;
-  const running = isRole ? limits.running : limits.runningPerKey;
-  const starts = isRole ? limits.starts : limits.startsPerKey;
+  const isRoleWide = key === undefined;
+  const running = isRoleWide ? limits.running : limits.runningPerKey;
+  const starts = isRoleWide ? limits.starts : limits.startsPerKey;
   return Math.min(
     running === undefined ? Infinity : running - usage.running(role, key),
     starts === undefined ? Infinity : starts.most - usage.started(starts.perMs, role, key),

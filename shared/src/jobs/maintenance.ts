@@ -14,7 +14,7 @@ import type { OutageTracker } from './outage.ts';
 import { RECURRENCE_RULES } from './recurrence.ts';
 import { recurringJobs } from './recurring.ts';
 import { reportCrashed } from './report.ts';
-import { callStore, MIN_CALL_LIMIT_MS } from './store-calls.ts';
+import { callStore, MIN_CALL_TIMEOUT_MS } from './store-calls.ts';
 import { addJitter } from './store-link.ts';
 import type { WorkerSettings } from './worker-options.ts';
 
@@ -33,7 +33,7 @@ export type MaintenancePorts = Readonly<{
 const CLEANUP_INTERVAL_MS = 60_000;
 const RESCUE_BATCH_SIZE = 500;
 /** A store limits the records that one call deletes, so a call that deletes this many may have left more. */
-const LARGE_CLEANUP = 1_000;
+const REPEAT_CLEANUP_THRESHOLD = 1_000;
 
 /** Resolves after `stop` is aborted and the open passes have ended. Never rejects. */
 export async function runMaintenance<Tx>(
@@ -43,7 +43,7 @@ export async function runMaintenance<Tx>(
 ): Promise<void> {
   const { clock, log, random, pollMs } = settings;
   const { stop, outages } = ports;
-  const withTimeout = <Value>(call: () => Promise<Value>, limitMs = MIN_CALL_LIMIT_MS): Promise<Value> =>
+  const withTimeout = <Value>(call: () => Promise<Value>, limitMs = MIN_CALL_TIMEOUT_MS): Promise<Value> =>
     callStore(clock, limitMs, call);
   const recurring = recurringJobs(
     RECURRENCE_RULES,
@@ -59,23 +59,23 @@ export async function runMaintenance<Tx>(
 
   const rescueBatch = async (): Promise<boolean> => {
     const sentMs = clock.monotonic();
-    let reported = 0;
+    let reportedDeadCount = 0;
     try {
-      const changed = await withTimeout(() =>
+      const rescueCounts = await withTimeout(() =>
         store.rescue(RESCUE_BATCH_SIZE, {
           judgeLeases: outages.mayJudgeLeases(),
           onDead(job) {
-            reported += 1;
+            reportedDeadCount += 1;
             reportCrashed(log, job);
           },
         }),
       );
       outages.recordResponse();
       // A custom store may only count its dead jobs.
-      for (; reported < changed.dead; reported += 1) reportCrashed(log);
-      measureRescued(changed);
-      if (changed.promoted + changed.rescued > 0) ports.onJobsReady();
-      return changed.more;
+      for (; reportedDeadCount < rescueCounts.dead; reportedDeadCount += 1) reportCrashed(log);
+      measureRescued(rescueCounts);
+      if (rescueCounts.promoted + rescueCounts.rescued > 0) ports.onJobsReady();
+      return rescueCounts.more;
     } catch (error) {
       outages.recordFailure(sentMs);
       throw error;
@@ -90,7 +90,7 @@ export async function runMaintenance<Tx>(
     if (clock.monotonic() < nextCleanupMs) return;
     nextCleanupMs = clock.monotonic() + CLEANUP_INTERVAL_MS;
     const { keys, logged } = await withTimeout(() => store.tidy(), CLEANUP_INTERVAL_MS);
-    if (keys + logged >= LARGE_CLEANUP) nextCleanupMs = clock.monotonic();
+    if (keys + logged >= REPEAT_CLEANUP_THRESHOLD) nextCleanupMs = clock.monotonic();
     await withTimeout(() => measureVitals(store));
   };
 

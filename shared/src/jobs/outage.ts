@@ -6,22 +6,22 @@
  */
 import type { Clock } from '../core/clock.ts';
 
-const GRACE_FACTOR = 3;
+const GRACE_TO_OUTAGE_RATIO = 3;
 const MAX_GRACE_MS = 30_000;
 /** Other workers may have shorter leases than this one, so an outage of this length always gets a grace period. */
-const MAX_HARMLESS_MS = 5_000;
+const MAX_IGNORED_OUTAGE_MS = 5_000;
 
 /** All times are on the monotonic clock. */
 export class OutageTracker {
   readonly #clock: Clock;
-  readonly #harmlessMs: number;
+  readonly #ignoredOutageMs: number;
   #respondedAtMs = -Infinity;
   #downSinceMs: number | undefined;
   #graceUntilMs = -Infinity;
 
   constructor(clock: Clock, shortestLeaseMs: number) {
     this.#clock = clock;
-    this.#harmlessMs = Math.min(shortestLeaseMs / 3, MAX_HARMLESS_MS);
+    this.#ignoredOutageMs = Math.min(shortestLeaseMs / 3, MAX_IGNORED_OUTAGE_MS);
   }
 
   recordFailure(sentMs: number): void {
@@ -31,8 +31,8 @@ export class OutageTracker {
   recordResponse(): void {
     const nowMs = this.#clock.monotonic();
     const outageMs = nowMs - (this.#downSinceMs ?? nowMs);
-    if (outageMs >= this.#harmlessMs) {
-      const graceMs = Math.min(outageMs * GRACE_FACTOR, MAX_GRACE_MS);
+    if (outageMs >= this.#ignoredOutageMs) {
+      const graceMs = Math.min(outageMs * GRACE_TO_OUTAGE_RATIO, MAX_GRACE_MS);
       this.#graceUntilMs = Math.max(this.#graceUntilMs, nowMs + graceMs);
     }
     this.#downSinceMs = undefined;

@@ -56,8 +56,8 @@ export type JobHandler<Tx = unknown> = (job: Job, context: JobContext<Tx>) => Pr
 export function complete(
   effects: Readonly<{ publish?: readonly OutgoingMessage[]; enqueue?: readonly NewJob[] }>,
 ): JobOutcome {
-  const list = listOf(isObject);
-  checkOptions<typeof effects>(effects, { publish: list, enqueue: list });
+  const checkObjectList = listOf(isObject);
+  checkOptions<typeof effects>(effects, { publish: checkObjectList, enqueue: checkObjectList });
   return { kind: 'ack', reason: 'handled', ...effects };
 }
 

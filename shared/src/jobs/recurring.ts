@@ -7,7 +7,7 @@
  *
  * A worker's own clock only decides when it next asks the store.
  */
-import { type BackoffRange, pauseAfter } from '../async/backoff.ts';
+import { type BackoffRange, exponentialBackoffMs } from '../async/backoff.ts';
 import type { Clock } from '../core/clock.ts';
 import { codeOf, textOf } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
@@ -88,7 +88,7 @@ export function recurringJobs<Tx>(
         throw error;
       });
     let waitMs = MAX_CHECK_INTERVAL_MS;
-    let isFailed = false;
+    let hasFailed = false;
     for (const [index, entry] of recurrences.entries()) {
       try {
         const { nowMs, madeMs } = combinedProgress ?? (await store.recurrences([entry.id]));
@@ -103,12 +103,14 @@ export function recurringJobs<Tx>(
       } catch (error) {
         // The remaining recurrences would only wait for the same unavailable store.
         if (codeOf(error) === 'STORE_UNAVAILABLE') throw error;
-        isFailed = true;
+        hasFailed = true;
         reportFailure(entry.id.name, error);
       }
     }
-    failures = isFailed ? failures + 1 : 0;
-    const retryAtMs = isFailed ? clock.monotonic() + pauseAfter(failures, RETRY_BACKOFF) : Infinity;
+    failures = hasFailed ? failures + 1 : 0;
+    const retryAtMs = hasFailed
+      ? clock.monotonic() + exponentialBackoffMs(failures, RETRY_BACKOFF)
+      : Infinity;
     nextCheckMs = Math.min(sentMs + waitMs, retryAtMs);
   };
 
@@ -120,7 +122,7 @@ export function recurringJobs<Tx>(
         await checkRecurrences(roles);
       } catch (error) {
         failures += 1;
-        nextCheckMs = clock.monotonic() + pauseAfter(failures, RETRY_BACKOFF);
+        nextCheckMs = clock.monotonic() + exponentialBackoffMs(failures, RETRY_BACKOFF);
         reportFailure(recurrences.map(({ id }) => id.name).join(' '), error);
       }
       return roles;

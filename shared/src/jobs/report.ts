@@ -1,9 +1,9 @@
 /** The log lines that a worker writes about its jobs. */
 import { codeOf, textOf } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
-import { CRASHED } from './decide.ts';
+import { CRASHED_ERROR } from './decide.ts';
 import type { ClaimedJob, Job } from './job.ts';
-import type { Ending, Settled } from './job-store.ts';
+import type { Ending, SettlementResult } from './job-store.ts';
 import { measureEnd } from './job-metrics.ts';
 
 type LoggedJob = Pick<Job, 'id' | 'role' | 'kind' | 'attempt'>;
@@ -31,7 +31,7 @@ export function reportSettled(
   log: Log,
   job: ClaimedJob,
   ending: Ending,
-  result: Extract<Settled, { kind: 'settled' | 'already' }>,
+  result: Extract<SettlementResult, { kind: 'settled' | 'already' }>,
 ): void {
   const fields = { ...fieldsOf(job), state: result.state };
   measureEnd(job, result.state, 'error' in ending ? ending.error.code : undefined);
@@ -49,7 +49,7 @@ export function reportSettled(
 
 /** This worker found an expired lease, and the job has reached its attempt or crash limit. */
 export function reportCrashed(log: Log, job?: LoggedJob): void {
-  const reason = { code: CRASHED.code, error: CRASHED.text };
+  const reason = { code: CRASHED_ERROR.code, error: CRASHED_ERROR.text };
   log.error('A job is dead and will not be retried automatically.', {
     event: 'job_dead',
     ...(job && fieldsOf(job)),

@@ -6,7 +6,7 @@
  * dropped and the job may run again. A handler that ignores the abort no longer occupies a slot, and its fencing token
  * is stale.
  */
-import { type Clock, elapsedMs, type Moment, sleep } from '../core/clock.ts';
+import { type Clock, elapsedMs, type ClockReading, sleep } from '../core/clock.ts';
 import { deadlineSignal } from '../async/deadline-signal.ts';
 import {
   codeOf,
@@ -21,7 +21,7 @@ import { type Log, withFields } from '../core/log.ts';
 import { withTraceContext } from '../telemetry/trace-context.ts';
 import type { Backoff } from './decide.ts';
 import type { ClaimedJob, Completion } from './job.ts';
-import type { Ending, HeldJob, JobStore, JobTransaction, Settled } from './job-store.ts';
+import type { Ending, HeldJob, JobStore, JobTransaction, SettlementResult } from './job-store.ts';
 import { traceRun } from './job-metrics.ts';
 import {
   outcomeToEnding,
@@ -33,7 +33,7 @@ import {
   outcomeOfRun,
   retryDelayMs,
 } from './outcome.ts';
-import { callLimitMs, callStore } from './store-calls.ts';
+import { callTimeoutForLease, callStore } from './store-calls.ts';
 
 export type RunSettings<Tx> = Readonly<{
   leaseMs: number;
@@ -55,7 +55,7 @@ export type RunEnd = Readonly<
   /** The worker still has to send this ending to the store. */
   | { kind: 'settle'; ending: Ending }
   /** The store has already responded. `next` is the completion's follow-up jobs. */
-  | { kind: 'settled'; answer: Settled; next: Completion['enqueue'] }
+  | { kind: 'settled'; answer: SettlementResult; next: Completion['enqueue'] }
   /** The lease is lost. */
   | { kind: 'dropped' }
 >;
@@ -69,7 +69,7 @@ export type Run = Readonly<{
   /** When the claim or the last confirmed renewal was sent, on the monotonic clock. */
   confirmedMs(): number;
   /** Records that the renewal sent at this moment was confirmed. */
-  renewed(leaseStart: Moment): void;
+  renewed(leaseStart: ClockReading): void;
   /** Aborts the run because the lease was lost, the job was canceled or the worker is stopping. */
   abort(reason: AbortReason): void;
   /**
@@ -96,7 +96,7 @@ const ABORT_MESSAGES: Readonly<Record<AbortReason, string>> = {
   RUN_TOO_LONG: "The job ran longer than its role's runTimeout.",
 };
 
-const reasonFor = (abort: AbortReason): TransientError =>
+const abortErrorFor = (abort: AbortReason): TransientError =>
   abort === 'LEASE_LOST'
     ? leaseLost(ABORT_MESSAGES[abort])
     : new TransientError(abort, ABORT_MESSAGES[abort]);
@@ -104,7 +104,7 @@ const reasonFor = (abort: AbortReason): TransientError =>
 export function startRun<Tx>(
   ports: RunPorts<Tx>,
   job: ClaimedJob,
-  claimSent: Moment,
+  claimSent: ClockReading,
   settings: RunSettings<Tx>,
 ): Run {
   const { clock, random } = ports;
@@ -118,45 +118,45 @@ export function startRun<Tx>(
   let openTransaction: Promise<JobTransaction<Tx>> | undefined;
 
   const isExpired = (): boolean => elapsedMs(clock, leaseStart) >= leaseMs;
-  const guard = deadlineSignal(
+  const leaseDeadline = deadlineSignal(
     clock,
     undefined,
     leaseStart.monotonicMs + leaseMs,
-    () => reasonFor('LEASE_LOST'),
+    () => abortErrorFor('LEASE_LOST'),
     isExpired,
   );
   // An AbortSignal is the most expensive part of a run and most handlers never use it, so the guard creates it lazily.
   const aborted = Promise.withResolvers<'aborted'>();
   const abort = (reason: AbortReason): void => {
-    guard.abort(reasonFor(reason));
+    leaseDeadline.abort(abortErrorFor(reason));
     aborted.resolve('aborted');
   };
-  let cancelLease = (): void => {};
+  let cancelLeaseTimer = (): void => {};
   const watchLease = (): void => {
-    cancelLease = clock.after(Math.max(1, leaseStart.monotonicMs + leaseMs - clock.monotonic()), () => {
+    cancelLeaseTimer = clock.after(Math.max(1, leaseStart.monotonicMs + leaseMs - clock.monotonic()), () => {
       // A renewal may have moved the end since.
-      if (guard.isAborted()) aborted.resolve('aborted');
+      if (leaseDeadline.isAborted()) aborted.resolve('aborted');
       else watchLease();
     });
   };
   watchLease();
-  const cancelMaxRun = clock.after(settings.maxRunMs, () => abort('RUN_TOO_LONG'));
+  const cancelRunTimeout = clock.after(settings.maxRunMs, () => abort('RUN_TOO_LONG'));
 
   const begin = (): Promise<JobTransaction<Tx>> => beginWithTimeout(ports, held, settings);
 
   const contextWith = (log: Log): JobContext<Tx> => ({
     get signal() {
-      return guard.signal;
+      return leaseDeadline.signal;
     },
     get fencingToken() {
-      if (isExpired()) throw reasonFor('LEASE_LOST');
+      if (isExpired()) throw abortErrorFor('LEASE_LOST');
       return job.token;
     },
     log,
     now: () => clock.now(),
     isLastTry: job.attempt >= job.maxAttempts,
     async transaction() {
-      guard.signal.throwIfAborted();
+      leaseDeadline.signal.throwIfAborted();
       // The run would neither commit nor roll back a transaction that begins now.
       if (hasHandlerReturned)
         throw new PermanentError(
@@ -187,24 +187,28 @@ export function startRun<Tx>(
       }
       try {
         // Leases are not renewed during a commit. Giving up before the lease ends leaves time to settle the job.
-        const answer = await callStore(clock, callLimitMs(leaseMs - elapsedMs(clock, leaseStart)), async () =>
-          (await (openTransaction ?? begin())).commit(completion),
+        const answer = await callStore(
+          clock,
+          callTimeoutForLease(leaseMs - elapsedMs(clock, leaseStart)),
+          async () => (await (openTransaction ?? begin())).commit(completion),
         );
         if (answer.kind !== 'refused') return { kind: 'settled', answer, next: completion.enqueue };
         return { kind: 'settle', ending: rejectionToEnding(answer.error, job, backoff, random()) };
       } catch (error) {
-        const isUnknown = error instanceof TransientError && error.code === 'STORE_UNAVAILABLE';
+        const isOutcomeUnknown = error instanceof TransientError && error.code === 'STORE_UNAVAILABLE';
         jobLog.warn("The store did not confirm a job's completion.", {
           event: 'job_commit_unknown',
           code: codeOf(error),
           error: textOf(error),
         });
         const hasTimeLeft = elapsedMs(clock, leaseStart) + COMMIT_BACKOFF_MS < (leaseMs * 2) / 3;
-        if (openTransaction !== undefined || !isUnknown || !hasTimeLeft) {
+        if (openTransaction !== undefined || !isOutcomeUnknown || !hasTimeLeft) {
           // If the commit was applied after all, the store responds to this settlement with `already`.
           await rollback();
           const delayMs = retryDelayMs(job, backoff, random());
-          const cause = isUnknown ? storeUnavailable('The outcome of the commit is unknown.', error) : error;
+          const cause = isOutcomeUnknown
+            ? storeUnavailable('The outcome of the commit is unknown.', error)
+            : error;
           return {
             kind: 'settle',
             ending: { kind: 'failed', error: jobError(cause), delayMs, counts: false },
@@ -226,7 +230,7 @@ export function startRun<Tx>(
   };
 
   const afterAbort = async (handlerResult: Promise<JobOutcome>): Promise<RunEnd> => {
-    const reason = codeOf(guard.signal.reason) as AbortReason;
+    const reason = codeOf(leaseDeadline.signal.reason) as AbortReason;
     if (reason === 'STOPPING') {
       const lateOutcome = await Promise.race([handlerResult, sleep(clock, SHUTDOWN_ACK_GRACE_MS)]);
       if (lateOutcome?.kind === 'ack' && !isExpired()) return finish(lateOutcome);
@@ -255,16 +259,18 @@ export function startRun<Tx>(
     void handlerResult.then(() => (workingUntilMs = -Infinity));
     const raceResult = await Promise.race([handlerResult, aborted.promise]);
     // After a stall, the handler's result may arrive before the lease timer fires.
-    return raceResult === 'aborted' || guard.isAborted() ? afterAbort(handlerResult) : finish(raceResult);
+    return raceResult === 'aborted' || leaseDeadline.isAborted()
+      ? afterAbort(handlerResult)
+      : finish(raceResult);
   };
   const runAndCleanUp = async (): Promise<RunEnd> => {
     try {
       return await traceRun(job, jobLog, run, failureOf);
     } finally {
       phase = 'over';
-      cancelMaxRun();
-      cancelLease();
-      guard.close();
+      cancelRunTimeout();
+      cancelLeaseTimer();
+      leaseDeadline.close();
     }
   };
 
@@ -273,14 +279,14 @@ export function startRun<Tx>(
     held,
     leaseMs,
     renewAtMs: () =>
-      phase === 'running' && !guard.isAborted() ? leaseStart.monotonicMs + leaseMs / 3 : Infinity,
+      phase === 'running' && !leaseDeadline.isAborted() ? leaseStart.monotonicMs + leaseMs / 3 : Infinity,
     isWorking: () => clock.monotonic() < workingUntilMs,
     confirmedMs: () => leaseStart.monotonicMs,
     renewed(moment) {
       // The response to an overdue renewal can arrive after that of a later one.
       if (moment.monotonicMs < leaseStart.monotonicMs) return;
       leaseStart = moment;
-      guard.moveTo(moment.monotonicMs + leaseMs);
+      leaseDeadline.moveTo(moment.monotonicMs + leaseMs);
     },
     abort,
     ended: runAndCleanUp(),
@@ -295,7 +301,7 @@ async function beginWithTimeout<Tx>(
 ): Promise<JobTransaction<Tx>> {
   const pendingBegin = store.begin(held, { leaseMs, runTimeoutMs: maxRunMs });
   try {
-    return await callStore(clock, callLimitMs(leaseMs), () => pendingBegin);
+    return await callStore(clock, callTimeoutForLease(leaseMs), () => pendingBegin);
   } catch (error) {
     void pendingBegin.then((lateTransaction) => lateTransaction.rollback()).catch(() => {});
     throw error;
@@ -303,12 +309,14 @@ async function beginWithTimeout<Tx>(
 }
 
 /** Below the outbox's row limit of 1,040,000 bytes, so that adding trace context never makes a message too large. */
-const TRACED_MESSAGE_BYTES = 1_000_000;
+const MAX_TRACED_MESSAGE_BYTES = 1_000_000;
 
 /** Adds the run's trace context to the outgoing messages. */
 function addTraceContext(completion: Completion): Completion {
   try {
-    const publish = completion.publish.map((message) => withTraceContext(message, {}, TRACED_MESSAGE_BYTES));
+    const publish = completion.publish.map((message) =>
+      withTraceContext(message, {}, MAX_TRACED_MESSAGE_BYTES),
+    );
     return { ...completion, publish };
   } catch {
     // The message is malformed. The outbox will reject it with a better error.

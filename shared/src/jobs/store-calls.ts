@@ -4,11 +4,11 @@ import type { Clock } from '../core/clock.ts';
 import { storeUnavailable } from '../core/errors.ts';
 
 /** Twice the default `callTimeout`, so that a store normally reports its own error first. */
-export const MIN_CALL_LIMIT_MS = 10_000;
+export const MIN_CALL_TIMEOUT_MS = 10_000;
 
 /** A call that holds leases is abandoned just before they end, which leaves time to release its jobs. */
-export const callLimitMs = (leaseMs: number): number =>
-  Math.max(MIN_CALL_LIMIT_MS, Math.floor(leaseMs * 0.975));
+export const callTimeoutForLease = (leaseMs: number): number =>
+  Math.max(MIN_CALL_TIMEOUT_MS, Math.floor(leaseMs * 0.975));
 
 /** Rejects with `STORE_UNAVAILABLE` after `limitMs`. The store may still apply the call. */
 export const callStore = <Value>(clock: Clock, limitMs: number, call: () => Promise<Value>): Promise<Value> =>

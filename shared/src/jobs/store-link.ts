@@ -4,21 +4,21 @@
  * A request that is overdue stays open, because its response is still useful, but it no longer holds up the next request.
  * One hung call therefore costs no other job its lease.
  */
-import { pauseAfter } from '../async/backoff.ts';
-import { type Clock, elapsedMs, type Moment, momentOf } from '../core/clock.ts';
+import { exponentialBackoffMs } from '../async/backoff.ts';
+import { type Clock, elapsedMs, type ClockReading, readClocks } from '../core/clock.ts';
 import type { Log } from '../core/log.ts';
 import type { OutageTracker } from './outage.ts';
 import { reportStoreFailure } from './report.ts';
-import { callLimitMs, callStore } from './store-calls.ts';
+import { callTimeoutForLease, callStore } from './store-calls.ts';
 
-type LinkState = Readonly<
+type PacerState = Readonly<
   | { name: 'ready' }
   /** The newest request is open and not yet overdue. */
   | { name: 'waiting' }
   | { name: 'backingOff'; untilMs: number }
 >;
 
-export type LinkPorts = Readonly<{
+export type PacerPorts = Readonly<{
   clock: Clock;
   log: Log;
   random: () => number;
@@ -31,11 +31,11 @@ export type LinkPorts = Readonly<{
 
 export type StoreRequest<Response> = Readonly<{
   call(): Promise<Response>;
-  onResponse(response: Response, sent: Moment): void;
+  onResponse(response: Response, sent: ClockReading): void;
   /** A response to this request does not show that the failed request would succeed, so the backoff keeps growing. */
   keepsBackoff?: boolean;
   /** The outcome of the call is unknown. */
-  onFailure?(sent: Moment): void;
+  onFailure?(sent: ClockReading): void;
 }>;
 
 /** Keeps a silent store from filling the connection pool. */
@@ -49,14 +49,14 @@ export const addJitter = (milliseconds: number, random: number): number =>
   milliseconds * (0.8 + random * 0.4);
 
 /** All times are on the monotonic clock. */
-export class StoreLink {
-  readonly #ports: LinkPorts;
-  #state: LinkState = { name: 'ready' };
+export class StoreRequestPacer {
+  readonly #ports: PacerPorts;
+  #state: PacerState = { name: 'ready' };
   #openRequests = 0;
   #consecutiveFailures = 0;
   #lastFailedRequestMs = -Infinity;
 
-  constructor(ports: LinkPorts) {
+  constructor(ports: PacerPorts) {
     this.#ports = ports;
   }
 
@@ -91,9 +91,9 @@ export class StoreLink {
   /** Never rejects. */
   async send<Response>(request: StoreRequest<Response>): Promise<void> {
     const { clock, log, outages, shortestLeaseMs } = this.#ports;
-    const sent = momentOf(clock);
-    const waiting: LinkState = { name: 'waiting' };
-    const leaveWaiting = (next: LinkState): void => {
+    const sent = readClocks(clock);
+    const waiting: PacerState = { name: 'waiting' };
+    const leaveWaiting = (next: PacerState): void => {
       if (this.#state === waiting) this.#state = next;
       this.#ports.wakeLoop();
     };
@@ -104,7 +104,7 @@ export class StoreLink {
       leaveWaiting({ name: 'ready' });
     });
     try {
-      const response = await callStore(clock, callLimitMs(shortestLeaseMs), () => request.call());
+      const response = await callStore(clock, callTimeoutForLease(shortestLeaseMs), () => request.call());
       if (request.keepsBackoff !== true) this.#consecutiveFailures = 0;
       outages.recordResponse();
       request.onResponse(response, sent);
@@ -121,7 +121,7 @@ export class StoreLink {
     }
   }
 
-  #recordFailedRequest(sent: Moment): void {
+  #recordFailedRequest(sent: ClockReading): void {
     const { clock, outages, shortestLeaseMs } = this.#ports;
     outages.recordFailure(sent.monotonicMs);
     // The overdue timer fires well before this, unless the process was stalled. A stall may be the fault of a job.
@@ -131,7 +131,7 @@ export class StoreLink {
 
   #backoffMs(): number {
     const maxMs = Math.min(MAX_BACKOFF_MS, this.#ports.shortestLeaseMs / 3);
-    const delayMs = pauseAfter(this.#consecutiveFailures, { minMs: MIN_BACKOFF_MS, maxMs });
+    const delayMs = exponentialBackoffMs(this.#consecutiveFailures, { minMs: MIN_BACKOFF_MS, maxMs });
     return addJitter(delayMs, this.#ports.random());
   }
 }

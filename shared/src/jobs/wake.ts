@@ -10,7 +10,7 @@ export function coalesceWakeUps(
   intervalMs: number,
   send: (role: string) => Promise<void>,
 ): (role: string) => Promise<void> {
-  const roles = new Map<string, { sentAtMs: number; next: Promise<void> | undefined }>();
+  const stateByRole = new Map<string, { sentAtMs: number; next: Promise<void> | undefined }>();
 
   const sendNow = async (role: string, state: { sentAtMs: number }): Promise<void> => {
     state.sentAtMs = clock.monotonic();
@@ -21,8 +21,8 @@ export function coalesceWakeUps(
     }
   };
   return (role) => {
-    const state = roles.get(role) ?? { sentAtMs: -Infinity, next: undefined };
-    roles.set(role, state);
+    const state = stateByRole.get(role) ?? { sentAtMs: -Infinity, next: undefined };
+    stateByRole.set(role, state);
     const waitMs = state.sentAtMs + intervalMs - clock.monotonic();
     if (state.next !== undefined) return state.next;
     if (waitMs <= 0) return sendNow(role, state);

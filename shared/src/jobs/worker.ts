@@ -14,7 +14,7 @@ import type { JobStore } from './job-store.ts';
 import { runMaintenance } from './maintenance.ts';
 import { OutageTracker } from './outage.ts';
 import { cancellableClock } from './store-calls.ts';
-import { StoreLink } from './store-link.ts';
+import { StoreRequestPacer } from './store-link.ts';
 import {
   type RoleOptions,
   type WorkerOptions,
@@ -47,7 +47,7 @@ export const WORKER_RULES: WorkerRules = {
 /** After `closeTimeout`: the time for handlers to react to the abort, and for their jobs to be released. */
 const ABORT_GRACE_MS = 7_000;
 /** After `stop`: how long a worker without jobs keeps asking about a claim with an unknown outcome. */
-const FINAL_ADOPTION_MS = 1_000;
+const UNKNOWN_CLAIM_RECOVERY_MS = 1_000;
 /** How long a stopped worker waits for its last maintenance calls and its listener. */
 const BACKGROUND_WAIT_MS = 5_000;
 /** The longest that the loop sleeps before it checks its deadlines again. */
@@ -96,7 +96,7 @@ export function workerWithRules<Tx>(
 class WorkerLifecycle<Tx> {
   readonly owner = randomUUID();
   readonly #settings: WorkerSettings<Tx>;
-  readonly #link: StoreLink;
+  readonly #requestPacer: StoreRequestPacer;
   readonly #exchange: JobExchange<Tx>;
   /** Ends maintenance, the listener and the reserved connection. */
   readonly #stopped = new AbortController();
@@ -104,7 +104,7 @@ class WorkerLifecycle<Tx> {
   readonly #callClock: ReturnType<typeof cancellableClock>;
   readonly #finished: Promise<void>;
   #state: WorkerState = { name: 'running' };
-  #endSleep = (): void => {};
+  #wakeLoop = (): void => {};
 
   constructor(rules: WorkerRules, store: JobStore<Tx>, settings: WorkerSettings<Tx>) {
     const { log, random, roles } = settings;
@@ -112,9 +112,9 @@ class WorkerLifecycle<Tx> {
     const shortestLeaseMs = Math.min(...[...roles.values()].map(({ leaseMs }) => leaseMs));
     const outages = new OutageTracker(clock, shortestLeaseMs);
     const stop = this.#stopped.signal;
-    const wakeLoop = (): void => this.#endSleep();
+    const wakeLoop = (): void => this.#wakeLoop();
     const isStopping = (): boolean => this.#state.name !== 'running';
-    const link = new StoreLink({ clock, log, random, outages, shortestLeaseMs, wakeLoop });
+    const link = new StoreRequestPacer({ clock, log, random, outages, shortestLeaseMs, wakeLoop });
     const exchange = new JobExchange({
       rules,
       store,
@@ -126,7 +126,7 @@ class WorkerLifecycle<Tx> {
     });
     this.#settings = settings;
     this.#callClock = clock;
-    this.#link = link;
+    this.#requestPacer = link;
     this.#exchange = exchange;
 
     const maintenanceTask = runMaintenance(
@@ -157,8 +157,8 @@ class WorkerLifecycle<Tx> {
       const { clock, graceMs } = this.#settings;
       const nowMs = clock.monotonic();
       this.#state = { name: 'draining', stopAskedMs: nowMs, untilMs: nowMs + graceMs };
-      this.#link.resetBackoff();
-      this.#endSleep();
+      this.#requestPacer.resetBackoff();
+      this.#wakeLoop();
     }
     return this.#finished;
   }
@@ -168,7 +168,7 @@ class WorkerLifecycle<Tx> {
     const untilMs = this.#settings.clock.monotonic() + ABORT_GRACE_MS;
     this.#state = { name: 'aborting', stopAskedMs: this.#state.stopAskedMs, untilMs };
     for (const run of this.#exchange.runs) run.abort('STOPPING');
-    this.#endSleep();
+    this.#wakeLoop();
   };
 
   async #run(background: Promise<unknown>): Promise<void> {
@@ -193,7 +193,9 @@ class WorkerLifecycle<Tx> {
   }
 
   #sendAtMs(): number {
-    return this.#link.isWaiting() ? Infinity : Math.max(this.#link.readyAtMs(), this.#exchange.dueAtMs());
+    return this.#requestPacer.isWaiting()
+      ? Infinity
+      : Math.max(this.#requestPacer.readyAtMs(), this.#exchange.dueAtMs());
   }
 
   #stateEndsAtMs(): number {
@@ -205,16 +207,16 @@ class WorkerLifecycle<Tx> {
     if (state.name === 'running' || state.name === 'stopped') return state.name === 'stopped';
     const nowMs = this.#settings.clock.monotonic();
     if (state.name === 'aborting' && nowMs >= state.untilMs) return true;
-    if (this.#exchange.holdsJobs() || this.#link.isWaiting()) return false;
-    const mayHaveClaimed = this.#exchange.hasUnknownClaims() || this.#link.hasOpenRequests();
-    return !mayHaveClaimed || nowMs >= state.stopAskedMs + FINAL_ADOPTION_MS;
+    if (this.#exchange.holdsJobs() || this.#requestPacer.isWaiting()) return false;
+    const mayHaveClaimed = this.#exchange.hasUnknownClaims() || this.#requestPacer.hasOpenRequests();
+    return !mayHaveClaimed || nowMs >= state.stopAskedMs + UNKNOWN_CLAIM_RECOVERY_MS;
   }
 
   #sleepUntil(untilMs: number): Promise<void> {
     const { clock } = this.#settings;
     return new Promise((resolve) => {
       const cancel = clock.after(untilMs - clock.monotonic(), resolve);
-      this.#endSleep = () => {
+      this.#wakeLoop = () => {
         cancel();
         resolve();
       };

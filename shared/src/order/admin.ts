@@ -6,14 +6,14 @@
  * the dead letter.
  */
 import { identifierHash } from '../core/hash.ts';
-import { withSignal } from '../async/time-limit.ts';
+import { withTimeoutSignal } from '../async/time-limit.ts';
 import { contextFor } from '../core/context.ts';
 import { PermanentError, TransientError } from '../core/errors.ts';
 import { silent } from '../core/log.ts';
 import { anyText, checkOptions, oneOf, required, type Shape, text, integer } from '../core/options.ts';
-import { type StreamDecision, decidedCommit, type DecisionInput } from './update-stream.ts';
+import { type StreamDecision, updateStreamAtomically, type DecisionInput } from './update-stream.ts';
 import { type StreamPolicy, streamRef } from './options.ts';
-import { deadLetterPublisher, isDeadLettered, loadHeld } from './failure.ts';
+import { deadLetterPublisher, isDeadLettered, loadHeldOrPlaceholder } from './failure.ts';
 import { releasePayloads } from './stored-form.ts';
 import {
   hasLiveLease,
@@ -106,11 +106,11 @@ export function streamAdmin(policy: StreamPolicy, hasDeadLetters: boolean): Stre
       const ref = refOf(stream);
       const { state, nowMs } = await store.read(ref);
       if (state === undefined) return undefined;
-      const [[first], counted] = await Promise.all([
+      const [[first], actualHeldCount] = await Promise.all([
         store.held(ref, state.last + 1, 1),
         store.countHeld(ref),
       ]);
-      return streamDetails(streamView(ref, state, nowMs), state, counted, first);
+      return streamDetails(streamView(ref, state, nowMs), state, actualHeldCount, first);
     },
 
     async list(consumer, options = {}) {
@@ -132,13 +132,13 @@ export function streamAdmin(policy: StreamPolicy, hasDeadLetters: boolean): Stre
 
     async resume(stream) {
       const ref = refOf(stream);
-      return (await decidedCommit(policy, ref, decideResume)) ?? throwUnknownStream(ref);
+      return (await updateStreamAtomically(policy, ref, decideResume)) ?? throwUnknownStream(ref);
     },
 
     async skip(stream, number) {
       const ref = refOf(stream);
       let skipResult =
-        (await decidedCommit(policy, ref, decideSkip(number, maxAhead, undefined))) ??
+        (await updateStreamAtomically(policy, ref, decideSkip(number, maxAhead, undefined))) ??
         throwUnknownStream(ref);
       if (skipResult.kind === 'poison') {
         const { held } = skipResult;
@@ -148,7 +148,8 @@ export function streamAdmin(policy: StreamPolicy, hasDeadLetters: boolean): Stre
         }
         await publishPoison(policy, ref, skipResult);
         skipResult =
-          (await decidedCommit(policy, ref, decideSkip(number, maxAhead, held))) ?? throwUnknownStream(ref);
+          (await updateStreamAtomically(policy, ref, decideSkip(number, maxAhead, held))) ??
+          throwUnknownStream(ref);
         if (skipResult.kind === 'skipped') await releasePayloads(payloads, { log: silent }, [held]);
       }
       switch (skipResult.kind) {
@@ -234,10 +235,10 @@ async function publishPoison(
   const { clock, payloads } = policy;
   const { consumer } = ref;
   const deadline = clock.monotonic() + PUBLISH_TIMEOUT_MS;
-  await withSignal(clock, PUBLISH_TIMEOUT_MS, new AbortController().signal, async (signal) => {
+  await withTimeoutSignal(clock, PUBLISH_TIMEOUT_MS, new AbortController().signal, async (signal) => {
     const context = contextFor(clock, { consumer, source: held.source, deadline, signal });
     const publishDeadLetter = deadLetterPublisher(policy, new PermanentError(blocked.code, blocked.text));
-    const outcome = await publishDeadLetter(await loadHeld(payloads, ref, held), context);
+    const outcome = await publishDeadLetter(await loadHeldOrPlaceholder(payloads, ref, held), context);
     if (isDeadLettered(outcome)) return;
     const cause = outcome.kind === 'ack' ? undefined : outcome.error;
     const text = `Could not publish the dead letter for message ${held.number}, so it was not skipped. Try again.`;
@@ -335,7 +336,7 @@ function streamView({ key, source }: StreamRef, state: StreamState, nowMs: numbe
 function streamDetails(
   view: StreamView,
   state: StreamState,
-  counted: number,
+  actualHeldCount: number,
   first: HeldMessage | undefined,
 ): StreamDetails {
   const isGap = first !== undefined && first.number > view.next;
@@ -344,7 +345,7 @@ function streamDetails(
     ...(first !== undefined && { firstHeld: first.number }),
     ...(isGap && { gap: { from: view.next, to: first.number - 1 } }),
     ...(state.lease !== null && { leaseOwner: state.lease.owner }),
-    ...(counted !== state.held && { counted }),
+    ...(actualHeldCount !== state.held && { counted: actualHeldCount }),
   };
 }
 

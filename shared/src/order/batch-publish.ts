@@ -51,7 +51,8 @@ export class BatchPublish<Entry, Result> {
   async resultOf(entry: Entry): Promise<Result | undefined> {
     if (this.#wasRejected) return this.#steps.run(entry);
     const run = this.#runs.get(entry) ?? (await this.#start(entry));
-    if (!run.isSent && run.deferred !== undefined) void this.#send(await this.#gather(run, run.deferred));
+    if (!run.isSent && run.deferred !== undefined)
+      void this.#send(await this.#collectRequestRuns(run, run.deferred));
     const result = await run.result;
     this.#runs.delete(entry);
     if (!this.#wasRejected) return result;
@@ -81,15 +82,15 @@ export class BatchPublish<Entry, Result> {
     return run;
   }
 
-  /** Starts the entries after `head` until one does not fit the request. That run waits for its turn. */
-  async #gather(
-    head: EntryRun<Entry, Result>,
+  /** Starts the entries after `firstRun` until one does not fit the request. That run waits for its turn. */
+  async #collectRequestRuns(
+    firstRun: EntryRun<Entry, Result>,
     first: DeferredPublish,
   ): Promise<readonly EntryRun<Entry, Result>[]> {
-    const request = [head];
+    const request = [firstRun];
     if (first.publishBatch === undefined) return request;
     let bytes = messageBytes(first.message);
-    for (const entry of this.#entries.slice(this.#entries.indexOf(head.entry) + 1)) {
+    for (const entry of this.#entries.slice(this.#entries.indexOf(firstRun.entry) + 1)) {
       if (bytes >= MAX_REQUEST_BYTES || !this.#steps.isReady(entry) || !this.#steps.mayStart(entry)) break;
       const run = await this.#start(entry);
       const { deferred } = run;
@@ -102,9 +103,9 @@ export class BatchPublish<Entry, Result> {
   }
 
   /** Settles the publishes of the request. Never rejects. */
-  async #send(gathered: readonly EntryRun<Entry, Result>[]): Promise<void> {
-    const firstExpiredIndex = gathered.findIndex(({ entry }) => !this.#steps.maySend(entry));
-    const runs = firstExpiredIndex < 0 ? gathered : gathered.slice(0, firstExpiredIndex);
+  async #send(collectedRuns: readonly EntryRun<Entry, Result>[]): Promise<void> {
+    const firstExpiredIndex = collectedRuns.findIndex(({ entry }) => !this.#steps.maySend(entry));
+    const runs = firstExpiredIndex < 0 ? collectedRuns : collectedRuns.slice(0, firstExpiredIndex);
     for (const run of runs) run.isSent = true;
     const publishes = runs.flatMap(({ deferred }) => deferred ?? []);
     const [first] = publishes;

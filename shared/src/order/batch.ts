@@ -20,12 +20,12 @@ import type { Delivery, Visit, VisitContext } from './mailbox.ts';
 import type { StreamPolicy } from './options.ts';
 import {
   deadLetterPublisher,
-  exhaustedFailure,
+  attemptsExhaustedFailure,
   type Failure,
   failureOf,
   isDeadLettered,
   decideRetry,
-  loadHeld,
+  loadHeldOrPlaceholder,
   type RetryDecision,
 } from './failure.ts';
 import { loadHeldMessage } from './stored-form.ts';
@@ -122,7 +122,7 @@ export async function runBatch(
       isFirst && batch.isExhausted ? 'exhausted' : await (batchPublish?.resultOf(entry) ?? run(entry));
     if (runResult === undefined) break;
     let failure: Failure;
-    if (runResult === 'exhausted') failure = exhaustedFailure(earlierFailures.attempts);
+    if (runResult === 'exhausted') failure = attemptsExhaustedFailure(earlierFailures.attempts);
     else if (runResult.kind === 'hung') {
       progress.end = { kind: 'hung', entry };
       break;
@@ -190,7 +190,7 @@ async function endFailedBatch(
   const message = (): Promise<Message> =>
     entry.held === undefined
       ? Promise.resolve(entry.delivery.message)
-      : loadHeld(ports.payloads, ref, entry.held);
+      : loadHeldOrPlaceholder(ports.payloads, ref, entry.held);
   const runResult = await runInHostContext(host, ports.payloads, () =>
     runUnderLease(
       ports.clock,
@@ -242,7 +242,7 @@ async function runUnderLease(
   }
   const controller = new AbortController();
   let abandon = (): void => undefined;
-  const hung = new Promise<'hung'>((resolve) => (abandon = () => resolve('hung')));
+  const handlerAbandoned = new Promise<'hung'>((resolve) => (abandon = () => resolve('hung')));
   let cancelAbandon = (): void => undefined;
   const abort = (): void => {
     if (controller.signal.aborted) return;
@@ -262,7 +262,7 @@ async function runUnderLease(
     fencingToken: lease.token,
   };
   try {
-    const outcome = await Promise.race([runHandler(handle, innerContext), hung]);
+    const outcome = await Promise.race([runHandler(handle, innerContext), handlerAbandoned]);
     if (outcome === 'hung') return { kind: 'hung' };
     return { kind: 'finished', outcome, aborted: controller.signal.aborted };
   } finally {

@@ -4,14 +4,14 @@ import {
   type DeliveryOutcome,
   type Draft,
   heldAt,
-  needHeldPage,
+  requireHeldPage,
   type PlanPrerequisite,
   type PlanInput,
 } from './draft.ts';
 import type { WaitingDeliveries } from './classify-deliveries.ts';
 import type { Delivery, Visit } from './mailbox.ts';
 import type { Permit } from './permits.ts';
-import { hasLiveLease, isMoving, isSuspect } from './stream-state.ts';
+import { hasLiveLease, isStreamActive, isSuspect } from './stream-state.ts';
 
 export type BatchChoice = Readonly<{
   kind: 'choice';
@@ -39,20 +39,20 @@ const NO_BATCH: BatchChoice = { kind: 'choice', entries: [], host: undefined, ta
  * before, the batch contains only that number, so it cannot harm the others.
  */
 export function chooseBatch(
-  situation: PlanInput,
+  planInput: PlanInput,
   draft: Draft,
   waiting: WaitingDeliveries,
 ): BatchChoice | PlanPrerequisite {
-  const { view, policy, running, isStopping, mayStart, nowMs } = situation;
+  const { view, policy, running, isStopping, mayStart, nowMs } = planInput;
   const { state } = draft;
   const takesOver = state.lease !== null && !draft.isOwner;
-  const visit = hasTimeToHost(situation, situation.visit) ? situation.visit : undefined;
+  const visit = hasTimeToHost(planInput, planInput.visit) ? planInput.visit : undefined;
   if (running !== undefined || isStopping || state.blocked !== null || nowMs < state.nextTryAt)
     return NO_BATCH;
   if (takesOver && (hasLiveLease(state, nowMs) || visit === undefined)) return NO_BATCH;
   // The process that received the next number starts it. If every holder tried, their transactions would deadlock.
-  const hasNext = situation.mailbox.some(({ arrival }) => arrival.number === state.last + 1);
-  if (situation.mayHoldFast && !hasNext && isMoving(state, nowMs)) return NO_BATCH;
+  const hasNextMessage = planInput.mailbox.some(({ arrival }) => arrival.number === state.last + 1);
+  if (planInput.mayHoldFast && !hasNextMessage && isStreamActive(state, nowMs)) return NO_BATCH;
 
   const startsAlone = takesOver || state.attempts > 0 || isSuspect(state);
   // With a single attempt, a number must not share a batch with others that could crash the process.
@@ -63,14 +63,14 @@ export function chooseBatch(
     const delivery = waiting.first.get(number);
     const held = heldAt(draft, view, number);
     if (held === 'unknown') {
-      if (delivery === undefined) host ??= chooseHost(situation, draft, waiting, entries);
+      if (delivery === undefined) host ??= chooseHost(planInput, draft, waiting, entries);
       if (delivery === undefined && host === undefined) break;
-      return needHeldPage(view, number, policy.pageSize);
+      return requireHeldPage(view, number, policy.pageSize);
     }
     if (held !== 'absent') {
       // A number that has failed, or killed its process, must not use up the delivery attempts of other messages.
       if (startsAlone && visit === undefined) break;
-      host ??= chooseHost(situation, draft, waiting, entries);
+      host ??= chooseHost(planInput, draft, waiting, entries);
       if (host === undefined) break;
       entries.push({ number, hash: held.hash, held });
       continue;
@@ -91,7 +91,7 @@ export function chooseBatch(
     ? permitFor(state.attempts + (takesOver ? 1 : 0), policy.maxAttempts)
     : 'open';
   // A permit covers one number, which has already run.
-  const isPermitUsed = currentPermit !== 'open' && situation.progress !== undefined;
+  const isPermitUsed = currentPermit !== 'open' && planInput.progress !== undefined;
   if (mayStart && currentPermit === requiredPermit && !isPermitUsed)
     return { kind: 'choice', entries, host, takesOver };
   if (starter === undefined) return NO_BATCH;
@@ -101,12 +101,12 @@ export function chooseBatch(
 }
 
 /**
- * Returns the permit that a suspect needs after `starts` attempts. Its last attempt runs alone, so that another
+ * Returns the permit that a suspect needs after `attempts` attempts. Its last attempt runs alone, so that another
  * message's crash cannot use up that attempt.
  */
-function permitFor(starts: number, maxAttempts: number): Permit {
-  if (starts === maxAttempts - 1) return 'alone';
-  return starts >= 2 && starts < maxAttempts ? 'turn' : 'open';
+function permitFor(attempts: number, maxAttempts: number): Permit {
+  if (attempts === maxAttempts - 1) return 'alone';
+  return attempts >= 2 && attempts < maxAttempts ? 'turn' : 'open';
 }
 
 /**
@@ -114,18 +114,18 @@ function permitFor(starts: number, maxAttempts: number): Permit {
  * resort it delays the outcome of a finished delivery.
  */
 function chooseHost(
-  situation: PlanInput,
+  planInput: PlanInput,
   draft: Draft,
   waiting: WaitingDeliveries,
   entries: readonly BatchEntry[],
 ): BatchChoice['host'] {
-  if (hasTimeToHost(situation, situation.visit)) return situation.visit;
+  if (hasTimeToHost(planInput, planInput.visit)) return planInput.visit;
   const batchDeliveries = entries.flatMap(({ delivery }) => delivery ?? []);
   const pendingDeliveries = [...batchDeliveries, ...waiting.first.values(), ...waiting.later];
   return (
-    withMostTime(situation, pendingDeliveries) ??
-    withMostTime(
-      situation,
+    deliveryWithMostTimeLeft(planInput, pendingDeliveries) ??
+    deliveryWithMostTimeLeft(
+      planInput,
       draft.answers.filter(canBeDelayed).map(({ delivery }) => delivery),
     )
   );
@@ -134,9 +134,12 @@ function chooseHost(
 /** A delivery that must be retried should be nacked immediately. */
 const canBeDelayed = ({ outcome }: DeliveryOutcome): boolean => outcome.kind !== 'retry';
 
-const withMostTime = (situation: PlanInput, deliveries: readonly Delivery[]): Delivery | undefined =>
+const deliveryWithMostTimeLeft = (
+  planInput: PlanInput,
+  deliveries: readonly Delivery[],
+): Delivery | undefined =>
   deliveries
-    .filter((delivery) => hasTimeToHost(situation, delivery))
+    .filter((delivery) => hasTimeToHost(planInput, delivery))
     .toSorted((left, right) => right.startUntil - left.startUntil)[0];
 
 export const hasTimeToHost = ({ monotonic }: PlanInput, host: Delivery | Visit | undefined): boolean =>

@@ -4,7 +4,7 @@ import { leaseLost, PermanentError } from '../core/errors.ts';
 import { ack, deadLetter, type Outcome, retry } from '../core/outcome.ts';
 import { type Draft, heldAt, type PlanInput } from './draft.ts';
 import type { Arrival, Delivery } from './mailbox.ts';
-import { doneHash, isSkipped, runHash, type StreamState } from './stream-state.ts';
+import { processedMessageHash, isSkipped, startedMessageHash, type StreamState } from './stream-state.ts';
 
 /** The deliveries that must run or be held. */
 export type WaitingDeliveries = Readonly<{
@@ -14,24 +14,24 @@ export type WaitingDeliveries = Readonly<{
   later: readonly Delivery[];
 }>;
 
-export function classifyDeliveries(situation: PlanInput, draft: Draft): WaitingDeliveries {
+export function classifyDeliveries(planInput: PlanInput, draft: Draft): WaitingDeliveries {
   const first = new Map<number, Delivery>();
   const later: Delivery[] = [];
   let { epoch } = draft.state;
-  for (const pending of situation.mailbox) {
-    const { arrival } = pending;
-    if (pending.isOver()) {
+  for (const delivery of planInput.mailbox) {
+    const { arrival } = delivery;
+    if (delivery.isOver()) {
       draft.answers.push({
-        delivery: pending,
+        delivery,
         outcome: retry(leaseLost('The delivery timed out while it waited for its stream.')),
       });
       continue;
     }
-    const outcome = classifyDelivery(situation, draft, pending);
-    if (outcome !== undefined) draft.answers.push({ delivery: pending, outcome });
-    else if (first.has(arrival.number) || !matchesEpoch(epoch, arrival)) later.push(pending);
+    const outcome = classifyDelivery(planInput, draft, delivery);
+    if (outcome !== undefined) draft.answers.push({ delivery, outcome });
+    else if (first.has(arrival.number) || !matchesEpoch(epoch, arrival)) later.push(delivery);
     else {
-      first.set(arrival.number, pending);
+      first.set(arrival.number, delivery);
       epoch ??= arrival.epoch ?? null;
     }
   }
@@ -42,11 +42,11 @@ const matchesEpoch = (epoch: string | null, arrival: Arrival): boolean =>
   epoch === null || arrival.epoch === undefined || arrival.epoch === epoch;
 
 /** Returns undefined if the delivery must run or be held. */
-function classifyDelivery(situation: PlanInput, draft: Draft, delivery: Delivery): Outcome | undefined {
+function classifyDelivery(planInput: PlanInput, draft: Draft, delivery: Delivery): Outcome | undefined {
   const { arrival } = delivery;
   const { number, hash } = arrival;
   const { state } = draft;
-  const { policy } = situation;
+  const { policy } = planInput;
   // Checked first, because a number from another counter cannot be compared.
   if (!matchesEpoch(state.epoch, arrival)) return deadLetter(epochMismatchError(state, arrival));
   if (isSkipped(state, number)) {
@@ -55,7 +55,7 @@ function classifyDelivery(situation: PlanInput, draft: Draft, delivery: Delivery
       `${describeArrival(arrival)} arrived after the stream had skipped that number.`,
     );
   }
-  if (number <= state.last) return classifyProcessedNumber(situation, draft, delivery);
+  if (number <= state.last) return classifyProcessedNumber(planInput, draft, delivery);
   if (number > state.last + policy.maxAhead) {
     return deadLetterWith(
       'SEQUENCE_TOO_FAR_AHEAD',
@@ -63,10 +63,10 @@ function classifyDelivery(situation: PlanInput, draft: Draft, delivery: Delivery
     );
   }
   // A number that started without being held has its hash in the stream's document.
-  const startedHash = runHash(state, number);
+  const startedHash = startedMessageHash(state, number);
   if (startedHash !== undefined && startedHash !== hash) return deadLetter(conflictError(arrival));
-  const cachedHeld = heldAt(draft, situation.view, number);
-  const held = cachedHeld === 'unknown' ? situation.confirmed?.get(number) : cachedHeld;
+  const cachedHeld = heldAt(draft, planInput.view, number);
+  const held = cachedHeld === 'unknown' ? planInput.confirmed?.get(number) : cachedHeld;
   if (held === undefined || held === 'absent') return undefined;
   return held.hash === hash ? ack('held') : deadLetter(conflictError(arrival));
 }
@@ -74,7 +74,7 @@ function classifyDelivery(situation: PlanInput, draft: Draft, delivery: Delivery
 function classifyProcessedNumber({ policy }: PlanInput, draft: Draft, delivery: Delivery): Outcome {
   const { arrival } = delivery;
   const { number, hash } = arrival;
-  const processedHash = doneHash(draft.state, number);
+  const processedHash = processedMessageHash(draft.state, number);
   // Numbers below the configured start are dropped on purpose.
   if (processedHash === hash || number < policy.start) return ack('stale');
   if (processedHash !== undefined) return deadLetter(conflictError(arrival));
@@ -89,9 +89,9 @@ function classifyProcessedNumber({ policy }: PlanInput, draft: Draft, delivery: 
 }
 
 /** Judges the later copies whose number or epoch this commit records. The others keep waiting. */
-export function classifyLaterCopies(situation: PlanInput, draft: Draft, { later }: WaitingDeliveries): void {
+export function classifyLaterCopies(planInput: PlanInput, draft: Draft, { later }: WaitingDeliveries): void {
   for (const delivery of later) {
-    const outcome = classifyDelivery(situation, draft, delivery);
+    const outcome = classifyDelivery(planInput, draft, delivery);
     if (outcome !== undefined) draft.answers.push({ delivery, outcome });
   }
 }

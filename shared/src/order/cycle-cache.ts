@@ -22,26 +22,26 @@
  * A read that shows this process's own last commit resets the level to `none`. A commit whose reply was lost is
  * recognized by its ID or its lease ID.
  */
-import { type Clock, type Moment, momentOf } from '../core/clock.ts';
-import { heldView, type HeldView } from './held-view.ts';
+import { type Clock, type ClockReading, readClocks } from '../core/clock.ts';
+import { createHeldMessageCache, type HeldMessageCache } from './held-view.ts';
 import { type CompletePlan, contentBytes } from './plan.ts';
 import { applyPatch, type StreamState } from './stream-state.ts';
 import type { StreamDocument } from './stream-store.ts';
 
 /** A plan whose commit is applied. */
-export type Committed = Readonly<{
+export type CommittedPlan = Readonly<{
   plan: CompletePlan;
   /** The document's version after the commit. It is the fencing token of any lease that the commit wrote. */
   token: string;
   /** When the commit was sent. Its lease counts from this moment. */
-  sentAt: Moment;
+  sentAt: ClockReading;
 }>;
 
 export type Snapshot = Readonly<{
   state: StreamState;
   /** Undefined if the document is absent, or after a transaction, which does not return the version. */
   version: string | undefined;
-  view: HeldView;
+  view: HeldMessageCache;
   /** The store's clock minus this process's monotonic one. */
   offsetMs: number;
   /** The time on both process clocks, because either may stop while the instance is frozen. */
@@ -56,19 +56,19 @@ type Entry =
 
 type Contention = Readonly<{ level: 'none' } | { level: 'suspected' | 'confirmed'; ownCommit: string }>;
 
-type SentCommit = Readonly<{ plan: CompletePlan; sentAt: Moment; isCheckpoint: boolean }>;
+type SentCommit = Readonly<{ plan: CompletePlan; sentAt: ClockReading; isCheckpoint: boolean }>;
 
 /** The limit far exceeds the number of commits that can still be applied. */
 const MAX_UNCONFIRMED_COMMITS = 200;
 /** An older cache is read again, because the clock offset may have changed. */
-const MAX_AGE_MS = 60_000;
+const MAX_CACHE_AGE_MS = 60_000;
 
 export class CycleCache {
   readonly #clock: Clock;
   #entry: Entry = { kind: 'empty' };
   #contention: Contention = { level: 'none' };
   /** Commits that may have been applied, or may still be, by ID. */
-  readonly #unconfirmed = new Map<string, SentCommit>();
+  readonly #unconfirmedCommits = new Map<string, SentCommit>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -91,7 +91,9 @@ export class CycleCache {
   needsRead(): boolean {
     if (this.#entry.kind !== 'current') return true;
     const { monotonic, wall } = this.#entry.snapshot.readAt;
-    return this.#clock.monotonic() - monotonic > MAX_AGE_MS || this.#clock.now() - wall > MAX_AGE_MS;
+    return (
+      this.#clock.monotonic() - monotonic > MAX_CACHE_AGE_MS || this.#clock.now() - wall > MAX_CACHE_AGE_MS
+    );
   }
 
   clear(): void {
@@ -112,22 +114,23 @@ export class CycleCache {
     if (this.#contention.level !== 'none' && this.#contention.ownCommit === state.commit)
       this.#contention = { level: 'none' };
     const previous = before.kind === 'empty' ? undefined : before.snapshot;
-    const isSame =
+    const isDocumentUnchanged =
       version !== undefined &&
       (previous?.version === version ||
         (previous?.version === undefined && previous?.state.commit === state.commit));
     const readAt = { monotonic: this.#clock.monotonic(), wall: this.#clock.now() };
-    const view = isSame && previous !== undefined ? previous.view : heldView(state);
+    const view =
+      isDocumentUnchanged && previous !== undefined ? previous.view : createHeldMessageCache(state);
     const snapshot = { state, version, view, offsetMs: nowMs - readAt.monotonic, readAt };
     this.#entry = { kind: 'current', snapshot };
     return snapshot;
   }
 
   recordSent(id: string, plan: CompletePlan, isCheckpoint: boolean): void {
-    const [oldest] = this.#unconfirmed.keys();
-    if (this.#unconfirmed.size >= MAX_UNCONFIRMED_COMMITS && oldest !== undefined)
-      this.#unconfirmed.delete(oldest);
-    this.#unconfirmed.set(id, { plan, sentAt: momentOf(this.#clock), isCheckpoint });
+    const [oldest] = this.#unconfirmedCommits.keys();
+    if (this.#unconfirmedCommits.size >= MAX_UNCONFIRMED_COMMITS && oldest !== undefined)
+      this.#unconfirmedCommits.delete(oldest);
+    this.#unconfirmedCommits.set(id, { plan, sentAt: readClocks(this.#clock), isCheckpoint });
   }
 
   recordRejected(snapshot: Snapshot, { create }: CompletePlan): void {
@@ -156,12 +159,12 @@ export class CycleCache {
   }
 
   /** Returns the commit that the document shows as applied, although its reply was lost. */
-  recoverCommit({ state, version }: Snapshot): Committed | undefined {
-    for (const [id, { plan, sentAt }] of this.#unconfirmed) {
-      const isShown =
+  recoverCommit({ state, version }: Snapshot): CommittedPlan | undefined {
+    for (const [id, { plan, sentAt }] of this.#unconfirmedCommits) {
+      const wasApplied =
         id === state.commit || (plan.batch !== undefined && plan.batch.owner === state.lease?.owner);
-      if (!isShown || version === undefined) continue;
-      this.#unconfirmed.clear();
+      if (!wasApplied || version === undefined) continue;
+      this.#unconfirmedCommits.clear();
       this.#recordOwnCommit(state.commit);
       return { plan, token: version, sentAt };
     }
@@ -170,17 +173,18 @@ export class CycleCache {
 
   /** If a forgotten commit was applied, it counts as another process's commit. */
   forgetCommits(): void {
-    this.#unconfirmed.clear();
+    this.#unconfirmedCommits.clear();
   }
 
   forgetCheckpoints(): void {
-    for (const [id, { isCheckpoint }] of this.#unconfirmed) if (isCheckpoint) this.#unconfirmed.delete(id);
+    for (const [id, { isCheckpoint }] of this.#unconfirmedCommits)
+      if (isCheckpoint) this.#unconfirmedCommits.delete(id);
   }
 
   /** The size of the cached held messages and of the messages in unconfirmed commits. */
   bytes(): number {
     const held = this.#entry.kind === 'empty' ? 0 : this.#entry.snapshot.view.bytes();
-    return held + contentBytes([...this.#unconfirmed.values()].map(({ plan }) => plan));
+    return held + contentBytes([...this.#unconfirmedCommits.values()].map(({ plan }) => plan));
   }
 
   #recordOwnCommit(ownCommit: string): void {

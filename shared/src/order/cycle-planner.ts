@@ -1,6 +1,6 @@
 /** The read phase of a cycle. It fetches the data that the pure planner (plan.ts) requests, until the plan is complete. */
 import { retry } from '../core/outcome.ts';
-import type { Committed, CycleCache, Snapshot } from './cycle-cache.ts';
+import type { CommittedPlan, CycleCache, Snapshot } from './cycle-cache.ts';
 import type { PlanPrerequisite, PlanInput } from './draft.ts';
 import type { StoredMessages } from './fast-hold.ts';
 import type { StreamPolicy } from './options.ts';
@@ -11,30 +11,30 @@ import {
   findLeftovers,
   initialStreamState,
   loadHeldPages,
-  needHeldNumbers,
+  requireHeldNumbers,
   LOWEST_NUMBERS_PAGE,
 } from './reads.ts';
 import { toStoredForm } from './stored-form.ts';
 import type { StreamRef } from './stream-store.ts';
 
 /** The worker's state. It is fetched for each plan, so that the plan includes every delivery so far. */
-export type Inputs = Pick<
+export type WorkerInputs = Pick<
   PlanInput,
   'mailbox' | 'visit' | 'progress' | 'running' | 'isStopping' | 'mayStart'
 >;
 
-type Applied = Readonly<{ kind: 'applied'; committed: Committed }>;
-type Encode = Extract<PlanPrerequisite, { kind: 'encode' }>;
+type AlreadyApplied = Readonly<{ kind: 'applied'; committed: CommittedPlan }>;
+type EncodeRequest = Extract<PlanPrerequisite, { kind: 'encode' }>;
 export type Leftovers = Readonly<{ kind: 'leftovers'; leftovers: readonly number[]; snapshot: Snapshot }>;
 /** `contended`: the stream changes faster than it can be read without a transaction. */
-type Decision = CompletePlan | Applied | Leftovers | Readonly<{ kind: 'contended' }>;
+type Decision = CompletePlan | AlreadyApplied | Leftovers | Readonly<{ kind: 'contended' }>;
 
 type CyclePlanner = Readonly<{
   /** Reads, plans, looks up and encodes until the plan is complete. */
-  decide(access: StreamReads, inputs: () => Inputs): Promise<Decision>;
+  decide(access: StreamReads, inputs: () => WorkerInputs): Promise<Decision>;
   /** Reads the stream's document into the cache. */
   refresh(access: StreamReads): Promise<Snapshot>;
-  mayHoldFast(inputs: Inputs): boolean;
+  mayHoldFast(inputs: WorkerInputs): boolean;
 }>;
 
 type Options = Readonly<{
@@ -47,31 +47,35 @@ type Options = Readonly<{
 }>;
 
 /** After this many reads that raced with other commits, the cycle continues in a transaction. */
-const MAX_RACES = 3;
+const MAX_READ_CONFLICTS = 3;
 
 export function cyclePlanner({ policy, ref, cache, stored, direct }: Options): CyclePlanner {
-  async function decide(access: StreamReads, inputs: () => Inputs): Promise<Decision> {
+  async function decide(access: StreamReads, inputs: () => WorkerInputs): Promise<Decision> {
     let isFresh = false;
     /** The versions at which the held messages differed from the document's count. */
-    const contradicted: (string | undefined)[] = [];
+    const versionsWithCountMismatch: (string | undefined)[] = [];
     for (;;) {
       const before = cache.entry;
-      let existing: readonly number[] = [];
+      let rejectedHoldNumbers: readonly number[] = [];
       if (cache.needsRead()) {
         const read = await refresh(access);
         isFresh = true;
         const committed = cache.recoverCommit(read);
         if (committed !== undefined) return { kind: 'applied', committed };
-        if (before.kind === 'rejected' && before.snapshot.version === read.version) existing = before.create;
-        const doubtful = stored.confirm(read.state);
-        const leftovers = doubtful.length > 0 ? await findLeftovers(access, read.state, doubtful) : [];
+        if (before.kind === 'rejected' && before.snapshot.version === read.version)
+          rejectedHoldNumbers = before.create;
+        const possibleLeftoverPages = stored.confirm(read.state);
+        const leftovers =
+          possibleLeftoverPages.length > 0
+            ? await findLeftovers(access, read.state, possibleLeftoverPages)
+            : [];
         if (leftovers.length > 0) return { kind: 'leftovers', leftovers, snapshot: read };
       }
       const snapshot = cache.current();
       const step: Plan =
-        existing.length > 0
-          ? needHeldNumbers(existing)
-          : planCycle(buildSituation(snapshot, isFresh, inputs()));
+        rejectedHoldNumbers.length > 0
+          ? requireHeldNumbers(rejectedHoldNumbers)
+          : planCycle(buildPlanInput(snapshot, isFresh, inputs()));
       switch (step.kind) {
         case 'read':
           cache.markStale();
@@ -80,18 +84,24 @@ export function cyclePlanner({ policy, ref, cache, stored, direct }: Options): C
           const found = await loadHeldPages(access, snapshot, step.pages);
           if (found.length > 0) return { kind: 'leftovers', leftovers: found, snapshot };
           const isFound =
-            existing.length === 0 || existing.some((number) => typeof snapshot.view.at(number) === 'object');
+            rejectedHoldNumbers.length === 0 ||
+            rejectedHoldNumbers.some((number) => typeof snapshot.view.at(number) === 'object');
           if (isFound && !snapshot.view.contradictsCount()) break;
           // The reads probably span two versions. If not, the count includes leftovers or the stream is damaged.
-          const repeats = contradicted.filter((version) => version === snapshot.version).length;
-          if (repeats > 1) throw heldCountMismatchError(ref);
-          contradicted.push(snapshot.version);
+          const earlierMismatchCount = versionsWithCountMismatch.filter(
+            (version) => version === snapshot.version,
+          ).length;
+          if (earlierMismatchCount > 1) throw heldCountMismatchError(ref);
+          versionsWithCountMismatch.push(snapshot.version);
           cache.clear();
           const leftovers =
-            repeats === 1 ? await findLeftovers(access, snapshot.state, [LOWEST_NUMBERS_PAGE]) : [];
+            earlierMismatchCount === 1
+              ? await findLeftovers(access, snapshot.state, [LOWEST_NUMBERS_PAGE])
+              : [];
           if (leftovers.length > 0) return { kind: 'leftovers', leftovers, snapshot };
-          if (existing.length > 0) cache.markRejected(snapshot, existing);
-          if (access === direct && new Set(contradicted).size >= MAX_RACES) return { kind: 'contended' };
+          if (rejectedHoldNumbers.length > 0) cache.markRejected(snapshot, rejectedHoldNumbers);
+          if (access === direct && new Set(versionsWithCountMismatch).size >= MAX_READ_CONFLICTS)
+            return { kind: 'contended' };
           break;
         }
         case 'encode':
@@ -115,17 +125,31 @@ export function cyclePlanner({ policy, ref, cache, stored, direct }: Options): C
     return cache.recordRead(before, document, state);
   }
 
-  const mayHoldFast = ({ progress, visit }: Inputs): boolean =>
+  const mayHoldFast = ({ progress, visit }: WorkerInputs): boolean =>
     policy.fastHold && cache.contention !== 'none' && progress === undefined && visit === undefined;
 
-  function buildSituation({ state, view, offsetMs }: Snapshot, isFresh: boolean, inputs: Inputs): PlanInput {
+  function buildPlanInput(
+    { state, view, offsetMs }: Snapshot,
+    isFresh: boolean,
+    inputs: WorkerInputs,
+  ): PlanInput {
     const monotonic = policy.clock.monotonic();
     const nowMs = monotonic + offsetMs;
-    const fast = { confirmed: stored.confirmed, mayHoldFast: mayHoldFast(inputs) };
-    return { policy, state, view, ...fast, nowMs, monotonic, isFresh, owner: policy.newId(), ...inputs };
+    const fastHoldInputs = { confirmed: stored.confirmed, mayHoldFast: mayHoldFast(inputs) };
+    return {
+      policy,
+      state,
+      view,
+      ...fastHoldInputs,
+      nowMs,
+      monotonic,
+      isFresh,
+      owner: policy.newId(),
+      ...inputs,
+    };
   }
 
-  async function encode({ deliveries }: Encode): Promise<void> {
+  async function encode({ deliveries }: EncodeRequest): Promise<void> {
     await Promise.all(
       deliveries.map(async (delivery) => {
         try {

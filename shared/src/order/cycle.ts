@@ -5,10 +5,10 @@
  * A commit is one conditional write, or a transaction if contention is confirmed. With `fastHold`, a cycle that only
  * holds messages under contention writes them unconditionally (fast-hold.ts).
  */
-import { momentOf, sleep } from '../core/clock.ts';
+import { readClocks, sleep } from '../core/clock.ts';
 import { codeOf, storeUnavailable } from '../core/errors.ts';
-import { type Committed, CycleCache, numbersOf, type Snapshot } from './cycle-cache.ts';
-import { cyclePlanner, type Inputs, type Leftovers } from './cycle-planner.ts';
+import { type CommittedPlan, CycleCache, numbersOf, type Snapshot } from './cycle-cache.ts';
+import { cyclePlanner, type WorkerInputs, type Leftovers } from './cycle-planner.ts';
 import { StoredMessages, toFastHold, writeFastHold } from './fast-hold.ts';
 import type { StreamPolicy } from './options.ts';
 import { type CompletePlan, isCommit } from './plan.ts';
@@ -17,10 +17,10 @@ import type { StreamChange, StreamRef } from './stream-store.ts';
 
 export type Cycle = Readonly<{
   /**
-   * Rejects with `STORE_UNAVAILABLE` after ten seconds without a store reply, or sooner if `isWanted` returns false.
+   * Rejects with `STORE_UNAVAILABLE` after ten seconds without a store reply, or sooner if `shouldKeepTrying` returns false.
    * Rejects immediately with `UNREADABLE_STATE` or an error from the `start` counter.
    */
-  next(inputs: () => Inputs, isWanted: () => boolean): Promise<Committed>;
+  next(inputs: () => WorkerInputs, shouldKeepTrying: () => boolean): Promise<CommittedPlan>;
   forget(): void;
 }>;
 
@@ -29,19 +29,29 @@ const RETRY_BUDGET_MS = 10_000;
 const RETRY_DELAY_MS = 500;
 
 /**
- * After each cycle, `fits` receives the bytes of cached messages and returns whether the cache may keep them. The bytes
+ * After each cycle, `fitsInCache` receives the bytes of cached messages and returns whether the cache may keep them. The bytes
  * include held messages and the messages of commits with unknown outcomes.
  */
-export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: number) => boolean): Cycle {
+export function streamCycle(
+  policy: StreamPolicy,
+  ref: StreamRef,
+  fitsInCache: (bytes: number) => boolean,
+): Cycle {
   const { store, clock } = policy;
   const cache = new CycleCache(clock);
-  const stored = new StoredMessages();
-  const direct: StreamReads = {
+  const storedMessages = new StoredMessages();
+  const directReads: StreamReads = {
     read: () => store.read(ref),
     held: (...page) => store.held(ref, ...page),
     assertOpen: () => undefined,
   };
-  const { decide, refresh, mayHoldFast } = cyclePlanner({ policy, ref, cache, stored, direct });
+  const { decide, refresh, mayHoldFast } = cyclePlanner({
+    policy,
+    ref,
+    cache,
+    stored: storedMessages,
+    direct: directReads,
+  });
 
   /** Assigns the commit's ID, and records the commit as unconfirmed. */
   function prepareCommit(plan: CompletePlan, isCheckpoint: boolean): StreamChange & Readonly<{ id: string }> {
@@ -55,33 +65,34 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
     store.commit(ref, { version, state }, change);
 
   /** The count stays valid if somebody has deleted the document and left its held messages. */
-  const buildRemoval = ({ snapshot, leftovers }: Leftovers): StreamChange => ({
+  const buildLeftoverRemoval = ({ snapshot, leftovers }: Leftovers): StreamChange => ({
     patch: { commit: policy.newId(), held: Math.max(0, snapshot.state.held - leftovers.length) },
     remove: leftovers,
   });
 
   /** Returns undefined after a rejected commit, a fast hold or a removal of leftovers. The next attempt reads again. */
-  async function attempt(inputs: () => Inputs): Promise<Committed | undefined> {
+  async function attempt(inputs: () => WorkerInputs): Promise<CommittedPlan | undefined> {
     if (cache.contention === 'confirmed' && !mayHoldFast(inputs())) return attemptInTransaction(inputs);
     const wasRejected = cache.entry.kind === 'rejected';
-    const decision = await decide(direct, inputs);
+    const decision = await decide(directReads, inputs);
     if (decision.kind === 'applied') return decision.committed;
     if (decision.kind !== 'complete') {
       cache.clear();
       const isRemoved =
         decision.kind === 'leftovers' &&
-        (await commit(decision.snapshot, buildRemoval(decision))) !== undefined;
+        (await commit(decision.snapshot, buildLeftoverRemoval(decision))) !== undefined;
       return isRemoved ? undefined : attemptInTransaction(inputs);
     }
     const snapshot = cache.current();
-    const sentAt = momentOf(clock);
+    const sentAt = readClocks(clock);
     if (!isCommit(decision)) return { plan: decision, token: snapshot.version ?? '', sentAt };
     const nowMs = clock.monotonic() + snapshot.offsetMs;
-    const hold = mayHoldFast(inputs()) && !stored.hasHeld && toFastHold(decision, snapshot.state, nowMs);
+    const hold =
+      mayHoldFast(inputs()) && !storedMessages.hasHeld && toFastHold(decision, snapshot.state, nowMs);
     if (hold) {
       const { mailbox } = inputs();
       cache.markStale();
-      stored.addHeld(await writeFastHold(policy, ref, hold), mailbox);
+      storedMessages.addHeld(await writeFastHold(policy, ref, hold), mailbox);
       return undefined;
     }
     if (cache.contention === 'confirmed' && (wasRejected || decision.batch))
@@ -103,18 +114,19 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
    * client may rerun a transaction that the worker has abandoned. `assertOpen` stops that rerun, which could otherwise
    * settle a batch that is still running.
    */
-  async function attemptInTransaction(inputs: () => Inputs): Promise<Committed | undefined> {
-    const sentAt = momentOf(clock);
+  async function attemptInTransaction(inputs: () => WorkerInputs): Promise<CommittedPlan | undefined> {
+    const sentAt = readClocks(clock);
     let isOpen = true;
     const assertOpen = (): void => {
       if (!isOpen) throw storeUnavailable('The stream transaction was abandoned.');
     };
-    const transacted = store.transact(ref, async (transaction) => {
+    const pendingTransaction = store.transact(ref, async (transaction) => {
       assertOpen();
       cache.markStale();
       const decision = await decide({ ...transaction, assertOpen }, inputs);
       assertOpen();
-      if (decision.kind === 'leftovers') transaction.commit(decision.snapshot.state, buildRemoval(decision));
+      if (decision.kind === 'leftovers')
+        transaction.commit(decision.snapshot.state, buildLeftoverRemoval(decision));
       if (decision.kind !== 'complete') return { decision };
       const snapshot = cache.current();
       if (!isCommit(decision)) return { decision, snapshot };
@@ -122,7 +134,7 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
       transaction.commit(snapshot.state, change);
       return { decision, snapshot, id };
     });
-    const { applied, result } = await transacted.finally(() => (isOpen = false));
+    const { applied, result } = await pendingTransaction.finally(() => (isOpen = false));
     const { decision, snapshot, id } = result;
     if (decision.kind === 'applied') return decision.committed;
     if (decision.kind !== 'complete') {
@@ -141,20 +153,20 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
       return { plan: decision, token: '', sentAt };
     }
     // The read shows our lease and its token, or that another process has already taken over.
-    return cache.recoverCommit(await refresh(direct));
+    return cache.recoverCommit(await refresh(directReads));
   }
 
   /** Drops the cache if it does not fit. */
   function trimCache(): void {
-    stored.clear();
-    if (fits(cache.bytes())) return;
+    storedMessages.clear();
+    if (fitsInCache(cache.bytes())) return;
     cache.clear();
     cache.forgetCommits();
-    fits(0);
+    fitsInCache(0);
   }
 
   return {
-    async next(inputs, isWanted) {
+    async next(inputs, shouldKeepTrying) {
       const deadlineMs = clock.monotonic() + RETRY_BUDGET_MS;
       let failures = 0;
       // While we hold the lease, the document changes only if other processes hold messages.
@@ -162,13 +174,13 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
       cache.forgetCheckpoints();
       for (;;) {
         try {
-          const committed = await attempt(() => stored.restrict(inputs()));
+          const committed = await attempt(() => storedMessages.restrict(inputs()));
           if (committed === undefined) continue;
           trimCache();
           return committed;
         } catch (error) {
-          const isLate = clock.monotonic() + RETRY_DELAY_MS >= deadlineMs || !isWanted();
-          if (codeOf(error) !== 'STORE_UNAVAILABLE' || isLate) {
+          const shouldGiveUp = clock.monotonic() + RETRY_DELAY_MS >= deadlineMs || !shouldKeepTrying();
+          if (codeOf(error) !== 'STORE_UNAVAILABLE' || shouldGiveUp) {
             trimCache();
             throw error;
           }

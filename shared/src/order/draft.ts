@@ -1,7 +1,7 @@
 /** The inputs of one cycle's plan, and the commit that the plan is building. */
 import type { Outcome } from '../core/outcome.ts';
 import type { Batch, BatchEnd, BatchProgress } from './batch.ts';
-import type { HeldView, Page } from './held-view.ts';
+import type { HeldMessageCache, Page } from './held-view.ts';
 import type { Delivery, Visit } from './mailbox.ts';
 import type { StreamPolicy } from './options.ts';
 import { applyPatch, type StreamFields, type StreamState } from './stream-state.ts';
@@ -19,7 +19,7 @@ export type PlanInput = Readonly<{
   nowMs: number;
   /** On this process's clock. */
   monotonic: number;
-  view: HeldView;
+  view: HeldMessageCache;
   /** By number: messages that were stored before `state` was read, and that it does not contradict. */
   confirmed?: ReadonlyMap<number, HeldMessage>;
   /** The results of the latest batch, if no commit has recorded them yet. */
@@ -87,14 +87,17 @@ export const hasWrites = ({ fields, create, remove }: Draft): boolean =>
 /** The held message of a number as the commit will leave it. */
 export function heldAt(
   { create, remove }: Draft,
-  view: HeldView,
+  view: HeldMessageCache,
   number: number,
-): ReturnType<HeldView['at']> {
+): ReturnType<HeldMessageCache['at']> {
   return create.get(number) ?? (remove.has(number) ? 'absent' : view.at(number));
 }
 
 /** The first held number after `last`, as the commit will leave it. */
-export function firstHeld({ create, remove, state }: Draft, view: HeldView): ReturnType<HeldView['first']> {
+export function firstHeld(
+  { create, remove, state }: Draft,
+  view: HeldMessageCache,
+): ReturnType<HeldMessageCache['first']> {
   let from = state.last + 1;
   while (remove.has(from)) from += 1;
   const firstCached = view.first(from);
@@ -104,7 +107,11 @@ export function firstHeld({ create, remove, state }: Draft, view: HeldView): Ret
   return Math.min(firstCached, firstCreated);
 }
 
-export const needHeldPage = (view: HeldView, number: number, pageSize: number): PlanPrerequisite => ({
+export const requireHeldPage = (
+  view: HeldMessageCache,
+  number: number,
+  pageSize: number,
+): PlanPrerequisite => ({
   kind: 'look',
   pages: [view.pageAt(number, pageSize)],
 });

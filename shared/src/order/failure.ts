@@ -6,7 +6,7 @@
  * immediately if the handler dead-letters it. The dead letter is published before the stream passes the number. A crash
  * in between duplicates the dead letter, and a failed publish leaves the stream where it is.
  */
-import { pauseAfter } from '../async/backoff.ts';
+import { exponentialBackoffMs } from '../async/backoff.ts';
 import { codeOf, isOutage, PermanentError, textOf } from '../core/errors.ts';
 import { compose } from '../core/compose.ts';
 import type { Context, Handler } from '../core/handler.ts';
@@ -53,7 +53,7 @@ export function decideRetry(
   const { retryMinMs, retryMaxMs, maxAttempts } = policy;
   const attempts = earlierFailures.attempts + (failure.counts ? 1 : 0);
   const uncounted = earlierFailures.uncounted + (failure.counts ? 0 : 1);
-  const pauseMs = pauseAfter(attempts + uncounted, { minMs: retryMinMs, maxMs: retryMaxMs });
+  const pauseMs = exponentialBackoffMs(attempts + uncounted, { minMs: retryMinMs, maxMs: retryMaxMs });
   return {
     failure,
     attempts,
@@ -64,7 +64,7 @@ export function decideRetry(
 }
 
 /** The failure of a number whose attempts were used up by crashes or lost leases. */
-export const exhaustedFailure = (attempts: number): Failure => ({
+export const attemptsExhaustedFailure = (attempts: number): Failure => ({
   error: new PermanentError(
     'ATTEMPTS_EXHAUSTED',
     `The message was started ${attempts} times. During the last attempt, its process crashed or lost its lease.`,
@@ -106,7 +106,7 @@ export const isDeadLettered = (outcome: Outcome): boolean =>
  * Returns the held message, or a placeholder if its content is unreadable or gone. Rejects with TransientError if the
  * payload store is unavailable, and with `NO_PAYLOAD_STORE` if there is none.
  */
-export async function loadHeld(
+export async function loadHeldOrPlaceholder(
   payloads: StreamPolicy['payloads'],
   ref: StreamRef,
   held: HeldMessage,

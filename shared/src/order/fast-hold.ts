@@ -11,22 +11,22 @@
  * whose version includes the message.
  */
 import type { PlanInput } from './draft.ts';
-import type { HeldView, Page } from './held-view.ts';
+import type { HeldMessageCache, Page } from './held-view.ts';
 import type { Delivery } from './mailbox.ts';
 import type { StreamPolicy } from './options.ts';
 import type { CompletePlan } from './plan.ts';
-import { isMoving, runHash, type StreamState } from './stream-state.ts';
+import { isStreamActive, startedMessageHash, type StreamState } from './stream-state.ts';
 import type { HeldMessage, StreamHold, StreamRef } from './stream-store.ts';
 
 /** True if the message's number has passed or started with other content, or if the stream was replaced. */
-function isLeftover(state: StreamState, { number, hash, unchecked }: HeldMessage): boolean {
+function isObsoleteHeldMessage(state: StreamState, { number, hash, unchecked }: HeldMessage): boolean {
   if (unchecked === undefined) return false;
   const isOtherEpoch = unchecked.epoch !== null && unchecked.epoch !== state.epoch;
-  return number <= state.last || (runHash(state, number) ?? hash) !== hash || isOtherEpoch;
+  return number <= state.last || (startedMessageHash(state, number) ?? hash) !== hash || isOtherEpoch;
 }
 
 export const leftoverNumbers = (state: StreamState, messages: readonly HeldMessage[]): readonly number[] => [
-  ...new Set(messages.filter((item) => isLeftover(state, item)).map(({ number }) => number)),
+  ...new Set(messages.filter((item) => isObsoleteHeldMessage(state, item)).map(({ number }) => number)),
 ];
 
 /** The plan as an unconditional write. Undefined unless it only holds messages for a stream that is moving. */
@@ -35,9 +35,14 @@ export function toFastHold(
   state: StreamState,
   nowMs: number,
 ): Omit<StreamHold, 'commit'> | undefined {
-  const onlyHolds = create.length > 0 && remove.length === 0 && Object.keys(fields).join() === 'held';
+  const onlyAddsHeldMessages =
+    create.length > 0 && remove.length === 0 && Object.keys(fields).join() === 'held';
   // Removing a leftover does not discard a payload, so large messages take the conditional write.
-  if (!onlyHolds || !isMoving(state, nowMs) || create.some(({ payload }) => payload !== undefined))
+  if (
+    !onlyAddsHeldMessages ||
+    !isStreamActive(state, nowMs) ||
+    create.some(({ payload }) => payload !== undefined)
+  )
     return undefined;
   return {
     // Never later than it was: steady holds would keep the stream just ahead of each sweep.
@@ -83,7 +88,7 @@ export class StoredMessages {
   }
 
   /** True if an outcome of the plan rests on an unchecked message that no read has confirmed. */
-  addUnconfirmed({ answers, keep }: CompletePlan, view: HeldView): boolean {
+  addUnconfirmed({ answers, keep }: CompletePlan, view: HeldMessageCache): boolean {
     const messages = [...answers, ...(keep ? [keep] : [])].flatMap(({ delivery }) => {
       const held = view.at(delivery.arrival.number);
       if (typeof held !== 'object' || held.unchecked === undefined) return [];
@@ -98,9 +103,10 @@ export class StoredMessages {
     const messages = [...this.confirmed.values(), ...this.#pending];
     this.#pending = [];
     this.confirmed.clear();
-    for (const item of messages) if (!isLeftover(state, item)) this.confirmed.set(item.number, item);
+    for (const item of messages)
+      if (!isObsoleteHeldMessage(state, item)) this.confirmed.set(item.number, item);
     return messages
-      .filter((item) => isLeftover(state, item))
+      .filter((item) => isObsoleteHeldMessage(state, item))
       .map(({ number }) => ({ from: number, limit: 1 }));
   }
 

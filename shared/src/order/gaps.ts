@@ -6,7 +6,7 @@
  * republish the same numbers twice.
  */
 import { ATTR, count } from '../telemetry/instruments.ts';
-import { type StreamDecision, decidedCommit, type DecisionInput } from './update-stream.ts';
+import { type StreamDecision, updateStreamAtomically, type DecisionInput } from './update-stream.ts';
 import type { StreamPolicy } from './options.ts';
 import { logFieldsOf } from './report.ts';
 import {
@@ -23,17 +23,17 @@ import type { VisitContext } from './mailbox.ts';
 /** The missing numbers before the first held message, including both ends. */
 export type Gap = Readonly<{ from: number; to: number }>;
 
-export type GapsClosed = Readonly<{
+export type ClosedGapCounts = Readonly<{
   /** Numbers that were published again. */
   repaired: number;
   /** Numbers that were skipped. */
   skipped: number;
 }>;
 
-const NO_GAPS_CLOSED: GapsClosed = { repaired: 0, skipped: 0 };
+const NO_GAPS_CLOSED: ClosedGapCounts = { repaired: 0, skipped: 0 };
 
 /** Whether the settings ever repair or skip a gap. */
-export const closesGaps = ({ repair, onGap, counter }: StreamPolicy): boolean =>
+export const canRepairOrSkipGaps = ({ repair, onGap, counter }: StreamPolicy): boolean =>
   repair !== undefined || onGap !== 'wait' || counter !== undefined;
 
 /** Returns the gap before the first held message, unless the stream is leased or blocked. */
@@ -50,7 +50,7 @@ export async function closeGap(
   state: StreamState,
   nowMs: number,
   context: VisitContext,
-): Promise<GapsClosed> {
+): Promise<ClosedGapCounts> {
   const { store, gapTimeoutMs } = policy;
   // A due stream may already hold the missing number, so it must be visited first.
   if (state.readyAt !== null || !mayCloseGap(state, gapTimeoutMs, nowMs)) return NO_GAPS_CLOSED;
@@ -70,17 +70,26 @@ export async function closeGap(
       const event = repaired > 0 ? 'order_gap_repaired' : 'order_gap_not_found';
       const fields = { event, ...logFieldsOf(ref), ...missing, numbers: repaired };
       context.log.warn("Tried to republish missing messages from the publisher's outbox.", fields);
-      await decidedCommit(policy, ref, decideRepairMark(missing));
+      await updateStreamAtomically(policy, ref, decideRepairTimestamp(missing));
       return { repaired, skipped: 0 };
     }
   }
   if (action === 'wait') return NO_GAPS_CLOSED;
   const end = isInitialGap ? Math.min(missing.to, (state.opening ?? 1) - 1) : missing.to;
-  const gap = await decidedCommit(policy, ref, decideGapSkip(gapTimeoutMs, { from: missing.from, to: end }));
+  const gap = await updateStreamAtomically(
+    policy,
+    ref,
+    decideGapSkip(gapTimeoutMs, { from: missing.from, to: end }),
+  );
   return gap === undefined ? NO_GAPS_CLOSED : reportSkippedGap(ref, state, gap, context);
 }
 
-function reportSkippedGap(ref: StreamRef, before: StreamState, gap: Gap, { log }: VisitContext): GapsClosed {
+function reportSkippedGap(
+  ref: StreamRef,
+  before: StreamState,
+  gap: Gap,
+  { log }: VisitContext,
+): ClosedGapCounts {
   if (predatesConsumer(before, gap.from) && hasNotBegun(before)) {
     // These numbers predate the consumer, so skipping them is not an error.
     const fields = { event: 'order_stream_began', ...logFieldsOf(ref), first: gap.to + 1 };
@@ -110,7 +119,7 @@ function decideGapSkip(timeoutMs: number, missing: Gap) {
 }
 
 /** Records the repair attempt, so that the next sweep does not repeat it. */
-function decideRepairMark(missing: Gap) {
+function decideRepairTimestamp(missing: Gap) {
   return ({ state, nowMs, first }: DecisionInput): StreamDecision<boolean> => {
     if (gapOf(state, first)?.from !== missing.from) return { result: false };
     return { result: true, fields: { repairedAt: nowMs } };

@@ -5,10 +5,10 @@
  * a number is not held. This process's own commit carries the cache to the next version. Any other commit discards it,
  * because a restored backup looks like another process's commit but may hold different messages.
  */
-import { showsGap, type StreamState } from './stream-state.ts';
+import { provesNextIsMissing, type StreamState } from './stream-state.ts';
 import type { HeldMessage } from './stream-store.ts';
 
-export type HeldView = Readonly<{
+export type HeldMessageCache = Readonly<{
   /** Returns the held message with this number, `absent` if there is none, or `unknown`. */
   at(number: number): HeldMessage | 'absent' | 'unknown';
   /** The first held number from `from` on, `none`, or `unknown`. */
@@ -30,18 +30,18 @@ export type HeldView = Readonly<{
 export type Page = Readonly<{ from: number; limit: number }>;
 
 /** Pages start at this size and double, because most runs of held messages are short. */
-const FIRST_PAGE = 2;
+const FIRST_PAGE_SIZE = 2;
 
 /** Creates an empty cache for this version of the document. */
-export function heldView(state: StreamState): HeldView {
+export function createHeldMessageCache(state: StreamState): HeldMessageCache {
   const cached = new Map<number, HeldMessage>();
   /** The ranges that were read, including both ends. */
   let readRanges: readonly (readonly [number, number])[] = [];
   /** The first number that may be held. */
-  let start = state.last + (showsGap(state) ? 2 : 1);
+  let firstPossibleNumber = state.last + (provesNextIsMissing(state) ? 2 : 1);
   let expectedCount = state.held;
   let bytes = 0;
-  let [nextFrom, nextLimit] = [start, FIRST_PAGE];
+  let [nextFrom, nextLimit] = [firstPossibleNumber, FIRST_PAGE_SIZE];
 
   const add = (message: HeldMessage): void => {
     if (!cached.has(message.number)) bytes += message.message.length;
@@ -49,7 +49,7 @@ export function heldView(state: StreamState): HeldView {
   };
   /** The first number from `number` on that the cache does not cover, or Infinity. */
   const firstUncoveredFrom = (number: number): number => {
-    for (let next = Math.max(number, start); ; ) {
+    for (let next = Math.max(number, firstPossibleNumber); ; ) {
       const range = readRanges.find(([first, last]) => first <= next && next <= last);
       if (range !== undefined) next = range[1] + 1;
       else if (cached.has(next)) next += 1;
@@ -57,7 +57,7 @@ export function heldView(state: StreamState): HeldView {
       if (next === Infinity) return next;
     }
   };
-  const coversAllNumbers = (): boolean => firstUncoveredFrom(start) === Infinity;
+  const coversAllNumbers = (): boolean => firstUncoveredFrom(firstPossibleNumber) === Infinity;
   const isComplete = (): boolean => cached.size >= expectedCount || coversAllNumbers();
 
   return {
@@ -72,7 +72,7 @@ export function heldView(state: StreamState): HeldView {
       return end === Infinity ? 'none' : 'unknown';
     },
     pageAt(number, pageSize) {
-      const page = { from: firstUncoveredFrom(number), limit: FIRST_PAGE };
+      const page = { from: firstUncoveredFrom(number), limit: FIRST_PAGE_SIZE };
       // This page continues the previous page.
       if (page.from === nextFrom) page.limit = nextLimit;
       page.limit = Math.min(page.limit, pageSize);
@@ -93,8 +93,10 @@ export function heldView(state: StreamState): HeldView {
       }
       for (const message of create) add(message);
       expectedCount += create.length - remove.length;
-      start = Math.max(start, last + 1);
-      readRanges = wasComplete ? [[start, Infinity]] : readRanges.filter(([, end]) => end >= start);
+      firstPossibleNumber = Math.max(firstPossibleNumber, last + 1);
+      readRanges = wasComplete
+        ? [[firstPossibleNumber, Infinity]]
+        : readRanges.filter(([, end]) => end >= firstPossibleNumber);
     },
     contradictsCount: () =>
       cached.size > expectedCount || (coversAllNumbers() && cached.size !== expectedCount),

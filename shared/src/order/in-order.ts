@@ -23,7 +23,7 @@ import type { StreamAdmin, StreamRef, StreamStore } from './stream-store.ts';
 import { type StreamSweep, streamSweep } from './sweep.ts';
 import { type StreamWake, streamWake } from './wake.ts';
 import { contentHash } from './stored-form.ts';
-import { delivery, visit, type Visited, type VisitEnd, type VisitStream } from './mailbox.ts';
+import { delivery, visit, type VisitResult, type VisitEnd, type VisitStream } from './mailbox.ts';
 import { type StreamWorker, streamWorker } from './stream-worker.ts';
 
 /** The result of `orderedDelivery`: the middleware, its sweep and wake-up functions, and the operator commands. */
@@ -123,9 +123,9 @@ export function streamWorkers(
   startPermits: Permits = createPermits(policy.clock),
 ): StreamWorkers {
   const { clock } = policy;
-  const busy = new Map<string, StreamWorker>();
+  const busyWorkers = new Map<string, StreamWorker>();
   // In the order in which they became idle.
-  const idle = new Map<string, StreamWorker>();
+  const idleWorkers = new Map<string, StreamWorker>();
   /** Some outcomes are returned after their worker's loop has ended, so `stop` must wait for them separately. */
   const pendingOutcomes = new Set<Promise<unknown>>();
   /** The cached bytes of each worker that has any. */
@@ -135,16 +135,16 @@ export function streamWorkers(
 
   function workerOf(ref: StreamRef): StreamWorker {
     const name = JSON.stringify([ref.consumer, ref.source, ref.key]);
-    const existingWorker = busy.get(name) ?? idle.get(name);
+    const existingWorker = busyWorkers.get(name) ?? idleWorkers.get(name);
     if (existingWorker !== undefined) return existingWorker;
     const newWorker: StreamWorker = streamWorker(policy, ref, startPermits, {
       onBusy() {
-        idle.delete(name);
-        busy.set(name, newWorker);
+        idleWorkers.delete(name);
+        busyWorkers.set(name, newWorker);
       },
       onIdle() {
-        busy.delete(name);
-        idle.set(name, newWorker);
+        busyWorkers.delete(name);
+        idleWorkers.set(name, newWorker);
         evictIdleWorkers();
       },
       fits(cachedBytes) {
@@ -164,10 +164,10 @@ export function streamWorkers(
   }
 
   function evictIdleWorkers(): void {
-    for (const [name, worker] of idle) {
-      if (idle.size <= MAX_IDLE_WORKERS && bytes <= MAX_CACHED_BYTES) return;
+    for (const [name, worker] of idleWorkers) {
+      if (idleWorkers.size <= MAX_IDLE_WORKERS && bytes <= MAX_CACHED_BYTES) return;
       setCachedBytes(worker, 0);
-      idle.delete(name);
+      idleWorkers.delete(name);
     }
   }
 
@@ -194,20 +194,20 @@ export function streamWorkers(
       );
     },
     visit(ref, context, next, beganAt) {
-      const total = { taken: false, drained: 0 };
-      const tryWithPermit = (permit: Permit): Promise<Visited | PermitNeeded> =>
+      const visitTotals = { taken: false, drained: 0 };
+      const tryWithPermit = (permit: Permit): Promise<VisitResult | PermitNeeded> =>
         new Promise((resolve, reject) => {
           const end = ({ taken, drained, asks }: VisitEnd): void => {
-            total.taken ||= taken;
-            total.drained += drained;
-            resolve(asks === undefined ? total : { asks });
+            visitTotals.taken ||= taken;
+            visitTotals.drained += drained;
+            resolve(asks === undefined ? visitTotals : { asks });
           };
           const isAccepted =
             !isStopping && workerOf(ref).visit(visit({ context, next, clock, permit, beganAt }, end, reject));
-          if (!isAccepted) resolve(total);
+          if (!isAccepted) resolve(visitTotals);
         });
       return trackPending(
-        startPermits.runWithPermit(context, tryWithPermit, beganAt).then((visited) => visited ?? total),
+        startPermits.runWithPermit(context, tryWithPermit, beganAt).then((visited) => visited ?? visitTotals),
       );
     },
     async stop() {
@@ -215,7 +215,7 @@ export function streamWorkers(
       startPermits.stop();
       const timeoutError = (): Error =>
         new TransientError('TIMED_OUT', `Could not release every stream within ${STOP_TIMEOUT_MS} ms.`);
-      const workerStops = [...busy.values()].map((busyWorker) => busyWorker.stop());
+      const workerStops = [...busyWorkers.values()].map((busyWorker) => busyWorker.stop());
       await withTimeLimit(
         clock,
         STOP_TIMEOUT_MS,
@@ -223,8 +223,8 @@ export function streamWorkers(
         timeoutError,
       ).catch(() => undefined);
     },
-    size: () => busy.size + idle.size,
-    busy: () => busy.size,
+    size: () => busyWorkers.size + idleWorkers.size,
+    busy: () => busyWorkers.size,
     bytes: () => bytes,
   };
 }

@@ -55,7 +55,7 @@ export type Delivery = Host &
   }>;
 
 /** With `asks`, the visit returns to the worker when it has the permit. */
-export type VisitEnd = Visited & Readonly<{ asks: Permit | undefined }>;
+export type VisitEnd = VisitResult & Readonly<{ asks: Permit | undefined }>;
 
 export type Visit = Host & Readonly<{ answer(end: VisitEnd): void; refuse(error: unknown): void }>;
 
@@ -77,19 +77,19 @@ export function delivery(
   const { context, clock } = options;
   const { signal } = context;
   let isSettled = false;
-  let kept: Outcome | undefined;
+  let finalOutcome: Outcome | undefined;
   let form: StoredForm | undefined;
-  let isPassedOver = false;
+  let hasMissedBatch = false;
   const answer = (outcome: Outcome | PermitNeeded): void => {
     if (isSettled) return;
     isSettled = true;
-    cancel();
+    cancelDeadlineTimer();
     signal.removeEventListener('abort', expire);
     settle(outcome);
   };
   const expire = (): void =>
-    answer(kept ?? retry(leaseLost('The delivery timed out while it waited for its stream.')));
-  const cancel = clock.after(context.deadline - clock.monotonic(), expire);
+    answer(finalOutcome ?? retry(leaseLost('The delivery timed out while it waited for its stream.')));
+  const cancelDeadlineTimer = clock.after(context.deadline - clock.monotonic(), expire);
   signal.addEventListener('abort', expire, { once: true });
   // An already aborted signal fires no event.
   if (signal.aborted) expire();
@@ -101,12 +101,12 @@ export function delivery(
     context,
     arrivedAt: clock.monotonic(),
     answer,
-    keep: (outcome) => void (kept = outcome),
-    kept: () => kept,
+    keep: (outcome) => void (finalOutcome = outcome),
+    kept: () => finalOutcome,
     form: () => form,
     encoded: (stored) => void (form = stored),
-    missedBatch: () => isPassedOver,
-    markMissedBatch: () => void (isPassedOver = true),
+    missedBatch: () => hasMissedBatch,
+    markMissedBatch: () => void (hasMissedBatch = true),
   };
 }
 
@@ -151,7 +151,7 @@ function hostFields({
 /** A delivery's context without `source`. A held message runs with the source that it arrived from. */
 export type VisitContext = SweepContext;
 
-export type Visited = Readonly<{
+export type VisitResult = Readonly<{
   /** Whether this visit worked on the stream. If not, nothing was due, or another process or visit has the stream. */
   taken: boolean;
   /** Numbers that ran in this visit and are counted as done. */
@@ -170,4 +170,4 @@ export type VisitStream = (
   context: VisitContext,
   next: Handler,
   beganAt?: number,
-) => Promise<Visited>;
+) => Promise<VisitResult>;

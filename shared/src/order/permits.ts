@@ -13,7 +13,7 @@
  * its deadline. After a message has run alone, the others get an equal amount of time before the next one may. All of
  * this state is in memory.
  */
-import { inTime } from '../async/time-limit.ts';
+import { resultOrTimeout } from '../async/time-limit.ts';
 import { type Clock, sleep } from '../core/clock.ts';
 import type { SweepContext } from '../core/handler.ts';
 
@@ -26,10 +26,10 @@ type WaitLimits = Pick<SweepContext, 'deadline' | 'signal'>;
 
 export type Permits = Readonly<{
   /**
-   * Returns whether `worker` may start a number now. If so, the worker counts as running until `ended`. `hasAlone`
+   * Returns whether `worker` may start a number now. If so, the worker counts as running until `ended`. `hasExclusivePermit`
    * returns whether the worker has the `alone` permit.
    */
-  mayStart(worker: object, hasAlone: () => boolean): boolean;
+  mayStart(worker: object, hasExclusivePermit: () => boolean): boolean;
   ended(worker: object): void;
   /** Resolves when nothing runs alone, or after `milliseconds`. */
   opened(milliseconds: number): Promise<void>;
@@ -57,7 +57,7 @@ export function createPermits(clock: Clock): Permits {
   let queueTail = Promise.resolve();
   let isExclusive = false;
   /** No message may run alone before this time. */
-  let openUntil = 0;
+  let noExclusiveRunUntil = 0;
 
   /** Resolves as soon as `condition` returns true. */
   const waitUntil = (condition: () => boolean): Promise<void> =>
@@ -84,7 +84,7 @@ export function createPermits(clock: Clock): Permits {
     const abortSignal = AbortSignal.any([signal, stopping.signal]);
     const remainingMs = (): number => deadline - clock.monotonic();
     const resolvesInTime = async (pending: Promise<void>): Promise<boolean> =>
-      (await inTime(
+      (await resultOrTimeout(
         clock,
         remainingMs(),
         abortSignal,
@@ -94,25 +94,25 @@ export function createPermits(clock: Clock): Permits {
     if (remainingMs() <= 0) return undefined;
 
     const previousInQueue = queueTail;
-    const { promise, resolve: leave } = Promise.withResolvers<void>();
+    const { promise, resolve: leaveQueue } = Promise.withResolvers<void>();
     queueTail = promise;
     if (!(await resolvesInTime(previousInQueue))) {
-      void previousInQueue.then(leave);
+      void previousInQueue.then(leaveQueue);
       return undefined;
     }
-    if (permit === 'turn') return leave;
-    const cooldownMs = openUntil - clock.monotonic();
+    if (permit === 'turn') return leaveQueue;
+    const cooldownMs = noExclusiveRunUntil - clock.monotonic();
     if (cooldownMs > 0) await sleep(clock, Math.min(cooldownMs, remainingMs()), abortSignal);
     if (abortSignal.aborted || remainingMs() <= 0) {
-      leave();
+      leaveQueue();
       return undefined;
     }
     const exclusiveSince = clock.monotonic();
     isExclusive = true;
     const endExclusive = (): void => {
       isExclusive = false;
-      openUntil = 2 * clock.monotonic() - exclusiveSince;
-      leave();
+      noExclusiveRunUntil = 2 * clock.monotonic() - exclusiveSince;
+      leaveQueue();
       notifyWaiters();
     };
     // The delivery may be settled while its handler is still running.
@@ -122,8 +122,8 @@ export function createPermits(clock: Clock): Permits {
   }
 
   return {
-    mayStart(worker, hasAlone) {
-      if (isExclusive && !hasAlone()) return false;
+    mayStart(worker, hasExclusivePermit) {
+      if (isExclusive && !hasExclusivePermit()) return false;
       running.add(worker);
       return true;
     },
@@ -132,21 +132,21 @@ export function createPermits(clock: Clock): Permits {
       notifyWaiters();
     },
     async opened(milliseconds) {
-      await inTime(clock, milliseconds, stopping.signal, waitUntil(isOpen));
+      await resultOrTimeout(clock, milliseconds, stopping.signal, waitUntil(isOpen));
     },
     async runWithPermit<Result extends object>(
       context: WaitLimits,
       run: (permit: Permit) => Promise<Result | PermitNeeded>,
       beganAt = clock.monotonic(),
     ) {
-      const firstHalf = { signal: context.signal, deadline: (beganAt + context.deadline) / 2 };
+      const firstHalfLimits = { signal: context.signal, deadline: (beganAt + context.deadline) / 2 };
       let permit: Permit = 'open';
       let release: (() => void) | undefined;
       for (;;) {
         const result: Result | PermitNeeded = await run(permit).finally(release);
         if (!('asks' in result)) return result;
         permit = result.asks;
-        release = await acquire(permit, permit === 'open' ? context : firstHalf);
+        release = await acquire(permit, permit === 'open' ? context : firstHalfLimits);
         if (release === undefined) return undefined;
       }
     },

@@ -20,7 +20,7 @@ import {
   firstHeld,
   heldAt,
   hasWrites,
-  needHeldPage,
+  requireHeldPage,
   type PlanPrerequisite,
   newDraft,
   type PlanInput,
@@ -91,17 +91,17 @@ export const HOLD_AFTER_MS = 1_000;
 
 export function planCycle(input: PlanInput): Plan {
   const draft = newDraft(input);
-  const settleNeed = settle(input, draft);
-  if (settleNeed !== undefined) return settleNeed;
+  const settlePrerequisite = settle(input, draft);
+  if (settlePrerequisite !== undefined) return settlePrerequisite;
   const waiting = classifyDeliveries(input, draft);
   const choice = chooseBatch(input, draft, waiting);
   if (choice.kind !== 'choice') return choice;
-  const holdNeed = holdDeliveries(input, draft, waiting, choice);
-  if (holdNeed !== undefined) return holdNeed;
+  const holdPrerequisite = holdDeliveries(input, draft, waiting, choice);
+  if (holdPrerequisite !== undefined) return holdPrerequisite;
   if (choice.entries.length > 0) addBatchStart(input, draft, choice);
   else {
-    const releaseNeed = releaseOrWait(input, draft, choice);
-    if (releaseNeed !== undefined) return releaseNeed;
+    const releasePrerequisite = releaseOrWait(input, draft, choice);
+    if (releasePrerequisite !== undefined) return releasePrerequisite;
   }
   classifyLaterCopies(input, draft, waiting);
   return completePlan(input, draft, choice);
@@ -115,16 +115,18 @@ function holdDeliveries(
   choice: BatchChoice,
 ): PlanPrerequisite | undefined {
   const { isStopping } = input;
-  const held = [...waiting.first.values()].filter((item) => mustBeHeld(input, waiting, choice, item));
+  const deliveriesToHold = [...waiting.first.values()].filter((item) =>
+    mustBeHeld(input, waiting, choice, item),
+  );
   if (isStopping) {
-    for (const delivery of [...held, ...waiting.later])
+    for (const delivery of [...deliveriesToHold, ...waiting.later])
       draft.answers.push({ delivery, outcome: STOPPING_OUTCOME });
     return undefined;
   }
-  const unencoded = held.filter((item) => item.form() === undefined);
+  const unencoded = deliveriesToHold.filter((item) => item.form() === undefined);
   if (unencoded.length > 0) return { kind: 'encode', deliveries: unencoded };
   let bytes = 0;
-  for (const delivery of held) {
+  for (const delivery of deliveriesToHold) {
     const { number } = delivery.arrival;
     const form = delivery.form();
     if (form === undefined || form === 'tooLarge') {
@@ -156,9 +158,10 @@ function mustBeHeld(
   if (running !== undefined) return hasWaited && !running.entries.some((item) => item.number === number);
   if (entries.some((item) => item.number === number)) return false;
   // Numbers that directly follow the batch form the next batch, so they are not held.
-  let following = (entries.at(-1)?.number ?? 0) + 1;
-  while (following < number && waiting.first.has(following)) following += 1;
-  return following !== number && (hasWaited || delivery.missedBatch());
+  let nextConsecutiveNumber = (entries.at(-1)?.number ?? 0) + 1;
+  while (nextConsecutiveNumber < number && waiting.first.has(nextConsecutiveNumber))
+    nextConsecutiveNumber += 1;
+  return nextConsecutiveNumber !== number && (hasWaited || delivery.missedBatch());
 }
 
 /**
@@ -220,13 +223,13 @@ function releaseOrWait(
   if (isPositionUnchanged && (before.readyAt !== null || (hasGap && !draft.create.has(state.last + 1))))
     return undefined;
   const next = heldAt(draft, view, state.last + 1);
-  if (next === 'unknown') return needHeldPage(view, state.last + 1, policy.pageSize);
+  if (next === 'unknown') return requireHeldPage(view, state.last + 1, policy.pageSize);
   if (next !== 'absent') {
     if (hasWrites(draft)) addToCommit(draft, { readyAt: Math.max(nowMs, state.nextTryAt), ...NO_GAP }, nowMs);
     return undefined;
   }
   const first = firstHeld(draft, view);
-  if (first === 'unknown') return needHeldPage(view, state.last + 1, policy.pageSize);
+  if (first === 'unknown') return requireHeldPage(view, state.last + 1, policy.pageSize);
   addToCommit(
     draft,
     { readyAt: null, ...gapFields(state, first === 'none' ? undefined : first, nowMs) },
@@ -242,23 +245,23 @@ function completePlan(input: PlanInput, draft: Draft, choice: BatchChoice): Plan
   if (create.size !== remove.size) {
     addToCommit(draft, { held: state.held + create.size - remove.size }, nowMs);
   }
-  const isStarted = entries.length > 0;
+  const startsBatch = entries.length > 0;
   // A visit stays as a host, or for a suspect, whose permit it carries. Other batches may follow each other without end.
-  const needsVisit = isStarted && hasTimeToHost(input, visit) && (host === visit || isSuspect(state));
+  const needsVisit = startsBatch && hasTimeToHost(input, visit) && (host === visit || isSuspect(state));
   const endsVisit = visit !== undefined && running === undefined && !needsVisit;
   // An outcome without a commit must rest on a fresh read, not on the cache.
   if ((endsVisit || answers.length > 0) && !hasWrites(draft) && !isFresh) return { kind: 'read' };
   const batchHost = running?.host ?? host;
   const opensGap = draft.state.waitingSince !== null && draft.state.gapAt !== before.gapAt;
-  const keep = answers.find(({ delivery }) => delivery === batchHost);
+  const hostOutcome = answers.find(({ delivery }) => delivery === batchHost);
   return {
     kind: 'complete',
     fields: draft.fields,
     create: [...create.values()],
     remove: [...remove.values()],
-    answers: answers.filter((item) => item !== keep),
-    keep,
-    batch: isStarted
+    answers: answers.filter((item) => item !== hostOutcome),
+    keep: hostOutcome,
+    batch: startsBatch
       ? {
           owner: input.owner,
           entries,
@@ -272,7 +275,7 @@ function completePlan(input: PlanInput, draft: Draft, choice: BatchChoice): Plan
     waits,
     endsVisit,
     wakeAt:
-      isStarted || asks !== undefined || (waits && !hasWrites(draft)) ? undefined : wakeAt(input, draft),
+      startsBatch || asks !== undefined || (waits && !hasWrites(draft)) ? undefined : wakeAt(input, draft),
     events: {
       ended: draft.ended,
       takesOver,

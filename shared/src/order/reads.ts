@@ -5,7 +5,7 @@ import { TransientError } from '../core/errors.ts';
 import { identifierHash } from '../core/hash.ts';
 import type { PlanPrerequisite } from './draft.ts';
 import { leftoverNumbers } from './fast-hold.ts';
-import type { HeldView, Page } from './held-view.ts';
+import type { HeldMessageCache, Page } from './held-view.ts';
 import type { StreamPolicy } from './options.ts';
 import { newStreamState, newStreamStateAtCounter, type StreamState } from './stream-state.ts';
 import type { HeldMessage, StreamRef, StreamTransaction } from './stream-store.ts';
@@ -18,11 +18,11 @@ export const LOWEST_NUMBERS_PAGE: Page = { from: 0, limit: 50 };
 
 /** Returns the leftovers in these pages. If there are any, the view learns nothing. */
 export async function loadHeldPages(
-  access: StreamReads,
-  { state, view }: Readonly<{ state: StreamState; view: HeldView }>,
+  reads: StreamReads,
+  { state, view }: Readonly<{ state: StreamState; view: HeldMessageCache }>,
   pages: readonly Page[],
 ): Promise<readonly number[]> {
-  const pageResults = await readPages(access, pages);
+  const pageResults = await readPages(reads, pages);
   const leftovers = leftoverNumbers(state, pageResults.flat());
   if (leftovers.length === 0)
     for (const [index, page] of pages.entries()) view.addPage(page, pageResults[index] ?? []);
@@ -30,22 +30,22 @@ export async function loadHeldPages(
 }
 
 /** Looks up each number separately, because they may not be consecutive. */
-export const needHeldNumbers = (numbers: readonly number[]): PlanPrerequisite => ({
+export const requireHeldNumbers = (numbers: readonly number[]): PlanPrerequisite => ({
   kind: 'look',
   pages: numbers.map((from) => ({ from, limit: 1 })),
 });
 
-async function readPages(access: StreamReads, pages: readonly Page[]): Promise<(readonly HeldMessage[])[]> {
-  const pageResults = await Promise.all(pages.map(({ from, limit }) => access.held(from, limit)));
-  access.assertOpen();
+async function readPages(reads: StreamReads, pages: readonly Page[]): Promise<(readonly HeldMessage[])[]> {
+  const pageResults = await Promise.all(pages.map(({ from, limit }) => reads.held(from, limit)));
+  reads.assertOpen();
   return pageResults;
 }
 
 export const findLeftovers = async (
-  access: StreamReads,
+  reads: StreamReads,
   state: StreamState,
   pages: readonly Page[],
-): Promise<readonly number[]> => leftoverNumbers(state, (await readPages(access, pages)).flat());
+): Promise<readonly number[]> => leftoverNumbers(state, (await readPages(reads, pages)).flat());
 
 /** Removes leftovers below the stream's position. Does nothing if the stream has changed since it was listed. */
 export async function removePassedLeftovers(

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { leaseLost } from '../core/errors.ts';
 import { ack, type Outcome, retry } from '../core/outcome.ts';
 import type { BatchEnd, BatchEntry, BatchProgress } from './batch.ts';
-import { type Draft, needHeldPage, type PlanPrerequisite, type PlanInput, addToCommit } from './draft.ts';
+import { type Draft, requireHeldPage, type PlanPrerequisite, type PlanInput, addToCommit } from './draft.ts';
 import type { Delivery } from './mailbox.ts';
 import { toBlockedState } from './failure.ts';
 import { isSkipped, NO_GAP, advanceFields as progressOver, skipToFields } from './stream-state.ts';
@@ -15,14 +15,14 @@ import { isSkipped, NO_GAP, advanceFields as progressOver, skipToFields } from '
 export function settle(input: PlanInput, draft: Draft): PlanPrerequisite | undefined {
   const { progress, running } = input;
   if (progress === undefined) return undefined;
-  const need = draft.isOwner
+  const prerequisite = draft.isOwner
     ? settleWithLease(input, draft, progress)
     : settleAfterLostLease(draft, progress);
   // A delivery that was kept only as the batch's host is settled now, or hosts the next batch.
   const host = progress.host !== undefined && 'kept' in progress.host ? progress.host : undefined;
   const keptOutcome = running === undefined ? host?.kept() : undefined;
   if (host !== undefined && keptOutcome !== undefined) setOutcome(draft, host, keptOutcome);
-  return need;
+  return prerequisite;
 }
 
 function settleWithLease(
@@ -38,8 +38,8 @@ function settleWithLease(
     'a batch without a gap',
   );
   for (const { entry } of newlyDone) {
-    const need = removeHeld(input, draft, entry);
-    if (need !== undefined) return need;
+    const prerequisite = removeHeld(input, draft, entry);
+    if (prerequisite !== undefined) return prerequisite;
   }
   addToCommit(
     draft,
@@ -62,12 +62,12 @@ function settleWithLease(
     case 'failed': {
       // Until here the lease was what kept other processes from the number.
       const isHeld = end.entry.held ?? view.at(end.entry.number);
-      if (isHeld === 'unknown') return needHeldPage(view, end.entry.number, policy.pageSize);
+      if (isHeld === 'unknown') return requireHeldPage(view, end.entry.number, policy.pageSize);
       return holdOrBlock(input, draft, end, isHeld !== 'absent');
     }
     case 'skipped': {
-      const need = removeHeld(input, draft, end.entry);
-      if (need !== undefined) return need;
+      const prerequisite = removeHeld(input, draft, end.entry);
+      if (prerequisite !== undefined) return prerequisite;
       addToCommit(draft, skipToFields(draft.state, end.entry.number), input.nowMs);
       setEntryOutcome(draft, end.entry, end.outcome);
       return undefined;
@@ -91,7 +91,7 @@ function removeHeld(
   entry: BatchEntry,
 ): PlanPrerequisite | undefined {
   const held = entry.held ?? view.at(entry.number);
-  if (held === 'unknown') return needHeldPage(view, entry.number, policy.pageSize);
+  if (held === 'unknown') return requireHeldPage(view, entry.number, policy.pageSize);
   if (held !== 'absent') draft.remove.set(entry.number, held);
   return undefined;
 }

@@ -4,7 +4,7 @@ import {
   addRange,
   newStreamState,
   isSkipped,
-  MAX_RANGES,
+  MAX_SKIPPED_RANGES,
   applyPatch,
   type Range,
   skipToFields,
@@ -21,11 +21,11 @@ test('addRange merges adjacent ranges', () => {
 
 test('addRange keeps at most MAX_RANGES ranges and never forgets a skipped number', () => {
   let ranges: readonly Range[] = [];
-  for (let number = 2; number <= 2 * (MAX_RANGES + 50); number += 2) {
+  for (let number = 2; number <= 2 * (MAX_SKIPPED_RANGES + 50); number += 2) {
     ranges = addRange(ranges, { from: number, to: number });
   }
-  assert.equal(ranges.length, MAX_RANGES);
-  for (let number = 2; number <= 2 * (MAX_RANGES + 50); number += 2) {
+  assert.equal(ranges.length, MAX_SKIPPED_RANGES);
+  for (let number = 2; number <= 2 * (MAX_SKIPPED_RANGES + 50); number += 2) {
     assert.ok(
       ranges.some(({ from, to }) => from <= number && number <= to),
       String(number),

@@ -8,7 +8,7 @@
  * The stored format version. Documents with another version fail with `UNREADABLE_STATE`. Raise it only if an older
  * reader would misread a document. A field that older readers may ignore needs no new version.
  */
-export const STREAM_FORMAT = 3;
+export const STREAM_FORMAT_VERSION = 3;
 
 export type StreamState = Readonly<{
   /** The highest number that is done; everything up to it is done or skipped. */
@@ -78,7 +78,7 @@ export type StreamPatch = Readonly<
 export type StreamFields = Omit<StreamPatch, 'commit'>;
 
 /** How many content hashes a stream remembers. `onUnknownStale` handles older numbers. */
-const RECENT_HASHES = 100;
+const MAX_RECENT_HASHES = 100;
 
 /** The state of a new stream whose first number is `start`. */
 export const newStreamState = (start: number): StreamState => ({
@@ -142,7 +142,7 @@ export function advanceFields(state: StreamState, hashes: readonly string[]): St
   const last = state.last + hashes.length;
   return {
     last,
-    recentHashes: [...state.recentHashes, ...hashes].slice(-RECENT_HASHES),
+    recentHashes: [...state.recentHashes, ...hashes].slice(-MAX_RECENT_HASHES),
     // A suspect's start in the crashed batch counts as one attempt.
     attempts: last < state.suspectsTo ? 1 : 0,
     nextTryAt: 0,
@@ -154,7 +154,7 @@ export function advanceFields(state: StreamState, hashes: readonly string[]): St
 
 /** Returns the fields that advance `last` to `to` and mark the numbers in between as skipped. */
 export function skipToFields(state: StreamState, to: number): StreamFields {
-  const emptyHashes = Array.from({ length: Math.min(to - state.last, RECENT_HASHES) }, () => '');
+  const emptyHashes = Array.from({ length: Math.min(to - state.last, MAX_RECENT_HASHES) }, () => '');
   return {
     ...advanceFields({ ...state, last: to - emptyHashes.length }, emptyHashes),
     skipped: addRange(state.skipped, { from: state.last + 1, to }),
@@ -175,11 +175,11 @@ export function hashesForBatchStart(
 }
 
 /** Returns the content hash of a number that started without being held, or undefined. */
-export const runHash = ({ run }: StreamState, number: number): string | undefined =>
+export const startedMessageHash = ({ run }: StreamState, number: number): string | undefined =>
   run === null || number < run.number ? undefined : run.hashes[number - run.number];
 
 /** The content hash of a number that is done, or undefined when it is no longer remembered. */
-export function doneHash(state: StreamState, number: number): string | undefined {
+export function processedMessageHash(state: StreamState, number: number): string | undefined {
   const hash = state.recentHashes[state.recentHashes.length - 1 - (state.last - number)];
   return hash === '' ? undefined : hash;
 }
@@ -201,7 +201,7 @@ export function gapFields(state: StreamState, firstHeld: number | undefined, now
 }
 
 /** True if the document proves that the next number is not held. Holding it would have made the stream due. */
-export const showsGap = (state: StreamState): boolean =>
+export const provesNextIsMissing = (state: StreamState): boolean =>
   state.lease === null && state.readyAt === null && state.waitingSince !== null && state.gapAt === state.last;
 
 export const uncountedFailures = ({ uncounted, last }: StreamState): number =>
@@ -218,12 +218,12 @@ export const hasLiveLease = (state: StreamState, nowMs: number): boolean =>
   state.lease !== null && nowMs < state.lease.untilMs;
 
 /** Fast holds end after this. Each makes the stream due, and the sweep does not act on the gap of a due stream. */
-const MAX_STANDSTILL_MS = 5_000;
+const MAX_FAST_HOLD_WAIT_MS = 5_000;
 
 /** True if a process works on the stream, or if the stream has only just begun to wait. */
-export function isMoving(state: StreamState, nowMs: number): boolean {
+export function isStreamActive(state: StreamState, nowMs: number): boolean {
   if (state.lease !== null) return hasLiveLease(state, nowMs);
-  return nowMs - (state.waitingSince ?? state.readyAt ?? -Infinity) < MAX_STANDSTILL_MS;
+  return nowMs - (state.waitingSince ?? state.readyAt ?? -Infinity) < MAX_FAST_HOLD_WAIT_MS;
 }
 
 /** A visit should work on the stream now. */
@@ -233,11 +233,12 @@ export const isDue = (state: StreamState, nowMs: number): boolean =>
 export type Range = Readonly<{ from: number; to: number }>;
 
 /** 100 ranges are about 5 KB of the stream's document, which is read with every message. */
-export const MAX_RANGES = 100;
+export const MAX_SKIPPED_RANGES = 100;
 
 /** Whether `addRange` may have joined the number into a skipped range although it ran. */
 export const mayBeInMergedRange = ({ skipped }: StreamState, number: number): boolean =>
-  skipped.length === MAX_RANGES && skipped.slice(0, 1).some(({ from, to }) => from < number && number < to);
+  skipped.length === MAX_SKIPPED_RANGES &&
+  skipped.slice(0, 1).some(({ from, to }) => from < number && number < to);
 
 /**
  * Appends `range`, which must follow all others, and merges adjacent ranges. Beyond the limit, the two oldest ranges
@@ -251,6 +252,6 @@ export function addRange(ranges: readonly Range[], range: Range): readonly Range
       ? [...ranges.slice(0, -1), { from: lastRange.from, to: range.to }]
       : [...ranges, range];
   const [first, second, ...rest] = joined;
-  if (joined.length <= MAX_RANGES || first === undefined || second === undefined) return joined;
+  if (joined.length <= MAX_SKIPPED_RANGES || first === undefined || second === undefined) return joined;
   return [{ from: first.from, to: second.to }, ...rest];
 }

@@ -21,8 +21,8 @@ import { silent } from '../core/log.ts';
 import { type Outcome, retry } from '../core/outcome.ts';
 import { newProgress, type Batch, type BatchProgress, runBatch } from './batch.ts';
 import { streamCycle } from './cycle.ts';
-import type { Committed } from './cycle-cache.ts';
-import type { Inputs } from './cycle-planner.ts';
+import type { CommittedPlan } from './cycle-cache.ts';
+import type { WorkerInputs } from './cycle-planner.ts';
 import type { Delivery, Visit, VisitContext } from './mailbox.ts';
 import type { StreamPolicy } from './options.ts';
 import type { Permits } from './permits.ts';
@@ -63,16 +63,16 @@ export function streamWorker(
   let notifyChange = (): void => undefined;
 
   const joinedVisit = (): Visit | undefined => (activeVisit?.hasJoined ? activeVisit.visit : undefined);
-  const inputs = (running?: Batch): Inputs => ({
+  const inputs = (running?: Batch): WorkerInputs => ({
     mailbox,
     visit: joinedVisit(),
     progress,
     running,
     isStopping: stop.signal.aborted,
-    mayStart: running === undefined && permits.mayStart(cycle, hasAlonePermit),
+    mayStart: running === undefined && permits.mayStart(cycle, hasExclusivePermit),
   });
   /** A permit is for one number: it is used up once there is a batch to settle. */
-  const hasAlonePermit = (): boolean =>
+  const hasExclusivePermit = (): boolean =>
     progress === undefined &&
     [...mailbox, joinedVisit()].some((item) => item?.permit === 'alone' && !item.isOver());
   const hasPendingRequests = (): boolean =>
@@ -119,7 +119,7 @@ export function streamWorker(
   const longestWaitMs = (): number =>
     clock.monotonic() - Math.min(...mailbox.map(({ arrivedAt }) => arrivedAt));
 
-  async function runWithCheckpoints(batch: Batch, { token, sentAt }: Committed): Promise<void> {
+  async function runWithCheckpoints(batch: Batch, { token, sentAt }: CommittedPlan): Promise<void> {
     const lease = {
       owner: batch.owner,
       token,
@@ -222,14 +222,14 @@ export function streamWorker(
       visitState.taken ||= batch !== undefined || Object.keys(plan.fields).length > 0;
     }
     if (endsVisit) activeVisit = undefined;
-    const isProgress =
+    const madeProgress =
       taken.size > 0 ||
       endsVisit ||
       keep !== undefined ||
       asks !== undefined ||
       plan.waits ||
       Object.keys(plan.fields).length > 0;
-    assert.ok(isProgress || progress !== undefined, 'A cycle that changes nothing would repeat forever.');
+    assert.ok(madeProgress || progress !== undefined, 'A cycle that changes nothing would repeat forever.');
     const settleRequests = (): void => {
       for (const { delivery, outcome } of answers) delivery.answer(outcome);
       if (asks !== undefined && 'arrival' in asks.starter) asks.starter.answer({ asks: asks.permit });
@@ -252,10 +252,10 @@ export function streamWorker(
   function startFollowUps({ answers, remove, wakeAt }: CompletePlan): readonly Promise<void>[] {
     // Payloads are released for removed messages and for deliveries that ended without being held. A retry may still be
     // held.
-    const unusedForms = answers.flatMap(({ delivery, outcome }) =>
+    const unusedEncodedMessages = answers.flatMap(({ delivery, outcome }) =>
       endedWithoutHold(outcome) ? (delivery.form() ?? []) : [],
     );
-    const finishedMessages = [...remove, ...unusedForms].filter(
+    const finishedMessages = [...remove, ...unusedEncodedMessages].filter(
       (item): item is HeldMessage => item !== 'tooLarge',
     );
     const withPayload = finishedMessages.filter(({ payload }) => payload !== undefined);

@@ -6,15 +6,15 @@
  * sweep only leaves leases that expire.
  */
 import { forEachAtMost } from '../async/pool.ts';
-import { inTime } from '../async/time-limit.ts';
+import { resultOrTimeout } from '../async/time-limit.ts';
 import { codeOf, textOf } from '../core/errors.ts';
 import type { Handler } from '../core/handler.ts';
-import { withoutIdentifiers } from '../core/log.ts';
+import { withHashedIdentifiers } from '../core/log.ts';
 import { reportStall, STALLED_AFTER_MS } from '../core/stall.ts';
 import type { Sweep } from '../core/sweep.ts';
 import { ATTR, gauge, isMeasured } from '../telemetry/instruments.ts';
 import { logUnmigrated } from '../core/unmigrated.ts';
-import { closeGap, closesGaps } from './gaps.ts';
+import { closeGap, canRepairOrSkipGaps } from './gaps.ts';
 import { sweepContext } from '../core/options.ts';
 import type { StreamPolicy } from './options.ts';
 import { removePassedLeftovers } from './reads.ts';
@@ -38,7 +38,7 @@ export type StreamSweep = Sweep<{
 /** Streams worked on at once. A slow handler of one must not keep the others waiting for the next sweep. */
 const CONCURRENCY = 8;
 /** The share of a sweep's time that gaps may use. */
-const GAPS_SHARE = 1 / 4;
+const GAP_TIME_FRACTION = 1 / 4;
 /** The held-messages gauge covers this many of the oldest waiting streams, and as many blocked streams. */
 const MAX_MEASURED_STREAMS = 10;
 
@@ -55,11 +55,11 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
   const dueStreams = createResumableIterator(policy.store, { state: 'due' });
   return (next) => async (baseContext) => {
     sweepContext('context', baseContext);
-    const context = { ...baseContext, log: withoutIdentifiers(baseContext.log) };
+    const context = { ...baseContext, log: withHashedIdentifiers(baseContext.log) };
     const total = { due: 0, done: 0, failed: 0, isWhole: true, drained: 0, repaired: 0, skipped: 0 };
     const leftMs = (): number => context.deadline - clock.monotonic();
     /** Whether this share of the time that is left now has been used. */
-    const deadlineAfterShare = (share: number) => {
+    const createTimeShareCheck = (share: number) => {
       const endsAt = clock.monotonic() + leftMs() * share;
       return (): boolean => clock.monotonic() >= endsAt || context.signal.aborted;
     };
@@ -76,19 +76,19 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
       };
     /** Returns whether every gap was handled. If the list fails, for example without its index, the sweep continues. */
     const closeGaps = async (): Promise<boolean> => {
-      if (!closesGaps(policy)) return true;
-      const isLate = deadlineAfterShare(GAPS_SHARE);
-      let hasBegun = false;
-      const close = withErrorLogging(async ({ ref, state, nowMs }) => {
-        hasBegun = true;
+      if (!canRepairOrSkipGaps(policy)) return true;
+      const isLate = createTimeShareCheck(GAP_TIME_FRACTION);
+      let hasHandledGap = false;
+      const closeStreamGap = withErrorLogging(async ({ ref, state, nowMs }) => {
+        hasHandledGap = true;
         const { repaired, skipped } = await closeGap(policy, ref, state, nowMs, context);
         total.repaired += repaired;
         total.skipped += skipped;
       });
       // At least one gap is handled, even if the list used up the time share.
-      const isOver = (): boolean => (hasBegun ? isLate() : leftMs() <= 0 || context.signal.aborted);
+      const isOver = (): boolean => (hasHandledGap ? isLate() : leftMs() <= 0 || context.signal.aborted);
       try {
-        await forEachAtMost(CONCURRENCY, waitingStreams(context.consumer, isOver), close);
+        await forEachAtMost(CONCURRENCY, waitingStreams(context.consumer, isOver), closeStreamGap);
         return !isOver();
       } catch (error) {
         total.failed += 1;
@@ -99,10 +99,10 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
     };
     // Gaps come first, so that the messages after them run in this sweep. A slow repair continues alongside the visits.
     const gapsClosed = closeGaps();
-    await inTime(clock, leftMs() * GAPS_SHARE, context.signal, gapsClosed);
+    await resultOrTimeout(clock, leftMs() * GAP_TIME_FRACTION, context.signal, gapsClosed);
     // The second half is reserved for running handlers, because an abandoned handler counts as a crash.
     const beganAt = clock.monotonic();
-    const isOver = deadlineAfterShare(1 / 2);
+    const isOver = createTimeShareCheck(1 / 2);
     const work = withErrorLogging(async (stream) => {
       const { ref, state } = stream;
       // A fast hold makes a waiting stream due, and a visit reads nothing below the gap.
@@ -116,7 +116,7 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
       return work(stream);
     });
     total.isWhole = !isOver();
-    if ((await inTime(clock, leftMs(), context.signal, gapsClosed)) !== true) total.isWhole = false;
+    if ((await resultOrTimeout(clock, leftMs(), context.signal, gapsClosed)) !== true) total.isWhole = false;
     if (total.done < total.due || !total.isWhole) await reportOverdue(policy, context);
     await reportWaiting(policy, context);
     await logUnmigrated(policy.store, context.log, context.consumer);
@@ -215,9 +215,9 @@ export function createResumableIterator(
         ...(after !== undefined && { after }),
       });
       const namedStreams = page.streams.map((stream) => [JSON.stringify(stream.ref), stream] as const);
-      const present = new Set(namedStreams.map(([name]) => name));
+      const listedNames = new Set(namedStreams.map(([name]) => name));
       // A stream that has left the page and is here again later is due again.
-      for (const name of position.had) if (!present.has(name)) position.had.delete(name);
+      for (const name of position.had) if (!listedNames.has(name)) position.had.delete(name);
       for (const [name, stream] of namedStreams) {
         if (position.had.has(name) || yieldedThisPass.has(name)) continue;
         if (isOver()) return;

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { sleep } from '../core/clock.ts';
 import { storeUnavailable, TransientError } from '../core/errors.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
-import { decidedCommit, type StreamDecision, type DecisionInput } from './update-stream.ts';
+import { updateStreamAtomically, type StreamDecision, type DecisionInput } from './update-stream.ts';
 import { memoryStreams } from './memory.ts';
 import type { StreamStore } from './stream-store.ts';
 import { heldAs, made, patchOf } from '../fixtures/stream-samples.ts';
@@ -23,21 +23,21 @@ function setUp() {
 test('updateStreamAtomically does not create a stream that has received no message', async () => {
   const ports = setUp();
   const ref = { consumer: 'c', source: 's', key: 'unknown' };
-  assert.equal(await decidedCommit(ports, ref, counting), undefined);
+  assert.equal(await updateStreamAtomically(ports, ref, counting), undefined);
   assert.equal(ports.store.stateOf(ref), undefined);
 });
 
 test('updateStreamAtomically passes the first held message to its callback and commits the result', async () => {
   const ports = setUp();
   const ref = await made(ports.store, { last: 3 }, [5, 7]);
-  const result = await decidedCommit(ports, ref, ({ state, first }) => ({
+  const result = await updateStreamAtomically(ports, ref, ({ state, first }) => ({
     result: [state.last, first?.number],
     fields: { last: 5, held: 1 },
     remove: [5],
   }));
   assert.deepEqual([result, ports.store.heldNumbers(ref)], [[3, 5], [7]]);
   const { version } = await ports.store.read(ref);
-  assert.equal(await decidedCommit(ports, ref, () => ({ result: 'nothing' })), 'nothing');
+  assert.equal(await updateStreamAtomically(ports, ref, () => ({ result: 'nothing' })), 'nothing');
   assert.equal((await ports.store.read(ref)).version, version);
 });
 
@@ -56,7 +56,10 @@ test('updateStreamAtomically retries after a write conflict and uses a transacti
       return store.commit(to, seen, change);
     },
   };
-  assert.equal(await decidedCommit({ store: { ...store, ...crowded }, clock, newId }, ref, counting), 1);
+  assert.equal(
+    await updateStreamAtomically({ store: { ...store, ...crowded }, clock, newId }, ref, counting),
+    1,
+  );
   assert.deepEqual([refusals, store.stateOf(ref)?.attempts], [3, 1]);
 });
 
@@ -81,7 +84,11 @@ test('W11: updateStreamAtomically does not repeat an applied commit whose respon
       state.last === 4
         ? { result: 'done before' }
         : { result: 'done', fields: { last: 4, held: 0 }, remove: [4] };
-    const result = await decidedCommit({ store: { ...store, ...losing }, clock, newId }, ref, decide);
+    const result = await updateStreamAtomically(
+      { store: { ...store, ...losing }, clock, newId },
+      ref,
+      decide,
+    );
     assert.deepEqual([result, lost], [covered ? 'done before' : 'done', 1]);
     assert.deepEqual([store.stateOf(ref)?.last, store.heldNumbers(ref)], [4, []]);
   }
@@ -99,14 +106,14 @@ test('updateStreamAtomically does not retry an unreadable stream, and gives up d
     },
   };
   const ports = { store: { ...store, ...unreadable }, clock, newId };
-  await assert.rejects(decidedCommit(ports, ref, counting), { code: 'UNREADABLE_STATE' });
+  await assert.rejects(updateStreamAtomically(ports, ref, counting), { code: 'UNREADABLE_STATE' });
   assert.equal(reads, 1);
   const silent = async (): Promise<never> => {
     commits += 1;
     throw storeUnavailable('no answer');
   };
   const down = { store: { ...store, commit: silent, transact: silent }, clock, newId };
-  await assert.rejects(decidedCommit(down, ref, counting), { code: 'STORE_UNAVAILABLE' });
+  await assert.rejects(updateStreamAtomically(down, ref, counting), { code: 'STORE_UNAVAILABLE' });
   assert.ok(commits > 1 && commits < 10);
   const slow = async (): Promise<never> => {
     await sleep(clock, 10_000);
@@ -114,7 +121,9 @@ test('updateStreamAtomically does not retry an unreadable stream, and gives up d
   };
   commits = 0;
   const hanging = { store: { ...store, commit: slow, transact: slow }, clock, newId };
-  await assert.rejects(clock.until(decidedCommit(hanging, ref, counting)), { code: 'STORE_UNAVAILABLE' });
+  await assert.rejects(clock.until(updateStreamAtomically(hanging, ref, counting)), {
+    code: 'STORE_UNAVAILABLE',
+  });
   assert.equal(commits, 2, 'other streams are waiting');
 });
 
@@ -135,5 +144,5 @@ test('updateStreamAtomically starts over if another process stores a message bef
     result: first?.number,
     fields: { attempts: 1 },
   });
-  assert.equal(await decidedCommit({ store: { ...store, ...late }, clock, newId }, ref, decide), 3);
+  assert.equal(await updateStreamAtomically({ store: { ...store, ...late }, clock, newId }, ref, decide), 3);
 });

@@ -30,13 +30,13 @@ export type StreamDecision<Result> = Readonly<{
 const MAX_CONDITIONAL_ATTEMPTS = 3;
 const MAX_ATTEMPTS = 6;
 /** Longer than two store timeouts, but short enough to leave a sweep time for other streams. */
-const BUDGET_MS = 20_000;
+const RETRY_BUDGET_MS = 20_000;
 
 /**
  * `decide` must be pure, because it runs again after each rejected commit. Returns undefined if the stream does not
  * exist. If this rejects with a store error, the outcome is unknown.
  */
-export async function decidedCommit<Result>(
+export async function updateStreamAtomically<Result>(
   { store, clock, newId }: Pick<StreamPolicy, 'store' | 'clock' | 'newId'>,
   ref: StreamRef,
   decide: (input: DecisionInput) => StreamDecision<Result>,
@@ -75,7 +75,7 @@ export async function decidedCommit<Result>(
     return { done: applied, result };
   };
 
-  const deadline = clock.monotonic() + BUDGET_MS;
+  const deadline = clock.monotonic() + RETRY_BUDGET_MS;
   let failure: unknown = new TransientError(
     'STREAM_BUSY',
     'Another process changed the stream during every attempt. Try again.',

@@ -21,8 +21,8 @@ import {
 import type { TaskQueue } from '../tasks/task-queue.ts';
 import { PermanentError, textOf } from '../core/errors.ts';
 import { hashOf } from '../core/hash.ts';
-import { consoleLog, type Log, withoutIdentifiers } from '../core/log.ts';
-import { closeGap, closesGaps } from './gaps.ts';
+import { consoleLog, type Log, withHashedIdentifiers } from '../core/log.ts';
+import { closeGap, canRepairOrSkipGaps } from './gaps.ts';
 import { type StreamPolicy, streamRef } from './options.ts';
 import { logFieldsOf, requestWake } from './report.ts';
 import { hasLiveLease, type StreamState } from './stream-state.ts';
@@ -59,28 +59,28 @@ export function streamWake(policy: StreamPolicy, visit: VisitStream): (next: Han
   return (next) => async (stream, baseContext) => {
     checkStream('stream', stream);
     sweepContext('context', baseContext);
-    const context = { ...baseContext, log: withoutIdentifiers(baseContext.log) };
+    const context = { ...baseContext, log: withHashedIdentifiers(baseContext.log) };
     const { source = '', key } = stream;
     const ref = streamRef(policy, context.consumer, source, key);
-    let total = { drained: 0, repaired: 0, skipped: 0 };
-    let [hasWaited, hasHandledGap] = [false, !closesGaps(policy)];
+    let counts = { drained: 0, repaired: 0, skipped: 0 };
+    let [hasWaited, hasHandledGap] = [false, !canRepairOrSkipGaps(policy)];
     while (true) {
       const { state, nowMs } = await store.read(ref);
-      if (state === undefined) return { kind: 'unknown', ...total };
+      if (state === undefined) return { kind: 'unknown', ...counts };
       if (!hasHandledGap) {
-        total = { ...total, ...(await closeGap(policy, ref, state, nowMs, context)) };
+        counts = { ...counts, ...(await closeGap(policy, ref, state, nowMs, context)) };
         hasHandledGap = true;
         if (state.waitingSince !== null && state.readyAt === null) continue;
       }
       const dueAt = dueTime(state, nowMs);
-      if (dueAt === undefined) return { kind: 'left', ...total };
+      if (dueAt === undefined) return { kind: 'left', ...counts };
       if (dueAt <= nowMs) {
         const { taken, drained } = await visit(ref, context, next);
-        return { ...total, kind: taken ? 'taken' : 'left', drained };
+        return { ...counts, kind: taken ? 'taken' : 'left', drained };
       }
       if (hasWaited || dueAt - nowMs > MAX_EARLY_WAIT_MS || context.signal.aborted) {
         await requestWake(policy, context, ref, dueAt);
-        return { kind: 'left', ...total };
+        return { kind: 'left', ...counts };
       }
       hasWaited = true;
       await sleep(clock, dueAt - nowMs, context.signal);
@@ -127,7 +127,7 @@ export type WakeCall = Readonly<{ consumer: string }> & WakeStream;
 const CREATE_TIMEOUT_MS = 3_000;
 /** Tasks can be at most 30 days ahead (https://cloud.google.com/tasks/docs/quotas). An early task requests another. */
 const MAX_TASK_DELAY_MS = 29 * 86_400_000;
-const VERSION = 2;
+const WAKE_FORMAT_VERSION = 2;
 
 /**
  * Creates a `wake` option that schedules each wake-up as a task. Throws ConfigError `INVALID_OPTION` for an invalid
@@ -144,18 +144,18 @@ export function wakeTasks(queue: TaskQueue, options: WakeTasksOptions): WakeTask
     clock: aClock,
     log: aLog,
   });
-  const { consumer, clock = systemClock(), log: given = consoleLog() } = options;
-  const log = withoutIdentifiers(given);
+  const { consumer, clock = systemClock(), log: baseLog = consoleLog() } = options;
+  const log = withHashedIdentifiers(baseLog);
   const pendingRequests = new Set<Promise<void>>();
 
   const create = async ({ source, key }: WakeStream, atMs: number): Promise<void> => {
     // Rounded up, so that the task is not early if the queue's and the store's clocks agree.
-    const second = Math.ceil(Math.min(atMs, clock.now() + MAX_TASK_DELAY_MS) / 1_000);
-    const body = Buffer.from(JSON.stringify({ v: VERSION, consumer, source, key }));
-    const name = hashOf('wake', consumer, source, key, String(second));
+    const dueSecond = Math.ceil(Math.min(atMs, clock.now() + MAX_TASK_DELAY_MS) / 1_000);
+    const body = Buffer.from(JSON.stringify({ v: WAKE_FORMAT_VERSION, consumer, source, key }));
+    const name = hashOf('wake', consumer, source, key, String(dueSecond));
     try {
       const limits = { deadline: clock.monotonic() + CREATE_TIMEOUT_MS };
-      await queue.create({ name, scheduleTimeMs: second * 1_000, body }, limits);
+      await queue.create({ name, scheduleTimeMs: dueSecond * 1_000, body }, limits);
     } catch (error) {
       const fields = { ...logFieldsOf({ consumer, source, key }), error: textOf(error) };
       log.warn('Could not schedule a wake-up for the stream. A sweep will retry the stream instead.', fields);
@@ -189,7 +189,7 @@ export function readWake(body: Uint8Array): WakeCall {
   }
   if (typeof parsed !== 'object' || parsed === null) throw unreadableWakeError();
   const { v, consumer, source: storedSource, key } = parsed as Readonly<Record<string, unknown>>;
-  if (v !== 1 && v !== VERSION) throw unreadableWakeError();
+  if (v !== 1 && v !== WAKE_FORMAT_VERSION) throw unreadableWakeError();
   // Version 1 has no source: its streams span all subscriptions of their consumer.
   const source = v === 1 ? '' : storedSource;
   if (typeof consumer !== 'string' || typeof source !== 'string') throw unreadableWakeError();
@@ -200,5 +200,5 @@ export function readWake(body: Uint8Array): WakeCall {
 const unreadableWakeError = (): PermanentError =>
   new PermanentError(
     'UNREADABLE_WAKE',
-    `The request body is not a wake-up task. Expected: {"v":${VERSION},"consumer":"…","source":"…","key":"…"}.`,
+    `The request body is not a wake-up task. Expected: {"v":${WAKE_FORMAT_VERSION},"consumer":"…","source":"…","key":"…"}.`,
   );

@@ -4,7 +4,7 @@
  */
 import { optionError } from '../core/errors.ts';
 import { propertyOf } from '../core/format-value.ts';
-import { type OrmTransaction, ormTransaction, transactionOver } from '../postgres/caller-transaction.ts';
+import { type OrmTransaction, ormTransaction, transactionOverError } from '../postgres/caller-transaction.ts';
 import type { PostgresQueries } from '../postgres/client-types.ts';
 
 const hasMethod = (value: unknown, name: string): boolean => typeof propertyOf(value, name) === 'function';
@@ -92,7 +92,7 @@ export function fromKnex<Tx extends KnexTransaction>(tx: Tx): OrmTransaction<Tx>
       propertyOf(tx, 'client'),
       'acquireConnection',
     )) as PostgresQueries;
-    if (tx.isCompleted()) throw transactionOver();
+    if (tx.isCompleted()) throw transactionOverError();
     return (await connection.query(text, values)).rows;
   });
 }

@@ -3,7 +3,7 @@
  * ended. Only the pool's `release` marks that moment.
  */
 import { propertyOf } from '../core/format-value.ts';
-import { transactionOver } from '../postgres/caller-transaction.ts';
+import { transactionOverError } from '../postgres/caller-transaction.ts';
 import type { PostgresClient, PostgresPool } from '../postgres/client-types.ts';
 import { checkPool, preparePool } from '../postgres/pool.ts';
 
@@ -20,11 +20,11 @@ export function guardPool<Pool extends PostgresPool>(pool: Pool): Pool {
   preparePool(pool);
   // The pool's own `query` calls `connect` with a callback.
   const connect = (...callback: []) =>
-    callback.length > 0 ? pool.connect(...callback) : pool.connect().then(guardClient);
+    callback.length > 0 ? pool.connect(...callback) : pool.connect().then(rejectQueriesAfterRelease);
   return withMethods(pool, { connect });
 }
 
-function guardClient(client: PostgresClient): PostgresClient {
+function rejectQueriesAfterRelease(client: PostgresClient): PostgresClient {
   let isReleased = false;
   let isRollingBack = false;
   // The pool replaces this method at each checkout.
@@ -36,7 +36,7 @@ function guardClient(client: PostgresClient): PostgresClient {
   };
   const query: PostgresClient['query'] = (...args) => {
     // A statement that is queued behind ROLLBACK would commit by itself.
-    if (isReleased || isRollingBack) return Promise.reject(transactionOver());
+    if (isReleased || isRollingBack) return Promise.reject(transactionOverError());
     // Drizzle passes a query object. Code that passes a string manages the client itself.
     const text = String(propertyOf(args[0], 'text'));
     const result = client.query(...args);

@@ -36,7 +36,7 @@ export function createCallTracker<Tx extends object>(
   };
 }
 
-export function checkAdd(isAdded: boolean, isLatest: boolean, count: number): void {
+export function assertSlotIsUsable(isAdded: boolean, isLatest: boolean, count: number): void {
   const slotUsedError = (text: string): ConfigError =>
     new ConfigError('SLOT_USED', `${text}. Reserve one slot and pass all its messages to one add() call.`);
   if (isAdded) throw slotUsedError('This slot was already used');

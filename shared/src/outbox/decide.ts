@@ -1,5 +1,5 @@
 /** The relay's pure decisions: whether a stream is available, which row is next, and how to record a failure. */
-import { pauseAfter } from '../async/backoff.ts';
+import { exponentialBackoffMs } from '../async/backoff.ts';
 import { codeOf, PermanentError, textOf } from '../core/errors.ts';
 import { requestedDelayOfError } from '../core/outcome.ts';
 import type { RowFailure, StreamRow, StreamState, StreamView, StreamWrite } from './outbox-store.ts';
@@ -40,17 +40,17 @@ export function retryBackoffMs(
   { retryMinMs, retryMaxMs }: RetryBackoff,
 ): number {
   return Math.max(
-    pauseAfter(attempts, { minMs: retryMinMs, maxMs: retryMaxMs }),
+    exponentialBackoffMs(attempts, { minMs: retryMinMs, maxMs: retryMaxMs }),
     requestedDelayOfError(error),
   );
 }
 
 /** With the default backoff, a row has then failed for at least 15 seconds. Fewer failures need no operator. */
-const STALLED_ATTEMPTS = 5;
+const STALLED_AFTER_ATTEMPTS = 5;
 
 /** The `event` field of the warning about a row that will be retried. */
 export const stallEvent = (attempts: number): Readonly<{ event?: string }> =>
-  attempts >= STALLED_ATTEMPTS ? { event: 'outbox_stalled' } : {};
+  attempts >= STALLED_AFTER_ATTEMPTS ? { event: 'outbox_stalled' } : {};
 
 /** Longest text of an error that is stored. */
 const MAX_ERROR_TEXT_LENGTH = 1_000;

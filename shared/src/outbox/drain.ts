@@ -14,7 +14,13 @@ import { loadRowMessage } from './large-messages.ts';
 import type { StreamRow, StreamWrite } from './outbox-store.ts';
 import { isLastPage, nextPageLimit, MAX_PAGE_BYTES } from './pages.ts';
 import type { StreamRef } from './rows.ts';
-import { commit, type DrainPorts, type HeldLease, acquire, unpark } from './stream-lease.ts';
+import {
+  commitUnderLease,
+  type DrainPorts,
+  type HeldLease,
+  acquireStreamLease,
+  unparkStream,
+} from './stream-lease.ts';
 import { recordPublished, recordFailure } from './metrics.ts';
 
 export type DrainResult = Readonly<{
@@ -54,7 +60,7 @@ export async function drain(
     if (round.kind !== 'drained' || signal.aborted) return { ...round, published };
     // A writer that found the stream leased left its row to us, and we may have read before that row committed.
     if ((await ports.store.after(ref, round.sent, 1)).length === 0) {
-      const isOver = held !== undefined && (await unpark(ports, ref, held));
+      const isOver = held !== undefined && (await unparkStream(ports, ref, held));
       return { ...round, published, isOver };
     }
     onProgress(round.sent);
@@ -68,7 +74,7 @@ async function drainOnce(
   onProgress: (sent: number) => void,
 ): Promise<DrainResult & Readonly<{ held?: HeldLease }>> {
   const { clock, leaseMs, pageSize } = ports;
-  const held = await acquire(ports, ref);
+  const held = await acquireStreamLease(ports, ref);
   if ('kind' in held) return { ...held, published: 0 };
   let published = 0;
   let createdMs: number | undefined;
@@ -80,15 +86,15 @@ async function drainOnce(
     const run = await publishRun(ports, rows, held, signal);
     published += run.ids.length;
     const isOver = signal.aborted || elapsedMs(clock, held.since) >= leaseMs;
-    const isLast = run.failure !== undefined || isOver || (!run.isCut && isLastPage(rows, limit));
+    const isFinalCommit = run.failure !== undefined || isOver || (!run.isCut && isLastPage(rows, limit));
     const nowMs = storeNowMs(ports, held);
-    const write: StreamWrite = isLast
+    const write: StreamWrite = isFinalCommit
       ? toReleaseWrite(held.state, run.sent, run.failure, nowMs, ports)
       : { ...held.state, sent: run.sent, attempts: 0, nextTryMs: 0, leaseMs };
     if (run.failure !== undefined) reportRowFailure(ports.log, ref, run.failure, write);
-    if (!(await commit(ports, ref, held, write, run.ids)))
+    if (!(await commitUnderLease(ports, ref, held, write, run.ids)))
       return { kind: 'stopped', sent: held.state.sent, published, createdMs };
-    if (!isLast) {
+    if (!isFinalCommit) {
       onProgress(run.sent);
       limit = nextPageLimit(rows, pageSize);
       continue;
@@ -116,7 +122,7 @@ async function readPage(
   } catch (error) {
     const write = { ...toReleaseWrite(held.state, held.state.sent, undefined, 0, ports), attempts: 1 };
     // If this write fails too, the store is down, and the read's error reports that.
-    if (limit > 1) await commit(ports, ref, held, write, []).catch(() => {});
+    if (limit > 1) await commitUnderLease(ports, ref, held, write, []).catch(() => {});
     throw error;
   }
 }
@@ -135,14 +141,14 @@ async function publishRun(
   let sent = held.state.sent === 0 ? (rows[0]?.place.after ?? 0) : held.state.sent;
   for (const row of rows) {
     const leftMs = leaseMs - elapsedMs(clock, held.since);
-    const isCut = signal.aborted || leftMs <= 0 || clock.monotonic() >= commitAt;
-    if (isCut) return { sent, ids, isCut };
+    const stoppedEarly = signal.aborted || leftMs <= 0 || clock.monotonic() >= commitAt;
+    if (stoppedEarly) return { sent, ids, isCut: stoppedEarly };
     const { number, after } = row.place;
-    const step = nextRowAction(row, sent);
+    const rowAction = nextRowAction(row, sent);
     try {
-      if (step === 'missing') throw missingRowError(row, sent);
-      if (step === 'publish' && row.problem !== undefined) throw row.problem;
-      if (step === 'publish') {
+      if (rowAction === 'missing') throw missingRowError(row, sent);
+      if (rowAction === 'publish' && row.problem !== undefined) throw row.problem;
+      if (rowAction === 'publish') {
         // After the lease, another relay may publish later rows, so a later confirmation must not count.
         const limitMs = Math.min(publishTimeoutMs, leftMs);
         await withTimeLimit(
@@ -156,7 +162,7 @@ async function publishRun(
       }
     } catch (error) {
       recordFailure(error);
-      return { sent, ids, failure: { number: step === 'missing' ? after : number, error }, isCut: true };
+      return { sent, ids, failure: { number: rowAction === 'missing' ? after : number, error }, isCut: true };
     }
     sent = number;
   }

@@ -13,7 +13,7 @@ import { outgoingOf, type Row, type RowLimits, rowOf } from './rows.ts';
  * With the payload store's `PAYLOAD_KEEP_MS`, this makes 90 days. A row that is still pending then fails with
  * `PAYLOAD_MISSING`.
  */
-const PAYLOAD_NEEDED_MS = 30 * 86_400_000;
+const PAYLOAD_RETENTION_MS = 30 * 86_400_000;
 
 /** A placeholder with the length of a row ID. */
 const PLACEHOLDER_ID = 'i'.repeat(43);
@@ -21,18 +21,18 @@ const PLACEHOLDER_ID = 'i'.repeat(43);
 const SEQUENCE_ATTRIBUTE_BYTES = 3_000;
 
 /** Stores the message's data in the payload store. Returns undefined if the message fits a row. */
-export async function offload(
+export async function offloadLargeMessage(
   payloads: PayloadStore,
   owner: string,
   message: OutgoingMessage,
   limits: RowLimits,
 ): Promise<PayloadRef | undefined> {
-  if (!isLarge(message, limits)) return undefined;
-  return payloads.put(owner, message.data, limits.nowMs + PAYLOAD_NEEDED_MS);
+  if (!isTooLargeForRow(message, limits)) return undefined;
+  return payloads.put(owner, message.data, limits.nowMs + PAYLOAD_RETENTION_MS);
 }
 
 /** Returns whether the message is too large for a row. Throws PermanentError for an invalid message. */
-export function isLarge(message: OutgoingMessage, limits: RowLimits): boolean {
+export function isTooLargeForRow(message: OutgoingMessage, limits: RowLimits): boolean {
   const row = rowOf(PLACEHOLDER_ID, message, { ...limits, maxMessageBytes: Infinity });
   return row.message.length + SEQUENCE_ATTRIBUTE_BYTES > limits.maxMessageBytes;
 }

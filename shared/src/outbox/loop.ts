@@ -38,9 +38,9 @@ export async function runPasses(
   const tailTask = tail?.watch(onCommit, { clock, log, signal });
   while (!signal.aborted) {
     wakeUp = new AbortController();
-    const isBehind = await untraced(pass);
-    if (isBehind) continue;
-    const backoffMs = isBehind === undefined ? Math.min(FAILURE_BACKOFF_MS, intervalMs) : 0;
+    const hasMoreRows = await untraced(pass);
+    if (hasMoreRows) continue;
+    const backoffMs = hasMoreRows === undefined ? Math.min(FAILURE_BACKOFF_MS, intervalMs) : 0;
     await Promise.all([
       sleep(clock, intervalMs, wakeUp.signal),
       backoffMs > 0 && sleep(clock, backoffMs, signal),

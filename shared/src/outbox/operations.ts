@@ -32,9 +32,9 @@ export async function skip(
     const [row] = await store.after(ref, state.sent, 1);
     const isMissing = row !== undefined && nextRowAction(row, state.sent) === 'missing';
     const stuckNumber = isMissing ? row.place.after : row?.place.number;
-    const isRetried = state.blocked === undefined && state.attempts > 0 && row?.problem === undefined;
-    if (number !== undefined && isRetried && isBusy) throw beingPublishedError(ref);
-    const isStuck = state.blocked?.number === stuckNumber || (number !== undefined && isRetried);
+    const isBeingRetried = state.blocked === undefined && state.attempts > 0 && row?.problem === undefined;
+    if (number !== undefined && isBeingRetried && isBusy) throw beingPublishedError(ref);
+    const isStuck = state.blocked?.number === stuckNumber || (number !== undefined && isBeingRetried);
     const isBlocked = isMissing || (stuckNumber !== undefined && isStuck);
     if (number !== undefined && (!isBlocked || stuckNumber !== number))
       throw notBlockedError(ref, number, isBlocked ? stuckNumber : undefined);

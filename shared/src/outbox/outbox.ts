@@ -12,8 +12,8 @@ import { consoleLog } from '../core/log.ts';
 import { LIMITS, type OutgoingMessage } from '../core/message.ts';
 import { checkSequenceKey } from '../sequence/sequencer.ts';
 import type { PayloadRef, PayloadStore } from '../payload/payload-store.ts';
-import { createCallTracker, checkAdd, checkId } from './call-ids.ts';
-import { offload } from './large-messages.ts';
+import { createCallTracker, assertSlotIsUsable, checkId } from './call-ids.ts';
+import { offloadLargeMessage } from './large-messages.ts';
 import type { CounterHead, OutboxWriter, CommittedSlot } from './outbox-store.ts';
 import type { Relay } from './relay.ts';
 import { type StreamPosition, type Row, type RowLimits, rowOf } from './rows.ts';
@@ -120,7 +120,7 @@ export type Outbox<Tx> = Readonly<{
 }>;
 
 /** A placeholder project for validation only. The client may not know its project before its first request. */
-export const ANY_PROJECT = 'any';
+export const PLACEHOLDER_PROJECT = 'any';
 
 /** Unknown options are rejected, because a misspelled `sequenceKey` would silently lose the order. */
 const SLOT_SHAPE: Shape<Required<SlotOptions>> = { sequenceKey: anyText, id: anyText };
@@ -155,7 +155,7 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
   });
   const { relay, clock = systemClock(), maxBytes = LIMITS.messageBytes, newId = randomUUID } = options;
   const { payloads } = options;
-  const limitsNow = (project: string): RowLimits => ({
+  const currentRowLimits = (project: string): RowLimits => ({
     maxMessageBytes: writer.maxMessageBytes,
     maxBytes,
     project,
@@ -164,7 +164,7 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
   const offloadedPayloads = new WeakMap<OutgoingMessage, PayloadRef>();
   const trackCall = createCallTracker<Tx>(newId, writer.neverReruns);
   let hasWarned = false;
-  const warnOfOrderingKey = (messages: readonly OutgoingMessage[]): void => {
+  const warnAboutOrderingKey = (messages: readonly OutgoingMessage[]): void => {
     if (hasWarned || !messages.some(({ orderingKey }) => orderingKey)) return;
     hasWarned = true;
     consoleLog().warn(
@@ -193,17 +193,17 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
     return {
       isRepeat: committed !== undefined,
       add(...messages) {
-        checkAdd(isAdded, isLatest(), messages.length);
+        assertSlotIsUsable(isAdded, isLatest(), messages.length);
         if (committed !== undefined) {
           isAdded = true;
           return toRepeatResult(committed, rowId, relay);
         }
-        const limits = limitsNow(options.projectId ?? writer.project());
+        const limits = currentRowLimits(options.projectId ?? writer.project());
         const rowAt = (message: OutgoingMessage, index: number, place?: StreamPosition): Row =>
           rowOf(rowId(index), message, limits, place, offloadedPayloads.get(message));
         if (sequenceKey === undefined) {
           const rows = messages.map((message, index) => rowAt(message, index));
-          warnOfOrderingKey(messages);
+          warnAboutOrderingKey(messages);
           const lease = { owner: call, leaseMs: WRITER_LEASE_MS };
           isAdded = true;
           writer.writeSlot(transaction, { rows, transactionId, ...(relay !== undefined && { lease }) });
@@ -216,15 +216,21 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
           const after = index === 0 ? outboxed : next + index - 1;
           return rowAt(message, index, { ...place, after });
         });
-        const end = next + messages.length;
-        const newHead = { key: sequenceKey, epoch, next: end, outboxed: end - 1, isNew: head === undefined };
+        const nextNumber = next + messages.length;
+        const newHead = {
+          key: sequenceKey,
+          epoch,
+          next: nextNumber,
+          outboxed: nextNumber - 1,
+          isNew: head === undefined,
+        };
         isAdded = true;
         writer.writeSlot(transaction, { rows, head: newHead, transactionId });
         const numbers = rows.map((_, index) => next + index);
         return {
           numbers,
           isRepeat: false,
-          afterCommit: async () => relay?.flush({ key: sequenceKey, epoch }, end - 1),
+          afterCommit: async () => relay?.flush({ key: sequenceKey, epoch }, nextNumber - 1),
         };
       },
     };
@@ -234,11 +240,11 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
     async prepare(...messages) {
       if (payloads === undefined) return;
       for (const message of messages) {
-        const ref = await offload(
+        const ref = await offloadLargeMessage(
           payloads,
           hashOf('outbox payload', newId()),
           message,
-          limitsNow(ANY_PROJECT),
+          currentRowLimits(PLACEHOLDER_PROJECT),
         );
         if (ref !== undefined) offloadedPayloads.set(message, ref);
       }

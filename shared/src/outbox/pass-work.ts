@@ -1,6 +1,6 @@
 /** Runs the work of a relay pass concurrently, with time limits, so that one failure does not stop the rest. */
 import { forEachAtMost } from '../async/pool.ts';
-import { withSignal } from '../async/time-limit.ts';
+import { withTimeoutSignal } from '../async/time-limit.ts';
 import type { Clock } from '../core/clock.ts';
 import { codeOf, textOf } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
@@ -29,12 +29,12 @@ export const inParallel = (
   );
 
 /** Runs `work` with a signal that is aborted with the pass's, at its deadline, or after `limitMs`. */
-export const withinPass = <Result>(
+export const runWithPassDeadline = <Result>(
   clock: Clock,
   { signal, deadline = Infinity }: PassContext,
   limitMs: number,
   work: (limitedSignal: AbortSignal) => Promise<Result>,
-): Promise<Result> => withSignal(clock, Math.min(limitMs, deadline - clock.monotonic()), signal, work);
+): Promise<Result> => withTimeoutSignal(clock, Math.min(limitMs, deadline - clock.monotonic()), signal, work);
 
 /** If `work` rejects, logs and counts the error and returns undefined. The next pass tries again. */
 export async function tryOrLog<Result>(

@@ -10,15 +10,15 @@ import { codeOf } from '../core/errors.ts';
 import { drain, type DrainResult } from './drain.ts';
 import { type UnorderedResult, publishUnordered } from './unordered-rows.ts';
 import type { PendingRow } from './outbox-store.ts';
-import { inParallel, type PassContext, tryOrLog, withinPass } from './pass-work.ts';
+import { inParallel, type PassContext, tryOrLog, runWithPassDeadline } from './pass-work.ts';
 import type { StreamRef } from './rows.ts';
-import { type DrainPorts, park } from './stream-lease.ts';
+import { type DrainPorts, parkRows } from './stream-lease.ts';
 import type { Swept, Tally } from '../core/sweep.ts';
 import { logUnmigrated } from '../core/unmigrated.ts';
 import { recordPass } from './metrics.ts';
 
 /** The result field that only an outbox pass has. */
-type Blocked = {
+type BlockedCount = {
   /** How many streams are blocked by a row that can never be published. */
   blocked: number;
 };
@@ -27,7 +27,7 @@ type Blocked = {
  * all messages of one inbox delivery counted as one. `failed` counts the streams and unordered rows whose publish or
  * store call failed.
  */
-export type OutboxSwept = Swept<Blocked>;
+export type OutboxSwept = Swept<BlockedCount>;
 
 /** For each waiting row or stream: its commit time, and how long it counts as waiting if no pass sees it. */
 export type WaitingEntries = Map<string, Readonly<{ createdMs: number; untilMs: number }>>;
@@ -45,7 +45,7 @@ const MIN_ROWS_PER_SHARD = 25;
 /** How long a stream is drained before other streams are. */
 const TIME_SLICE_MS = 10_000;
 /** Each pass reads all due rows. A loop that began anew after every turn would do little else in a large backlog. */
-const READS_PER_PUBLISH = 20;
+const MAX_READS_PER_PUBLISH = 20;
 /** A row that cannot be read waits for a deployment that can. */
 const UNREADABLE_RETRY_MS = 600_000;
 /** How many rows one commit parks. */
@@ -82,12 +82,12 @@ export async function runRelayPass(
 ): Promise<Readonly<{ swept: OutboxSwept; hasBacklog: boolean }>> {
   const { store, clock, log, retryMaxMs } = ports;
   const { signal, deadline = Infinity } = context;
-  const total: Tally<Blocked> = { due: 0, done: 0, failed: 0, isWhole: false, blocked: 0 };
+  const total: Tally<BlockedCount> = { due: 0, done: 0, failed: 0, isWhole: false, blocked: 0 };
   const isOver = (): boolean => signal.aborted || clock.monotonic() >= deadline;
   const streams = new Map<string, StreamProgress>();
-  const unordered = new Map<string, UnorderedResult | undefined>();
+  const unorderedResults = new Map<string, UnorderedResult | undefined>();
   const parkedIds = new Set<string>();
-  const unreadable = new Set<string>();
+  const unreadableRowIds = new Set<string>();
   const countFailure = (): void => void (total.failed += 1);
   const streamOf = ({ place, stream = place }: PendingRow): StreamProgress | undefined =>
     stream && streams.get(nameOf(stream));
@@ -103,7 +103,7 @@ export async function runRelayPass(
         countFailure();
         stream.isUnreadable = isUnreadable(error);
       },
-      () => withinPass(clock, context, TIME_SLICE_MS, drainSlice),
+      () => runWithPassDeadline(clock, context, TIME_SLICE_MS, drainSlice),
     );
     stream.kind = drained?.kind;
     stream.isOver = drained?.isOver === true;
@@ -118,19 +118,19 @@ export async function runRelayPass(
   const relayRow = async (id: string): Promise<void> => {
     const onRowFailure = (error: unknown): void => {
       countFailure();
-      if (isUnreadable(error)) unreadable.add(id);
+      if (isUnreadable(error)) unreadableRowIds.add(id);
     };
     const rowResult = await tryOrLog(log, { row: id }, onRowFailure, () =>
-      withinPass(clock, context, ports.leaseMs, (limitedSignal) =>
+      runWithPassDeadline(clock, context, ports.leaseMs, (limitedSignal) =>
         publishUnordered(ports, id, { signal: limitedSignal }),
       ),
     );
-    unordered.set(id, rowResult);
+    unorderedResults.set(id, rowResult);
     if (rowResult === 'sent') total.done += 1;
     if (rowResult === 'failed') total.failed += 1;
   };
   const reportUnreadable = (problem: Error) => tryOrLog(log, {}, countFailure, () => Promise.reject(problem));
-  const jobOf = (row: PendingRow, readMs: number): (() => Promise<unknown>) | undefined => {
+  const relayTaskFor = (row: PendingRow, readMs: number): (() => Promise<unknown>) | undefined => {
     const { id, place, stream: ref = place, problem } = row;
     if (problem !== undefined) return () => reportUnreadable(problem);
     if (ref === undefined) return row.freeMs > readMs ? undefined : () => relayRow(id);
@@ -156,11 +156,11 @@ export async function runRelayPass(
 
   /** Postpones unreadable rows, which would otherwise come first in every pass. */
   const deferUnreadable = async (rows: readonly PendingRow[], readMs: number): Promise<void> => {
-    const stuck = rows.filter(
-      (row) => row.problem !== undefined || unreadable.has(row.id) || streamOf(row)?.isUnreadable,
+    const unreadableRows = rows.filter(
+      (row) => row.problem !== undefined || unreadableRowIds.has(row.id) || streamOf(row)?.isUnreadable,
     );
     await inParallel(
-      stuck.map((row) => async () => {
+      unreadableRows.map((row) => async () => {
         await tryOrLog(log, { row: row.id }, countFailure, () =>
           store.defer(row, readMs + UNREADABLE_RETRY_MS),
         );
@@ -171,7 +171,7 @@ export async function runRelayPass(
     const rowsToPark = new Map<StreamProgress, PendingRow[]>();
     for (const row of rows) {
       const stream = row.place && streamOf(row);
-      if (stream === undefined || !isBlocked(stream) || (row.place?.number ?? 0) <= stream.sent) continue;
+      if (stream === undefined || !isParkable(stream) || (row.place?.number ?? 0) <= stream.sent) continue;
       rowsToPark.set(stream, [...(rowsToPark.get(stream) ?? []), row]);
     }
     await inParallel(
@@ -179,7 +179,7 @@ export async function runRelayPass(
         for (let from = 0; from < streamRows.length; from += PARK_BATCH_SIZE) {
           const batch = streamRows.slice(from, from + PARK_BATCH_SIZE);
           const fields = { sequenceKey: ref.key };
-          if ((await tryOrLog(log, fields, countFailure, () => park(ports, ref, batch))) !== true) return;
+          if ((await tryOrLog(log, fields, countFailure, () => parkRows(ports, ref, batch))) !== true) return;
           for (const { id } of batch) parkedIds.add(id);
         }
       }),
@@ -189,7 +189,7 @@ export async function runRelayPass(
     const stream = streamOf(row);
     if (row.stream !== undefined) return stream?.kind === 'drained';
     if (row.place !== undefined) return (stream?.sent ?? 0) >= row.place.number;
-    return unordered.get(row.id) === 'sent';
+    return unorderedResults.get(row.id) === 'sent';
   };
   /**
    * A row that may still be due at the same time keeps the bound below it. A parked stream's entry is known to have
@@ -200,12 +200,12 @@ export async function runRelayPass(
       const stream = streamOf(row);
       return stream !== undefined && (stream.isOver || stream.kind === 'failed' || stream.kind === 'blocked');
     }
-    return isDone(row) || parkedIds.has(row.id) || unordered.get(row.id) === 'failed';
+    return isDone(row) || parkedIds.has(row.id) || unorderedResults.get(row.id) === 'failed';
   };
   const createdMsOf = (row: PendingRow): number | undefined => {
     const stream = row.stream && streamOf(row);
-    const isTried = stream?.kind !== undefined && stream.kind !== 'waiting' && stream.kind !== 'busy';
-    return isTried ? stream.createdMs : row.createdMs;
+    const wasAttempted = stream?.kind !== undefined && stream.kind !== 'waiting' && stream.kind !== 'busy';
+    return wasAttempted ? stream.createdMs : row.createdMs;
   };
   const trackWaiting = (row: PendingRow, readMs: number): void => {
     const name = row.place ?? row.stream;
@@ -239,7 +239,7 @@ export async function runRelayPass(
       .filter(({ dueMs }) => dueMs <= (startMs ?? readMs))
       .toSorted((left, right) => left.dueMs - right.dueMs);
     await inParallel(
-      rows.map((row) => jobOf(row, readMs)),
+      rows.map((row) => relayTaskFor(row, readMs)),
       isOver,
     );
     await parkBlocked(rows);
@@ -251,7 +251,7 @@ export async function runRelayPass(
       if (createdMs !== undefined) oldestMs = Math.max(oldestMs, readMs - createdMs);
       trackWaiting(row, readMs);
     }
-    unordered.clear();
+    unorderedResults.clear();
     for (const [shard, page] of pages) {
       bound = Math.min(bound, page.readMs - MAX_COMMIT_LAG_MS);
       const lastMs = page.rows.at(-1)?.dueMs ?? from;
@@ -265,7 +265,7 @@ export async function runRelayPass(
   const unfinished = (): StreamProgress[] =>
     [...streams.values()].filter(({ isCut, sent, upTo }) => isCut && sent < upTo);
   for (let remaining = unfinished(); remaining.length > 0 && !isOver(); remaining = unfinished()) {
-    if (isLoop && total.done * READS_PER_PUBLISH >= total.due) break;
+    if (isLoop && total.done * MAX_READS_PER_PUBLISH >= total.due) break;
     await inParallel(
       remaining.map((stream) => () => relayStream(stream)),
       isOver,
@@ -280,7 +280,7 @@ export async function runRelayPass(
 }
 
 /** The stream is blocked or backing off, so its rows can be parked. */
-const isBlocked = ({ kind }: StreamProgress): boolean => kind !== undefined && PARKABLE_RESULTS.has(kind);
+const isParkable = ({ kind }: StreamProgress): boolean => kind !== undefined && PARKABLE_RESULTS.has(kind);
 const PARKABLE_RESULTS: ReadonlySet<DrainResult['kind']> = new Set(['failed', 'waiting', 'blocked']);
 
 /**

@@ -10,7 +10,7 @@ import { keyedBatch } from '../async/keyed-batch.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { codeOf, optionError, textOf } from '../core/errors.ts';
-import { consoleLog, type Log, withoutIdentifiers } from '../core/log.ts';
+import { consoleLog, type Log, withHashedIdentifiers } from '../core/log.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import { drain } from './drain.ts';
@@ -127,7 +127,7 @@ export type Relay = Readonly<{
   reopen(id: string): Promise<boolean>;
 }>;
 
-type Flush = Readonly<{ ref: StreamRef; upTo: number }>;
+type FlushRequest = Readonly<{ ref: StreamRef; upTo: number }>;
 
 /**
  * Creates a relay, which publishes an outbox's committed rows. Call `run` or `sweep` to start publishing. Throws
@@ -151,7 +151,7 @@ export function relay(store: RelayStore, publisher: Publisher, options: RelayOpt
   const intervalMs = toMilliseconds(interval, 'interval');
   const graceMs = toMilliseconds(grace, 'grace');
   const neverAborted = new AbortController().signal;
-  const waiting: WaitingEntries = new Map();
+  const waitingEntries: WaitingEntries = new Map();
 
   /** If `work` rejects, logs the error and returns undefined. */
   const tryOrLogFailure = async <Result>(
@@ -168,14 +168,14 @@ export function relay(store: RelayStore, publisher: Publisher, options: RelayOpt
   };
 
   /** A call that the current run does not cover gets another run, because its rows may be newer. */
-  const flushAll = keyedBatch<Flush, Tailed>({
+  const flushAll = keyedBatch<FlushRequest, Tailed>({
     async run(_name, flushes, resolveEarly) {
       const ref = flushes[0]?.ref;
       if (ref === undefined) return [];
-      const progress = (sent: number): void =>
+      const onProgress = (sent: number): void =>
         resolveEarly(({ upTo }) => (upTo <= sent ? 'sent' : undefined));
       const drained = await tryOrLogFailure({ sequenceKey: ref.key }, () =>
-        drain(ports, ref, neverAborted, progress),
+        drain(ports, ref, neverAborted, onProgress),
       );
       const hasFailed = drained === undefined || drained.kind === 'failed';
       return flushes.map(({ upTo }) => {
@@ -207,12 +207,12 @@ export function relay(store: RelayStore, publisher: Publisher, options: RelayOpt
     },
     async sweep(context) {
       checkPassContext(context);
-      return (await runRelayPass(ports, context, waiting)).swept;
+      return (await runRelayPass(ports, context, waitingEntries)).swept;
     },
     async run(signal) {
       aSignal('signal', signal);
       const pass = async (): Promise<boolean> => {
-        const { swept, hasBacklog } = await runRelayPass(ports, { signal }, waiting, { isLoop: true });
+        const { swept, hasBacklog } = await runRelayPass(ports, { signal }, waitingEntries, { isLoop: true });
         // If rows were committed during the pass, more may be waiting already.
         return hasBacklog || swept.done > swept.due;
       };
@@ -282,7 +282,7 @@ export function createDrainPorts(store: RelayStore, publisher: Publisher, option
     publisher,
     payloads,
     clock,
-    log: withoutIdentifiers(log),
+    log: withHashedIdentifiers(log),
     leaseMs,
     publishTimeoutMs,
     retryMinMs,

@@ -77,8 +77,8 @@ export function rowOf(
       ...(orderingKey !== undefined && { orderingKey }),
       publishTime: new Date(limits.nowMs),
     });
-  const traced = encode(withActiveTrace(finalMessage, limits.maxBytes));
-  const bytes = traced.length > limits.maxMessageBytes ? encode(finalMessage) : traced;
+  const bytesWithTrace = encode(withActiveTrace(finalMessage, limits.maxBytes));
+  const bytes = bytesWithTrace.length > limits.maxMessageBytes ? encode(finalMessage) : bytesWithTrace;
   if (bytes.length > limits.maxMessageBytes) {
     const text = `An outgoing message takes ${bytes.length} bytes in the outbox.`;
     const advice = `The limit is ${limits.maxMessageBytes} bytes. For a larger message, pass the "payloads" option and call prepare() first.`;

@@ -12,8 +12,8 @@ import { systemClock } from '../core/clock.ts';
 import { TransientError } from '../core/errors.ts';
 import { byteLength, LIMITS, messageBytes, type OutgoingMessage } from '../core/message.ts';
 import { checkSequenceKey } from '../sequence/sequencer.ts';
-import { type Added, ANY_PROJECT, outbox, type OutboxOptions } from './outbox.ts';
-import { isLarge } from './large-messages.ts';
+import { type Added, PLACEHOLDER_PROJECT, outbox, type OutboxOptions } from './outbox.ts';
+import { isTooLargeForRow } from './large-messages.ts';
 import type { OutboxWriter } from './outbox-store.ts';
 import { outgoingOf, type Row, rowOf } from './rows.ts';
 import { untraced } from '../telemetry/spans.ts';
@@ -73,7 +73,7 @@ export function outboxSender<Tx extends object>(
     }
   };
   const sendAll = keyedBatch<SendRequest, readonly number[]>({
-    fitting: countFitting,
+    fitting: countRequestsThatFit,
     async run(key, requests) {
       const added = await commit(
         key,
@@ -93,21 +93,21 @@ export function outboxSender<Tx extends object>(
     async send(sequenceKey, ...messages) {
       checkSequenceKey(sequenceKey);
       const maxMessageBytes = options.payloads === undefined ? writer.maxMessageBytes : Infinity;
-      const limits = { maxMessageBytes, maxBytes, project: ANY_PROJECT, nowMs: clock.now() };
+      const limits = { maxMessageBytes, maxBytes, project: PLACEHOLDER_PROJECT, nowMs: clock.now() };
       const longestPosition = { key: sequenceKey, epoch: newId(), number: Number.MAX_SAFE_INTEGER, after: 0 };
-      const copies = messages.map((message) =>
-        withTraceOf(rowOf('i'.repeat(ID_LENGTH), message, limits, longestPosition), message),
+      const tracedMessages = messages.map((message) =>
+        withTraceOf(rowOf('i'.repeat(ROW_ID_LENGTH), message, limits, longestPosition), message),
       );
       if (messages.length === 0) return [];
       const isOffloaded = (message: OutgoingMessage): boolean =>
         options.payloads !== undefined &&
-        isLarge(message, { ...limits, maxMessageBytes: writer.maxMessageBytes });
-      const bytes = copies.reduce((sum, message) => {
+        isTooLargeForRow(message, { ...limits, maxMessageBytes: writer.maxMessageBytes });
+      const bytes = tracedMessages.reduce((sum, message) => {
         const inlineBytes = messageBytes(message) - (isOffloaded(message) ? message.data.length : 0);
         return sum + inlineBytes + byteLength(sequenceKey) + ROW_OVERHEAD_BYTES;
       }, 0);
       // A commit serves several callers, so it must not run in the trace of the first.
-      return untraced(() => sendAll(sequenceKey, { messages: copies, bytes }));
+      return untraced(() => sendAll(sequenceKey, { messages: tracedMessages, bytes }));
     },
   };
 }
@@ -121,12 +121,12 @@ function withTraceOf(row: Row, message: OutgoingMessage): OutgoingMessage {
 }
 
 /** The length of a row ID. */
-const ID_LENGTH = 43;
+const ROW_ID_LENGTH = 43;
 /** A generous estimate of a row's overhead. */
 const ROW_OVERHEAD_BYTES = 1_000;
 
 /** Returns how many calls fit one commit. The first call is always included, even if the store will reject its size. */
-function countFitting(requests: readonly SendRequest[]): number {
+function countRequestsThatFit(requests: readonly SendRequest[]): number {
   let [bytes, count] = [0, 0];
   for (const [index, request] of requests.entries()) {
     bytes += request.bytes;
@@ -137,8 +137,8 @@ function countFitting(requests: readonly SendRequest[]): number {
 }
 
 /** The gRPC codes for unknown, deadline exceeded, aborted, internal and unavailable. */
-const UNKNOWN_CODES: ReadonlySet<unknown> = new Set([2, 4, 10, 13, 14]);
+const UNKNOWN_OUTCOME_CODES: ReadonlySet<unknown> = new Set([2, 4, 10, 13, 14]);
 
 const isUnknownOutcome = (error: unknown): boolean =>
   error instanceof TransientError ||
-  (error instanceof Error && 'code' in error && UNKNOWN_CODES.has(error.code));
+  (error instanceof Error && 'code' in error && UNKNOWN_OUTCOME_CODES.has(error.code));

@@ -4,7 +4,7 @@
  * The local lease counts from when the last confirmed write was sent, so it ends before the stored lease does. Google's
  * client resends commits, so a rejection may hide our own applied write. A read then detects and adopts that write.
  */
-import { type Clock, type Moment, momentOf } from '../core/clock.ts';
+import { type Clock, type ClockReading, readClocks } from '../core/clock.ts';
 import type { Log } from '../core/log.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import type { Publisher } from '../publish/publisher.ts';
@@ -31,7 +31,7 @@ export type HeldLease = {
   version: string;
   state: StreamState;
   /** When the last confirmed write was sent. */
-  since: Moment;
+  since: ClockReading;
   storeOffsetMs: number;
 };
 
@@ -41,30 +41,31 @@ export type NotAcquired = Readonly<{ kind: Exclude<Availability, 'free'>; sent: 
 const MAX_RETRIES = 3;
 
 /** Acquires the lease. If a rejected write was in fact applied, the stored owner reveals that. */
-export async function acquire(
+export async function acquireStreamLease(
   { store, clock, leaseMs, newId }: DrainPorts,
   ref: StreamRef,
 ): Promise<HeldLease | NotAcquired> {
   const owner = newId();
-  const since = momentOf(clock);
+  const sentAt = readClocks(clock);
   let view = await store.readStream(ref);
   for (let attempt = 0; ; attempt += 1) {
     const { state = INITIAL_STREAM_STATE, version } = view;
     const isOwnLease = state.owner === owner && version !== undefined;
     const availability = isOwnLease ? 'free' : availabilityOf(view);
     if (availability !== 'free') return { kind: availability, sent: state.sent };
-    const storeOffsetMs = view.nowMs - since.monotonicMs;
-    if (isOwnLease) return { owner, version, state, since, storeOffsetMs };
+    const storeOffsetMs = view.nowMs - sentAt.monotonicMs;
+    if (isOwnLease) return { owner, version, state, since: sentAt, storeOffsetMs };
     if (attempt === MAX_RETRIES) return { kind: 'busy', sent: state.sent };
     const acquired = { ...state, owner };
-    const written = await store.writeStream(ref, version, { ...acquired, leaseMs }, []);
-    if (written !== undefined) return { owner, version: written, state: acquired, since, storeOffsetMs };
+    const newVersion = await store.writeStream(ref, version, { ...acquired, leaseMs }, []);
+    if (newVersion !== undefined)
+      return { owner, version: newVersion, state: acquired, since: sentAt, storeOffsetMs };
     view = await store.readStream(ref);
   }
 }
 
 /** Commits `write` and updates `held`. Returns false if another relay has or may have taken the stream. */
-export async function commit(
+export async function commitUnderLease(
   { store, clock }: DrainPorts,
   ref: StreamRef,
   held: HeldLease,
@@ -72,11 +73,11 @@ export async function commit(
   ids: readonly string[],
 ): Promise<boolean> {
   for (let attempt = 0; attempt < MAX_RETRIES; attempt += 1) {
-    const since = momentOf(clock);
-    const written = await store.writeStream(ref, held.version, write, ids);
-    if (written !== undefined) {
-      Object.assign(held, { version: written, state: { ...write, untilMs: 0 } });
-      if (write.owner !== undefined) held.since = since;
+    const sentAt = readClocks(clock);
+    const newVersion = await store.writeStream(ref, held.version, write, ids);
+    if (newVersion !== undefined) {
+      Object.assign(held, { version: newVersion, state: { ...write, untilMs: 0 } });
+      if (write.owner !== undefined) held.since = sentAt;
       return true;
     }
     const { state, version } = await store.readStream(ref);
@@ -96,7 +97,7 @@ export async function commit(
 }
 
 /** Parks rows of a blocked or backing-off stream, so that passes find the stream instead of each row. */
-export async function park(
+export async function parkRows(
   { store }: Pick<DrainPorts, 'store'>,
   ref: StreamRef,
   rows: readonly Readonly<{ id: string; createdMs: number }>[],
@@ -107,7 +108,7 @@ export async function park(
   const availability = availabilityOf(view);
   if (availability !== 'waiting' && availability !== 'blocked') return false;
   const oldestMs = rows.reduce((earliest, { createdMs }) => Math.min(earliest, createdMs), Infinity);
-  const { untilMs: _over, ...rest } = state;
+  const { untilMs: _untilMs, ...rest } = state;
   const write = { ...rest, owner: undefined, leaseMs: 0, parkedMs: state.parkedMs ?? oldestMs };
   const parked = rows.map(({ id }) => id);
   return (await store.writeStream(ref, version, write, [], { parked })) !== undefined;
@@ -117,13 +118,13 @@ export async function park(
  * Unparks a drained stream. The write uses the version from before the last read, so it fails if another relay has
  * parked a row since then.
  */
-export async function unpark(
+export async function unparkStream(
   { store }: Pick<DrainPorts, 'store'>,
   ref: StreamRef,
   { version, state }: Pick<HeldLease, 'version' | 'state'>,
 ): Promise<boolean> {
   if (state.parkedMs === undefined) return false;
-  const { untilMs: _free, ...rest } = state;
+  const { untilMs: _leaseUntilMs, ...rest } = state;
   const write = { ...rest, owner: undefined, leaseMs: 0, parkedMs: undefined };
   return (await store.writeStream(ref, version, write, [], { isOver: true })) !== undefined;
 }

@@ -28,9 +28,9 @@ export async function publishTriggeredRow(
   if (!rowStatus?.isSelected) return 'left';
   // An unordered row's lease shows whether its writer will publish it. For a stream that is unknown, so assume it will.
   const hasWriter = rowStatus.place !== undefined || rowStatus.isWriters;
-  const leftMs = Math.min(graceMs, rowStatus.createdMs + graceMs - rowStatus.nowMs);
-  const shouldWait = hasWriter && leftMs > 0;
-  if (shouldWait) await sleep(clock, leftMs);
+  const remainingGraceMs = Math.min(graceMs, rowStatus.createdMs + graceMs - rowStatus.nowMs);
+  const shouldWait = hasWriter && remainingGraceMs > 0;
+  if (shouldWait) await sleep(clock, remainingGraceMs);
   if (rowStatus.place === undefined) return publishUnordered(ports, id, { fromWriter: true });
   if (shouldWait && !(await store.look(id))?.isSelected) return 'left';
   return flush(rowStatus.place);

@@ -41,13 +41,13 @@ export function outboxTrigger(
   checkOptions<OutboxTriggerOptions>(options, { rows: text, database: text });
   const { rows = 'pubsub-guarantees-outbox-rows', database = '(default)' } = options;
   return async (event) => {
-    const created = readCreatedDocument(event);
-    if (created.database !== database || created.collection !== rows) {
-      const place = `${created.database}/${created.collection}`;
+    const createdDocument = readCreatedDocument(event);
+    if (createdDocument.database !== database || createdDocument.collection !== rows) {
+      const collectionPath = `${createdDocument.database}/${createdDocument.collection}`;
       throw invalidEventError(
-        `The document was created in ${formatForError(place)}. Expected: ${database}/${rows}.`,
+        `The document was created in ${formatForError(collectionPath)}. Expected: ${database}/${rows}.`,
       );
     }
-    return relay.tailRow(created.id);
+    return relay.tailRow(createdDocument.id);
   };
 }

@@ -6,7 +6,7 @@
  * delays only the later rows of its group.
  */
 import { withTimeLimit } from '../async/time-limit.ts';
-import { elapsedMs, momentOf } from '../core/clock.ts';
+import { elapsedMs, readClocks } from '../core/clock.ts';
 import { codeOf, textOf, TransientError } from '../core/errors.ts';
 import { permanentFailureOf, retryBackoffMs, stallEvent } from './decide.ts';
 import { loadRowMessage } from './large-messages.ts';
@@ -54,7 +54,7 @@ export async function publishUnordered(
   }: Takeover & Readonly<{ signal?: AbortSignal; owner?: string }> = {},
 ): Promise<UnorderedResult> {
   const { store, clock, leaseMs } = ports;
-  const since = momentOf(clock);
+  const since = readClocks(clock);
   const claimed = await store.claim(id, owner, leaseMs, takeover);
   const isExpired = (): boolean => elapsedMs(clock, since) >= leaseMs;
   // Without a lease, or with one that is over: another relay has the row, or may have it.
@@ -80,17 +80,17 @@ export async function publishGroupAfterCommit(
   rows: readonly Row[],
   signal: AbortSignal,
 ): Promise<unknown> {
-  const [head] = rows;
-  if (head === undefined) return undefined;
+  const [firstRow] = rows;
+  if (firstRow === undefined) return undefined;
   const rowTimes = { createdMs: 0, nowMs: 0 };
   const run = await publishAll(ports, rows, rowTimes, () => signal.aborted);
   const { at } = run;
   try {
     if (at === undefined) await ports.store.remove(run.done);
     else {
-      const { nowMs } = (await ports.store.look(head.id)) ?? {};
+      const { nowMs } = (await ports.store.look(firstRow.id)) ?? {};
       if (nowMs !== undefined)
-        await rescheduleOrFail(ports, { row: head, attempts: 0, nowMs }, { ...run, at });
+        await rescheduleOrFail(ports, { row: firstRow, attempts: 0, nowMs }, { ...run, at });
     }
   } catch (error) {
     const fields = { rows: run.done.length, error: textOf(error) };
@@ -120,16 +120,16 @@ async function publishRun(
   const first = await publishAll(ports, [row], rowTimes, isOver);
   const { group } = row;
   if (first.at !== undefined || group === undefined) return first;
-  const done = [...first.done];
+  const publishedIds = [...first.done];
   const pages = readPages<Row>(ports.pageSize, (last, limit) =>
     ports.store.behind(group, (last ?? row).id, limit, MAX_PAGE_BYTES),
   );
   for await (const rows of pages) {
     const run = await publishAll(ports, rows, rowTimes, isOver);
-    done.push(...run.done);
-    if (run.at !== undefined) return { ...run, done };
+    publishedIds.push(...run.done);
+    if (run.at !== undefined) return { ...run, done: publishedIds };
   }
-  return { done, isFailed: false };
+  return { done: publishedIds, isFailed: false };
 }
 
 async function publishAll(
@@ -138,30 +138,36 @@ async function publishAll(
   rowTimes: RowTimes,
   isOver: () => boolean,
 ): Promise<PublishRunResult> {
-  const done: string[] = [];
+  const publishedIds: string[] = [];
   for (const row of rows) {
-    if (isOver()) return { done, at: row, isFailed: false };
+    if (isOver()) return { done: publishedIds, at: row, isFailed: false };
     try {
       await publish(ports, row, rowTimes);
     } catch (error) {
-      return { done, at: row, isFailed: true, error };
+      return { done: publishedIds, at: row, isFailed: true, error };
     }
-    done.push(row.id);
+    publishedIds.push(row.id);
   }
-  return { done, isFailed: false };
+  return { done: publishedIds, isFailed: false };
 }
 
 /** Reschedules `at` or marks it as failed, and deletes the published rows before it. */
 async function rescheduleOrFail(
   ports: DrainPorts,
-  { row, version, attempts: before, nowMs }: Omit<ClaimedRow, 'createdMs' | 'version'> & { version?: string },
+  {
+    row,
+    version,
+    attempts: previousAttempts,
+    nowMs,
+  }: Omit<ClaimedRow, 'createdMs' | 'version'> & { version?: string },
   { done, at, isFailed, error }: PublishRunResult & { at: Row },
 ): Promise<void> {
   const { store, log } = ports;
   const group = at.id === row.id ? undefined : { removed: done, next: at.id };
-  if (!isFailed) return store.reschedule(row.id, version, { attempts: before, nextTryMs: 0 }, group);
+  if (!isFailed)
+    return store.reschedule(row.id, version, { attempts: previousAttempts, nextTryMs: 0 }, group);
   const permanentFailure = permanentFailureOf(0, error);
-  const attempts = (at.id === row.id ? before : 0) + 1;
+  const attempts = (at.id === row.id ? previousAttempts : 0) + 1;
   const nextTryMs = nowMs + retryBackoffMs(attempts, error, ports);
   await store.reschedule(row.id, version, permanentFailure ?? { attempts, nextTryMs }, group);
   const fields = { ...fieldsOf(at.id, error), topic: at.topic, attempts };

@@ -3,12 +3,12 @@ import { type Clock, systemClock } from '../core/clock.ts';
 import { PermanentError, storeUnavailable } from '../core/errors.ts';
 import { hashOf } from '../core/hash.ts';
 import {
-  GRACE_MS,
+  DONE_CONTENT_RETENTION_MS,
   PAYLOAD_KEEP_MS,
   earliestExpiryMs,
   payloadRef,
   type PayloadStore,
-  REPEAT_MARGIN_MS,
+  EXTRA_RETENTION_MS,
 } from './payload-store.ts';
 import { checkOptions, clock as aClock } from '../core/options.ts';
 
@@ -57,7 +57,7 @@ export function memoryPayloads(options: Readonly<{ clock?: Clock }> = {}): Memor
         const requiredUntil = earliestExpiryMs(neededAtMs, clock.now());
         const entry = payloadsById.get(ref.id);
         if (entry !== undefined && !entry.isDone && entry.until >= requiredUntil) return ref;
-        const until = requiredUntil + REPEAT_MARGIN_MS;
+        const until = requiredUntil + EXTRA_RETENTION_MS;
         payloadsById.set(ref.id, {
           content: Buffer.from(content),
           contentUntil: until,
@@ -92,7 +92,7 @@ export function memoryPayloads(options: Readonly<{ clock?: Clock }> = {}): Memor
         payloadsById.set(ref.id, {
           ...entry,
           isDone: true,
-          contentUntil: now + GRACE_MS,
+          contentUntil: now + DONE_CONTENT_RETENTION_MS,
           until: now + PAYLOAD_KEEP_MS,
         });
       });
@@ -100,9 +100,9 @@ export function memoryPayloads(options: Readonly<{ clock?: Clock }> = {}): Memor
     async sweep() {
       let done = 0;
       const now = clock.now();
-      for (const [id, { content: _removed, ...rest }] of payloadsById) {
+      for (const [id, { content: storedContent, ...rest }] of payloadsById) {
         if (rest.until <= now) payloadsById.delete(id);
-        else if (_removed !== undefined && rest.contentUntil <= now) payloadsById.set(id, rest);
+        else if (storedContent !== undefined && rest.contentUntil <= now) payloadsById.set(id, rest);
         else continue;
         done += 1;
       }

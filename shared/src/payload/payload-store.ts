@@ -63,13 +63,13 @@ export const PAYLOAD_KEEP_MS = 60 * DAY_MS;
  * Long enough for running reads, and for the retry of a task whose response was lost. The queue's default backoff is at
  * most an hour (https://cloud.google.com/tasks/docs/configuring-queues#retry).
  */
-export const GRACE_MS = DAY_MS;
+export const DONE_CONTENT_RETENTION_MS = DAY_MS;
 
 /** A partial write of this age is abandoned, because a `put` takes seconds. */
-export const UNFINISHED_MS = DAY_MS;
+export const PARTIAL_WRITE_TIMEOUT_MS = DAY_MS;
 
 /** Extra retention, so that a repeated `put` within a day writes nothing. */
-export const REPEAT_MARGIN_MS = DAY_MS;
+export const EXTRA_RETENTION_MS = DAY_MS;
 
 export function payloadRef(owner: string, content: Uint8Array): PayloadRef {
   const digest = hashOf(content);

@@ -1,6 +1,6 @@
 /** Collects the concurrent deliveries of one process, and runs one handler for all of them. */
 import { onAbort } from '../async/on-abort.ts';
-import { RECEIVER, type ReceiverState } from '../core/batching.ts';
+import { RECEIVER_STATE_KEY, type ReceiverState } from '../core/batching.ts';
 import { withTraits } from '../core/traits.ts';
 import { type Cancel, type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
@@ -63,9 +63,12 @@ export function batched<Base extends Message = Message>(
     batchCount += 1;
   }
 
-  const collect = (message: Base, context: Context & { [RECEIVER]?: ReceiverState }): Promise<Outcome> =>
+  const addToBatch = (
+    message: Base,
+    context: Context & { [RECEIVER_STATE_KEY]?: ReceiverState },
+  ): Promise<Outcome> =>
     new Promise((resolve) => {
-      const { signal, deadline, [RECEIVER]: receiver } = context;
+      const { signal, deadline, [RECEIVER_STATE_KEY]: receiver } = context;
       if (signal.aborted) return resolve(retry(signal.reason));
       const cancelFunctions = [
         clock.after(Math.min(maxWaitMs, (deadline - clock.monotonic()) / 2), flush),
@@ -87,5 +90,5 @@ export function batched<Base extends Message = Message>(
       const isFull = openBatch.size >= Math.min(maxMessages, receiver?.concurrency ?? maxMessages);
       if (isFull || receiver?.closing.aborted) flush();
     });
-  return withTraits(collect, { isBatch: true });
+  return withTraits(addToBatch, { isBatch: true });
 }

@@ -11,7 +11,7 @@ import { PermanentError } from '../core/errors.ts';
 import type { Middleware } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
 import {
-  anything,
+  acceptAnyValue,
   checkAtMost,
   checkOptions,
   clock as aClock,
@@ -60,7 +60,7 @@ export type DebounceOptions = Pick<DelayOptions, 'clock' | 'maxTaskBytes' | 'pay
 export function debounce(queue: TaskQueue, options: DebounceOptions): Middleware {
   aQueue('queue', queue);
   checkOptions<DebounceOptions>(options, {
-    key: required(anything),
+    key: required(acceptAnyValue),
     wait: required(durationFrom('1ms', '7d')),
     maxWait: required(durationFrom('1ms', '7d')),
     topic: required(fullTopic),
@@ -84,7 +84,7 @@ export function debounce(queue: TaskQueue, options: DebounceOptions): Middleware
   );
   checkAboveOverhead(maxTaskBytes, queue);
   const key = parseSelector('debounce.key', options.key);
-  const window = { waitMs: toMilliseconds(wait), maxWaitMs: toMilliseconds(maxWait) };
+  const burstWindow = { waitMs: toMilliseconds(wait), maxWaitMs: toMilliseconds(maxWait) };
   const schedule = ledgerScheduler(queue, { ledger, clock, topic, maxTaskBytes, payloads });
   const runBurst = inBurstOrder(ledger, clock);
   let hasWarned = false;
@@ -93,7 +93,7 @@ export function debounce(queue: TaskQueue, options: DebounceOptions): Middleware
     const { versionOf, withoutSequence } = traitsOf(next);
     return observeStage('later', async (message, context) => {
       if (context.isReturn && !isCancel(message)) return next(message, context);
-      rejectOwnTiming(message);
+      rejectTimingAttributes(message);
       const deliveryOptions = parseDeliveryOptions(message);
       const scheduleKey = readSelector(key, message);
       // A message without a version is dead-lettered now, before it can replace a valid one.
@@ -104,7 +104,11 @@ export function debounce(queue: TaskQueue, options: DebounceOptions): Middleware
         context.log.warn(DIFFERENT_KEYS_WARNING, { event: 'config_warning', messageId: message.id });
       }
       const arrival = arrivalOf(message, hasSameKey ? version : undefined);
-      const burst = { rule: joinBurst(arrival, window), waitMs: window.waitMs, position: arrival.position };
+      const burst = {
+        rule: joinBurst(arrival, burstWindow),
+        waitMs: burstWindow.waitMs,
+        position: arrival.position,
+      };
       return schedule(
         withoutSequence?.(message) ?? message,
         context,
@@ -118,7 +122,7 @@ export function debounce(queue: TaskQueue, options: DebounceOptions): Middleware
     const { versionOf } = traitsOf(next);
     return async (message, context) => {
       // Desk can send such a message through the return topic, where it would start early.
-      rejectOwnTiming(message);
+      rejectTimingAttributes(message);
       const burstKey = keyIfPresent(key, message);
       // Newest wins orders the bursts if it has the same key.
       if (burstKey === undefined || versionOf?.(message).key === burstKey) return next(message, context);
@@ -144,7 +148,7 @@ function keyIfPresent(key: ParsedSelector, message: Message): string | undefined
   }
 }
 
-function rejectOwnTiming({ attributes }: Message): void {
+function rejectTimingAttributes({ attributes }: Message): void {
   const name = TIMING_ATTRIBUTES.find((attribute) => attributes[attribute] !== undefined);
   if (name === undefined) return;
   throw new PermanentError(

@@ -27,7 +27,7 @@ import { parseSelector, readSelector, type Selector, selectorFailed } from './se
 import { type VersionClaimResult, type VersionClaim, versionClaim } from './latest/claims.ts';
 import { type LatestStore, latestRecordId } from './latest/store.ts';
 import { parseVersion, VERSION_FORMAT } from './latest/version.ts';
-import { Waiters } from '../async/waiters.ts';
+import { LeaseWaiters } from '../async/waiters.ts';
 
 export type LatestOptions = Readonly<{
   /** Selects the entity that a message describes, for example `body:/id`. */
@@ -57,9 +57,9 @@ export type LatestOptions = Readonly<{
 export function latest(store: LatestStore, options: LatestOptions): Middleware {
   checkStore(store, ['read', 'write', 'tokenOf'], 'firestoreLatest(firestore)');
   const { retention, lease, waitBudget, minimumHandlerTime } = DEDUP_SHAPE;
-  const selector = required((path, value) => void parseSelector(path, value));
+  const checkSelector = required((path, value) => void parseSelector(path, value));
   const shape = { retention, lease, waitBudget, minimumHandlerTime, clock: DEDUP_SHAPE.clock };
-  checkOptions<LatestOptions>(options, { key: selector, version: selector, ...shape });
+  checkOptions<LatestOptions>(options, { key: checkSelector, version: checkSelector, ...shape });
   if (Array.isArray(options.version))
     throw optionError('version', options.version, 'one selector, not a list');
   const keySelector = parseSelector('latest.key', options.key);
@@ -67,14 +67,14 @@ export function latest(store: LatestStore, options: LatestOptions): Middleware {
   const { clock = systemClock() } = options;
   const settings = dedupSettings(options);
   const { leaseMs, retentionMs } = settings;
-  const waiters = new Waiters(clock);
+  const waiters = new LeaseWaiters(clock);
 
   /** Polls while another delivery holds the lease, until the wait budget or the delivery's time is used up. */
   const claimOrWait = (id: string, claim: VersionClaim, { deadline, signal }: Context) => {
-    const lastStart = deadline - settings.minimumHandlerMs;
-    const waitUntil = Math.min(clock.monotonic() + settings.waitBudgetMs, lastStart);
+    const latestStartTime = deadline - settings.minimumHandlerMs;
+    const waitUntil = Math.min(clock.monotonic() + settings.waitBudgetMs, latestStartTime);
     return waiters.poll(id, waitUntil, signal, async ({ monotonicMs }) => {
-      const answer = await claim.claim(monotonicMs <= lastStart);
+      const answer = await claim.claim(monotonicMs <= latestStartTime);
       return { answer, isBusy: answer.kind === 'inProgress' };
     });
   };

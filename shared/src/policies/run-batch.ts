@@ -38,7 +38,7 @@ export type BatchMember<Base> = Readonly<{
 type Failure<Base> = Readonly<{ error: unknown; unsettled: readonly BatchMember<Base>[] }>;
 
 /** If this many messages fail alone before any succeeds, the failure is treated as an outage. */
-const MAX_PROBES = 3;
+const MAX_SINGLE_MESSAGE_PROBES = 3;
 
 /**
  * Resolves every member, and never rejects. `probeOffset` shifts the messages that are probed, so that the same bad messages
@@ -52,21 +52,21 @@ export async function runBatch<Base>(
   const failure = await callHandler(handler, batch);
   if (failure === undefined) return;
   const { error, unsettled } = failure;
-  if (unsettled.length === 1 || !mayBlameMessage(error)) return retryAll(unsettled, error);
+  if (unsettled.length === 1 || !mayBeCausedByMessage(error)) return retryAll(unsettled, error);
 
   // Splitting during an outage would make two calls per message, so one message must succeed first.
-  const untried = [...unsettled];
-  const stride = Math.floor(untried.length / MAX_PROBES);
-  for (let probes = 0; probes < MAX_PROBES && untried.length > 0; probes += 1) {
+  const untriedMembers = [...unsettled];
+  const stride = Math.floor(untriedMembers.length / MAX_SINGLE_MESSAGE_PROBES);
+  for (let probes = 0; probes < MAX_SINGLE_MESSAGE_PROBES && untriedMembers.length > 0; probes += 1) {
     const probeFailure = await callHandler(
       handler,
-      untried.splice((probeOffset + probes * stride) % untried.length, 1),
+      untriedMembers.splice((probeOffset + probes * stride) % untriedMembers.length, 1),
     );
-    if (probeFailure === undefined) return bisect(handler, untried);
+    if (probeFailure === undefined) return bisect(handler, untriedMembers);
     retryAll(probeFailure.unsettled, probeFailure.error);
-    if (!mayBlameMessage(probeFailure.error)) return retryAll(untried, probeFailure.error);
+    if (!mayBeCausedByMessage(probeFailure.error)) return retryAll(untriedMembers, probeFailure.error);
   }
-  retryAll(untried, error);
+  retryAll(untriedMembers, error);
 }
 
 /** Halves each failing part until the bad messages are alone. Parts run one at a time, so the load does not grow. */
@@ -79,7 +79,7 @@ async function bisect<Base>(
     const failure = await callHandler(handler, part);
     if (failure === undefined) continue;
     const { error, unsettled } = failure;
-    if (!mayBlameMessage(error)) return retryAll([...unsettled, ...parts.flat()], error);
+    if (!mayBeCausedByMessage(error)) return retryAll([...unsettled, ...parts.flat()], error);
     if (part.length === 1) retryAll(unsettled, error);
     else parts.push(...halve(unsettled));
   }
@@ -91,7 +91,8 @@ function halve<Item>(items: readonly Item[]): (readonly Item[])[] {
 }
 
 /** An error that asks for a delay forbids an immediate call, whatever its cause. */
-const mayBlameMessage = (error: unknown): boolean => !isOutage(error) && requestedDelayOfError(error) <= 0;
+const mayBeCausedByMessage = (error: unknown): boolean =>
+  !isOutage(error) && requestedDelayOfError(error) <= 0;
 
 function retryAll<Base>(members: readonly BatchMember<Base>[], error: unknown): void {
   for (const { resolve } of members) resolve(retry(error));

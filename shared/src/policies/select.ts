@@ -3,7 +3,7 @@ import { ATTRIBUTE, parseDeliveryOptions, without } from '../core/attributes.ts'
 import { optionError, describedOptionError, textOf } from '../core/errors.ts';
 import type { Middleware } from '../core/handler.ts';
 import type { Attributes, Message } from '../core/message.ts';
-import { anything, checkOptions, oneOf } from '../core/options.ts';
+import { acceptAnyValue, checkOptions, oneOf } from '../core/options.ts';
 import { isResentAs } from '../core/resent.ts';
 import { withTraits } from '../core/traits.ts';
 import {
@@ -46,13 +46,13 @@ const DUE_TIME_FIELDS: readonly SelectorName[] = ['delay', 'deliverAt'];
 const TIMING_FIELDS: readonly SelectorName[] = [...DUE_TIME_FIELDS, 'scheduleKey'];
 const STREAM_FIELDS: readonly SelectorName[] = ['sequence', 'sequenceKey'];
 const KEY_FIELDS: readonly SelectorName[] = ['dedupId', 'scheduleKey', 'sequenceKey'];
-const SHAPE = {
-  dedupId: anything,
-  delay: anything,
-  deliverAt: anything,
-  scheduleKey: anything,
-  sequence: anything,
-  sequenceKey: anything,
+const SELECTORS_SHAPE = {
+  dedupId: acceptAnyValue,
+  delay: acceptAnyValue,
+  deliverAt: acceptAnyValue,
+  scheduleKey: acceptAnyValue,
+  sequence: acceptAnyValue,
+  sequenceKey: acceptAnyValue,
 };
 
 /**
@@ -72,8 +72,8 @@ export function select(selectors: Selectors, options: SelectOptions = {}): Middl
   const apply = compileSelectors(selectors, options);
   const middleware: Middleware = (next) => async (message, context) =>
     next(apply(message, context.isReturn), context);
-  const reselected = parseFields(selectors).filter(({ name }) => !TIMING_FIELDS.includes(name));
-  return withTraits(middleware, { selectors: reselected.map(({ selector }) => selector.read) });
+  const nonTimingFields = parseFields(selectors).filter(({ name }) => !TIMING_FIELDS.includes(name));
+  return withTraits(middleware, { selectors: nonTimingFields.map(({ selector }) => selector.read) });
 }
 
 /** Returns a function that adds the selected attributes to a message, or throws PermanentError `SELECTOR_FAILED`. */
@@ -105,10 +105,16 @@ export function compileSelectors(
 }
 
 function parseFields(selectors: Selectors): readonly Field[] {
-  checkOptions<Selectors>(selectors, SHAPE, 'select');
-  const names = (Object.keys(SHAPE) as SelectorName[]).filter((name) => selectors[name] !== undefined);
+  checkOptions<Selectors>(selectors, SELECTORS_SHAPE, 'select');
+  const names = (Object.keys(SELECTORS_SHAPE) as SelectorName[]).filter(
+    (name) => selectors[name] !== undefined,
+  );
   if (names.length === 0)
-    throw describedOptionError('select', 'empty', `one or more of ${Object.keys(SHAPE).join(', ')}`);
+    throw describedOptionError(
+      'select',
+      'empty',
+      `one or more of ${Object.keys(SELECTORS_SHAPE).join(', ')}`,
+    );
   if (DUE_TIME_FIELDS.every((name) => names.includes(name)))
     throw describedOptionError('select.deliverAt', 'set together with select.delay', 'only one of them');
   return names.map((name) => {

@@ -63,7 +63,9 @@ function parseSource(path: string, source: unknown): (message: Message) => unkno
   return ({ data }) => {
     const body = parseOnce(data);
     const value = keys.reduce(ownProperty, body.value);
-    return typeof value === 'number' && !Number.isSafeInteger(value) ? findDigits(body.text, keys) : value;
+    return typeof value === 'number' && !Number.isSafeInteger(value)
+      ? findNumberLiteral(body.text, keys)
+      : value;
   };
 }
 
@@ -77,12 +79,12 @@ const ownProperty = (holder: unknown, key: string): unknown =>
  * Returns the number at `keys` as it is written in valid JSON. As in `JSON.parse`, the last of equal keys wins.
  * A reviver would also give the digits, but it takes seconds and hundreds of megabytes for a large body.
  */
-function findDigits(json: string, keys: readonly string[]): string | undefined {
-  const token = /-?\d[\d.eE+-]*|["[\]{},]/g;
+function findNumberLiteral(json: string, keys: readonly string[]): string | undefined {
+  const tokenPattern = /-?\d[\d.eE+-]*|["[\]{},]/g;
   // An index for each open array, and a key for each open object. The key is undefined until it has been read.
   const path: (number | string | undefined)[] = [];
   let digits: string | undefined;
-  for (let match = token.exec(json); match !== null; match = token.exec(json)) {
+  for (let match = tokenPattern.exec(json); match !== null; match = tokenPattern.exec(json)) {
     const [text] = match;
     const last = path.length - 1;
     const step = path[last];
@@ -90,8 +92,8 @@ function findDigits(json: string, keys: readonly string[]): string | undefined {
     else if (text === ']' || text === '}') path.pop();
     else if (text === ',') path[last] = typeof step === 'number' ? step + 1 : undefined;
     else if (text === '"') {
-      token.lastIndex = endOfString(json, match.index);
-      path[last] ??= JSON.parse(json.slice(match.index, token.lastIndex)) as string;
+      tokenPattern.lastIndex = endOfString(json, match.index);
+      path[last] ??= JSON.parse(json.slice(match.index, tokenPattern.lastIndex)) as string;
     } else if (path.length === keys.length && keys.every((key, depth) => key === String(path[depth])))
       digits = text;
   }
@@ -108,11 +110,11 @@ function endOfString(json: string, start: number): number {
 type Body = Readonly<{ text: string; value: unknown }>;
 
 /** All selectors of a delivery share one parse, or one failure. */
-const bodies = new WeakMap<Uint8Array, Body | JsonError>();
+const parsedBodyCache = new WeakMap<Uint8Array, Body | JsonError>();
 
 function parseOnce(data: Uint8Array): Body {
-  const body = bodies.get(data) ?? parse(data);
-  bodies.set(data, body);
+  const body = parsedBodyCache.get(data) ?? parse(data);
+  parsedBodyCache.set(data, body);
   if (body instanceof JsonError) throw body;
   return body;
 }

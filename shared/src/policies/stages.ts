@@ -21,7 +21,7 @@ export type PolicyPorts = Readonly<{
   versions(): Readonly<{ store: LatestStore; lease?: Duration }>;
 }>;
 
-const BUILDERS: {
+const MIDDLEWARE_BUILDERS: {
   readonly [Name in PolicyName]: (settings: NonNullable<Settings[Name]>, ports: PolicyPorts) => Middleware;
 } = {
   select: ({ onMissing = 'deadLetter', ...selectors }) => select(selectors, { onMissing }),
@@ -43,7 +43,7 @@ export function policyStages(
 ): Partial<Record<PolicyName, Middleware>> {
   const build = <Name extends PolicyName & StageOption>(name: Name): [Name, Middleware][] => {
     const policySettings = settings[name];
-    return policySettings === undefined ? [] : [[name, BUILDERS[name](policySettings, ports)]];
+    return policySettings === undefined ? [] : [[name, MIDDLEWARE_BUILDERS[name](policySettings, ports)]];
   };
   return Object.fromEntries(POLICY_NAMES.flatMap(build));
 }

@@ -10,14 +10,14 @@
 import { randomBytes } from 'node:crypto';
 
 /** During a long outage, only the latest connections are remembered. */
-const MAX_PENDING = 200;
+const MAX_PENDING_TERMINATIONS = 200;
 
 /**
  * The process ID alone is not proof, because a new primary may have given it to another session. A commit that waits for a
  * synchronous standby is left alone: ending that wait would make unreplicated rows visible. An idle backend behind a pooler
  * still shows its last client's comment, but it already belongs to the next client.
  */
-const TERMINATE = `select pg_terminate_backend(pid) from pg_stat_activity
+const TERMINATE_BACKENDS_SQL = `select pg_terminate_backend(pid) from pg_stat_activity
   where usename = session_user and datname = current_database() and pid <> pg_backend_pid()
     and wait_event is distinct from 'SyncRep'
     and (substring(query from '/[*] (client [0-9a-f]{16}) [*]/') = any ($1::text[])
@@ -57,10 +57,14 @@ export function backendReaper(
       const batch = pending;
       pending = [];
       try {
-        await query(TERMINATE, [batch.map(({ tag }) => tag), batch.map(({ pid }) => pid), callTimeoutMs / 2]);
+        await query(TERMINATE_BACKENDS_SQL, [
+          batch.map(({ tag }) => tag),
+          batch.map(({ pid }) => pid),
+          callTimeoutMs / 2,
+        ]);
       } catch (error) {
         // Any other error, such as a revoked privilege, would recur.
-        if (isUnreachable(error)) pending = [...batch, ...pending].slice(-MAX_PENDING);
+        if (isUnreachable(error)) pending = [...batch, ...pending].slice(-MAX_PENDING_TERMINATIONS);
         break;
       }
     }

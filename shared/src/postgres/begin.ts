@@ -34,17 +34,17 @@ export type Transaction = Readonly<{
 /** The largest value of a Postgres timeout setting. */
 const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 /** A healthy process may stall this long between two statements, for example in garbage collection. */
-const MIN_IDLE_MS = 5_000;
+const MIN_IDLE_TIMEOUT_MS = 5_000;
 
 type SessionLimits = Readonly<{ statement: number; lock: number; idle: number }>;
 
-const settingMs = (name: string): string =>
+const settingInMsSql = (name: string): string =>
   `(extract(epoch from current_setting('${name}')::interval) * 1000)::bigint::text`;
-const READ_LIMITS = `values (${['statement', 'lock', 'idle_in_transaction_session'].map((name) => settingMs(`${name}_timeout`)).join(', ')})`;
+const READ_TIMEOUT_SETTINGS_SQL = `values (${['statement', 'lock', 'idle_in_transaction_session'].map((name) => settingInMsSql(`${name}_timeout`)).join(', ')})`;
 
 /** An SQL expression that lowers a timeout setting for a transaction that the caller has begun. */
 export const lowerLimitSql = (name: string, ms: number): string =>
-  `set_config('${name}', least(nullif(${settingMs(name)}::bigint, 0), ${Math.ceil(ms)})::text, true)`;
+  `set_config('${name}', least(nullif(${settingInMsSql(name)}::bigint, 0), ${Math.ceil(ms)})::text, true)`;
 
 const sessionLimits = new WeakMap<PostgresPool, SessionLimits>();
 
@@ -53,7 +53,7 @@ const sessionLimits = new WeakMap<PostgresPool, SessionLimits>();
  * transaction would rule out a later `SET TRANSACTION ISOLATION LEVEL`.
  */
 async function readSessionLimits(pool: PostgresPool, query: Statement): Promise<SessionLimits> {
-  const [row = {}] = await query('begin', READ_LIMITS);
+  const [row = {}] = await query('begin', READ_TIMEOUT_SETTINGS_SQL);
   const limit = (column: string): number => Number(row[column]) || MAX_TIMEOUT_MS;
   const limits = { statement: limit('column1'), lock: limit('column2'), idle: limit('column3') };
   sessionLimits.set(pool, limits);
@@ -61,7 +61,7 @@ async function readSessionLimits(pool: PostgresPool, query: Statement): Promise<
 }
 
 /** Takes over the connection: it is released when the transaction ends or fails to begin. */
-export async function beginOn(
+export async function beginTransaction(
   pool: PostgresPool,
   connection: Connection,
   callTimeoutMs: number,
@@ -91,7 +91,7 @@ export async function beginOn(
       setup,
     ];
     await query('begin', statements.filter(Boolean).join('; '));
-    const shortIdleMs = clampMs(Math.max(callTimeoutMs, MIN_IDLE_MS), idleMs);
+    const shortIdleMs = clampMs(Math.max(callTimeoutMs, MIN_IDLE_TIMEOUT_MS), idleMs);
     return {
       query,
       own: connection.userQueriesWithin(timeoutMs + callTimeoutMs),
@@ -110,7 +110,7 @@ export async function beginOn(
 }
 
 /** Commits if `work` resolves, and rolls back if it rejects. */
-export async function commitAfter<Result>(
+export async function runAndCommit<Result>(
   transaction: Transaction,
   work: (transaction: Transaction) => Promise<Result>,
 ): Promise<Result> {

@@ -20,13 +20,13 @@ export type OrmTransaction<Tx = unknown> = PostgresQueries &
     transactionId: Promise<string>;
   }>;
 
-export const TRANSACTION_ID = 'pg_current_xact_id()::text';
+export const TRANSACTION_ID_SQL = 'pg_current_xact_id()::text';
 
 /** An SQL condition: the statement runs in the transaction whose ID is this parameter, or the parameter is null. */
-export const inSameTransaction = (parameter: string): string =>
+export const sameTransactionSql = (parameter: string): string =>
   `(${parameter}::text is null or ${parameter}::text = pg_current_xact_id_if_assigned()::text)`;
 
-export const transactionOver = (cause?: unknown): PermanentError =>
+export const transactionOverError = (cause?: unknown): PermanentError =>
   new PermanentError(
     'TRANSACTION_OVER',
     'The transaction has ended or was never begun, so nothing was written. Await the call inside the transaction.',
@@ -51,7 +51,7 @@ export function ormTransaction<Tx>(
       throw transactionErrorOf(error);
     }
   };
-  const transactionId = rowsOf(`select ${TRANSACTION_ID} as id`, []).then(([row = {}]) =>
+  const transactionId = rowsOf(`select ${TRANSACTION_ID_SQL} as id`, []).then(([row = {}]) =>
     String(Object.values(row)[0]),
   );
   // Every statement waits for the ID and reports this error.
@@ -78,7 +78,7 @@ export const disconnect = async (tx: OrmTransaction): Promise<void> => disconnec
 export function transactionErrorOf(error: unknown): unknown {
   if (propertyOf(error, 'code') !== 'P2028') return driverErrorOf(error);
   if (propertyOf(propertyOf(error, 'meta'), 'timeout') === undefined)
-    return new TransientError('TRANSACTION_OVER', transactionOver().message, { cause: error });
+    return new TransientError('TRANSACTION_OVER', transactionOverError().message, { cause: error });
   const text =
     "Prisma ended the transaction, so nothing was written. Raise the transaction's timeout option.";
   return new TransientError('TRANSACTION_TIMED_OUT', text, { cause: error });
@@ -91,26 +91,26 @@ export const commitsEachStatement = (tx: unknown): boolean =>
   isPool(tx) || (tx as { getTransactionStatus?(): unknown } | undefined)?.getTransactionStatus?.() === 'I';
 
 /** `checkTransaction` for the calls that also accept a pool. The first call without a transaction causes a warning. */
-export function transactionOrPoolCheck(log: Log, instead: string): (tx: unknown) => void {
+export function transactionOrPoolCheck(log: Log, suggestedCall: string): (tx: unknown) => void {
   let hasWarned = false;
   return (tx) => {
-    if (!commitsEachStatement(tx)) return checkTransaction(tx, instead);
+    if (!commitsEachStatement(tx)) return checkTransaction(tx, suggestedCall);
     if (hasWarned) return;
     hasWarned = true;
     log.warn(
-      `A pool or a client without BEGIN was passed as a transaction, so the write commits by itself and a rollback does not undo it. Use ${instead}.`,
+      `A pool or a client without BEGIN was passed as a transaction, so the write commits by itself and a rollback does not undo it. Use ${suggestedCall}.`,
       { event: 'pool_as_transaction' },
     );
   };
 }
 
-/** Throws ConfigError unless `tx` can be a transaction. `instead` names the call to use with a pool. */
-export function checkTransaction(tx: unknown, instead: string): void {
+/** Throws ConfigError unless `tx` can be a transaction. `suggestedCall` names the call to use with a pool. */
+export function checkTransaction(tx: unknown, suggestedCall: string): void {
   if (isPool(tx))
     throw describedOptionError(
       'tx',
       'a pool, whose statements a rollback does not undo',
-      `a transaction. Use ${instead}`,
+      `a transaction. Use ${suggestedCall}`,
     );
   // Knex and TypeORM have a `query` method with another meaning.
   const isOrm = ['queryBuilder', 'createQueryBuilder', 'startTransaction'].some(

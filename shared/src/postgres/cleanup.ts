@@ -8,7 +8,7 @@ import { jsonOf, type Statement } from './connection.ts';
 const BATCH_SIZE = 1_000;
 /** A process deletes up to twice as many rows as it writes. */
 const WRITES_PER_BATCH = 500;
-const INTERVAL_MS = 60_000;
+const CLEANUP_INTERVAL_MS = 60_000;
 
 export type CleanupPorts = Readonly<{
   query: Statement;
@@ -48,17 +48,17 @@ export function expiryCleanup({ query, clock, log, event, statements }: CleanupP
     return jsonOf<number>(row, 'answer');
   };
   // The random start lets short-lived processes, taken together, delete at the same rate.
-  let writesLeft = Math.ceil(Math.random() * WRITES_PER_BATCH);
+  let writesUntilCleanup = Math.ceil(Math.random() * WRITES_PER_BATCH);
   let dueAtMs = -Infinity;
   const hasBacklog = (): boolean => dueAtMs === -Infinity;
   const run = async (): Promise<void> => {
-    dueAtMs = clock.monotonic() + INTERVAL_MS;
+    dueAtMs = clock.monotonic() + CLEANUP_INTERVAL_MS;
     try {
       for (const statement of statements)
         if ((await deleteBatch(statement)) === BATCH_SIZE) dueAtMs = -Infinity;
     } catch (error) {
       // An earlier statement may have found a backlog, which must not repeat the failing one without a pause.
-      dueAtMs = clock.monotonic() + INTERVAL_MS;
+      dueAtMs = clock.monotonic() + CLEANUP_INTERVAL_MS;
       log.warn('Could not delete expired rows from Postgres.', { event, error: textOf(error) });
     }
   };
@@ -79,7 +79,8 @@ export function expiryCleanup({ query, clock, log, event, statements }: CleanupP
       return total;
     },
     wrote(rows = 1) {
-      for (writesLeft -= rows; writesLeft <= 0; writesLeft += WRITES_PER_BATCH) void run();
+      for (writesUntilCleanup -= rows; writesUntilCleanup <= 0; writesUntilCleanup += WRITES_PER_BATCH)
+        void run();
     },
     async ifDue() {
       if (clock.monotonic() >= dueAtMs) await run();

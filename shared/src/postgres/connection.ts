@@ -8,7 +8,7 @@ import { withTimeLimit } from '../async/time-limit.ts';
 import type { Clock } from '../core/clock.ts';
 import { storeUnavailable, TransientError } from '../core/errors.ts';
 import { backendReaper, tagStatement } from './backend-reaper.ts';
-import { beginOn, type Transaction, type TransactionLimits } from './begin.ts';
+import { beginTransaction, type Transaction, type TransactionLimits } from './begin.ts';
 import type {
   Connection,
   PostgresClient,
@@ -40,7 +40,7 @@ export type Connections = Readonly<{
 const ignore = (): void => {};
 /** The reserved connection is released after this idle time, because `pool.end()` waits for it. */
 const RESERVED_IDLE_MS = 1_500;
-const FAIL_TRANSACTION = `do $$ begin raise exception 'the client could not send a statement'; end $$`;
+const ABORT_TRANSACTION_SQL = `do $$ begin raise exception 'the client could not send a statement'; end $$`;
 
 export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number): Connections {
   preparePool(pool);
@@ -104,7 +104,7 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
       } catch (error) {
         // The client could not encode a value.
         if (error instanceof TypeError) {
-          await client.query(FAIL_TRANSACTION).catch(ignore);
+          await client.query(ABORT_TRANSACTION_SQL).catch(ignore);
           throw error;
         }
         // It would be as slow the next time, so it counts as the caller's failure.
@@ -116,13 +116,13 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
           : error;
       }
     };
-    const ownWithin = (ms: number): PostgresQueries => ({
+    const userQueriesWithTimeout = (ms: number): PostgresQueries => ({
       query: (text, values) => enqueue('a statement', ms, () => runUserStatement(text, values)),
     });
     return {
       release,
       isBusy: () => pendingStatements > 0,
-      userQueriesWithin: ownWithin,
+      userQueriesWithin: userQueriesWithTimeout,
       async query(operation, text, values = []) {
         checkParameters(operation, values);
         try {
@@ -150,42 +150,42 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
   };
   const reaper = backendReaper((text, values) => query('a cleanup', text, values), limitMs, isResultUnknown);
 
-  let reserved: Connection | undefined;
-  let last: Promise<unknown> = Promise.resolve();
+  let reservedConnection: Connection | undefined;
+  let reservedQueueTail: Promise<unknown> = Promise.resolve();
   let cancelRelease = (): void => {};
   const reservationSignals = new Set<AbortSignal>();
   const scheduleRelease = (): void => {
     cancelRelease = clock.after(RESERVED_IDLE_MS, () => {
       for (const signal of reservationSignals) if (signal.aborted) reservationSignals.delete(signal);
       if (reservationSignals.size > 0) return scheduleRelease();
-      reserved?.release();
-      reserved = undefined;
+      reservedConnection?.release();
+      reservedConnection = undefined;
     });
   };
   const queryReserved = async (operation: string, text: string, values?: readonly unknown[]) => {
     cancelRelease();
-    reserved ??= await take();
+    reservedConnection ??= await take();
     try {
-      return await reserved.query(operation, text, values);
+      return await reservedConnection.query(operation, text, values);
     } catch (error) {
-      if (isResultUnknown(error)) reserved = undefined;
+      if (isResultUnknown(error)) reservedConnection = undefined;
       throw error;
     } finally {
       scheduleRelease();
     }
   };
   /** Queues the calls, because a connection runs one statement at a time. */
-  const kept: Statement = (operation, text, values) => {
-    const queued = last.then(() => queryReserved(operation, text, values));
-    last = queued.catch(ignore);
+  const queryOnReservedConnection: Statement = (operation, text, values) => {
+    const queued = reservedQueueTail.then(() => queryReserved(operation, text, values));
+    reservedQueueTail = queued.catch(ignore);
     return queued;
   };
 
   return {
     query,
     take,
-    kept,
-    begin: async (limits) => beginOn(pool, await take(), limitMs, limits),
+    kept: queryOnReservedConnection,
+    begin: async (limits) => beginTransaction(pool, await take(), limitMs, limits),
     keepUntil: (signal) => void reservationSignals.add(signal),
   };
 }

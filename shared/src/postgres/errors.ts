@@ -10,7 +10,7 @@ import { ConfigError, PermanentError, storeUnavailable, textOf, TransientError }
 type ErrorCategory = 'unknown' | 'contention' | 'denied' | 'missing' | 'refused' | 'other';
 
 /** Looked up by the full code first, then by its two-character class. */
-const CATEGORIES: Readonly<Record<string, ErrorCategory>> = {
+const CATEGORY_BY_SQL_STATE: Readonly<Record<string, ErrorCategory>> = {
   // Connection exceptions, and a server that runs out of memory, connections or disk.
   '08': 'unknown',
   '53': 'unknown',
@@ -47,7 +47,7 @@ function categoryOf(error: unknown): ErrorCategory {
   // Client and network errors, such as "Connection terminated unexpectedly", have no SQLSTATE.
   if (state === undefined) return 'unknown';
   if (state === '08P01' && isStatementError(error)) return 'other';
-  return CATEGORIES[state] ?? CATEGORIES[state.slice(0, 2)] ?? 'other';
+  return CATEGORY_BY_SQL_STATE[state] ?? CATEGORY_BY_SQL_STATE[state.slice(0, 2)] ?? 'other';
 }
 
 /**
@@ -100,11 +100,13 @@ export const isSerializationFailure = (error: unknown): boolean =>
   error instanceof TransientError && sqlState(error.cause) === '40001';
 
 /** Codes of Node (`EPIPE`) and Prisma (`P1017`) that look like a SQLSTATE. */
-const CLIENT_CODE = /^(?:E[A-Z]{4}|P[1-9]\d{3})$/;
+const CLIENT_ERROR_CODE_PATTERN = /^(?:E[A-Z]{4}|P[1-9]\d{3})$/;
 
 function sqlState(error: unknown): string | undefined {
   const code: unknown = error instanceof Error && 'code' in error ? error.code : undefined;
-  return typeof code === 'string' && /^[0-9A-Z]{5}$/.test(code) && !CLIENT_CODE.test(code) ? code : undefined;
+  return typeof code === 'string' && /^[0-9A-Z]{5}$/.test(code) && !CLIENT_ERROR_CODE_PATTERN.test(code)
+    ? code
+    : undefined;
 }
 
 /** Returns true if a retry may succeed. The transaction was rolled back, or its result is unknown. */

@@ -18,16 +18,16 @@ export type HandlerTransaction = Readonly<{
   close(): void;
 }>;
 
-const COMMENTS = String.raw`(?:\s|--[^\n]*(?:\n|$)|/\*(?:[^*]|\*(?!/))*\*/)*`;
+const SQL_COMMENTS_PATTERN = String.raw`(?:\s|--[^\n]*(?:\n|$)|/\*(?:[^*]|\*(?!/))*\*/)*`;
 const statementPattern = (keywords: string): RegExp =>
-  new RegExp(`^${COMMENTS}${keywords}${COMMENTS};?${COMMENTS}$`, 'i');
+  new RegExp(`^${SQL_COMMENTS_PATTERN}${keywords}${SQL_COMMENTS_PATTERN};?${SQL_COMMENTS_PATTERN}$`, 'i');
 
 /** Matches only a BEGIN without options, because a savepoint cannot have its own isolation level. */
-const BEGIN = statementPattern(String.raw`(?:begin(?:\s+(?:work|transaction))?|start\s+transaction)`);
-const COMMIT = statementPattern(String.raw`(?:commit|end)(?:\s+(?:work|transaction))?`);
-const ROLLBACK = statementPattern(String.raw`(?:rollback|abort)(?:\s+(?:work|transaction))?`);
-const CONTROL = new RegExp(
-  `^${COMMENTS}(?:begin|start\\s+transaction|commit|end|abort|prepare\\s+transaction|rollback(?!\\s+(?:(?:work|transaction)\\s+)?to\\b))\\b`,
+const BEGIN_PATTERN = statementPattern(String.raw`(?:begin(?:\s+(?:work|transaction))?|start\s+transaction)`);
+const COMMIT_PATTERN = statementPattern(String.raw`(?:commit|end)(?:\s+(?:work|transaction))?`);
+const ROLLBACK_PATTERN = statementPattern(String.raw`(?:rollback|abort)(?:\s+(?:work|transaction))?`);
+const TRANSACTION_CONTROL_PATTERN = new RegExp(
+  `^${SQL_COMMENTS_PATTERN}(?:begin|start\\s+transaction|commit|end|abort|prepare\\s+transaction|rollback(?!\\s+(?:(?:work|transaction)\\s+)?to\\b))\\b`,
   'i',
 );
 
@@ -38,14 +38,14 @@ export function createHandlerTransaction(queries: PostgresQueries): HandlerTrans
   let isNested = false;
 
   const toSavepointSql = (text: string): string => {
-    if (!CONTROL.test(text)) return text;
-    if (!isNested && BEGIN.test(text)) {
+    if (!TRANSACTION_CONTROL_PATTERN.test(text)) return text;
+    if (!isNested && BEGIN_PATTERN.test(text)) {
       isNested = true;
       return 'savepoint lent';
     }
-    if (isNested && (COMMIT.test(text) || ROLLBACK.test(text))) {
+    if (isNested && (COMMIT_PATTERN.test(text) || ROLLBACK_PATTERN.test(text))) {
       isNested = false;
-      return `${COMMIT.test(text) ? 'release' : 'rollback to'} savepoint lent`;
+      return `${COMMIT_PATTERN.test(text) ? 'release' : 'rollback to'} savepoint lent`;
     }
     const excerpt = JSON.stringify(text.slice(0, 40));
     controlError ??= new ConfigError(

@@ -4,7 +4,7 @@
  *
  * LISTEN is session state, so the connection must bypass any pooler in transaction mode.
  */
-import { type BackoffRange, pauseAfter } from '../async/backoff.ts';
+import { type BackoffRange, exponentialBackoffMs } from '../async/backoff.ts';
 import { unlessAborted, withTimeLimit } from '../async/time-limit.ts';
 import { type Clock, sleep } from '../core/clock.ts';
 import { ConfigError, storeUnavailable, textOf } from '../core/errors.ts';
@@ -86,6 +86,6 @@ export async function listenForNotifications(
     signal.removeEventListener('abort', markBroken);
     await withTimeout(CLOSE_TIMEOUT_MS, () => client.end()).catch(() => destroySocket(client));
     failures += 1;
-    await sleep(clock, pauseAfter(failures, RECONNECT_BACKOFF) * (0.5 + random()), signal);
+    await sleep(clock, exponentialBackoffMs(failures, RECONNECT_BACKOFF) * (0.5 + random()), signal);
   }
 }

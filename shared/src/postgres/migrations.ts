@@ -8,7 +8,7 @@
 import { type Clock, sleep, systemClock } from '../core/clock.ts';
 import { ConfigError, TransientError } from '../core/errors.ts';
 import { checkOptions, clock as aClock } from '../core/options.ts';
-import { commitAfter, type Transaction } from './begin.ts';
+import { runAndCommit, type Transaction } from './begin.ts';
 import { type Connections, connectionsOf, type PostgresPool } from './connection.ts';
 import { checkAccounts, checkIdentifier, quote } from './names.ts';
 import { checkPool } from './pool.ts';
@@ -51,7 +51,7 @@ export function grantStatements(
 }
 
 /** The name of the advisory lock that every migrator of a schema takes. */
-export const migrationLock = (schema: string): string => `migrate ${schema}`;
+export const migrationLockName = (schema: string): string => `migrate ${schema}`;
 
 export const createVersionTable = ({ schema, table }: MigrationPlan): string =>
   `create table if not exists ${quote(schema)}.${table} (v integer primary key, at timestamptz not null)`;
@@ -79,7 +79,7 @@ export async function runMigrationPlan(
   plan: MigrationPlan,
 ): Promise<number> {
   const { schema, table, migrations, always = [] } = plan;
-  const version = `${quote(schema)}.${table}`;
+  const versionTable = `${quote(schema)}.${table}`;
   await runLockedWithRetry(connections, clock, schema, async ({ query }) => {
     // Check first, because the account may own an existing schema without the privilege to create one.
     const rows = await query('migrate', `select 1 from pg_namespace where nspname = $1`, [schema]);
@@ -88,10 +88,10 @@ export async function runMigrationPlan(
   });
   for (const { version: number, statements } of migrations) {
     await runLockedWithRetry(connections, clock, schema, async ({ query }) => {
-      const rows = await query('migrate', `select 1 from ${version} where v = $1`, [number]);
+      const rows = await query('migrate', `select 1 from ${versionTable} where v = $1`, [number]);
       if (rows.length > 0) return;
       for (const statement of statements) await query(`migration ${number}`, statement);
-      await query('migrate', `insert into ${version} (v, at) values ($1, clock_timestamp())`, [number]);
+      await query('migrate', `insert into ${versionTable} (v, at) values ($1, clock_timestamp())`, [number]);
     });
   }
   if (always.length > 0) {
@@ -119,7 +119,7 @@ export type StoreTables = Readonly<{
   privileges: Privileges;
 }>;
 
-export function storePlan(
+export function storeMigrationPlan(
   { table, migrations, privileges }: StoreTables,
   schema: string,
   grants: readonly string[],
@@ -145,7 +145,7 @@ export async function migrateStore(
   await runMigrationPlan(
     connectionsOf(pool, clock, MIGRATION_TIMEOUT_MS),
     clock,
-    storePlan(tables, schema, grants),
+    storeMigrationPlan(tables, schema, grants),
   );
 }
 
@@ -164,9 +164,9 @@ async function runLockedWithRetry(
         idleTimeoutMs: IDLE_TIMEOUT_MS,
         lockTimeoutMs: LOCK_TIMEOUT_MS,
       });
-      return await commitAfter(migrationTransaction, async ({ query }) => {
+      return await runAndCommit(migrationTransaction, async ({ query }) => {
         await query('migrate', `select pg_advisory_xact_lock(hashtextextended($1, 0))`, [
-          migrationLock(schema),
+          migrationLockName(schema),
         ]);
         await work(migrationTransaction);
       });

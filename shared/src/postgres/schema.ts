@@ -24,7 +24,7 @@ export type Schema = Omit<Connections, 'take'> &
     storable(text: string, maxLength?: number): Promise<string>;
   }>;
 
-const RECHECK_MS = 60_000;
+const VERSION_RECHECK_INTERVAL_MS = 60_000;
 
 export function openSchema(
   pool: PostgresPool,
@@ -58,7 +58,7 @@ export function openSchema(
     },
     async version() {
       const state = await ready();
-      if (state.version < current && clock.monotonic() - state.readAtMs >= RECHECK_MS) {
+      if (state.version < current && clock.monotonic() - state.readAtMs >= VERSION_RECHECK_INTERVAL_MS) {
         state.readAtMs = clock.monotonic();
         // In the background, because the caller may hold the pool's last connection. A failure keeps the known version.
         read().then(

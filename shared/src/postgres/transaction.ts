@@ -2,7 +2,7 @@
 import { systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { callable, checkOptions, durationFrom } from '../core/options.ts';
-import { commitAfter } from './begin.ts';
+import { runAndCommit } from './begin.ts';
 import { connectionsOf, type PostgresPool, type PostgresQueries } from './connection.ts';
 import { createHandlerTransaction } from './handler-transaction.ts';
 import { checkPool } from './pool.ts';
@@ -40,7 +40,7 @@ export async function inTransaction<Result>(
   checkOptions<typeof options>(options, { timeout: durationFrom('1ms') });
   const timeoutMs = toMilliseconds(options.timeout ?? '10m', 'timeout');
   const transaction = await connectionsOf(pool, systemClock(), CALL_TIMEOUT_MS).begin({ timeoutMs });
-  return commitAfter(transaction, async ({ query, own, shortenIdleSql }) => {
+  return runAndCommit(transaction, async ({ query, own, shortenIdleSql }) => {
     const handlerTransaction = createHandlerTransaction(own);
     let result: Result;
     try {

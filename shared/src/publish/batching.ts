@@ -9,7 +9,7 @@
 import type { Cancel, Clock } from '../core/clock.ts';
 import { TransientError } from '../core/errors.ts';
 import { messageBytes, type OutgoingMessage } from '../core/message.ts';
-import { earlierPublishFailedError, type Entry, type Send, sendAll } from './send-all.ts';
+import { earlierPublishFailedError, type PendingPublish, type Send, sendAll } from './send-all.ts';
 
 export type BatchingOptions = Readonly<{
   clock: Clock;
@@ -26,8 +26,8 @@ export type Batching = Readonly<{
   idle(): Promise<void>;
 }>;
 
-type Lane = {
-  waiting: Entry[];
+type PublishQueue = {
+  waiting: PendingPublish[];
   bytes: number;
   cancel: Cancel | undefined;
   isSending: boolean;
@@ -37,13 +37,13 @@ type Lane = {
 
 export function batching(send: Send, options: BatchingOptions): Batching {
   const { clock, timeoutMs, delayMs, maxMessages, maxBytes } = options;
-  const lanes = new Map<string, Lane>();
-  const unsettled = new Set<Promise<unknown>>();
+  const queuesByKey = new Map<string, PublishQueue>();
+  const pendingPublishes = new Set<Promise<unknown>>();
 
-  const accept = (
+  const createEntry = (
     message: OutgoingMessage,
-    onTimeout: (entry: Entry) => void,
-  ): { entry: Entry; answer: Promise<string> } => {
+    onTimeout: (entry: PendingPublish) => void,
+  ): { entry: PendingPublish; answer: Promise<string> } => {
     const { promise, resolve, reject } = Promise.withResolvers<string>();
     let isSettled = false;
     const answer = (settle: () => void): void => {
@@ -55,7 +55,7 @@ export function batching(send: Send, options: BatchingOptions): Batching {
       answer(() => reject(publishTimeoutError(timeoutMs)));
       onTimeout(entry);
     });
-    const entry: Entry = {
+    const entry: PendingPublish = {
       message,
       bytes: messageBytes(message),
       isAnswered: () => isSettled,
@@ -65,56 +65,57 @@ export function batching(send: Send, options: BatchingOptions): Batching {
     return { entry, answer: promise };
   };
 
-  const isFull = (lane: Lane): boolean => lane.waiting.length >= maxMessages || lane.bytes >= maxBytes;
+  const isFull = (queue: PublishQueue): boolean =>
+    queue.waiting.length >= maxMessages || queue.bytes >= maxBytes;
 
   /** Takes as many messages as fit in one request. A single message may exceed the limit. */
-  const takeBatch = (lane: Lane): Entry[] => {
-    const taken: Entry[] = [];
+  const takeBatch = (queue: PublishQueue): PendingPublish[] => {
+    const taken: PendingPublish[] = [];
     let bytes = 0;
-    for (const entry of lane.waiting) {
+    for (const entry of queue.waiting) {
       if (taken.length === maxMessages || (taken.length > 0 && bytes + entry.bytes > maxBytes)) break;
       bytes += entry.bytes;
       taken.push(entry);
     }
-    lane.waiting = lane.waiting.slice(taken.length);
-    lane.bytes -= bytes;
+    queue.waiting = queue.waiting.slice(taken.length);
+    queue.bytes -= bytes;
     return taken.filter((entry) => !entry.isAnswered());
   };
 
-  const drain = async (name: string, lane: Lane): Promise<void> => {
-    lane.isSending = true;
-    while (lane.waiting.length > 0) {
-      lane.isAnswered = false;
-      await sendAll(send, takeBatch(lane), (failure) => {
-        if (!lane.isAnswered) rejectFrom(lane, 0, failure);
+  const drain = async (name: string, queue: PublishQueue): Promise<void> => {
+    queue.isSending = true;
+    while (queue.waiting.length > 0) {
+      queue.isAnswered = false;
+      await sendAll(send, takeBatch(queue), (failure) => {
+        if (!queue.isAnswered) rejectFrom(queue, 0, failure);
       });
     }
-    lanes.delete(name);
+    queuesByKey.delete(name);
   };
 
-  const rejectFrom = (lane: Lane, index: number, failure: unknown): void => {
-    for (const entry of lane.waiting.splice(index)) {
-      lane.bytes -= entry.bytes;
+  const rejectFrom = (queue: PublishQueue, index: number, failure: unknown): void => {
+    for (const entry of queue.waiting.splice(index)) {
+      queue.bytes -= entry.bytes;
       entry.reject(earlierPublishFailedError(failure));
     }
   };
 
   /** Rejects the messages after one that timed out, whether it was in flight or waiting. */
-  const afterTimeout = (lane: Lane, entry: Entry): void => {
-    if (!lane.isSending) return;
-    const index = lane.waiting.indexOf(entry);
-    lane.isAnswered ||= index < 0;
-    rejectFrom(lane, index + 1, publishTimeoutError(timeoutMs));
+  const afterTimeout = (queue: PublishQueue, entry: PendingPublish): void => {
+    if (!queue.isSending) return;
+    const index = queue.waiting.indexOf(entry);
+    queue.isAnswered ||= index < 0;
+    rejectFrom(queue, index + 1, publishTimeoutError(timeoutMs));
   };
 
-  const flush = (name: string, lane: Lane): void => {
-    lane.cancel?.();
-    lane.cancel = undefined;
-    if (lane.waiting[0]?.message.orderingKey !== undefined) {
-      void drain(name, lane);
+  const flush = (name: string, queue: PublishQueue): void => {
+    queue.cancel?.();
+    queue.cancel = undefined;
+    if (queue.waiting[0]?.message.orderingKey !== undefined) {
+      void drain(name, queue);
     } else {
-      lanes.delete(name);
-      while (lane.waiting.length > 0) void sendAll(send, takeBatch(lane), () => {});
+      queuesByKey.delete(name);
+      while (queue.waiting.length > 0) void sendAll(send, takeBatch(queue), () => {});
     }
   };
 
@@ -122,25 +123,25 @@ export function batching(send: Send, options: BatchingOptions): Batching {
     publish(message) {
       const { topic, orderingKey } = message;
       const name = JSON.stringify(orderingKey === undefined ? [topic] : [topic, orderingKey]);
-      const lane = lanes.get(name) ?? emptyLane();
-      lanes.set(name, lane);
-      const { entry, answer } = accept(message, (timedOutEntry) => afterTimeout(lane, timedOutEntry));
-      const tracked = answer.catch(() => {}).finally(() => unsettled.delete(tracked));
-      unsettled.add(tracked);
-      lane.waiting.push(entry);
-      lane.bytes += entry.bytes;
-      if (lane.isSending) return answer;
-      if (isFull(lane)) flush(name, lane);
-      else lane.cancel ??= clock.after(delayMs, () => flush(name, lane));
+      const queue = queuesByKey.get(name) ?? emptyQueue();
+      queuesByKey.set(name, queue);
+      const { entry, answer } = createEntry(message, (timedOutEntry) => afterTimeout(queue, timedOutEntry));
+      const tracked = answer.catch(() => {}).finally(() => pendingPublishes.delete(tracked));
+      pendingPublishes.add(tracked);
+      queue.waiting.push(entry);
+      queue.bytes += entry.bytes;
+      if (queue.isSending) return answer;
+      if (isFull(queue)) flush(name, queue);
+      else queue.cancel ??= clock.after(delayMs, () => flush(name, queue));
       return answer;
     },
     async idle() {
-      while (unsettled.size > 0) await Promise.all(unsettled);
+      while (pendingPublishes.size > 0) await Promise.all(pendingPublishes);
     },
   };
 }
 
-const emptyLane = (): Lane => ({
+const emptyQueue = (): PublishQueue => ({
   waiting: [],
   bytes: 0,
   cancel: undefined,

@@ -115,10 +115,10 @@ function checkParts(parts: unknown): void {
       `an object with ${[...FIELD_NAMES].join(', ')}`,
     );
   }
-  const unknown = Object.keys(parts).find((name) => !FIELD_NAMES.has(name));
-  if (unknown !== undefined)
+  const unknownField = Object.keys(parts).find((name) => !FIELD_NAMES.has(name));
+  if (unknownField !== undefined)
     throw invalidFieldError(
-      JSON.stringify(unknown),
+      JSON.stringify(unknownField),
       'not a message field',
       `one of ${[...FIELD_NAMES].join(', ')}`,
     );
@@ -141,7 +141,7 @@ function bytesOf(data: unknown): Uint8Array {
 }
 
 function deliveryOptions(parts: MessageParts): Attributes {
-  const texts: Readonly<Record<string, string | undefined>> = {
+  const attributeValues: Readonly<Record<string, string | undefined>> = {
     [ATTRIBUTE.dedupId]: parts.dedupId,
     [ATTRIBUTE.delay]: parts.delay === undefined ? undefined : toDelayAttribute(parts.delay),
     [ATTRIBUTE.deliverAt]: parts.deliverAt === undefined ? undefined : dueTimeText(parts.deliverAt),
@@ -151,7 +151,7 @@ function deliveryOptions(parts: MessageParts): Attributes {
     [ATTRIBUTE.sequenceKey]: parts.sequenceKey,
     [ATTRIBUTE.sequenceEpoch]: parts.sequenceEpoch,
   };
-  const definedEntries = Object.entries(texts).filter(
+  const definedEntries = Object.entries(attributeValues).filter(
     (entry): entry is [string, string] => entry[1] !== undefined,
   );
   return Object.fromEntries(definedEntries);
@@ -177,9 +177,9 @@ function merge(attributes: Attributes, added: Attributes): Attributes {
 
 /** Rounded up, so that it is never early. */
 function toDelayAttribute(delay: Duration | number): string {
-  const exact = typeof delay === 'number' ? delay : toSeconds(delay);
-  const rounded = Math.ceil(exact);
-  if (!Number.isSafeInteger(rounded) || exact < 0) {
+  const seconds = typeof delay === 'number' ? delay : toSeconds(delay);
+  const rounded = Math.ceil(seconds);
+  if (!Number.isSafeInteger(rounded) || seconds < 0) {
     throw invalidFieldError(
       ATTRIBUTE.delay,
       String(delay),

@@ -17,22 +17,22 @@ export type DeferredPublish = Readonly<{
   reject(error: unknown): void;
 }>;
 
-const current = new AsyncLocalStorage<Deferral>();
-const deferrable = new WeakSet<Handler>();
+const currentDeferral = new AsyncLocalStorage<Deferral>();
+const deferrableHandlers = new WeakSet<Handler>();
 
-export const isDeferrable = (handler: Handler): boolean => deferrable.has(handler);
+export const isDeferrable = (handler: Handler): boolean => deferrableHandlers.has(handler);
 
 /** Intercepts the first publish of one handler run. */
 export class Deferral {
-  readonly #first = Promise.withResolvers<DeferredPublish>();
+  readonly #firstPublish = Promise.withResolvers<DeferredPublish>();
   #deferred: DeferredPublish | undefined;
   #cancellation: Error | undefined;
 
   /** Resolves when the handler publishes. */
-  readonly reached = this.#first.promise;
+  readonly reached = this.#firstPublish.promise;
 
   run<Result>(work: () => Result): Result {
-    return current.run(this, work);
+    return currentDeferral.run(this, work);
   }
 
   /** Rejects the deferred publish and every later publish of the run. */
@@ -46,7 +46,7 @@ export class Deferral {
     if (this.#deferred !== undefined) return request.publish(request.message);
     return new Promise((resolve, reject) => {
       this.#deferred = { ...request, resolve, reject };
-      this.#first.resolve(this.#deferred);
+      this.#firstPublish.resolve(this.#deferred);
     });
   }
 }
@@ -69,14 +69,14 @@ export function batchForwarding(publisher: Publisher, topic: string): BatchForwa
   return {
     publisher: {
       publish: (message) =>
-        current.getStore()?.intercept({
+        currentDeferral.getStore()?.intercept({
           message,
           publish,
           publishBatch: message.topic === topic ? publishBatch : undefined,
         }) ?? publish(message),
     },
     allow(handler) {
-      deferrable.add(handler);
+      deferrableHandlers.add(handler);
       return handler;
     },
   };

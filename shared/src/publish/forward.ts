@@ -15,7 +15,7 @@ import {
 } from '../core/message.ts';
 import { ack } from '../core/outcome.ts';
 import { annotate, annotateIfRoom, outgoing } from './annotate.ts';
-import { dedupIdOf, identityOf, publishable } from './identity.ts';
+import { dedupIdOf, dedupIdAttributeOf, withoutReservedAttributes } from './identity.ts';
 import { checkOptions, text, integer } from '../core/options.ts';
 import { originOf } from './origin.ts';
 import { firstIdAttribute } from './position.ts';
@@ -47,14 +47,14 @@ export function forward(topic: string, options: ForwardOptions = {}): Handler {
     const { sequence } = deliveryOptions;
     const { attributes } = message;
     // The next subscriber must start its own retry count, and Desk's requests are not meant for it.
-    const publisherAttributes = without(publishable(attributes), [
+    const publisherAttributes = without(withoutReservedAttributes(attributes), [
       ATTRIBUTE.retryAttempt,
       ATTRIBUTE.resentAs,
       ...EARLIER_STAGE_ATTRIBUTES,
     ]);
     // Most important first.
     const toolkitAttributes = [
-      identityOf(message, context),
+      dedupIdAttributeOf(message, context),
       schemaAttributes(attributes),
       sequence !== undefined && context.fencingToken !== undefined
         ? { [ATTRIBUTE.fencingToken]: context.fencingToken }
@@ -62,7 +62,7 @@ export function forward(topic: string, options: ForwardOptions = {}): Handler {
       pickAttribute(attributes, ATTRIBUTE.deliveredAfter),
       originOf(attributes, message),
     ];
-    const { message: roomy, dropped } = annotate(
+    const { message: annotatedMessage, dropped } = annotate(
       outgoing(topic, message, publisherAttributes),
       toolkitAttributes,
       maxBytes,
@@ -74,8 +74,9 @@ export function forward(topic: string, options: ForwardOptions = {}): Handler {
       });
     }
     // Versions of one key must share an ordering key, whichever keys their publishers chose.
-    const orderingKey = context.latestKey ?? roomy.orderingKey ?? sequence?.key;
-    const forwarded = orderingKey === undefined ? roomy : withOrderingKey(roomy, orderingKey, maxBytes);
+    const orderingKey = context.latestKey ?? annotatedMessage.orderingKey ?? sequence?.key;
+    const forwarded =
+      orderingKey === undefined ? annotatedMessage : withOrderingKey(annotatedMessage, orderingKey, maxBytes);
     checkOutgoing(forwarded, maxBytes);
     // The sequence number of an ordered message already breaks ties.
     if (ATTRIBUTE.fencingToken in forwarded.attributes) return ack('handled', [forwarded]);
@@ -101,6 +102,6 @@ const pickAttribute = (attributes: Attributes, name: string): Attributes => {
  * not fit.
  */
 function withOrderingKey(message: OutgoingMessage, key: string, maxBytes: number): OutgoingMessage {
-  const keyed = { ...message, orderingKey: key };
-  return messageBytes(keyed) <= maxBytes ? keyed : message;
+  const messageWithKey = { ...message, orderingKey: key };
+  return messageBytes(messageWithKey) <= maxBytes ? messageWithKey : message;
 }

@@ -14,7 +14,7 @@ export const dedupIdOf = (
 ): string => message.attributes[ATTRIBUTE.dedupId] ?? `${context.source}/${message.id}`;
 
 /** The `dedupId` attribute to add to an outgoing message, or nothing if the publisher set one. */
-export const identityOf = (
+export const dedupIdAttributeOf = (
   message: Pick<Message, 'id' | 'attributes'>,
   context: Pick<Context, 'source'>,
 ): Attributes =>
@@ -30,7 +30,7 @@ export function withDedupId(message: Message, dedupId: string): Message {
   const { attributes } = message;
   if (attributes[ATTRIBUTE.dedupId] !== undefined) return message;
   const identity = { [ATTRIBUTE.dedupId]: dedupId };
-  const { dropped } = annotate(outgoing('-', message, publishable(attributes)), [identity]);
+  const { dropped } = annotate(outgoing('-', message, withoutReservedAttributes(attributes)), [identity]);
   return dropped.length > 0 ? message : { ...message, attributes: { ...attributes, ...identity } };
 }
 
@@ -38,7 +38,7 @@ export function withDedupId(message: Message, dedupId: string): Message {
  * Removes the attributes that Pub/Sub would reject: empty and reserved names. `schemaAttributes` preserves the schema
  * under other names.
  */
-export const publishable = (attributes: Attributes): Attributes =>
+export const withoutReservedAttributes = (attributes: Attributes): Attributes =>
   withoutOlderSchema(
     Object.fromEntries(Object.entries(attributes).filter(([key]) => key !== '' && !isReserved(key))),
     attributes,

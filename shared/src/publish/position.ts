@@ -10,10 +10,10 @@ import { dueMsOf, firstPublishMsOf } from './origin.ts';
 export type Position = Readonly<{ atMs: number; id: string }>;
 
 /** The `dedupId` that the toolkit generates ends with the first message ID. */
-const GENERATED_ID = /^projects\/[^/]+\/subscriptions\/[^/]+\/([^/]+)$/;
+const GENERATED_DEDUP_ID_PATTERN = /^projects\/[^/]+\/subscriptions\/[^/]+\/([^/]+)$/;
 
 const idInDedupId = (attributes: Attributes): string | undefined =>
-  GENERATED_ID.exec(attributes[ATTRIBUTE.dedupId] ?? '')?.[1];
+  GENERATED_DEDUP_ID_PATTERN.exec(attributes[ATTRIBUTE.dedupId] ?? '')?.[1];
 
 const firstIdOf = ({ id, attributes }: Message): string =>
   attributes[ATTRIBUTE.originMessageId] ?? idInDedupId(attributes) ?? id;
@@ -28,8 +28,8 @@ export const debounceMsOf = ({ attributes }: Message): number | undefined =>
 export function positionOf(message: Message): Position {
   // A numbered message cannot be delayed. Its `deliveredAfter` is the fresh age of a retry from Desk.
   const dueMs = ATTRIBUTE.sequence in message.attributes ? 0 : (dueMsOf(message) ?? 0);
-  const claimedMs = debounceMsOf(message) ?? Math.max(firstPublishMsOf(message), dueMs);
-  return { atMs: Math.min(claimedMs, message.publishTime.getTime()), id: firstIdOf(message) };
+  const declaredMs = debounceMsOf(message) ?? Math.max(firstPublishMsOf(message), dueMs);
+  return { atMs: Math.min(declaredMs, message.publishTime.getTime()), id: firstIdOf(message) };
 }
 
 /** Returns the first message ID if another consumer has forwarded the message. */

@@ -39,8 +39,8 @@ export function publishing(publisher: Publisher, options: PublishingOptions = {}
       for (const [position, outgoing] of outcome.publish.entries()) {
         // If the lease is lost, another delivery may be processing the same message.
         if (context.signal.aborted) throw abortedError(context.signal.reason);
-        const named = withGeneratedDedupId(outgoing, position, message, context, maxBytes);
-        await observePublish(named, message, maxBytes, (traced) => publisher.publish(traced));
+        const messageWithDedupId = withGeneratedDedupId(outgoing, position, message, context, maxBytes);
+        await observePublish(messageWithDedupId, message, maxBytes, (traced) => publisher.publish(traced));
       }
     } catch (error) {
       return outcomeOf(error);
@@ -63,10 +63,14 @@ function withGeneratedDedupId(
   const input =
     incomingDedupId === undefined ? ['message ID', context.source, message.id] : ['dedupId', incomingDedupId];
   const dedupId = hashOf(context.consumer, ...input, String(position));
-  const { message: named, dropped } = annotate(outgoing, [{ [ATTRIBUTE.dedupId]: dedupId }], maxBytes);
+  const { message: messageWithDedupId, dropped } = annotate(
+    outgoing,
+    [{ [ATTRIBUTE.dedupId]: dedupId }],
+    maxBytes,
+  );
   if (dropped.length > 0)
     context.log.warn('An outgoing message has no room for a dedupId.', { messageId: message.id, position });
-  return named;
+  return messageWithDedupId;
 }
 
 const abortedError = (cause: unknown): unknown =>

@@ -10,7 +10,7 @@ import { PubSub, v1 } from '@google-cloud/pubsub';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { PermanentError, TransientError } from '../core/errors.ts';
-import { guardClientStart } from '../google/client.ts';
+import { preventCredentialCrash } from '../google/client.ts';
 import { consoleLog, type Log } from '../core/log.ts';
 import { checkOutgoing, LIMITS, messageBytes, type OutgoingMessage } from '../core/message.ts';
 import { checkEmulator, checkNode, textWithAdvice } from '../google/pubsub-start.ts';
@@ -108,7 +108,7 @@ export function pubsubPublisher(client: PubSub, options: PubsubPublisherOptions 
     if (connection === undefined) checkEmulator(client, log);
     connection ??= client
       .getClientConfig()
-      .then((config) => guardClientStart(new v1.PublisherClient(config as ClientOptions)));
+      .then((config) => preventCredentialCrash(new v1.PublisherClient(config as ClientOptions)));
     // Credentials may become available later.
     connection.catch(() => {
       connection = undefined;

@@ -11,7 +11,7 @@ export type Send = (messages: readonly OutgoingMessage[]) => Promise<readonly st
 /** The error code for a request that contains an invalid message. */
 export const PUBLISH_REFUSED = 'PUBLISH_REFUSED';
 
-export type Entry = Readonly<{
+export type PendingPublish = Readonly<{
   message: OutgoingMessage;
   bytes: number;
   isAnswered(): boolean;
@@ -25,7 +25,7 @@ export type Entry = Readonly<{
  */
 export async function sendAll(
   send: Send,
-  entries: readonly Entry[],
+  entries: readonly PendingPublish[],
   stop: (failure: unknown) => void,
 ): Promise<void> {
   if (entries.length === 0) return;
@@ -41,15 +41,15 @@ export async function sendAll(
   } catch (error) {
     const isPermanent = error instanceof PermanentError;
     if (isPermanent && error.code === PUBLISH_REFUSED && entries.length > 1)
-      return sendEach(send, entries, stop);
+      return sendIndividually(send, entries, stop);
     for (const entry of entries) entry.reject(error);
     if (!isPermanent) stop(error);
   }
 }
 
-async function sendEach(
+async function sendIndividually(
   send: Send,
-  entries: readonly Entry[],
+  entries: readonly PendingPublish[],
   stop: (failure: unknown) => void,
 ): Promise<void> {
   let isStopped = false;

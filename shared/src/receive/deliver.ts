@@ -10,7 +10,7 @@ import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { codeOf, ConfigError, faultOf, stackOf, textOf, TransientError } from '../core/errors.ts';
 import { compose } from '../core/compose.ts';
 import type { Handler } from '../core/handler.ts';
-import { type Log, type LogFields, withoutIdentifiers, consoleLog } from '../core/log.ts';
+import { type Log, type LogFields, withHashedIdentifiers, consoleLog } from '../core/log.ts';
 import { ATTRIBUTE } from '../core/attributes.ts';
 import type { Message } from '../core/message.ts';
 import { type Outcome, retry } from '../core/outcome.ts';
@@ -57,7 +57,7 @@ export type DeliverOptions = Readonly<{
 }>;
 
 /** One check for each option. */
-const SHAPE: Shape<Required<DeliverOptions>> = {
+const OPTIONS_SHAPE: Shape<Required<DeliverOptions>> = {
   consumer: required(name),
   source: name,
   clock: aClock,
@@ -81,16 +81,16 @@ const SHAPE: Shape<Required<DeliverOptions>> = {
 export async function deliver(handler: Handler, message: Message, options: DeliverOptions): Promise<Outcome> {
   callable('handler', handler);
   checkMessage(message);
-  checkOptions<DeliverOptions>(options, SHAPE);
+  checkOptions<DeliverOptions>(options, OPTIONS_SHAPE);
   checkTimeout(handler, options.handlerTimeout);
   const {
     consumer,
     source = message.subscription,
     clock = systemClock(),
-    log: given = consoleLog(),
+    log: baseLog = consoleLog(),
   } = options;
-  const parts = { consumer, source: source ?? 'unknown', clock, log: withoutIdentifiers(given) };
-  return observeDelivery(message, parts, async (log) => {
+  const deliveryInfo = { consumer, source: source ?? 'unknown', clock, log: withHashedIdentifiers(baseLog) };
+  return observeDelivery(message, deliveryInfo, async (log) => {
     if (message.assumedPublishTime !== undefined) {
       log.warn('The message has no usable publish time, so its arrival time is used.', {
         event: 'publish_time_assumed',
@@ -153,7 +153,7 @@ function run(handler: Handler, message: Message, source: string, options: RunOpt
     const end = (error: TransientError): void => {
       if (hasEnded) return;
       hasEnded = true;
-      release();
+      removeTimerAndListener();
       controller.abort(error);
       resolve(retry(error));
     };
@@ -162,14 +162,14 @@ function run(handler: Handler, message: Message, source: string, options: RunOpt
       end(new TransientError('HANDLER_TIMEOUT', `The handler took longer than ${options.handlerTimeout}.`));
     });
     const removeStopListener = options.stop && onAbort(options.stop, onStop);
-    const release = (): void => {
+    const removeTimerAndListener = (): void => {
       cancel();
       removeStopListener?.();
     };
     // An abort listener is not called for a signal that is already aborted.
     if (options.stop?.aborted === true) return onStop();
     void compose(handler, [])(message, context).then((outcome) => {
-      release();
+      removeTimerAndListener();
       if (hasEnded)
         log.warn(
           'A handler finished after its deadline, so its outcome is ignored.',

@@ -11,9 +11,9 @@ import { publishTimeOf } from './publish-time.ts';
 import {
   decodeBase64,
   field,
-  type Fields,
-  invalidBody,
-  isFields,
+  type JsonObject,
+  invalidBodyError,
+  isJsonObject,
   optionalText,
   formatValue,
   typeName,
@@ -28,9 +28,10 @@ export type Arrival = Readonly<{
 }>;
 
 /** `path` precedes the names of fields in errors. */
-export function readEnvelope(body: Fields, path: string, arrival: Arrival): Message {
+export function readEnvelope(body: JsonObject, path: string, arrival: Arrival): Message {
   const { message } = body;
-  if (!isFields(message)) throw invalidBody(`${path}message`, `is ${typeName(message)}. Expected: an object`);
+  if (!isJsonObject(message))
+    throw invalidBodyError(`${path}message`, `is ${typeName(message)}. Expected: an object`);
   return {
     ...readMessage(message, `${path}message.`, arrival),
     ...deliveryFields(
@@ -41,9 +42,9 @@ export function readEnvelope(body: Fields, path: string, arrival: Arrival): Mess
 }
 
 /** The message alone, in the JSON form of `google.pubsub.v1.PubsubMessage`. */
-export function readMessage(message: Fields, path: string, { nowMs, eventMs }: Arrival): Message {
+export function readMessage(message: JsonObject, path: string, { nowMs, eventMs }: Arrival): Message {
   const id = optionalText(field(message, 'messageId', 'message_id'), `${path}messageId`);
-  if (id === undefined) throw invalidBody(`${path}messageId`, 'is missing. Expected: a message ID');
+  if (id === undefined) throw invalidBodyError(`${path}messageId`, 'is missing. Expected: a message ID');
   const orderingKey = optionalText(field(message, 'orderingKey', 'ordering_key'), `${path}orderingKey`);
   const publishTimeMs = readTime(field(message, 'publishTime', 'publish_time'), `${path}publishTime`);
   return {
@@ -74,18 +75,20 @@ export function deliveryFields(
 export function readTime(value: unknown, path: string): number | undefined {
   if (value === undefined || value === '') return undefined;
   const time = typeof value === 'string' ? parseTimestamp(value) : undefined;
-  if (time === undefined) throw invalidBody(path, `is ${formatValue(value)}. Expected: an RFC 3339 time`);
+  if (time === undefined)
+    throw invalidBodyError(path, `is ${formatValue(value)}. Expected: an RFC 3339 time`);
   return time;
 }
 
 function readAttributes(value: unknown, path: string): Attributes {
   if (value === undefined || value === null) return {};
-  if (!isFields(value)) throw invalidBody(path, `is ${typeName(value)}. Expected: an object of strings`);
+  if (!isJsonObject(value))
+    throw invalidBodyError(path, `is ${typeName(value)}. Expected: an object of strings`);
   for (const [key, text] of Object.entries(value)) {
     const name = `${path}[${formatValue(key)}]`;
-    if (typeof text !== 'string') throw invalidBody(name, `is ${formatValue(text)}. Expected: a string`);
+    if (typeof text !== 'string') throw invalidBodyError(name, `is ${formatValue(text)}. Expected: a string`);
     if (!key.isWellFormed() || !text.isWellFormed()) {
-      throw invalidBody(name, 'contains half a surrogate pair');
+      throw invalidBodyError(name, 'contains half a surrogate pair');
     }
   }
   // Object.fromEntries treats a key named __proto__ like any other key.

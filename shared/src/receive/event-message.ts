@@ -2,9 +2,9 @@
 import { ConfigError } from '../core/errors.ts';
 import type { Attributes, Message } from '../core/message.ts';
 import { propertyOf } from '../core/format-value.ts';
-import { EVENT_TYPE } from './cloud-event.ts';
+import { PUBSUB_EVENT_TYPE } from './cloud-event.ts';
 import { readEnvelope, readTime } from './envelope.ts';
-import { invalidBody, isFields, optionalText, typeName } from './fields.ts';
+import { invalidBodyError, isJsonObject, optionalText, typeName } from './fields.ts';
 import { publishTimeOf } from './publish-time.ts';
 
 /** The fields that the events of Firebase and of the functions framework share. */
@@ -19,22 +19,26 @@ export type CloudEvent = Readonly<{
 }>;
 
 /** A symbol key survives the copies that stages make of a message, and is never stored. */
-const EVENT = Symbol('CloudEvent');
+const CLOUD_EVENT_KEY = Symbol('CloudEvent');
 
 /** Throws PermanentError `INVALID_BODY` for anything but a CloudEvent. */
 export function messageFromEvent(event: CloudEvent, nowMs: number): Message {
   for (const name of ['id', 'source', 'type']) {
     if (optionalText(propertyOf(event, name), `event.${name}`) === undefined) {
-      throw invalidBody(`event.${name}`, 'is missing. Pass the CloudEvent of a second-generation function');
+      throw invalidBodyError(
+        `event.${name}`,
+        'is missing. Pass the CloudEvent of a second-generation function',
+      );
     }
   }
-  const message = event.type === EVENT_TYPE ? fromPubsub(event, nowMs) : fromOtherService(event, nowMs);
-  return Object.assign(message, { [EVENT]: event });
+  const message =
+    event.type === PUBSUB_EVENT_TYPE ? fromPubsub(event, nowMs) : fromOtherService(event, nowMs);
+  return Object.assign(message, { [CLOUD_EVENT_KEY]: event });
 }
 
 function fromPubsub({ data, time }: CloudEvent, nowMs: number): Message {
-  if (!isFields(data))
-    throw invalidBody('event.data', `is ${typeName(data)}. Expected: an object with a message`);
+  if (!isJsonObject(data))
+    throw invalidBodyError('event.data', `is ${typeName(data)}. Expected: an object with a message`);
   return readEnvelope(data, 'event.data.', { nowMs, eventMs: readTime(time ?? undefined, 'event.time') });
 }
 
@@ -65,9 +69,9 @@ function attributesOf(event: CloudEvent): Attributes {
 function encodeData(data: unknown): Buffer {
   if (data instanceof Uint8Array) return Buffer.from(data.buffer, data.byteOffset, data.byteLength);
   if (typeof data === 'string') return Buffer.from(data);
-  const isInstance =
-    isFields(data) && (Object.getPrototypeOf(data)?.constructor?.name ?? 'Object') !== 'Object';
-  return Buffer.from(isInstance || data === undefined ? '' : JSON.stringify(data));
+  const isClassInstance =
+    isJsonObject(data) && (Object.getPrototypeOf(data)?.constructor?.name ?? 'Object') !== 'Object';
+  return Buffer.from(isClassInstance || data === undefined ? '' : JSON.stringify(data));
 }
 
 /** Whether the message stands for an event of another service, and has no data that could tell two events apart. */
@@ -86,7 +90,7 @@ export const isEventWithoutData = ({ id, data, attributes }: Message): boolean =
  * }, { consumer: 'audit' });
  */
 export function cloudEventOf<Event extends CloudEvent = CloudEvent>(message: Message): Event {
-  const event: unknown = Reflect.get(Object(message), EVENT);
+  const event: unknown = Reflect.get(Object(message), CLOUD_EVENT_KEY);
   if (event !== undefined) return event as Event;
   throw new ConfigError(
     'INVALID_OPTION',

@@ -2,17 +2,20 @@
 import { PermanentError, textOf } from '../core/errors.ts';
 import { checkJsonDepth } from '../input/json.ts';
 
-export type Fields = Readonly<Record<string, unknown>>;
+export type JsonObject = Readonly<Record<string, unknown>>;
 
 /** The error for a malformed delivery from Pub/Sub or Eventarc, which is dead-lettered. */
-export const invalidBody = (field: string, problem: string, cause?: unknown): PermanentError =>
-  new PermanentError('INVALID_BODY', `${field} ${problem}.`, { cause });
+export const invalidBodyError = (
+  firstPresentField: string,
+  problem: string,
+  cause?: unknown,
+): PermanentError => new PermanentError('INVALID_BODY', `${firstPresentField} ${problem}.`, { cause });
 
 /** The error for a request that is not a delivery, so there is no message to save. */
-export const notFromPubsub = (problem: string): PermanentError =>
+export const notFromPubsubError = (problem: string): PermanentError =>
   new PermanentError('NOT_FROM_PUBSUB', problem);
 
-export const isFields = (value: unknown): value is Fields =>
+export const isJsonObject = (value: unknown): value is JsonObject =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /** Returns undefined for bytes that are not JSON in UTF-8. Throws `NOT_FROM_PUBSUB` for JSON that nests too deeply. */
@@ -20,7 +23,7 @@ export function parseJson(bytes: Uint8Array): unknown {
   try {
     checkJsonDepth(bytes, 'The body');
   } catch (error) {
-    throw notFromPubsub(textOf(error));
+    throw notFromPubsubError(textOf(error));
   }
   return parseAnyJson(bytes);
 }
@@ -35,7 +38,7 @@ export function parseAnyJson(bytes: Uint8Array): unknown {
 }
 
 /** Returns the value of the first spelling that is present. `null` counts as absent, as in proto3 JSON. */
-export function field(fields: Fields, ...spellings: readonly string[]): unknown {
+export function field(fields: JsonObject, ...spellings: readonly string[]): unknown {
   for (const spelling of spellings) {
     const value = fields[spelling];
     if (value !== undefined && value !== null) return value;
@@ -46,8 +49,8 @@ export function field(fields: Fields, ...spellings: readonly string[]): unknown 
 /** Returns a non-empty string, or undefined if the value is absent or empty. */
 export function optionalText(value: unknown, path: string): string | undefined {
   if (value === undefined || value === null || value === '') return undefined;
-  if (typeof value !== 'string') throw invalidBody(path, `is ${formatValue(value)}. Expected: a string`);
-  if (!value.isWellFormed()) throw invalidBody(path, 'contains half a surrogate pair');
+  if (typeof value !== 'string') throw invalidBodyError(path, `is ${formatValue(value)}. Expected: a string`);
+  if (!value.isWellFormed()) throw invalidBodyError(path, 'contains half a surrogate pair');
   return value;
 }
 
@@ -71,8 +74,8 @@ export function formatValue(value: unknown): string {
 export function decodeBase64(value: unknown, path: string): Buffer {
   if (value === undefined || value === null || value === '') return Buffer.alloc(0);
   // The payload itself is never in an error: errors are logged.
-  if (typeof value !== 'string') throw invalidBody(path, `is of type ${typeof value}. Expected: base64`);
+  if (typeof value !== 'string') throw invalidBodyError(path, `is of type ${typeof value}. Expected: base64`);
   const bytes = Buffer.from(value, 'base64');
-  if (bytes.toString('base64') !== value) throw invalidBody(path, 'is not base64 with padding');
+  if (bytes.toString('base64') !== value) throw invalidBodyError(path, 'is not base64 with padding');
   return bytes;
 }

@@ -27,7 +27,7 @@ export type TokenVerification =
 /** Both are Google's (https://developers.google.com/identity/openid-connect/openid-connect#validatinganidtoken). */
 const ISSUERS = ['https://accounts.google.com', 'accounts.google.com'];
 /** The allowed clock skew, which matches the library's allowance for `iat` and `exp`. */
-const SKEW_MS = 300_000;
+const MAX_CLOCK_SKEW_MS = 300_000;
 
 /** Returns a function that checks the value of an Authorization header and never rejects. */
 export function tokenVerifier(
@@ -56,7 +56,11 @@ export function tokenVerifier(
         proof: 'not judged',
       };
     }
-    return verifyClaims(await payloadOf(token, certificates, audiences), serviceAccounts, clock.now());
+    return verifyClaims(
+      await verifiedPayloadOf(token, certificates, audiences),
+      serviceAccounts,
+      clock.now(),
+    );
   };
 }
 
@@ -70,7 +74,7 @@ function headerOf(token: string): Readonly<{ alg?: unknown; kid?: unknown }> {
 }
 
 /** Returns the payload if the signature, issuer, audience and time are valid, and otherwise undefined. */
-async function payloadOf(
+async function verifiedPayloadOf(
   token: string,
   certificates: Certificates,
   audiences: readonly string[],
@@ -98,9 +102,9 @@ function verifyClaims(
     return rejection(401, "The token's signature, issuer, audience or time is invalid.");
   }
   // Google reuses a token for up to its whole hour, so a token can expire on its way here.
-  if (payload.exp * 1_000 + SKEW_MS <= nowMs) return rejection(401, 'The token has expired.');
+  if (payload.exp * 1_000 + MAX_CLOCK_SKEW_MS <= nowMs) return rejection(401, 'The token has expired.');
   const { nbf } = payload as Readonly<{ nbf?: unknown }>;
-  if (nbf !== undefined && !(typeof nbf === 'number' && nbf * 1_000 <= nowMs + SKEW_MS)) {
+  if (nbf !== undefined && !(typeof nbf === 'number' && nbf * 1_000 <= nowMs + MAX_CLOCK_SKEW_MS)) {
     return rejection(401, 'The token is not valid yet.');
   }
   if (payload.email_verified !== true) return rejection(403, "The token's email address is not verified.");

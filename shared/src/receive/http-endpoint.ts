@@ -6,7 +6,7 @@
  * gets status 400, so Pub/Sub keeps the message if it was one.
  */
 import type { Duration } from '../core/duration.ts';
-import { composeDeadLetter, legalAttributes } from '../dead-letter/compose-dead-letter.ts';
+import { composeDeadLetter, attributesWithinLimits } from '../dead-letter/compose-dead-letter.ts';
 import { codeOf, PermanentError, optionError, textOf } from '../core/errors.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
 import type { Handler } from '../core/handler.ts';
@@ -108,7 +108,7 @@ export function httpEndpoint(
   checkTimeout(handler, options.handlerTimeout);
   const { publisher, deadLetterTopic, ...rest } = options;
   const deadLetters = deadLettersOf(publisher, deadLetterTopic);
-  const delivery = { ...rest, clock, log };
+  const deliveryOptions = { ...rest, clock, log };
 
   return async (request) => {
     if (request.method !== 'POST') {
@@ -119,10 +119,10 @@ export function httpEndpoint(
     try {
       message = readPush(request, clock.now());
     } catch (error) {
-      return await handleMalformedRequest(request, error, { ...delivery, deadLetters });
+      return await handleMalformedRequest(request, error, { ...deliveryOptions, deadLetters });
     }
     const report = (outcome: Outcome, tracedLog: Log): void => logOutcome(message, outcome, tracedLog);
-    const outcome = await deliver(handler, message, { ...delivery, report });
+    const outcome = await deliver(handler, message, { ...deliveryOptions, report });
     if (settle(outcome) === 'nack') {
       const fields = outcomeFields(message, outcome);
       return jsonResponse(503, { error: `${fields['code']}: ${fields['error']}`, messageId: message.id });
@@ -160,7 +160,7 @@ async function handleMalformedRequest(
     return jsonResponse(503, { error: `${reason} No dead-letter topic is configured.` });
   }
   try {
-    const { data, attributes } = asReceived(request);
+    const { data, attributes } = rawContentOf(request);
     const deadLetter = composeDeadLetter({
       topic: deadLetters.topic,
       data,
@@ -188,11 +188,11 @@ async function handleMalformedRequest(
 /**
  * Returns the body and the headers that may belong to the message: `ce-` headers and an unwrapped push's attributes.
  */
-function asReceived(request: HttpRequest): { data: Uint8Array; attributes: Attributes } {
+function rawContentOf(request: HttpRequest): { data: Uint8Array; attributes: Attributes } {
   const headers = headersOf(request);
   const contentType = headers.get('content-type');
   const attributes = { ...headerAttributes(headers), ...(contentType !== undefined && { contentType }) };
-  return { data: request.rawBody, attributes: legalAttributes(attributes) };
+  return { data: request.rawBody, attributes: attributesWithinLimits(attributes) };
 }
 
 const jsonResponse = (status: number, body: Readonly<Record<string, string>>): HttpResponse => ({

@@ -5,7 +5,7 @@
  * Failure counts are kept in memory per message, and reset on success. If too many messages fail, the oldest count is
  * dropped.
  */
-import { pauseAfter } from '../async/backoff.ts';
+import { exponentialBackoffMs } from '../async/backoff.ts';
 import { codeOf, optionError } from '../core/errors.ts';
 import { requestedDelayMs, type Outcome } from '../core/outcome.ts';
 import { type RetryPauses, resolveBackoff } from '../core/options.ts';
@@ -44,7 +44,7 @@ export function createNackBackoff(retry: RetryPauses, maxHoldMs: number): NackBa
         if (countsById.size <= MAX_TRACKED_MESSAGES) break;
         countsById.delete(oldest);
       }
-      const exponentialMs = pauseAfter(failures + 1, { minMs, maxMs });
+      const exponentialMs = exponentialBackoffMs(failures + 1, { minMs, maxMs });
       return Math.max(0, Math.min(Math.max(exponentialMs, requestedDelayMs(outcome)), limitMs));
     },
     noOutcomes: (messageId) => countsById.get(messageId)?.noOutcomes ?? 0,

@@ -17,10 +17,10 @@ const MAX_FUTURE_MS = 86_400_000;
  * the arrival time. If no candidate is usable, each redelivery restarts a `delay`.
  */
 export function publishTimeOf(candidates: readonly (number | undefined)[], nowMs: number): PublishTime {
-  const usable = candidates.find((time) => isSet(time) && time <= nowMs + MAX_FUTURE_MS);
-  if (usable !== undefined) return { publishTime: new Date(usable) };
-  const isAhead = candidates.some(isSet);
-  return { publishTime: new Date(nowMs), assumedPublishTime: isAhead ? 'too far ahead' : 'not set' };
+  const usableTimeMs = candidates.find((time) => isSet(time) && time <= nowMs + MAX_FUTURE_MS);
+  if (usableTimeMs !== undefined) return { publishTime: new Date(usableTimeMs) };
+  const isTooFarInFuture = candidates.some(isSet);
+  return { publishTime: new Date(nowMs), assumedPublishTime: isTooFarInFuture ? 'too far ahead' : 'not set' };
 }
 
 const isSet = (time: number | undefined): time is number => time !== undefined && time > 0;

@@ -5,7 +5,7 @@
  * client's flow control meanwhile. Closing the receiver nacks it immediately.
  */
 import type { Message as ClientMessage, Subscription } from '@google-cloud/pubsub';
-import { RECEIVER, type ReceiverState } from '../core/batching.ts';
+import { RECEIVER_STATE_KEY, type ReceiverState } from '../core/batching.ts';
 import { codeOf, textOf } from '../core/errors.ts';
 import type { Handler } from '../core/handler.ts';
 import { requestedDelayMs, type Outcome } from '../core/outcome.ts';
@@ -38,7 +38,7 @@ type Lifecycle = Readonly<{
 }>;
 
 /** How often a handler may return no outcome for one message before that counts as a bug. */
-const MAX_NO_OUTCOMES = 3;
+const MAX_MISSING_OUTCOMES = 3;
 
 export function pubsubDispatcher(
   subscription: Subscription,
@@ -65,20 +65,20 @@ export function pubsubDispatcher(
     stop,
   });
   const state: ReceiverState = { concurrency, closing: stop };
-  const withState: Handler = (message, context) =>
-    handler(message, Object.assign(context, { [RECEIVER]: state }));
+  const handlerWithReceiverState: Handler = (message, context) =>
+    handler(message, Object.assign(context, { [RECEIVER_STATE_KEY]: state }));
 
   /** Never rejects. */
   const runHandler = async (received: ClientMessage): Promise<Outcome> => {
     try {
       const message = toMessage(received, subscriptionNameOf(subscription), clock.now());
-      return await deliver(withState, message, {
+      return await deliver(handlerWithReceiverState, message, {
         consumer,
         clock,
         log,
         handlerTimeout,
         stop: handlerStop.signal,
-        isLastTry: backoff.noOutcomes(received.id) >= MAX_NO_OUTCOMES - 1,
+        isLastTry: backoff.noOutcomes(received.id) >= MAX_MISSING_OUTCOMES - 1,
         report: (outcome, traced) => logOutcome(message, outcome, traced),
         ...(source !== undefined && { source }),
       });
@@ -96,9 +96,9 @@ export function pubsubDispatcher(
       return true;
     }
     if (isClosing()) return false;
-    const failed = asFailed(outcome);
+    const failed = toFailedOutcome(outcome);
     const pauseMs = backoff.failed(received.id, failed, leaseEndsMs - clock.monotonic());
-    if (backoff.noOutcomes(received.id) >= MAX_NO_OUTCOMES) stopReceiver(received.id);
+    if (backoff.noOutcomes(received.id) >= MAX_MISSING_OUTCOMES) stopReceiver(received.id);
     else await waits.wait(received, { pauseMs, askedMs: requestedDelayMs(failed) }, freeSlot);
     return false;
   };
@@ -139,7 +139,7 @@ export function pubsubDispatcher(
         code: 'NO_OUTCOME',
         subscription: subscriptionNameOf(subscription),
         messageId,
-        attempts: MAX_NO_OUTCOMES,
+        attempts: MAX_MISSING_OUTCOMES,
       },
     );
     close();
@@ -155,5 +155,5 @@ export function pubsubDispatcher(
 }
 
 /** `deliver` has already converted an ack with unpublished messages to a retry. */
-const asFailed = (outcome: Outcome): FailedOutcome =>
+const toFailedOutcome = (outcome: Outcome): FailedOutcome =>
   outcome.kind === 'ack' ? { kind: 'retry', error: undefined } : outcome;

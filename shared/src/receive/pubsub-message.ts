@@ -16,7 +16,7 @@ export async function ackOrNack(received: ClientMessage, shouldAck: boolean, log
     log.warn('Pub/Sub rejected an ack or nack, so the message will be redelivered.', {
       messageId: received.id,
       answer: shouldAck ? 'ack' : 'nack',
-      code: codeOfClient(error),
+      code: clientErrorCode(error),
       error: textOf(error),
     });
   }
@@ -42,7 +42,7 @@ export const subscriptionNameOf = (subscription: Subscription): string =>
   subscription.name.replace('{{projectId}}', subscription.pubsub.projectId);
 
 /** The client's errors have a numeric gRPC code, or a string code for acks. */
-export function codeOfClient(error: unknown): string {
+export function clientErrorCode(error: unknown): string {
   if (typeof error !== 'object' || error === null) return codeOf(error);
   if ('errorCode' in error) return String(error.errorCode);
   return 'code' in error ? String(error.code) : codeOf(error);

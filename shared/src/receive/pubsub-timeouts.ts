@@ -4,7 +4,7 @@ import { withTimeLimit } from '../async/time-limit.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
 import type { SubscriptionWindows } from '../core/subscription-timeouts.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
-import { guardedPubsub } from '../google/client.ts';
+import { preventPubsubCredentialCrash } from '../google/client.ts';
 import { checkOptions, clock as aClock, durationFrom, port, text } from '../core/options.ts';
 
 type ProtoDuration = Readonly<{ seconds?: unknown; nanos?: unknown }>;
@@ -30,7 +30,7 @@ export async function subscriptionWindows(
   checkOptions<typeof options>(options, { callTimeout: durationFrom('1ms'), clock: aClock });
   const { callTimeout = '5s', clock = systemClock() } = options;
   const timeoutMs = toMilliseconds(callTimeout, 'callTimeout');
-  const guarded = guardedPubsub(client);
+  const patchedClient = preventPubsubCredentialCrash(client);
   const readOrUndefined = async <Value>(read: () => Promise<Value>): Promise<Value | undefined> => {
     try {
       return await withTimeLimit(clock, timeoutMs, read, () => new Error('too slow'));
@@ -40,13 +40,13 @@ export async function subscriptionWindows(
   };
   const [metadata, snapshots] = await Promise.all([
     readOrUndefined(
-      async () => (await guarded.subscription(subscription).getMetadata({ timeout: timeoutMs }))[0],
+      async () => (await patchedClient.subscription(subscription).getMetadata({ timeout: timeoutMs }))[0],
     ),
-    readOrUndefined(async () => (await guarded.getSnapshots({ gaxOpts: { timeout: timeoutMs } }))[0]),
+    readOrUndefined(async () => (await patchedClient.getSnapshots({ gaxOpts: { timeout: timeoutMs } }))[0]),
   ]);
   if (metadata === undefined) return undefined;
   const hasSnapshots = snapshots?.some((snapshot) => snapshot.metadata?.topic === metadata.topic);
-  return { ...windowsOf(metadata), ...(hasSnapshots !== undefined && { hasSnapshots }) };
+  return { ...subscriptionTimeoutsOf(metadata), ...(hasSnapshots !== undefined && { hasSnapshots }) };
 }
 
 type Metadata = Readonly<{
@@ -64,9 +64,9 @@ type Metadata = Readonly<{
 }>;
 
 /** Pub/Sub's default for a dead-letter policy: https://cloud.google.com/pubsub/docs/dead-letter-topics */
-const DEFAULT_ATTEMPTS = 5;
+const DEFAULT_MAX_DELIVERY_ATTEMPTS = 5;
 
-function windowsOf({ ackDeadlineSeconds, ...metadata }: Metadata): SubscriptionWindows {
+function subscriptionTimeoutsOf({ ackDeadlineSeconds, ...metadata }: Metadata): SubscriptionWindows {
   const messageRetentionMs = durationToMs(metadata.messageRetentionDuration);
   const topicRetentionMs = durationToMs(metadata.topicMessageRetentionDuration);
   const policy = metadata.deadLetterPolicy;
@@ -76,7 +76,9 @@ function windowsOf({ ackDeadlineSeconds, ...metadata }: Metadata): SubscriptionW
     ...(ackDeadlineSeconds && { ackDeadlineMs: ackDeadlineSeconds * 1_000 }),
     ...(messageRetentionMs !== undefined && { messageRetentionMs }),
     ...(topicRetentionMs !== undefined && { topicRetentionMs }),
-    ...(policy?.deadLetterTopic && { maxDeliveryAttempts: policy.maxDeliveryAttempts || DEFAULT_ATTEMPTS }),
+    ...(policy?.deadLetterTopic && {
+      maxDeliveryAttempts: policy.maxDeliveryAttempts || DEFAULT_MAX_DELIVERY_ATTEMPTS,
+    }),
     ...(minimumBackoffMs !== undefined && { minimumBackoffMs }),
     ...(maximumBackoffMs !== undefined && { maximumBackoffMs }),
   };

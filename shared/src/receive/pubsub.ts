@@ -14,11 +14,11 @@ import { ConfigError } from '../core/errors.ts';
 import type { Handler } from '../core/handler.ts';
 import { type Log, fullConsoleLog } from '../core/log.ts';
 import { callable, isObject, port } from '../core/options.ts';
-import { guardedPubsub } from '../google/client.ts';
+import { preventPubsubCredentialCrash } from '../google/client.ts';
 import { checkEmulator, checkNode, emulatorOf, textWithAdvice } from '../google/pubsub-start.ts';
 import { drainAndClose } from '../google/pubsub-versions.ts';
 import { pubsubDispatcher } from './pubsub-dispatcher.ts';
-import { codeOfClient, subscriptionNameOf } from './pubsub-message.ts';
+import { clientErrorCode, subscriptionNameOf } from './pubsub-message.ts';
 import { type ReceiveOptions, type ReceiveSettings, resolveSettings } from './pubsub-options.ts';
 
 export type { ReceiveOptions } from './pubsub-options.ts';
@@ -71,7 +71,7 @@ export function receive(subscription: Subscription, handler: Handler, options: R
   const onError = (error: unknown): void =>
     log.error('The subscription reported an error.', {
       subscription: subscriptionNameOf(subscription),
-      code: codeOfClient(error),
+      code: clientErrorCode(error),
       error: textWithAdvice(error, subscription.pubsub),
     });
   const onClose = (): void => {
@@ -82,7 +82,7 @@ export function receive(subscription: Subscription, handler: Handler, options: R
   };
 
   logStart(subscription, consumer, options.log ?? fullConsoleLog());
-  guardedPubsub(subscription.pubsub);
+  preventPubsubCredentialCrash(subscription.pubsub);
   configureClient(subscription, settings);
   subscription.on('error', onError);
   subscription.on('close', onClose);
@@ -105,7 +105,7 @@ export function receive(subscription: Subscription, handler: Handler, options: R
     // While Pub/Sub is down, the client retries an ack for minutes.
     const timeoutError = (): Error =>
       new Error('Pub/Sub did not confirm the last acks, so their messages may be redelivered.');
-    await withTimeLimit(clock, closeTimeoutMs + CLIENT_CLOSE_MS, drain, timeoutError).catch(onError);
+    await withTimeLimit(clock, closeTimeoutMs + CLIENT_CLOSE_TIMEOUT_MS, drain, timeoutError).catch(onError);
     cancel();
     subscription.off('message', dispatcher.dispatch);
     subscription.off('close', onClose);
@@ -122,8 +122,8 @@ export function receive(subscription: Subscription, handler: Handler, options: R
 function logStart({ name: fullName, pubsub }: Subscription, consumer: string, log: Log): void {
   // The client may not know its project yet.
   const subscription = fullName.replace('projects/{{projectId}}/subscriptions/', '');
-  const where = emulatorOf(pubsub) ?? 'Google Cloud';
-  log.info(`${consumer} listens to ${subscription} at ${where}`, { event: 'receiver_started' });
+  const serverAddress = emulatorOf(pubsub) ?? 'Google Cloud';
+  log.info(`${consumer} listens to ${subscription} at ${serverAddress}`, { event: 'receiver_started' });
   checkEmulator(pubsub, log);
 }
 
@@ -146,7 +146,7 @@ function configureClient(subscription: Subscription, settings: ReceiveSettings):
     batching: { maxMilliseconds: ACK_DELAY_MS },
     closeOptions: {
       behavior: 'WAIT',
-      timeout: ClientDuration.from({ milliseconds: closeTimeoutMs + CLIENT_CLOSE_MS }),
+      timeout: ClientDuration.from({ milliseconds: closeTimeoutMs + CLIENT_CLOSE_TIMEOUT_MS }),
     },
   });
 }
@@ -155,4 +155,4 @@ function configureClient(subscription: Subscription, settings: ReceiveSettings):
 const ACK_DELAY_MS = 10;
 
 /** Time for the last acks to be sent. The client itself gives up a second early. */
-const CLIENT_CLOSE_MS = 3_000;
+const CLIENT_CLOSE_TIMEOUT_MS = 3_000;

@@ -7,7 +7,7 @@
 import type { Message } from '../core/message.ts';
 import { isBinaryEvent, isStructuredEvent, readBinaryEvent, readStructuredEvent } from './cloud-event.ts';
 import { readEnvelope } from './envelope.ts';
-import { type Fields, isFields, notFromPubsub, parseAnyJson, parseJson } from './fields.ts';
+import { type JsonObject, isJsonObject, notFromPubsubError, parseAnyJson, parseJson } from './fields.ts';
 import { type Headers, headersOf, type HttpRequest, mediaType } from './http-request.ts';
 import { isLegacyEvent, readLegacyEvent } from './legacy-event.ts';
 import { headerMessageId, isUnwrapped, readUnwrapped } from './unwrapped.ts';
@@ -26,27 +26,27 @@ export function readPush(request: HttpRequest, nowMs: number): Message {
   if (isStructuredEvent(headers)) return readStructuredEvent(headers, rawBody, nowMs);
   if (isBinaryEvent(headers)) return readBinaryEvent(headers, rawBody, nowMs);
   const body = parseJson(rawBody);
-  if (isFields(body)) {
+  if (isJsonObject(body)) {
     if (Object.hasOwn(body, 'message')) return readEnvelope(body, '', { nowMs });
     if (isLegacyEvent(body)) return readLegacyEvent(body, nowMs);
   }
-  throw notFromPubsub(describeUnknownBody(rawBody, body));
+  throw notFromPubsubError(describeUnknownBody(rawBody, body));
 }
 
 /** Detects a wrapped push that also has metadata headers, by finding the same message ID in the body. */
-function findWrappedPush(headers: Headers, rawBody: Uint8Array): Fields | undefined {
+function findWrappedPush(headers: Headers, rawBody: Uint8Array): JsonObject | undefined {
   const id = headerMessageId(headers);
   if (id === undefined || mediaType(headers) !== 'application/json') return undefined;
   const body = parseAnyJson(rawBody);
-  if (!isFields(body) || !isFields(body['message'])) return undefined;
+  if (!isJsonObject(body) || !isJsonObject(body['message'])) return undefined;
   const { messageId, message_id } = body['message'];
-  return messageId === id || message_id === id ? (parseJson(rawBody) as Fields) : undefined;
+  return messageId === id || message_id === id ? (parseJson(rawBody) as JsonObject) : undefined;
 }
 
 function describeUnknownBody(rawBody: Uint8Array, body: unknown): string {
   const expected =
     'Expected: a Pub/Sub push {"message":{…},"subscription":"…"} or a CloudEvent that contains one.';
   if (rawBody.length === 0) return `The body is empty. ${expected}`;
-  if (isFields(body)) return `The body is JSON without a "message". ${expected}`;
+  if (isJsonObject(body)) return `The body is JSON without a "message". ${expected}`;
   return `The body is not a JSON object. ${expected} For an unwrapped push, enable write_metadata.`;
 }

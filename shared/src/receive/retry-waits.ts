@@ -51,11 +51,11 @@ export function retryWaits({ clock, log, maxWaiting, subscription, stop }: Optio
       { event: 'retry_returned_early', subscription: subscription(), maxWaiting },
     );
   };
-  /** `slotMs` is how long the message may wait in its slot. */
+  /** `maxWaitInSlotMs` is how long the message may wait in its slot. */
   const waitUntil = async (
     id: string,
     dueMs: number,
-    slotMs: number,
+    maxWaitInSlotMs: number,
     releaseSlot: () => void,
   ): Promise<void> => {
     const remainingMs = dueMs - clock.monotonic();
@@ -66,9 +66,9 @@ export function retryWaits({ clock, log, maxWaiting, subscription, stop }: Optio
       waitingWithoutSlot -= 1;
       return;
     }
-    if (remainingMs <= slotMs) return sleep(clock, remainingMs, stop);
+    if (remainingMs <= maxWaitInSlotMs) return sleep(clock, remainingMs, stop);
     warn();
-    if (slotMs > 0) await sleep(clock, slotMs, stop);
+    if (maxWaitInSlotMs > 0) await sleep(clock, maxWaitInSlotMs, stop);
     nackedEarly.set(id, { atMs: clock.monotonic(), dueMs });
     const [oldest = id] = nackedEarly.keys();
     if (nackedEarly.size > MAX_TRACKED_MESSAGES) nackedEarly.delete(oldest);

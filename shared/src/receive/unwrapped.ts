@@ -9,11 +9,11 @@
 import { ATTRIBUTE } from '../core/attributes.ts';
 import type { Attributes, Message } from '../core/message.ts';
 import { deliveryFields, readTime } from './envelope.ts';
-import { invalidBody, optionalText } from './fields.ts';
+import { invalidBodyError, optionalText } from './fields.ts';
 import type { Headers } from './http-request.ts';
 import { publishTimeOf } from './publish-time.ts';
 
-const PREFIX = 'x-goog-pubsub-';
+const PUBSUB_HEADER_PREFIX = 'x-goog-pubsub-';
 
 /** Headers of HTTP, of proxies and of Google's front ends. */
 const TRANSPORT_HEADERS: ReadonlySet<string> = new Set(
@@ -32,24 +32,29 @@ const ATTRIBUTE_BY_LOWERCASE_NAME = new Map<string, string>(
 );
 
 export const isUnwrapped = (headers: Headers): boolean =>
-  [...headers.keys()].some((name) => name.startsWith(PREFIX));
+  [...headers.keys()].some((name) => name.startsWith(PUBSUB_HEADER_PREFIX));
 
 /** Returns the message ID from the headers, if there is one. */
-export const headerMessageId = (headers: Headers): string | undefined => headers.get(`${PREFIX}message-id`);
+export const headerMessageId = (headers: Headers): string | undefined =>
+  headers.get(`${PUBSUB_HEADER_PREFIX}message-id`);
 
 export function readUnwrapped(headers: Headers, rawBody: Uint8Array, nowMs: number): Message {
   const readHeader = (name: string): string | undefined => optionalText(headers.get(name), `Header ${name}`);
-  const id = readHeader(`${PREFIX}message-id`);
-  if (id === undefined) throw invalidBody(`Header ${PREFIX}message-id`, 'is missing. Expected: a message ID');
-  const orderingKey = readHeader(`${PREFIX}ordering-key`) ?? readHeader('x-goog-ordering-key');
-  const publishTime = `${PREFIX}publish-time`;
+  const id = readHeader(`${PUBSUB_HEADER_PREFIX}message-id`);
+  if (id === undefined)
+    throw invalidBodyError(`Header ${PUBSUB_HEADER_PREFIX}message-id`, 'is missing. Expected: a message ID');
+  const orderingKey = readHeader(`${PUBSUB_HEADER_PREFIX}ordering-key`) ?? readHeader('x-goog-ordering-key');
+  const publishTimeHeader = `${PUBSUB_HEADER_PREFIX}publish-time`;
   return {
     id,
     data: Buffer.from(rawBody.buffer, rawBody.byteOffset, rawBody.byteLength),
     attributes: headerAttributes(headers),
-    ...publishTimeOf([readTime(readHeader(publishTime), `Header ${publishTime}`)], nowMs),
+    ...publishTimeOf([readTime(readHeader(publishTimeHeader), `Header ${publishTimeHeader}`)], nowMs),
     ...(orderingKey !== undefined && { orderingKey: decodeUtf8Header(orderingKey) }),
-    ...deliveryFields(headers.get(`${PREFIX}delivery-attempt`), readHeader(`${PREFIX}subscription-name`)),
+    ...deliveryFields(
+      headers.get(`${PUBSUB_HEADER_PREFIX}delivery-attempt`),
+      readHeader(`${PUBSUB_HEADER_PREFIX}subscription-name`),
+    ),
   };
 }
 

@@ -37,7 +37,7 @@ export type ReplyOutcome = 'done' | 'refused' | 'cancelled' | 'undone' | 'missin
 export type OperatorAction = 'cancel' | 'retry' | 'settle';
 
 /** Replaces the timer number on a tick that the sweep publishes. */
-export const SWEEP_TIMER_NUMBER = 'sweep';
+export const SWEEP_TIMER_MARKER = 'sweep';
 
 export type Command = Readonly<{
   saga: string;
@@ -54,15 +54,20 @@ export type OrchestratorMessage = Readonly<{ saga: string; id: string }> &
   (
     | Readonly<{ action: 'start'; version?: number }>
     | Readonly<{ action: Action; step: string; attempt: number; outcome: ReplyOutcome; code?: string }>
-    | Readonly<{ action: 'tick'; arm: number | typeof SWEEP_TIMER_NUMBER }>
+    | Readonly<{ action: 'tick'; arm: number | typeof SWEEP_TIMER_MARKER }>
     | Readonly<{ action: OperatorAction }>
   );
 
-const KINDS: readonly string[] = ['begun', 'compensable', 'pivot', 'retriable'] satisfies readonly StepKind[];
+const STEP_KINDS: readonly string[] = [
+  'begun',
+  'compensable',
+  'pivot',
+  'retriable',
+] satisfies readonly StepKind[];
 const ACTIONS: readonly string[] = ['do', 'undo', 'withdraw'] satisfies readonly Action[];
 const OPERATOR_ACTIONS: readonly string[] = ['cancel', 'retry', 'settle'] satisfies readonly OperatorAction[];
 
-const OUTCOMES: Readonly<Record<Action, readonly string[]>> = {
+const OUTCOMES_BY_ACTION: Readonly<Record<Action, readonly string[]>> = {
   do: ['done', 'refused', 'cancelled'] satisfies readonly ReplyOutcome[],
   undo: ['undone', 'refused', 'missing'] satisfies readonly ReplyOutcome[],
   withdraw: ['withdrawn', 'done'] satisfies readonly ReplyOutcome[],
@@ -86,14 +91,14 @@ export function parseCommand({ attributes }: Pick<Message, 'attributes'>): Comma
     ...parseInstance(attributes),
     ...parseStep(attributes),
     action,
-    kind: readEnumAttribute(attributes, sagaKind, KINDS) as StepKind,
+    kind: readEnumAttribute(attributes, sagaKind, STEP_KINDS) as StepKind,
     isKnown: knownAttribute === 'true',
     replyTo: readTextAttribute(attributes, replyTo, MAX_REPLY_TO_BYTES),
   };
 }
 
 /** Throws PermanentError `INVALID_ATTRIBUTE` for a message that is not for an orchestrator. */
-export function parseForOrchestrator({ attributes }: Pick<Message, 'attributes'>): OrchestratorMessage {
+export function parseOrchestratorMessage({ attributes }: Pick<Message, 'attributes'>): OrchestratorMessage {
   const { sagaAction, sagaVersion, sagaArm, sagaOutcome, sagaCode } = SAGA_ATTRIBUTE;
   const instance = parseInstance(attributes);
   const action = readEnumAttribute(attributes, sagaAction, [
@@ -111,11 +116,11 @@ export function parseForOrchestrator({ attributes }: Pick<Message, 'attributes'>
     };
   }
   if (action === 'tick') {
-    const isSweep = attributes[sagaArm] === SWEEP_TIMER_NUMBER;
+    const isSweep = attributes[sagaArm] === SWEEP_TIMER_MARKER;
     return {
       ...instance,
       action,
-      arm: isSweep ? SWEEP_TIMER_NUMBER : readIntegerAttribute(attributes, sagaArm),
+      arm: isSweep ? SWEEP_TIMER_MARKER : readIntegerAttribute(attributes, sagaArm),
     };
   }
   if (OPERATOR_ACTIONS.includes(action)) return { ...instance, action: action as OperatorAction };
@@ -124,7 +129,7 @@ export function parseForOrchestrator({ attributes }: Pick<Message, 'attributes'>
     ...instance,
     ...parseStep(attributes),
     action: commandAction,
-    outcome: readEnumAttribute(attributes, sagaOutcome, OUTCOMES[commandAction]) as ReplyOutcome,
+    outcome: readEnumAttribute(attributes, sagaOutcome, OUTCOMES_BY_ACTION[commandAction]) as ReplyOutcome,
     ...(attributes[sagaCode] !== undefined && {
       code: readTextAttribute(attributes, sagaCode, MAX_CODE_BYTES),
     }),

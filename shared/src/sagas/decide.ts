@@ -200,8 +200,9 @@ function applyEvent(definition: SagaDefinition, stored: Instance, event: SagaEve
       nowMs,
     );
     // Neither a cancel nor compensation adds data, so both work at any size.
-    const isForward = event.kind !== 'cancel' && (draft.state === 'running' || draft.state === 'completed');
-    if (isForward)
+    const isMovingForward =
+      event.kind !== 'cancel' && (draft.state === 'running' || draft.state === 'completed');
+    if (isMovingForward)
       checkStateSize(next.instance, event.kind === 'settle' ? MAX_SETTLED_STATE_BYTES : MAX_STATE_BYTES);
     return { answer: result, commands: draft.commands, ...next, instance: shrinkToFit(next.instance) };
   } catch (error) {

@@ -133,8 +133,8 @@ const MAX_STEPS = 64;
 const MAX_GROUP_SIZE = 10;
 /** Deadlines and reply timeouts must fit one Cloud Task: https://cloud.google.com/tasks/docs/quotas */
 const checkDurationUpTo28Days = durationFrom('1ms', '28d');
-const DEFAULT_TIMEOUT = '1m';
-const DEFAULT_ATTEMPTS = 3;
+const DEFAULT_REPLY_TIMEOUT = '1m';
+const DEFAULT_MAX_ATTEMPTS = 3;
 
 /**
  * Starts a saga definition. Add the steps with chained method calls, in the order in which they run.
@@ -250,8 +250,8 @@ const planOf = (name: string, kind: Kind, step: AnyStep, group: number): StepPla
   kind: kind === 'compensable' && step.do === undefined ? 'begun' : kind,
   group,
   topic: step.topic,
-  timeoutMs: toMilliseconds(step.replyTimeout ?? DEFAULT_TIMEOUT, `${name}.replyTimeout`),
-  attempts: step.maxAttempts ?? DEFAULT_ATTEMPTS,
+  timeoutMs: toMilliseconds(step.replyTimeout ?? DEFAULT_REPLY_TIMEOUT, `${name}.replyTimeout`),
+  attempts: step.maxAttempts ?? DEFAULT_MAX_ATTEMPTS,
 });
 
 const functionsOf = (steps: Readonly<Record<string, unknown>>): Record<string, StepFunctions> =>

@@ -4,7 +4,7 @@
  */
 import { truncateText } from '../dead-letter/truncate-text.ts';
 import { textOf } from '../core/errors.ts';
-import { warnOfChange } from '../core/lenient-json.ts';
+import { warnOfLossyConversion } from '../core/lenient-json.ts';
 import { byteLength } from '../core/message.ts';
 import type { SagaDefinition } from './definition.ts';
 import {
@@ -103,7 +103,7 @@ function callWithBigintFallback(
   } catch (error) {
     if (!hasBigint || !(error instanceof TypeError)) throw error;
     const result = stepFunction(parseSagaJson(data, Number), parseSagaJson(reply, Number));
-    warnOfChange(
+    warnOfLossyConversion(
       `${description} failed on a bigint, so it received rounded numbers. Convert the bigint with Number()`,
     );
     return result;
@@ -124,7 +124,7 @@ const buildCommandBody = (draft: Draft, name: string, action: Action): string =>
 export function sendCommand(draft: Draft, plan: StepPlan, action: Action): void {
   const { name, timeoutMs } = plan;
   const { status, reply } = stepOf(draft.steps, name);
-  const isKnown = status === 'done';
+  const isKnownDone = status === 'done';
   const body = draft.isForced ? BODY_NOT_STORED : buildCommandBody(draft, name, action);
   const statusByAction = { do: 'doing', undo: 'undoing', withdraw: 'withdrawing' } as const;
   draft.steps[name] = {
@@ -133,7 +133,7 @@ export function sendCommand(draft: Draft, plan: StepPlan, action: Action): void 
     body,
     sentAtMs: 'commit',
     waitMs: timeoutMs,
-    ...(action === 'undo' && isKnown && { known: true }),
+    ...(action === 'undo' && isKnownDone && { known: true }),
     ...(reply !== undefined && { reply }),
   };
   queueCommand(draft, plan, action);
@@ -164,7 +164,7 @@ export function resendCommand(draft: Draft, plan: StepPlan): void {
   queueCommand(draft, plan, action);
 }
 
-const NOT_SENT = 'NOT_SENT';
+const NOT_SENT_PREFIX = 'NOT_SENT';
 
 /** A command that cannot be sent parks its step. The step stays open, so an operator can cancel the saga or settle it. */
 function queueCommand(draft: Draft, { name, topic, kind }: StepPlan, action: Action): void {
@@ -174,10 +174,10 @@ function queueCommand(draft: Draft, { name, topic, kind }: StepPlan, action: Act
     if (body === BODY_NOT_STORED) body = buildCommandBody(draft, name, action);
     checkCommandSize(draft, body);
   } catch (error) {
-    parkStep(draft, name, truncateText(`${NOT_SENT} ${textOf(error)}`, MAX_TEXT_BYTES));
+    parkStep(draft, name, truncateText(`${NOT_SENT_PREFIX} ${textOf(error)}`, MAX_TEXT_BYTES));
     return;
   }
-  const keepsProblem = problem !== undefined && !problem.startsWith(NOT_SENT);
+  const keepsProblem = problem !== undefined && !problem.startsWith(NOT_SENT_PREFIX);
   draft.steps[name] = { ...step, body, ...(keepsProblem && { problem }) };
   draft.commands.push({
     step: name,

@@ -13,7 +13,7 @@ import {
   type OperatorAction,
   type ReplyOutcome,
   SAGA_ATTRIBUTE as NAME,
-  SWEEP_TIMER_NUMBER,
+  SWEEP_TIMER_MARKER,
 } from './attributes.ts';
 import type { Action, SagaRef, StepKind } from './instance.ts';
 
@@ -95,7 +95,7 @@ export function tickMessage(
 export const sweepMessage = ({ saga, id }: SagaRef, topic: string, callId: string): OutgoingMessage =>
   buildMessage(topic, '', {
     ...commonAttributes({ saga, id }, 'tick', undefined),
-    [NAME.sagaArm]: SWEEP_TIMER_NUMBER,
+    [NAME.sagaArm]: SWEEP_TIMER_MARKER,
     [ATTRIBUTE.dedupId]: hashOf('saga sweep', saga, id, callId),
   });
 

@@ -75,7 +75,11 @@ export function canSettleAs(
 export const checkSettleSize = (body: string): void =>
   checkBytes('The settle call, including its reason and reply,', body, MAX_STATE_BYTES);
 
-const OUTCOMES: readonly unknown[] = ['done', 'refused', 'undone'] satisfies readonly SettledOutcome[];
+const SETTLED_OUTCOMES: readonly unknown[] = [
+  'done',
+  'refused',
+  'undone',
+] satisfies readonly SettledOutcome[];
 
 /** Parses the body of a `settle` message. Throws PermanentError `INVALID_DATA` or `LIMIT_EXCEEDED`. */
 export function parseSettle(text: string): Omit<Extract<OperatorEvent, { kind: 'settle' }>, 'kind'> {
@@ -84,7 +88,7 @@ export function parseSettle(text: string): Omit<Extract<OperatorEvent, { kind: '
   const { step, outcome, reason, reply } = (body ?? {}) as Readonly<Record<string, unknown>>;
   const isValid =
     typeof step === 'string' &&
-    OUTCOMES.includes(outcome) &&
+    SETTLED_OUTCOMES.includes(outcome) &&
     typeof reason === 'string' &&
     (reply === undefined || typeof reply === 'string');
   if (!isValid)

@@ -14,7 +14,7 @@ import { identifierHash } from '../core/hash.ts';
 import type { Message, OutgoingMessage } from '../core/message.ts';
 import { checkOptions, listOf, port, required, text } from '../core/options.ts';
 import { ack, type Outcome, retry } from '../core/outcome.ts';
-import { parseForOrchestrator, SWEEP_TIMER_NUMBER, type OrchestratorMessage } from './attributes.ts';
+import { parseOrchestratorMessage, SWEEP_TIMER_MARKER, type OrchestratorMessage } from './attributes.ts';
 import { type Decision, decide, decideWithoutDefinition, type SagaEvent } from './decide.ts';
 import type { SagaDefinition } from './definition.ts';
 import type { SagaRef } from './instance.ts';
@@ -117,7 +117,7 @@ export function createOrchestratorWith<Tx>(
   };
 
   return async (message, context) => {
-    const incoming = parseForOrchestrator(message);
+    const incoming = parseOrchestratorMessage(message);
     const isReply = 'step' in incoming;
     // An unknown saga name is untrusted input, and span names must have low cardinality.
     const isKnownSaga = definitionOf(incoming.saga, undefined) !== undefined;
@@ -158,7 +158,7 @@ function eventOf(incoming: OrchestratorMessage, ref: SagaRef, message: Message):
     case 'start':
       return { ...id, kind: 'start', ref, body: readJsonText(message) };
     case 'tick':
-      return incoming.arm === SWEEP_TIMER_NUMBER
+      return incoming.arm === SWEEP_TIMER_MARKER
         ? { ...id, kind: 'sweep' }
         : { ...id, kind: 'tick', arm: incoming.arm };
     case 'cancel':
@@ -203,7 +203,7 @@ function dropSweepTick(
 ): Outcome {
   if (
     incoming.action !== 'tick' ||
-    incoming.arm !== SWEEP_TIMER_NUMBER ||
+    incoming.arm !== SWEEP_TIMER_MARKER ||
     codeOf(error) !== 'UNREADABLE_SAGA'
   )
     throw error;

@@ -14,7 +14,7 @@ import type { Command } from './attributes.ts';
 import {
   ackWithReply,
   checkParticipant,
-  checkRecords,
+  checkStepRecordStore,
   readCommand,
   type Done,
   observeStep,
@@ -88,7 +88,7 @@ export type OutsideOptions = Readonly<{
  * const handler = compose(charge, [deadLetters, publishing(publisher)]);
  */
 export function outsideParticipant<Tx>(records: StepRecords<Tx>, options: OutsideOptions): Handler {
-  checkRecords(records, ['change']);
+  checkStepRecordStore(records, ['change']);
   const allowedTopics = checkParticipant(options, ['call', 'refund'], records);
 
   /**
@@ -170,7 +170,7 @@ export function outsideParticipant<Tx>(records: StepRecords<Tx>, options: Outsid
     received: ReceivedCommand,
     bodyText: string,
   ): Promise<StepReply | 'unknown'> => {
-    for (let round = 0; round < MAX_ROUNDS; round += 1) {
+    for (let round = 0; round < MAX_RECORD_READS; round += 1) {
       const next = await recordNextAction(received, bodyText);
       if (next.kind === 'unknown') return next.kind;
       if (next.kind === 'say') return next.answer;
@@ -205,7 +205,7 @@ type NextAction =
   | Readonly<{ kind: 'unknown' }>;
 
 /** The maximum reads of the record: one for the command, one after its call, and spares for concurrent deliveries. */
-const MAX_ROUNDS = 5;
+const MAX_RECORD_READS = 5;
 
 function recordOf(ref: StepRef, stepResult: Done | Refused | Voided): StepRecord {
   if (stepResult?.kind === 'done') return { ref, state: 'done', reply: stepResult.reply };

@@ -136,7 +136,7 @@ export type ParticipantOptions<Tx> = Readonly<{
  * receive(pubsub.subscription('credit-sub'), handler, { consumer: 'credit' });
  */
 export function participant<Tx>(records: StepRecords<Tx>, options: ParticipantOptions<Tx>): InboxHandler<Tx> {
-  checkRecords(records, ['readIn', 'writeIn', 'buffered']);
+  checkStepRecordStore(records, ['readIn', 'writeIn', 'buffered']);
   const allowedTopics = checkParticipant(options, ['do', 'undo'], records);
 
   const runStep = async (
@@ -168,7 +168,7 @@ export function participant<Tx>(records: StepRecords<Tx>, options: ParticipantOp
   const handle = async (message: Message, received: ReceivedCommand<Tx>): Promise<Outcome> => {
     const { ref, command, context } = received;
     const decision = decideStep(ref, command, await records.readIn(context.transaction, ref));
-    if (decision.kind === 'repeat') return retryOutsideStep(ref.step);
+    if (decision.kind === 'repeat') return retryOutsideParticipantStep(ref.step);
     const result = decision.kind === 'run' ? await runStep(received, decision.what) : decision;
     if (result === undefined) return retryUnknownStep(command);
     if (result.record !== undefined) records.writeIn(context.transaction, result.record);
@@ -247,7 +247,7 @@ export const retryUnknownStep = ({ step, action }: Command): Outcome =>
   );
 
 /** The record was started by an `outsideParticipant`, and only that kind of participant can finish it. */
-const retryOutsideStep = (step: string): Outcome =>
+const retryOutsideParticipantStep = (step: string): Outcome =>
   retry(
     new TransientError(
       'SAGA_STEP_UNKNOWN',
@@ -273,7 +273,7 @@ function parseStepResult(
   );
 }
 
-export function checkRecords(records: unknown, methods: readonly string[]): void {
+export function checkStepRecordStore(records: unknown, methods: readonly string[]): void {
   port(methods, 'step records, for example firestoreStepRecords(firestore)')('records', records);
 }
 

@@ -6,7 +6,7 @@
  * A call that is repeated with the same ID is applied once and returns the same result.
  */
 import { randomUUID } from 'node:crypto';
-import { type BackoffRange, pauseAfter } from '../async/backoff.ts';
+import { type BackoffRange, exponentialBackoffMs } from '../async/backoff.ts';
 import { type Clock, sleep, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { TransientError } from '../core/errors.ts';
@@ -186,7 +186,7 @@ export function sagas(store: Pick<SagaStore<never>, 'read' | 'list'>, options: S
         const text = `The orchestrator did not respond to ${action} within ${timeoutMs} ms. Check that it is running, and try again with the call ID "${call}".`;
         throw new TransientError('SAGA_NO_ANSWER', text);
       }
-      await sleep(clock, pauseAfter(polls, POLL_BACKOFF));
+      await sleep(clock, exponentialBackoffMs(polls, POLL_BACKOFF));
     }
   };
 

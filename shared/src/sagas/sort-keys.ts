@@ -16,10 +16,10 @@ export type Range = Readonly<{ field: keyof SortKeys; from: string; to: string }
  * Parked instances sort between the two unfinished states, so every filter on state and parking is one contiguous
  * range.
  */
-const BUCKETS = ['compensating', 'parked', 'running', 'completed', 'compensated'] as const;
-type Bucket = (typeof BUCKETS)[number];
+const STATE_GROUPS = ['compensating', 'parked', 'running', 'completed', 'compensated'] as const;
+type StateGroup = (typeof STATE_GROUPS)[number];
 
-const bucketOf = (instance: Instance): Bucket => (isParked(instance) ? 'parked' : instance.state);
+const stateGroupOf = (instance: Instance): StateGroup => (isParked(instance) ? 'parked' : instance.state);
 
 export function sortKeys(instance: Instance, shards: number): SortKeys {
   const { ref, wakeAtMs, startedAtMs } = instance;
@@ -28,7 +28,7 @@ export function sortKeys(instance: Instance, shards: number): SortKeys {
   const needsWakeUp = wakeAtMs !== undefined && !isEnded(instance);
   return {
     wake: needsWakeUp ? dueIndexKey(id, ref.consumer, wakeAtMs, shards) : null,
-    byState: `${consumerHash}/${BUCKETS.indexOf(bucketOf(instance))}/${sortableMs(startedAtMs)}/${id}`,
+    byState: `${consumerHash}/${STATE_GROUPS.indexOf(stateGroupOf(instance))}/${sortableMs(startedAtMs)}/${id}`,
   };
 }
 
@@ -38,10 +38,10 @@ export const dueRange = (consumer: string, shard: number, untilMs: number): Rang
 });
 
 export function listRange({ consumer, state, parked }: SagaQuery): Range {
-  const buckets = BUCKETS.map((bucket, index) => ({ bucket, index })).filter(({ bucket }) =>
-    bucketMatches(bucket, state, parked),
+  const matchingGroups = STATE_GROUPS.map((stateGroup, index) => ({ bucket: stateGroup, index })).filter(
+    ({ bucket }) => stateGroupMatches(bucket, state, parked),
   );
-  const [first, last] = [buckets[0]?.index ?? 0, buckets.at(-1)?.index ?? 0];
+  const [first, last] = [matchingGroups[0]?.index ?? 0, matchingGroups.at(-1)?.index ?? 0];
   const consumerHash = hashOf(consumer);
   return {
     field: 'byState',
@@ -50,9 +50,13 @@ export function listRange({ consumer, state, parked }: SagaQuery): Range {
   };
 }
 
-function bucketMatches(bucket: Bucket, state: SagaState | undefined, parked: boolean | undefined): boolean {
-  if (bucket === 'parked') return parked !== false && state !== 'completed' && state !== 'compensated';
-  return parked !== true && (state === undefined || state === bucket);
+function stateGroupMatches(
+  stateGroup: StateGroup,
+  state: SagaState | undefined,
+  parked: boolean | undefined,
+): boolean {
+  if (stateGroup === 'parked') return parked !== false && state !== 'completed' && state !== 'compensated';
+  return parked !== true && (state === undefined || state === stateGroup);
 }
 
 /** Applies the filters that the key range cannot express. */

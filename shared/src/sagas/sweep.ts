@@ -66,7 +66,7 @@ export function sweepSagas(
 
     let hasReportedStall = false;
 
-    const wake = async ({ ref, wakeAtMs }: DueInstance): Promise<void> => {
+    const replaceTimer = async ({ ref, wakeAtMs }: DueInstance): Promise<void> => {
       total.due += 1;
       if (!hasReportedStall && clock.now() - wakeAtMs > STALLED_AFTER_MS) {
         hasReportedStall = true;
@@ -88,26 +88,28 @@ export function sweepSagas(
       }
     };
     const shards = Array.from({ length: store.shards }, (_, shard) => shard).values();
-    const shardWorkers = Math.min(CONCURRENCY, store.shards);
+    const shardWorkerCount = Math.min(CONCURRENCY, store.shards);
     // A store with few shards (Postgres has one) gets the same concurrency within each page.
-    const wakeAll = async (items: readonly DueInstance[]): Promise<void> => {
+    const replaceTimers = async (items: readonly DueInstance[]): Promise<void> => {
       const remaining = items.values();
-      const wakeRemaining = async (): Promise<void> => {
-        for (const item of remaining) if (!shouldStop()) await wake(item);
+      const replaceRemainingTimers = async (): Promise<void> => {
+        for (const item of remaining) if (!shouldStop()) await replaceTimer(item);
       };
-      await Promise.all(Array.from({ length: Math.floor(CONCURRENCY / shardWorkers) }, wakeRemaining));
+      await Promise.all(
+        Array.from({ length: Math.floor(CONCURRENCY / shardWorkerCount) }, replaceRemainingTimers),
+      );
     };
     const sweepShards = async (): Promise<void> => {
       for (const shard of shards) {
         for (let after: string | undefined; !shouldStop(); ) {
           const page = await store.due(consumer, shard, SWEEP_GRACE_MS, PAGE_SIZE, after);
-          await wakeAll(page.items);
+          await replaceTimers(page.items);
           after = page.next;
           if (after === undefined) break;
         }
       }
     };
-    await Promise.all(Array.from({ length: shardWorkers }, sweepShards));
+    await Promise.all(Array.from({ length: shardWorkerCount }, sweepShards));
     total.isWhole = !shouldStop();
     if (total.isWhole) await reportOldestUnfinished(store, context, clock.now());
     return total;

@@ -3,7 +3,7 @@
  * canceled. A new timer replaces the pending one only if it is due earlier, and ticks with an old arm are ignored. A
  * delivered tick that finds nothing due schedules the next one.
  */
-import { type BackoffRange, pauseAfter } from '../async/backoff.ts';
+import { type BackoffRange, exponentialBackoffMs } from '../async/backoff.ts';
 import {
   resendDueMs,
   type Instance,
@@ -43,7 +43,7 @@ export function scheduleTimer(instance: Instance, kind: string, nowMs: number): 
 
 export function nextDueMs(instance: Instance, nowMs: number): number {
   const { failure, plan, steps, state, deadlineAtMs } = instance;
-  if (failure !== undefined) return nowMs + pauseAfter(failure.times, FAILURE_BACKOFF);
+  if (failure !== undefined) return nowMs + exponentialBackoffMs(failure.times, FAILURE_BACKOFF);
   const waitingSteps = plan
     .map(({ name }) => stepOf(steps, name))
     .filter((step) => awaitedActionOf(step) !== undefined);

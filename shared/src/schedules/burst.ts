@@ -14,7 +14,7 @@ import {
   isPending,
   type Rank,
   type ScheduleRef,
-  topVersion,
+  highestVersion,
   type Version,
 } from './entry.ts';
 
@@ -34,7 +34,7 @@ export type Arrival = Readonly<{
 export type BurstWindow = Readonly<{ waitMs: number; maxWaitMs: number }>;
 
 /** A copy is recognized among this many messages of its key, for as long as deduplication would by default. */
-export const MAX_SEEN = 1_000;
+export const MAX_REMEMBERED_MESSAGES = 1_000;
 const SEEN_RETENTION_MS = 8 * 86_400_000;
 
 /** A newer message joins a burst that is still waiting. Once the burst is being delivered, it starts a new one. */
@@ -55,11 +55,11 @@ export const joinBurst =
       if (!isNewer(arrival, entry)) {
         if (isCopy || arrivalRecord.length === 0) return { answer: 'stale' };
         // An older message is recorded too, because its copy can have a later publish time.
-        const seen = recentlySeen.toSpliced(-1, 0, ...arrivalRecord).slice(-MAX_SEEN);
+        const seen = recentlySeen.toSpliced(-1, 0, ...arrivalRecord).slice(-MAX_REMEMBERED_MESSAGES);
         return { answer: 'stale', entry: { ...entry, burst: { ...burstOf(entry), seen } } };
       }
     }
-    const seen = [...otherMessages, ...arrivalRecord].slice(-MAX_SEEN);
+    const seen = [...otherMessages, ...arrivalRecord].slice(-MAX_REMEMBERED_MESSAGES);
     const position = positionAfter(arrival.position, entry && burstOf(entry).position);
     const openDeadlineMs = entry?.state === 'scheduled' ? entry.burstDeadlineMs : undefined;
     const burstDeadlineMs = Math.min(openDeadlineMs ?? Infinity, Math.ceil(nowMs + maxWaitMs));
@@ -86,7 +86,7 @@ const burstOf = ({ burst, version }: Entry): Burst => burst ?? { position: versi
 
 function isNewer({ position, rank, firstPublishMs }: Arrival, entry: Entry): boolean {
   const isCancelled = entry.state === 'cancelled' || entry.floor !== undefined;
-  if (isCancelled && compareVersions(position, topVersion(entry)) < 0) return false;
+  if (isCancelled && compareVersions(position, highestVersion(entry)) < 0) return false;
   // Between bursts, newest wins compares the versions. It has its own retention, and an operator can reset it.
   if (rank?.by === 'version' && !isPending(entry)) return true;
   const currentBurst = burstOf(entry);
@@ -128,7 +128,7 @@ export const startedBurstRef = (
 /** The position of a returning message lies in this range. Both ends are equal if it has `debounceTime`. */
 export type PositionRange = Readonly<{ earliest: Version; latest: Version }>;
 
-export const isOvertaken = (started: Entry | undefined, { latest }: PositionRange): boolean =>
+export const hasNewerBurstStarted = (started: Entry | undefined, { latest }: PositionRange): boolean =>
   started !== undefined && compareVersions(latest, started.version) < 0;
 
 type Lease = Readonly<{ token: string; leaseMs: number }>;
@@ -146,7 +146,7 @@ const holdsLease = (entry: Entry | undefined, token: string): entry is Entry =>
 export const startBurst =
   (ref: ScheduleRef, range: PositionRange, lease: Lease): Rule<'started' | 'stale' | 'busy'> =>
   (entry, nowMs) => {
-    if (isOvertaken(entry, range)) return { answer: 'stale' };
+    if (hasNewerBurstStarted(entry, range)) return { answer: 'stale' };
     const [currentLease] = entry?.inFlight ?? [];
     if (currentLease !== undefined && currentLease.token !== lease.token && currentLease.untilMs > nowMs)
       return { answer: 'busy' };

@@ -15,7 +15,7 @@ import {
   leasesToCarryOver,
   type ScheduleRef,
   sweepAtMs,
-  topVersion,
+  highestVersion,
   type Version,
 } from './entry.ts';
 
@@ -42,10 +42,11 @@ export type ScheduleRule = (request: NewSchedule) => Rule<Scheduled>;
 
 /** Schedules a message, unless its key has a newer change. */
 export const scheduleByMessage: ScheduleRule = (request) => (entry, nowMs) => {
-  const order = entry === undefined ? 1 : compareVersions(request.version, topVersion(entry));
+  const versionComparison = entry === undefined ? 1 : compareVersions(request.version, highestVersion(entry));
   // A refused message may not have been dead-lettered yet, so it is scheduled again.
-  if (entry !== undefined && order === 0 && entry.state !== 'refused') return decideRedelivery(entry);
-  if (order < 0) return { answer: 'stale' };
+  if (entry !== undefined && versionComparison === 0 && entry.state !== 'refused')
+    return decideRedelivery(entry);
+  if (versionComparison < 0) return { answer: 'stale' };
   // This also replaces a firing entry. A publisher cannot be told that it was too late, so both messages are delivered.
   const newEntry = createEntry(request, 'scheduled', nowMs, entry);
   return { answer: { kind: 'enqueue', entry: newEntry }, entry: newEntry, ...replacementEffects(entry) };
@@ -89,13 +90,13 @@ export const scheduleStored =
   };
 
 const rejectedGenerationOf = (entry: Entry | undefined, version: Version): string =>
-  entry !== undefined && compareVersions(version, topVersion(entry)) === 0 ? entry.generation : '';
+  entry !== undefined && compareVersions(version, highestVersion(entry)) === 0 ? entry.generation : '';
 
 /** Applies a cancel message. For an unknown key, it writes a tombstone that blocks older messages. */
 export const cancelByMessage =
   (request: VersionedRef & Readonly<{ generation: string }>): Rule<'cancelled' | 'tooLate' | 'stale'> =>
   (entry, nowMs) => {
-    if (entry !== undefined && compareVersions(request.version, topVersion(entry)) <= 0) {
+    if (entry !== undefined && compareVersions(request.version, highestVersion(entry)) <= 0) {
       return { answer: 'stale' };
     }
     return cancelEntry(entry, request, nowMs);
@@ -157,11 +158,15 @@ export const markScheduled =
     return { answer: 'marked', entry: { ...rest, state: 'scheduled' } };
   };
 
-type Firing = Readonly<{ generation: string; token: string }>;
+type PublishAttempt = Readonly<{ generation: string; token: string }>;
 
 /** Takes the publishing lease. `token` is random, and is created before the first run of the rule. */
 export const fire =
-  ({ generation, token, leaseMs }: Firing & Readonly<{ leaseMs: number }>): Rule<'fire' | 'busy' | 'drop'> =>
+  ({
+    generation,
+    token,
+    leaseMs,
+  }: PublishAttempt & Readonly<{ leaseMs: number }>): Rule<'fire' | 'busy' | 'drop'> =>
   (entry, nowMs) => {
     if (entry?.generation !== generation || !isPending(entry)) return { answer: 'drop' };
     if (entry.state === 'firing' && entry.firing?.token === token) return { answer: 'fire' };
@@ -194,7 +199,7 @@ export const fireTask =
 
 /** Records a publish. Only the lease holder can end the entry. */
 export const markDelivered =
-  ({ generation, token }: Firing): Rule<'delivered' | 'movedOn'> =>
+  ({ generation, token }: PublishAttempt): Rule<'delivered' | 'movedOn'> =>
   (entry, nowMs) => {
     const inFlight = (entry?.inFlight ?? []).filter((run) => run.token !== token);
     // The schedule was replaced during the publish, which has now ended.
@@ -246,8 +251,8 @@ export const reopen: Rule<Readonly<{ kind: 'reopened'; entry: Entry }> | 'notRef
 export const recover =
   (times: LedgerTimes): Rule<Readonly<{ kind: 'enqueue'; entry: Entry }> | 'movedOn'> =>
   (entry, nowMs) => {
-    const due = entry === undefined ? undefined : sweepAtMs(entry, times);
-    if (entry === undefined || due === undefined || due > nowMs) return { answer: 'movedOn' };
+    const sweepDueMs = entry === undefined ? undefined : sweepAtMs(entry, times);
+    if (entry === undefined || sweepDueMs === undefined || sweepDueMs > nowMs) return { answer: 'movedOn' };
     if (entry.state === 'unscheduled') return { answer: { kind: 'enqueue', entry } };
     const next: Entry = { ...entry, attempt: entry.attempt + 1, atMs: nowMs };
     return { answer: { kind: 'enqueue', entry: next }, entry: next };
@@ -313,7 +318,7 @@ function detectRerun(
   if (entry === undefined) return undefined;
   if (compareVersions(entry.version, version) === 0) return 'mine';
   if (entry.floor !== undefined && compareVersions(entry.floor, version) === 0) return 'tooLate';
-  return compareVersions(topVersion(entry), version) > 0 ? 'superseded' : undefined;
+  return compareVersions(highestVersion(entry), version) > 0 ? 'superseded' : undefined;
 }
 
 export const replacementEffects = (

@@ -4,7 +4,7 @@
  * A pending entry never expires. An ended entry is kept while Pub/Sub can still redeliver its message, which would
  * otherwise be scheduled again.
  */
-import { pauseAfter } from '../async/backoff.ts';
+import { exponentialBackoffMs } from '../async/backoff.ts';
 import type { Delayed } from '../tasks/task-body.ts';
 import { hashOf } from '../core/hash.ts';
 
@@ -145,13 +145,13 @@ export function hasOtherFirstId({ id }: Version, firstId: string): boolean {
 }
 
 /** Returns the version that a change must exceed. */
-export function topVersion({ version, floor }: Pick<Entry, 'version' | 'floor'>): Version {
+export function highestVersion({ version, floor }: Pick<Entry, 'version' | 'floor'>): Version {
   return floor !== undefined && compareVersions(floor, version) > 0 ? floor : version;
 }
 
 /** Returns a version for a transaction that is newer than the stored one, regardless of the caller's clock. */
 export const versionAfter = (entry: Entry | undefined, nowMs: number, id: string): Version => ({
-  atMs: Math.max(Math.ceil(nowMs), entry === undefined ? 0 : topVersion(entry).atMs + 1),
+  atMs: Math.max(Math.ceil(nowMs), entry === undefined ? 0 : highestVersion(entry).atMs + 1),
   id,
 });
 
@@ -181,7 +181,7 @@ export function leasesToCarryOver(entry: Entry, nowMs: number): readonly Publish
 const MAX_DOUBLINGS = 7;
 
 const backoffMs = (minMs: number, times: number): number =>
-  pauseAfter(times + 1, { minMs, maxMs: minMs * 2 ** MAX_DOUBLINGS });
+  exponentialBackoffMs(times + 1, { minMs, maxMs: minMs * 2 ** MAX_DOUBLINGS });
 
 /** Returns the time at which the sweep must check the entry, or undefined if it has ended. */
 export function sweepAtMs(entry: Entry, times: LedgerTimes): number | undefined {

@@ -61,7 +61,7 @@ export function memoryLedger(options: MemoryLedgerOptions = {}): MemoryLedger {
   const rows = new Map<string, Row>();
   let revisions = 0;
 
-  const liveRow = (id: string): Row | undefined => {
+  const findUnexpiredRow = (id: string): Row | undefined => {
     const stored = rows.get(id);
     if (stored === undefined) return undefined;
     if ((expiresAtMs(stored.entry, times) ?? Infinity) > clock.now()) return stored;
@@ -72,7 +72,7 @@ export function memoryLedger(options: MemoryLedgerOptions = {}): MemoryLedger {
     revisions += 1;
     rows.set(id, { entry, revision: revisions });
   };
-  const readEntry = (id: string): EntryRead => ({ entry: liveRow(id)?.entry, nowMs: clock.now() });
+  const readEntry = (id: string): EntryRead => ({ entry: findUnexpiredRow(id)?.entry, nowMs: clock.now() });
 
   /** Sorts by bytes, as Firestore sorts strings. */
   const queryRange = ({ field, from, to }: Range, limit: number, after = ''): Page<[string, Row]> => {
@@ -97,7 +97,7 @@ export function memoryLedger(options: MemoryLedgerOptions = {}): MemoryLedger {
 
   return {
     times,
-    entries: () => new Map([...rows.keys()].flatMap((id) => pairOf(id, liveRow(id)))),
+    entries: () => new Map([...rows.keys()].flatMap((id) => toMapEntries(id, findUnexpiredRow(id)))),
     async change(id, rule) {
       const { entry, nowMs } = readEntry(id);
       const decision = rule(entry, nowMs);
@@ -135,7 +135,7 @@ export function memoryLedger(options: MemoryLedgerOptions = {}): MemoryLedger {
           'the transaction that `transact` passes to its function',
         );
       }
-      transaction.reads.set(id, liveRow(id)?.revision ?? 0);
+      transaction.reads.set(id, findUnexpiredRow(id)?.revision ?? 0);
       return readEntry(id);
     },
     writeIn: (transaction, id, entry) => void transaction.writes.set(id, entry),
@@ -145,7 +145,9 @@ export function memoryLedger(options: MemoryLedgerOptions = {}): MemoryLedger {
         transaction.reads.clear();
         transaction.writes.clear();
         const result = await work(transaction);
-        if ([...transaction.reads].some(([id, revision]) => (liveRow(id)?.revision ?? 0) !== revision))
+        if (
+          [...transaction.reads].some(([id, revision]) => (findUnexpiredRow(id)?.revision ?? 0) !== revision)
+        )
           continue;
         for (const [id, entry] of transaction.writes) write(id, entry);
         return result;
@@ -158,5 +160,5 @@ export function memoryLedger(options: MemoryLedgerOptions = {}): MemoryLedger {
   };
 }
 
-const pairOf = (id: string, stored: Row | undefined): [string, Entry][] =>
+const toMapEntries = (id: string, stored: Row | undefined): [string, Entry][] =>
   stored === undefined ? [] : [[id, stored.entry]];

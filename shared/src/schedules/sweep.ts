@@ -31,7 +31,7 @@ export type ScheduleSweep = Sweep<{
   refused: number;
 }>;
 
-type Total = Tally<{ refused: number }>;
+type SweepTotals = Tally<{ refused: number }>;
 
 /** The queue permanently rejected the task of this entry. */
 class TaskRejectedError extends Error {
@@ -117,7 +117,7 @@ export function sweepSchedules(
       context.log.warn('Could not postpone a failed schedule.', fields);
     }
   };
-  const sweepEntry = async (item: DueEntry, context: SweepContext, total: Total): Promise<void> => {
+  const sweepEntry = async (item: DueEntry, context: SweepContext, total: SweepTotals): Promise<void> => {
     const { id } = item;
     total.due += 1;
     try {
@@ -138,12 +138,12 @@ export function sweepSchedules(
 
   return async (context) => {
     sweepContext('context', context);
-    const total: Total = { due: 0, done: 0, failed: 0, isWhole: false, refused: 0 };
-    const startUntil = Math.max(
+    const total: SweepTotals = { due: 0, done: 0, failed: 0, isWhole: false, refused: 0 };
+    const latestStartMs = Math.max(
       context.deadline - DEADLINE_MARGIN_MS,
       (clock.monotonic() + context.deadline) / 2,
     );
-    const shouldStop = (): boolean => clock.monotonic() >= startUntil || context.signal.aborted;
+    const shouldStop = (): boolean => clock.monotonic() >= latestStartMs || context.signal.aborted;
     let listedCount = 0;
     /** The cursor of each shard that has more pages. */
     const cursors = new Map<number, string | undefined>();

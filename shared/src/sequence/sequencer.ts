@@ -12,7 +12,7 @@ import { byteLength, checkOutgoing, LIMITS, type OutgoingMessage } from '../core
 import type { Publisher } from '../publish/publisher.ts';
 import type { CounterStore, NumberRange } from './counter-store.ts';
 import {
-  anything,
+  acceptAnyValue,
   anyText,
   callable,
   checkOptions,
@@ -145,7 +145,7 @@ export function sequencer(counters: CounterStore, options: SequencerOptions = {}
 }
 
 /** `numberBatch` validates the elements. */
-const checkMessageList = listOf(anything, 'an array of messages');
+const checkMessageList = listOf(acceptAnyValue, 'an array of messages');
 
 /** The request keeps its ID across attempts, so an applied request returns its original numbers. */
 async function takeRange(

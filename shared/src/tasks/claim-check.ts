@@ -64,7 +64,7 @@ export async function loadTask(body: Uint8Array, payloads?: PayloadStore): Promi
 
 /** Returns `delayed`, without its trace context if necessary, or undefined if it needs a payload. */
 export const withinLimit = (delayed: Delayed, encoding: TaskEncoding): Delayed | undefined =>
-  encodePlain(delayed, encoding)?.delayed;
+  encodeInline(delayed, encoding)?.delayed;
 
 /** Returns the reference that the payload has, or would have, for `owner`. */
 export const payloadRefOf = (delayed: Delayed, owner: string, plain: Message = delayed.message): PayloadRef =>
@@ -72,7 +72,7 @@ export const payloadRefOf = (delayed: Delayed, owner: string, plain: Message = d
 
 type EncodedTask = Readonly<{ delayed: Delayed; body: Buffer }>;
 
-function encodePlain(delayed: Delayed, encoding: TaskEncoding): EncodedTask | undefined {
+function encodeInline(delayed: Delayed, encoding: TaskEncoding): EncodedTask | undefined {
   const { plain = delayed.message } = encoding;
   const unchanged = encodeWithinLimit(delayed, encoding);
   if (unchanged !== undefined || plain === delayed.message || delayed.payload !== undefined) return unchanged;
@@ -81,7 +81,7 @@ function encodePlain(delayed: Delayed, encoding: TaskEncoding): EncodedTask | un
 
 async function encodeOrOffload(delayed: Delayed, encoding: TaskEncoding): Promise<EncodedTask> {
   const { payloads, plain = delayed.message, owner = payloadOwnerOf(delayed) } = encoding;
-  const inline = encodePlain(delayed, encoding);
+  const inline = encodeInline(delayed, encoding);
   if (inline !== undefined) return inline;
   if (delayed.payload !== undefined) throw tooLargeError(delayed, encoding);
   if (payloads === undefined) throw tooLargeError({ ...delayed, message: plain }, encoding);

@@ -4,7 +4,7 @@
  */
 import { type ClientStub, GrpcClient, grpc, routingHeader } from 'google-gax';
 import { address, checkOptions, hostAndPort, text } from '../core/options.ts';
-import { guardClientStart } from '../google/client.ts';
+import { preventCredentialCrash } from '../google/client.ts';
 import { GRPC_KEEPALIVE } from '../google/grpc-keepalive.ts';
 import { CREATE_TASK_PROTO } from './cloud-tasks-proto.ts';
 
@@ -47,12 +47,12 @@ export function emulatorOf(options: CreatorOptions): Address | undefined {
 /** Validates the options now, and connects when the first task is created. */
 export function taskCreator(options: CreatorOptions): TaskCreator {
   const emulator = emulatorOf(options);
-  const client = guardClientStart(new GrpcTaskCreator(() => connect(options.projectId, emulator)));
+  const client = preventCredentialCrash(new GrpcTaskCreator(() => connect(options.projectId, emulator)));
   if (emulator !== undefined) emulatorClients.add(client);
   return client;
 }
 
-/** It has the shape of a generated client, so that `guardClientStart` classifies and forgets a failure to find credentials. */
+/** It has the shape of a generated client, so that `preventCredentialCrash` classifies and forgets a failure to find credentials. */
 class GrpcTaskCreator implements TaskCreator {
   stub: Promise<Stub> | undefined;
   readonly #connect: () => Promise<Stub>;

@@ -7,7 +7,7 @@
 import { type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { optionError } from '../core/errors.ts';
-import { guardClientStart } from '../google/client.ts';
+import { preventCredentialCrash } from '../google/client.ts';
 import { retryTransient } from '../async/backoff.ts';
 import { isAlreadyExists, isRetryableStatus, translateError } from './cloud-tasks-errors.ts';
 import { emulatorClients, type TaskCreator } from './cloud-tasks-grpc.ts';
@@ -57,11 +57,11 @@ export type CloudTasksOptions = Readonly<{
   random?: () => number;
 }>;
 
-const PATH = '/republish';
+const REPUBLISH_PATH = '/republish';
 const HEADERS = { 'Content-Type': 'application/octet-stream' };
 /** An upper estimate of a stored task's framing and timestamps. */
-const FRAME_BYTES = 256;
-const NAME_BYTES = 43;
+const TASK_FRAMING_BYTES = 256;
+const TASK_NAME_BYTES = 43;
 /** The time that is reserved for the delivery's response. */
 const DEADLINE_MARGIN_MS = 1_000;
 /** The minimum timeout of a call. */
@@ -82,13 +82,13 @@ export function cloudTasksQueue(client: TaskCreator, options: CloudTasksOptions)
   const { clock = systemClock(), random = Math.random } = options;
   const callTimeoutMs = toMilliseconds(callTimeout, 'callTimeout');
   const retryTimeoutMs = toMilliseconds(retryTimeout, 'retryTimeout');
-  const buildRequest = requestFor(target, emulatorClients.has(client));
-  guardClientStart(client);
+  const buildRequest = createRequestBuilder(target, emulatorClients.has(client));
+  preventCredentialCrash(client);
   return {
     overheadBytes:
       `${queue}/tasks/`.length +
-      NAME_BYTES +
-      FRAME_BYTES +
+      TASK_NAME_BYTES +
+      TASK_FRAMING_BYTES +
       Buffer.byteLength(JSON.stringify(buildRequest(''))),
     async create({ name, scheduleTimeMs, body }, { deadline = Infinity, signal } = {}) {
       const task = {
@@ -96,11 +96,14 @@ export function cloudTasksQueue(client: TaskCreator, options: CloudTasksOptions)
         scheduleTime: timestampOf(scheduleTimeMs),
         ...buildRequest(body),
       };
-      const end = deadline - DEADLINE_MARGIN_MS;
-      const until = Math.min(clock.monotonic() + retryTimeoutMs, end - MIN_CALL_TIMEOUT_MS);
+      const callDeadline = deadline - DEADLINE_MARGIN_MS;
+      const until = Math.min(clock.monotonic() + retryTimeoutMs, callDeadline - MIN_CALL_TIMEOUT_MS);
       try {
         await retryTransient(clock, { until, signal, isMomentary: isRetryableStatus, random }, () => {
-          const limitMs = Math.min(callTimeoutMs, Math.max(end - clock.monotonic(), MIN_CALL_TIMEOUT_MS));
+          const limitMs = Math.min(
+            callTimeoutMs,
+            Math.max(callDeadline - clock.monotonic(), MIN_CALL_TIMEOUT_MS),
+          );
           // The client's timeout does not cover credential lookup, so add a second timeout.
           const call = client.createTask({ parent: queue, task }, { timeout: limitMs });
           return withTimeLimit(
@@ -161,13 +164,13 @@ const checkTaskTarget: Check = (path, value) => {
   checkOptions<{ appEngine: object }>(value, { appEngine: required(service) }, path);
 };
 
-function requestFor(target: TaskTarget, isLocal: boolean): (body: Uint8Array | string) => object {
+function createRequestBuilder(target: TaskTarget, isLocal: boolean): (body: Uint8Array | string) => object {
   const common = { httpMethod: 'POST', headers: HEADERS } as const;
   if ('appEngine' in target) {
     const { service } = target.appEngine;
     const appEngineRouting = service === undefined ? {} : { service };
     return (body) => ({
-      appEngineHttpRequest: { ...common, relativeUri: PATH, appEngineRouting, body },
+      appEngineHttpRequest: { ...common, relativeUri: REPUBLISH_PATH, appEngineRouting, body },
     });
   }
   const url = urlOf(target.url, isLocal);
@@ -182,6 +185,6 @@ function urlOf(text: string, isLocal: boolean): string {
   if (url === null || !isAllowedProtocol) {
     throw optionError('target.url', text, 'an https URL. An http URL requires a client with emulatorHost');
   }
-  if (url.pathname === '/') url.pathname = PATH;
+  if (url.pathname === '/') url.pathname = REPUBLISH_PATH;
   return url.href;
 }

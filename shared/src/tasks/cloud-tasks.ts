@@ -38,9 +38,9 @@ export function cloudTasksClient(
   options: Readonly<{ projectId?: string; emulatorHost?: string | undefined }> = {},
 ): CloudTasksClient {
   const emulator = emulatorOf(options);
-  google ??= loadGooglePackage();
-  if ('error' in google) return withoutOtherMethods(taskCreator(options), google.error);
-  const { Client } = google;
+  googlePackage ??= loadGooglePackage();
+  if ('error' in googlePackage) return toCreateTaskOnlyClient(taskCreator(options), googlePackage.error);
+  const { Client } = googlePackage;
   const { emulatorHost: _parsed, ...project } = options;
   if (emulator === undefined) return new Client({ ...project, ...GRPC_KEEPALIVE });
   const { host, port } = emulator;
@@ -52,7 +52,7 @@ export function cloudTasksClient(
 type GooglePackage = Readonly<{ Client: typeof CloudTasksClient }> | Readonly<{ error: unknown }>;
 
 /** Loaded once, because a bundle returns a half-initialized module on the second attempt. */
-let google: GooglePackage | undefined;
+let googlePackage: GooglePackage | undefined;
 
 /** A static import would crash a bundle as it loads. Only a bundle has `require`, which reaches external packages. */
 function loadGooglePackage(): GooglePackage {
@@ -78,7 +78,7 @@ function requireAsImported(): unknown {
 /** The names of Google's calls and path helpers, such as `getQueue` and `queuePath`. */
 const GOOGLE_METHOD = /Queue|Task|Project|Location|IamP|Path$/;
 
-function withoutOtherMethods(creator: TaskCreator, cause: unknown): CloudTasksClient {
+function toCreateTaskOnlyClient(creator: TaskCreator, cause: unknown): CloudTasksClient {
   const methods: TaskCreator = {
     createTask: (request, options) => creator.createTask(request, options),
     close: () => creator.close(),

@@ -6,7 +6,7 @@ import type { Context } from '../core/handler.ts';
 import { hashOf } from '../core/hash.ts';
 import type { Message } from '../core/message.ts';
 import { annotate, annotateIfRoom, type Annotated, outgoing } from '../publish/annotate.ts';
-import { withDedupId, publishable } from '../publish/identity.ts';
+import { withDedupId, withoutReservedAttributes } from '../publish/identity.ts';
 import { dueMsOf, firstPublishMsOf, originOf } from '../publish/origin.ts';
 import { debounceTimeAttribute, firstIdAttribute } from '../publish/position.ts';
 import { parseTimestamp } from '../core/timestamp.ts';
@@ -96,7 +96,7 @@ function addToolkitAttributes(message: Message, dedupId: string, dueTimeMs: numb
   // An overdue message keeps the fresh age that Desk gave it. A later due time also moves it for debounce.
   const appliedMs = parseTimestamp(attributes[ATTRIBUTE.deliveredAfter] ?? '') ?? 0;
   const hasFreshAge = ATTRIBUTE.debounceTime in attributes && appliedMs > dueTimeMs;
-  const publisherAttributes = without(publishable(attributes), [
+  const publisherAttributes = without(withoutReservedAttributes(attributes), [
     ...(hasFreshAge ? [] : [ATTRIBUTE.debounceTime]),
     ...DELAY_ATTRIBUTES,
     ATTRIBUTE.deliveredAfter,

@@ -30,9 +30,9 @@ export type SpanParts = Readonly<{
 const NO_SPAN = trace.wrapSpanContext({ traceId: '0'.repeat(32), spanId: '0'.repeat(16), traceFlags: 0 });
 
 /** The key of `suppressTracing` in `@opentelemetry/core`, which is not a dependency. Keys with one name are equal. */
-const SUPPRESSED = createContextKey('OpenTelemetry SDK Context Key SUPPRESS_TRACING');
+const SUPPRESS_TRACING_KEY = createContextKey('OpenTelemetry SDK Context Key SUPPRESS_TRACING');
 /** Distinguishes the suppression of `untraced` from the user's, which the library's spans respect. */
-const UNTRACED = createContextKey('pubsub-guarantees untraced');
+const UNTRACED_KEY = createContextKey('pubsub-guarantees untraced');
 
 /**
  * Runs work that belongs to no request, such as a sweep. Database clients record no spans in it, because each query
@@ -41,7 +41,7 @@ const UNTRACED = createContextKey('pubsub-guarantees untraced');
 export function untraced<Value>(work: () => Value): Value {
   if (!isTracing()) return work();
   return contexts.with(
-    trace.deleteSpan(contexts.active()).setValue(SUPPRESSED, true).setValue(UNTRACED, true),
+    trace.deleteSpan(contexts.active()).setValue(SUPPRESS_TRACING_KEY, true).setValue(UNTRACED_KEY, true),
     work,
   );
 }
@@ -49,17 +49,19 @@ export function untraced<Value>(work: () => Value): Value {
 /** Returns the active context without the effect of `untraced`. */
 function tracedContext(): Context {
   const active = contexts.active();
-  return active.getValue(UNTRACED) === true ? active.deleteValue(SUPPRESSED).deleteValue(UNTRACED) : active;
+  return active.getValue(UNTRACED_KEY) === true
+    ? active.deleteValue(SUPPRESS_TRACING_KEY).deleteValue(UNTRACED_KEY)
+    : active;
 }
 
 /** Runs `work` in a span. `parts` is called only if a tracer is registered, which keeps the untraced path cheap. */
 export function inSpan<Value>(
   parts: () => SpanParts,
-  remote: SpanContext | undefined,
+  remoteParent: SpanContext | undefined,
   work: (span: Span) => Promise<Value>,
 ): Promise<Value> {
-  if (isTracing()) return runInSpan(parts, remote, work);
-  return work(remote === undefined ? NO_SPAN : trace.wrapSpanContext(remote));
+  if (isTracing()) return runInSpan(parts, remoteParent, work);
+  return work(remoteParent === undefined ? NO_SPAN : trace.wrapSpanContext(remoteParent));
 }
 
 /** Returns true if a tracing SDK is registered. Until then, the API returns a proxy that has no delegate. */
@@ -74,7 +76,7 @@ export function isTracing(): boolean {
 
 async function runInSpan<Value>(
   parts: () => SpanParts,
-  remote: SpanContext | undefined,
+  remoteParent: SpanContext | undefined,
   work: (span: Span) => Promise<Value>,
 ): Promise<Value> {
   let span: Span = NO_SPAN;
@@ -82,7 +84,7 @@ async function runInSpan<Value>(
   // The async wrapper keeps a synchronous throw in `work` from looking like an SDK failure, which would run it twice.
   const run = (): Promise<Value> => (result ??= (async () => work(span))());
   ignoreSdkErrors(() => {
-    span = startSpan(parts(), remote);
+    span = startSpan(parts(), remoteParent);
     void contexts.with(trace.setSpan(tracedContext(), span), run).catch(() => {});
   });
   try {
@@ -105,7 +107,7 @@ export function setOutcome(span: Span, outcome: Outcome): void {
 
 export function setFailure(span: Span, code: string): void {
   ignoreSdkErrors(() => {
-    const type = typeOfCode(code);
+    const type = toErrorType(code);
     span.setAttribute('error.type', type);
     span.setStatus({ code: SpanStatusCode.ERROR, message: type });
   });
@@ -120,23 +122,25 @@ export function outcomeAttributes(outcome: Outcome): Attributes {
 }
 
 /** Accepts an error code or a class name. Any other string may contain message data, so it becomes `_OTHER`. */
-const typeOfCode = (code: string): string => (/^[A-Za-z_][A-Za-z0-9_.-]{0,63}$/.test(code) ? code : '_OTHER');
+const toErrorType = (code: string): string =>
+  /^[A-Za-z_][A-Za-z0-9_.-]{0,63}$/.test(code) ? code : '_OTHER';
 
-export const errorType = (error: unknown): string => typeOfCode(codeOf(error));
+export const errorType = (error: unknown): string => toErrorType(codeOf(error));
 
 /**
- * The sender's span (`remote`) becomes the parent, and the currently active span becomes a link. A parent keeps a
+ * The sender's span (`remoteParent`) becomes the parent, and the currently active span becomes a link. A parent keeps a
  * message's whole path in one trace, at the price of traces that last as long as a delay.
  */
 function startSpan(
   { name, kind = SpanKind.INTERNAL, attributes = {} }: SpanParts,
-  remote: SpanContext | undefined,
+  remoteParent: SpanContext | undefined,
 ): Span {
   const active = tracedContext();
-  if (remote === undefined) return trace.getTracer(LIBRARY).startSpan(name, { kind, attributes }, active);
+  if (remoteParent === undefined)
+    return trace.getTracer(LIBRARY).startSpan(name, { kind, attributes }, active);
   const enclosingSpan = trace.getSpanContext(active);
   const links: Link[] =
     enclosingSpan !== undefined && isSpanContextValid(enclosingSpan) ? [{ context: enclosingSpan }] : [];
-  const parent = trace.setSpanContext(active ?? ROOT_CONTEXT, remote);
+  const parent = trace.setSpanContext(active ?? ROOT_CONTEXT, remoteParent);
   return trace.getTracer(LIBRARY).startSpan(name, { kind, attributes, links }, parent);
 }

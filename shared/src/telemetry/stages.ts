@@ -23,18 +23,18 @@ export function observeDelivery(
   { consumer, source, clock, log }: DeliveryParts,
   work: (log: Log) => Promise<Outcome>,
 ): Promise<Outcome> {
-  const remote = remoteContext(message.attributes);
-  if (!isObserved()) return work(remote === undefined ? log : withTraceFields(remote, log));
-  const operation = () => ({
+  const remoteParent = remoteContext(message.attributes);
+  if (!isObserved()) return work(remoteParent === undefined ? log : withTraceFields(remoteParent, log));
+  const operationAttributes = () => ({
     ...SYSTEM_ATTRIBUTES,
     'messaging.operation.name': 'process',
     'messaging.destination.subscription.name': shortName(source),
   });
-  const parts = (): SpanParts => ({
+  const spanParts = (): SpanParts => ({
     name: `process ${shortName(source)}`,
     kind: SpanKind.CONSUMER,
     attributes: {
-      ...operation(),
+      ...operationAttributes(),
       'messaging.operation.type': 'process',
       'messaging.message.id': message.id,
       'messaging.message.body.size': message.data.length,
@@ -44,12 +44,12 @@ export function observeDelivery(
       [ATTR.consumer]: consumer,
     },
   });
-  return inSpan(parts, remote, async (span) => {
+  return inSpan(spanParts, remoteParent, async (span) => {
     const startMs = clock.monotonic();
     const outcome = await work(withTraceFields(contextOf(span), log));
     if (isMeasured()) {
       const failure = outcome.kind === 'ack' ? {} : { 'error.type': errorType(outcome.error) };
-      record('process', clock.monotonic() - startMs, { ...operation(), ...failure });
+      record('process', clock.monotonic() - startMs, { ...operationAttributes(), ...failure });
     }
     recordOutcome(span, 'delivery', consumer, outcome);
     recordFault(consumer, outcome);
@@ -84,8 +84,8 @@ export function observeStage(
 /** A held message runs during another message's delivery. It continues its own trace and links to that delivery. */
 export function observeHeld(message: Message, work: () => Promise<Outcome>): Promise<Outcome> {
   const attributes = { ...SYSTEM_ATTRIBUTES, 'messaging.message.id': message.id };
-  const parts = (): SpanParts => ({ name: 'process held', kind: SpanKind.CONSUMER, attributes });
-  return inSpan(parts, remoteContext(message.attributes), async (span) => {
+  const spanParts = (): SpanParts => ({ name: 'process held', kind: SpanKind.CONSUMER, attributes });
+  return inSpan(spanParts, remoteContext(message.attributes), async (span) => {
     const outcome = await work();
     setOutcome(span, outcome);
     return outcome;
@@ -98,12 +98,12 @@ export function observeRepublish(
   log: Log,
   work: (log: Log) => Promise<Outcome>,
 ): Promise<Outcome> {
-  const parts = (): SpanParts => ({
+  const spanParts = (): SpanParts => ({
     name: 'republish',
     kind: SpanKind.CONSUMER,
     attributes: SYSTEM_ATTRIBUTES,
   });
-  return inSpan(parts, remoteContext(message.attributes), async (span) => {
+  return inSpan(spanParts, remoteContext(message.attributes), async (span) => {
     const outcome = await work(withTraceFields(contextOf(span), log));
     recordOutcome(span, 'republish', 'republisher', outcome);
     recordFault('republisher', outcome);
@@ -118,7 +118,7 @@ export function observePublish(
   maxBytes: number,
   publish: (outgoing: OutgoingMessage) => Promise<string>,
 ): Promise<string> {
-  const parts = (): SpanParts => ({
+  const spanParts = (): SpanParts => ({
     name: `send ${shortName(outgoing.topic)}`,
     kind: SpanKind.PRODUCER,
     attributes: {
@@ -128,7 +128,7 @@ export function observePublish(
       'messaging.destination.name': shortName(outgoing.topic),
     },
   });
-  return inSpan(parts, undefined, async () =>
+  return inSpan(spanParts, undefined, async () =>
     publish(withTraceContext(outgoing, received.attributes, maxBytes)),
   );
 }

@@ -20,8 +20,8 @@ const TRACEPARENT = /^(?!ff)([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f
 
 /** Returns the span that published the message. An invalid trace context is ignored, so it never fails a message. */
 export function remoteContext(attributes: Attributes): SpanContext | undefined {
-  const google = parse(attributes[GOOGLE_TRACEPARENT_ATTRIBUTE]);
-  if (google !== undefined) return google;
+  const googleContext = parse(attributes[GOOGLE_TRACEPARENT_ATTRIBUTE]);
+  if (googleContext !== undefined) return googleContext;
   const context = parse(attributes[ATTRIBUTE.traceparent]);
   const state = attributes[ATTRIBUTE.tracestate];
   if (context === undefined || state === undefined || state === '') return context;
@@ -53,17 +53,17 @@ export function withTraceContext(
     ...(isStateKept ? [{ ...withoutState, [ATTRIBUTE.tracestate]: state }] : []),
     withoutState,
   ];
-  const fitting = candidates
+  const messageWithinLimits = candidates
     .map((attributes) => ({ ...outgoing, attributes }))
     .find((candidate) => fitsLimits(candidate, maxBytes));
-  return fitting ?? outgoing;
+  return messageWithinLimits ?? outgoing;
 }
 
 /**
  * Later hops treat a publisher's trace context as the publisher's own attributes. It must therefore leave room for
  * everything that they add: an identity, a sequence number, a schema, retry counts and a dead letter's error.
  */
-const RESERVED = { attributes: 20, bytes: 8_192 };
+const RESERVED_CAPACITY = { attributes: 20, bytes: 8_192 };
 
 /**
  * Adds the active span to a valid message that is about to be published or stored. The message is returned unchanged if
@@ -71,9 +71,11 @@ const RESERVED = { attributes: 20, bytes: 8_192 };
  */
 export function withActiveTrace(message: OutgoingMessage, maxBytes: number): OutgoingMessage {
   if (message.attributes[ATTRIBUTE.tracestate] !== undefined) return message;
-  const traced = withTraceContext(message, {}, maxBytes - RESERVED.bytes);
+  const traced = withTraceContext(message, {}, maxBytes - RESERVED_CAPACITY.bytes);
   if (traced === message) return message;
-  return Object.keys(traced.attributes).length > LIMITS.attributes - RESERVED.attributes ? message : traced;
+  return Object.keys(traced.attributes).length > LIMITS.attributes - RESERVED_CAPACITY.attributes
+    ? message
+    : traced;
 }
 
 /** Returns the active span as a `traceparent` string, for storing in a record such as a job. */

@@ -58,8 +58,8 @@ export async function checkCommutes<Tx>(
     observe: required(callable),
   });
   const sagas = [...options.bodies.keys()];
-  const firstByDone = new Map<string, Readonly<{ order: readonly Call[]; data: unknown }>>();
-  const neverDone = new Set(sagas);
+  const firstResultByCompletedSagas = new Map<string, Readonly<{ order: readonly Call[]; data: unknown }>>();
+  const neverCompletedSagas = new Set(sagas);
   const orders: (readonly Call[])[] = [[]];
   let comparedCount = 0;
   for (const order of orders) {
@@ -67,10 +67,10 @@ export async function checkCommutes<Tx>(
     comparedCount += 1;
     const callCountOf = (saga: number): number => order.filter((call) => call.saga === saga).length;
     const done = sagas.filter((saga) => callCountOf(saga) === 1);
-    for (const saga of done) neverDone.delete(saga);
+    for (const saga of done) neverCompletedSagas.delete(saga);
     const current = { order, data: await options.observe() };
-    const first = firstByDone.get(done.join()) ?? current;
-    firstByDone.set(done.join(), first);
+    const first = firstResultByCompletedSagas.get(done.join()) ?? current;
+    firstResultByCompletedSagas.set(done.join(), first);
     if (!isDeepStrictEqual(first.data, current.data)) {
       const lines = [first, current].map(
         (item) => `  ${formatOrder(item.order)} leaves ${inspect(item.data, { depth: null })}`,
@@ -80,7 +80,7 @@ export async function checkCommutes<Tx>(
     for (const saga of sagas.filter((item) => callCountOf(item) < 2))
       orders.push([...order, { action: callCountOf(saga) === 0 ? 'do' : 'undo', saga }]);
   }
-  for (const saga of neverDone)
+  for (const saga of neverCompletedSagas)
     fail(`The step refuses bodies[${saga}] in every order. Use a body that the step accepts.`);
   return comparedCount;
 }
@@ -96,7 +96,7 @@ async function runOrder<Tx>(
   options: CommutesOptions<Tx>,
   order: readonly Call[],
 ): Promise<boolean> {
-  const rollBack = new Error('the step refused');
+  const rollbackError = new Error('the step refused');
   await options.reset();
   for (const { action, saga } of order) {
     const id = String(saga);
@@ -108,12 +108,12 @@ async function runOrder<Tx>(
           afterCommit: () => undefined,
           saga: { saga: 'check', id, step: 'step', key: `check/${id}/step`, attempt: 1 },
         });
-        if (action === 'do' && result?.kind === 'refused') throw rollBack;
+        if (action === 'do' && result?.kind === 'refused') throw rollbackError;
         if (result?.kind !== (action === 'do' ? 'done' : 'undone'))
           fail(`${formatOrder(order)} ends with ${inspect(result)}, so the saga could never finish.`);
       });
     } catch (error) {
-      if (error === rollBack) return false;
+      if (error === rollbackError) return false;
       throw error;
     }
   }

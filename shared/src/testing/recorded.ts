@@ -4,7 +4,7 @@ import { optionError, describedOptionError, textOf } from '../core/errors.ts';
 import { InputError, jsonLines, readText } from '../input/index.ts';
 import type { Message } from '../core/message.ts';
 import { readEnvelope } from '../receive/envelope.ts';
-import { isFields } from '../receive/fields.ts';
+import { isJsonObject } from '../receive/fields.ts';
 import { START_MS } from './virtual-clock.ts';
 
 /** The attributes that dead-lettering adds. The handler never saw them. */
@@ -64,8 +64,8 @@ function linesOf(file: string | URL): readonly (readonly [value: unknown, line: 
 }
 
 function messageOf(value: unknown, line: number): Message {
-  const fields = isFields(value) ? (value['message'] ?? value) : value;
-  if (!isFields(fields) || (fields['data'] ?? fields['attributes']) === undefined)
+  const fields = isJsonObject(value) ? (value['message'] ?? value) : value;
+  if (!isJsonObject(fields) || (fields['data'] ?? fields['attributes']) === undefined)
     throw new Error('it has neither data nor attributes');
   const message = readEnvelope({ message: { messageId: `line-${line}`, ...fields } }, '', {
     nowMs: START_MS,

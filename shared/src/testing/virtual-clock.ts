@@ -28,7 +28,7 @@ type Timer = { at: number; order: number; callback: () => void };
 export const START_MS = Date.UTC(2030, 0, 1);
 
 /** The default limit of virtual time, which stops a test that waits by accident. */
-const LIMIT_MS = 3_600_000;
+const DEFAULT_TIME_LIMIT_MS = 3_600_000;
 
 /**
  * Creates a clock that moves only when you advance it. `startMs` is its initial time in milliseconds since the epoch
@@ -39,12 +39,12 @@ const LIMIT_MS = 3_600_000;
  * await clock.advance(60_000);
  */
 export function virtualClock(startMs: number = START_MS): VirtualClock {
-  let time = 0;
+  let elapsedMs = 0;
   let suspendedMs = 0;
   let order = 0;
   const timers = new Set<Timer>();
 
-  const next = (): Timer | undefined => {
+  const earliestTimer = (): Timer | undefined => {
     let first: Timer | undefined;
     for (const timer of timers) {
       if (first === undefined || timer.at < first.at || (timer.at === first.at && timer.order < first.order))
@@ -54,33 +54,35 @@ export function virtualClock(startMs: number = START_MS): VirtualClock {
   };
   const fire = async (timer: Timer): Promise<void> => {
     timers.delete(timer);
-    time = Math.max(time, timer.at);
+    elapsedMs = Math.max(elapsedMs, timer.at);
     timer.callback();
     await flushPromises();
   };
   const advance = async (milliseconds: number): Promise<void> => {
-    const end = time + milliseconds;
+    const end = elapsedMs + milliseconds;
     await flushPromises();
-    for (let timer = next(); timer !== undefined && timer.at <= end; timer = next()) await fire(timer);
-    time = Math.max(time, end);
+    for (let timer = earliestTimer(); timer !== undefined && timer.at <= end; timer = earliestTimer())
+      await fire(timer);
+    elapsedMs = Math.max(elapsedMs, end);
   };
 
   return {
-    now: () => startMs + time + suspendedMs,
-    monotonic: () => time,
+    now: () => startMs + elapsedMs + suspendedMs,
+    monotonic: () => elapsedMs,
     after(milliseconds, callback) {
-      const timer = { at: time + Math.max(milliseconds, 0), order: order++, callback };
+      const timer = { at: elapsedMs + Math.max(milliseconds, 0), order: order++, callback };
       timers.add(timer);
       return () => void timers.delete(timer);
     },
     advance,
-    async runToIdle(limitMs = LIMIT_MS) {
-      const end = time + limitMs;
+    async runToIdle(limitMs = DEFAULT_TIME_LIMIT_MS) {
+      const end = elapsedMs + limitMs;
       await flushPromises();
-      for (let timer = next(); timer !== undefined && timer.at <= end; timer = next()) await fire(timer);
+      for (let timer = earliestTimer(); timer !== undefined && timer.at <= end; timer = earliestTimer())
+        await fire(timer);
     },
-    async until(done, limitMs = LIMIT_MS) {
-      const end = time + limitMs;
+    async until(done, limitMs = DEFAULT_TIME_LIMIT_MS) {
+      const end = elapsedMs + limitMs;
       let finished = false;
       const finish = (): void => {
         finished = true;
@@ -88,7 +90,7 @@ export function virtualClock(startMs: number = START_MS): VirtualClock {
       done.then(finish, finish);
       await flushPromises();
       while (!finished) {
-        const timer = next();
+        const timer = earliestTimer();
         if (timer === undefined || timer.at > end)
           throw new Error(
             'The promise is still pending, and the virtual clock has no timer that could settle it.',

@@ -11,7 +11,7 @@ import { type OutboxTarget, topicOf } from './firestore-outbox.ts';
 import { CONCURRENCY, convert, type UpgradeResult, type UpgradeRun } from './firestore-run.ts';
 import { LIBRARY_SDK } from './firestore-sdk.ts';
 
-type Group = readonly [QueryDocumentSnapshot, ...QueryDocumentSnapshot[]];
+type DeliveryRows = readonly [QueryDocumentSnapshot, ...QueryDocumentSnapshot[]];
 
 export function upgradeInboxRows(run: UpgradeRun, collection: string, target: OutboxTarget): Promise<void> {
   const groups = groupRows(run.scan(run.firestore.collection(collection)));
@@ -23,8 +23,8 @@ export function upgradeInboxRows(run: UpgradeRun, collection: string, target: Ou
 /** A row's ID is `<claim key>.<owner hash>.<position>`. Returns an empty string for an ID without a dot. */
 const groupOf = (id: string): string => id.slice(0, Math.max(0, id.lastIndexOf('.')));
 
-async function* groupRows(rows: AsyncIterable<QueryDocumentSnapshot>): AsyncIterable<Group> {
-  let group: [...Group] | undefined;
+async function* groupRows(rows: AsyncIterable<QueryDocumentSnapshot>): AsyncIterable<DeliveryRows> {
+  let group: [...DeliveryRows] | undefined;
   for await (const row of rows) {
     const name = groupOf(row.id);
     if (group !== undefined && name !== '' && name === groupOf(group[0].id)) {
@@ -37,7 +37,7 @@ async function* groupRows(rows: AsyncIterable<QueryDocumentSnapshot>): AsyncIter
   if (group !== undefined) yield group;
 }
 
-async function moveGroup(run: UpgradeRun, group: Group, target: OutboxTarget): Promise<UpgradeResult> {
+async function moveGroup(run: UpgradeRun, group: DeliveryRows, target: OutboxTarget): Promise<UpgradeResult> {
   const rows = run.firestore.collection(target.rows);
   await run.commit((batch) => {
     for (const [index, document] of group.entries()) {

@@ -82,22 +82,22 @@ async function moveStream(
     throw streamRestartedProblem(key, state.last, fieldOf(existing, 'last'), stream);
   }
 
-  const copies = await validateHeld(context, old.ref, source);
-  if (copies > 0) await copyHeld(context, old.ref, stream);
+  const oldHeldCount = await validateHeld(context, old.ref, source);
+  if (oldHeldCount > 0) await copyHeld(context, old.ref, stream);
   // Includes the messages of a restarted stream whose document the operator has deleted.
-  const waiting = heldCollectionOf(context, stream).where('number', '>', state.last);
-  const held = await context.read('count of held messages', () => countMatches(waiting));
-  const needsVisit = held > copies && state.blocked === null;
-  const readyAt = state.readyAt ?? (needsVisit ? millisOf(old.readTime) : null);
+  const heldQuery = heldCollectionOf(context, stream).where('number', '>', state.last);
+  const held = await context.read('count of held messages', () => countMatches(heldQuery));
+  const needsSweep = held > oldHeldCount && state.blocked === null;
+  const readyAt = state.readyAt ?? (needsSweep ? millisOf(old.readTime) : null);
 
   const shard = shardOf(stream.id, context.shards);
   const fields = streamDocument({ consumer, source, key }, { ...state, held, readyAt }, old, shard);
-  const marker = { v: 'moved', source, ...(copies > 0 && { hasHeld: true }) };
+  const movedMarker = { v: 'moved', source, ...(oldHeldCount > 0 && { hasHeld: true }) };
   await context.commit((batch) =>
-    batch.create(stream, fields).update(old.ref, marker, { lastUpdateTime: old.updateTime }),
+    batch.create(stream, fields).update(old.ref, movedMarker, { lastUpdateTime: old.updateTime }),
   );
-  context.report.counts.heldMessages.upgraded += copies;
-  if (copies > 0) await deleteOldHeld(context, old.ref);
+  context.report.counts.heldMessages.upgraded += oldHeldCount;
+  if (oldHeldCount > 0) await deleteOldHeld(context, old.ref);
   return 'upgraded';
 }
 

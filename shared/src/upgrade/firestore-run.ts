@@ -19,7 +19,7 @@ import { boundedCalls } from '../firestore/calls.ts';
 import { checkedFirestore } from '../firestore/client-sdk.ts';
 import { isWriteRejected } from '../firestore/errors.ts';
 import { limitResults, dataOf, fieldOf } from '../firestore/values.ts';
-import { addProblem, type Kind, UpgradeProblem, type UpgradeReport } from './report.ts';
+import { addProblem, type DocumentKind, UpgradeProblem, type UpgradeReport } from './report.ts';
 
 /** A document can be 1 MiB, so the page size bounds memory. */
 const PAGE_SIZE = 100;
@@ -39,13 +39,13 @@ export type UpgradeRun = Readonly<{
   /** Commits the writes atomically, unless this is a dry run. Throws UpgradeProblem if Firestore rejects them. */
   commit(write: (batch: WriteBatch) => unknown): Promise<void>;
   /** Counts `size` documents under the outcome of `work`. Records an UpgradeProblem and rethrows other errors. */
-  attempt(kind: Kind, path: string, work: () => Promise<UpgradeResult>, size?: number): Promise<void>;
+  attempt(kind: DocumentKind, path: string, work: () => Promise<UpgradeResult>, size?: number): Promise<void>;
 }>;
 
 export function startRun(
   firestore: Firestore,
   report: UpgradeReport,
-  onProgress: (kind: Kind) => void,
+  onProgress: (kind: DocumentKind) => void,
 ): UpgradeRun {
   const calls = boundedCalls({ callTimeout: '60s' });
   return {
@@ -71,7 +71,7 @@ export function startRun(
       try {
         await calls.call('commit of an upgrade', () => batch.commit());
       } catch (error) {
-        throw writeProblem(error) ?? error;
+        throw toUpgradeProblem(error) ?? error;
       }
     },
 
@@ -89,7 +89,7 @@ export function startRun(
   };
 }
 
-function writeProblem(error: unknown): UpgradeProblem | undefined {
+function toUpgradeProblem(error: unknown): UpgradeProblem | undefined {
   if (isWriteRejected(error)) {
     return new UpgradeProblem(
       'DOCUMENT_CHANGED',
@@ -127,7 +127,7 @@ export function convert<Result>(
 export function upgradeInPlace(
   run: UpgradeRun,
   step: Readonly<{
-    kind: Kind;
+    kind: DocumentKind;
     collection: CollectionReference;
     oldVersions: readonly number[];
     skip?: string;

@@ -7,7 +7,7 @@ import { type UpgradeRun, upgradeInPlace } from './firestore-run.ts';
 import { LIBRARY_SDK } from './firestore-sdk.ts';
 
 /** `<consumer hash>/<milliseconds>/<ID>` */
-const OLD_SWEEP = /^[^/]+\/(\d{16})\//;
+const OLD_SWEEP_KEY_PATTERN = /^[^/]+\/(\d{16})\//;
 
 export const upgradeSchedules = (run: UpgradeRun, collection: string, shards: number): Promise<void> =>
   upgradeInPlace(run, {
@@ -18,7 +18,7 @@ export const upgradeSchedules = (run: UpgradeRun, collection: string, shards: nu
       const renamed = { ...old, v: 2, dueAt: old['instantAt'], inFlight: old['underWay'], tried: null };
       const entry = entryOf({ ref, data: () => renamed });
       if (entry === undefined) throw new Error('it has no fields');
-      const sweepMs = OLD_SWEEP.exec(String(old['sweep']))?.[1];
+      const sweepMs = OLD_SWEEP_KEY_PATTERN.exec(String(old['sweep']))?.[1];
       return {
         ...fieldsOf(LIBRARY_SDK, id, entry, LEDGER_TIMES, shards),
         // The stored times reflect the writer's `lostAfter` and `retention`, which the upgrade does not know.

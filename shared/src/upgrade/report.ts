@@ -1,6 +1,6 @@
 /** The result of an upgrade: how many documents of each kind it handled, and which ones need the operator. */
 
-export type Kind = keyof UpgradeReport['counts'];
+export type DocumentKind = keyof UpgradeReport['counts'];
 
 export type Counts = {
   /** Converted by this run. In a dry run: would be converted. */

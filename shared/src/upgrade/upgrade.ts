@@ -11,7 +11,7 @@ import { upgradeOrder } from './firestore-order.ts';
 import { upgradeOutboxRows, upgradeOutboxStreams } from './firestore-outbox.ts';
 import { type UpgradeRun, startRun } from './firestore-run.ts';
 import { upgradeSchedules } from './firestore-schedules.ts';
-import { type Counts, emptyReport, type Kind, type UpgradeReport } from './report.ts';
+import { type Counts, emptyReport, type DocumentKind, type UpgradeReport } from './report.ts';
 
 type Optional<Name extends string, Value> = Readonly<Partial<Record<Name, Value | undefined>>>;
 
@@ -25,7 +25,7 @@ export type UpgradeOptions = Readonly<{
   shards?: Optional<'schedules' | 'outbox' | 'order', number>;
   dryRun?: boolean;
   /** Called after each document, inbox group or stream. */
-  onProgress?: (kind: Kind, counts: Readonly<Counts>) => void;
+  onProgress?: (kind: DocumentKind, counts: Readonly<Counts>) => void;
 }>;
 
 /** Rejects with `STORE_UNAVAILABLE` if Firestore fails. Completed conversions remain, and a new run continues. */

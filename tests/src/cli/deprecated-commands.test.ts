@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Firestore } from '@google-cloud/firestore';
 import { startFirestore, systemClock } from 'pubsub-guarantees-emulator';
-import type { StreamsLine } from '#shared/cli/firestore-streams.ts';
+import type { StreamsRequest } from '#shared/cli/firestore-streams.ts';
 import { readCommandLine } from '#shared/fixtures/command-line.ts';
 import { runStreams } from '#shared/cli/run-streams.ts';
 import { outputOf } from '#shared/cli/usage.ts';
@@ -49,7 +49,7 @@ async function deliver(consumer: string, source: string, number: number): Promis
 
 /** Returns the output of a command. Runs it in this process, because starting a process takes a second. */
 async function orders(command: string, more: Readonly<Record<string, string>> = {}): Promise<string> {
-  const line = readCommandLine<StreamsLine>(['orders', ...command.split(' ')], { ...env, ...more });
+  const line = readCommandLine<StreamsRequest>(['orders', ...command.split(' ')], { ...env, ...more });
   return outputOf(await runStreams(streams, line, line.command), line.json);
 }
 

@@ -17,7 +17,7 @@ import { latest } from '#shared/policies/latest.ts';
 import { firestoreLatest } from '#shared/policies/firestore.ts';
 import { aContext, aMessage } from '#shared/fixtures/deliveries.ts';
 import { ack } from '#shared/core/outcome.ts';
-import type { EraseLine } from '#shared/cli/firestore-erase.ts';
+import type { EraseRequest } from '#shared/cli/firestore-erase.ts';
 import { readCommandLine } from '#shared/fixtures/command-line.ts';
 import { CommandLineError } from '#shared/cli/usage.ts';
 
@@ -108,7 +108,7 @@ suite('erase', () => {
 
   test('erase fails with IN_PROGRESS if a handler may still hold the claim', async () => {
     const claims = firestoreClaims(firestore);
-    const line = readCommandLine<EraseLine>(
+    const line = readCommandLine<EraseRequest>(
       ['erase', '--dedup-id', 'busy', '--consumer', 'orders-once', '--subscription', SOURCE],
       { GOOGLE_CLOUD_PROJECT: PROJECT },
     );

@@ -11,7 +11,7 @@ import { firestoreOutbox } from '#shared/outbox/firestore/index.ts';
 import { outbox } from '#shared/outbox/outbox.ts';
 import { relay } from '#shared/outbox/relay.ts';
 import { message } from '../outbox/world.ts';
-import type { OutboxLine } from '#shared/cli/firestore-outbox.ts';
+import type { OutboxRequest } from '#shared/cli/firestore-outbox.ts';
 import { readCommandLine } from '#shared/fixtures/command-line.ts';
 import { type OutboxCommand, runOutbox } from '#shared/cli/run-outbox.ts';
 import { CommandLineError } from '#shared/cli/usage.ts';
@@ -116,7 +116,7 @@ suite('outbox commands', () => {
 
   test('outbox reopen accepts a row ID that begins with a hyphen, even before a flag', () => {
     for (const row of [`-${'a'.repeat(42)}`, `--${'b'.repeat(41)}`]) {
-      const line = readCommandLine<OutboxLine>(['outbox', 'reopen', row, '--json'], {
+      const line = readCommandLine<OutboxRequest>(['outbox', 'reopen', row, '--json'], {
         GOOGLE_CLOUD_PROJECT: PROJECT,
       });
       assert.ok(line.json, row);
@@ -158,14 +158,14 @@ test('an invalid outbox command line is rejected with an error that names the pr
 
 test('outbox reads its collection names from environment variables, and flags override them', () => {
   const environment = { GOOGLE_CLOUD_PROJECT: 'p', COLLECTION_PREFIX: 'x', COUNTER_SCOPE: 's' };
-  const line = readCommandLine<OutboxLine>(['outbox', 'list'], environment);
+  const line = readCommandLine<OutboxRequest>(['outbox', 'list'], environment);
   const { rows, streams, counters, scope } = line;
   assert.deepEqual(
     [rows, streams, counters, scope],
     ['x-outbox-rows', 'x-outbox-streams', 'x-counters', 's'],
   );
   const options = ['--collection', 'y', '--counters', 'z', '--counter-scope', 't', '--database', 'db'];
-  const other = readCommandLine<OutboxLine>(['outbox', 'list', ...options], environment);
+  const other = readCommandLine<OutboxRequest>(['outbox', 'list', ...options], environment);
   assert.deepEqual(
     [other.rows, other.streams, other.counters, other.scope, other.database],
     ['y-rows', 'y-streams', 'z', 't', 'db'],

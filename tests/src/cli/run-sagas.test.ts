@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
 import { startStack, until } from 'pubsub-guarantees-emulator';
-import type { SagasLine } from '#shared/cli/firestore-sagas.ts';
+import type { SagasRequest } from '#shared/cli/firestore-sagas.ts';
 import { readCommandLine } from '#shared/fixtures/command-line.ts';
 import { CommandLineError } from '#shared/cli/usage.ts';
 import { firestoreInbox } from '#shared/dedup/firestore/index.ts';
@@ -221,7 +221,7 @@ test('sagas reads the consumer, topic and collection from environment variables'
     SAGA_TOPIC: 'saga',
     COLLECTION_PREFIX: 'shop',
   };
-  const line = readCommandLine<SagasLine>(['sagas', 'retry', 'trip', '--', '-1'], environment);
+  const line = readCommandLine<SagasRequest>(['sagas', 'retry', 'trip', '--', '-1'], environment);
   assert.deepEqual(line.command, { kind: 'retry', saga: 'trip', id: '-1' });
   assert.deepEqual(
     [line.topic, line.collection, line.consumer, line.wait],

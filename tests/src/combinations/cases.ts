@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { deriveTopology, loadConfig, type Topology } from '../../../emulator/src/config-loader/index.ts';
 import {
   chainWarnings,
-  CLAIMING_KINDS,
+  DEDUPLICATING_KINDS,
   COMBINATION_RULES,
   DELAYING_KINDS,
   evaluate,
@@ -154,7 +154,7 @@ function consumersOf({ functions, subscribers }: Topology, [first]: readonly Cho
   return [
     ...functions.map(({ name, kind, from, subscription, returnTopic = '', deadLetterTopic }) => ({
       ...entryOf(first?.options ?? []),
-      once: CLAIMING_KINDS.includes(kind),
+      once: DEDUPLICATING_KINDS.includes(kind),
       inOrder: ORDERING_KINDS.includes(kind),
       later: DELAYING_KINDS.includes(kind),
       name,

@@ -3,11 +3,11 @@
  * of these calls.
  */
 import { callerIn, matchesIn } from '../engine/places.ts';
-import type { When } from '#shared/testing/engine/process.ts';
+import type { CrashTiming } from '#shared/testing/engine/process.ts';
 
 /** A place is identified by `when` and `site`: `file.ts:line`. */
 export type Place = Readonly<{
-  when: When;
+  when: CrashTiming;
   site: string;
   /** The file, the function and the call. */
   name: string;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { momentOf, sleep } from '#shared/core/clock.ts';
+import { readClocks, sleep } from '#shared/core/clock.ts';
 import { codeOf, storeUnavailable } from '#shared/core/errors.ts';
 import { compose } from '#shared/core/compose.ts';
 import { silent } from '#shared/core/log.ts';
@@ -32,7 +32,7 @@ async function lease(renewal?: (inner: ClaimStore) => ClaimStore['renew'], deliv
       return renew(held, nonce);
     },
   };
-  const start = momentOf(clock);
+  const start = readClocks(clock);
   const { held } = await claimed(store, request({ leaseMs: LEASE_MS }));
   const parent = new AbortController();
   const options = { held, sentAt: start, deliveryDeadline, parent: parent.signal, log: silent };

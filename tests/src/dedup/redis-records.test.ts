@@ -10,7 +10,7 @@ import type { ClaimAnswer, ClaimStore } from '#shared/dedup/claim-store.ts';
 import { claimed, claimStoreContract, request } from '#shared/contracts/dedup/store.ts';
 import { redisClaims } from '#shared/dedup/redis/index.ts';
 import { recordKey } from '#shared/dedup/redis/records.ts';
-import { LINGER_MS } from '#shared/dedup/redis/scripts.ts';
+import { EXPIRED_CLAIM_RETENTION_MS } from '#shared/dedup/redis/scripts.ts';
 import { hasRedisServer, startRedis } from './redis-server.ts';
 
 const PREFIX = 't:';
@@ -104,7 +104,7 @@ if (!hasRedisServer()) {
       withStore(async (redis, store) => {
         const asked = hashed({ messageId: randomUUID() });
         const first = await claimed(store, asked);
-        await redis.pexpire(recordKey(PREFIX, asked.key), LINGER_MS - 1);
+        await redis.pexpire(recordKey(PREFIX, asked.key), EXPIRED_CLAIM_RETENTION_MS - 1);
         const second = await claimed(store, { ...asked, owner: 'another' });
         assert.equal(await store.complete(second.held), 'completed');
         assert.equal(await store.complete(second.held), 'completed');
@@ -128,7 +128,7 @@ if (!hasRedisServer()) {
       withStore(async (redis, store) => {
         for (const value of ['1cX 17 A 7', '3dX 17 A a 7']) {
           const asked = hashed();
-          await redis.set(recordKey(PREFIX, asked.key), value, 'PX', LINGER_MS + 60_000);
+          await redis.set(recordKey(PREFIX, asked.key), value, 'PX', EXPIRED_CLAIM_RETENTION_MS + 60_000);
           assert.equal((await store.claim(asked)).kind, 'unrecognised');
           assert.equal(await redis.get(recordKey(PREFIX, asked.key)), value);
         }

@@ -9,7 +9,7 @@ import { codeOf } from '#shared/core/errors.ts';
 import type { ClaimStore } from '#shared/dedup/claim-store.ts';
 import { claimed, claimStoreContract, request } from '#shared/contracts/dedup/store.ts';
 import { evictionWarning, redisClaims } from '#shared/dedup/redis/index.ts';
-import { LINGER_MS } from '#shared/dedup/redis/scripts.ts';
+import { EXPIRED_CLAIM_RETENTION_MS } from '#shared/dedup/redis/scripts.ts';
 import { recordKey } from '#shared/dedup/redis/records.ts';
 import { hasRedisServer, type RunningRedis, startRedis } from './redis-server.ts';
 
@@ -81,9 +81,9 @@ if (!hasRedisServer()) {
       withRedis(async ({ redis, store }) => {
         const asked = request({ leaseMs: 60_000 });
         await claimed(store, asked);
-        await redis.pexpire(recordKey(PREFIX, asked.key), LINGER_MS + 5_000);
+        await redis.pexpire(recordKey(PREFIX, asked.key), EXPIRED_CLAIM_RETENTION_MS + 5_000);
         assert.equal((await claimed(store, asked)).adopted, true);
-        assert.ok((await redis.pttl(recordKey(PREFIX, asked.key))) <= LINGER_MS + 5_000);
+        assert.ok((await redis.pttl(recordKey(PREFIX, asked.key))) <= EXPIRED_CLAIM_RETENTION_MS + 5_000);
       }));
 
     test('a key expires 15 minutes after its lease, or after the retention period once completed', () =>
@@ -104,7 +104,7 @@ if (!hasRedisServer()) {
       withRedis(async ({ redis, store }) => {
         const { key } = request();
         const ahead = '9007199254740000';
-        await redis.set(recordKey(PREFIX, key), `2cdead ${ahead}`, 'PX', LINGER_MS);
+        await redis.set(recordKey(PREFIX, key), `2cdead ${ahead}`, 'PX', EXPIRED_CLAIM_RETENTION_MS);
         const next = await claimed(store, request({ key }));
         assert.deepEqual([next.recovered, next.fencingToken], [true, String(BigInt(ahead) + 1n)]);
         assert.equal(await store.complete(next.held), 'completed');
@@ -113,7 +113,7 @@ if (!hasRedisServer()) {
     test("complete succeeds if another owner's claim on the key has expired", () =>
       withRedis(async ({ redis, store }) => {
         const { held } = await claimed(store, request());
-        await redis.set(recordKey(PREFIX, held.request.key), '2cother 1', 'PX', LINGER_MS);
+        await redis.set(recordKey(PREFIX, held.request.key), '2cother 1', 'PX', EXPIRED_CLAIM_RETENTION_MS);
         assert.equal(await store.complete(held), 'completed');
         assert.equal((await store.claim(request({ key: held.request.key }))).kind, 'duplicate');
       }));
@@ -121,7 +121,7 @@ if (!hasRedisServer()) {
     test("a renewal after the lease has expired returns 'lost'", () =>
       withRedis(async ({ redis, store }) => {
         const { held } = await claimed(store, request());
-        await redis.pexpire(recordKey(PREFIX, held.request.key), LINGER_MS - 1);
+        await redis.pexpire(recordKey(PREFIX, held.request.key), EXPIRED_CLAIM_RETENTION_MS - 1);
         assert.deepEqual(await store.renew(held, 1), { kind: 'lost' });
         assert.equal((await claimed(store, request({ key: held.request.key }))).recovered, true);
       }));

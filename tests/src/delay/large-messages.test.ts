@@ -14,10 +14,10 @@ import { ack, type Outcome } from '#shared/core/outcome.ts';
 import { bytesOf } from '#shared/contracts/payload/store.ts';
 import { memoryPayloads } from '#shared/payload/memory.ts';
 import {
-  GRACE_MS,
+  DONE_CONTENT_RETENTION_MS,
   PAYLOAD_KEEP_MS,
   type PayloadStore,
-  REPEAT_MARGIN_MS,
+  EXTRA_RETENTION_MS,
 } from '#shared/payload/payload-store.ts';
 import { opened } from '../payload/firestore-store.ts';
 import { memoryPublisher } from '#shared/testing/memory-publisher.ts';
@@ -139,7 +139,7 @@ for (const kind of ['memory', 'Firestore'] as const) {
       assert.ok(message.data.equals(published?.data ?? Buffer.alloc(0)));
       assert.deepEqual(published?.attributes, attributes);
       assert.equal(memory.calls(), server === undefined ? 3 : 0);
-      server?.pass(GRACE_MS + 1);
+      server?.pass(DONE_CONTENT_RETENTION_MS + 1);
       await server?.store.sweep({ signal });
       assert.equal((await server?.storedBytes()) ?? 0, 0);
     } finally {
@@ -174,7 +174,7 @@ test('a large message arrives intact and not early if any store, queue or publis
         }
         assert.equal(queue.pending(), 0, what);
         assert.equal(dead.published.length, 0, what);
-        await clock.advance(PAYLOAD_KEEP_MS + GRACE_MS + REPEAT_MARGIN_MS);
+        await clock.advance(PAYLOAD_KEEP_MS + DONE_CONTENT_RETENTION_MS + EXTRA_RETENTION_MS);
         await memory.sweep({ signal });
         assert.equal(memory.stored(), 0, what);
         cases += 1;
@@ -192,7 +192,7 @@ test('a failure to mark the payload as done causes no second publish, and the pa
     memory.failOn(3, how);
     assert.deepEqual(await run(0), { status: 204 });
     assert.equal(target.published.length, 1);
-    await clock.advance(PAYLOAD_KEEP_MS + 2 * GRACE_MS);
+    await clock.advance(PAYLOAD_KEEP_MS + 2 * DONE_CONTENT_RETENTION_MS);
     await memory.sweep({ signal });
     assert.equal(memory.stored(), 0);
   }
@@ -202,7 +202,7 @@ test('a task that reruns after its delivery publishes nothing, even after the pa
   const { clock, deliver, run, target, dead, memory } = world();
   await deliver(small(new Date(clock.now())));
   await clock.advance(MINUTE_MS);
-  for (const pause of [0, 0, GRACE_MS + 1, 30 * GRACE_MS]) {
+  for (const pause of [0, 0, DONE_CONTENT_RETENTION_MS + 1, 30 * DONE_CONTENT_RETENTION_MS]) {
     await clock.advance(pause);
     await memory.sweep({ signal });
     assert.deepEqual(await run(0), { status: 204 });
@@ -231,7 +231,7 @@ test('a redelivered source message never creates a task without its payload', as
   assert.equal(queue.created.length, 1);
   await clock.advance(MINUTE_MS);
   await Promise.all([run(0), deliver(message)]);
-  await clock.advance(40 * GRACE_MS);
+  await clock.advance(40 * DONE_CONTENT_RETENTION_MS);
   await memory.sweep({ signal });
   // The queue has forgotten the task's name by now, and only the stage's own clock shows that the message is due. So
   // the stage creates another identical task.
@@ -250,7 +250,7 @@ test('a ten-year delay reads the payload only in its last task, and delivers it 
   const years = clock.now() + 315_360_000_000;
   while (clock.now() < years - 1) {
     assert.equal(target.published.length, 0);
-    await clock.advance(Math.min(29.5 * GRACE_MS, years - 1 - clock.now()));
+    await clock.advance(Math.min(29.5 * DONE_CONTENT_RETENTION_MS, years - 1 - clock.now()));
     await memory.sweep({ signal });
   }
   assert.equal(memory.calls(), 1);
@@ -272,7 +272,7 @@ test('the republisher returns 409 while the payload store is down, and then publ
 test("a missing payload causes one PAYLOAD_MISSING dead letter with the task's attributes", async () => {
   const { clock, deliver, run, target, dead, memory } = world();
   await deliver(small(new Date(clock.now()), { tenant: 'a' }));
-  await clock.advance(PAYLOAD_KEEP_MS + 2 * GRACE_MS);
+  await clock.advance(PAYLOAD_KEEP_MS + 2 * DONE_CONTENT_RETENTION_MS);
   await memory.sweep({ signal });
   assert.deepEqual(await run(0), { status: 200 });
   assert.equal(target.published.length, 0);
@@ -298,7 +298,7 @@ test('an unpublishable message is dead-lettered with its data before its payload
   refuseWith(undefined);
   assert.deepEqual(await run(0), { status: 204 });
   assert.equal(target.published.length, 0);
-  await clock.advance(GRACE_MS + 1);
+  await clock.advance(DONE_CONTENT_RETENTION_MS + 1);
   await memory.sweep({ signal });
   assert.equal(memory.stored(), 0);
 });
@@ -312,7 +312,7 @@ test('a task is dead-lettered and its payload kept if the store and queue are do
   assert.deepEqual(await run(0, 0), { status: 409 });
   assert.deepEqual(await run(0, 1), { status: 200 });
   assert.equal(dead.published[0]?.attributes['deadLetterReason'], 'STORE_UNAVAILABLE');
-  await clock.advance(GRACE_MS + 1);
+  await clock.advance(DONE_CONTENT_RETENTION_MS + 1);
   await memory.sweep({ signal });
   assert.equal(memory.stored(), 1);
 });

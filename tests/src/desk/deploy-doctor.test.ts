@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { doctorAfterDeploy } from '#shared/cli/deploy-doctor.ts';
 import { diagnose } from '#shared/desk/diagnosis/doctor.ts';
-import { unavailable } from '#shared/firestore/errors.ts';
+import { toStoreUnavailableError } from '#shared/firestore/errors.ts';
 import { virtualClock } from '#shared/testing/virtual-clock.ts';
 import { type Change, deploymentAfter, NOW } from './google-responses.ts';
 
@@ -16,7 +16,8 @@ const ttlBuilding: Change = ({ fields }) => {
   for (const { ttlConfig } of fields) if (ttlConfig) ttlConfig.state = 'CREATING';
 };
 const queryRejected: Change = (w) =>
-  (w.unmigrated = () => Promise.reject(unavailable(Object.assign(new Error('no index'), { code: 9 }))));
+  (w.unmigrated = () =>
+    Promise.reject(toStoreUnavailableError(Object.assign(new Error('no index'), { code: 9 }))));
 const sweepNotRun: Change = (w) => Object.assign(w.job, { lastAttemptTime: undefined });
 const sweepFailed: Change = (w) => (w.job.status = { code: 7 });
 const queuePaused: Change = (w) => (w.queue.state = 'PAUSED');

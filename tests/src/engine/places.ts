@@ -4,10 +4,10 @@
  */
 import { readFileSync } from 'node:fs';
 import { getCallSites } from 'node:util';
-import type { When } from '#shared/testing/engine/process.ts';
+import type { CrashTiming } from '#shared/testing/engine/process.ts';
 
 /** A crash point that is named after its request, such as `before commit`. */
-export type Named<Request extends string> = `${When} ${Request}`;
+export type Named<Request extends string> = `${CrashTiming} ${Request}`;
 
 /** Returns the crash points before and after each request. */
 export const placesOf = <Request extends string>(requests: readonly Request[]): readonly Named<Request>[] =>

@@ -6,7 +6,7 @@ import { ack } from '#shared/core/outcome.ts';
 import { virtualClock } from '#shared/testing/virtual-clock.ts';
 import { newProgress } from '#shared/order/batch.ts';
 import type { PlanInput } from '#shared/order/draft.ts';
-import { heldView } from '#shared/order/held-view.ts';
+import { createHeldMessageCache } from '#shared/order/held-view.ts';
 import { delivery, type Delivery, visit } from '#shared/order/mailbox.ts';
 import type { Permit } from '#shared/order/permits.ts';
 import { memoryStreams } from '#shared/order/memory.ts';
@@ -68,7 +68,7 @@ function planned({
   closedForMs,
 }: Given) {
   const document = { ...newStreamState(1), held: held.length + unknown, ...state };
-  const view = heldView({ ...document, held: unknown });
+  const view = createHeldMessageCache({ ...document, held: unknown });
   view.changed(held.map(heldAs), [], document.last);
   const entries = (ran ?? []).map((number) => ({
     number,

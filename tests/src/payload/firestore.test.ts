@@ -10,7 +10,7 @@ import { freePort, startFirestore, turnsDuring } from 'pubsub-guarantees-emulato
 import { systemClock } from '#shared/core/clock.ts';
 import { bytesOf, payloadStoreContract } from '#shared/contracts/payload/store.ts';
 import { firestorePayloads } from '#shared/payload/firestore/index.ts';
-import { GRACE_MS, UNFINISHED_MS } from '#shared/payload/payload-store.ts';
+import { DONE_CONTENT_RETENTION_MS, PARTIAL_WRITE_TIMEOUT_MS } from '#shared/payload/payload-store.ts';
 import { opened, type Opened } from './firestore-store.ts';
 import { refusal } from '#shared/fixtures/option-error.ts';
 import { followReads } from '../servers/firestore-client.ts';
@@ -54,7 +54,7 @@ for (const [name, open] of servers) {
       assert.deepEqual(seen.operations(), { reads: 1, writes: 13, deletes: 0 });
       await subject.store.done(ref);
       assert.deepEqual(seen.operations(), { reads: 1, writes: 0, deletes: 0 });
-      subject.pass(GRACE_MS + 1);
+      subject.pass(DONE_CONTENT_RETENTION_MS + 1);
       await subject.store.sweep({ signal });
       assert.equal(seen.operations().deletes, 12);
     });
@@ -63,7 +63,7 @@ for (const [name, open] of servers) {
       await subject.store.done(await put(bytesOf(1_000)));
       subject.failCommit(2, 'refused');
       await assert.rejects(put(bytesOf(TWO_COMMITS)), down);
-      subject.pass(UNFINISHED_MS + 60_000);
+      subject.pass(PARTIAL_WRITE_TIMEOUT_MS + 60_000);
       const asked = subject.watchSelected();
       const { done } = await subject.store.sweep({ signal });
       const selected = asked();
@@ -105,7 +105,7 @@ for (const [name, open] of servers) {
       subject.failCommit(2, 'refused');
       await assert.rejects(put(bytesOf(TWO_COMMITS)), down);
       assert.equal(await subject.storedBytes(), kept + 7_200_000);
-      subject.pass(UNFINISHED_MS - 60_000);
+      subject.pass(PARTIAL_WRITE_TIMEOUT_MS - 60_000);
       await subject.store.sweep({ signal });
       assert.ok((await subject.storedBytes()) >= 7_200_000);
       subject.pass(120_000);
@@ -123,13 +123,13 @@ for (const [name, open] of servers) {
       subject.failCommit(1, 'refused');
       held.release();
       await assert.rejects(second, down);
-      subject.pass(UNFINISHED_MS + 1);
+      subject.pass(PARTIAL_WRITE_TIMEOUT_MS + 1);
       await subject.store.sweep({ signal });
       assert.ok(content.equals(await subject.store.get(ref)));
       await subject.store.sweep({ signal });
       assert.ok(content.equals(await subject.store.get(ref)));
       await subject.store.done(ref);
-      subject.pass(GRACE_MS + 1);
+      subject.pass(DONE_CONTENT_RETENTION_MS + 1);
       await subject.store.sweep({ signal });
       assert.equal(await subject.storedBytes(), 0);
     });
@@ -138,7 +138,7 @@ for (const [name, open] of servers) {
       const [owner, content] = [randomUUID(), bytesOf(1_900_000)];
       for (let round = 0; round < 5; round += 1) {
         await subject.store.done(await put(content, owner));
-        subject.pass(GRACE_MS + 1);
+        subject.pass(DONE_CONTENT_RETENTION_MS + 1);
         const [ref] = await Promise.all([put(content, owner), subject.store.sweep({ signal })]);
         assert.ok(content.equals(await subject.store.get(ref)));
       }
@@ -153,7 +153,7 @@ for (const [name, open] of servers) {
         await subject.store.done(ref);
         await assert.rejects(subject.store.get(ref), { code: 'PAYLOAD_DONE' }, change);
       }
-      subject.pass(GRACE_MS + 1);
+      subject.pass(DONE_CONTENT_RETENTION_MS + 1);
       await subject.store.sweep({ signal });
       assert.equal(await subject.storedBytes(), kept);
     });

@@ -4,8 +4,8 @@ import type { Handler } from '#shared/core/handler.ts';
 import { orderedDelivery } from '#shared/order/in-order.ts';
 import { ack } from '#shared/core/outcome.ts';
 import { effect } from '#shared/testing/explore/effect.ts';
-import { levelOf } from '#shared/testing/explore/explore.ts';
-import type { Level } from '#shared/testing/explore/search.ts';
+import { createCaseRunner } from '#shared/testing/explore/explore.ts';
+import type { CaseRunner } from '#shared/testing/explore/search.ts';
 import { inOrderStage } from '#shared/testing/explore/stages/in-order.ts';
 import { laterStage } from '#shared/testing/explore/stages/later.ts';
 import { onceStage } from '#shared/testing/explore/stages/once.ts';
@@ -31,8 +31,8 @@ const charging =
 /** Longer than a lease, so that the lease must be renewed. */
 const WORK_MS = 40_000;
 
-const once = (way: typeof onceAsBuilt): Level =>
-  levelOf(onceStage(way), {
+const once = (way: typeof onceAsBuilt): CaseRunner =>
+  createCaseRunner(onceStage(way), {
     effects,
     handler:
       ({ card }, { clock }) =>
@@ -46,7 +46,7 @@ const once = (way: typeof onceAsBuilt): Level =>
     messages: [{ data: 'order', dedupId: 'order-1' }],
   });
 
-function inOrder(mutation: ofOrder.Mutation): Level {
+function inOrder(mutation: ofOrder.Mutation): CaseRunner {
   const { outcome = (same) => same } = mutation;
   const stage = inOrderStage((store, options) => {
     const built = orderedDelivery(mutation.store?.(store) ?? store, { ...options, ...mutation.options });
@@ -56,19 +56,19 @@ function inOrder(mutation: ofOrder.Mutation): Level {
     };
     return { ...built, middleware };
   });
-  return levelOf(stage, {
+  return createCaseRunner(stage, {
     effects,
     handler: (given, { clock }) => mutation.handler?.(charging(given), clock) ?? charging(given),
     messages: [3, 2, 1].map((sequence) => ({ data: `step ${sequence}`, sequence, sequenceKey: 'parcel' })),
   });
 }
 
-function outbox(way: typeof outboxAsBuilt): Level {
+function outbox(way: typeof outboxAsBuilt): CaseRunner {
   const stage = createOutboxStage((parts) => {
     const { pass, add } = way.start(parts);
     return { sweep: ({ signal }) => pass(signal), given: { add } };
   });
-  return levelOf(stage, {
+  return createCaseRunner(stage, {
     handler:
       () =>
       async ({ id }, { add }) =>
@@ -77,7 +77,7 @@ function outbox(way: typeof outboxAsBuilt): Level {
   });
 }
 
-function later({ wrapQueue, wrapLedger, received }: SchedulesWay): Level {
+function later({ wrapQueue, wrapLedger, received }: SchedulesWay): CaseRunner {
   const built = laterStage(({ queue, ledger }) => ({
     queue: wrapQueue?.(queue) ?? queue,
     ledger: { ...ledger, ...wrapLedger?.(ledger, async () => {}) },
@@ -96,7 +96,7 @@ function later({ wrapQueue, wrapLedger, received }: SchedulesWay): Level {
       return { ...opened, start };
     },
   };
-  return levelOf(stage, {
+  return createCaseRunner(stage, {
     effects,
     handler: charging,
     messages: [
@@ -111,10 +111,13 @@ function later({ wrapQueue, wrapLedger, received }: SchedulesWay): Level {
   });
 }
 
-type Capability = Readonly<{ asBuilt: Level; mutants: readonly Readonly<{ name: string; level: Level }>[] }>;
+type Capability = Readonly<{
+  asBuilt: CaseRunner;
+  mutants: readonly Readonly<{ name: string; level: CaseRunner }>[];
+}>;
 
 const capability = <Way>(
-  level: (way: Way) => Level,
+  level: (way: Way) => CaseRunner,
   asBuilt: Way,
   mutants: readonly Readonly<{ name: string; way: Way }>[],
 ) => ({

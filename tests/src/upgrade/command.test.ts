@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers';
 import { test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { startFirestore, systemClock } from 'pubsub-guarantees-emulator';
-import type { UpgradeLine } from '#shared/cli/firestore-upgrade.ts';
+import type { UpgradeRequest } from '#shared/cli/firestore-upgrade.ts';
 import { readCommandLine } from '#shared/fixtures/command-line.ts';
 import { clientOf } from '../servers/firestore-servers.ts';
 import {
@@ -26,7 +26,7 @@ const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', im
 const ENVIRONMENT = { GOOGLE_CLOUD_PROJECT: PROJECT, COLLECTION_PREFIX: 'shop' };
 
 const readUpgradeLine = (args: readonly string[]) =>
-  readCommandLine<UpgradeLine>(['upgrade', ...args], ENVIRONMENT);
+  readCommandLine<UpgradeRequest>(['upgrade', ...args], ENVIRONMENT);
 
 async function open(t: TestContext, documents: readonly OldDocument[]) {
   const server = await startFirestore({ clock: systemClock() });

@@ -8,7 +8,7 @@ type Version = Readonly<{ id: string; createTime?: string; envVariables?: Readon
 type Service = Readonly<{ split?: Readonly<{ allocations?: Readonly<Record<string, number>> }> }>;
 
 /** The number of idle versions to keep for rollback. An app may have 210 versions in total. */
-const SPARE_VERSIONS = 4;
+const RETAINED_IDLE_VERSIONS = 4;
 
 /**
  * Recognizes a republisher by two variables that it requires in every release. The `doctor` command and the gcloud
@@ -91,7 +91,7 @@ export async function deleteOldVersions(google: GoogleProject, service: string):
   const oldVersions = (await readVersions(google, service)).idle
     .filter(isRepublisher)
     .toSorted((a, b) => Date.parse(b.createTime ?? '') - Date.parse(a.createTime ?? ''))
-    .slice(SPARE_VERSIONS);
+    .slice(RETAINED_IDLE_VERSIONS);
   for (const { id } of oldVersions) {
     await google.change('DELETE', 'appengine', `${servicePath(google, service)}/versions/${id}`);
   }

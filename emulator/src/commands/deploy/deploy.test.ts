@@ -10,7 +10,7 @@ import { after, test } from 'node:test';
 import { loadConfig } from '../../config-loader/index.ts';
 import { gcloudArguments } from './gcloud-arguments.ts';
 import { runDeploy } from './index.ts';
-import { compareLayouts, type Layout, requireNoLoss } from './losses.ts';
+import { compareLayouts, type DeploymentLayout, requireNoLoss } from './losses.ts';
 import { findLosses, type ResourceChange } from './plan.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'deploy-'));
@@ -22,7 +22,7 @@ function write(name: string, content: string | Buffer): string {
 }
 
 const BILLING = { topic: 'orders', once: true, inOrder: true, later: true };
-const LAYOUT: Layout = {
+const LAYOUT: DeploymentLayout = {
   project: 'my-shop',
   region: 'europe-west1',
   database: 'records',
@@ -32,7 +32,7 @@ const LAYOUT: Layout = {
   subscribers: { billing: BILLING },
 };
 
-const lossesAfter = (change: Partial<Layout>) => compareLayouts(LAYOUT, { ...LAYOUT, ...change });
+const lossesAfter = (change: Partial<DeploymentLayout>) => compareLayouts(LAYOUT, { ...LAYOUT, ...change });
 
 for (const [change, problem] of [
   [{ functions: {} }, /"reminders" is removed or renamed/],
@@ -56,8 +56,8 @@ for (const [change, problem] of [
 test('deploy stops if `debounce` or a return topic is removed, but not if one is added', () => {
   const plain = { kind: 'delay', from: 'orders', to: 'due' };
   const layout = (
-    reminders: Layout['functions'][string],
-    billing: Layout['subscribers'][string] = BILLING,
+    reminders: DeploymentLayout['functions'][string],
+    billing: DeploymentLayout['subscribers'][string] = BILLING,
   ) => ({
     ...LAYOUT,
     functions: { reminders },

@@ -1,6 +1,6 @@
 /** The interface between the `deploy` command and its two backends, Terraform and gcloud. */
 import type { Config } from '../../config-loader/index.ts';
-import type { Loss } from './losses.ts';
+import type { MessageLossRisk } from './losses.ts';
 
 export type DeployTarget = Readonly<{
   config: Config & Readonly<{ project: string; region: string }>;
@@ -20,10 +20,10 @@ export type DeployResult = Readonly<{
   description: string;
 }>;
 
-export type Proposal = Readonly<{
+export type DeployProposal = Readonly<{
   /** The plan as lines of text. Empty if nothing changes. */
   summary: readonly string[];
-  losses: readonly Loss[];
+  losses: readonly MessageLossRisk[];
   /** The file with the tool's complete plan. */
   details: string;
   /** Warnings and the expected time, for the user to read before confirming. */
@@ -33,7 +33,7 @@ export type Proposal = Readonly<{
 }>;
 
 /** The effect of `--destroy`. It names only resources that exist. */
-export type Removal = Readonly<{
+export type RemovalProposal = Readonly<{
   /** The subscriptions that are deleted. */
   subscriptions: readonly string[];
   /** The topics that are deleted, each with the subscriptions on it that the deployment does not own. */
@@ -58,7 +58,7 @@ export type Deployer = Readonly<{
   /** Throws if the tool cannot deploy this config. */
   check?(config: Config): void;
   /** Changes nothing outside `target.folder`. */
-  propose(target: DeployTarget): Promise<Proposal>;
+  propose(target: DeployTarget): Promise<DeployProposal>;
   /** Changes nothing outside `target.folder`. Returns undefined if nothing is deployed. */
-  proposeRemoval(target: DeployTarget): Promise<Removal | undefined>;
+  proposeRemoval(target: DeployTarget): Promise<RemovalProposal | undefined>;
 }>;

@@ -1,6 +1,6 @@
 /** `deploy --destroy`: lists what is lost and what stays, asks for the project ID, and removes the deployment. */
 import { promptLine } from './prompt.ts';
-import type { Deployer, Removal, DeployTarget } from './deployer.ts';
+import type { Deployer, RemovalProposal, DeployTarget } from './deployer.ts';
 import { print } from './run-tool.ts';
 
 /** The descriptions of resources that `--destroy` does not delete, shared by Terraform and gcloud deployments. */
@@ -56,7 +56,7 @@ function explainCancellation(typedProjectId: string): string {
     : '--destroy needs the project ID on standard input, even with --yes.';
 }
 
-function describeLosses({ subscriptions, topics, queues, database }: Removal): readonly string[] {
+function describeLosses({ subscriptions, topics, queues, database }: RemovalProposal): readonly string[] {
   const contents = (name: string) =>
     name.endsWith('-dead-letters') ? 'dead letters' : 'unacknowledged messages';
   return [

@@ -4,7 +4,7 @@ import type { Api, GoogleProject } from './google-project.ts';
 import { plannedCreations, nameOf, type Plan, type ResourceChange } from './plan.ts';
 
 /** A resource that Terraform takes into its state instead of creating it. */
-export type Import = Readonly<{ address: string; id: string }>;
+export type TerraformImport = Readonly<{ address: string; id: string }>;
 
 type ExistingResource = Readonly<{ retryConfig?: Readonly<{ maxAttempts?: number }>; deleted?: boolean }>;
 
@@ -41,13 +41,13 @@ const RESOURCE_KINDS: Readonly<Record<string, ResourceKind>> = {
 
 /**
  * Returns the resources that an earlier deployment left behind and that the plan would create again. Throws if the plan
- * would create any other existing resource, which indicates a lost state. `state` names the state in that error.
+ * would create any other existing resource, which indicates a lost state. `stateName` names the state in that error.
  */
 export async function findLeftovers(
   google: GoogleProject,
   plan: Plan,
-  state: string,
-): Promise<readonly Import[]> {
+  stateName: string,
+): Promise<readonly TerraformImport[]> {
   const lookUps = Object.entries(RESOURCE_KINDS).flatMap(([type, { api, path, isLeftover }]) =>
     plannedCreations(plan, type).map(async (resource) => {
       const id = `projects/${google.id}/${path(resource)}`;
@@ -69,7 +69,7 @@ export async function findLeftovers(
     [
       `These resources exist in ${google.id} but not in the Terraform state, so nothing was deployed:`,
       ...conflicts.map(({ path }) => `  ${path}`),
-      `If you deployed them with this command, the state (${state}) is lost or out of date. Restore it, and do not delete them: they may hold messages.`,
+      `If you deployed them with this command, the state (${stateName}) is lost or out of date. Restore it, and do not delete them: they may hold messages.`,
       'If you deployed them with gcloud, add --with gcloud.',
       'Otherwise, mark a topic or the database with `existing: true`, give a function or subscriber another name, or use another project.',
     ].join('\n'),

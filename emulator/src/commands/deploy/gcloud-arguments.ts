@@ -22,37 +22,39 @@ const UNSUPPORTED_CHARACTERS = /[;\p{Cc}]/u;
 export function checkGcloudSupport(config: Config): void {
   const { functions } = deriveTopology(config);
   const problems: string[] = [];
-  const reject = (keys: readonly string[], action: string, alternative = 'remove it') =>
+  const reportUnsupported = (keys: readonly string[], action: string, alternative = 'remove it') =>
     problems.push(
       `${config.locate(keys)}: --with gcloud cannot ${action}. Deploy with Terraform (the default), or ${alternative}.`,
     );
   for (const name of Object.keys(config.subscribers)) {
-    reject(['subscribers', name], `create the subscriber "${name}"`);
+    reportUnsupported(['subscribers', name], `create the subscriber "${name}"`);
   }
   if (functions.length === 0 && problems.length === 0)
-    reject(['functions'], 'deploy without functions', 'add one');
-  if (config.serviceAccount !== undefined) reject(['serviceAccount'], 'grant roles to `serviceAccount`');
-  if (config.republisher.image !== undefined) reject(['republisher', 'image'], 'deploy a republisher image');
+    reportUnsupported(['functions'], 'deploy without functions', 'add one');
+  if (config.serviceAccount !== undefined)
+    reportUnsupported(['serviceAccount'], 'grant roles to `serviceAccount`');
+  if (config.republisher.image !== undefined)
+    reportUnsupported(['republisher', 'image'], 'deploy a republisher image');
   if (config.republisher.createApp) {
     const alternative = 'run `gcloud app create` and replace `createApp` with `service: default`';
-    reject(['republisher', 'createApp'], 'create the App Engine app', alternative);
+    reportUnsupported(['republisher', 'createApp'], 'create the App Engine app', alternative);
   }
   const usedTopics = new Set(functions.flatMap(({ from, targets }) => [from, ...targets]));
   for (const [name, { existing }] of Object.entries(config.topics)) {
     if (existing || usedTopics.has(name)) continue;
     const alternative = 'create it yourself and set `existing: true`';
-    reject(['topics', name], `create the topic "${name}", which no function uses`, alternative);
+    reportUnsupported(['topics', name], `create the topic "${name}", which no function uses`, alternative);
   }
   for (const each of functions) {
     for (const [variable, value] of configuredVariables(config, each)) {
       const keys = ['functions', each.name, 'env', variable];
-      if ((FIXED_VARIABLES[variable] ?? value) !== value) reject(keys, `change ${variable}`);
+      if ((FIXED_VARIABLES[variable] ?? value) !== value) reportUnsupported(keys, `change ${variable}`);
       else if (UNSUPPORTED_CHARACTERS.test(value))
-        reject(keys, `pass a semicolon or a control character in ${variable}`);
+        reportUnsupported(keys, `pass a semicolon or a control character in ${variable}`);
     }
     for (const { keys, value } of policySettings(config.functions[each.name] ?? {})) {
       if (UNSUPPORTED_CHARACTERS.test(value))
-        reject(
+        reportUnsupported(
           ['functions', each.name, ...keys],
           `pass a semicolon or a control character in ${keys.join('.')}`,
         );
@@ -75,8 +77,8 @@ function instanceLimit(config: Config, name: string): readonly string[] {
   return limit === undefined ? [] : [`--max-instances=${name}:${limit}`];
 }
 
-/** `packages` is the folder that `package` wrote. Throws like `checkGcloudSupport`. */
-export function gcloudArguments(config: Config, packages: string): string[] {
+/** `packagesFolder` is the folder that `package` wrote. Throws like `checkGcloudSupport`. */
+export function gcloudArguments(config: Config, packagesFolder: string): string[] {
   checkGcloudSupport(config);
   const { project, region, functions } = deriveTopology(config);
   const { database, alerts } = config;
@@ -84,7 +86,7 @@ export function gcloudArguments(config: Config, packages: string): string[] {
   return [
     `--project=${project}`,
     `--region=${region}`,
-    `--packages=${packages}`,
+    `--packages=${packagesFolder}`,
     `--database=${database.name}`,
     `--prefix=${database.prefix}`,
     `--app-engine-service=${config.republisher.service}`,

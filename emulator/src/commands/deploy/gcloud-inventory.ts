@@ -3,7 +3,7 @@ import { basename } from 'node:path';
 import type { Topology } from '../../config-loader/index.ts';
 import type { DeployTarget } from './deployer.ts';
 import type { GcloudProject } from './gcloud-project.ts';
-import type { Layout } from './losses.ts';
+import type { DeploymentLayout } from './losses.ts';
 
 type Resource = Readonly<{ name: string; labels?: Readonly<Record<string, string>> }>;
 type Subscription = Resource & Readonly<{ topic: string }>;
@@ -65,7 +65,7 @@ export const hasSubscriptions = (
     subscriptions.has(`${name}-push`),
   );
 
-export function rejectTerraform(
+export function assertNotManagedByTerraform(
   resourceType: string,
   resources: readonly (Resource | undefined)[],
   remedy = 'Deploy without --with gcloud.',
@@ -75,7 +75,10 @@ export function rejectTerraform(
     throw new Error(`Terraform manages the ${resourceType} "${basename(managed.name)}". ${remedy}`);
 }
 
-export function layoutOf(config: DeployTarget['config'], { functions, republisher }: Topology): Layout {
+export function layoutOf(
+  config: DeployTarget['config'],
+  { functions, republisher }: Topology,
+): DeploymentLayout {
   return {
     project: config.project,
     region: config.region,
@@ -103,11 +106,11 @@ const returnSettingsOf = (variables: Readonly<Record<string, string>>) => ({
  */
 export function deployedLayout(
   { functions, subscriptions }: Pick<Inventory, 'functions' | 'subscriptions'>,
-  desired: Layout,
-): Layout {
+  desired: DeploymentLayout,
+): DeploymentLayout {
   const findDifferingValue = (read: (each: CloudFunction) => string | undefined, value: string | null) =>
     functions.map(read).find((deployedValue) => deployedValue !== undefined && deployedValue !== value);
-  const entries = new Map<string, Layout['functions'][string]>();
+  const entries = new Map<string, DeploymentLayout['functions'][string]>();
   // A subscription outlives its function after `gcloud.sh --destroy`, and still holds messages.
   for (const [name, each] of Object.entries(desired.functions)) {
     const from = subscriptions.get(`${name}-push`)?.topic;

@@ -25,34 +25,35 @@ export type ResourceNames = Readonly<{
  * names identify them.
  */
 export function namesOf(config: Config, accounts: Accounts): ResourceNames {
-  const retired = [...accounts].flatMap(([id, { title }]) => {
+  const removedFunctions = [...accounts].flatMap(([id, { title }]) => {
     const name = id.replace(/-run$/, '');
     return title === `Runs the function ${name}` ? [name] : [];
   });
-  const functions = [...new Set([...Object.keys(config.functions), ...retired])];
+  const functions = [...new Set([...Object.keys(config.functions), ...removedFunctions])];
   const hasDesk = config.desk || accounts.get('desk-worker')?.title === 'Runs desk-worker';
   const hasRepublisher =
     deriveTopology(config).republisher !== undefined ||
     accounts.get('republisher-run')?.title === 'Runs the republisher';
-  const runners = hasRepublisher ? [...functions, 'republisher'] : functions;
+  const functionsAndRepublisher = hasRepublisher ? [...functions, 'republisher'] : functions;
   const withSuffixes = (owners: readonly string[], ...suffixes: readonly string[]) =>
     suffixes.flatMap((suffix) => owners.map((owner) => `${owner}-${suffix}`));
-  const declared = Object.values(topicsOf(config)).flat();
+  const declaredTopics = Object.values(topicsOf(config)).flat();
   return {
     functions: hasDesk ? [...functions, 'desk-worker'] : functions,
     accounts: [
       BUILD_ACCOUNT,
       ...withSuffixes(functions, 'push', 'sweep'),
       ...(hasDesk ? ['desk-worker-sweep', 'desk-push', 'desk-worker'] : []),
-      ...withSuffixes(runners, 'run'),
+      ...withSuffixes(functionsAndRepublisher, 'run'),
     ],
     subscriptions: [
       ...withSuffixes(functions, 'push', 'return'),
-      ...withSuffixes(runners, 'dead-letters-store', 'dead-letters'),
+      ...withSuffixes(functionsAndRepublisher, 'dead-letters-store', 'dead-letters'),
     ],
-    topics: [...withSuffixes(functions, 'return'), ...withSuffixes(runners, 'dead-letters')].filter(
-      (name) => !declared.includes(name),
-    ),
+    topics: [
+      ...withSuffixes(functions, 'return'),
+      ...withSuffixes(functionsAndRepublisher, 'dead-letters'),
+    ].filter((name) => !declaredTopics.includes(name)),
     hasDesk,
     hasRepublisher,
   };

@@ -11,7 +11,7 @@ export class GcloudProject {
   /** The environment for gcloud and the script, which requires the active project to be its target. */
   readonly env: NodeJS.ProcessEnv;
   readonly id: string;
-  #apis: Promise<string> | undefined;
+  #enabledApis: Promise<string> | undefined;
 
   constructor(id: string) {
     this.id = id;
@@ -71,7 +71,7 @@ export class GcloudProject {
   }
 
   async #isEnabled(api: string): Promise<boolean> {
-    this.#apis ??= this.run('services', 'list', '--enabled', '--format=value(config.name)');
-    return (await this.#apis).split(/\s+/).includes(`${api}.googleapis.com`);
+    this.#enabledApis ??= this.run('services', 'list', '--enabled', '--format=value(config.name)');
+    return (await this.#enabledApis).split(/\s+/).includes(`${api}.googleapis.com`);
   }
 }

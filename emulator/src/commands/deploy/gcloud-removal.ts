@@ -5,7 +5,7 @@
  */
 import { basename } from 'node:path';
 import { deriveTopology } from '../../config-loader/index.ts';
-import type { Removal, DeployTarget } from './deployer.ts';
+import type { RemovalProposal, DeployTarget } from './deployer.ts';
 import { RETAINED_DESCRIPTIONS } from './destroy.ts';
 import { gcloudArguments } from './gcloud-arguments.ts';
 import {
@@ -15,7 +15,7 @@ import {
   listAccounts,
   readInventory,
   regionOf,
-  rejectTerraform,
+  assertNotManagedByTerraform,
   variablesOf,
 } from './gcloud-inventory.ts';
 import { BUILD_ACCOUNT, type ResourceNames, namesOf, topicsOf } from './gcloud-names.ts';
@@ -27,13 +27,16 @@ import { print, runTool } from './run-tool.ts';
 type Config = DeployTarget['config'];
 
 /** The name of the dashboard and the default database, and the prefix of the alerts. */
-const PRODUCT = 'pubsub-guarantees';
-const TASKS_ROLE = 'republisher_tasks';
+const PRODUCT_NAME = 'pubsub-guarantees';
+const REPUBLISHER_TASKS_ROLE = 'republisher_tasks';
 
 /** A resource without data, and the gcloud command that deletes it. */
 type DeletableResource = Readonly<{ title: string; command: readonly string[] }>;
 
-export async function proposeRemoval({ config, writePackages }: DeployTarget): Promise<Removal | undefined> {
+export async function proposeRemoval({
+  config,
+  writePackages,
+}: DeployTarget): Promise<RemovalProposal | undefined> {
   await checkLocationUnchanged(config);
   const project = new GcloudProject(config.project);
   const [inventory, accounts] = await Promise.all([readInventory(project), listAccounts(project)]);
@@ -50,11 +53,11 @@ export async function proposeRemoval({ config, writePackages }: DeployTarget): P
 
   const { used, existing } = topicsOf(config);
   const topics = [...used.filter((name) => inventory.topics.has(name)), ...derivedTopics];
-  rejectTerraform(
+  assertNotManagedByTerraform(
     'subscription',
     subscriptions.map((name) => inventory.subscriptions.get(name)),
   );
-  rejectTerraform(
+  assertNotManagedByTerraform(
     'topic',
     topics.map((name) => inventory.topics.get(name)),
     'Mark it with `existing: true` to keep it.',
@@ -139,7 +142,7 @@ function findFunctions(config: Config, inventory: Inventory, names: ResourceName
     (each) => regionOf(each) === config.region && names.functions.includes(basename(each.name)),
   );
   const functions = [...inventory.functions, ...sameNameFunctions];
-  rejectTerraform('function', functions);
+  assertNotManagedByTerraform('function', functions);
   const foreignFunction = sameNameFunctions.find((each) => !('DESK_DESCRIPTION' in variablesOf(each)));
   if (foreignFunction !== undefined) {
     throw new Error(
@@ -168,13 +171,13 @@ async function findDeletableResources(
   names: ResourceNames,
 ): Promise<readonly DeletableResource[]> {
   const location = `--location=${config.region}`;
-  const findMonitoring = async (
+  const findMonitoringResources = async (
     resourceType: string,
-    group: readonly string[],
+    gcloudCommandPrefix: readonly string[],
     isToolkitTitle: (title: string) => boolean,
   ) => {
     const rows = await project
-      .rows('monitoring', 'name,displayName', ...group, 'list')
+      .rows('monitoring', 'name,displayName', ...gcloudCommandPrefix, 'list')
       .catch((error: unknown) => {
         // A deployment without alerts needs no monitoring role.
         if (config.alerts === false && /PERMISSION_DENIED|not have permission/.test(String(error))) return [];
@@ -182,14 +185,16 @@ async function findDeletableResources(
       });
     return rows.flatMap(([name = '', title = '']) =>
       isToolkitTitle(title)
-        ? [{ title: `${resourceType} "${title}"`, command: [...group, 'delete', name] }]
+        ? [{ title: `${resourceType} "${title}"`, command: [...gcloudCommandPrefix, 'delete', name] }]
         : [],
     );
   };
   const [jobs, alerts, dashboards, accounts] = await Promise.all([
     project.ids('cloudscheduler', 'scheduler', 'jobs', 'list', location),
-    findMonitoring('alert', ['alpha', 'monitoring', 'policies'], (title) => title.startsWith(`${PRODUCT}: `)),
-    findMonitoring('dashboard', ['monitoring', 'dashboards'], (title) => title === PRODUCT),
+    findMonitoringResources('alert', ['alpha', 'monitoring', 'policies'], (title) =>
+      title.startsWith(`${PRODUCT_NAME}: `),
+    ),
+    findMonitoringResources('dashboard', ['monitoring', 'dashboards'], (title) => title === PRODUCT_NAME),
     listAccounts(project),
   ]);
   return [
@@ -233,7 +238,7 @@ async function findQueues(project: GcloudProject, config: Config, { hasRepublish
 async function findDatabase(project: GcloudProject, { database: { name, existing } }: Config) {
   const existingIds = await project.ids('firestore', 'firestore', 'databases', 'list');
   if (!existingIds.includes(name)) return { deleted: undefined, kept: [] };
-  return name === PRODUCT && !existing
+  return name === PRODUCT_NAME && !existing
     ? { deleted: name, kept: [] }
     : { deleted: undefined, kept: [RETAINED_DESCRIPTIONS.database(name)] };
 }
@@ -243,18 +248,20 @@ async function findApp(project: GcloudProject, { republisher: { service } }: Con
     service === 'default' ? [] : project.appVersions(service, 'all'),
     project.ids('iam', 'iam', 'roles', 'list'),
   ]);
-  const isShared = versions.some(({ isOurs }) => !isOurs);
-  const part: DeletableResource = {
+  const hasForeignVersions = versions.some(({ isOurs }) => !isOurs);
+  const serviceResource: DeletableResource = {
     title: `App Engine service ${service}`,
     command: ['app', 'services', 'delete', service],
   };
   return {
-    parts: versions.length === 0 || isShared ? [] : [part],
+    parts: versions.length === 0 || hasForeignVersions ? [] : [serviceResource],
     kept: [
-      ...(isShared ? [`the App Engine service ${service}, because it has versions of another program`] : []),
-      ...(roles.includes(TASKS_ROLE)
+      ...(hasForeignVersions
+        ? [`the App Engine service ${service}, because it has versions of another program`]
+        : []),
+      ...(roles.includes(REPUBLISHER_TASKS_ROLE)
         ? [
-            RETAINED_DESCRIPTIONS.role(TASKS_ROLE),
+            RETAINED_DESCRIPTIONS.role(REPUBLISHER_TASKS_ROLE),
             RETAINED_DESCRIPTIONS.app,
             RETAINED_DESCRIPTIONS.defaultAccountGrants,
           ]

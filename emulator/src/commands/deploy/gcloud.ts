@@ -4,7 +4,7 @@ import { basename, join } from 'node:path';
 import { deriveTopology } from '../../config-loader/index.ts';
 import { warnAboutAccounts } from './account-quota.ts';
 import { hasGcloudCredentials } from './credentials.ts';
-import type { DeployResult, Deployer, Proposal, DeployTarget } from './deployer.ts';
+import type { DeployResult, Deployer, DeployProposal, DeployTarget } from './deployer.ts';
 import { checkGcloudSupport, gcloudArguments } from './gcloud-arguments.ts';
 import {
   type CloudFunction,
@@ -16,7 +16,7 @@ import {
   listAccounts,
   readInventory,
   regionOf,
-  rejectTerraform,
+  assertNotManagedByTerraform,
 } from './gcloud-inventory.ts';
 import { checkLocationUnchanged, recordLocation } from './gcloud-location-record.ts';
 import { GcloudProject } from './gcloud-project.ts';
@@ -28,7 +28,7 @@ import { print, runTool } from './run-tool.ts';
 /** `deploy` prints the warnings about the config file itself, so the script must not repeat them. */
 const CONFIG_CHECKED_ENV = { GUARANTEES_CONFIG_CHECKED: 'yes' };
 
-export const GCLOUD: Deployer = {
+export const GCLOUD_DEPLOYER: Deployer = {
   hasCredentials: hasGcloudCredentials,
   login: 'Run `gcloud auth login`, or set CLOUDSDK_AUTH_ACCESS_TOKEN.',
   check: checkGcloudSupport,
@@ -36,11 +36,11 @@ export const GCLOUD: Deployer = {
   proposeRemoval,
 };
 
-async function propose({ config, folder, offline, writePackages }: DeployTarget): Promise<Proposal> {
+async function propose({ config, folder, offline, writePackages }: DeployTarget): Promise<DeployProposal> {
   const topology = deriveTopology(config);
   const project = new GcloudProject(config.project);
   const { env } = project;
-  const inventory = offline ? EMPTY_INVENTORY : await inspect(project, config);
+  const inventory = offline ? EMPTY_INVENTORY : await readAndCheckInventory(project, config);
   const isNew = !hasSubscriptions(inventory, config);
   if (isNew && !offline) await checkRegion(config, locationsOf(project));
   // A first deployment that failed in another region may have left a function, which has never received a message.
@@ -50,10 +50,10 @@ async function propose({ config, folder, offline, writePackages }: DeployTarget)
   const deployed = deployedLayout({ ...inventory, functions }, desiredLayout);
 
   const packages = await writePackages();
-  const script = [packages.script, ...gcloudArguments(config, packages.folder)];
-  const details = join(folder, 'gcloud-commands.txt');
-  const commands = await runTool('bash', [...script, '--dry-run'], { env });
-  writeFileSync(details, commands);
+  const scriptArguments = [packages.script, ...gcloudArguments(config, packages.folder)];
+  const commandsFile = join(folder, 'gcloud-commands.txt');
+  const commands = await runTool('bash', [...scriptArguments, '--dry-run'], { env });
+  writeFileSync(commandsFile, commands);
   const notes = offline ? [] : await checkAccountQuota(project, commands);
 
   const removedFunctions = functions.filter(
@@ -82,7 +82,7 @@ async function propose({ config, folder, offline, writePackages }: DeployTarget)
     for (const each of abandonedFunctions) await deleteFunction(project, each, inventory);
     for (const { subscription } of movedFunctions)
       await project.run('pubsub', 'subscriptions', 'delete', subscription);
-    await runTool('bash', script, { env: { ...env, ...CONFIG_CHECKED_ENV }, visible: true }).catch(
+    await runTool('bash', scriptArguments, { env: { ...env, ...CONFIG_CHECKED_ENV }, visible: true }).catch(
       (cause: unknown) => {
         throw new Error('The deployment stopped. Fix the error above and deploy again to continue.', {
           cause,
@@ -92,17 +92,20 @@ async function propose({ config, folder, offline, writePackages }: DeployTarget)
     for (const each of removedFunctions) await deleteFunction(project, each, inventory);
     return {
       environment: { GOOGLE_CLOUD_PROJECT: config.project, PUBSUB_GUARANTEES: JSON.stringify(topology.app) },
-      description: await runTool('bash', [...script, '--describe'], { env }),
+      description: await runTool('bash', [...scriptArguments, '--describe'], { env }),
     };
   };
-  return { summary, losses: compareLayouts(deployed, desiredLayout), notes, details, apply };
+  return { summary, losses: compareLayouts(deployed, desiredLayout), notes, details: commandsFile, apply };
 }
 
 /** Returns the project's inventory. Throws if the file cannot be deployed there. */
-async function inspect(project: GcloudProject, config: DeployTarget['config']): Promise<Inventory> {
+async function readAndCheckInventory(
+  project: GcloudProject,
+  config: DeployTarget['config'],
+): Promise<Inventory> {
   await checkLocationUnchanged(config);
   const inventory = await readInventory(project);
-  rejectTerraform('function', inventory.functions);
+  assertNotManagedByTerraform('function', inventory.functions);
   for (const [name, { existing }] of Object.entries(config.topics)) {
     if (!existing || inventory.topics.has(name)) continue;
     throw new Error(

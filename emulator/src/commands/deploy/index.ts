@@ -16,13 +16,13 @@ import { sagaFiles, writeDeployment } from '../package/index.ts';
 import { createWorkFolder } from '../work-folder.ts';
 import { promptLine } from './prompt.ts';
 import { findDefaultCredentials } from './credentials.ts';
-import type { DeployResult, Proposal, DeployTarget } from './deployer.ts';
+import type { DeployResult, DeployProposal, DeployTarget } from './deployer.ts';
 import { destroy } from './destroy.ts';
-import { GCLOUD } from './gcloud.ts';
-import { type Loss, requireNoLoss } from './losses.ts';
+import { GCLOUD_DEPLOYER } from './gcloud.ts';
+import { type MessageLossRisk, requireNoLoss } from './losses.ts';
 import { findLosses, type Plan } from './plan.ts';
 import { checkRegion } from './regions.ts';
-import { TERRAFORM } from './terraform.ts';
+import { TERRAFORM_DEPLOYER } from './terraform.ts';
 import { print, shortPath } from './run-tool.ts';
 
 export type DeployOptions = Readonly<{
@@ -43,26 +43,27 @@ export type DeployOptions = Readonly<{
 const MAX_PLAN_BYTES = 256 * 1_048_576;
 
 export async function runDeploy(options: DeployOptions): Promise<number> {
-  const retire = (options.retire ?? []).flatMap((names) => names.split(','));
+  const retiredNames = (options.retire ?? []).flatMap((names) => names.split(','));
   const isDestroy = options.destroy === true;
-  if (isDestroy && (retire.length > 0 || options.checkPlan !== undefined)) {
+  if (isDestroy && (retiredNames.length > 0 || options.checkPlan !== undefined)) {
     throw new Error('--destroy removes everything, so it cannot be combined with --retire or --check-plan.');
   }
-  if (options.checkPlan !== undefined) return checkPlan(options.checkPlan, retire);
+  if (options.checkPlan !== undefined) return checkPlan(options.checkPlan, retiredNames);
 
-  const deployer = options.with === 'gcloud' ? GCLOUD : TERRAFORM;
+  const deployer = options.with === 'gcloud' ? GCLOUD_DEPLOYER : TERRAFORM_DEPLOYER;
   const config = loadConfig(options.config);
   deployer.check?.(config);
   if (!isDestroy) await checkConfig(config);
   const missing = (['project', 'region'] as const).filter((key) => config[key] === undefined);
-  const blockers = [
+  const missingPrerequisites = [
     ...missing.map(
       (key) =>
         `${shortPath(config.path)} does not set \`${key}\`. Add a line such as "${key}: ${EXAMPLE_VALUES[key]}".`,
     ),
     ...(deployer.hasCredentials() ? [] : [`No Google credentials were found. ${deployer.login}`]),
   ];
-  if (blockers.length > 0 && (isDestroy || !options.dryRun)) throw new Error(blockers.join('\n'));
+  if (missingPrerequisites.length > 0 && (isDestroy || !options.dryRun))
+    throw new Error(missingPrerequisites.join('\n'));
   if (isDestroy) return destroy(deployer, createTarget(config, false), options.dryRun);
   if (!options.dryRun && !options.yes && !process.stdin.isTTY) {
     throw new Error(
@@ -70,26 +71,26 @@ export async function runDeploy(options: DeployOptions): Promise<number> {
     );
   }
 
-  const target = createTarget(config, blockers.length > 0);
+  const target = createTarget(config, missingPrerequisites.length > 0);
   const proposal = await deployer.propose(target);
-  const retired = target.offline ? [] : requireNoLoss(proposal.losses, retire);
-  printPlan(target, proposal, retired);
+  const acceptedLosses = target.offline ? [] : requireNoLoss(proposal.losses, retiredNames);
+  printPlan(target, proposal, acceptedLosses);
   for (const warning of configWarnings(config)) print(`\n${warning}`);
   if (options.dryRun) {
     print('\nDry run: nothing was changed.');
-    if (target.offline) await printNextSteps(target.config, blockers);
+    if (target.offline) await printNextSteps(target.config, missingPrerequisites);
     return 0;
   }
   if (!options.yes && proposal.summary.length > 0 && !(await confirm(target.config.project))) {
     print('Cancelled. Nothing was changed.');
     return 1;
   }
-  return report(await proposal.apply(), target, options);
+  return verifyAndReportDeployment(await proposal.apply(), target, options);
 }
 
 const EXAMPLE_VALUES = { project: 'my-shop', region: 'europe-west1' } as const;
 
-function checkPlan(file: string, retire: readonly string[]): number {
+function checkPlan(file: string, retiredNames: readonly string[]): number {
   const text = readText(file, { maxBytes: MAX_PLAN_BYTES });
   let plan: Plan | null = null;
   try {
@@ -101,10 +102,10 @@ function checkPlan(file: string, retire: readonly string[]): number {
   if (plan?.planned_values === undefined) {
     throw new Error(`${file} is not a Terraform plan in JSON. Write it with: terraform show -json PLAN_FILE`);
   }
-  printRetired(requireNoLoss(findLosses(plan), retire));
+  printRetired(requireNoLoss(findLosses(plan), retiredNames));
   if (plan.errored === true)
     throw new Error('terraform plan failed, so this plan is incomplete. Fix its error first.');
-  print(`The plan loses no ${retire.length > 0 ? 'other ' : ''}messages.`);
+  print(`The plan loses no ${retiredNames.length > 0 ? 'other ' : ''}messages.`);
   return 0;
 }
 
@@ -128,8 +129,8 @@ function createTarget(config: Config, offline: boolean): DeployTarget {
 
 function printPlan(
   { config, offline }: DeployTarget,
-  { summary, details, notes = [] }: Proposal,
-  retired: readonly Loss[],
+  { summary, details, notes = [] }: DeployProposal,
+  acceptedLosses: readonly MessageLossRisk[],
 ): void {
   const location = `${config.project} in ${config.region}`;
   print(
@@ -139,18 +140,21 @@ function printPlan(
   );
   print(summary.length === 0 ? '  No changes.' : summary.join('\n'));
   print(`Full plan: ${shortPath(details)}`);
-  printRetired(retired);
+  printRetired(acceptedLosses);
   for (const note of notes) print(`\n${note}`);
 }
 
-function printRetired(losses: readonly Loss[]): void {
+function printRetired(losses: readonly MessageLossRisk[]): void {
   if (losses.length === 0) return;
   print(['\nAccepted with --retire:', ...losses.map(({ problem }) => `  ${problem}`)].join('\n'));
 }
 
-async function printNextSteps(config: DeployTarget['config'], blockers: readonly string[]): Promise<void> {
+async function printNextSteps(
+  config: DeployTarget['config'],
+  missingPrerequisites: readonly string[],
+): Promise<void> {
   const { createApp, image } = config.republisher;
-  const steps = [...blockers];
+  const steps = [...missingPrerequisites];
   // The built-in region lists may be outdated, so an offline plan only warns about an unsupported region.
   await checkRegion(config).catch((error: unknown) => steps.push((error as Error).message));
   if (deriveTopology(config).republisher !== undefined && !createApp && image === undefined) {
@@ -164,7 +168,7 @@ async function printNextSteps(config: DeployTarget['config'], blockers: readonly
 const confirm = async (project: string): Promise<boolean> =>
   /^y(es)?$/i.test(await promptLine(`\nApply this plan to ${project}? [y/N] `));
 
-async function report(
+async function verifyAndReportDeployment(
   deployed: DeployResult,
   { folder }: DeployTarget,
   { doctor }: DeployOptions,

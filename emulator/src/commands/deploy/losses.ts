@@ -11,7 +11,7 @@ type FunctionLayout = Readonly<{
 }>;
 
 /** The settings that waiting messages and stored records depend on. The `stack` module stores them in its state. */
-export type Layout = Readonly<{
+export type DeploymentLayout = Readonly<{
   project: string;
   region: string;
   database: string;
@@ -22,7 +22,7 @@ export type Layout = Readonly<{
   subscribers: Config['subscribers'];
 }>;
 
-export type Loss = Readonly<{
+export type MessageLossRisk = Readonly<{
   /** The name that `--retire` takes to accept this loss. Absent if the loss cannot be accepted. */
   name?: string;
   /**
@@ -34,10 +34,13 @@ export type Loss = Readonly<{
   remedy: string;
 }>;
 
-const DRAIN_REMEDY = 'Restore it, deploy any replacement beside it under a new name, and let it drain.';
+const DRAIN_ADVICE = 'Restore it, deploy any replacement beside it under a new name, and let it drain.';
 
 /** `after` is undefined if the whole deployment is removed. */
-export function compareLayouts(before: Layout, after: Layout | undefined): readonly Loss[] {
+export function compareLayouts(
+  before: DeploymentLayout,
+  after: DeploymentLayout | undefined,
+): readonly MessageLossRisk[] {
   return [
     ...(after === undefined ? [] : compareSettings(before, after)),
     ...Object.entries(before.functions).flatMap(([name, previous]) =>
@@ -52,8 +55,12 @@ export function compareLayouts(before: Layout, after: Layout | undefined): reado
 const lookUp = <T>(record: Readonly<Record<string, T>> | undefined, name: string): T | undefined =>
   record !== undefined && Object.hasOwn(record, name) ? record[name] : undefined;
 
-const lossesOf = (consumerType: string, name: string, changes: readonly string[]): readonly Loss[] =>
-  changes.map((change) => ({ name, problem: `${consumerType} "${name}" ${change}`, remedy: DRAIN_REMEDY }));
+const lossesOf = (
+  consumerType: string,
+  name: string,
+  changes: readonly string[],
+): readonly MessageLossRisk[] =>
+  changes.map((change) => ({ name, problem: `${consumerType} "${name}" ${change}`, remedy: DRAIN_ADVICE }));
 
 const REMOVED_MESSAGE =
   'is removed or renamed. Its backlog and delayed messages would never be processed, and a new name starts without its deduplication and ordering records.';
@@ -86,8 +93,8 @@ function functionChanges(before: FunctionLayout, after: FunctionLayout | undefin
 }
 
 function subscriberChanges(
-  before: Layout['subscribers'][string],
-  after: Layout['subscribers'][string] | undefined,
+  before: DeploymentLayout['subscribers'][string],
+  after: DeploymentLayout['subscribers'][string] | undefined,
 ): readonly string[] {
   if (after === undefined) return [REMOVED_MESSAGE];
   const changes = before.topic === after.topic ? [] : [sourceChange(before.topic, after.topic)];
@@ -103,8 +110,8 @@ function subscriberChanges(
   return changes;
 }
 
-function compareSettings(before: Layout, after: Layout): readonly Loss[] {
-  const losses: Loss[] = (['project', 'region', 'database', 'prefix'] as const)
+function compareSettings(before: DeploymentLayout, after: DeploymentLayout): readonly MessageLossRisk[] {
+  const losses: MessageLossRisk[] = (['project', 'region', 'database', 'prefix'] as const)
     .filter((key) => before[key] !== after[key])
     .map((key) => ({
       problem: `The ${key} changes from "${before[key]}" to "${after[key]}". Waiting messages and deduplication records would stay behind.`,
@@ -120,13 +127,16 @@ function compareSettings(before: Layout, after: Layout): readonly Loss[] {
   return losses;
 }
 
-/** Returns the losses that `retire` accepts. Throws with an explanation if any other loss remains. */
-export function requireNoLoss(losses: readonly Loss[], retire: readonly string[]): readonly Loss[] {
+/** Returns the losses that `retiredNames` accepts. Throws with an explanation if any other loss remains. */
+export function requireNoLoss(
+  losses: readonly MessageLossRisk[],
+  retiredNames: readonly string[],
+): readonly MessageLossRisk[] {
   const remaining = losses.filter(
-    ({ name, follows }) => !retire.some((each) => each === name || each === follows),
+    ({ name, follows }) => !retiredNames.some((each) => each === name || each === follows),
   );
-  if (remaining.length > 0) throw new Error(explain(remaining, losses));
-  const unused = retire.find((name) => !losses.some((loss) => loss.name === name));
+  if (remaining.length > 0) throw new Error(explainLosses(remaining, losses));
+  const unused = retiredNames.find((name) => !losses.some((loss) => loss.name === name));
   if (unused !== undefined) {
     throw new Error(
       `--retire ${unused} matches nothing that this deployment removes. Change the config file first, or omit the option.`,
@@ -135,7 +145,7 @@ export function requireNoLoss(losses: readonly Loss[], retire: readonly string[]
   return losses;
 }
 
-function explain(remaining: readonly Loss[], allLosses: readonly Loss[]): string {
+function explainLosses(remaining: readonly MessageLossRisk[], allLosses: readonly MessageLossRisk[]): string {
   const lines = ['This change could lose messages, so nothing was deployed.'];
   for (const group of Map.groupBy(remaining, (loss) => loss.name ?? loss.problem).values()) {
     lines.push('', ...group.map(({ problem }) => `  ${problem}`), `  Instead: ${group[0]?.remedy}`);

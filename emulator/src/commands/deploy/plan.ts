@@ -1,5 +1,5 @@
 /** Finds the changes that could lose messages in the output of `terraform show -json`, and summarizes the plan. */
-import { compareLayouts, type Layout, type Loss } from './losses.ts';
+import { compareLayouts, type DeploymentLayout, type MessageLossRisk } from './losses.ts';
 
 type Attributes = Readonly<Record<string, unknown>> | null;
 
@@ -74,7 +74,7 @@ function ownerOf({ address }: ResourceChange): string | undefined {
   )?.[1];
 }
 
-function lossOfRemoval(resource: ResourceChange): Loss {
+function lossOfRemoval(resource: ResourceChange): MessageLossRisk {
   const problem = describeRemoval(resource);
   const stateRmHint = 'To keep it outside Terraform, run `terraform state rm` on that address.';
   if (resource.type === 'google_firestore_database') return { problem, remedy: `Keep it. ${stateRmHint}` };
@@ -94,7 +94,7 @@ function lossOfRemoval(resource: ResourceChange): Loss {
 const DATA_RESOURCE_TYPES =
   /^google_(pubsub_subscription|cloud_tasks_queue|firestore_|redis_instance|sql_database_instance)/;
 
-export function findLosses(plan: Plan): readonly Loss[] {
+export function findLosses(plan: Plan): readonly MessageLossRisk[] {
   const hasData = plan.resource_changes?.some(
     ({ type, change }) =>
       change.before !== null && change.importing === undefined && DATA_RESOURCE_TYPES.test(type),
@@ -107,7 +107,7 @@ export function findLosses(plan: Plan): readonly Loss[] {
   }
   const layoutLosses = (plan.resource_changes ?? []).flatMap(({ address, change: { before, after } }) =>
     address.endsWith('.terraform_data.topology') && before !== null
-      ? compareLayouts(before['input'] as Layout, after?.['input'] as Layout | undefined)
+      ? compareLayouts(before['input'] as DeploymentLayout, after?.['input'] as DeploymentLayout | undefined)
       : [],
   );
   // A new project, region or database replaces nearly everything. One line explains that better than a list.
@@ -163,8 +163,9 @@ export const pendingChanges = (plan: Plan): readonly ResourceChange[] =>
 /** Returns a label such as "topic orders", or the group name of a resource that is only counted. */
 export function describeResource(resource: ResourceChange): Readonly<{ text: string; isNamed: boolean }> {
   // Terraform cannot delete an app, and only drops it from the state.
-  const isForgotten = resource.type === 'google_app_engine_application' && verbOf(resource) === 'delete';
-  const label = isForgotten ? undefined : RESOURCE_LABELS[resource.type];
+  const isOnlyRemovedFromState =
+    resource.type === 'google_app_engine_application' && verbOf(resource) === 'delete';
+  const label = isOnlyRemovedFromState ? undefined : RESOURCE_LABELS[resource.type];
   if (label === undefined) {
     return { text: COUNTED_GROUPS.find(([type]) => type.test(resource.type))?.[1] ?? '', isNamed: false };
   }

@@ -6,7 +6,7 @@ import { readFileSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { assetPath } from '../../assets.ts';
 import { canDeleteService, deleteService } from './app-engine.ts';
-import type { Removal, DeployTarget } from './deployer.ts';
+import type { RemovalProposal, DeployTarget } from './deployer.ts';
 import { RETAINED_DESCRIPTIONS } from './destroy.ts';
 import { GoogleProject } from './google-project.ts';
 import { describeResource, nameOf, pendingChanges, type Plan, withCounts } from './plan.ts';
@@ -29,7 +29,7 @@ const STATE_ONLY_REMOVAL_TYPES =
 const isDefaultAccountGrant = ({ attributes: { member, condition } }: StateResource): boolean =>
   String(member).endsWith('@appspot.gserviceaccount.com') && ((condition ?? []) as unknown[]).length === 0;
 
-export async function proposeRemoval({ config, folder }: DeployTarget): Promise<Removal | undefined> {
+export async function proposeRemoval({ config, folder }: DeployTarget): Promise<RemovalProposal | undefined> {
   const root = new TerraformRoot(join(folder, 'terraform-destroy'), locateState(config.path));
   // A plain `terraform apply` in this folder would remove everything without asking for the project ID.
   process.once('exit', () => rmSync(join(root.folder, 'backend.tf'), { force: true }));
@@ -62,7 +62,7 @@ export async function proposeRemoval({ config, folder }: DeployTarget): Promise<
   );
   const plan = await root.plan();
   const google = new GoogleProject(config.project);
-  const { services, ...listing } = await describeRemoval(google, config, resources, plan);
+  const { services, ...removalSummary } = await describeRemoval(google, config, resources, plan);
 
   const purgeQueues = async (): Promise<void> => {
     for (const id of valuesOf(resources, 'google_cloud_tasks_queue', 'id')) {
@@ -74,12 +74,12 @@ export async function proposeRemoval({ config, folder }: DeployTarget): Promise<
     print('Deleting the messages and records, and then the other resources…');
     await purgeQueues();
     for (const service of services) await deleteService(google, service);
-    if (listing.database !== undefined) await deleteDatabase(google, listing.database);
+    if (removalSummary.database !== undefined) await deleteDatabase(google, removalSummary.database);
     await root.apply(plan);
     // The functions could add tasks until they were deleted.
     await purgeQueues();
   };
-  return { ...listing, apply };
+  return { ...removalSummary, apply };
 }
 
 async function deleteDatabase(google: GoogleProject, name: string): Promise<void> {
@@ -96,7 +96,7 @@ async function describeRemoval(
   config: DeployTarget['config'],
   resources: readonly StateResource[],
   plan: Plan,
-): Promise<Omit<Removal, 'apply'> & Readonly<{ services: readonly string[] }>> {
+): Promise<Omit<RemovalProposal, 'apply'> & Readonly<{ services: readonly string[] }>> {
   const deleted = pendingChanges(plan);
   const namesOf = (type: string) => deleted.filter((each) => each.type === type).map(nameOf);
   const subscriptions = namesOf('google_pubsub_subscription');

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { estimateMinutes, Progress } from './terraform-progress.ts';
+import { estimateMinutes, ApplyProgressReporter } from './terraform-progress.ts';
 
 const creation = (type: string, name: string) => ({
   address: `${type}.${name}`,
@@ -19,7 +19,9 @@ test('Progress prints a line for a created topic, and lists the unfinished chang
   const topic = creation('google_pubsub_topic', 'orders');
   const fields = [creation('google_firestore_field', 'a'), creation('google_firestore_field', 'b')];
   const lines: string[] = [];
-  const progress = new Progress({ resource_changes: [topic, ...fields] }, (line) => lines.push(line));
+  const progress = new ApplyProgressReporter({ resource_changes: [topic, ...fields] }, (line) =>
+    lines.push(line),
+  );
   progress.read('a line from a wrapper script');
   for (const { address } of [topic, ...fields]) progress.read(event('apply_start', address, 0));
   progress.read(event('apply_complete', topic.address, 1));

@@ -32,20 +32,22 @@ const PAST_TENSE: Readonly<Record<string, string>> = {
 /** A rough lower bound from Google's documented times, or undefined for a plan that takes seconds. */
 export function estimateMinutes(plan: Plan): number | undefined {
   const changes = pendingChanges(plan).filter(({ change }) => change.actions.join() !== 'delete');
-  const changesType = (type: RegExp) => changes.some((each) => type.test(each.type));
+  const changesResourceType = (type: RegExp) => changes.some((each) => type.test(each.type));
   const accountMinutes = Math.floor(
     plannedCreations(plan, 'google_service_account').length / ACCOUNTS_PER_MINUTE,
   );
-  const apiMinutes = changesType(/^google_project_service$/) ? 5 : 0;
-  const buildMinutes = changesType(/^google_(cloudfunctions2_function|app_engine_standard_app_version)$/)
+  const apiMinutes = changesResourceType(/^google_project_service$/) ? 5 : 0;
+  const buildMinutes = changesResourceType(
+    /^google_(cloudfunctions2_function|app_engine_standard_app_version)$/,
+  )
     ? 5
     : 0;
   // A TTL policy takes ten minutes or more, and the other resources are created meanwhile.
-  const ttlPolicyMinutes = changesType(/^google_firestore_field$/) ? 10 : 0;
+  const ttlPolicyMinutes = changesResourceType(/^google_firestore_field$/) ? 10 : 0;
   return apiMinutes + Math.max(ttlPolicyMinutes, accountMinutes + buildMinutes) || undefined;
 }
 
-export class Progress {
+export class ApplyProgressReporter {
   /** The errors that Terraform reported. */
   readonly errors: string[] = [];
   readonly #changes: ReadonlyMap<string, ResourceChange>;

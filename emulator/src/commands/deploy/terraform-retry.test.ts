@@ -24,7 +24,7 @@ async function run(changes: readonly NonNullable<Plan['resource_changes']>[], er
       assert.equal(plan, plans[applies++]);
       if (applies < plans.length) throw new ApplyError('failed', errors);
     },
-    planRest: async () => plans[applies]!,
+    planRemainingChanges: async () => plans[applies]!,
   });
   return applies;
 }

@@ -1,10 +1,10 @@
 import { pendingChanges, type Plan, riskyRemovals } from './plan.ts';
 import { ApplyError } from './terraform-root.ts';
 
-type Steps = Readonly<{
+type TerraformOperations = Readonly<{
   apply(plan: Plan): Promise<void>;
   /** Plans the changes that remain after a failed apply. */
-  planRest(): Promise<Plan>;
+  planRemainingChanges(): Promise<Plan>;
 }>;
 
 /** Terraform reports the HTTP status only as text. */
@@ -17,14 +17,14 @@ const isRateLimit = (error: unknown): boolean =>
  * The provider retries a request that exceeds a per-minute quota, but not for long enough to create dozens of service
  * accounts. This repeats the apply as long as it makes progress and removes nothing that the user has not seen.
  */
-export async function applyWithinQuotas(confirmedPlan: Plan, steps: Steps): Promise<void> {
+export async function applyWithinQuotas(confirmedPlan: Plan, terraform: TerraformOperations): Promise<void> {
   const confirmedRemovals = new Set(riskyRemovals(confirmedPlan).map(({ address }) => address));
   for (let plan = confirmedPlan; ; ) {
     try {
-      return await steps.apply(plan);
+      return await terraform.apply(plan);
     } catch (error) {
       if (!isRateLimit(error)) throw error;
-      const remainingPlan = await steps.planRest();
+      const remainingPlan = await terraform.planRemainingChanges();
       const hasProgressed = pendingChanges(remainingPlan).length < pendingChanges(plan).length;
       if (
         !hasProgressed ||

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:f
 import { join } from 'node:path';
 import { shellWord } from '../../input/index.js';
 import type { Plan } from './plan.ts';
-import { Progress } from './terraform-progress.ts';
+import { ApplyProgressReporter } from './terraform-progress.ts';
 import {
   checkBackend,
   localBackend,
@@ -94,7 +94,7 @@ export class TerraformRoot {
 
   /** Applies the last plan, which the caller passes in for the progress lines. */
   async apply(plan: Plan): Promise<void> {
-    const progress = new Progress(plan, print);
+    const progress = new ApplyProgressReporter(plan, print);
     try {
       await runTool('terraform', ['apply', '-json', `-parallelism=${PARALLELISM}`, this.#planFile], {
         cwd: this.folder,

@@ -7,8 +7,8 @@ import { join, relative } from 'node:path';
 import { deriveTopology } from '../../config-loader/index.ts';
 import { checkAppEngine, deleteOldVersions } from './app-engine.ts';
 import { findTerraformCredentials, TERRAFORM_LOGIN_HINT } from './credentials.ts';
-import type { DeployResult, Deployer, Proposal, DeployTarget } from './deployer.ts';
-import { checkAccountQuota, findLeftovers, type Import } from './existing-resources.ts';
+import type { DeployResult, Deployer, DeployProposal, DeployTarget } from './deployer.ts';
+import { checkAccountQuota, findLeftovers, type TerraformImport } from './existing-resources.ts';
 import { GoogleProject } from './google-project.ts';
 import { findLosses, type Plan, summarize } from './plan.ts';
 import { checkRegion, type RegionalApi } from './regions.ts';
@@ -19,7 +19,7 @@ import { TerraformRoot } from './terraform-root.ts';
 import { describeState, locateState, type StateResource, valuesOf } from './terraform-state.ts';
 import { print } from './run-tool.ts';
 
-export const TERRAFORM: Deployer = {
+export const TERRAFORM_DEPLOYER: Deployer = {
   hasCredentials: () => findTerraformCredentials() !== undefined,
   login: TERRAFORM_LOGIN_HINT,
   propose,
@@ -32,10 +32,10 @@ type RootModule = Readonly<{
   config: DeployTarget['config'];
   projectNumber: string;
   keepQueues?: readonly string[];
-  imports?: readonly Import[];
+  imports?: readonly TerraformImport[];
 }>;
 
-async function propose(target: DeployTarget): Promise<Proposal> {
+async function propose(target: DeployTarget): Promise<DeployProposal> {
   const { config, offline } = target;
   const root = new TerraformRoot(join(target.folder, 'terraform'), locateState(config.path));
   await root.run(['version']);
@@ -75,7 +75,7 @@ async function propose(target: DeployTarget): Promise<Proposal> {
   const apply = async (): Promise<DeployResult> => {
     await applyWithinQuotas(plan, {
       apply: async (each) => root.apply(each),
-      planRest: async () => {
+      planRemainingChanges: async () => {
         print('Google limits the rate of these changes. Planning the rest…');
         return runPlan();
       },
@@ -93,8 +93,10 @@ async function propose(target: DeployTarget): Promise<Proposal> {
 }
 
 async function readProjectNumber(google: GoogleProject, config: DeployTarget['config']): Promise<string> {
-  const number = (await google.get('cloudresourcemanager', `projects/${google.id}`))?.['projectNumber'];
-  if (typeof number === 'string') return number;
+  const rawProjectNumber = (await google.get('cloudresourcemanager', `projects/${google.id}`))?.[
+    'projectNumber'
+  ];
+  if (typeof rawProjectNumber === 'string') return rawProjectNumber;
   throw new Error(
     `${config.locate(['project'])}: cannot find the project "${google.id}". Check its ID, and run: gcloud services enable cloudresourcemanager.googleapis.com`,
   );

@@ -1,18 +1,18 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { unzipSync } from 'fflate';
-import { archive } from './archive.ts';
+import { createZip } from './archive.ts';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 test("archive output depends on the files' contents but not on their order", () => {
-  const one = archive(
+  const one = createZip(
     new Map([
       ['a/b.js', bytes('b')],
       ['a.js', bytes('a')],
     ]),
   );
-  const other = archive(
+  const other = createZip(
     new Map([
       ['a.js', bytes('a')],
       ['a/b.js', bytes('b')],
@@ -21,7 +21,7 @@ test("archive output depends on the files' contents but not on their order", () 
   assert.deepEqual(one, other);
   assert.notDeepEqual(
     one,
-    archive(
+    createZip(
       new Map([
         ['a.js', bytes('A')],
         ['a/b.js', bytes('b')],
@@ -36,7 +36,7 @@ test('archive gives every entry a fixed time and a world-readable mode in any ti
   const before = process.env['TZ'];
   const made = ['UTC', 'Pacific/Auckland', 'America/Caracas'].map((zone) => {
     process.env['TZ'] = zone;
-    return Buffer.from(archive(new Map([['a.js', bytes('a')]])));
+    return Buffer.from(createZip(new Map([['a.js', bytes('a')]])));
   });
   if (before === undefined) delete process.env['TZ'];
   else process.env['TZ'] = before;

@@ -10,7 +10,7 @@ const zipEpoch = (): Date => new Date(1980, 0, 1, 0, 0, 0);
 const UNIX_OS_ID = 3;
 const FILE_MODE = 0o100644;
 
-export function archive(files: ReadonlyMap<string, Uint8Array>): Uint8Array {
+export function createZip(files: ReadonlyMap<string, Uint8Array>): Uint8Array {
   const entries: Zippable = {};
   for (const [name, content] of [...files].toSorted(([a], [b]) => (a < b ? -1 : 1))) {
     entries[name] = [

@@ -1,6 +1,6 @@
 /** A deployable's artifacts: a folder, a zip and a bill of materials. The same files give the same bytes. */
 import { join, relative } from 'node:path';
-import { archive } from './archive.ts';
+import { createZip } from './archive.ts';
 import { encodeJson, type Files, inFolder, sha256Of } from './files.ts';
 import { sbom, type SbomLock } from './sbom.ts';
 
@@ -20,7 +20,7 @@ export function buildArtifacts(
   name: string,
   out: string,
 ): Readonly<{ files: Files; packaged: PackagedDeployable }> {
-  const zip = archive(contents);
+  const zip = createZip(contents);
   const sha256 = sha256Of(zip);
   const lock = JSON.parse(new TextDecoder().decode(contents.get('package-lock.json'))) as SbomLock;
   const folder = join(out, name);

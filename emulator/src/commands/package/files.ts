@@ -7,11 +7,13 @@ import { join } from 'node:path';
 export type Files = ReadonlyMap<string, Uint8Array>;
 
 /** Module tests, and whatever Terraform leaves in a folder where it has run. */
-const NOT_SHIPPED = /^\.|^tests$|\.tfstate/;
+const EXCLUDED_FILE_PATTERN = /^\.|^tests$|\.tfstate/;
 
 /** Reads a folder of Terraform modules or scripts. */
 export function readFolder(folder: string): Files {
-  const entries = readdirSync(folder, { withFileTypes: true }).filter(({ name }) => !NOT_SHIPPED.test(name));
+  const entries = readdirSync(folder, { withFileTypes: true }).filter(
+    ({ name }) => !EXCLUDED_FILE_PATTERN.test(name),
+  );
   return new Map(
     entries.flatMap((entry): [string, Uint8Array][] => {
       const path = join(folder, entry.name);

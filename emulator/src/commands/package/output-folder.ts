@@ -16,12 +16,12 @@ import {
 import { dirname, join, sep } from 'node:path';
 import { encodeJson, type Files, sha256Of } from './files.ts';
 
-const RECORD_FILE = '.pubsub-guarantees-files.json';
+const HASH_MANIFEST_FILE = '.pubsub-guarantees-files.json';
 const MAX_LISTED_CONFLICTS = 10;
 
 /** `out` is absolute. Throws before it changes anything if a user's file would be overwritten. */
 export function updateFolder(out: string, files: Files): void {
-  const recordedHashes = readRecord(out);
+  const recordedHashes = readHashManifest(out);
   const hashes = new Map([...files].map(([path, content]) => [path, sha256Of(content)]));
   const conflicts = [...hashes].flatMap(([path, hash]) => {
     const currentHash = hashOrKind(join(out, path));
@@ -36,7 +36,10 @@ export function updateFolder(out: string, files: Files): void {
     const file = join(out, path);
     if (!files.has(path) && file.startsWith(join(out, sep)) && hashOrKind(file) === hash) remove(file);
   }
-  writeFiles(out, new Map([[RECORD_FILE, encodeJson(Object.fromEntries([...hashes].toSorted(byPath)))]]));
+  writeFiles(
+    out,
+    new Map([[HASH_MANIFEST_FILE, encodeJson(Object.fromEntries([...hashes].toSorted(byPath)))]]),
+  );
 }
 
 /** Overwrites each file atomically. The modes ignore the umask, because Google's builders read as another account. */
@@ -78,9 +81,9 @@ function hashOrKind(file: string): string {
 }
 
 /** A missing or corrupt hash record is treated as empty, so that no existing file is changed or deleted. */
-function readRecord(out: string): ReadonlyMap<string, unknown> {
+function readHashManifest(out: string): ReadonlyMap<string, unknown> {
   try {
-    return new Map(Object.entries(JSON.parse(readFileSync(join(out, RECORD_FILE), 'utf8')) as object));
+    return new Map(Object.entries(JSON.parse(readFileSync(join(out, HASH_MANIFEST_FILE), 'utf8')) as object));
   } catch {
     return new Map();
   }

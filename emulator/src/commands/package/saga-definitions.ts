@@ -40,7 +40,7 @@ export async function packDefinitions(file: string, { forZip } = { forZip: false
     legalComments: 'none',
     charset: 'utf8',
     logLevel: 'silent',
-    plugins: [librarySources(forZip)],
+    plugins: [librarySourcesPlugin(forZip)],
   });
   const [output] = outputFiles;
   const exported = Object.values(metafile.outputs).flatMap(({ exports }) => exports);
@@ -52,7 +52,7 @@ export async function packDefinitions(file: string, { forZip } = { forZip: false
 }
 
 /** Resolves the library to its sources, which a clone and an installed package both have. */
-function librarySources(forZip: boolean): Plugin {
+function librarySourcesPlugin(forZip: boolean): Plugin {
   const folder = libraryFolder();
   return {
     name: 'library-sources',

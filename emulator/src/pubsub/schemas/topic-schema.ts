@@ -4,7 +4,7 @@
  */
 import { status } from '@grpc/grpc-js';
 import { DetailedError } from '../../edge/error-details.ts';
-import { fitForHeader, invalidArgument, notFound } from '../../edge/status.ts';
+import { toSafeStatusMessage, invalidArgument, notFound } from '../../edge/status.ts';
 import { assertName } from '../names.ts';
 import type { PubsubMessage, SchemaSettings } from '../wire.ts';
 import type { Encoding, SchemaType } from './language.ts';
@@ -133,7 +133,10 @@ function validationError(encoding: Encoding, type: SchemaType, revisionInfo: str
       type: 'ErrorInfo',
       reason: `INVALID_${encoding}_${type === 'AVRO' ? 'AVRO' : 'PROTO'}_MESSAGE`,
       domain: DOMAIN,
-      metadata: { message: 'Message failed schema validation', revisionInfo: fitForHeader(revisionInfo) },
+      metadata: {
+        message: 'Message failed schema validation',
+        revisionInfo: toSafeStatusMessage(revisionInfo),
+      },
     },
   );
 }

@@ -2,7 +2,14 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import type { ClaimedJob, Enqueued, NewJob } from '../../jobs/job.ts';
-import type { ClaimQuery, Ending, Exchange, HeldJob, JobStore, Settled } from '../../jobs/job-store.ts';
+import type {
+  ClaimQuery,
+  Ending,
+  Exchange,
+  HeldJob,
+  JobStore,
+  SettlementResult,
+} from '../../jobs/job-store.ts';
 
 export type JobsUnderTest<Tx> = Readonly<{
   store: JobStore<Tx>;
@@ -50,7 +57,7 @@ export function jobKit<Tx>(opened: () => JobsUnderTest<Tx>) {
     store: Pick<JobStore<unknown>, 'exchange'> = opened().store,
   ): Promise<readonly ClaimedJob[]> =>
     (await store.exchange('w', (calls += 1), { ...NOTHING, claim: query(role, change) })).claimed;
-  const settle = async ({ id, token }: HeldJob, ending: Ending): Promise<Settled> => {
+  const settle = async ({ id, token }: HeldJob, ending: Ending): Promise<SettlementResult> => {
     const what = { renew: [], settle: [{ held: { id, token }, ending }] };
     return first((await opened().store.exchange('w', (calls += 1), what)).settled);
   };

@@ -4,11 +4,11 @@ import { randomUUID } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';
 import { hashOf } from '../../core/hash.ts';
 import {
-  GRACE_MS,
+  DONE_CONTENT_RETENTION_MS,
   PAYLOAD_KEEP_MS,
   type PayloadRef,
   type PayloadStore,
-  REPEAT_MARGIN_MS,
+  EXTRA_RETENTION_MS,
 } from '../../payload/payload-store.ts';
 
 export type PayloadStoreUnderTest = Readonly<{
@@ -48,7 +48,7 @@ export function payloadStoreContract(name: string, start: () => Promise<PayloadS
 
     /** Deletes the payloads that earlier tests marked as done. */
     const settled = async (): Promise<void> => {
-      subject.pass(GRACE_MS + 1);
+      subject.pass(DONE_CONTENT_RETENTION_MS + 1);
       await store.sweep({ signal });
     };
 
@@ -100,11 +100,11 @@ export function payloadStoreContract(name: string, start: () => Promise<PayloadS
       const kept = await subject.storedBytes();
       await store.done(ref);
       await assert.rejects(store.get(ref), code('PAYLOAD_DONE'));
-      subject.pass(GRACE_MS / 2);
+      subject.pass(DONE_CONTENT_RETENTION_MS / 2);
       await store.done(ref);
       await store.sweep({ signal });
       assert.equal(await subject.storedBytes(), kept);
-      subject.pass(GRACE_MS / 2 + 1);
+      subject.pass(DONE_CONTENT_RETENTION_MS / 2 + 1);
       assert.ok((await store.sweep({ signal })).done > 0);
       assert.equal(await subject.storedBytes(), kept - 1_000_000);
       subject.pass(PAYLOAD_KEEP_MS - 2 * DAY_MS);
@@ -120,7 +120,12 @@ export function payloadStoreContract(name: string, start: () => Promise<PayloadS
     test('a payload that is put again after done is readable, whether or not it was swept', async () => {
       const [owner, content] = [randomUUID(), bytesOf(1_000_000)];
       // The negative value simulates a process whose clock is behind. The done mark must decide, not the time.
-      for (const pause of [-2_000, 0, GRACE_MS + 1, PAYLOAD_KEEP_MS + GRACE_MS + 1]) {
+      for (const pause of [
+        -2_000,
+        0,
+        DONE_CONTENT_RETENTION_MS + 1,
+        PAYLOAD_KEEP_MS + DONE_CONTENT_RETENTION_MS + 1,
+      ]) {
         const ref = await put(content, 0, owner);
         assert.ok(content.equals(await store.get(ref)), `after ${pause} ms`);
         await store.done(ref);
@@ -137,7 +142,7 @@ export function payloadStoreContract(name: string, start: () => Promise<PayloadS
       subject.pass(PAYLOAD_KEEP_MS - 1);
       await store.sweep({ signal });
       assert.equal((await store.get(near)).length, 1_000);
-      subject.pass(REPEAT_MARGIN_MS + 2);
+      subject.pass(EXTRA_RETENTION_MS + 2);
       await store.sweep({ signal });
       await assert.rejects(store.get(near), code('PAYLOAD_MISSING'));
       assert.equal((await store.get(far)).length, 1_001);
@@ -164,7 +169,7 @@ export function payloadStoreContract(name: string, start: () => Promise<PayloadS
       const before = await subject.storedBytes();
       const refs = await Promise.all(Array.from({ length: 105 }, (_, n) => put(bytesOf(100 + n))));
       await Promise.all(refs.slice(1).map((ref) => store.done(ref)));
-      subject.pass(GRACE_MS + 1);
+      subject.pass(DONE_CONTENT_RETENTION_MS + 1);
       assert.equal((await store.sweep({ signal })).failed, 0);
       assert.equal(await subject.storedBytes(), before + 100);
     });

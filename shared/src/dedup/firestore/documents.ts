@@ -6,8 +6,14 @@
 import type { CollectionReference, DocumentData, Timestamp } from '@google-cloud/firestore';
 import type { Clock } from '../../core/clock.ts';
 import type { ClaimRequest } from '../claim-store.ts';
-import type { ClaimDocuments, ClaimRecord, ClaimWrite, FoundClaim, WriteResult } from '../document-claims.ts';
-import { isWriteRejected, unavailable } from '../../firestore/errors.ts';
+import type {
+  ClaimDocuments,
+  ClaimRecord,
+  ClaimWrite,
+  ClaimReadResult,
+  WriteResult,
+} from '../document-claims.ts';
+import { isWriteRejected, toStoreUnavailableError } from '../../firestore/errors.ts';
 import { versionPrecondition, isTimestamp, timestampAt, toVersion } from '../../firestore/timestamps.ts';
 import { documentTurns } from '../../firestore/batched-documents.ts';
 import { dataOf } from '../../firestore/values.ts';
@@ -47,9 +53,9 @@ export function firestoreDocuments(collection: CollectionReference, clock: Clock
         const snapshot = await batchedDocuments.get(key);
         const [data, { updateTime, readTime }] = [dataOf(snapshot), snapshot];
         if (data === undefined || updateTime === undefined) return { kind: 'absent' };
-        return parse(data, toVersion(updateTime), readTime.toMillis());
+        return parseClaimDocument(data, toVersion(updateTime), readTime.toMillis());
       } catch (error) {
-        throw unavailable(error);
+        throw toStoreUnavailableError(error);
       }
     },
     // Seconds and nanoseconds, without the last three digits: microseconds.
@@ -62,7 +68,7 @@ export async function tryWrite(write: () => Promise<{ writeTime: Timestamp }>): 
     return { kind: 'written', revision: toVersion((await write()).writeTime) };
   } catch (error) {
     if (isWriteRejected(error)) return { kind: 'refused' };
-    throw unavailable(error);
+    throw toStoreUnavailableError(error);
   }
 }
 
@@ -84,21 +90,22 @@ function fieldsOf(sdk: FirestoreSdk, write: ClaimWrite, clock: Clock): DocumentD
 }
 
 /** Reports any document that does not match the format exactly as unrecognized. */
-function parse(data: DocumentData, revision: string, readAtMs: number): FoundClaim {
-  const unrecognised = (what: string): FoundClaim => ({ kind: 'unrecognised', what });
+function parseClaimDocument(data: DocumentData, revision: string, readAtMs: number): ClaimReadResult {
+  const unrecognised = (what: string): ClaimReadResult => ({ kind: 'unrecognised', what });
   if (data['v'] !== VERSION) return unrecognised(`format version ${String(data['v'])}, not ${VERSION}`);
   if (!isTimestamp(data['expiresAt'])) return unrecognised('no expiry: expiresAt is not a timestamp');
   const { state, owner, fingerprint, messageId, leaseMs, nonce } = data;
   if (state !== 'claimed' && state !== 'done') return unrecognised(`state ${String(state)}`);
-  const since: unknown = state === 'done' ? data['doneAt'] : data['claimedAt'];
+  const stateTimestamp: unknown = state === 'done' ? data['doneAt'] : data['claimedAt'];
   const hasValidFields =
     [owner, fingerprint, messageId].every((field) => typeof field === 'string') &&
     [leaseMs, nonce].every((field) => Number.isSafeInteger(field)) &&
-    isTimestamp(since);
+    isTimestamp(stateTimestamp);
   if (!hasValidFields) return unrecognised(`a field of the ${state} record is missing or of another type`);
-  const sinceMs = since.toMillis();
+  const sinceMs = stateTimestamp.toMillis();
   // A future time would block the key until then.
-  if (sinceMs > readAtMs + FUTURE_MARGIN_MS) return unrecognised(`a time in the future: ${since.seconds} s`);
+  if (sinceMs > readAtMs + FUTURE_MARGIN_MS)
+    return unrecognised(`a time in the future: ${stateTimestamp.seconds} s`);
   if (leaseMs < 1 || nonce < 0) return unrecognised(`leaseMs ${leaseMs}, nonce ${nonce}`);
   const record: ClaimRecord = { state, owner, fingerprint, messageId, leaseMs, nonce, sinceMs };
   return { kind: 'found', record, revision, readAtMs };

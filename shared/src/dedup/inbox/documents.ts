@@ -6,9 +6,9 @@
  */
 import type { Clock } from '../../core/clock.ts';
 import { storeUnavailable } from '../../core/errors.ts';
-import { claimBudget } from '../claim-budget.ts';
+import { createClaimTimeBudget } from '../claim-budget.ts';
 import type { HeldClaim } from '../claim-store.ts';
-import { type ClaimDocuments, documentClaims, type FoundClaim } from '../document-claims.ts';
+import { type ClaimDocuments, documentClaims, type ClaimReadResult } from '../document-claims.ts';
 import type { ClaimStatus, InboxStore } from './store.ts';
 
 export type InboxDocuments<Tx> = ClaimDocuments &
@@ -26,7 +26,7 @@ export function documentInbox<Tx>(
   timeoutMs: number,
 ): InboxStore<Tx> {
   const { transactionMs, maxMessageBytes, outbox } = documents;
-  const budgetFor = (operation: string) => claimBudget(clock, timeoutMs, operation);
+  const budgetFor = (operation: string) => createClaimTimeBudget(clock, timeoutMs, operation);
   return {
     ...documentClaims(documents, clock, timeoutMs),
     transactionMs,
@@ -52,16 +52,16 @@ export function documentInbox<Tx>(
         const currentRevision = revision;
         if ((await withinBudget(() => documents.remove(key, currentRevision))) === 'removed')
           return 'withdrawn';
-        const found = statusOf(await withinBudget(() => documents.read(key)), held);
-        if (found.kind !== 'held') return found.kind;
-        ({ revision } = found.held);
+        const claimStatus = statusOf(await withinBudget(() => documents.read(key)), held);
+        if (claimStatus.kind !== 'held') return claimStatus.kind;
+        ({ revision } = claimStatus.held);
       }
       throw storeUnavailable(`Could not release the claim after ${MAX_CONFLICT_ROUNDS} write conflicts.`);
     },
   };
 }
 
-function statusOf(found: FoundClaim, { request }: HeldClaim): ClaimStatus {
+function statusOf(found: ClaimReadResult, { request }: HeldClaim): ClaimStatus {
   if (found.kind !== 'found' || found.record.owner !== request.owner) return { kind: 'lost' };
   if (found.record.state === 'done') return { kind: 'completed' };
   return { kind: 'held', held: { request, revision: found.revision } };

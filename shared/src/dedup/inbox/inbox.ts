@@ -20,7 +20,7 @@ import { measureClaims } from '../measured-claims.ts';
 import { claimingHandler, type ReceivedDelivery } from '../claiming.ts';
 import { type InboxHandler, runInTransaction, withdraw } from './run.ts';
 import type { InboxStore } from './store.ts';
-import { groupOf } from './outbox-rows.ts';
+import { rowGroupIdOf } from './outbox-rows.ts';
 import {
   checkStore,
   DEDUP_SHAPE,
@@ -123,22 +123,22 @@ export function inbox<Tx>(
     const latestStartMs = context.deadline - settings.minimumHandlerMs;
     const until = Math.min(clock.monotonic() + settings.waitBudgetMs, latestStartMs);
     for (let delayMs = INITIAL_BACKOFF_MS; ; delayMs *= 2) {
-      const first = await store.outbox.first(prefix);
-      if (first === undefined) return undefined;
-      if (first.isFailed)
+      const firstRow = await store.outbox.first(prefix);
+      if (firstRow === undefined) return undefined;
+      if (firstRow.isFailed)
         return retryUnpublished(
           received,
-          `Outbox row ${first.id} failed permanently. Fix the cause, then run "outbox reopen".`,
+          `Outbox row ${firstRow.id} failed permanently. Fix the cause, then run "outbox reopen".`,
         );
-      const busyMs = owner === undefined ? first.freeMs - first.nowMs : 0;
-      if (busyMs <= 0) {
-        const publishResult = await publishUnordered(ports, first.id, {
+      const remainingLeaseMs = owner === undefined ? firstRow.freeMs - firstRow.nowMs : 0;
+      if (remainingLeaseMs <= 0) {
+        const publishResult = await publishUnordered(ports, firstRow.id, {
           signal,
           ...(owner !== undefined && { owner }),
         });
         if (publishResult === 'sent') continue;
         if (publishResult === 'failed')
-          return retryUnpublished(received, `Could not publish outbox row ${first.id}.`);
+          return retryUnpublished(received, `Could not publish outbox row ${firstRow.id}.`);
       }
       const remainingMs = until - clock.monotonic();
       if (signal.aborted || remainingMs <= 0) {
@@ -146,11 +146,15 @@ export function inbox<Tx>(
           inProgressElsewhere(`The outgoing messages of ${identity.name} are still waiting to be published.`),
         );
       }
-      await sleep(clock, Math.min(busyMs > 0 ? busyMs : delayMs, delayMs, remainingMs), signal);
+      await sleep(
+        clock,
+        Math.min(remainingLeaseMs > 0 ? remainingLeaseMs : delayMs, delayMs, remainingMs),
+        signal,
+      );
     }
   };
 
-  const build = (handler: InboxHandler<Tx>, check?: StartCheck): Handler => {
+  const buildHandler = (handler: InboxHandler<Tx>, check?: StartCheck): Handler => {
     const run = runInTransaction(measuredStore, handler, {
       clock,
       settings,
@@ -170,7 +174,7 @@ export function inbox<Tx>(
           // The commit's reply was lost. Its rows are in the store and leased to this owner.
           const remainingOutcome = await publishRemaining(
             publisher,
-            `${groupOf(request)}.`,
+            `${rowGroupIdOf(request)}.`,
             received,
             request.owner,
           );
@@ -194,6 +198,6 @@ export function inbox<Tx>(
   return (handler) => {
     callable('handler', handler);
     rejectBatches(handler, 'the inbox');
-    return withTraits(build(handler), { withStartCheck: (check) => build(handler, check) });
+    return withTraits(buildHandler(handler), { withStartCheck: (check) => buildHandler(handler, check) });
   };
 }

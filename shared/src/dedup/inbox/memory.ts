@@ -13,7 +13,7 @@ import { MEMORY_PROJECT } from '../../outbox/memory/index.ts';
 import { DEFAULT_SHARDS, shardCount } from '../../core/shards.ts';
 import { memoryDocuments } from '../memory.ts';
 import {
-  anything,
+  acceptAnyValue,
   callable,
   checkOptions,
   clock as aClock,
@@ -89,7 +89,7 @@ export function memoryInbox(options: MemoryInboxOptions = {}): MemoryInbox {
     attemptTimeout: durationFrom('1ms'),
     maxAttempts: integer(1),
     network: callable,
-    table: anything,
+    table: acceptAnyValue,
     shards: shardCount,
   });
   const { clock = systemClock() } = options;

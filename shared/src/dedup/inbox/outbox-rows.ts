@@ -32,7 +32,7 @@ export type CollectorOptions = Readonly<{
 export type RowCollector = Publisher & Readonly<{ rows: readonly Row[] }>;
 
 /** Includes the owner, so that a new claim of an expired key does not collide with leftover rows. */
-export const groupOf = ({ key, owner }: Pick<ClaimRequest, 'key' | 'owner'>): string =>
+export const rowGroupIdOf = ({ key, owner }: Pick<ClaimRequest, 'key' | 'owner'>): string =>
   `${key}.${hashOf(owner).slice(0, 10)}`;
 
 /** A publisher that collects rows. It rejects an invalid message before anything is written. */
@@ -40,7 +40,7 @@ export function rowCollector(
   request: ClaimRequest,
   { clock, maxMessageBytes, maxBytes, hasPublisher, project }: CollectorOptions,
 ): RowCollector {
-  const group = groupOf(request);
+  const group = rowGroupIdOf(request);
   const rows: Row[] = [];
   return {
     rows,

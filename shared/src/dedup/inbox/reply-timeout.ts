@@ -5,7 +5,7 @@
 import type { Clock } from '../../core/clock.ts';
 import { storeUnavailable } from '../../core/errors.ts';
 
-export type WatchAttempt = <Value>(attempt: () => Promise<Value>) => Promise<Value>;
+export type PauseTimeoutDuring = <Value>(attempt: () => Promise<Value>) => Promise<Value>;
 
 /**
  * The limit from the end of an attempt to the commit's reply or the next attempt. Firestore's client pauses up to 5 s
@@ -16,7 +16,7 @@ const REPLY_TIMEOUT_MS = 15_000;
 /** Rejects if 15 s pass while no attempt is running. */
 export async function withReplyTimeout(
   clock: Clock,
-  call: (watch: WatchAttempt) => Promise<void>,
+  call: (pauseTimeoutDuring: PauseTimeoutDuring) => Promise<void>,
 ): Promise<void> {
   const timeout = Promise.withResolvers<never>();
   const startTimer = () =>
@@ -25,7 +25,7 @@ export async function withReplyTimeout(
       timeout.reject(storeUnavailable(text));
     });
   let cancel = startTimer();
-  const watch: WatchAttempt = async (attempt) => {
+  const watch: PauseTimeoutDuring = async (attempt) => {
     cancel();
     try {
       return await attempt();

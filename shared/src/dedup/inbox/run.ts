@@ -5,7 +5,7 @@
  * conditional on the claim's revision. If the commit's outcome is unknown, the claim is deleted at that revision before
  * an outcome is returned, so a late commit is rejected.
  */
-import type { Clock, Moment } from '../../core/clock.ts';
+import type { Clock, ClockReading } from '../../core/clock.ts';
 import { countsAsAttempt, leaseLost, textOf, TransientError } from '../../core/errors.ts';
 import { noOutcomeError } from '../../core/compose.ts';
 import type { Context } from '../../core/handler.ts';
@@ -23,7 +23,7 @@ import { holdLease, type Lease } from '../lease.ts';
 import { rowCollector } from './outbox-rows.ts';
 import { reasonNotToStart } from '../run-claimed.ts';
 import type { DedupSettings } from '../settings.ts';
-import { inTime, unlessAborted } from '../../async/time-limit.ts';
+import { resultOrTimeout, unlessAborted } from '../../async/time-limit.ts';
 import { withReplyTimeout } from './reply-timeout.ts';
 
 /** The context of a handler in the inbox, with the transaction that also records its message as done. */
@@ -52,7 +52,7 @@ type TransactionResult =
 export type RunInTransaction = (
   received: ReceivedDelivery,
   claimed: GrantedClaim,
-  sentAt: Moment,
+  sentAt: ClockReading,
 ) => Promise<TransactionResult>;
 
 export type InboxRunOptions = Readonly<{
@@ -64,7 +64,7 @@ export type InboxRunOptions = Readonly<{
 }>;
 
 /** An error that the database client does not retry. */
-class RolledBack extends Error {}
+class RollbackError extends Error {}
 
 export function runInTransaction<Tx>(
   store: InboxStore<Tx>,
@@ -79,7 +79,7 @@ export function runInTransaction<Tx>(
     { message, context }: ReceivedDelivery,
     { held, fencingToken }: GrantedClaim,
     lease: Lease,
-    onCall: (call: Promise<unknown>) => void,
+    trackRunningHandler: (call: Promise<unknown>) => void,
   ): Promise<Readonly<{ outcome: Outcome; rows: readonly Row[]; wanted: readonly (() => void)[] }>> => {
     const { transactionMs, maxMessageBytes } = store;
     const project = options.project ?? store.outbox.project();
@@ -89,13 +89,18 @@ export function runInTransaction<Tx>(
         'TRANSACTION_TIMED_OUT',
         `The handler took longer than ${transactionMs} ms (attemptTimeout), so its transaction was rolled back.`,
       );
-    const guard = deadlineSignal(clock, lease.signal, clock.monotonic() + transactionMs, createTimeoutError);
-    const { signal } = guard;
-    const inner = { ...context, signal, fencingToken };
+    const attemptDeadline = deadlineSignal(
+      clock,
+      lease.signal,
+      clock.monotonic() + transactionMs,
+      createTimeoutError,
+    );
+    const { signal } = attemptDeadline;
+    const handlerContext = { ...context, signal, fencingToken };
     const afterCommitCallbacks: (() => void)[] = [];
     const afterCommit = (call: () => void): void => void afterCommitCallbacks.push(call);
     const work = publishing(collector, { maxBytes: options.maxBytes })(async () => {
-      const outcome: unknown = await handler(message, { ...inner, transaction, afterCommit });
+      const outcome: unknown = await handler(message, { ...handlerContext, transaction, afterCommit });
       if (isOutcome(outcome)) return outcome;
       throw noOutcomeError(outcome, context.isLastTry === true);
     });
@@ -103,8 +108,8 @@ export function runInTransaction<Tx>(
     let outcome: Outcome | undefined;
     try {
       outcome = await unlessAborted(signal, () => {
-        const call = work(message, inner);
-        onCall(call);
+        const call = work(message, handlerContext);
+        trackRunningHandler(call);
         return call;
       });
       signal.throwIfAborted();
@@ -113,18 +118,18 @@ export function runInTransaction<Tx>(
       outcome = outcomeOf(error);
       throw error;
     } finally {
-      guard.close();
-      if (outcome !== undefined) measure(context, clock.monotonic() - startMs, outcome, lease);
+      attemptDeadline.close();
+      if (outcome !== undefined) recordHandlerMetrics(context, clock.monotonic() - startMs, outcome, lease);
     }
   };
 
   return async (received, claimed, sentAt) => {
     const { context } = received;
     let { held } = claimed;
-    const startBlocker = reasonNotToStart(clock, sentAt, context, settings);
-    if (startBlocker !== undefined) {
+    const skipReason = reasonNotToStart(clock, sentAt, context, settings);
+    if (skipReason !== undefined) {
       await withdraw(store, held, context);
-      const error = leaseLost(`The handler was not started: ${startBlocker}.`);
+      const error = leaseLost(`The handler was not started: ${skipReason}.`);
       return { kind: 'rolledBack', outcome: retry(error) };
     }
     const { deadline: deliveryDeadline, signal: parent, log } = context;
@@ -137,7 +142,7 @@ export function runInTransaction<Tx>(
     let afterCommitCallbacks: readonly (() => void)[] = [];
 
     let running: Promise<unknown> | undefined;
-    const onCall = (call: Promise<unknown>): void => {
+    const trackRunningHandler = (call: Promise<unknown>): void => {
       running = call;
       const clearRunning = (): void => {
         if (running === call) running = undefined;
@@ -150,10 +155,10 @@ export function runInTransaction<Tx>(
       if (status.kind === 'held') return status.held;
       throw status.kind === 'lost'
         ? leaseLost('Another delivery has taken over the claim.')
-        : new RolledBack();
+        : new RollbackError();
     };
     const attempt = async (transaction: Tx): Promise<Completion> => {
-      if (hasEnded) throw new RolledBack();
+      if (hasEnded) throw new RollbackError();
       attempts += 1;
       handlerOutcome = undefined;
       if (attempts > 1) {
@@ -166,8 +171,8 @@ export function runInTransaction<Tx>(
         outcome: handlerOutcome,
         rows,
         wanted: afterCommitCallbacks,
-      } = await run(transaction, received, claimed, lease, onCall));
-      if (handlerOutcome.kind !== 'ack') throw new RolledBack();
+      } = await run(transaction, received, claimed, lease, trackRunningHandler));
+      if (handlerOutcome.kind !== 'ack') throw new RollbackError();
       const paused = await lease.pause();
       held = paused.certain ? paused.held : await confirmClaim();
       lease.signal.throwIfAborted();
@@ -182,7 +187,7 @@ export function runInTransaction<Tx>(
           () => running,
         ),
       );
-      callEach(afterCommitCallbacks, context);
+      runAfterCommitCallbacks(afterCommitCallbacks, context);
       return { kind: 'committed', outcome: handlerOutcome ?? ack(), rows };
     } catch (error) {
       failure = error;
@@ -190,14 +195,19 @@ export function runInTransaction<Tx>(
       hasEnded = true;
       held = await lease.stop();
     }
-    const end = await withdraw(store, held, context);
-    if (end === 'completed') {
-      callEach(afterCommitCallbacks, context);
+    const withdrawResult = await withdraw(store, held, context);
+    if (withdrawResult === 'completed') {
+      runAfterCommitCallbacks(afterCommitCallbacks, context);
       return { kind: 'committed', outcome: ack() };
     }
-    const outcome = outcomeAfter({ end, said: handlerOutcome, failure, isLost: lease.isLost() });
+    const outcome = outcomeWithoutCommit({
+      end: withdrawResult,
+      said: handlerOutcome,
+      failure,
+      isLost: lease.isLost(),
+    });
     if (outcome.kind === 'retry' && !countsAsAttempt(outcome.error)) {
-      await awaitAbandoned(clock, running, context, store.transactionMs);
+      await waitForTimedOutHandler(clock, running, context, store.transactionMs);
     }
     return { kind: 'rolledBack', outcome };
   };
@@ -210,7 +220,7 @@ const HUNG_HANDLER_GRACE_MS = 2_000;
  * In-order delivery counts a start as an attempt if the handler outlives its lease. The inbox abandons such a handler and
  * rolls back, which would hide the hang. Inside an outer lease, it therefore waits for the handler after the rollback.
  */
-async function awaitAbandoned(
+async function waitForTimedOutHandler(
   clock: Clock,
   call: Promise<unknown> | undefined,
   { fencingToken, deadline }: Context,
@@ -218,7 +228,7 @@ async function awaitAbandoned(
 ): Promise<void> {
   if (call === undefined || fencingToken === undefined) return;
   const remainingMs = Math.min(Math.max(deadline - clock.monotonic(), 0), transactionMs);
-  await inTime(
+  await resultOrTimeout(
     clock,
     remainingMs + HUNG_HANDLER_GRACE_MS,
     new AbortController().signal,
@@ -226,7 +236,7 @@ async function awaitAbandoned(
   );
 }
 
-function callEach(afterCommitCallbacks: readonly (() => void)[], { log }: Context): void {
+function runAfterCommitCallbacks(afterCommitCallbacks: readonly (() => void)[], { log }: Context): void {
   for (const call of afterCommitCallbacks) {
     try {
       call();
@@ -244,7 +254,7 @@ type UncommittedRun = Readonly<{
 }>;
 
 /** Returns the outcome for a message that has no confirmed commit. */
-function outcomeAfter({ end, said, failure, isLost }: UncommittedRun): Outcome {
+function outcomeWithoutCommit({ end, said, failure, isLost }: UncommittedRun): Outcome {
   const failureOutcome = said === undefined || said.kind === 'ack' ? outcomeOf(failure) : said;
   if (end === 'lost' || (isLost && failureOutcome.kind === 'retry')) {
     return retry(leaseLost('The lease was lost while the handler ran.', failure));
@@ -274,7 +284,7 @@ export async function withdraw<Tx>(
   }
 }
 
-function measure(context: Context, milliseconds: number, outcome: Outcome, lease: Lease): void {
+function recordHandlerMetrics(context: Context, milliseconds: number, outcome: Outcome, lease: Lease): void {
   const attributes = { [ATTR.consumer]: context.consumer, [ATTR.capability]: 'once' };
   record('handler', milliseconds, { ...attributes, ...outcomeAttributes(outcome) });
   if (lease.isLost()) count('leasesLost', attributes);

@@ -39,26 +39,35 @@ export function attemptOnPool(
   connections: Pick<Connections, 'begin'>,
 ): InboxStore<PostgresTransaction>['transact'] {
   return async (attempt) => {
-    const mark = randomUUID();
+    const transactionMarker = randomUUID();
     const transaction = await connections
-      .begin({ timeoutMs: ports.timeoutMs, setup: `set local ${TRANSACTION_MARK_SETTING} = '${mark}'` })
+      .begin({
+        timeoutMs: ports.timeoutMs,
+        setup: `set local ${TRANSACTION_MARK_SETTING} = '${transactionMarker}'`,
+      })
       .catch((error: unknown) => Promise.reject(markIfRetryable(error)));
-    const lentTransaction = createHandlerTransaction(transaction.own);
+    const handlerTransaction = createHandlerTransaction(transaction.own);
     try {
-      const completion = await attempt(lentTransaction.tx).catch((error: unknown) => {
-        const cause = lentTransaction.failure();
+      const completion = await attempt(handlerTransaction.tx).catch((error: unknown) => {
+        const cause = handlerTransaction.failure();
         throw isRetryable(cause) && isCausedBy(error, cause) ? new RetryableAttemptError(cause) : error;
       });
-      lentTransaction.close();
-      lentTransaction.assertNoneRejected();
+      handlerTransaction.close();
+      handlerTransaction.assertNoneRejected();
       try {
-        await complete(ports, transaction.query, completion, mark, `, ${transaction.shortenIdleSql}`);
+        await complete(
+          ports,
+          transaction.query,
+          completion,
+          transactionMarker,
+          `, ${transaction.shortenIdleSql}`,
+        );
         await transaction.commit();
       } catch (error) {
-        throw commitFailure(error, lentTransaction.failure());
+        throw commitFailure(error, handlerTransaction.failure());
       }
     } finally {
-      lentTransaction.close();
+      handlerTransaction.close();
       await transaction.rollback();
     }
   };
@@ -69,12 +78,12 @@ export async function complete(
   { schema, outbox }: AttemptPorts,
   query: Statement,
   { held, rows }: Completion,
-  mark: string,
+  transactionMarker: string,
   returning = '',
 ): Promise<void> {
   const { key, owner, leaseMs } = held.request;
   const text = completionStatement(schema, TRANSACTION_MARK_SETTING) + returning;
-  const updatedRows = await query('a completion', text, [key, held.revision, owner, mark]);
+  const updatedRows = await query('a completion', text, [key, held.revision, owner, transactionMarker]);
   if (updatedRows.length === 0) {
     const message =
       'Could not commit, because the claim has changed or the handler ended the transaction itself.';
@@ -87,10 +96,10 @@ export async function complete(
 }
 
 /** In an aborted transaction every statement fails, so the handler's earlier failure is the better explanation. */
-export function commitFailure(error: unknown, earlier?: unknown): Error {
+export function commitFailure(error: unknown, earlierFailure?: unknown): Error {
   const translated = translateError('a commit', error);
   if (translated instanceof ConfigError || isTransactionRefused(translated)) return translated;
-  const cause = isRetryable(translated) ? translated : (earlier ?? translated);
+  const cause = isRetryable(translated) ? translated : (earlierFailure ?? translated);
   if (isRetryable(cause)) return new RetryableAttemptError(cause);
   return new TransientError('TRANSACTION_REFUSED', textOf(cause), { cause });
 }

@@ -6,11 +6,17 @@
  */
 import { jsonOf, type Statement } from '../../postgres/connection.ts';
 import type { ClaimRequest } from '../claim-store.ts';
-import type { ClaimDocuments, ClaimRecord, ClaimWrite, FoundClaim, WriteResult } from '../document-claims.ts';
+import type {
+  ClaimDocuments,
+  ClaimRecord,
+  ClaimWrite,
+  ClaimReadResult,
+  WriteResult,
+} from '../document-claims.ts';
 import { EXPIRY_MARGIN_MS } from './tables.ts';
 
 const VERSION = 1;
-const NOW = `floor(extract(epoch from clock_timestamp()) * 1000)::bigint`;
+const NOW_MS_SQL = `floor(extract(epoch from clock_timestamp()) * 1000)::bigint`;
 
 const CLAIMED = 0;
 const DONE = 1;
@@ -56,7 +62,7 @@ export function postgresDocuments({ schema: s, query, kept }: InboxStatements): 
     create(key, write) {
       const text = `insert into ${s}.inbox_message
           (key, state, owner, fingerprint, message_id, lease_ms, retention_ms, since_ms, expires_ms)
-        values ($1, $2, $3, $4, $5, $6::bigint, $7::bigint, ${NOW}, ${NOW} + $7::bigint + ${EXPIRY_MARGIN_MS})
+        values ($1, $2, $3, $4, $5, $6::bigint, $7::bigint, ${NOW_MS_SQL}, ${NOW_MS_SQL} + $7::bigint + ${EXPIRY_MARGIN_MS})
         on conflict (key) do nothing`;
       return writeReturningRevision(query, 'a claim', text, [
         key,
@@ -65,14 +71,14 @@ export function postgresDocuments({ schema: s, query, kept }: InboxStatements): 
     },
     update(key, expectedRevision, write) {
       if (write.kind === 'renewal') {
-        const text = `update ${s}.inbox_message set since_ms = ${NOW}, nonce = $3, revision = ${revision}
+        const text = `update ${s}.inbox_message set since_ms = ${NOW_MS_SQL}, nonce = $3, revision = ${revision}
           where key = $1 and revision = $2::bigint`;
         return writeReturningRevision(kept, 'a renewal', text, [key, expectedRevision, write.nonce]);
       }
       const isDone = write.kind === 'done';
-      const expires = isDone ? '' : `, expires_ms = ${NOW} + $8::bigint + ${EXPIRY_MARGIN_MS}`;
+      const expires = isDone ? '' : `, expires_ms = ${NOW_MS_SQL} + $8::bigint + ${EXPIRY_MARGIN_MS}`;
       const text = `update ${s}.inbox_message set state = $3, owner = $4, fingerprint = $5, message_id = $6,
-          lease_ms = $7::bigint, retention_ms = $8::bigint, nonce = 0, since_ms = ${NOW}, revision = ${revision}${expires}
+          lease_ms = $7::bigint, retention_ms = $8::bigint, nonce = 0, since_ms = ${NOW_MS_SQL}, revision = ${revision}${expires}
         where key = $1 and revision = $2::bigint`;
       return writeReturningRevision(query, 'a claim', text, [
         key,
@@ -87,7 +93,7 @@ export function postgresDocuments({ schema: s, query, kept }: InboxStatements): 
     async read(key) {
       const text = `select json_build_object('v', v, 'state', state, 'owner', owner, 'fingerprint', fingerprint,
           'messageId', message_id, 'leaseMs', lease_ms, 'nonce', nonce, 'sinceMs', since_ms,
-          'revision', revision::text, 'readAtMs', ${NOW})::text as answer
+          'revision', revision::text, 'readAtMs', ${NOW_MS_SQL})::text as answer
         from ${s}.inbox_message where key = $1`;
       // Uses the reserved connection too, because a handler's attempt reads its claim while the pool may be exhausted.
       const [row] = await kept('a claim', text, [key]);
@@ -100,7 +106,7 @@ export function postgresDocuments({ schema: s, query, kept }: InboxStatements): 
 type StoredClaim = Omit<ClaimRecord, 'state'> &
   Readonly<{ v: number; state: number; revision: string; readAtMs: number }>;
 
-function toFoundClaim({ v, state, revision, readAtMs, ...rest }: StoredClaim): FoundClaim {
+function toFoundClaim({ v, state, revision, readAtMs, ...rest }: StoredClaim): ClaimReadResult {
   if (v !== VERSION) return { kind: 'unrecognised', what: `format version ${v}, not ${VERSION}` };
   const record: ClaimRecord = { ...rest, state: state === DONE ? 'done' : 'claimed' };
   return { kind: 'found', record, revision, readAtMs };
@@ -116,7 +122,7 @@ function requestOf(write: ClaimWrite): ClaimRequest {
  * owner and the transaction's mark. The mark is gone if the handler has ended the transaction itself.
  */
 export const completionStatement = (s: string, setting: string): string =>
-  `update ${s}.inbox_message set state = ${DONE}, nonce = 0, since_ms = ${NOW}, revision = nextval('${s}.inbox_revision')
+  `update ${s}.inbox_message set state = ${DONE}, nonce = 0, since_ms = ${NOW_MS_SQL}, revision = nextval('${s}.inbox_revision')
     where key = $1 and revision = $2::bigint and owner = $3 and state = ${CLAIMED}
       and current_setting('${setting}', true) = $4
     returning 'true' as answer`;
@@ -125,7 +131,7 @@ export const completionStatement = (s: string, setting: string): string =>
  * Deletes up to `$1` records whose lease or retention has ended. Records of another format version stay, because their
  * expiry rules are unknown.
  */
-export const tidyStatement = (s: string): string =>
+export const deleteExpiredStatement = (s: string): string =>
   `with x as (delete from ${s}.inbox_message where key = any (array(select key from ${s}.inbox_message
       where expires_ms < floor(extract(epoch from statement_timestamp()) * 1000)::bigint and v = ${VERSION}
         and since_ms + case state when ${DONE} then retention_ms else lease_ms end

@@ -5,7 +5,7 @@
  * takeover changes the revision, which makes the commit fail. If a commit's outcome is unknown, a conditional delete of
  * the claim either waits for that commit or excludes it.
  */
-import { type BackoffRange, pauseAfter } from '../../async/backoff.ts';
+import { type BackoffRange, exponentialBackoffMs } from '../../async/backoff.ts';
 import { type Clock, sleep, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
 import { consoleLog, type Log } from '../../core/log.ts';
@@ -31,7 +31,7 @@ import type { PostgresTransaction } from '../../postgres/transaction.ts';
 import { documentInbox } from '../inbox/documents.ts';
 import type { InboxStore } from '../inbox/store.ts';
 import { RetryableAttemptError, attemptOnPool } from './attempts.ts';
-import { postgresDocuments, tidyStatement } from './documents.ts';
+import { postgresDocuments, deleteExpiredStatement } from './documents.ts';
 import { attemptInOrm, type OpenOrmTransaction } from './orm-attempt.ts';
 import { INBOX_TABLES, INBOX_VERSION } from './tables.ts';
 
@@ -183,7 +183,7 @@ export function postgresInbox<Tx>(
     clock,
     log,
     event: 'inbox_tidy_failed',
-    statements: [tidyStatement(quotedSchema)],
+    statements: [deleteExpiredStatement(quotedSchema)],
   });
   const transact: InboxStore<Tx>['transact'] = async (attempt, runningHandler) => {
     await connections.version();
@@ -194,7 +194,7 @@ export function postgresInbox<Tx>(
         if (!(error instanceof RetryableAttemptError)) throw error;
         if (attemptNumber >= maxAttempts) throw error.reason;
       }
-      await sleep(clock, pauseAfter(attemptNumber, RETRY_BACKOFF) * (0.5 + Math.random() / 2));
+      await sleep(clock, exponentialBackoffMs(attemptNumber, RETRY_BACKOFF) * (0.5 + Math.random() / 2));
     }
   };
   const { maxMessageBytes } = outbox;

@@ -6,7 +6,7 @@ import type { Log } from '../../core/log.ts';
 import { lowerLimitSql } from '../../postgres/begin.ts';
 import {
   disconnect,
-  inSameTransaction,
+  sameTransactionSql,
   isOrmTransaction,
   type OrmTransaction,
   transactionErrorOf,
@@ -39,8 +39,8 @@ export function attemptInOrm<Tx>(
   const limits = ['statement_timeout', 'idle_in_transaction_session_timeout'].map(
     (name, index) => `${lowerLimitSql(name, ports.timeoutMs)} as limit${index}`,
   );
-  const setup = `select set_config('${TRANSACTION_MARK_SETTING}', $1, true) as mark, ${limits.join(', ')}
-    where ${inSameTransaction('$2')}`;
+  const setupSql = `select set_config('${TRANSACTION_MARK_SETTING}', $1, true) as mark, ${limits.join(', ')}
+    where ${sameTransactionSql('$2')}`;
   const rejectsLateStatements = lateStatementProbe(open);
 
   /**
@@ -61,7 +61,7 @@ export function attemptInOrm<Tx>(
   return async (attempt, runningHandler) => {
     // Started first, because hung handlers may later hold every connection.
     void rejectsLateStatements();
-    const mark = randomUUID();
+    const transactionMarker = randomUUID();
     const abandoned = Promise.withResolvers<never>();
     let phase = 'begin' as 'begin' | 'handler' | 'commit';
     // Some ORMs replace this error with that of a failed ROLLBACK.
@@ -70,7 +70,7 @@ export function attemptInOrm<Tx>(
       if (!isOrmTransaction(tx))
         throw optionError('The argument of run', tx, 'an adapter, such as fromPrisma(tx)');
       const query: Statement = (operation, text, values) => statementIn(tx, operation, text, values);
-      const markedRows = await query('begin', setup, [mark, await transactionIdOf(tx)]);
+      const markedRows = await query('begin', setupSql, [transactionMarker, await transactionIdOf(tx)]);
       if (markedRows.length === 0)
         throw describedOptionError(
           'transaction',
@@ -90,17 +90,19 @@ export function attemptInOrm<Tx>(
         throw error;
       });
       phase = 'commit';
-      await complete(ports, query, completion, mark);
+      await complete(ports, query, completion, transactionMarker);
       return tx;
     };
     try {
       let running: Promise<unknown> | undefined;
-      const ended = Promise.resolve(open((tx) => (running = run(tx)))).catch(async (error: unknown) => {
-        // postgres.js rejects as soon as the connection is lost, but the next attempt must not overlap this one.
-        await Promise.allSettled([running]);
-        throw error;
-      });
-      const result = await Promise.race([ended, abandoned.promise]);
+      const transactionResult = Promise.resolve(open((tx) => (running = run(tx)))).catch(
+        async (error: unknown) => {
+          // postgres.js rejects as soon as the connection is lost, but the next attempt must not overlap this one.
+          await Promise.allSettled([running]);
+          throw error;
+        },
+      );
+      const result = await Promise.race([transactionResult, abandoned.promise]);
       if (!isOrmTransaction(result))
         throw describedOptionError(
           'transaction',

@@ -7,18 +7,18 @@
 import { jsonOf, type PostgresRow, type Statement } from '../../postgres/connection.ts';
 import { type ClaimRows, ROW_VERSION, type ObservedRow } from '../row-claims.ts';
 
-const MILLISECONDS = `* interval '1 ms'`;
+const TIMES_ONE_MS_SQL = `* interval '1 ms'`;
 /** The server's time in microseconds, so that a new row's token exceeds the tokens of deleted rows. */
-const TOKEN = `(extract(epoch from clock_timestamp()) * 1e6)::bigint`;
+const FENCING_TOKEN_SQL = `(extract(epoch from clock_timestamp()) * 1e6)::bigint`;
 /** How long an expired row is kept, in case a failover moves to a server whose clock is behind. */
 const EXPIRED_ROW_RETENTION = `interval '1 day'`;
-const STATES = `(array['free', 'claimed', 'done'])`;
+const STATE_NAMES_SQL = `(array['free', 'claimed', 'done'])`;
 /** A plan that was cached while the table was empty must also suit a full table. */
 const FUNCTION_ATTRIBUTES =
   'language plpgsql volatile set enable_seqscan = off set plan_cache_mode = force_generic_plan';
 
 /** `$1` key, `$2` owner, `$3` fingerprint, `$4` message ID, `$5` lease and `$6` retention in ms, `$7` may take over. */
-const takeFunction = (schema: string): string => `
+const createTakeClaimFunctionSql = (schema: string): string => `
 create function ${schema}.take_claim(text, text, text, text, float8, float8, boolean) returns text ${FUNCTION_ATTRIBUTES} as $$
 declare
   x ${schema}.claim;
@@ -29,18 +29,18 @@ begin
   select * into x from ${schema}.claim c where c.key = $1;
   if found then
     left_ms := date_part('epoch', x.counts_until - clock_timestamp()) * 1000;
-    seen := json_build_object('version', x.v, 'state', ${STATES}[x.state + 1], 'owner', x.owner,
+    seen := json_build_object('version', x.v, 'state', ${STATE_NAMES_SQL}[x.state + 1], 'owner', x.owner,
       'fingerprint', x.fingerprint, 'messageId', x.message_id, 'token', x.token::text, 'leftMs', left_ms);
     if x.v <> ${ROW_VERSION} or x.state <> 0 and left_ms > 0 or x.state = 1 and x.owner <> $2 and not $7 then
       return json_build_object('token', null, 'seen', seen);
     end if;
   end if;
   insert into ${schema}.claim as c (key, owner, fingerprint, message_id, state, token, counts_until, kept_until)
-    values ($1, $2, $3, $4, 1, ${TOKEN}, clock_timestamp() + $5 ${MILLISECONDS},
-      clock_timestamp() + ($5 + $6) ${MILLISECONDS} + ${EXPIRED_ROW_RETENTION})
+    values ($1, $2, $3, $4, 1, ${FENCING_TOKEN_SQL}, clock_timestamp() + $5 ${TIMES_ONE_MS_SQL},
+      clock_timestamp() + ($5 + $6) ${TIMES_ONE_MS_SQL} + ${EXPIRED_ROW_RETENTION})
     on conflict (key) do update set owner = excluded.owner, fingerprint = excluded.fingerprint,
-      message_id = excluded.message_id, state = 1, token = greatest(c.token + 1, ${TOKEN}),
-      counts_until = clock_timestamp() + $5 ${MILLISECONDS},
+      message_id = excluded.message_id, state = 1, token = greatest(c.token + 1, ${FENCING_TOKEN_SQL}),
+      counts_until = clock_timestamp() + $5 ${TIMES_ONE_MS_SQL},
       kept_until = greatest(c.kept_until, excluded.kept_until)
     where c.v = ${ROW_VERSION} and (c.state = 0 or c.counts_until <= clock_timestamp()
       and (c.state = 2 or c.owner = excluded.owner or $7))
@@ -53,33 +53,33 @@ const OWNED_CLAIM_CONDITION = `key = $1::text and owner = $2::text and state = 1
 
 /** `$3` lease in ms. */
 const renewStatement = (schema: string): string => `
-  update ${schema}.claim set counts_until = clock_timestamp() + $3::float8 ${MILLISECONDS},
-    kept_until = greatest(kept_until, clock_timestamp() + $3::float8 ${MILLISECONDS})
+  update ${schema}.claim set counts_until = clock_timestamp() + $3::float8 ${TIMES_ONE_MS_SQL},
+    kept_until = greatest(kept_until, clock_timestamp() + $3::float8 ${TIMES_ONE_MS_SQL})
   where ${OWNED_CLAIM_CONDITION} and counts_until > clock_timestamp() returning 'renewed' as answer`;
 
-const freeStatement = (schema: string): string => `
+const releaseStatement = (schema: string): string => `
   update ${schema}.claim set state = 0, counts_until = clock_timestamp() where ${OWNED_CLAIM_CONDITION}`;
 
 /** `$3` fingerprint, `$4` message ID, `$5` retention in ms, `$6` token. Inserts the row if it is missing. */
-const finishFunction = (schema: string): string => `
+const createFinishClaimFunctionSql = (schema: string): string => `
 create function ${schema}.finish_claim(text, text, text, text, float8, bigint) returns boolean ${FUNCTION_ATTRIBUTES} as $$
 begin
   insert into ${schema}.claim as c (key, owner, fingerprint, message_id, state, token, counts_until, kept_until)
-  values ($1, $2, $3, $4, 2, $6, clock_timestamp() + $5 ${MILLISECONDS},
-    clock_timestamp() + $5 ${MILLISECONDS} + ${EXPIRED_ROW_RETENTION})
+  values ($1, $2, $3, $4, 2, $6, clock_timestamp() + $5 ${TIMES_ONE_MS_SQL},
+    clock_timestamp() + $5 ${TIMES_ONE_MS_SQL} + ${EXPIRED_ROW_RETENTION})
   on conflict (key) do update set owner = excluded.owner, fingerprint = excluded.fingerprint,
     message_id = excluded.message_id, state = 2, token = greatest(c.token, excluded.token),
     counts_until = case when c.state = 2 and c.owner = excluded.owner then c.counts_until
-      else clock_timestamp() + $5 ${MILLISECONDS} end,
-    kept_until = greatest(c.kept_until, clock_timestamp() + $5 ${MILLISECONDS})
+      else clock_timestamp() + $5 ${TIMES_ONE_MS_SQL} end,
+    kept_until = greatest(c.kept_until, clock_timestamp() + $5 ${TIMES_ONE_MS_SQL})
   where c.v = ${ROW_VERSION} and (c.owner = excluded.owner or c.state = 0 or c.counts_until <= clock_timestamp());
   return found;
 end $$`;
 
 /** These run for every message. As functions their plans are cached, and planning costs more than running them. */
 export const claimFunctions = (schema: string): readonly string[] => [
-  takeFunction(schema),
-  finishFunction(schema),
+  createTakeClaimFunctionSql(schema),
+  createFinishClaimFunctionSql(schema),
 ];
 
 /** Deletes at most `$1` expired rows, and skips locked rows. */
@@ -92,7 +92,7 @@ export const sweepStatement = (schema: string): string => `
 export function postgresRows(schema: string, query: Statement): ClaimRows {
   const take = `select ${schema}.take_claim($1, $2, $3, $4, $5, $6, $7) as answer`;
   const finish = `select 1 where ${schema}.finish_claim($1, $2, $3, $4, $5, $6)`;
-  const [renew, free] = [renewStatement(schema), freeStatement(schema)];
+  const [renew, free] = [renewStatement(schema), releaseStatement(schema)];
   const hasRows = (rows: readonly PostgresRow[]): boolean => rows.length > 0;
 
   return {

@@ -5,7 +5,7 @@
  * If a shared command fails, the outcome is unknown for all of its keys. The claim protocol tolerates that.
  */
 import type { Cluster, Redis } from 'ioredis';
-import { budget } from '../../async/time-limit.ts';
+import { createTimeBudget } from '../../async/time-limit.ts';
 import { tickBatch } from '../../async/tick-batch.ts';
 import { type Clock, sleep } from '../../core/clock.ts';
 import { storeUnavailable, textOf, TransientError } from '../../core/errors.ts';
@@ -50,14 +50,14 @@ export function redisCalls(redis: Redis | Cluster, clock: Clock, timeoutMs: numb
 
   const send = async (batch: Batch): Promise<void> => {
     const { calls } = batch;
-    const withinBudget = budget(clock, timeoutMs, createTimeoutError);
+    const withinBudget = createTimeBudget(clock, timeoutMs, createTimeoutError);
     try {
       if (redis.status !== 'ready' && !(await isConnected())) {
         throw unavailable(
           `the connection is "${redis.status}"; check that Redis runs at the client's address`,
         );
       }
-      const replies = await withinBudget(() => evaluate(redis, batch));
+      const replies = await withinBudget(() => runScript(redis, batch));
       if (!Array.isArray(replies) || replies.length !== calls.length) {
         throw unavailable(`a script for ${calls.length} keys returned ${JSON.stringify(replies)}`);
       }
@@ -94,7 +94,7 @@ export function redisCalls(redis: Redis | Cluster, clock: Clock, timeoutMs: numb
 /** Flushes after all pending microtasks, so that the deliveries resumed by one reply share the next command. */
 const flushAtTickEnd = (flush: () => void): void => process.nextTick(flush);
 
-async function evaluate(redis: Redis | Cluster, { script, shared, calls }: Batch): Promise<unknown> {
+async function runScript(redis: Redis | Cluster, { script, shared, calls }: Batch): Promise<unknown> {
   const args: (string | number | Buffer)[] = calls.map(({ key }) => key);
   args.push(...shared);
   const records: Buffer[] = [];
@@ -115,23 +115,23 @@ async function evaluate(redis: Redis | Cluster, { script, shared, calls }: Batch
  * command would otherwise go to its offline queue.
  */
 function connectionWaiter(redis: Redis | Cluster, clock: Clock, timeoutMs: number): () => Promise<boolean> {
-  let change: AbortController | undefined;
-  const nextChange = (): AbortSignal => {
-    if (change !== undefined) return change.signal;
+  let statusChange: AbortController | undefined;
+  const nextStatusChange = (): AbortSignal => {
+    if (statusChange !== undefined) return statusChange.signal;
     const next = new AbortController();
     const settle = (): void => {
       redis.off('ready', settle).off('end', settle);
-      change = undefined;
+      statusChange = undefined;
       next.abort();
     };
     redis.once('ready', settle).once('end', settle);
-    change = next;
+    statusChange = next;
     return next.signal;
   };
   return async () => {
     if (redis.status === 'ready') return true;
     if (redis.status === 'end') return false;
-    const changed = nextChange();
+    const changed = nextStatusChange();
     // A failure shows in the status; the client goes on trying as it is configured.
     if (redis.status === 'wait') redis.connect().catch(() => {});
     await sleep(clock, timeoutMs, changed);
@@ -140,7 +140,7 @@ function connectionWaiter(redis: Redis | Cluster, clock: Clock, timeoutMs: numbe
 }
 
 /** Hints for the operator. None of these errors is caused by the message, so none is permanent. */
-const HINTS: ReadonlyMap<string, string> = new Map([
+const HINT_BY_ERROR_CODE: ReadonlyMap<string, string> = new Map([
   ['READONLY', 'connected to a replica, as during a fail-over'],
   ['OOM', 'maxmemory is reached'],
   ['MISCONF', 'the server cannot save'],
@@ -155,7 +155,7 @@ const HINTS: ReadonlyMap<string, string> = new Map([
 export function unavailable(error: unknown): TransientError {
   if (error instanceof TransientError) return error;
   const code = codeOf(error);
-  const hint = code === undefined ? undefined : HINTS.get(code);
+  const hint = code === undefined ? undefined : HINT_BY_ERROR_CODE.get(code);
   const text = textOf(error);
   return storeUnavailable(`Redis: ${text}${hint === undefined ? '' : ` (${hint})`}`, error);
 }

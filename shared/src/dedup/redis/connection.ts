@@ -37,7 +37,7 @@ export function connectRedis(url: string, options: RedisConnectionOptions): Redi
   const { callTimeout, socketTimeout = '5s', onError, onReady, clock = systemClock() } = options;
   const callMs = toMilliseconds(callTimeout, 'callTimeout');
   const socketMs = toMilliseconds(socketTimeout, 'socketTimeout');
-  const seed = new Redis(url, {
+  const initialClient = new Redis(url, {
     // A queued claim could be sent after its delivery has given up.
     enableOfflineQueue: false,
     maxRetriesPerRequest: 1,
@@ -45,7 +45,7 @@ export function connectRedis(url: string, options: RedisConnectionOptions): Redi
     ...redisTls(url),
   });
   /** Undefined until the first connection has shown whether the server is part of a cluster. */
-  let current: Client | undefined;
+  let activeClient: Client | undefined;
   let nextReady = Promise.withResolvers<Client>();
   let isClosed = false;
 
@@ -55,23 +55,25 @@ export function connectRedis(url: string, options: RedisConnectionOptions): Redi
     onReady?.(redis);
   };
   const chooseClient = async (): Promise<void> => {
-    const isCluster = await hasOtherNodes(seed);
-    if (isClosed || current?.isCluster === true) return;
-    if (!isCluster) return notifyReady((current = seed));
-    const cluster = clusterOf(seed, socketMs);
+    const isCluster = await hasOtherNodes(initialClient);
+    if (isClosed || activeClient?.isCluster === true) return;
+    if (!isCluster) return notifyReady((activeClient = initialClient));
+    const cluster = clusterOf(initialClient, socketMs);
     cluster.on('error', onError).on('node error', onError);
     cluster.on('ready', () => notifyReady(cluster));
-    seed.disconnect();
-    current = cluster;
+    initialClient.disconnect();
+    activeClient = cluster;
   };
   // If the connection breaks during the check, the next `ready` repeats it.
-  seed.on('error', onError).on('ready', () => void chooseClient().catch(onError));
+  initialClient.on('error', onError).on('ready', () => void chooseClient().catch(onError));
 
   const notConnectedError = (): Error =>
-    unavailable(`the connection is "${(current ?? seed).status}"; check that Redis runs at REDIS_URL`);
+    unavailable(
+      `the connection is "${(activeClient ?? initialClient).status}"; check that Redis runs at REDIS_URL`,
+    );
   const client = async (): Promise<Client> =>
-    current?.status === 'ready'
-      ? current
+    activeClient?.status === 'ready'
+      ? activeClient
       : withTimeLimit(clock, callMs, () => nextReady.promise, notConnectedError);
 
   return {
@@ -80,10 +82,10 @@ export function connectRedis(url: string, options: RedisConnectionOptions): Redi
       const stores = new Map<Client, ClaimStore>();
       const store = async (): Promise<ClaimStore> => {
         // The store waits for a reconnect by itself, within the timeout of its call.
-        const redis = current ?? (await client());
-        const found = stores.get(redis) ?? redisClaims(redis, { prefix, callTimeout, clock });
-        stores.set(redis, found);
-        return found;
+        const redis = activeClient ?? (await client());
+        const claimStore = stores.get(redis) ?? redisClaims(redis, { prefix, callTimeout, clock });
+        stores.set(redis, claimStore);
+        return claimStore;
       };
       return {
         claim: async (request) => (await store()).claim(request),
@@ -94,7 +96,7 @@ export function connectRedis(url: string, options: RedisConnectionOptions): Redi
     },
     close() {
       isClosed = true;
-      (current ?? seed).disconnect();
+      (activeClient ?? initialClient).disconnect();
     },
   };
 }
@@ -111,8 +113,8 @@ async function hasOtherNodes(redis: Redis): Promise<boolean> {
   }
 }
 
-function clusterOf(seed: Redis, socketTimeout: number): Cluster {
-  const { host, port, username, password, family, tls } = seed.options;
+function clusterOf(initialClient: Redis, socketTimeout: number): Cluster {
+  const { host, port, username, password, family, tls } = initialClient.options;
   return new Cluster([{ host, port }], {
     enableOfflineQueue: false,
     slotsRefreshTimeout: socketTimeout,

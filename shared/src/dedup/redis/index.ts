@@ -10,12 +10,12 @@ import { type Clock, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
 import { textOf } from '../../core/errors.ts';
 import { consoleLog } from '../../core/log.ts';
-import { claimBudget } from '../claim-budget.ts';
+import { createClaimTimeBudget } from '../claim-budget.ts';
 import type { ClaimAnswer, ClaimRequest, ClaimStore } from '../claim-store.ts';
 import { redisCalls, unavailable } from './calls.ts';
 import { readInfo } from './info.ts';
 import { claimValue, fingerprintOf, recordKey, recordOf } from './records.ts';
-import { CLAIM, COMPLETE, RELEASE, RENEW } from './scripts.ts';
+import { CLAIM_SCRIPT, COMPLETE_SCRIPT, RELEASE_SCRIPT, RENEW_SCRIPT } from './scripts.ts';
 import { checkOptions, clock as aClock, durationFrom, port, text } from '../../core/options.ts';
 
 export type RedisClaimsOptions = Readonly<{
@@ -68,23 +68,26 @@ export function redisClaims(redis: Redis | Cluster, options: RedisClaimsOptions 
   return {
     async claim(request) {
       const { key, owner, leaseMs, mayTakeOver } = request;
-      const shared = [leaseMs, mayTakeOver ? 1 : 0];
-      return parseClaimReply(await call(CLAIM, shared, recordKey(prefix, key), owner), request);
+      const sharedArguments = [leaseMs, mayTakeOver ? 1 : 0];
+      return parseClaimReply(
+        await call(CLAIM_SCRIPT, sharedArguments, recordKey(prefix, key), owner),
+        request,
+      );
     },
     async renew(held, nonce) {
       const { key, owner, leaseMs } = held.request;
-      const reply = await call(RENEW, [leaseMs], recordKey(prefix, key), owner);
+      const reply = await call(RENEW_SCRIPT, [leaseMs], recordKey(prefix, key), owner);
       return Number(reply) === 1 ? { kind: 'renewed', held, nonce } : { kind: 'lost' };
     },
     async complete({ request, revision }) {
       const { key, owner, fingerprint, retentionMs, messageId } = request;
       const record = recordOf(owner, revision, fingerprint, messageId);
       const claim = claimValue(owner, revision);
-      const reply = await call(COMPLETE, [retentionMs], recordKey(prefix, key), claim, record);
+      const reply = await call(COMPLETE_SCRIPT, [retentionMs], recordKey(prefix, key), claim, record);
       return Number(reply) === 1 ? 'completed' : 'stolen';
     },
     async release({ request }) {
-      await call(RELEASE, [], recordKey(prefix, request.key), request.owner);
+      await call(RELEASE_SCRIPT, [], recordKey(prefix, request.key), request.owner);
     },
   };
 }
@@ -120,8 +123,8 @@ export async function evictionPolicy(
   checkOptions<RedisLookOptions>(options, { callTimeout: durationFrom('1ms'), clock: aClock });
   const { callTimeout = '5s', clock = systemClock() } = options;
   try {
-    const within = claimBudget(clock, toMilliseconds(callTimeout, 'callTimeout'), 'INFO');
-    return (await within(() => readInfo(redis, 'memory')))['maxmemory_policy'];
+    const withinTimeout = createClaimTimeBudget(clock, toMilliseconds(callTimeout, 'callTimeout'), 'INFO');
+    return (await withinTimeout(() => readInfo(redis, 'memory')))['maxmemory_policy'];
   } catch {
     return undefined;
   }

@@ -9,17 +9,23 @@ export const infoFields = (reply: string): RedisInfo =>
 /** The fields of one section. For a cluster, memory, eviction and durability each come from the worst primary. */
 export async function readInfo(redis: Redis | Cluster, section: string): Promise<RedisInfo> {
   const primaries = redis.isCluster ? (redis as Cluster).nodes('master') : [redis];
-  const all = await Promise.all(primaries.map(async (primary) => infoFields(await primary.info(section))));
-  const [fullest] = all.toSorted((left, right) => memoryShare(right) - memoryShare(left));
-  const evicting = all.find((info) => info['maxmemory_policy'] !== 'noeviction');
-  const volatile = all.find((info) => info['aof_enabled'] === '0' && info['connected_slaves'] === '0');
-  const evictionPolicy = evicting?.['maxmemory_policy'];
+  const infoByPrimary = await Promise.all(
+    primaries.map(async (primary) => infoFields(await primary.info(section))),
+  );
+  const [fullestPrimary] = infoByPrimary.toSorted(
+    (left, right) => memoryUsageRatio(right) - memoryUsageRatio(left),
+  );
+  const evictingPrimary = infoByPrimary.find((info) => info['maxmemory_policy'] !== 'noeviction');
+  const nonDurablePrimary = infoByPrimary.find(
+    (info) => info['aof_enabled'] === '0' && info['connected_slaves'] === '0',
+  );
+  const evictionPolicy = evictingPrimary?.['maxmemory_policy'];
   return {
-    ...fullest,
+    ...fullestPrimary,
     ...(evictionPolicy !== undefined && { maxmemory_policy: evictionPolicy }),
-    ...(volatile !== undefined && { aof_enabled: '0', connected_slaves: '0' }),
+    ...(nonDurablePrimary !== undefined && { aof_enabled: '0', connected_slaves: '0' }),
   };
 }
 
-const memoryShare = (info: RedisInfo): number =>
+const memoryUsageRatio = (info: RedisInfo): number =>
   Number(info['maxmemory']) > 0 ? Number(info['used_memory']) / Number(info['maxmemory']) : 0;

@@ -18,13 +18,13 @@ export type Script = Readonly<{ name: string; source: string; sha: string }>;
  * Longer than Pub/Sub's maximum backoff of 600 s (https://cloud.google.com/pubsub/docs/handling-failures). This value
  * is part of the stored format, so all processes must use the same one.
  */
-export const LINGER_MS = 900_000;
+export const EXPIRED_CLAIM_RETENTION_MS = 900_000;
 
 /**
  * Lease in ms, 1 if it may take over; for each key: owner
  * → token | recovered token | adopted token | busy ms | done form fingerprint ID | unrecognised what
  */
-export const CLAIM = script(
+export const CLAIM_SCRIPT = script(
   'claim',
   2,
   `
@@ -51,7 +51,7 @@ end
 );
 
 /** Lease in ms; for each key: owner → 1 (renewed) | 0 (lost) */
-export const RENEW = script(
+export const RENEW_SCRIPT = script(
   'renew',
   1,
   `
@@ -69,7 +69,7 @@ end
  * Retention in ms, all records (each after its length in two bytes); for each key: its claim as it was written
  * → 1 (completed) | 0 (stolen)
  */
-export const COMPLETE = script(
+export const COMPLETE_SCRIPT = script(
   'complete',
   2,
   `
@@ -92,7 +92,7 @@ end
 );
 
 /** For each key: owner → 1 */
-export const RELEASE = script(
+export const RELEASE_SCRIPT = script(
   'release',
   0,
   `
@@ -108,7 +108,7 @@ end
  * Changes nothing. `ms` is how long the lease or the record still counts.
  * → absent | unrecognised what | claimed ms owner token | whole ms fingerprint ID | packed ms fingerprint ID
  */
-export const INSPECT = script(
+export const INSPECT_SCRIPT = script(
   'look',
   0,
   `
@@ -124,7 +124,7 @@ end
 
 /** `body` defines the Lua function for one key. The first `sharedArgumentCount` arguments apply to all keys. */
 function script(name: string, sharedArgumentCount: number, body: string): Script {
-  const source = `local LINGER = ${LINGER_MS}
+  const source = `local LINGER = ${EXPIRED_CLAIM_RETENTION_MS}
 ${READ_RECORD_LUA}${body}
 local answers = {}
 for i, key in ipairs(KEYS) do answers[i] = one(key, ARGV[${sharedArgumentCount} + i]) end

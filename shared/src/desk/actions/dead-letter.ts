@@ -19,13 +19,13 @@ import {
   type DeadLetter,
   deadLetterId,
   deadLetterWrites,
-  CLOSED_RETENTION_MS,
+  CLOSED_DEAD_LETTER_RETENTION_MS,
   findDeadLetter,
   readEditedMessage,
   readDeadLetter,
 } from '../dead-letters/dead-letter.ts';
 import {
-  dryRun,
+  dryRunRetry,
   isIncluded,
   type Prediction,
   RETRY_OPTIONS,
@@ -43,10 +43,10 @@ import { draftPlan } from '../plans/draft.ts';
 import type { PlanKind } from '../plans/kind.ts';
 import { progressOf, readChunk } from '../plans/plan.ts';
 import type { PlanReport } from './plan-report.ts';
-import { applySingle } from './plans.ts';
+import { applySingleItemPlan } from './plans.ts';
 
 /** `plan` is absent if an earlier request has made the change already. */
-type Result = Readonly<{ id: string; plan?: PlanReport }>;
+type SingleChangeResult = Readonly<{ id: string; plan?: PlanReport }>;
 type ChangeContext = Readonly<{ desk: Desk; actor: Actor; reason: string }>;
 
 const COMMON_PARAMETERS = {
@@ -57,7 +57,7 @@ const COMMON_PARAMETERS = {
   ...RETRY_OPTIONS,
 } as const;
 
-const describeResult = ({ plan }: Result): string =>
+const describeResult = ({ plan }: SingleChangeResult): string =>
   plan === undefined
     ? 'nothing changed: it was done already'
     : `${plan.action}, plan ${plan.id}: ${progressOf(plan)}`;
@@ -65,12 +65,13 @@ const describeResult = ({ plan }: Result): string =>
 const SINGLE_CHANGE_DEFAULTS = {
   operand: 'id',
   outcome: describeResult,
-  view: (result: Result) => [
+  view: (result: SingleChangeResult) => [
     { kind: 'text', text: describeResult(result) } as const,
     links(link('Show the result', 'dead-letters show', { id: result.id })),
   ],
-  next: ({ id }: Result) => ({ action: 'dead-letters show', input: { id } }),
-  exitCode: ({ plan }: Result) => Number(plan !== undefined && plan.counts.failed + plan.counts.changed > 0),
+  next: ({ id }: SingleChangeResult) => ({ action: 'dead-letters show', input: { id } }),
+  exitCode: ({ plan }: SingleChangeResult) =>
+    Number(plan !== undefined && plan.counts.failed + plan.counts.changed > 0),
 } as const;
 
 const staleVersionError = (id: string): PermanentError =>
@@ -95,12 +96,12 @@ async function readDeadLetterInState(
   );
 }
 
-async function runPlan(
+async function draftAndApplyPlan(
   { desk, actor, reason }: ChangeContext,
   kind: PlanKind,
   { id, version }: Stored<DeadLetter>,
   extraInput: object = {},
-): Promise<Result> {
+): Promise<SingleChangeResult> {
   // One message is no load, so its plan does not wait for live traffic.
   const { maxLiveAge: _, ...input } = parameter.parseInput(kind.parameters, { ...extraInput, ids: id });
   const plan = await draftPlan(desk, kind, input, actor);
@@ -108,18 +109,18 @@ async function runPlan(
   if (item?.version !== version) throw staleVersionError(id);
   if (item.status === 'excluded')
     throw notPossibleError(`Nothing was done. ${kind.classes[item.class]} ${item.note ?? ''}`.trim());
-  return { id, plan: await applySingle(desk, actor, plan.id, reason) };
+  return { id, plan: await applySingleItemPlan(desk, actor, plan.id, reason) };
 }
 
 /** Rejects if the retry would not send the message. Otherwise returns the input of its plan. */
 async function checkRetry(desk: Desk, letter: DeadLetter, message: Message, options: RetryOptions) {
-  const prediction: Prediction = await dryRun(desk, letter, message, options);
+  const prediction: Prediction = await dryRunRetry(desk, letter, message, options);
   if (!isIncluded(prediction, options))
     throw notPossibleError(`The message was not sent. ${predictionText(prediction)}`);
   return options;
 }
 
-const resolve = action({
+const resolveAction = action({
   ...SINGLE_CHANGE_DEFAULTS,
   name: 'dead-letters resolve',
   title: 'Resolve a dead letter',
@@ -130,13 +131,17 @@ const resolve = action({
     by: parameter.withDefault(parameter.choice('what to do', ['retry', 'discard', 'restore']), 'retry'),
     ...COMMON_PARAMETERS,
   },
-  async run(desk, { id, by, reason, version, delay = 'original', ...options }, actor): Promise<Result> {
+  async run(
+    desk,
+    { id, by, reason, version, delay = 'original', ...options },
+    actor,
+  ): Promise<SingleChangeResult> {
     const stored = await readDeadLetterInState(desk, id, by === 'restore' ? 'discarded' : 'open', version);
     if (stored === undefined) return { id };
     const context = { desk, actor, reason };
-    if (by !== 'retry') return runPlan(context, by === 'discard' ? discard : restore, stored);
+    if (by !== 'retry') return draftAndApplyPlan(context, by === 'discard' ? discard : restore, stored);
     const message = await readEditedMessage(desk.records, stored.value);
-    return runPlan(
+    return draftAndApplyPlan(
       context,
       relaunch,
       stored,
@@ -145,7 +150,7 @@ const resolve = action({
   },
 });
 
-const fix = action({
+const editAndRetryAction = action({
   ...SINGLE_CHANGE_DEFAULTS,
   name: 'dead-letters fix',
   title: 'Edit and retry',
@@ -158,20 +163,24 @@ const fix = action({
     attributes: parameter.list('all attributes to send, as NAME=VALUE'),
     ...COMMON_PARAMETERS,
   },
-  async run(desk, { id, attributes, data, reason, version, ...retryOptions }, actor): Promise<Result> {
+  async run(
+    desk,
+    { id, attributes, data, reason, version, ...retryOptions },
+    actor,
+  ): Promise<SingleChangeResult> {
     if (!canSeeData(actor))
       throw new PermanentError('DESK_FORBIDDEN', 'You cannot edit a message whose content Desk hides.');
     let stored = await readDeadLetterInState(desk, id, 'open', version);
     if (stored === undefined) return { id };
     const context = { desk, actor, reason };
-    const before = await readEditedMessage(desk.records, stored.value);
-    const changes = diffAttributes(before, attributes);
+    const currentMessage = await readEditedMessage(desk.records, stored.value);
+    const changes = diffAttributes(currentMessage, attributes);
     const attributeEdit = changes && parseEdit({ ...changes, newDedupIds: false });
-    const after = {
-      ...(attributeEdit ? applyEdit(before, attributeEdit) : before),
-      data: data ?? before.data,
+    const editedMessage = {
+      ...(attributeEdit ? applyEdit(currentMessage, attributeEdit) : currentMessage),
+      data: data ?? currentMessage.data,
     };
-    const hasNewData = !after.data.equals(before.data);
+    const hasNewData = !editedMessage.data.equals(currentMessage.data);
     if (attributeEdit === undefined && !hasNewData)
       throw describedOptionError('The edit', 'empty', 'a change to the attributes or the data');
 
@@ -179,22 +188,22 @@ const fix = action({
     const delay =
       retryOptions.delay ?? (attributeEdit?.set[ATTRIBUTE.delay] === undefined ? 'original' : 'restart');
     const edited = { ...stored.value, edits: [{ plan: '', set: {}, unset: [] }] };
-    const input = await checkRetry(desk, edited, after, { ...retryOptions, delay });
+    const input = await checkRetry(desk, edited, editedMessage, { ...retryOptions, delay });
     if (hasNewData) {
       // The copy has the original's reason but no edits, which the dry run would take for an unchanged message.
-      return runPlan(context, relaunch, await replaceWithCopy(desk, stored, after), {
+      return draftAndApplyPlan(context, relaunch, await replaceWithCopy(desk, stored, editedMessage), {
         ...input,
         force: true,
       });
     }
-    const { plan } = await runPlan(context, edit, stored, changes);
+    const { plan } = await draftAndApplyPlan(context, edit, stored, changes);
     if (plan?.state === 'running')
       throw notPossibleError(
         `The edit is still running as plan ${plan.id}. Retry the dead letter when it is done.`,
       );
     stored = await readDeadLetter(desk.records, id);
     if (stored.value.plan !== plan?.id) throw staleVersionError(id);
-    return runPlan(context, relaunch, stored, input);
+    return draftAndApplyPlan(context, relaunch, stored, input);
   },
 });
 
@@ -227,7 +236,7 @@ async function replaceWithCopy(
   const nowMs = clock.now();
   const { bytes, parts } = await storeParts(
     records,
-    { collection: 'dead-letters', id, expiresAtMs: nowMs + CLOSED_RETENTION_MS },
+    { collection: 'dead-letters', id, expiresAtMs: nowMs + CLOSED_DEAD_LETTER_RETENTION_MS },
     message,
   );
   const copy = { ...letter, id, parts, edits: [], dataBytes: message.data.length };
@@ -238,4 +247,4 @@ async function replaceWithCopy(
   return readDeadLetter(records, id);
 }
 
-export const SINGLE_DEAD_LETTER_ACTIONS: readonly Action[] = [resolve, fix];
+export const SINGLE_DEAD_LETTER_ACTIONS: readonly Action[] = [resolveAction, editAndRetryAction];

@@ -44,7 +44,7 @@ export const timeoutsAction = action({
 });
 
 /** The names of quantities are part of the JSON result and cannot change, so the view has its own labels. */
-const LABELS: Readonly<Partial<Record<string, string>>> = {
+const QUANTITY_LABELS: Readonly<Partial<Record<string, string>>> = {
   'record lifetime': 'deduplication retention',
   'reach of a seek': 'age of the oldest replayable message',
   'latest copy': 'longest delay of a duplicate',
@@ -64,16 +64,16 @@ const LABELS: Readonly<Partial<Record<string, string>>> = {
 } satisfies Partial<Record<Quantity, string>>;
 
 const describeValue = ({ name, value, from }: TimeoutReport['inequalities'][number]['left']): string =>
-  `${LABELS[name] ?? name} ${value} (${from})`;
+  `${QUANTITY_LABELS[name] ?? name} ${value} (${from})`;
 
 const timeoutBlocks = (
   { consumer: name, verdict, inequalities, unread }: TimeoutReport,
-  isOpen: boolean,
+  isExpanded: boolean,
 ): View => [
   {
     kind: 'table',
     title: name,
-    isFolded: verdict === 'fit' && !isOpen,
+    isFolded: verdict === 'fit' && !isExpanded,
     columns: ['Result', `Setting of ${name}`, 'Must be', 'Prevents'],
     rows: inequalities.map(({ holds, left, must, right, code }) => [
       holds ? { tone: 'good', text: 'ok' } : { tone: 'error', text: 'conflict' },
@@ -92,8 +92,8 @@ const timeoutBlocks = (
   ...unread.map((reason): Block => ({ kind: 'text', text: `Not checked: ${reason.text}` })),
 ];
 
-const TONES = { fail: 'error', warn: 'warning' } as const;
-const HEADINGS = { fail: 'Failed', warn: 'Warning' } as const;
+const TONE_BY_STATUS = { fail: 'error', warn: 'warning' } as const;
+const HEADING_BY_STATUS = { fail: 'Failed', warn: 'Warning' } as const;
 
 /** Each problem gets its own block, because its sentences are too long for a row in a terminal. */
 export const problemBlocks = (findings: readonly Finding[]): View =>
@@ -102,9 +102,9 @@ export const problemBlocks = (findings: readonly Finding[]): View =>
     return [
       {
         kind: 'facts',
-        title: `${HEADINGS[status]}: ${check}`,
+        title: `${HEADING_BY_STATUS[status]}: ${check}`,
         facts: [
-          ['Problem', { tone: TONES[status], text }],
+          ['Problem', { tone: TONE_BY_STATUS[status], text }],
           ['Affects', consumers.join(', ')],
           ['Fix', remedy && isCommand ? { text: remedy, isCommand } : remedy],
           ['Steps', incident && { text: incident, isIncident: true }],

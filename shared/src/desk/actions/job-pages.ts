@@ -21,7 +21,7 @@ import { errorText, JOB_FILTER, listDead, MISSING_DATABASE_TEXT, openJobs } from
 import { jsonPreview } from './json-preview.ts';
 
 const STATES = ['dead', 'running', 'ready', 'waiting', 'done', 'cancelled'] as const;
-const LABELS: Readonly<Record<JobState, string>> = {
+const JOB_STATE_LABELS: Readonly<Record<JobState, string>> = {
   dead: 'Dead',
   running: 'Running',
   ready: 'Ready',
@@ -29,7 +29,7 @@ const LABELS: Readonly<Record<JobState, string>> = {
   done: 'Done',
   cancelled: 'Cancelled',
 };
-const TONES: Readonly<Partial<Record<JobState, 'good' | 'warning' | 'error'>>> = {
+const TONE_BY_STATE: Readonly<Partial<Record<JobState, 'good' | 'warning' | 'error'>>> = {
   dead: 'error',
   done: 'good',
   cancelled: 'warning',
@@ -81,8 +81,8 @@ async function listJobs(
 function stateLinks(current: JobState, role: string | undefined, counts: Depths | undefined): Block {
   const labelOf = (state: JobState): string => {
     const count = state === 'done' || state === 'cancelled' ? undefined : counts?.[state];
-    if (count === undefined) return LABELS[state];
-    return `${LABELS[state]} (${count >= MAX_JOB_COUNT ? `${MAX_JOB_COUNT - 1}+` : count})`;
+    if (count === undefined) return JOB_STATE_LABELS[state];
+    return `${JOB_STATE_LABELS[state]} (${count >= MAX_JOB_COUNT ? `${MAX_JOB_COUNT - 1}+` : count})`;
   };
   return {
     kind: 'links',
@@ -92,7 +92,7 @@ function stateLinks(current: JobState, role: string | undefined, counts: Depths 
 }
 
 const FINISHED_COLUMNS = ['Finished', 'Attempts'];
-const COLUMNS: Readonly<Record<JobState, readonly string[]>> = {
+const COLUMNS_BY_STATE: Readonly<Record<JobState, readonly string[]>> = {
   dead: ['Died', 'Error', 'Payload'],
   running: ['Due', 'Attempts', 'Last error'],
   ready: ['Due', 'Attempts', 'Last error'],
@@ -112,7 +112,7 @@ const jobActionLinks = (suffix: string, input: Values) => [
   link(`Discard${suffix}`, 'jobs discard', input),
 ];
 
-const list = action({
+const listAction = action({
   name: 'jobs list',
   title: 'Jobs',
   summary: 'Lists jobs by state, newest first. A dead job needs your attention.',
@@ -140,8 +140,8 @@ const list = action({
       stateLinks(state, role, counts),
       {
         kind: 'table',
-        title: `${LABELS[state]} jobs`,
-        columns: ['Job', 'Role', 'Kind', ...COLUMNS[state]],
+        title: `${JOB_STATE_LABELS[state]} jobs`,
+        columns: ['Job', 'Role', 'Kind', ...COLUMNS_BY_STATE[state]],
         rows: jobs.map((job) => [
           link(`Job ${job.id}`, 'jobs show', { id: job.id }),
           link(job.role, 'jobs list', { state, role: job.role }),
@@ -158,7 +158,7 @@ const list = action({
   },
 });
 
-const show = action({
+const showAction = action({
   name: 'jobs show',
   title: 'Job',
   summary: 'Shows the attempts and the outcome of one job.',
@@ -173,12 +173,12 @@ const show = action({
     const { payload, ...job } = jobDetails;
     // Both stores keep the outcome of a discarded job and delete its payload.
     const isDiscarded = job.state === 'dead' && payload === undefined;
-    const isShown = payload !== undefined && canSeeData(actor);
-    return { job: { ...job, ...(isShown && { payload: displayablePayload(payload) }) }, isDiscarded };
+    const canShowPayload = payload !== undefined && canSeeData(actor);
+    return { job: { ...job, ...(canShowPayload && { payload: displayablePayload(payload) }) }, isDiscarded };
   },
   view({ job, isDiscarded }) {
     const { id, state, role, attempts, maxAttempts } = job;
-    const tone = TONES[state];
+    const tone = TONE_BY_STATE[state];
     return [
       {
         kind: 'facts',
@@ -203,4 +203,4 @@ const show = action({
   },
 });
 
-export const JOB_PAGES: readonly Action[] = [list, show];
+export const JOB_PAGES: readonly Action[] = [listAction, showAction];

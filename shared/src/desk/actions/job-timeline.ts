@@ -39,8 +39,8 @@ function failedRows(count: number, error = ''): Row[] {
 function unfinishedRows(job: JobDetails): Row[] {
   const { state, attempts, runAt, lease, cancelAsked } = job;
   if (state !== 'running') {
-    const next = `Attempt ${attempts + 1} is ${state === 'ready' ? 'waiting for a worker' : 'scheduled'}`;
-    return [...failedRows(attempts, errorText(job.error)), [runAt, next, '']];
+    const nextAttemptText = `Attempt ${attempts + 1} is ${state === 'ready' ? 'waiting for a worker' : 'scheduled'}`;
+    return [...failedRows(attempts, errorText(job.error)), [runAt, nextAttemptText, '']];
   }
   const details = [lease && `Worker: ${lease.owner}.`, cancelAsked && 'Cancellation was requested.'];
   return [
@@ -62,7 +62,7 @@ function finishedRows(job: JobDetails, end: JobEnd | undefined): Row[] {
 
 export function jobTimeline(job: JobDetails): Table {
   const isFinished = job.state in OUTCOME_CELLS;
-  const beforeRelaunch = isFinished ? job.ends.slice(0, -1) : job.ends;
+  const outcomesBeforeRelaunch = isFinished ? job.ends.slice(0, -1) : job.ends;
   return {
     kind: 'table',
     layout: 'timeline',
@@ -70,7 +70,7 @@ export function jobTimeline(job: JobDetails): Table {
     columns: ['Time', 'Event', 'Details'],
     rows: [
       [job.createdAt, 'Enqueued', ''],
-      ...beforeRelaunch.flatMap((end) => [
+      ...outcomesBeforeRelaunch.flatMap((end) => [
         ...outcomeRows(end, 'Last attempt'),
         [undefined, 'Relaunched', ''],
       ]),

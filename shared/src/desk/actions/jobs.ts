@@ -52,12 +52,15 @@ async function findDead(desk: Desk, id: string): Promise<DeadJob | undefined> {
   return items.find((job) => job.id === id);
 }
 
-const SELECTION = { ids: parameter.list('the job IDs, instead of a filter'), ...JOB_FILTER } as const;
+const SELECTION_PARAMETERS = {
+  ids: parameter.list('the job IDs, instead of a filter'),
+  ...JOB_FILTER,
+} as const;
 
-async function* candidates({
+async function* selectDeadJobs({
   desk,
   input,
-}: PlanRun<parameter.InputOf<typeof SELECTION>>): AsyncGenerator<Candidate> {
+}: PlanRun<parameter.InputOf<typeof SELECTION_PARAMETERS>>): AsyncGenerator<Candidate> {
   const { ids, role, error } = input;
   if ((ids.length === 0) === ((role ?? error) === undefined))
     throw describedOptionError('The selection', 'missing or ambiguous', 'either ids, or a role or an error');
@@ -91,23 +94,23 @@ async function applyIfUnchanged(
 const JOB_PLAN_DEFAULTS = {
   role: 'operator',
   operand: 'ids',
-  parameters: SELECTION,
+  parameters: SELECTION_PARAMETERS,
   isRepeatable: true,
-  candidates,
+  candidates: selectDeadJobs,
 } as const;
-const NOT_DEAD = { 'not-dead': 'The job is not dead.' } as const;
-const ALREADY_HANDLED = changedResult('it was relaunched or discarded since the dry run');
+const NOT_DEAD_PREDICTION = { 'not-dead': 'The job is not dead.' } as const;
+const ALREADY_HANDLED_RESULT = changedResult('it was relaunched or discarded since the dry run');
 
 /** Counting reads whole jobs, with their payloads. */
-const MAX_COUNTED = 10;
+const MAX_DEAD_JOBS_TO_COUNT = 10;
 
 export const deadJobsCheck = (desk: Desk): OverviewCheck => ({
   subject: 'the jobs',
   link: link('Jobs are dead', 'jobs list'),
   async holds() {
-    const count = await countDeadJobs(desk, MAX_COUNTED);
+    const count = await countDeadJobs(desk, MAX_DEAD_JOBS_TO_COUNT);
     if (count === 1) return '1 job is dead.';
-    return count > 0 && `${count}${count === MAX_COUNTED ? ' or more' : ''} jobs are dead.`;
+    return count > 0 && `${count}${count === MAX_DEAD_JOBS_TO_COUNT ? ' or more' : ''} jobs are dead.`;
   },
 });
 
@@ -121,11 +124,11 @@ export const JOB_PLAN_KINDS: readonly PlanKind[] = [
     name: 'jobs relaunch',
     title: 'Relaunch dead jobs',
     summary: 'Runs dead jobs again with the same ID and key.',
-    classes: { dead: 'The job runs again, starting from its first attempt.', ...NOT_DEAD },
+    classes: { dead: 'The job runs again, starting from its first attempt.', ...NOT_DEAD_PREDICTION },
     act: async ({ desk }, item) =>
       (await applyIfUnchanged(desk, item, 'relaunch'))
         ? { status: 'sent', receipt: undefined }
-        : ALREADY_HANDLED,
+        : ALREADY_HANDLED_RESULT,
     async confirm({ desk }, { id }) {
       const job = await (await openJobs(desk)).views.show(id);
       if (job?.state === 'dead')
@@ -140,7 +143,8 @@ export const JOB_PLAN_KINDS: readonly PlanKind[] = [
     title: 'Discard dead jobs',
     summary: 'Deletes dead jobs permanently.',
     warning: 'This cannot be undone.',
-    classes: { dead: 'The job is deleted.', ...NOT_DEAD },
-    act: async ({ desk }, item) => ((await applyIfUnchanged(desk, item, 'discard')) ? DONE : ALREADY_HANDLED),
+    classes: { dead: 'The job is deleted.', ...NOT_DEAD_PREDICTION },
+    act: async ({ desk }, item) =>
+      (await applyIfUnchanged(desk, item, 'discard')) ? DONE : ALREADY_HANDLED_RESULT,
   }),
 ];

@@ -2,7 +2,7 @@
 import { type Cell, type Link, link } from '../core/view.ts';
 import type { FoundDeadLetter } from '../diagnosis/find-dead-letters.ts';
 import type { ConsumerStatus } from '../diagnosis/lookup.ts';
-import { type SearchResult, isEvidence } from '../diagnosis/search.ts';
+import { type SearchResult, isInformativeStatus } from '../diagnosis/search.ts';
 import { timesText } from '../diagnosis/stream-text.ts';
 
 type Tone = 'good' | 'warning' | 'error';
@@ -44,7 +44,7 @@ export const findingsOf = ({ answers, deadLetters }: SearchResult): readonly Fin
   [
     ...deadLetters.map(explainDeadLetter),
     ...answers
-      .filter((status) => isEvidence(status) && !isDeadLettered(status, deadLetters))
+      .filter((status) => isInformativeStatus(status) && !isDeadLettered(status, deadLetters))
       .map((status) => explainStatus(status, deadLetters)),
   ].toSorted((a, b) => a.rank - b.rank);
 
@@ -68,7 +68,10 @@ function describeChange({ state, isEdited, isReplaced }: FoundDeadLetter): strin
 }
 
 /** The dead letter whose retry led to this success. After a conflict, the record belongs to the other message. */
-const findRetried = ({ consumer, state, foundBy }: ConsumerStatus, letters: readonly FoundDeadLetter[]) =>
+const findRetriedDeadLetter = (
+  { consumer, state, foundBy }: ConsumerStatus,
+  letters: readonly FoundDeadLetter[],
+) =>
   letters.find(
     (letter) =>
       state === 'done' &&
@@ -80,7 +83,7 @@ const findRetried = ({ consumer, state, foundBy }: ConsumerStatus, letters: read
   );
 
 /** A success after a retry is more relevant than another consumer's plain success. */
-const RECOVERED_RANK = 7.5;
+const SUCCESS_AFTER_RETRY_RANK = 7.5;
 
 const publishEvents = (at: string | undefined): readonly TimelineEvent[] =>
   at === undefined ? [] : [{ at, title: 'Published' }];
@@ -136,10 +139,11 @@ function explainStatus(status: ConsumerStatus, letters: readonly FoundDeadLetter
   const { consumer, state, text } = status;
   const [rank, tone] = STATE_DISPLAY[state];
   const label = `${labelOf(status)} at ${consumer}`;
-  const retried = findRetried(status, letters);
-  const retrySuffix = retried === undefined ? '' : ` after it was ${describeChange(retried)}`;
+  const retriedDeadLetter = findRetriedDeadLetter(status, letters);
+  const retrySuffix =
+    retriedDeadLetter === undefined ? '' : ` after it was ${describeChange(retriedDeadLetter)}`;
   return {
-    rank: retried === undefined ? rank : RECOVERED_RANK,
+    rank: retriedDeadLetter === undefined ? rank : SUCCESS_AFTER_RETRY_RANK,
     tone,
     verdict: `${STATE_DISPLAY[state][2]} at ${consumer}${retrySuffix}: ${state === 'unknown' ? text : lowerFirst(text)}${hintFor(status)}`,
     steps: nextStepLinks(status),

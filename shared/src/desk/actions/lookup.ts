@@ -6,7 +6,7 @@ import type { ConsumerStatus } from '../diagnosis/lookup.ts';
 import { type SearchResult, search } from '../diagnosis/search.ts';
 import { type Finding, findingsOf, isDeadLettered } from './lookup-findings.ts';
 
-const NOT_FOUND = 'Desk found no record of this message.';
+const NOT_FOUND_TEXT = 'Desk found no record of this message.';
 
 export const lookup = action({
   name: 'lookup',
@@ -27,7 +27,7 @@ export const lookup = action({
   },
   async run(desk, input) {
     const searchResult = await search(desk, input);
-    return { ...searchResult, verdict: findingsOf(searchResult)[0]?.verdict ?? NOT_FOUND };
+    return { ...searchResult, verdict: findingsOf(searchResult)[0]?.verdict ?? NOT_FOUND_TEXT };
   },
   view(searchResult) {
     const [mainFinding, ...otherFindings] = findingsOf(searchResult);
@@ -39,7 +39,7 @@ export const lookup = action({
 });
 
 const notFoundView = ({ limits }: SearchResult): View => [
-  { kind: 'text', text: { tone: 'warning', text: NOT_FOUND } },
+  { kind: 'text', text: { tone: 'warning', text: NOT_FOUND_TEXT } },
   links(
     link('Check the backlog', 'traffic'),
     link('Streams with a gap', 'streams list', { state: 'waiting' }),

@@ -24,9 +24,9 @@ const consumer = parameter.text(
 );
 const key = parameter.required(parameter.text('the sequenceKey'));
 const reason = parameter.required(parameter.text('the reason, for the audit log'));
-const MAX_FAILURES = 50;
+const MAX_LISTED_FAILURES = 50;
 /** Firestore reads up to this many rows in each shard. */
-const MAX_RETRYING = 20;
+const MAX_LISTED_RETRYING_ROWS = 20;
 
 const storageLocationOf = ({ firestore, environment }: DescribedFunction): string =>
   JSON.stringify([firestore, environment['COUNTER_SCOPE']]);
@@ -99,10 +99,10 @@ export function outboxChecks(desk: Desk): readonly OverviewCheck[] {
 /** Names each outbox by the first consumer that uses it. The Postgres outbox has no consumer. */
 function listOutboxes(desk: Desk): readonly Readonly<{ consumer?: string }>[] {
   const consumersByLocation = Map.groupBy(desk.description.functions.filter(mayUseOutbox), storageLocationOf);
-  const inFirestore = [...consumersByLocation.values()]
+  const firestoreOutboxes = [...consumersByLocation.values()]
     .flatMap((group) => group.slice(0, 1))
     .map(({ consumer }) => ({ consumer }));
-  return desk.postgresOutbox ? [...inFirestore, {}] : inFirestore;
+  return desk.postgresOutbox ? [...firestoreOutboxes, {}] : firestoreOutboxes;
 }
 
 /** Counts blocked streams and failed rows up to `max`. */
@@ -116,7 +116,7 @@ export async function countOutboxFailures(desk: Desk, max: number): Promise<numb
   );
 }
 
-const status = action({
+const statusAction = action({
   name: 'outbox status',
   title: 'Outbox',
   summary: 'Shows how long messages wait in the outbox, and which cannot be published.',
@@ -128,9 +128,9 @@ const status = action({
     const outbox = await outboxFor(desk, input.consumer);
     const [ageMs, failures, retrying = [], retryingRows = []] = await Promise.all([
       oldestPendingMs(outbox),
-      outbox.listFailures(MAX_FAILURES),
-      outbox.listRetrying?.(MAX_RETRYING),
-      outbox.listRetryingRows?.(MAX_RETRYING),
+      outbox.listFailures(MAX_LISTED_FAILURES),
+      outbox.listRetrying?.(MAX_LISTED_RETRYING_ROWS),
+      outbox.listRetryingRows?.(MAX_LISTED_RETRYING_ROWS),
     ]);
     return { oldestPendingMs: ageMs, ...failures, retrying, retryingRows };
   },
@@ -296,4 +296,4 @@ async function assertNoGap({ description, storesOf }: Desk, sequenceKey: string,
     );
 }
 
-export const OUTBOX_ACTIONS = [status, resumeStream, skipRow, reopenRow, advanceCounter];
+export const OUTBOX_ACTIONS = [statusAction, resumeStream, skipRow, reopenRow, advanceCounter];

@@ -35,7 +35,7 @@ export async function readCounts(desk: Desk, consumerConfig: DescribedFunction) 
     ]);
     return typeof sourceBacklog === 'number' ? roundToTenth(sourceBacklog + returnBacklog) : sourceBacklog;
   };
-  const countLate = async (): Promise<Count> => {
+  const countLateSchedules = async (): Promise<Count> => {
     const beforeMs = desk.clock.now() - LATE_THRESHOLD_MS;
     const { items, next } = await stores.ledger.list({
       consumer,
@@ -73,7 +73,7 @@ export async function readCounts(desk: Desk, consumerConfig: DescribedFunction) 
     count(streams, () => stores.streams.count(consumer, 'blocked')),
     count(streams, () => stores.streams.count(consumer, 'waiting')),
     count(hasLedger, () => stores.ledger.pending(consumer)),
-    count(hasLedger, countLate),
+    count(hasLedger, countLateSchedules),
     count(hasOutbox, async () => roundToTenth((await oldestPendingMs(stores.outbox)) / 1_000)),
     count(delays, countTasks),
   ]);

@@ -90,9 +90,9 @@ async function findStuckWork(desk: Desk) {
 function listProblems(result: Overview): readonly Link[] {
   const { passed, problems, openDeadLetters, functions, stuck } = result;
   const failures = problems.filter(({ status }) => status === 'fail');
-  const [unreadable, ...others] = result.unreadable;
+  const [unreadable, ...otherUnreadable] = result.unreadable;
   const deadLetters = countText(openDeadLetters, 'dead letter needs', 'dead letters need');
-  const moreSuffix = others.length > 0 ? ` and ${others.length} more` : '';
+  const moreSuffix = otherUnreadable.length > 0 ? ` and ${otherUnreadable.length} more` : '';
   const problemLinks = [
     !passed && failures.length === 0 && link('Desk could not read the subscriptions.', 'doctor'),
     ...failures.map(findingLink),
@@ -164,11 +164,14 @@ function listUnreadable(
 }
 
 function missingDataBlock(result: Overview): Block | false {
-  const unsampled = result.functions.filter(({ backlog }) => backlog === 'unknown');
+  const consumersWithoutBacklogMetric = result.functions.filter(({ backlog }) => backlog === 'unknown');
   const skipped = countText(result.skippedChecks, 'check', 'checks');
   const facts = [
     ['Could not read', result.unreadable.map(({ text }) => text).join(', ') || undefined],
-    ['No recent backlog metric', unsampled.map(({ consumer }) => consumer).join(', ') || undefined],
+    [
+      'No recent backlog metric',
+      consumersWithoutBacklogMetric.map(({ consumer }) => consumer).join(', ') || undefined,
+    ],
     ['Could not run', skipped && link(skipped, 'doctor')],
   ] as const;
   const isMissing = facts.some(([, value]) => value !== undefined);

@@ -49,11 +49,11 @@ export async function sweepPlans(desk: Desk, limits: RunLimits): Promise<Swept> 
     ...ACTIVE_PLANS_RANGE,
     limit: MAX_PLANS_PER_SWEEP,
   });
-  const advancedPlans = await Promise.all(items.map(({ value }) => tryToRunPlan(desk, value, limits)));
+  const plansAfterRun = await Promise.all(items.map(({ value }) => tryToRunPlan(desk, value, limits)));
   return {
     due: items.length,
-    done: advancedPlans.filter((plan) => plan !== undefined && !isActive(plan)).length,
-    failed: advancedPlans.filter((plan) => plan === undefined).length,
+    done: plansAfterRun.filter((plan) => plan !== undefined && !isActive(plan)).length,
+    failed: plansAfterRun.filter((plan) => plan === undefined).length,
     isWhole: next === undefined,
   };
 }

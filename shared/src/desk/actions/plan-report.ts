@@ -6,8 +6,8 @@ import type { Desk } from '../core/desk.ts';
 import { labelOf } from '../core/labels.ts';
 import { type Parameters, parseInput } from '../core/parameters.ts';
 import { type Block, type Cell, link, links, nextPage, type View } from '../core/view.ts';
-import { hasNextStep, isInCanary } from '../plans/decide.ts';
-import { DEFAULT_WAIT } from '../plans/kind.ts';
+import { isLimitedByCanaryStep, isInCanary } from '../plans/decide.ts';
+import { DEFAULT_RESULT_WAIT } from '../plans/kind.ts';
 import { planKindOf } from './plan-engine.ts';
 import {
   CHUNK_SIZE,
@@ -82,10 +82,10 @@ function listOptions(parameters: Parameters, input: Plan['input']): readonly (re
 }
 
 function describeWait(plan: Plan): string | undefined {
-  if (plan.state !== 'running' || plan.counts.sent === 0 || !hasNextStep(plan)) return undefined;
+  if (plan.state !== 'running' || plan.counts.sent === 0 || !isLimitedByCanaryStep(plan)) return undefined;
   const { wait } = plan.input;
   return (
-    `Before it sends more, the plan waits up to ${typeof wait === 'string' ? wait : DEFAULT_WAIT} for the sent items to succeed or come back as dead letters. ` +
+    `Before it sends more, the plan waits up to ${typeof wait === 'string' ? wait : DEFAULT_RESULT_WAIT} for the sent items to succeed or come back as dead letters. ` +
     'If no store can confirm them, it waits the whole time. ' +
     `To shorten that, stop the plan and draft it again with a lower "${labelOf('wait')}" (--wait 10s).`
   );

@@ -48,7 +48,7 @@ export const DRAFT_ACTIONS: readonly Action[] = PLAN_KINDS.map((kind) => {
   });
 });
 
-const list = action({
+const listAction = action({
   name: 'plans list',
   title: 'Plans',
   summary: 'Lists the plans of the last 90 days and their progress, newest first.',
@@ -88,7 +88,7 @@ const list = action({
   ],
 });
 
-const show = action({
+const showAction = action({
   name: 'plans show',
   title: 'Plan',
   summary: 'Shows a plan’s dry run or progress. A draft changes nothing until you apply it.',
@@ -107,19 +107,19 @@ const show = action({
 });
 
 /** Moves a plan from one of the states `from` to the state of `to`, unless it has that state already. */
-async function transition(
+async function changePlanState(
   desk: Desk,
   actor: Actor,
   id: string,
   from: readonly Plan['state'][],
   to: Pick<Plan, 'state' | 'applied' | 'note'>,
-  isLimited = true,
+  enforcesPlanLimit = true,
 ): Promise<PlanReport> {
   const { records, clock } = desk;
   const isStart = to.state === 'running';
   const isAtPlanLimit =
     isStart &&
-    isLimited &&
+    enforcesPlanLimit &&
     (await records.count('plans', ACTIVE_PLANS_RANGE, MAX_ACTIVE_PLANS)) === MAX_ACTIVE_PLANS;
   const { plan } = await changePlan(records, id, (before) => {
     if (before.state === to.state) return { plan: before };
@@ -148,8 +148,13 @@ async function transition(
 }
 
 /** Applies a draft with one item. It adds almost no load, so the limit on running plans does not apply. */
-export const applySingle = (desk: Desk, actor: Actor, id: string, reason: string): Promise<PlanReport> =>
-  transition(
+export const applySingleItemPlan = (
+  desk: Desk,
+  actor: Actor,
+  id: string,
+  reason: string,
+): Promise<PlanReport> =>
+  changePlanState(
     desk,
     actor,
     id,
@@ -158,7 +163,7 @@ export const applySingle = (desk: Desk, actor: Actor, id: string, reason: string
     false,
   );
 
-const CONTROL_DEFAULTS = {
+const PLAN_CONTROL_DEFAULTS = {
   role: 'operator',
   operand: 'id',
   parameters: { id: PLAN_ID },
@@ -166,10 +171,10 @@ const CONTROL_DEFAULTS = {
 } as const;
 
 export const PLAN_ACTIONS: readonly Action[] = [
-  list,
-  show,
+  listAction,
+  showAction,
   action({
-    ...CONTROL_DEFAULTS,
+    ...PLAN_CONTROL_DEFAULTS,
     name: 'plans apply',
     title: 'Apply the plan',
     summary: 'Runs a draft: first one item, then ten, then a hundred, then the rest at its rate.',
@@ -178,33 +183,33 @@ export const PLAN_ACTIONS: readonly Action[] = [
       reason: parameter.required(parameter.text('why you make this change, for the audit log')),
     },
     run: (desk, { id, reason }, actor) =>
-      transition(desk, actor, id, ['draft'], {
+      changePlanState(desk, actor, id, ['draft'], {
         state: 'running',
         applied: { by: actor.name, how: actor.how, reason },
       }),
     outcome: ({ id }) => `plan ${id} was applied`,
   }),
   action({
-    ...CONTROL_DEFAULTS,
+    ...PLAN_CONTROL_DEFAULTS,
     name: 'plans pause',
     title: 'Pause the plan',
     summary: 'Starts no more items until you resume the plan.',
-    run: (desk, { id }, actor) => transition(desk, actor, id, ['running'], { state: 'paused' }),
+    run: (desk, { id }, actor) => changePlanState(desk, actor, id, ['running'], { state: 'paused' }),
   }),
   action({
-    ...CONTROL_DEFAULTS,
+    ...PLAN_CONTROL_DEFAULTS,
     name: 'plans resume',
     title: 'Resume the plan',
     summary: 'Continues a paused plan.',
-    run: (desk, { id }, actor) => transition(desk, actor, id, ['paused'], { state: 'running' }),
+    run: (desk, { id }, actor) => changePlanState(desk, actor, id, ['paused'], { state: 'running' }),
   }),
   action({
-    ...CONTROL_DEFAULTS,
+    ...PLAN_CONTROL_DEFAULTS,
     name: 'plans stop',
     title: 'Stop the plan',
     summary: 'Ends the plan permanently. Finished items are not undone.',
     run: (desk, { id }, actor) =>
-      transition(desk, actor, id, ['running', 'paused'], {
+      changePlanState(desk, actor, id, ['running', 'paused'], {
         state: 'stopped',
         note: `${actor.name} stopped it`,
       }),

@@ -74,7 +74,8 @@ async function probeFunction(
       return ok(`${consumer} wrote the probe to its ledger within ${elapsedSeconds()} s.`);
     const { reason } = (await findProbeReceipt(desk, key)) ?? {};
     if (reason === undefined) continue;
-    return reason === DEBOUNCE_REASON || (ledger === undefined && EXPECTED_REASONS.includes(reason))
+    return reason === DEBOUNCE_DEAD_LETTER_REASON ||
+      (ledger === undefined && EXPECTED_DEAD_LETTER_REASONS.includes(reason))
       ? ok(`${consumer} returned the probe through its dead-letter topic within ${elapsedSeconds()} s.`)
       : fail(`The probe of ${consumer} ended with ${reason}.`, remedy);
   } while (elapsedSeconds() < waitSeconds);
@@ -82,6 +83,6 @@ async function probeFunction(
 }
 
 /** With `STRICT_ATTRIBUTES`, `fifo` rejects a message without a sequence number, which gives the second reason. */
-const EXPECTED_REASONS = ['SCHEDULE_KEY_UNSUPPORTED', 'ATTRIBUTE_REFUSED'];
+const EXPECTED_DEAD_LETTER_REASONS = ['SCHEDULE_KEY_UNSUPPORTED', 'ATTRIBUTE_REFUSED'];
 /** A consumer with debounce has a ledger, but rejects a message that brings its own `scheduleKey`. */
-const DEBOUNCE_REASON = 'INVALID_ATTRIBUTE';
+const DEBOUNCE_DEAD_LETTER_REASON = 'INVALID_ATTRIBUTE';

@@ -50,7 +50,7 @@ const COPY_RETENTION_MS = 7 * 86_400_000;
 /** Copies never change, so the item's version instead marks a message that has no further parts to read. */
 const SINGLE_RECORD_VERSION = 'whole';
 
-const copyId = (plan: string, messageId: string): string => `${plan}-${hashOf(messageId)}`;
+const messageCopyIdOf = (plan: string, messageId: string): string => `${plan}-${hashOf(messageId)}`;
 
 function routeOf({ desk, input }: ReplayRun) {
   const receiver = selectConsumer(desk.description.functions, input.consumer);
@@ -73,8 +73,8 @@ async function predictReplay(
     const isUnverified = name === 'unknown' || name === 'beyond-records';
     return { class: name, note, isIncluded: name === 'runs' || (isUnverified && input.unverified) };
   };
-  const expected = await predictResend(desk, receiver, message);
-  if (expected.class === 'duplicate') return toPrediction('duplicate');
+  const resendPrediction = await predictResend(desk, receiver, message);
+  if (resendPrediction.class === 'duplicate') return toPrediction('duplicate');
   const { consumer, source } = receiver;
   const hasGeneratedDedupId = message.attributes[ATTRIBUTE.dedupId] === `${source}/${message.id}`;
   for (const variant of hasGeneratedDedupId ? [message, withContentDedupId(consumer, message)] : [message]) {
@@ -82,10 +82,10 @@ async function predictReplay(
     if (deadLetter === undefined) continue;
     if (variant === message || isSameMessage(deadLetter.id))
       return toPrediction('dead-letter', `${deadLetter.id}, ${deadLetter.value.state}`);
-    if (expected.class === 'runs')
+    if (resendPrediction.class === 'runs')
       return toPrediction('unknown', `an identical message is dead letter ${deadLetter.id}`);
   }
-  return toPrediction(expected.class, expected.note);
+  return toPrediction(resendPrediction.class, resendPrediction.note);
 }
 
 export const replay = definePlanKind<typeof PARAMETERS, ResendReceipt>({
@@ -126,13 +126,13 @@ export const replay = definePlanKind<typeof PARAMETERS, ResendReceipt>({
           candidates.push({ id, version, consumer, ...prediction, ...ordering });
         };
         if (!prediction.isIncluded) return addCandidate('');
-        const owner = {
+        const copyRecord = {
           collection: 'plans',
-          id: copyId(plan, id),
+          id: messageCopyIdOf(plan, id),
           expiresAtMs: desk.clock.now() + COPY_RETENTION_MS,
         } as const;
-        const stored = await storeParts(desk.records, owner, message);
-        await createIfAbsent(desk.records, { ...owner, value: stored.parts, bytes: stored.bytes });
+        const stored = await storeParts(desk.records, copyRecord, message);
+        await createIfAbsent(desk.records, { ...copyRecord, value: stored.parts, bytes: stored.bytes });
         isEmpty = false;
         bytes += message.data.length;
         addCandidate(stored.parts.length === 0 ? SINGLE_RECORD_VERSION : '');
@@ -154,7 +154,7 @@ export const replay = definePlanKind<typeof PARAMETERS, ResendReceipt>({
   async act(run, item) {
     const { desk, plan } = run;
     const route = routeOf(run);
-    const id = copyId(plan, item.id);
+    const id = messageCopyIdOf(plan, item.id);
     const parts =
       item.version === SINGLE_RECORD_VERSION
         ? undefined

@@ -21,7 +21,7 @@ import {
 const STATES = ['all', 'parked', 'running', 'compensating', 'completed', 'compensated'] as const;
 type State = (typeof STATES)[number];
 
-const TONES = {
+const TONE_BY_STATE = {
   parked: 'error',
   compensating: 'warning',
   completed: 'good',
@@ -30,7 +30,7 @@ const TONES = {
 
 function stateCell(state: SagaView['state'], isParked: boolean): Cell {
   const text = isParked ? 'parked' : state;
-  return text === 'running' ? text : { text, tone: TONES[text] };
+  return text === 'running' ? text : { text, tone: TONE_BY_STATE[text] };
 }
 
 /** Each instance is listed under one state: a parked instance is not also listed as running. */
@@ -49,7 +49,7 @@ function describeProgress({ state, steps, reason }: SagaView): string {
 
 const capitalise = (word: string): string => word.charAt(0).toUpperCase() + word.slice(1);
 
-const NO_ORCHESTRATOR =
+const NO_SAGAS_TEXT =
   'No sagas yet. A saga appears here if a saga function runs it, or after your app has started its first instance.';
 
 async function selectOrchestrator(desk: Desk, consumer: string | undefined) {
@@ -63,7 +63,7 @@ async function selectOrchestrator(desk: Desk, consumer: string | undefined) {
   return { described: orchestrator, otherConsumers, hasSagas: orchestrators.length > 0 };
 }
 
-const list = action({
+const listAction = action({
   name: 'sagas list',
   title: 'Sagas',
   summary: 'Lists saga instances by state, oldest first. A parked instance needs your attention.',
@@ -90,9 +90,9 @@ const list = action({
     return { consumer: described?.consumer, ...orchestrators, instances, nextPageToken: page?.nextPageToken };
   },
   view({ consumer, otherConsumers, hasSagas, instances, nextPageToken }, input) {
-    if (!hasSagas) return [{ kind: 'text', text: NO_ORCHESTRATOR }];
+    if (!hasSagas) return [{ kind: 'text', text: NO_SAGAS_TEXT }];
     const { state, saga, pageToken } = input;
-    const adjective = state === 'all' ? '' : `${state} `;
+    const stateQualifier = state === 'all' ? '' : `${state} `;
     const select = {
       parameter: 'instances',
       values: instances.map(({ name }) => name),
@@ -121,7 +121,7 @@ const list = action({
           entry.progress,
           entry.problems.join('; '),
         ]),
-        empty: `No ${adjective}instances${pageQualifier(pageToken, nextPageToken)}.`,
+        empty: `No ${stateQualifier}instances${pageQualifier(pageToken, nextPageToken)}.`,
         ...(state === 'parked' && { select }),
       },
       links(state === 'parked' && saga !== undefined && link('Retry all', 'sagas retry', { consumer, saga })),
@@ -157,7 +157,7 @@ function changeLinks(consumer: string, instance: SagaView): Block | undefined {
   );
 }
 
-const show = action({
+const showAction = action({
   name: 'sagas show',
   title: 'Saga',
   summary: 'Shows the steps and compensations of one saga instance.',
@@ -225,4 +225,4 @@ const withoutData = (instance: SagaView): SagaView => ({
   steps: instance.steps.map(({ reply: _reply, ...step }) => step),
 });
 
-export const SAGA_PAGES: readonly Action[] = [list, show];
+export const SAGA_PAGES: readonly Action[] = [listAction, showAction];

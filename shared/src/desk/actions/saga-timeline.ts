@@ -85,22 +85,22 @@ function openStepRows({ name, status, attempt, topic, sentAt }: SagaStepView): r
   ];
 }
 
-function closingRows({ state, changedAt, reason, problems, steps }: SagaView): readonly Row[] {
+function currentStateRows({ state, changedAt, reason, problems, steps }: SagaView): readonly Row[] {
   if (state === 'completed') return [[changedAt, { text: 'Completed', tone: 'good' }, '']];
   if (state === 'compensated') return [[changedAt, { text: 'Compensated', tone: 'warning' }, reason]];
-  const upcoming = state === 'running' ? steps.filter(({ status }) => status === 'idle') : [];
+  const upcomingSteps = state === 'running' ? steps.filter(({ status }) => status === 'idle') : [];
   return [
     ...steps.flatMap(openStepRows),
     ...(problems.length > 0
       ? [['Now', { text: 'Parked', tone: 'error' }, problems.join('; ')] as const]
       : []),
-    ...upcoming.map(({ name }) => ['Not started', `Step ${name}`, '']),
+    ...upcomingSteps.map(({ name }) => ['Not started', `Step ${name}`, '']),
   ];
 }
 
 export function sagaTimeline(instance: SagaView): Table {
   const { history, startedAt } = instance;
-  const isComplete = history[0]?.event.replace(FAILED_SUFFIX, '') === 'start';
+  const hasFullHistory = history[0]?.event.replace(FAILED_SUFFIX, '') === 'start';
   const truncationNote = `Only the last ${history.length} events are stored.`;
   return {
     kind: 'table',
@@ -108,9 +108,9 @@ export function sagaTimeline(instance: SagaView): Table {
     title: 'Timeline',
     columns: ['Time', 'Event', 'Details'],
     rows: [
-      ...(isComplete ? [] : [[startedAt, 'Started', truncationNote]]),
+      ...(hasFullHistory ? [] : [[startedAt, 'Started', truncationNote]]),
       ...historyRows(history),
-      ...closingRows(instance),
+      ...currentStateRows(instance),
     ],
     empty: '',
   };

@@ -64,12 +64,12 @@ export function splitInstanceName(name: string): [saga: string, id: string] {
   return [saga, id.join('/')];
 }
 
-const SELECTION = {
+const SELECTION_PARAMETERS = {
   instances: parameter.list('the instances, each as SAGA/ID'),
   saga: parameter.text('select all parked instances of this saga instead'),
   consumer: CONSUMER_PARAMETER,
 } as const;
-type SelectionRun = PlanRun<parameter.InputOf<typeof SELECTION>>;
+type SelectionRun = PlanRun<parameter.InputOf<typeof SELECTION_PARAMETERS>>;
 
 const clientOf = ({ desk, input }: SelectionRun): Sagas =>
   sagasOf(desk, selectConsumer(possibleOrchestrators(desk), input.consumer));
@@ -165,15 +165,15 @@ function parseReply({ reply, outcome }: Readonly<{ reply: Buffer | undefined; ou
 const SAGA_PLAN_DEFAULTS = {
   role: 'operator',
   operand: 'instances',
-  parameters: SELECTION,
+  parameters: SELECTION_PARAMETERS,
   isRepeatable: false,
   candidates: (run: SelectionRun) => candidates(run),
   confirm,
 } as const;
-const NOT_PARKED = { 'not-parked': 'The instance is not parked.' } as const;
+const NOT_PARKED_PREDICTION = { 'not-parked': 'The instance is not parked.' } as const;
 
 /** Counting reads whole instances. */
-const MAX_COUNTED = 10;
+const MAX_PARKED_SAGAS_TO_COUNT = 10;
 
 export const sagaChecks = (desk: Desk): readonly OverviewCheck[] =>
   possibleOrchestrators(desk).map((orchestrator) => ({
@@ -184,10 +184,10 @@ export const sagaChecks = (desk: Desk): readonly OverviewCheck[] =>
     async holds() {
       const { sagas: parked } = await sagasOf(desk, orchestrator).list({
         parked: true,
-        pageSize: MAX_COUNTED,
+        pageSize: MAX_PARKED_SAGAS_TO_COUNT,
       });
       if (parked.length === 1) return `${orchestrator.consumer}: 1 saga instance is parked.`;
-      const count = `${parked.length}${parked.length === MAX_COUNTED ? ' or more' : ''}`;
+      const count = `${parked.length}${parked.length === MAX_PARKED_SAGAS_TO_COUNT ? ' or more' : ''}`;
       return parked.length > 0 && `${orchestrator.consumer}: ${count} saga instances are parked.`;
     },
   }));
@@ -209,7 +209,7 @@ export const SAGA_PLAN_KINDS: readonly PlanKind[] = [
     classes: {
       parked:
         'Its commands are resent. The plan does not wait for the replies, so the instance may park again.',
-      ...NOT_PARKED,
+      ...NOT_PARKED_PREDICTION,
     },
     act: (run, item) => callOrchestrator(run, item, (client, ...call) => client.retry(...call)),
   }),
@@ -218,7 +218,10 @@ export const SAGA_PLAN_KINDS: readonly PlanKind[] = [
     name: 'sagas cancel',
     title: 'Cancel parked sagas',
     summary: 'Stops parked instances and undoes their completed steps.',
-    classes: { parked: 'The instance is compensated, unless its pivot step has succeeded.', ...NOT_PARKED },
+    classes: {
+      parked: 'The instance is compensated, unless its pivot step has succeeded.',
+      ...NOT_PARKED_PREDICTION,
+    },
     act: (run, item) => callOrchestrator(run, item, (client, ...call) => client.cancel(...call)),
   }),
   definePlanKind({
@@ -235,14 +238,14 @@ export const SAGA_PLAN_KINDS: readonly PlanKind[] = [
         'with the outcome done: the JSON reply that the participant would have sent',
         262_144,
       ),
-      ...SELECTION,
+      ...SELECTION_PARAMETERS,
     },
     classes: {
       parked: 'The instance continues as if the participant had sent this outcome.',
       'not-open': 'The step is not waiting for this outcome.',
       'parked-elsewhere':
         'The step has no problem, and its participant may still reply. To settle it anyway, name the instance.',
-      ...NOT_PARKED,
+      ...NOT_PARKED_PREDICTION,
     },
     candidates(run) {
       const { step, outcome, saga } = run.input;

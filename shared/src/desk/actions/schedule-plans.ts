@@ -28,16 +28,16 @@ import {
 import type { Item } from '../plans/plan.ts';
 import { locateSchedule, SCHEDULE_FILTER, readSchedulePage, schedulingConsumers } from './schedules.ts';
 
-const SELECTION = {
+const SELECTION_PARAMETERS = {
   keys: parameter.list('the scheduleKey of each message, instead of a filter'),
   ...SCHEDULE_FILTER,
 } as const;
-type SelectionRun = PlanRun<parameter.InputOf<typeof SELECTION>>;
+type SelectionRun = PlanRun<parameter.InputOf<typeof SELECTION_PARAMETERS>>;
 
 const SCHEDULE_PLAN_DEFAULTS = {
   role: 'operator',
   operand: 'keys',
-  parameters: SELECTION,
+  parameters: SELECTION_PARAMETERS,
   isRepeatable: true,
   page: ({ consumer }: SelectionRun['input'], { id }: Item) => ({
     action: 'schedules show',
@@ -45,7 +45,7 @@ const SCHEDULE_PLAN_DEFAULTS = {
   }),
 } as const;
 
-const NOT_PENDING = {
+const NOT_PENDING_PREDICTION = {
   'not-pending': 'The schedule is being delivered, has ended, or does not exist.',
 } as const;
 const toIsoTime = (milliseconds: number): string => new Date(milliseconds).toISOString();
@@ -88,7 +88,7 @@ async function* candidatesOf(
     yield* entries.map((entry) => candidateOf(entry.ref.key ?? '', entry));
 }
 
-const OUTCOMES = {
+const ITEM_RESULT_BY_ANSWER = {
   moved: DONE,
   cancelled: DONE,
   tooLate: changedResult('too late: it was delivered at its old time'),
@@ -117,7 +117,7 @@ async function moveTo(
   );
   const unusedPayload = answer === 'moved' ? released : delayed?.payload;
   if (unusedPayload !== undefined) await payloads.done(unusedPayload);
-  return OUTCOMES[answer];
+  return ITEM_RESULT_BY_ANSWER[answer];
 }
 
 /** A large message is stored again, because its payload contains the due time and expires by it. */
@@ -166,14 +166,14 @@ function createDueTimeMapper({
   return (dueMs) => (to === undefined ? Math.max(dueMs + shiftMs, 0) : Date.parse(to));
 }
 
-const move = definePlanKind({
+const movePlanKind = definePlanKind({
   ...SCHEDULE_PLAN_DEFAULTS,
   name: 'schedules move',
   title: 'Move schedules',
   summary: 'Changes the due time of delayed messages. Their content stays the same.',
   parameters: {
     ...NEW_TIME_PARAMETERS,
-    ...SELECTION,
+    ...SELECTION_PARAMETERS,
     again: parameter.flag('also move schedules that an earlier plan has moved'),
   },
   isRepeatable: false,
@@ -181,7 +181,7 @@ const move = definePlanKind({
     moved: 'It is delivered at the new time, or by the next sweep if that time has passed.',
     'moved-before':
       'An earlier plan has moved it, and the two moves would add up. Set "again" to move it anyway.',
-    ...NOT_PENDING,
+    ...NOT_PENDING_PREDICTION,
   },
   async *candidates(run, addRemark) {
     const dueTimeOf = createDueTimeMapper(run);
@@ -206,20 +206,20 @@ const move = definePlanKind({
   act: (run, item) => moveTo(run, item, createDueTimeMapper(run)),
 });
 
-const deliver = definePlanKind({
+const deliverPlanKind = definePlanKind({
   ...SCHEDULE_PLAN_DEFAULTS,
   name: 'schedules deliver',
   title: 'Deliver schedules now',
   summary: 'Delivers delayed messages before they are due.',
   classes: {
     delivered: 'It is delivered after the next sweep, and not again at its due time.',
-    ...NOT_PENDING,
+    ...NOT_PENDING_PREDICTION,
   },
   candidates: (run) => candidatesOf(run, 'delivered', (dueMs) => `instead of ${toIsoTime(dueMs)}`),
   act: (run, item) => moveTo(run, item, () => Math.floor(run.desk.clock.now())),
 });
 
-const cancel = definePlanKind({
+const cancelPlanKind = definePlanKind({
   ...SCHEDULE_PLAN_DEFAULTS,
   name: 'schedules cancel',
   title: 'Cancel schedules',
@@ -227,12 +227,12 @@ const cancel = definePlanKind({
   summary: 'Cancels delayed messages, so that they are never delivered.',
   classes: {
     cancelled: 'Its message is deleted. Publishing its key again, even as a duplicate, schedules it again.',
-    ...NOT_PENDING,
+    ...NOT_PENDING_PREDICTION,
   },
   candidates: (run) => candidatesOf(run, 'cancelled', (dueMs) => `due ${toIsoTime(dueMs)}`),
   async act({ desk, plan, input }, item) {
     const { ledger, payloads, id } = locateSchedule(desk, input, item.id);
-    const rule: Rule<keyof typeof OUTCOMES> = (entry, nowMs) => {
+    const rule: Rule<keyof typeof ITEM_RESULT_BY_ANSWER> = (entry, nowMs) => {
       if (entry?.generation !== item.version) return { answer: 'superseded' };
       if (entry.state === 'cancelled') return { answer: 'cancelled' };
       // Just above the schedule that the dry run showed: a newer one that is still in the backlog must win.
@@ -244,8 +244,8 @@ const cancel = definePlanKind({
     };
     const { answer, released } = await ledger.change(id, rule);
     if (released !== undefined) await payloads.done(released);
-    return OUTCOMES[answer];
+    return ITEM_RESULT_BY_ANSWER[answer];
   },
 });
 
-export const SCHEDULE_PLAN_KINDS: readonly PlanKind[] = [move, deliver, cancel];
+export const SCHEDULE_PLAN_KINDS: readonly PlanKind[] = [movePlanKind, deliverPlanKind, cancelPlanKind];

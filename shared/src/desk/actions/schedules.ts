@@ -64,7 +64,7 @@ const scheduleActionLinks = (label: string, input: Values) => [
   link(`Cancel ${label}`, 'schedules cancel', input),
 ];
 
-const list = action({
+const listAction = action({
   name: 'schedules list',
   title: 'Schedules',
   summary: 'Lists pending delayed messages that have a scheduleKey. You can move, deliver or cancel them.',
@@ -111,7 +111,7 @@ const list = action({
   ],
 });
 
-const show = action({
+const showAction = action({
   name: 'schedules show',
   title: 'Schedule',
   summary: 'Shows when a delayed message is due, and its content.',
@@ -147,4 +147,4 @@ const show = action({
   ],
 });
 
-export const SCHEDULE_PAGES: readonly Action[] = [list, show];
+export const SCHEDULE_PAGES: readonly Action[] = [listAction, showAction];

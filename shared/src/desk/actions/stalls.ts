@@ -8,7 +8,7 @@ import type { DescribedFunction } from '../core/description.ts';
 import type { Desk } from '../core/desk.ts';
 import { thresholdsOf, readCurrentValue } from '../core/traffic.ts';
 import { type Link, link } from '../core/view.ts';
-import { DUE_AT_ANY_TIME } from '../diagnosis/scans.ts';
+import { ALL_DUE_STREAMS_QUERY } from '../diagnosis/scans.ts';
 import { lastErrorText, timesText } from '../diagnosis/stream-text.ts';
 import { countText } from './overview-counts.ts';
 import { possibleOrchestrators } from './sagas.ts';
@@ -36,20 +36,25 @@ async function findStalledStreams(desk: Desk, consumerConfig: DescribedFunction)
   const listedStreams: ListedStream[] = [];
   let after: string | undefined;
   do {
-    const query = { ...DUE_AT_ANY_TIME, limit: MAX_STREAMS, ...(after && { after }) };
+    const query = { ...ALL_DUE_STREAMS_QUERY, limit: MAX_STREAMS, ...(after && { after }) };
     const page = await desk.storesOf(consumerConfig).streams.list(consumer, query);
     listedStreams.push(...page.streams);
     after = page.next;
   } while (after !== undefined && listedStreams.length < MAX_STREAMS);
-  const [first, ...others] = listedStreams.flatMap((stream) => {
+  const [firstStalledStream, ...otherStalledStreams] = listedStreams.flatMap((stream) => {
     const reason = describeStall(stream);
     return reason === undefined ? [] : [{ key: stream.ref.key, reason }];
   });
-  if (first === undefined) return [];
+  if (firstStalledStream === undefined) return [];
   const subject =
-    others.length === 0 ? `stream ${first.key} is` : `stream ${first.key} and ${others.length} more are`;
+    otherStalledStreams.length === 0
+      ? `stream ${firstStalledStream.key} is`
+      : `stream ${firstStalledStream.key} and ${otherStalledStreams.length} more are`;
   return [
-    link(`${consumer}: ${subject} not moving. ${first.reason}`, 'streams show', { consumer, key: first.key }),
+    link(`${consumer}: ${subject} not moving. ${firstStalledStream.reason}`, 'streams show', {
+      consumer,
+      key: firstStalledStream.key,
+    }),
   ];
 }
 

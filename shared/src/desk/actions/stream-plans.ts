@@ -36,7 +36,7 @@ import { rangeText } from '../diagnosis/stream-text.ts';
 import { streamOperationsOf, orderedConsumers, SWEEP_NOTE } from './streams.ts';
 import { link } from '../core/view.ts';
 
-const SELECTION = {
+const SELECTION_PARAMETERS = {
   keys: parameter.list('the sequenceKey of each stream'),
   consumer: CONSUMER_PARAMETER,
   state: {
@@ -50,7 +50,7 @@ type ConsumerRun = PlanRun<Readonly<{ consumer: string | undefined }>>;
 const STREAM_PLAN_DEFAULTS = {
   role: 'operator',
   operand: 'keys',
-  parameters: SELECTION,
+  parameters: SELECTION_PARAMETERS,
   isRepeatable: true,
   page: ({ consumer }: ConsumerRun['input'], { id }: Item) => ({
     action: 'streams show',
@@ -68,13 +68,13 @@ function openStream({ desk, input }: ConsumerRun, key: string) {
 const versionOf = ({ last, poison, gap }: StreamDetails): string =>
   `${last}/${poison?.at.getTime()}/${gap?.to}`;
 const gapEndOf = ({ version }: Item): number => Number(version.split('/').at(-1));
-const STREAM_CHANGED = changedResult('the stream has changed since the dry run');
-const NO_STREAM = { 'no-stream': 'The consumer has received no message with this key.' } as const;
+const STREAM_CHANGED_RESULT = changedResult('the stream has changed since the dry run');
+const NO_STREAM_PREDICTION = { 'no-stream': 'The consumer has received no message with this key.' } as const;
 
 async function* selectedKeyPages({
   desk,
   input,
-}: PlanRun<parameter.InputOf<typeof SELECTION>>): AsyncGenerator<readonly string[], void> {
+}: PlanRun<parameter.InputOf<typeof SELECTION_PARAMETERS>>): AsyncGenerator<readonly string[], void> {
   const { keys, state } = input;
   if ((keys.length === 0) === (state === undefined))
     throw describedOptionError('The selection', 'missing or ambiguous', 'either keys or a state');
@@ -90,7 +90,7 @@ async function* selectedKeyPages({
 }
 
 async function* candidatesOf(
-  run: PlanRun<parameter.InputOf<typeof SELECTION>>,
+  run: PlanRun<parameter.InputOf<typeof SELECTION_PARAMETERS>>,
   classify: (stream: StreamDetails) => Promise<Omit<Candidate, 'id' | 'version'>>,
 ): AsyncGenerator<Candidate> {
   for await (const keys of selectedKeyPages(run)) {
@@ -116,12 +116,12 @@ const poisonText = ({ poison }: StreamDetails): string =>
 
 /** Returns undefined while the stream may still pass `number`. */
 function progressResultOf(stream: StreamDetails | undefined, number: number) {
-  if (stream === undefined) return STREAM_CHANGED;
+  if (stream === undefined) return STREAM_CHANGED_RESULT;
   if (stream.last >= number) return DONE;
   return stream.poison && failedResult(`it is blocked at ${poisonText(stream)}`);
 }
 
-const resume = definePlanKind({
+const resumePlanKind = definePlanKind({
   ...STREAM_PLAN_DEFAULTS,
   name: 'streams resume',
   title: 'Resume streams',
@@ -129,7 +129,7 @@ const resume = definePlanKind({
   classes: {
     blocked: 'The next sweep retries the failed message, within a minute by default.',
     'not-blocked': 'The stream is not blocked.',
-    ...NO_STREAM,
+    ...NO_STREAM_PREDICTION,
   },
   candidates: (run) =>
     candidatesOf(run, async (stream) =>
@@ -140,7 +140,7 @@ const resume = definePlanKind({
   async act(run, { id, version }) {
     const { operations, ref, inspect } = openStream(run, id);
     const stream = await inspect();
-    if (stream === undefined || versionOf(stream) !== version) return STREAM_CHANGED;
+    if (stream === undefined || versionOf(stream) !== version) return STREAM_CHANGED_RESULT;
     await operations.resume(ref);
     return { status: 'sent', receipt: stream.next };
   },
@@ -148,7 +148,7 @@ const resume = definePlanKind({
     progressResultOf(await openStream(run, id).inspect(), receipt),
 });
 
-const skip = definePlanKind({
+const skipPlanKind = definePlanKind({
   ...STREAM_PLAN_DEFAULTS,
   name: 'streams skip',
   title: 'Skip failed or missing messages',
@@ -158,7 +158,7 @@ const skip = definePlanKind({
     poison: 'The message becomes a dead letter, and the stream continues after it.',
     gap: 'The stream continues without these numbers. If one arrives later, it becomes a dead letter.',
     'not-held-up': 'The stream has no failed or missing message.',
-    ...NO_STREAM,
+    ...NO_STREAM_PREDICTION,
   },
   candidates: (run) =>
     candidatesOf(run, async (stream) => {
@@ -169,10 +169,10 @@ const skip = definePlanKind({
   async act(run, { id, version }) {
     const { operations, ref, inspect } = openStream(run, id);
     const stream = await inspect();
-    if (stream === undefined || versionOf(stream) !== version) return STREAM_CHANGED;
+    if (stream === undefined || versionOf(stream) !== version) return STREAM_CHANGED_RESULT;
     return (await operations.skip(ref, stream.poison?.number ?? stream.gap?.to ?? stream.next))
       ? { ...DONE, note: SWEEP_NOTE }
-      : STREAM_CHANGED;
+      : STREAM_CHANGED_RESULT;
   },
 });
 
@@ -198,7 +198,7 @@ async function inspectOutboxRange(
   return { hasFirst: true, skipped };
 }
 
-const repair = definePlanKind({
+const repairPlanKind = definePlanKind({
   ...STREAM_PLAN_DEFAULTS,
   name: 'streams repair',
   title: 'Repair gaps',
@@ -209,7 +209,7 @@ const repair = definePlanKind({
       'The outbox also publishes rows that an operator has skipped, to all subscribers. To prevent that, fill them in first.',
     'not-in-outbox': 'The outbox does not have the first missing number. Fill it in, or skip it.',
     'no-gap': 'No number is missing.',
-    ...NO_STREAM,
+    ...NO_STREAM_PREDICTION,
   },
   instead: ({ keys, consumer, state, error }, classes, first) => [
     first.class === 'not-in-outbox' && link('Fill in a number', 'streams fill', { consumer, key: first.id }),
@@ -232,7 +232,7 @@ const repair = definePlanKind({
   async act(run, item) {
     const { described, inspect } = openStream(run, item.id);
     const stream = await inspect();
-    if (stream === undefined || stream.last >= gapEndOf(item)) return STREAM_CHANGED;
+    if (stream === undefined || stream.last >= gapEndOf(item)) return STREAM_CHANGED_RESULT;
     const { gap, next } = stream;
     if (gap === undefined) return { status: 'sent', receipt: next };
     const { publisher, clock, log, storesOf } = run.desk;
@@ -297,7 +297,7 @@ async function buildFillMessage(run: PlanRun<parameter.InputOf<typeof FILL_PARAM
     : (prediction.note ?? `it is ${prediction.class}`);
 }
 
-const fill = definePlanKind<typeof FILL_PARAMETERS, ResendReceipt>({
+const fillPlanKind = definePlanKind<typeof FILL_PARAMETERS, ResendReceipt>({
   ...STREAM_PLAN_DEFAULTS,
   name: 'streams fill',
   title: 'Fill in a missing number',
@@ -311,8 +311,8 @@ const fill = definePlanKind<typeof FILL_PARAMETERS, ResendReceipt>({
       'Only this consumer receives your message. If the original arrives later and differs, it becomes a dead letter.',
   },
   async *candidates(run) {
-    const fillOrReason = await buildFillMessage(run);
-    if (typeof fillOrReason === 'string') throw notPossibleError(fillOrReason);
+    const messageOrRejection = await buildFillMessage(run);
+    if (typeof messageOrRejection === 'string') throw notPossibleError(messageOrRejection);
     yield {
       id: run.input.key,
       version: '',
@@ -322,12 +322,17 @@ const fill = definePlanKind<typeof FILL_PARAMETERS, ResendReceipt>({
     };
   },
   async act(run) {
-    const fillOrReason = await buildFillMessage(run);
-    return typeof fillOrReason === 'string'
-      ? changedResult(fillOrReason)
-      : resendMessage(run.desk, fillOrReason, fillOrReason.message);
+    const messageOrRejection = await buildFillMessage(run);
+    return typeof messageOrRejection === 'string'
+      ? changedResult(messageOrRejection)
+      : resendMessage(run.desk, messageOrRejection, messageOrRejection.message);
   },
   confirm: ({ desk }, _, sent) => confirmResend(desk, sent),
 });
 
-export const STREAM_PLAN_KINDS: readonly PlanKind[] = [resume, skip, repair, fill];
+export const STREAM_PLAN_KINDS: readonly PlanKind[] = [
+  resumePlanKind,
+  skipPlanKind,
+  repairPlanKind,
+  fillPlanKind,
+];

@@ -1,7 +1,7 @@
 /** The pages of ordered streams. The plans that change a stream are in stream-plans.ts. */
 import { deadLettering } from '../../dead-letter/dead-lettering.ts';
 import type { StreamOperations, StreamView } from '../../order/admin.ts';
-import { loadHeld } from '../../order/failure.ts';
+import { loadHeldOrPlaceholder } from '../../order/failure.ts';
 import { orderedDelivery } from '../../order/in-order.ts';
 import { type Action, action, canSeeData } from '../core/action.ts';
 import { CONSUMER_PARAMETER, createConsumerSelector, consumerLinks } from '../core/consumers.ts';
@@ -60,7 +60,7 @@ async function findOtherStoppedStreams(desk: Desk, currentConsumer: DescribedFun
   return (await Promise.all(lookups)).flat();
 }
 
-const list = action({
+const listAction = action({
   name: 'streams list',
   title: 'Ordered streams',
   summary: 'Lists ordered streams. Each sequenceKey is one stream, whose messages are handled in order.',
@@ -158,9 +158,9 @@ const list = action({
 });
 
 /** A held message is read whole, and may have almost a megabyte. */
-const MAX_HELD = 20;
+const MAX_LISTED_HELD_MESSAGES = 20;
 
-const show = action({
+const showAction = action({
   name: 'streams show',
   title: 'Stream',
   summary: 'Shows the progress of a stream, its held messages, and why it has stopped.',
@@ -176,7 +176,7 @@ const show = action({
     const ref = streamRefOf(consumerConfig, input.key);
     const stream = await streamOperationsOf(desk, consumerConfig).inspect(ref);
     if (stream === undefined) throw notFound(`stream ${input.key} of ${consumerConfig.consumer}`);
-    const held = await streams.held(ref, stream.next, MAX_HELD);
+    const held = await streams.held(ref, stream.next, MAX_LISTED_HELD_MESSAGES);
     const poison = canSeeData(actor)
       ? held.find(({ number }) => number === stream.poison?.number)
       : undefined;
@@ -184,7 +184,7 @@ const show = action({
       ...stream,
       consumer: consumerConfig.consumer,
       heldNumbers: held.map(({ number }) => number),
-      content: poison && contentOf(await loadHeld(payloads, ref, poison)),
+      content: poison && contentOf(await loadHeldOrPlaceholder(payloads, ref, poison)),
     };
   },
   view(stream) {
@@ -238,4 +238,4 @@ const show = action({
   },
 });
 
-export const STREAM_PAGES: readonly Action[] = [list, show];
+export const STREAM_PAGES: readonly Action[] = [listAction, showAction];

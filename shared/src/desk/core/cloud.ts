@@ -21,7 +21,7 @@ type Subscription = Readonly<{
   };
 }>;
 
-type Field = Readonly<{
+type FirestoreFieldConfig = Readonly<{
   name: string;
   indexConfig?: {
     indexes?: readonly { state?: string; queryScope?: string; fields?: readonly { order?: string }[] }[];
@@ -58,7 +58,7 @@ export type Resources = Readonly<{
   };
   database: { type?: string; locationId?: string; databaseEdition?: string; concurrencyMode?: string };
   /** Read by database name. Lists the fields that have their own index setting or TTL policy. */
-  fields: { fields?: readonly Field[] };
+  fields: { fields?: readonly FirestoreFieldConfig[] };
   /** Read by `projects/P`. */
   alerts: {
     alertPolicies?: readonly {

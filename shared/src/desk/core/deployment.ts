@@ -112,7 +112,7 @@ export const usesLatest = ({ environment }: DescribedFunction): boolean =>
   optional(environment, 'LATEST_KEY') !== undefined;
 
 /** The functions' defaults, as listed in docs/variables.md. */
-const DEFAULTS = {
+const DURATION_DEFAULTS = {
   HANDLER_TIMEOUT: '60s',
   DEDUP_LEASE: '30s',
   DEDUP_RETENTION: '8d',
@@ -120,5 +120,7 @@ const DEFAULTS = {
   OUTBOX_RETENTION: '8d',
 } as const;
 
-export const settingOf = ({ environment }: DescribedFunction, variable: keyof typeof DEFAULTS): Duration =>
-  duration(environment, variable, DEFAULTS[variable]);
+export const settingOf = (
+  { environment }: DescribedFunction,
+  variable: keyof typeof DURATION_DEFAULTS,
+): Duration => duration(environment, variable, DURATION_DEFAULTS[variable]);

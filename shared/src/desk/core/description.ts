@@ -4,7 +4,7 @@
  * deployed, so that Desk can compare them with the live service. It contains no secrets.
  */
 import {
-  CLAIMING_KINDS,
+  DEDUPLICATING_KINDS,
   DELAYING_KINDS,
   FUNCTION_KINDS,
   type FunctionKind,
@@ -167,7 +167,7 @@ function describeFunction(project: string, entry: FunctionEntry): DescribedFunct
   const targetTopic = kind === 'saga' ? undefined : variable.topic(environment, project, 'TARGET_TOPIC');
   // With a message policy, delayed messages come back through the function's own return topic.
   const policyReturnTopic = variable.optional(environment, 'RETURN_TOPIC');
-  const plainDueTopic = kind === 'delay' && targetTopic !== undefined ? targetTopic : sourceTopic;
+  const defaultDueTopic = kind === 'delay' && targetTopic !== undefined ? targetTopic : sourceTopic;
   return {
     ...entry,
     consumer: variable.optional(environment, 'CONSUMER') ?? entry.service?.split('/').at(-1) ?? kind,
@@ -183,7 +183,7 @@ function describeFunction(project: string, entry: FunctionEntry): DescribedFunct
       deadLetterSubscription: subscription('deadLetterSubscription', deadLetterSubscription),
     }),
     firestore: variable.firestoreNames(environment),
-    claims: CLAIMING_KINDS.includes(kind)
+    claims: DEDUPLICATING_KINDS.includes(kind)
       ? { store: variable.choice(environment, 'DEDUP_STORE', ['firestore', 'redis', 'postgres']) }
       : undefined,
     streams: ORDERING_KINDS.includes(kind)
@@ -192,7 +192,7 @@ function describeFunction(project: string, entry: FunctionEntry): DescribedFunct
     delays: DELAYING_KINDS.includes(kind)
       ? {
           queues: variable.delayQueues(environment, project),
-          topic: policyReturnTopic === undefined ? plainDueTopic : topic('RETURN_TOPIC', policyReturnTopic),
+          topic: policyReturnTopic === undefined ? defaultDueTopic : topic('RETURN_TOPIC', policyReturnTopic),
           ledger: variable.choice(environment, 'DELAY_LEDGER', ['keys', 'all', 'off']),
         }
       : undefined,

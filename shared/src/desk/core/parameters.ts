@@ -32,7 +32,7 @@ export type InputOf<Declared extends Parameters> = {
 /** An empty string counts as omitted, because a form sends one for each blank field. */
 export function parseInput(parameters: Parameters, rawValue: unknown): InputOf<Parameters> {
   const definitions = Object.entries(parameters);
-  is.checkOptions(rawValue, Object.fromEntries(definitions.map(([name]) => [name, is.anything])));
+  is.checkOptions(rawValue, Object.fromEntries(definitions.map(([name]) => [name, is.acceptAnyValue])));
   return Object.fromEntries(
     definitions.map(([name, { parse }]) => {
       const value: unknown = Reflect.get(rawValue as object, name);

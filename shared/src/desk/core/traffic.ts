@@ -32,7 +32,7 @@ export type Traffic = Readonly<{
   }>[];
 }>;
 
-const SERIES = [
+const SERIES_DEFINITIONS = [
   ['backlog', 'Backlog', 'messages'],
   ['oldest', 'Age of the oldest message', 's'],
   ['acknowledged', 'Acknowledged', 'per second'],
@@ -51,7 +51,7 @@ export async function readTraffic(baseDeployment: Deployment, query: TrafficQuer
   const { consumer, period = '1h' } = query;
   const limits = thresholdsOf(deployment);
   const seriesOf = (consumerConfig: DescribedFunction): Promise<Series>[] =>
-    SERIES.filter(([name]) => name !== 'lateness' || consumerConfig.delays).map(
+    SERIES_DEFINITIONS.filter(([name]) => name !== 'lateness' || consumerConfig.delays).map(
       async ([name, title, unit]) => {
         const seriesInfo = {
           name,
@@ -119,7 +119,7 @@ export function checkThresholds(
 ): Promise<ThresholdResult[]> {
   const limits = thresholdsOf(deployment);
   return Promise.all(
-    THRESHOLDS.map(async ({ series, what, unit, summarise, meaning }): Promise<ThresholdResult> => {
+    THRESHOLD_CHECKS.map(async ({ series, what, unit, summarise, meaning }): Promise<ThresholdResult> => {
       try {
         const points = await readPoints(deployment, consumerConfig, series, '1h');
         if (points.length === 0)
@@ -136,7 +136,7 @@ export function checkThresholds(
   );
 }
 
-const THRESHOLDS = [
+const THRESHOLD_CHECKS = [
   {
     series: 'backlog',
     what: 'The mean backlog',

@@ -87,8 +87,8 @@ export type View = readonly (Block | false | undefined)[];
 export const link = (text: string, action: string, input: Values = {}): Link => ({ text, action, input });
 
 export const links = (...candidates: readonly (Link | false | undefined)[]): Block | undefined => {
-  const present = candidates.filter((candidate) => typeof candidate === 'object');
-  return present.length === 0 ? undefined : { kind: 'links', links: present };
+  const definedLinks = candidates.filter((candidate) => typeof candidate === 'object');
+  return definedLinks.length === 0 ? undefined : { kind: 'links', links: definedLinks };
 };
 
 export const nextPage = (action: string, input: Values, pageToken: string | undefined): Block | undefined =>

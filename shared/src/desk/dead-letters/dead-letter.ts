@@ -54,7 +54,7 @@ export type DeadLetter = Readonly<{
   plan?: string;
 }>;
 
-export const CLOSED_RETENTION_MS = 90 * 86_400_000;
+export const CLOSED_DEAD_LETTER_RETENTION_MS = 90 * 86_400_000;
 
 /** Hexadecimal, because operators type these IDs, and one with a leading hyphen would read as an option. */
 const hexHash = (digits: number, ...parts: readonly string[]): string =>
@@ -80,11 +80,11 @@ export function deadLetterId(consumer: string, message: Message): string {
  * can also compute from the original. Identical messages published in the same millisecond get the same ID.
  */
 export function withContentDedupId(consumer: string, message: Message): Message {
-  const withName = (name: string): Message => ({
+  const withDedupId = (name: string): Message => ({
     ...message,
     attributes: { ...message.attributes, [ATTRIBUTE.dedupId]: name },
   });
-  return withName(`dead-letter/${deadLetterId(consumer, withName(message.publishTime.toISOString()))}`);
+  return withDedupId(`dead-letter/${deadLetterId(consumer, withDedupId(message.publishTime.toISOString()))}`);
 }
 
 /** Removes the parts of an error that vary between messages: quoted values, and words that contain a digit. */
@@ -107,7 +107,8 @@ export function deadLetterWrites(
   nowMs: number,
 ): readonly [Write, ...Write[]] {
   const { id, state, group, key, lastSeenMs } = letter;
-  const expiresAtMs = state === 'settled' || state === 'discarded' ? nowMs + CLOSED_RETENTION_MS : undefined;
+  const expiresAtMs =
+    state === 'settled' || state === 'discarded' ? nowMs + CLOSED_DEAD_LETTER_RETENTION_MS : undefined;
   const keys = {
     byTime: timeSortKey(`${state}/`, lastSeenMs, id),
     byGroup: timeSortKey(`${state}/${group}/`, lastSeenMs, id),

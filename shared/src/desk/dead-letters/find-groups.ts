@@ -35,21 +35,21 @@ export async function findGroups(
     return (await records.list<DeadLetter>('dead-letters', query)).items[0]?.value;
   };
   const oldestPerGroup: DeadLetter[] = [];
-  const scan = async (span: GroupIdRange): Promise<readonly GroupIdRange[]> => {
-    const first = await readFirstInRange(span);
+  const scan = async (idRange: GroupIdRange): Promise<readonly GroupIdRange[]> => {
+    const first = await readFirstInRange(idRange);
     if (first === undefined) return [];
     oldestPerGroup.push(first);
-    return splitRemainingRange(first, span.to);
+    return splitRemainingRange(first, idRange.to);
   };
-  let spans: readonly GroupIdRange[] = [{ from: after > prefix ? keyAfterGroup(after) : prefix, to: end }];
-  for (let queries = 1; spans.length > 0 && queries <= MAX_SPLIT_QUERIES; queries += spans.length) {
-    const remainingSpans = (await Promise.all(spans.map(scan))).flat();
+  let idRanges: readonly GroupIdRange[] = [{ from: after > prefix ? keyAfterGroup(after) : prefix, to: end }];
+  for (let queries = 1; idRanges.length > 0 && queries <= MAX_SPLIT_QUERIES; queries += idRanges.length) {
+    const remainingRanges = (await Promise.all(idRanges.map(scan))).flat();
     oldestPerGroup.sort((a, b) => (a.group < b.group ? -1 : 1));
-    const last = oldestPerGroup[limit - 1]?.group ?? MAX_CODE_POINT;
-    spans = remainingSpans.filter(({ from }) => from < last);
+    const lastGroupOnPage = oldestPerGroup[limit - 1]?.group ?? MAX_CODE_POINT;
+    idRanges = remainingRanges.filter(({ from }) => from < lastGroupOnPage);
   }
 
-  let from = spans[0]?.from ?? end;
+  let from = idRanges[0]?.from ?? end;
   const page = oldestPerGroup.filter(({ group }) => group < from).slice(0, limit);
   while (from < end && page.length < limit) {
     const next = await readFirstInRange({ from, to: end });

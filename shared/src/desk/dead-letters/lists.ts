@@ -23,7 +23,7 @@ import { show } from './show.ts';
 const STATE_PARAMETER = parameter.withDefault(parameter.choice('their state', DEAD_LETTER_STATES), 'open');
 
 /** Firestore bills one read per 1,000 counted documents, so counting a group costs at most 10 reads. */
-const MAX_COUNTED = 10_000;
+const MAX_DEAD_LETTERS_TO_COUNT = 10_000;
 const GROUPS_PER_PAGE = 20;
 const GROWTH_WINDOW_MS = 5 * 60_000;
 
@@ -34,15 +34,15 @@ export async function countOpenDeadLetters(
   const count = await records.count(
     'dead-letters',
     rangeOf('byGroup', `open/${consumer === undefined ? '' : groupPrefixOf(consumer)}`),
-    MAX_COUNTED,
+    MAX_DEAD_LETTERS_TO_COUNT,
   );
-  return count === MAX_COUNTED ? `${MAX_COUNTED}+` : count;
+  return count === MAX_DEAD_LETTERS_TO_COUNT ? `${MAX_DEAD_LETTERS_TO_COUNT}+` : count;
 }
 
 const countText = (count: number): string =>
-  `${count.toLocaleString('en')}${count === MAX_COUNTED ? '+' : ''}`;
+  `${count.toLocaleString('en')}${count === MAX_DEAD_LETTERS_TO_COUNT ? '+' : ''}`;
 
-const groups = action({
+const groupsAction = action({
   name: 'dead-letters groups',
   title: 'Dead letters',
   summary: 'Lists messages that failed permanently, grouped by consumer and error.',
@@ -99,7 +99,7 @@ async function summarizeGroup(records: Records, first: DeadLetter, nowMs: number
   const { group, consumer, source, reason, lastSeenMs: oldestMs } = first;
   const range = rangeOf('byGroup', `${first.state}/${group}/`);
   const [count, { items }] = await Promise.all([
-    records.count('dead-letters', range, MAX_COUNTED),
+    records.count('dead-letters', range, MAX_DEAD_LETTERS_TO_COUNT),
     records.list<DeadLetter>('dead-letters', { ...range, limit: 1, isDescending: true }),
   ]);
   const newestMs = items[0]?.value.lastSeenMs ?? oldestMs;
@@ -132,7 +132,7 @@ const deadLetterActionLinks = (state: DeadLetter['state'], label: string, input:
           : []),
       ];
 
-const list = action({
+const listAction = action({
   name: 'dead-letters list',
   title: 'Dead letter list',
   summary: 'Lists dead letters, newest first. With a consumer filter, they are listed group by group.',
@@ -145,9 +145,10 @@ const list = action({
   },
   view({ deadLetters, nextPageToken }, input) {
     const { state, pageSize: _size, pageToken: _token, ...filter } = input;
-    const isSelection = deadLetters.length > 0 && Object.values(filter).some((value) => value !== undefined);
+    const hasFilteredResults =
+      deadLetters.length > 0 && Object.values(filter).some((value) => value !== undefined);
     return [
-      isSelection &&
+      hasFilteredResults &&
         links(
           ...deadLetterActionLinks(state, 'all', filter),
           link('Export all', 'dead-letters export', { ...filter, state }),
@@ -177,7 +178,7 @@ const list = action({
   },
 });
 
-const data = action({
+const downloadDataAction = action({
   name: 'dead-letters data',
   title: 'Dead letter data',
   summary: 'Downloads the data of a dead letter, byte for byte.',
@@ -195,7 +196,7 @@ const data = action({
 /** Below Cloud Run's 32 MiB response limit: https://cloud.google.com/run/quotas */
 const MAX_EXPORT_BYTES = 30_000_000;
 
-const exportAll = action({
+const exportAction = action({
   name: 'dead-letters export',
   title: 'Export dead letters',
   summary: 'Downloads dead letters as JSON lines, with each message in Pub/Sub’s REST format.',
@@ -241,4 +242,10 @@ const exportAll = action({
   download: (file) => file,
 });
 
-export const DEAD_LETTER_PAGES: readonly Action[] = [groups, list, show, data, exportAll];
+export const DEAD_LETTER_PAGES: readonly Action[] = [
+  groupsAction,
+  listAction,
+  show,
+  downloadDataAction,
+  exportAction,
+];

@@ -12,7 +12,7 @@ import type { Desk } from '../core/desk.ts';
 import { compileSelectors, type Selectors } from '../../policies/select.ts';
 import { annotate, outgoing } from '../../publish/annotate.ts';
 import { debounceTimeAttribute, positionOf } from '../../publish/position.ts';
-import { isOvertaken, isSuperseded, startedBurstRef } from '../../schedules/burst.ts';
+import { hasNewerBurstStarted, isSuperseded, startedBurstRef } from '../../schedules/burst.ts';
 import { entryId } from '../../schedules/entry.ts';
 import type { DescribedFunction } from '../core/description.ts';
 
@@ -91,7 +91,7 @@ export async function predictDebounce(desk: Desk, receiver: DescribedFunction, m
   const { ledger } = desk.storesOf(receiver);
   const { consumer, source } = receiver;
   const startedBurst = await ledger.read(entryId(startedBurstRef(receiver, key)));
-  if (isOvertaken(startedBurst.entry, positionRangeOf(message)))
+  if (hasNewerBurstStarted(startedBurst.entry, positionRangeOf(message)))
     return { class: 'replaced', note: 'a newer burst of its key has started' } as const;
   // A late copy has a later position than its original.
   const { entry } = await ledger.read(entryId({ consumer, source, key }));

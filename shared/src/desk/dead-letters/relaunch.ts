@@ -149,34 +149,39 @@ async function predictRetry(
   options: RetryOptions,
   isUnordered: boolean,
 ): Promise<Prediction> {
-  const byReason = PREDICTION_BY_REASON.get(letter.reason);
-  if (byReason === 'damaged') return { class: byReason };
+  const predictionByReason = PREDICTION_BY_REASON.get(letter.reason);
+  if (predictionByReason === 'damaged') return { class: predictionByReason };
   const { topic, receiver } = routeOf(desk, letter, options);
   if (topic === undefined) return { class: 'no-topic' };
   const { message, failure } = applySelectors(receiver, stored, needsSelectors(letter, stored));
   if (failure !== undefined) return { class: 'fails-again', note: failure };
-  const expected = await predictResend(desk, receiver, prepareForRetry(message, options, isUnordered));
+  const resendPrediction = await predictResend(
+    desk,
+    receiver,
+    prepareForRetry(message, options, isUnordered),
+  );
   // Its stream counts it as done, although it has not run.
   if (
     letter.reason === 'EXPIRED' &&
-    expected.class === 'duplicate' &&
+    resendPrediction.class === 'duplicate' &&
     !isUnordered &&
     ATTRIBUTE.sequence in message.attributes
   )
     return { class: 'late', note: 'it expired, and its stream continued without it' };
-  if (!isIncluded(expected, options)) return expected;
+  if (!isIncluded(resendPrediction, options)) return resendPrediction;
   const hasDelay = asksForDelay(message.attributes);
   if (hasDelay && options.delay === undefined) return { class: 'delayed-again' };
-  const isAltered = letter.edits.length > 0 || (hasDelay && options.delay === 'drop');
+  const isMessageChanged = letter.edits.length > 0 || (hasDelay && options.delay === 'drop');
   // With `force` a tie replaces a schedule, so the operator must see it under its own name.
-  if (byReason === undefined || isAltered || expected.class === 'tied') return expected;
-  return { class: byReason, note: letter.reason };
+  if (predictionByReason === undefined || isMessageChanged || resendPrediction.class === 'tied')
+    return resendPrediction;
+  return { class: predictionByReason, note: letter.reason };
 }
 
 /**
  * Predicts the result of a retry. Returns `unknown` if a store does not respond. The plan checks again before it sends.
  */
-export async function dryRun(
+export async function dryRunRetry(
   desk: Desk,
   letter: DeadLetter,
   message: Message,
@@ -230,7 +235,7 @@ export const relaunch = definePlanKind<typeof PARAMETERS, ResendReceipt>({
   candidates: ({ desk, input }, addRemark) =>
     candidatesOf(desk.records, ['open'], input, async (letter) => {
       const message = await readEditedMessage(desk.records, letter);
-      const prediction = await dryRun(desk, letter, message, input);
+      const prediction = await dryRunRetry(desk, letter, message, input);
       const ordering = { ...sendOrderOf(message), ...scheduleOf(letter.consumer, message, false) };
       if (!isIncluded(prediction, input)) return { ...prediction, ...ordering, isIncluded: false };
       const { topic, receiver } = routeOf(desk, letter, input);
@@ -258,10 +263,10 @@ export const relaunch = definePlanKind<typeof PARAMETERS, ResendReceipt>({
     const message = await readEditedMessage(desk.records, letter);
     const isUnordered = item.class === 'unordered';
     const currentPrediction = await predictRetry(desk, letter, message, input, isUnordered);
-    const isUnseenTie = currentPrediction.class === 'tied' && item.class !== 'tied';
+    const isNewScheduleTie = currentPrediction.class === 'tied' && item.class !== 'tied';
     // In a repeat, a duplicate is this plan's own first publish.
     if (
-      isUnseenTie ||
+      isNewScheduleTie ||
       (!isIncluded(currentPrediction, input) && !(isRepeat && currentPrediction.class === 'duplicate'))
     ) {
       if (isRepeat) await updateDeadLetter(desk, stored, { state: 'open' });

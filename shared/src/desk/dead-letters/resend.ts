@@ -10,13 +10,13 @@ import { textOf } from '../../core/errors.ts';
 import { hashOf } from '../../core/hash.ts';
 import { checkOutgoing, type Message } from '../../core/message.ts';
 import { contentHash } from '../../order/stored-form.ts';
-import { doneHash, mayBeInMergedRange, isSkipped } from '../../order/stream-state.ts';
+import { processedMessageHash, mayBeInMergedRange, isSkipped } from '../../order/stream-state.ts';
 import { annotate, annotateIfRoom, outgoing } from '../../publish/annotate.ts';
-import { publishable } from '../../publish/identity.ts';
+import { withoutReservedAttributes } from '../../publish/identity.ts';
 import { originMsOf, originOf } from '../../publish/origin.ts';
 import { firstIdAttribute, forwardedIdOf } from '../../publish/position.ts';
 import { schemaAttributes } from '../../publish/schema.ts';
-import { type Entry, entryId, hasOtherFirstId, topVersion } from '../../schedules/entry.ts';
+import { type Entry, entryId, hasOtherFirstId, highestVersion } from '../../schedules/entry.ts';
 import { deadLetterId, findDeadLetter } from './dead-letter.ts';
 import { predictDebounce, predictNewestWins, withFreshAge } from './policies.ts';
 import type { DescribedFunction } from '../core/description.ts';
@@ -52,8 +52,8 @@ export function withIdentityAttributes(message: Message, dedupId: string): Messa
   ];
   return {
     ...message,
-    attributes: annotate(outgoing('-', message, publishable(attributes)), identityAttributes).message
-      .attributes,
+    attributes: annotate(outgoing('-', message, withoutReservedAttributes(attributes)), identityAttributes)
+      .message.attributes,
   };
 }
 
@@ -193,7 +193,7 @@ async function readLedgerStatus(
   const { entry, nowMs } = await ledger.read(id);
   if (entry === undefined)
     return { class: nowMs - atMs > ledger.times.endedRetentionMs ? 'beyond-records' : 'runs' };
-  const newestMs = topVersion(entry).atMs;
+  const newestMs = highestVersion(entry).atMs;
   if (newestMs > atMs) return { class: 'replaced', note: `the schedule is ${entry.state}` };
   const hasFailed = entry.state === 'refused' || entry.state === 'deadLettered';
   if (newestMs < atMs || hasFailed) return { class: 'runs' };
@@ -214,7 +214,7 @@ function belongsToAnotherMessage(
 }
 
 /** The functions' `maxAhead`, which no environment variable can change. */
-const MAX_AHEAD = 100_000;
+const MAX_SEQUENCE_AHEAD = 100_000;
 
 async function readStreamStatus(
   desk: Desk,
@@ -225,7 +225,7 @@ async function readStreamStatus(
   const { key, number, epoch } = sequence;
   const ref = streamRefOf(receiver, key);
   const { state } = await streams.read(ref);
-  if (number > (state?.last ?? 0) + MAX_AHEAD)
+  if (number > (state?.last ?? 0) + MAX_SEQUENCE_AHEAD)
     return { class: 'fails-again', note: 'its number is too far ahead' };
   if (state === undefined) return { class: 'runs' };
   if (epoch !== undefined && (state.epoch ?? epoch) !== epoch)
@@ -234,7 +234,7 @@ async function readStreamStatus(
     return { class: 'late', note: `number ${number} was done or skipped`, mayHaveRun: true };
   if (isSkipped(state, number)) return { class: 'late', note: `number ${number} was skipped` };
   if (number <= state.last) {
-    const handledHash = doneHash(state, number);
+    const handledHash = processedMessageHash(state, number);
     if (handledHash === undefined)
       return {
         class: 'late',

@@ -14,7 +14,7 @@ import {
   summarizeDeadLetter,
 } from './dead-letter.ts';
 import { readLastRetry, type RetryResult } from './last-retry.ts';
-import { dryRun, FORCEABLE_PREDICTIONS, isIncluded, type Prediction, PREDICTIONS } from './relaunch.ts';
+import { dryRunRetry, FORCEABLE_PREDICTIONS, isIncluded, type Prediction, PREDICTIONS } from './relaunch.ts';
 import { DEAD_LETTER_ID } from './selection.ts';
 
 export const MAX_EDITABLE_BYTES = 65_536;
@@ -23,8 +23,8 @@ export const MAX_EDITABLE_BYTES = 65_536;
 function editableText(data: Buffer): string | undefined {
   if (data.length > MAX_EDITABLE_BYTES) return undefined;
   const text = data.toString();
-  const isPlain = !/(?![\n\t])[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/u.test(text);
-  return isPlain && Buffer.from(text).equals(data) ? text : undefined;
+  const hasNoControlCharacters = !/(?![\n\t])[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/u.test(text);
+  return hasNoControlCharacters && Buffer.from(text).equals(data) ? text : undefined;
 }
 
 /** These record where a message belongs in time, so an edit keeps them. */
@@ -72,7 +72,7 @@ export const show = action({
     const { value: letter, version } = await readDeadLetter(desk.records, id);
     const { message, edits } = await readHistory(desk, letter);
     const [{ class: name, note }, lastRetry] = await Promise.all([
-      dryRun(desk, letter, message),
+      dryRunRetry(desk, letter, message),
       readLastRetry(desk, letter, message),
     ]);
     const mayEdit = canSeeData(actor) && hasRole(actor, 'editor');
@@ -119,7 +119,7 @@ export const show = action({
       {
         kind: 'facts',
         title: isRetried
-          ? `${HEADINGS[lastRetry?.status ?? 'sent']} ${letter.consumer}`
+          ? `${HEADING_BY_RETRY_STATUS[lastRetry?.status ?? 'sent']} ${letter.consumer}`
           : `${letter.reason} in ${letter.consumer}`,
         facts: [
           ['Last retry', lastRetry && resultCell(lastRetry)],
@@ -204,7 +204,7 @@ const STATE_TEXTS = {
 
 const REPLACED_TEXT = 'edited and retried as a copy: Desk keeps this original for 90 days';
 
-const HEADINGS = {
+const HEADING_BY_RETRY_STATUS = {
   succeeded: 'The retry succeeded in',
   sent: 'Sent again to',
   waiting: 'Sent again to',

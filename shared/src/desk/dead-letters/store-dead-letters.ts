@@ -23,7 +23,7 @@ import {
   type DeadLetter,
   deadLetterId,
   deadLetterWrites,
-  CLOSED_RETENTION_MS,
+  CLOSED_DEAD_LETTER_RETENTION_MS,
   findDeadLetter,
   groupIdOf,
   withContentDedupId,
@@ -55,18 +55,18 @@ export function keepDeadLetters(desk: Desk): Handler {
   return async (delivered, context) => {
     const nowMs = clock.now();
     const copyId = `${delivered.id}/${delivered.publishTime.getTime()}`;
-    const message = withIdentityAttributes(unwrap(delivered), `dead-letter/${copyId}`);
+    const message = withIdentityAttributes(restoreOriginalMessage(delivered), `dead-letter/${copyId}`);
     const cause = causeOf(desk, delivered.attributes, context.consumer);
-    const probe = probeKeyOf(message);
-    if (probe !== undefined) return storeProbeReceipt(desk, probe, cause).then(() => ack());
-    const receiver = desk.description.functions.find(({ consumer }) => consumer === cause.consumer);
-    const latestKey = readSelectedValue(receiver, 'LATEST_KEY', message);
+    const probeKey = probeKeyOf(message);
+    if (probeKey !== undefined) return storeProbeReceipt(desk, probeKey, cause).then(() => ack());
+    const receivingFunction = desk.description.functions.find(({ consumer }) => consumer === cause.consumer);
+    const latestKey = readSelectedValue(receivingFunction, 'LATEST_KEY', message);
     const arrival = { ...cause, group: groupIdOf(cause), state: 'open', lastSeenMs: nowMs } as const;
     const isFromDeadLetterPolicy = `${PUBSUB_ATTRIBUTE_PREFIX}TopicPublishTime` in delivered.attributes;
     const hasGeneratedDedupId =
       isFromDeadLetterPolicy && message.attributes[ATTRIBUTE.dedupId] === `dead-letter/${copyId}`;
-    const identified = hasGeneratedDedupId ? withContentDedupId(cause.consumer, message) : message;
-    let { id, known } = await createOrFind(records, identified, arrival, copyId, latestKey);
+    const messageWithDedupId = hasGeneratedDedupId ? withContentDedupId(cause.consumer, message) : message;
+    let { id, known } = await createOrFind(records, messageWithDedupId, arrival, copyId, latestKey);
     // An identical message already has this ID. This may be a different message, so it keeps its own delivery's ID.
     if (hasGeneratedDedupId && known?.value.copies.includes(copyId) === false)
       ({ id, known } = await createOrFind(records, message, arrival, copyId, latestKey));
@@ -75,11 +75,11 @@ export function keepDeadLetters(desk: Desk): Handler {
       if (copies.includes(copyId)) return ack('duplicate');
       // The dry run must know how far the message came, even if the dead letter of another delivery arrives later. A
       // stream counts an expired message as done, and a message that failed in its handler has passed its schedule.
-      const keepsCause =
+      const shouldKeepCause =
         known.value.state === 'open' && (known.value.reason === 'EXPIRED' || cause.hasReturned === false);
       const updated = {
         ...known.value,
-        ...(keepsCause ? { lastSeenMs: nowMs } : arrival),
+        ...(shouldKeepCause ? { lastSeenMs: nowMs } : arrival),
         attempts: attempts + 1,
         copies: [...copies, copyId].slice(-MAX_TRACKED_COPIES),
       };
@@ -107,7 +107,11 @@ async function createOrFind(
 ) {
   const { consumer, lastSeenMs: nowMs } = arrival;
   const id = deadLetterId(consumer, message);
-  const owner = { collection: 'dead-letters', id, expiresAtMs: nowMs + CLOSED_RETENTION_MS } as const;
+  const owner = {
+    collection: 'dead-letters',
+    id,
+    expiresAtMs: nowMs + CLOSED_DEAD_LETTER_RETENTION_MS,
+  } as const;
   const { bytes, parts } = await storeParts(records, owner, message);
   const content = { id, key: latestKey ?? keyOf(message), dataBytes: message.data.length, parts, edits: [] };
   const newLetter: DeadLetter = { ...content, ...arrival, firstSeenMs: nowMs, attempts: 1, copies: [copyId] };
@@ -119,7 +123,7 @@ async function createOrFind(
 }
 
 /** Reconstructs the message that the consumer originally received, as far as possible. */
-function unwrap(delivered: Message): Message {
+function restoreOriginalMessage(delivered: Message): Message {
   const message = decodeEmbeddedMessage(delivered) ?? delivered;
   const { attributes } = message;
   const pubsubAttributes = Object.keys(attributes).filter((name) => name.startsWith(PUBSUB_ATTRIBUTE_PREFIX));
@@ -147,17 +151,19 @@ function decodeEmbeddedMessage({ attributes, data }: Message): Message | undefin
 
 function causeOf({ description }: Desk, attributes: Attributes, defaultConsumer: string) {
   const subscription = attributes[`${PUBSUB_ATTRIBUTE_PREFIX}Subscription`];
-  const bySubscription = description.functions.find(({ source }) => source.endsWith(`/${subscription}`));
-  const claimedConsumer =
-    attributes[ATTRIBUTE.deadLetterConsumer] || (bySubscription?.consumer ?? defaultConsumer);
+  const subscriptionConsumer = description.functions.find(({ source }) =>
+    source.endsWith(`/${subscription}`),
+  );
+  const reportedConsumer =
+    attributes[ATTRIBUTE.deadLetterConsumer] || (subscriptionConsumer?.consumer ?? defaultConsumer);
   const findConsumer = (name: string) =>
     description.functions.find((candidate) => candidate.consumer === name);
-  const [defaultConfig, claimedConfig] = [findConsumer(defaultConsumer), findConsumer(claimedConsumer)];
+  const [defaultConfig, reportedConfig] = [findConsumer(defaultConsumer), findConsumer(reportedConsumer)];
   // Pub/Sub forwards a publisher's attributes. A forged attribute must not direct a retry to another topic's consumer.
   const consumer =
-    defaultConfig && claimedConfig && defaultConfig.deadLetterTopic !== claimedConfig.deadLetterTopic
+    defaultConfig && reportedConfig && defaultConfig.deadLetterTopic !== reportedConfig.deadLetterTopic
       ? defaultConsumer
-      : claimedConsumer;
+      : reportedConsumer;
   const consumerConfig = findConsumer(consumer);
   const [reason, error] =
     subscription === undefined

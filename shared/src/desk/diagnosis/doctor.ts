@@ -50,7 +50,9 @@ export const CHECKS: Checks = {
         );
     }
     if (verdict === 'fit') yield ok(`${consumer} passes all ${inequalities.length} timeout checks.`);
-    yield* unread.map(({ text, isOutage, remedy }) => (isOutage ? couldNotRun(text, remedy) : skipped(text)));
+    yield* unread.map(({ text, isOutage, remedy }) =>
+      isOutage ? couldNotRunResult(text, remedy) : skipped(text),
+    );
   },
 };
 
@@ -115,7 +117,7 @@ async function collectResults(check: AsyncIterable<CheckResult>): Promise<readon
   } catch (error) {
     // If the index is missing and not just building, `firestore.indexes` fails too.
     results.push(
-      lacksIndex(error)
+      isMissingIndexError(error)
         ? markAsPending(AWAITING_INDEXES, errorToCheckResult(error))
         : errorToCheckResult(error),
     );
@@ -126,13 +128,14 @@ async function collectResults(check: AsyncIterable<CheckResult>): Promise<readon
 /** Firestore rejects a query with this gRPC code until its index is ready. */
 const FAILED_PRECONDITION = 9;
 
-const lacksIndex = (error: unknown): boolean =>
-  propertyOf(error, 'code') === FAILED_PRECONDITION || (error instanceof Error && lacksIndex(error.cause));
+const isMissingIndexError = (error: unknown): boolean =>
+  propertyOf(error, 'code') === FAILED_PRECONDITION ||
+  (error instanceof Error && isMissingIndexError(error.cause));
 
 export const errorToCheckResult = (error: unknown): CheckResult =>
-  isNotReadable(error) ? skipped(textOf(error)) : couldNotRun(textOf(error), remedyFor(error));
+  isNotReadable(error) ? skipped(textOf(error)) : couldNotRunResult(textOf(error), remedyFor(error));
 
-const couldNotRun = (
+const couldNotRunResult = (
   reason: string,
   remedy = 'Check that the service is up, and that this process has credentials and a network route to it.',
 ): CheckResult => fail(`A check could not run: ${reason}`, remedy);

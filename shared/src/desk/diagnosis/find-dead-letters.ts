@@ -33,16 +33,19 @@ export type FoundDeadLetter = Pick<
   }>;
 
 /** Per key and state. */
-const MAX_BY_KEY = 5;
+const MAX_DEAD_LETTERS_PER_KEY = 5;
 export const MAX_SCANNED_DEAD_LETTERS = 20;
 
 /** A dead letter is indexed by its `sequenceKey`, `scheduleKey` or `dedupId`, whichever it has first. */
-export async function findLettersByKey(records: Records, key: string): Promise<readonly FoundDeadLetter[]> {
+export async function findDeadLettersByKey(
+  records: Records,
+  key: string,
+): Promise<readonly FoundDeadLetter[]> {
   const pages = await Promise.all(
     DEAD_LETTER_STATES.map((state) =>
       records.list<DeadLetter>('dead-letters', {
         ...rangeOf('byKey', `${state}/${hashOf(key)}/`),
-        limit: MAX_BY_KEY,
+        limit: MAX_DEAD_LETTERS_PER_KEY,
         isDescending: true,
       }),
     ),
@@ -56,7 +59,7 @@ export async function findLettersByKey(records: Records, key: string): Promise<r
 }
 
 /** Searches the newest open dead letters, for a message that is indexed by another of its keys. */
-export async function scanLetters(
+export async function scanDeadLetters(
   records: Records,
   matches: MessageMatcher,
 ): Promise<readonly FoundDeadLetter[]> {

@@ -2,7 +2,7 @@
 import type { Firestore } from '@google-cloud/firestore';
 import { loadOnce } from '../../async/load-once.ts';
 import type { Clock } from '../../core/clock.ts';
-import { claimBudget } from '../../dedup/claim-budget.ts';
+import { createClaimTimeBudget } from '../../dedup/claim-budget.ts';
 import { firestoreDocuments } from '../../dedup/firestore/documents.ts';
 import { toMilliseconds } from '../../core/duration.ts';
 import { type Environment, optional } from '../../environment/index.ts';
@@ -42,7 +42,7 @@ export function createClaimReaders(environment: Environment, clock: Clock) {
     of: (consumerConfig: DescribedFunction, firestore: Firestore): Pick<ReadStores, 'claim' | 'redis'> => ({
       async claim(key) {
         const store = consumerConfig.claims?.store ?? 'firestore';
-        if (store === 'firestore') return readDocument(firestore, consumerConfig, key, clock);
+        if (store === 'firestore') return readFirestoreClaim(firestore, consumerConfig, key, clock);
         return (await { redis, postgres }[store]()).claim(consumerConfig, key);
       },
       redis: async () => (await redis()).state(consumerConfig),
@@ -51,7 +51,7 @@ export function createClaimReaders(environment: Environment, clock: Clock) {
   };
 }
 
-async function readDocument(
+async function readFirestoreClaim(
   firestore: Firestore,
   consumerConfig: DescribedFunction,
   key: string,
@@ -61,7 +61,7 @@ async function readDocument(
     firestore.collection(`${consumerConfig.firestore.collectionPrefix}-claims`),
     clock,
   );
-  const document = await claimBudget(
+  const document = await createClaimTimeBudget(
     clock,
     CLAIM_READ_TIMEOUT_MS,
     'the read of a claim',

@@ -101,14 +101,15 @@ function readStatus(
   { dedupId, messageId, sequenceKey, number = 1, scheduleKey, latestKey }: Identifier,
 ): Promise<Status> | undefined {
   const { claims, streams, delays } = consumerConfig;
-  if (claims && dedupId !== undefined) return readClaim(deployment, consumerConfig, 'dedupId', dedupId);
-  if (claims && messageId !== undefined) return readClaim(deployment, consumerConfig, 'messageId', messageId);
+  if (claims && dedupId !== undefined) return readClaimStatus(deployment, consumerConfig, 'dedupId', dedupId);
+  if (claims && messageId !== undefined)
+    return readClaimStatus(deployment, consumerConfig, 'messageId', messageId);
   if (streams && sequenceKey !== undefined)
     return readStreamMessageStatus(deployment, consumerConfig, sequenceKey, number);
   if (delays && delays.ledger !== 'off' && scheduleKey !== undefined)
-    return readSchedule(deployment, consumerConfig, scheduleKey);
+    return readScheduleStatus(deployment, consumerConfig, scheduleKey);
   if (latestKey !== undefined && usesLatest(consumerConfig))
-    return readVersion(deployment, consumerConfig, latestKey);
+    return readLatestVersionStatus(deployment, consumerConfig, latestKey);
   return undefined;
 }
 
@@ -127,7 +128,7 @@ export const retentionOf = (consumerConfig: DescribedFunction): number =>
 const DUPLICATES_NOTE =
   'Later copies are dropped and leave no record; they appear only in the log, at debug level.';
 
-async function readClaim(
+async function readClaimStatus(
   { storesOf, clock }: Deployment,
   consumerConfig: DescribedFunction,
   kind: 'dedupId' | 'messageId',
@@ -164,7 +165,7 @@ async function readClaim(
       };
 }
 
-async function readVersion(
+async function readLatestVersionStatus(
   { storesOf, clock }: Deployment,
   consumerConfig: DescribedFunction,
   key: string,
@@ -310,7 +311,7 @@ export function scheduleStatus(entry: Entry, nowMs: number): Status {
   };
 }
 
-async function readSchedule(
+async function readScheduleStatus(
   { storesOf, clock }: Deployment,
   consumerConfig: DescribedFunction,
   key: string,

@@ -4,7 +4,7 @@
  */
 import { unlessAborted } from '../../async/time-limit.ts';
 import { propertyOf } from '../../core/format-value.ts';
-import { reasonsOf, type Send } from './rest-cloud.ts';
+import { reasonsOf, type SendRequest } from './rest-cloud.ts';
 
 const QUOTA_PROJECT_HEADER = 'x-goog-user-project';
 
@@ -17,7 +17,7 @@ export function sendWithQuotaProject(
   project: string,
   getHeaders: (url: string) => Promise<Headers>,
   fetchUrl: (url: string, request: RequestInit) => Promise<Response> = fetch,
-): Send {
+): SendRequest {
   return async (url, request) => {
     const credentialHeaders = new Headers(await unlessAborted(request.signal, () => getHeaders(url)));
     if (request.body !== undefined) credentialHeaders.set('content-type', 'application/json');

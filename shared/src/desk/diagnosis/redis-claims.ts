@@ -1,11 +1,11 @@
 /** Reads claims and server status from Redis. It never writes. */
 import type { Clock } from '../../core/clock.ts';
-import { claimBudget } from '../../dedup/claim-budget.ts';
+import { createClaimTimeBudget } from '../../dedup/claim-budget.ts';
 import { redisCalls } from '../../dedup/redis/calls.ts';
 import { connectRedis } from '../../dedup/redis/connection.ts';
 import { readInfo } from '../../dedup/redis/info.ts';
 import { fingerprintOf, recordKey } from '../../dedup/redis/records.ts';
-import { INSPECT } from '../../dedup/redis/scripts.ts';
+import { INSPECT_SCRIPT } from '../../dedup/redis/scripts.ts';
 import { redisNames } from '../../environment/index.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import {
@@ -25,18 +25,18 @@ export function openRedis(url: string, clock: Clock) {
   return {
     async claim({ environment }: DescribedFunction, key: string): Promise<ObservedClaim | undefined> {
       const call = redisCalls(await connection.client(), clock, CLAIM_READ_TIMEOUT_MS);
-      const reply = await call(INSPECT, [], recordKey(redisNames(environment).prefix, key), '');
-      const [form, first = '', second = '', third = ''] = (reply as readonly unknown[]).map(String);
-      if (form === 'absent') return undefined;
-      if (form === 'unrecognised') throw unrecognisedRecordError(first);
+      const reply = await call(INSPECT_SCRIPT, [], recordKey(redisNames(environment).prefix, key), '');
+      const [recordKind, first = '', second = '', third = ''] = (reply as readonly unknown[]).map(String);
+      if (recordKind === 'absent') return undefined;
+      if (recordKind === 'unrecognised') throw unrecognisedRecordError(first);
       const leftMs = Number(first);
-      if (form === 'claimed') return { state: 'claimed', leftMs, owner: second, fencingToken: third };
-      const fingerprint = form === 'packed' ? fingerprintOf(second) : second;
+      if (recordKind === 'claimed') return { state: 'claimed', leftMs, owner: second, fencingToken: third };
+      const fingerprint = recordKind === 'packed' ? fingerprintOf(second) : second;
       return { state: 'done', leftMs, fingerprint, messageId: third };
     },
     async state({ environment }: DescribedFunction): Promise<RedisState> {
       const redis = await connection.client();
-      const withinTimeout = claimBudget(clock, CLAIM_READ_TIMEOUT_MS, 'Redis');
+      const withinTimeout = createClaimTimeBudget(clock, CLAIM_READ_TIMEOUT_MS, 'Redis');
       const [info, markerValue] = await withinTimeout(() =>
         Promise.all([readInfo(redis, 'default'), redis.get(redisNames(environment).marker)]),
       );

@@ -8,7 +8,7 @@ import type { Cloud, FailingMessage, Period, Point, Resources, SeriesName } from
 import { idOf, notReadableError, serviceDisabledError } from '../core/deployment.ts';
 
 /** `fetch`, with the caller's credentials where the server needs them. A body is JSON. */
-export type Send = (
+export type SendRequest = (
   url: string,
   request: Readonly<{ method: string; signal: AbortSignal; body?: string }>,
 ) => Promise<Response>;
@@ -19,9 +19,9 @@ type Body = Readonly<Record<string, unknown>>;
 const REQUEST_TIMEOUT_MS = 10_000;
 const googleApiUrl = (api: string, path: string): string => `https://${api}.googleapis.com/${path}`;
 const FIELD_OVERRIDES_FILTER = encodeURIComponent('indexConfig.usesAncestorConfig=false OR ttlConfig:*');
-const WITH_CONDITIONS = { options: { requestedPolicyVersion: 3 } };
+const CONDITIONAL_POLICY_REQUEST = { options: { requestedPolicyVersion: 3 } };
 
-const REQUESTS: Readonly<Record<keyof Resources, (name: string) => ApiRequest>> = {
+const REQUEST_BY_RESOURCE: Readonly<Record<keyof Resources, (name: string) => ApiRequest>> = {
   subscription: (name) => ['GET', googleApiUrl('pubsub', `v1/${name}`)],
   subscriptions: (name) => ['GET', googleApiUrl('pubsub', `v1/${name}/subscriptions`)],
   snapshots: (name) => ['GET', googleApiUrl('pubsub', `v1/${name}/snapshots`)],
@@ -40,7 +40,7 @@ const REQUESTS: Readonly<Record<keyof Resources, (name: string) => ApiRequest>> 
     const path = `${name}:getIamPolicy`;
     const collection = name.split('/').at(-2);
     if (collection === 'projects')
-      return ['POST', googleApiUrl('cloudresourcemanager', `v1/${path}`), WITH_CONDITIONS];
+      return ['POST', googleApiUrl('cloudresourcemanager', `v1/${path}`), CONDITIONAL_POLICY_REQUEST];
     if (collection === 'serviceAccounts') return ['POST', googleApiUrl('iam', `v1/${path}`)];
     if (collection === 'queues') return ['POST', googleApiUrl('cloudtasks', `v2/${path}`)];
     return [
@@ -51,17 +51,21 @@ const REQUESTS: Readonly<Record<keyof Resources, (name: string) => ApiRequest>> 
 };
 
 type Metric = Readonly<{ type: string; align: string; reduce: string; only?: string; perSecond?: number }>;
-const PUBSUB = 'pubsub.googleapis.com/subscription';
-const PUSH_RATE_METRIC = { type: `${PUBSUB}/push_request_count`, align: 'RATE', reduce: 'SUM' };
+const SUBSCRIPTION_METRIC_PREFIX = 'pubsub.googleapis.com/subscription';
+const PUSH_RATE_METRIC = {
+  type: `${SUBSCRIPTION_METRIC_PREFIX}/push_request_count`,
+  align: 'RATE',
+  reduce: 'SUM',
+};
 
 /** `perSecond`: how many of the metric's units make a second. https://cloud.google.com/monitoring/api/metrics_gcp */
 const METRICS: Readonly<Record<SeriesName, Metric>> = {
-  backlog: { type: `${PUBSUB}/num_undelivered_messages`, align: 'MEAN', reduce: 'SUM' },
-  oldest: { type: `${PUBSUB}/oldest_unacked_message_age`, align: 'MAX', reduce: 'MAX' },
+  backlog: { type: `${SUBSCRIPTION_METRIC_PREFIX}/num_undelivered_messages`, align: 'MEAN', reduce: 'SUM' },
+  oldest: { type: `${SUBSCRIPTION_METRIC_PREFIX}/oldest_unacked_message_age`, align: 'MAX', reduce: 'MAX' },
   acknowledged: { ...PUSH_RATE_METRIC, only: 'metric.labels.response_class = "ack"' },
   retried: { ...PUSH_RATE_METRIC, only: 'metric.labels.response_class != "ack"' },
   handling: {
-    type: `${PUBSUB}/push_request_latencies`,
+    type: `${SUBSCRIPTION_METRIC_PREFIX}/push_request_latencies`,
     align: 'DELTA',
     reduce: 'PERCENTILE_99',
     perSecond: 1e6,
@@ -84,10 +88,10 @@ type TimeSeries = Readonly<{
   points?: readonly { interval: { endTime: string }; value: { doubleValue?: number; int64Value?: string } }[];
 }>;
 
-export function googleCloud(send: Send): Cloud {
+export function googleCloud(send: SendRequest): Cloud {
   return {
     read: async <Kind extends keyof Resources>(kind: Kind, name: string) =>
-      (await fetchAllPages(send, REQUESTS[kind](encodeURI(name)), `the ${kind} of ${name}`)) as
+      (await fetchAllPages(send, REQUEST_BY_RESOURCE[kind](encodeURI(name)), `the ${kind} of ${name}`)) as
         | Resources[Kind]
         | undefined,
     async series(series, name, period) {
@@ -158,18 +162,24 @@ function seriesUrl({ type, align, reduce, only }: Metric, name: string, period: 
 }
 
 /** Fetches all pages and joins their lists into one body. */
-async function fetchAllPages(send: Send, call: ApiRequest, subject: string): Promise<Body | undefined> {
+async function fetchAllPages(
+  send: SendRequest,
+  call: ApiRequest,
+  subject: string,
+): Promise<Body | undefined> {
   const [method, url] = call;
   const page = await fetchPage(send, call, subject);
   const token = page?.['nextPageToken'];
   if (page === undefined || typeof token !== 'string' || token === '') return page;
   const next = new URL(url);
   next.searchParams.set('pageToken', token);
-  const joined: Record<string, unknown> = { ...(await fetchAllPages(send, [method, next.href], subject)) };
+  const mergedBody: Record<string, unknown> = {
+    ...(await fetchAllPages(send, [method, next.href], subject)),
+  };
   for (const [name, list] of Object.entries(page)) {
-    if (Array.isArray(list)) joined[name] = list.concat(joined[name] ?? []);
+    if (Array.isArray(list)) mergedBody[name] = list.concat(mergedBody[name] ?? []);
   }
-  return joined;
+  return mergedBody;
 }
 
 /**
@@ -189,7 +199,7 @@ export const reasonsOf = (error: unknown): readonly unknown[] =>
   [propertyOf(error, 'details')].flat().map((detail) => propertyOf(detail, 'reason'));
 
 async function fetchPage(
-  send: Send,
+  send: SendRequest,
   [method, url, body]: ApiRequest,
   subject: string,
 ): Promise<Body | undefined> {

@@ -22,12 +22,12 @@ export type MessageMatcher = (message: Pick<Message, 'id' | 'attributes'>) => bo
 
 /** Per state. A held message is read whole and may have almost a megabyte. */
 export const MAX_SCANNED_STREAMS = 10;
-export const MAX_SCANNED_HELD = 10;
+export const MAX_SCANNED_HELD_MESSAGES = 10;
 
 /** Adds the streams that wait for a retry to a list of due streams. A pause lasts at most ten years. */
-export const DUE_AT_ANY_TIME = { state: 'due', forMs: -315_360_000_000 } as const;
+export const ALL_DUE_STREAMS_QUERY = { state: 'due', forMs: -315_360_000_000 } as const;
 
-export async function scanHeld(
+export async function scanHeldMessages(
   desk: Desk,
   consumerConfig: DescribedFunction,
   matches: MessageMatcher,
@@ -36,12 +36,16 @@ export async function scanHeld(
   const { consumer } = consumerConfig;
   const { streams } = desk.storesOf(consumerConfig);
   const { source } = streamRefOf(consumerConfig, '');
-  for (const query of [{ state: 'waiting' }, { state: 'blocked' }, DUE_AT_ANY_TIME] as const) {
+  for (const query of [{ state: 'waiting' }, { state: 'blocked' }, ALL_DUE_STREAMS_QUERY] as const) {
     const page = await streams.list(consumer, { ...query, limit: MAX_SCANNED_STREAMS });
     for (const { ref } of page.streams.filter(
       (stream) => 'state' in stream && stream.ref.source === source,
     )) {
-      for (const { number, message: bytes, payload } of await streams.held(ref, 1, MAX_SCANNED_HELD)) {
+      for (const { number, message: bytes, payload } of await streams.held(
+        ref,
+        1,
+        MAX_SCANNED_HELD_MESSAGES,
+      )) {
         const message = payload === undefined ? decodeMessage(bytes) : undefined;
         if (message === undefined || !matches(message)) continue;
         const { answers } = await lookUp(desk, { consumer, sequenceKey: ref.key, number });
@@ -86,7 +90,7 @@ export async function scanTasks(
   return [{ state: 'not delivered', text, ...taskDetails, foundBy }];
 }
 
-export async function scanFailing(
+export async function scanFailingMessages(
   { cloud }: Desk,
   { consumer }: DescribedFunction,
   matches: MessageMatcher,

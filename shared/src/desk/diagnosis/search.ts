@@ -7,10 +7,10 @@ import type { DescribedFunction } from '../core/description.ts';
 import { type Desk, streamRefOf } from '../core/desk.ts';
 import {
   type FoundDeadLetter,
-  findLettersByKey,
+  findDeadLettersByKey,
   mergeEditedCopies,
   MAX_SCANNED_DEAD_LETTERS,
-  scanLetters,
+  scanDeadLetters,
 } from './find-dead-letters.ts';
 import {
   type ConsumerStatus,
@@ -23,10 +23,10 @@ import {
 } from './lookup.ts';
 import {
   type MessageMatcher,
-  MAX_SCANNED_HELD,
+  MAX_SCANNED_HELD_MESSAGES,
   MAX_SCANNED_STREAMS,
-  scanFailing,
-  scanHeld,
+  scanFailingMessages,
+  scanHeldMessages,
   scanTasks,
 } from './scans.ts';
 
@@ -38,15 +38,15 @@ export type SearchResult = Readonly<{
 }>;
 
 /** A stream that has not received the wanted number still tells which number it expects. */
-export const isEvidence = ({ state, missing }: ConsumerStatus): boolean =>
+export const isInformativeStatus = ({ state, missing }: ConsumerStatus): boolean =>
   state !== 'no record' || missing !== undefined;
 
 /** `q` is any identifier, or `KEY#NUMBER`. Rejects with ConfigError unless there is exactly one identifier. */
 export async function search(
   desk: Desk,
-  { q, ...question }: LookupQuery & Readonly<{ q: string | undefined }>,
+  { q, ...query }: LookupQuery & Readonly<{ q: string | undefined }>,
 ): Promise<SearchResult> {
-  const { consumer, ...exactIdentifier } = question;
+  const { consumer, ...exactIdentifier } = query;
   const exactFields = [...IDENTIFIERS, 'number' as const].filter(
     (name) => exactIdentifier[name] !== undefined,
   );
@@ -67,27 +67,36 @@ export async function search(
     q === undefined ? [exactIdentifier] : [...new Set([q, q.trim() || q])].flatMap(parseSearchText);
   const messageIds = identifiers.flatMap(({ messageId }) => messageId ?? []);
   // The toolkit names a message that has no dedupId after the first subscription that it passes.
-  const aliases = desk.description.functions.flatMap(({ source }) =>
+  const generatedDedupIds = desk.description.functions.flatMap(({ source }) =>
     messageIds.map((id) => `${source}/${id}`),
   );
-  const dedupIds = [...identifiers.flatMap(({ dedupId }) => dedupId ?? []), ...aliases];
+  const dedupIds = [...identifiers.flatMap(({ dedupId }) => dedupId ?? []), ...generatedDedupIds];
   const matches: MessageMatcher = ({ id, attributes }) =>
     messageIds.includes(id) || dedupIds.includes(attributes[ATTRIBUTE.dedupId] ?? '');
 
-  const byKey = await Promise.all([
+  const keyLookupResults = await Promise.all([
     ...identifiers.map(async (identifier) => (await lookUp(desk, { ...identifier, consumer })).answers),
-    ...consumers.map((consumerConfig) => readAliases(desk, consumerConfig, messageIds)),
+    ...consumers.map((consumerConfig) => lookUpGeneratedDedupIds(desk, consumerConfig, messageIds)),
     ...consumers.map((consumerConfig) => (q === undefined ? [] : readStream(desk, consumerConfig, q))),
   ]);
-  const directMatches = byKey.flat().filter((status) => q === undefined || isEvidence(status));
+  const directMatches = keyLookupResults
+    .flat()
+    .filter((status) => q === undefined || isInformativeStatus(status));
   const consumersWithoutMatch = consumers.filter(
     (consumerConfig) =>
       dedupIds.length > 0 &&
-      !directMatches.some((status) => status.consumer === consumerConfig.consumer && isEvidence(status)),
+      !directMatches.some(
+        (status) => status.consumer === consumerConfig.consumer && isInformativeStatus(status),
+      ),
   );
   const [scanned, letters] = await Promise.all([
-    Promise.all(consumersWithoutMatch.map((consumerConfig) => scan(desk, consumerConfig, matches))),
-    findLetters(desk, identifiers, aliases, consumersWithoutMatch.length > 0 ? matches : undefined).then(
+    Promise.all(consumersWithoutMatch.map((consumerConfig) => scanConsumer(desk, consumerConfig, matches))),
+    findDeadLetters(
+      desk,
+      identifiers,
+      generatedDedupIds,
+      consumersWithoutMatch.length > 0 ? matches : undefined,
+    ).then(
       (found) => ({ found, failure: [] }),
       (error: unknown) => ({
         found: [],
@@ -124,7 +133,11 @@ function parseSearchText(text: string): readonly Identifier[] {
 }
 
 /** A message that was delayed or forwarded is claimed under the `dedupId` that the toolkit gave it. */
-async function readAliases(desk: Desk, consumerConfig: DescribedFunction, messageIds: readonly string[]) {
+async function lookUpGeneratedDedupIds(
+  desk: Desk,
+  consumerConfig: DescribedFunction,
+  messageIds: readonly string[],
+) {
   const { consumer, sourceTopic } = consumerConfig;
   const upstream = desk.description.functions.filter(({ targetTopic }) => targetTopic === sourceTopic);
   const dedupIds = [consumerConfig, ...upstream].flatMap(({ source }) =>
@@ -133,7 +146,7 @@ async function readAliases(desk: Desk, consumerConfig: DescribedFunction, messag
   const lookups = await Promise.all(dedupIds.map((dedupId) => lookUp(desk, { consumer, dedupId })));
   return lookups
     .flatMap(({ answers }) => answers)
-    .filter((status) => isEvidence(status) && status.state !== 'unknown');
+    .filter((status) => isInformativeStatus(status) && status.state !== 'unknown');
 }
 
 /** For a `sequenceKey` without a number, reports the first held message, or else the last handled one. */
@@ -157,37 +170,37 @@ async function readStream(
   }
 }
 
-async function scan(
+async function scanConsumer(
   desk: Desk,
   consumerConfig: DescribedFunction,
   matches: MessageMatcher,
 ): Promise<readonly ConsumerStatus[]> {
   try {
-    const scans = [scanHeld, scanTasks, scanFailing];
+    const scans = [scanHeldMessages, scanTasks, scanFailingMessages];
     return (await Promise.all(scans.map((scanner) => scanner(desk, consumerConfig, matches)))).flat();
   } catch (error) {
     return [{ consumer: consumerConfig.consumer, ...unknownStatus(error), foundBy: {} }];
   }
 }
 
-async function findLetters(
+async function findDeadLetters(
   { records }: Desk,
   identifiers: readonly Identifier[],
-  aliases: readonly string[],
+  generatedDedupIds: readonly string[],
   matches: MessageMatcher | undefined,
 ): Promise<readonly FoundDeadLetter[]> {
   const keys = new Set([
     ...identifiers.flatMap((identifier) => identifier.dedupId ?? identifier.scheduleKey ?? []),
-    ...aliases,
+    ...generatedDedupIds,
   ]);
   const letterLists = await Promise.all([
-    ...[...keys].map((key) => findLettersByKey(records, key)),
+    ...[...keys].map((key) => findDeadLettersByKey(records, key)),
     ...identifiers.map(async ({ sequenceKey, number }) =>
       sequenceKey === undefined
         ? []
-        : (await findLettersByKey(records, sequenceKey)).filter((letter) => letter.number === number),
+        : (await findDeadLettersByKey(records, sequenceKey)).filter((letter) => letter.number === number),
     ),
-    matches === undefined ? [] : scanLetters(records, matches),
+    matches === undefined ? [] : scanDeadLetters(records, matches),
   ]);
   return mergeEditedCopies([...new Map(letterLists.flat().map((letter) => [letter.id, letter])).values()]);
 }
@@ -216,7 +229,7 @@ function describeSearchLimits(
     ),
     Held: textIf(
       consumers.some(({ streams }) => streams !== undefined),
-      `Only the first ${MAX_SCANNED_HELD} held messages of the ${MAX_SCANNED_STREAMS} oldest waiting streams are searched. Search for sequenceKey#number, such as customer-7#3.`,
+      `Only the first ${MAX_SCANNED_HELD_MESSAGES} held messages of the ${MAX_SCANNED_STREAMS} oldest waiting streams are searched. Search for sequenceKey#number, such as customer-7#3.`,
     ),
     'Dead-lettered': `Desk must have collected the dead letter. If it is not among the newest ${MAX_SCANNED_DEAD_LETTERS}, search for its sequenceKey or scheduleKey.`,
     'Handled long ago': textIf(retentions.size > 0, `Records expire after ${[...retentions].join(' or ')}.`),

@@ -48,17 +48,17 @@ export type TimeoutReport = Readonly<{
   unread: readonly Readonly<{ text: string; isOutage: boolean; remedy?: string }>[];
 }>;
 
-const RETENTION_OPTION = /\b[Tt]he (?:deduplication )?retention\b/g;
+const RETENTION_OPTION_PATTERN = /\b[Tt]he (?:deduplication )?retention\b/g;
 
 /** The library's text names its option, which an operator could take for the retention of the subscription. */
 function remedyOf({ code, left: [name], text }: Comparison): Pick<Inequality, 'text' | 'incident'> {
   return {
-    text: name === 'record lifetime' ? text.replaceAll(RETENTION_OPTION, 'DEDUP_RETENTION') : text,
+    text: name === 'record lifetime' ? text.replaceAll(RETENTION_OPTION_PATTERN, 'DEDUP_RETENTION') : text,
     ...(code === 'RETENTION_TOO_SHORT' && { incident: 'docs/incidents/short-records.md' }),
   };
 }
 
-type LiveSettings = Partial<Awaited<ReturnType<typeof readLive>>>;
+type LiveSettings = Partial<Awaited<ReturnType<typeof readLiveSettings>>>;
 
 /** Rejects with ConfigError if a duration in the description is invalid. */
 export async function checkConsumerTimeouts(
@@ -66,7 +66,7 @@ export async function checkConsumerTimeouts(
   consumerConfig: DescribedFunction,
   isLive: boolean,
 ): Promise<TimeoutReport> {
-  const live: LiveSettings = isLive ? await readLive(deployment, consumerConfig) : {};
+  const live: LiveSettings = isLive ? await readLiveSettings(deployment, consumerConfig) : {};
   const { consumer, environment, claims, delays } = consumerConfig;
   const usesPull = consumerConfig.kind === 'subscriber';
   const subscription = {
@@ -134,11 +134,11 @@ function* compareRecoverySettings(
     };
   }
   if (sweep === undefined) return;
-  const waits = [
+  const sweepEnforcedTimeouts = [
     ...(streams ? [['gap timeout', gapMs] as const] : []),
     ...(delays && delays.ledger !== 'off' ? [LOST_TASK_TIMEOUT] : []),
   ];
-  for (const wait of waits) {
+  for (const wait of sweepEnforcedTimeouts) {
     yield {
       code: 'SWEEP_TOO_SLOW',
       ...compareDurations(wait, '≥', ['two sweeps', 2 * toMilliseconds(sweep.every)]),
@@ -191,17 +191,17 @@ function originsOf(
   { environment, source, subscription: plannedSubscription }: DescribedFunction,
   live: LiveSettings,
 ): Readonly<Partial<Record<Quantity, string>>> {
-  const variable = (name: string): string =>
+  const originOfVariable = (name: string): string =>
     optional(environment, name) === undefined ? `default of ${name}` : name;
   const subscription = live.subscription ? `subscription ${idOf(source)}` : 'description';
   return {
-    'record lifetime': variable('DEDUP_RETENTION'),
-    lease: variable('DEDUP_LEASE'),
-    'handler timeout': variable('HANDLER_TIMEOUT'),
-    'function timeout': variable('FUNCTION_TIMEOUT'),
-    'outage of the republisher': variable('REPUBLISHER_OUTAGE'),
-    'outbox retention': variable('OUTBOX_RETENTION'),
-    'gap timeout': variable('ORDER_GAP_TIMEOUT'),
+    'record lifetime': originOfVariable('DEDUP_RETENTION'),
+    lease: originOfVariable('DEDUP_LEASE'),
+    'handler timeout': originOfVariable('HANDLER_TIMEOUT'),
+    'function timeout': originOfVariable('FUNCTION_TIMEOUT'),
+    'outage of the republisher': originOfVariable('REPUBLISHER_OUTAGE'),
+    'outbox retention': originOfVariable('OUTBOX_RETENTION'),
+    'gap timeout': originOfVariable('ORDER_GAP_TIMEOUT'),
     'message retention':
       live.subscription || plannedSubscription?.retention ? subscription : 'default of Pub/Sub',
     'ack deadline': subscription,
@@ -232,7 +232,7 @@ function plannedSettingsOf({ subscription = {} }: DescribedFunction): Subscripti
   };
 }
 
-async function readLive(deployment: Deployment, consumerConfig: DescribedFunction) {
+async function readLiveSettings(deployment: Deployment, consumerConfig: DescribedFunction) {
   const { cloud, storesOf } = deployment;
   const { source, sourceTopic, deadLetterSubscription, claims } = consumerConfig;
   const unread: TimeoutReport['unread'][number][] = [];
@@ -264,15 +264,15 @@ async function readSubscription(cloud: Cloud, name: string): Promise<Subscriptio
   if (resource === undefined) throw notReadableError(`The subscription ${idOf(name)} does not exist.`);
   const {
     ackDeadlineSeconds,
-    messageRetentionDuration: kept,
-    topicMessageRetentionDuration: ofTopic,
+    messageRetentionDuration: subscriptionRetention,
+    topicMessageRetentionDuration: topicRetention,
   } = resource;
   const { minimumBackoff, maximumBackoff } = resource.retryPolicy ?? {};
   const { maxDeliveryAttempts } = resource.deadLetterPolicy ?? {};
   return {
     ...(ackDeadlineSeconds && { ackDeadlineMs: ackDeadlineSeconds * 1_000 }),
-    ...(kept && { messageRetentionMs: millisecondsOf(kept) }),
-    ...(ofTopic && { topicRetentionMs: millisecondsOf(ofTopic) }),
+    ...(subscriptionRetention && { messageRetentionMs: millisecondsOf(subscriptionRetention) }),
+    ...(topicRetention && { topicRetentionMs: millisecondsOf(topicRetention) }),
     ...(minimumBackoff && { minimumBackoffMs: millisecondsOf(minimumBackoff) }),
     ...(maximumBackoff && { maximumBackoffMs: millisecondsOf(maximumBackoff) }),
     ...(maxDeliveryAttempts && { maxDeliveryAttempts }),

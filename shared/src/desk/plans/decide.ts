@@ -5,20 +5,21 @@ import { countsOf, type Item, type Plan } from './plan.ts';
 const CANARY_STEP_ENDS = [1, 11, 111];
 /** After the canary, this many failures among the recent results stop the plan. */
 const MAX_RECENT_FAILURES = 5;
-const RECENT_WINDOW = 100;
+const RECENT_RESULT_COUNT = 100;
 /** Limits the messages sent to a consumer that has stopped working, and the reads that check for results. */
 const MAX_IN_FLIGHT = 2_000;
 
-const countPassed = ({ done, unknown }: Plan['counts']): number => done + unknown;
-const canaryEnd = (counts: Plan['counts']): number | undefined =>
-  CANARY_STEP_ENDS.find((end) => end > countPassed(counts));
+const countPassedItems = ({ done, unknown }: Plan['counts']): number => done + unknown;
+const currentCanaryStepEnd = (counts: Plan['counts']): number | undefined =>
+  CANARY_STEP_ENDS.find((end) => end > countPassedItems(counts));
 
-export const isInCanary = ({ counts }: Pick<Plan, 'counts'>): boolean => canaryEnd(counts) !== undefined;
+export const isInCanary = ({ counts }: Pick<Plan, 'counts'>): boolean =>
+  currentCanaryStepEnd(counts) !== undefined;
 
 /** Whether the current canary step holds back further items. */
-export function hasNextStep({ counts }: Pick<Plan, 'counts'>): boolean {
-  const size = countPassed(counts) + counts.sent + counts.started + counts.pending;
-  return size > (canaryEnd(counts) ?? Infinity);
+export function isLimitedByCanaryStep({ counts }: Pick<Plan, 'counts'>): boolean {
+  const size = countPassedItems(counts) + counts.sent + counts.started + counts.pending;
+  return size > (currentCanaryStepEnd(counts) ?? Infinity);
 }
 
 /**
@@ -34,7 +35,7 @@ export function advancePlan(
   if (plan.state !== 'running') return { plan, items: currentItems };
   const { counts } = plan;
   const inFlight = counts.started + counts.sent;
-  const remainingInStep = (canaryEnd(counts) ?? Infinity) - countPassed(counts);
+  const remainingInStep = (currentCanaryStepEnd(counts) ?? Infinity) - countPassedItems(counts);
   const items = startItems(
     currentItems,
     Math.min(batchSize - counts.started, Math.min(remainingInStep, MAX_IN_FLIGHT) - inFlight),
@@ -44,13 +45,18 @@ export function advancePlan(
 
 function applyResults(before: Plan, counts: Plan['counts']): Plan {
   const failures = counts.failed - before.counts.failed;
-  const outcomes = '.'.repeat(countPassed(counts) - countPassed(before.counts)) + 'x'.repeat(failures);
-  const plan = { ...before, counts, recent: (before.recent + outcomes).slice(-RECENT_WINDOW) };
+  const outcomes =
+    '.'.repeat(countPassedItems(counts) - countPassedItems(before.counts)) + 'x'.repeat(failures);
+  const plan = { ...before, counts, recent: (before.recent + outcomes).slice(-RECENT_RESULT_COUNT) };
   if (plan.state === 'stopped') return plan;
   if (failures > 0 && isInCanary(before)) return { ...plan, state: 'stopped', note: 'a canary item failed' };
   const recentFailures = plan.recent.replaceAll('.', '').length;
   if (recentFailures >= MAX_RECENT_FAILURES)
-    return { ...plan, state: 'stopped', note: `${recentFailures} of the last ${RECENT_WINDOW} items failed` };
+    return {
+      ...plan,
+      state: 'stopped',
+      note: `${recentFailures} of the last ${RECENT_RESULT_COUNT} items failed`,
+    };
   const isFinished = counts.pending + counts.started + counts.sent === 0;
   return isFinished ? { ...plan, state: 'done', note: undefined } : plan;
 }
@@ -61,9 +67,9 @@ function startItems(items: readonly Item[], maxCount: number): readonly Item[] {
   return items.map((item) => {
     const { status, orderingKey } = item;
     if (status !== 'pending' && status !== 'started' && status !== 'sent') return item;
-    const isNext = orderingKey === undefined || !busyKeys.has(orderingKey);
+    const isFirstOfOrderingKey = orderingKey === undefined || !busyKeys.has(orderingKey);
     busyKeys.add(orderingKey);
-    if (status !== 'pending' || !isNext || freeSlots <= 0) return item;
+    if (status !== 'pending' || !isFirstOfOrderingKey || freeSlots <= 0) return item;
     freeSlots -= 1;
     return { ...item, status: 'started' };
   });

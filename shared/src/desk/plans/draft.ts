@@ -16,7 +16,7 @@ import { countsOf, type Item, itemWrites, type Plan, planWrite } from './plan.ts
 /** A driver keeps all items of a plan in memory, and reads them again with each sweep. */
 const MAX_ITEMS = 10_000;
 /** Further excluded items of a class are counted and not listed. */
-const MAX_LISTED_EXCLUDED = 200;
+const MAX_LISTED_EXCLUDED_ITEMS = 200;
 /** Below the 300 s that Cloud Run gives a request by default. */
 const DRY_RUN_TIMEOUT_MS = 240_000;
 
@@ -75,10 +75,10 @@ async function dryRun(desk: Desk, kind: PlanKind, plan: string, input: Plan['inp
   const listed: Candidate[] = [];
   const addCandidate = (candidate: Candidate): void => {
     const { class: name, isIncluded } = candidate;
-    const tally = classes.get(name) ?? { name, isIncluded, count: 0 };
-    classes.set(name, tally);
-    tally.count += 1;
-    if (isIncluded || tally.count <= MAX_LISTED_EXCLUDED) listed.push(candidate);
+    const classCount = classes.get(name) ?? { name, isIncluded, count: 0 };
+    classes.set(name, classCount);
+    classCount.count += 1;
+    if (isIncluded || classCount.count <= MAX_LISTED_EXCLUDED_ITEMS) listed.push(candidate);
   };
   const scheduleCandidates: Candidate[] = [];
   // A list that changes while it is read may show an item twice.
@@ -109,13 +109,13 @@ async function dryRun(desk: Desk, kind: PlanKind, plan: string, input: Plan['inp
  * changes when a message is republished.
  */
 function excludeReplaced(scheduleCandidates: readonly Candidate[]): readonly Candidate[] {
-  const successorMs = new Map<string, number>();
+  const nextPublishMsBySchedule = new Map<string, number>();
   const latestFirst = scheduleCandidates.toSorted(compareSendOrder).toReversed();
   return latestFirst.map((candidate) => {
     const { schedule, rank = 0, isIncluded } = candidate;
     if (schedule === undefined) return candidate;
-    const nextMs = successorMs.get(schedule.name) ?? Infinity;
-    successorMs.set(schedule.name, rank);
+    const nextMs = nextPublishMsBySchedule.get(schedule.name) ?? Infinity;
+    nextPublishMsBySchedule.set(schedule.name, rank);
     const isReplaced = nextMs <= schedule.dueMs && (nextMs > rank || schedule.hasFirstId);
     return isIncluded && isReplaced ? { ...candidate, class: 'replaced', isIncluded: false } : candidate;
   });

@@ -14,15 +14,15 @@ import { auditWrite } from '../core/audit.ts';
 import type { Desk } from '../core/desk.ts';
 import { parseInput } from '../core/parameters.ts';
 import type { Write } from '../core/records.ts';
-import { advancePlan, hasNextStep } from './decide.ts';
+import { advancePlan, isLimitedByCanaryStep } from './decide.ts';
 import { truncateNote } from './draft.ts';
 import {
-  DEFAULT_WAIT,
+  DEFAULT_RESULT_WAIT,
   failedResult,
   type PlanKind,
   type ItemResult,
   RATE_PARAMETER,
-  UNCONFIRMED_WAIT,
+  UNCONFIRMED_ITEM_WAIT,
   type UnfinishedItemResult,
   WAIT_PARAMETERS,
 } from './kind.ts';
@@ -48,30 +48,30 @@ export async function drivePlan(
   const { records, clock } = desk;
   const owner = randomUUID();
   const lease = () => ({ owner, untilMs: clock.now() + LEASE_MS });
-  const { plan: acquired } = await changePlan(records, id, (plan) => ({
+  const { plan: leasedPlan } = await changePlan(records, id, (plan) => ({
     plan: isActive(plan) && (plan.lease?.untilMs ?? 0) <= clock.now() ? { ...plan, lease: lease() } : plan,
   }));
-  if (acquired.lease?.owner !== owner) return acquired;
+  if (leasedPlan.lease?.owner !== owner) return leasedPlan;
 
-  const rate = RATE_PARAMETER.rate.parse('rate', acquired.input['rate']);
-  const checkLiveTraffic = createLiveTrafficCheck(desk, acquired);
-  let storedItems: readonly Item[] = await readItems(records, acquired);
-  const runRound = createRoundRunner(desk, kind, acquired, storedItems);
+  const rate = RATE_PARAMETER.rate.parse('rate', leasedPlan.input['rate']);
+  const checkLiveTraffic = createLiveTrafficCheck(desk, leasedPlan);
+  let storedItems: readonly Item[] = await readItems(records, leasedPlan);
+  const runRound = createRoundRunner(desk, kind, leasedPlan, storedItems);
   let round: Round = { items: storedItems, obstacle: undefined };
   for (;;) {
     const startedAt = clock.monotonic();
-    const isLast = signal.aborted || startedAt >= deadline;
+    const isLastRound = signal.aborted || startedAt >= deadline;
     const liveTraffic = await checkLiveTraffic();
     const { plan, items } = await changePlan(records, id, (before) => {
       if (before.lease?.owner !== owner) return { plan: before, items: storedItems };
       const planWithNote =
         before.state === 'running' ? { ...before, note: round.obstacle ?? liveTraffic.note } : before;
-      const next = advancePlan(planWithNote, round.items, isLast || liveTraffic.mustWait ? 0 : rate);
+      const next = advancePlan(planWithNote, round.items, isLastRound || liveTraffic.mustWait ? 0 : rate);
       const writes = [
         ...itemWrites(before, next.items, storedItems),
         ...finalAuditWrites(before, next.plan, clock.now()),
       ];
-      if (isLast || !isActive(next.plan))
+      if (isLastRound || !isActive(next.plan))
         return { ...next, plan: { ...next.plan, lease: undefined }, writes };
       const isLeaseFresh = before.lease.untilMs - clock.now() > LEASE_MS - MAX_ROUND_MS;
       const isUnchanged = writes.length === 0 && next.plan.note === before.note;
@@ -116,7 +116,7 @@ type Round = Readonly<{ items: readonly Item[]; obstacle: string | undefined }>;
 /** How long an item that no store can confirm is watched for a new dead letter. That only protects unsent items. */
 function unconfirmedWaitOf(plan: Plan): string {
   if (plan.state === 'stopped' || plan.counts.pending === 0) return '0s';
-  return hasNextStep(plan) ? DEFAULT_WAIT : UNCONFIRMED_WAIT;
+  return isLimitedByCanaryStep(plan) ? DEFAULT_RESULT_WAIT : UNCONFIRMED_ITEM_WAIT;
 }
 
 type RoundOptions = Readonly<{
@@ -127,7 +127,7 @@ type RoundOptions = Readonly<{
   isOver(): boolean;
 }>;
 
-const INTERRUPTED: ItemResult = {
+const INTERRUPTED_RESULT: ItemResult = {
   status: 'unknown',
   note: 'the plan was stopped before this item had a result',
 };
@@ -135,18 +135,18 @@ const INTERRUPTED: ItemResult = {
 function createRoundRunner(desk: Desk, kind: PlanKind, plan: Plan, initialItems: readonly Item[]) {
   const { clock } = desk;
   const run = { desk, plan: plan.id, input: parseInput(kind.parameters, plan.input) };
-  const chosenWait = WAIT_PARAMETERS.wait.parse('wait', plan.input['wait']);
-  const wait = chosenWait ?? DEFAULT_WAIT;
+  const configuredWait = WAIT_PARAMETERS.wait.parse('wait', plan.input['wait']);
+  const wait = configuredWait ?? DEFAULT_RESULT_WAIT;
   /** Items on which an earlier call may have taken effect. */
   const attemptedIds = new Set(initialItems.filter(({ status }) => status === 'started').map(({ id }) => id));
   const nextCheckAt = new Map<string, number>();
 
-  const giveUp = async (item: Item, outcome: ItemResult): Promise<Item> => {
+  const abandonItem = async (item: Item, outcome: ItemResult): Promise<Item> => {
     await kind.abandon?.(run, item);
     return withResult(item, outcome);
   };
 
-  const act = async (item: Item): Promise<Item> => {
+  const executeItem = async (item: Item): Promise<Item> => {
     const isRepeat = attemptedIds.has(item.id);
     attemptedIds.add(item.id);
     const result = await kind.act(run, item);
@@ -169,10 +169,12 @@ function createRoundRunner(desk: Desk, kind: PlanKind, plan: Plan, initialItems:
     if (!isOverdue && clock.monotonic() < (nextCheckAt.get(item.id) ?? 0)) return item;
     // Each check is a billed read, so the interval grows with the time waited.
     nextCheckAt.set(item.id, clock.monotonic() + ageMs / 2);
-    const mayEndUnconfirmed = ageMs >= toMilliseconds(chosenWait ?? unconfirmedWait);
+    const mayEndUnconfirmed = ageMs >= toMilliseconds(configuredWait ?? unconfirmedWait);
     const confirmation = await kind.confirm?.(run, item, { receipt, isOverdue, mayEndUnconfirmed });
     if (confirmation !== undefined) return withResult(item, confirmation);
-    return isOverdue ? giveUp(item, failedResult(`no result within ${wait}; the item may still run`)) : item;
+    return isOverdue
+      ? abandonItem(item, failedResult(`no result within ${wait}; the item may still run`))
+      : item;
   };
 
   return async (
@@ -184,25 +186,25 @@ function createRoundRunner(desk: Desk, kind: PlanKind, plan: Plan, initialItems:
     const processItem = async ([index, item]: readonly [number, Item]): Promise<void> => {
       try {
         if (item.sent !== undefined) items[index] = await confirm(item, item.sent, watch);
-        else if (state === 'running') items[index] = await act(item);
-        else if (state === 'stopped') items[index] = await giveUp(item, INTERRUPTED);
+        else if (state === 'running') items[index] = await executeItem(item);
+        else if (state === 'stopped') items[index] = await abandonItem(item, INTERRUPTED_RESULT);
       } catch (error) {
         const note = `${codeOf(error)}: ${textOf(error)}`;
         const isPermanent = error instanceof PermanentError;
         if (isPermanent || state === 'stopped') {
-          items[index] = await giveUp(item, { status: isPermanent ? 'failed' : 'unknown', note });
+          items[index] = await abandonItem(item, { status: isPermanent ? 'failed' : 'unknown', note });
         } else retryNote = truncateNote(`retrying after an error: ${note}`);
       }
     };
     // The calls are spread over the round, so that live messages never queue behind a burst.
     const processEvenly = (status: Item['status']): Promise<void> => {
-      const due = [...before.entries()].filter(([, item]) => item.status === status);
+      const matchingEntries = [...before.entries()].filter(([, item]) => item.status === status);
       const processOnSchedule = async (entry: readonly [number, Item], position: number): Promise<void> => {
-        const earlyMs = beganAt + (lengthMs * position) / due.length - clock.monotonic();
-        if (earlyMs > 0) await sleep(clock, earlyMs);
+        const delayMs = beganAt + (lengthMs * position) / matchingEntries.length - clock.monotonic();
+        if (delayMs > 0) await sleep(clock, delayMs);
         await processItem(entry);
       };
-      return forEachAtMost(CONCURRENCY, due, processOnSchedule, isOver);
+      return forEachAtMost(CONCURRENCY, matchingEntries, processOnSchedule, isOver);
     };
     await Promise.all([processEvenly('started'), processEvenly('sent')]);
     return { items, obstacle: retryNote };

@@ -86,15 +86,15 @@ export const RATE_PARAMETER = {
 } as const;
 
 /** Two ack deadlines, and three sweeps. */
-export const DEFAULT_WAIT = '3m';
+export const DEFAULT_RESULT_WAIT = '3m';
 /** After the canary, an item that no store can confirm gets this long to come back, so that fast failures stop the plan. */
-export const UNCONFIRMED_WAIT = '2s';
+export const UNCONFIRMED_ITEM_WAIT = '2s';
 
 /** For the kinds that send work to a consumer. */
 export const WAIT_PARAMETERS = {
   wait: parameter.advanced(
     parameter.duration(
-      `how long to wait for each result (default: ${DEFAULT_WAIT}; if no store can confirm it, only between canary steps)`,
+      `how long to wait for each result (default: ${DEFAULT_RESULT_WAIT}; if no store can confirm it, only between canary steps)`,
     ),
   ),
   maxLiveAge: parameter.advanced(

@@ -38,13 +38,14 @@ export function createLiveTrafficCheck(desk: Desk, { consumers, input }: Plan): 
           trafficStatus = unreadableTraffic(textOf(error));
           return 0;
         });
-      const oldest = await read('oldest');
-      if (oldest === undefined) trafficStatus = unreadableTraffic(`${consumer} has no recent sample`);
-      else if (oldest * 1_000 > toMilliseconds(maxLiveAge))
+      const oldestMessageAgeSeconds = await read('oldest');
+      if (oldestMessageAgeSeconds === undefined)
+        trafficStatus = unreadableTraffic(`${consumer} has no recent sample`);
+      else if (oldestMessageAgeSeconds * 1_000 > toMilliseconds(maxLiveAge))
         return mustWaitBecause(`the oldest live message of ${consumer} is older than ${maxLiveAge}`);
       // A queue has no sample while none of its tasks is due.
-      const lateness = (await read('lateness')) ?? 0;
-      if (lateness * 1_000 > toMilliseconds(maxLateness))
+      const latenessSeconds = (await read('lateness')) ?? 0;
+      if (latenessSeconds * 1_000 > toMilliseconds(maxLateness))
         return mustWaitBecause(`delayed messages of ${consumer} are more than ${maxLateness} late (p95)`);
     }
     return trafficStatus;

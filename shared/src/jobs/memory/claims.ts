@@ -1,8 +1,8 @@
 /** Chooses the jobs for a claim in the in-memory store, and records the starts that count against rate limits. */
 import type { chooseJobs, JobRecord } from '../decide.ts';
 import type { ClaimQuery } from '../job-store.ts';
-import { type chooseWithinLimits, MAX_PERIOD_MS, type Usage } from '../limits.ts';
-import { removeWhere, type JobTable, type Start } from './table.ts';
+import { type chooseWithinLimits, MAX_RATE_PERIOD_MS, type Usage } from '../limits.ts';
+import { removeWhere, type JobTable, type JobStart } from './table.ts';
 
 type Rules = Readonly<{ choose: typeof chooseJobs; chooseWithin: typeof chooseWithinLimits }>;
 
@@ -21,7 +21,7 @@ export function chooseAndRecordStarts(
     const { starts, startsPerKey } = limits.get(role) ?? {};
     if ((starts ?? startsPerKey) !== undefined) table.starts.push({ role, limitKey, atMs: nowMs });
   }
-  removeWhere(table.starts, ({ atMs }) => atMs <= nowMs - MAX_PERIOD_MS);
+  removeWhere(table.starts, ({ atMs }) => atMs <= nowMs - MAX_RATE_PERIOD_MS);
   return chosenJobs;
 }
 
@@ -33,7 +33,7 @@ const usageOf = (table: JobTable, nowMs: number): Usage => ({
     return [...table.jobs.values()].filter(matches).length;
   },
   started: (periodMs, role, key) => {
-    const matches = (entry: Start): boolean =>
+    const matches = (entry: JobStart): boolean =>
       entry.atMs > nowMs - periodMs && entry.role === role && (key === undefined || entry.limitKey === key);
     return table.starts.filter(matches).length;
   },

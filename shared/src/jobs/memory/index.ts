@@ -5,7 +5,7 @@
  * waits for a key that another transaction is writing.
  */
 import { type Clock, systemClock } from '../../core/clock.ts';
-import { anything, callable, checkOptions, clock as aClock } from '../../core/options.ts';
+import { acceptAnyValue, callable, checkOptions, clock as aClock } from '../../core/options.ts';
 import { newMemoryRows, type MemoryRow, type Network } from '../../outbox/memory/table.ts';
 import type { Row } from '../../outbox/rows.ts';
 import {
@@ -27,7 +27,7 @@ import {
   type JobStore,
   LOG_RETENTION_MS,
   MAX_JOB_COUNT,
-  type Settled,
+  type SettlementResult,
   type Settlement,
 } from '../job-store.ts';
 import {
@@ -41,7 +41,7 @@ import {
 } from './table.ts';
 import { chooseAndRecordStarts } from './claims.ts';
 import { memoryRecurrences } from './recurrences.ts';
-import { type MemoryJobTransaction, memoryWrites, prepareCompletion, type Staged } from './writes.ts';
+import { type MemoryJobTransaction, memoryWrites, prepareCompletion, type StagedWrites } from './writes.ts';
 import { isProgressUnchanged } from '../recurrence.ts';
 
 export type { MemoryJobTransaction } from './writes.ts';
@@ -114,14 +114,14 @@ export function memoryJobsWithRules(rules: StoreRules, options: MemoryJobsOption
   checkOptions<MemoryJobsOptions>(options, {
     clock: aClock,
     network: callable,
-    table: anything,
+    table: acceptAnyValue,
     startedMs: callable,
   });
   const { clock = systemClock(), network = (_request, send) => send() } = options;
   const { table = memoryJobTable(), startedMs = () => -Infinity } = options;
   const { open, close, stagedIn, commit, write } = memoryWrites(table, clock, network);
 
-  const applySettlement = ({ held, ending }: Settlement): Settled => {
+  const applySettlement = ({ held, ending }: Settlement): SettlementResult => {
     const nowMs = clock.now();
     const record = table.jobs.get(Number(held.id));
     const change = record && rules.settle(record, held, ending, nowMs);
@@ -130,7 +130,7 @@ export function memoryJobsWithRules(rules: StoreRules, options: MemoryJobsOption
       : { kind: 'settled', state: applyChange(table, change, nowMs) };
   };
   /** Finds out what happened to a run that no longer owns its job. */
-  const findEarlierResult = ({ id, token }: HeldJob): Settled => {
+  const findEarlierResult = ({ id, token }: HeldJob): SettlementResult => {
     const logged = table.log.find((row) => String(row.id) === id && String(row.token) === token);
     if (logged !== undefined) return { kind: 'already', state: logged.state };
     const record = table.jobs.get(Number(id));
@@ -139,7 +139,7 @@ export function memoryJobsWithRules(rules: StoreRules, options: MemoryJobsOption
     return matches ? { kind: 'already', state: record.state } : { kind: 'stolen' };
   };
 
-  const complete = (held: HeldJob, staged: Staged, rows: readonly Row[]): Settled => {
+  const complete = (held: HeldJob, staged: StagedWrites, rows: readonly Row[]): SettlementResult => {
     const nowMs = clock.now();
     const record = table.jobs.get(Number(held.id));
     const change = record && rules.settle(record, held, { kind: 'done' }, nowMs);
@@ -182,7 +182,7 @@ export function memoryJobsWithRules(rules: StoreRules, options: MemoryJobsOption
         const claimed = chosenJobs.map((record) => {
           const next = rules.claim(record, { owner, call, leaseMs: leases.get(record.role) ?? 0 }, nowMs);
           table.jobs.set(next.id, next);
-          return claimedJob(copyOf(next));
+          return claimedJob(cloneRecord(next));
         });
         return { renewed, settled: settleResults, claimed };
       }),
@@ -190,7 +190,7 @@ export function memoryJobsWithRules(rules: StoreRules, options: MemoryJobsOption
       network('adopt', async () => {
         const matches = (job: JobRecord): boolean =>
           job.state === 'running' && job.owner === owner && job.call === call;
-        return [...table.jobs.values()].filter(matches).map(copyOf).map(claimedJob);
+        return [...table.jobs.values()].filter(matches).map(cloneRecord).map(claimedJob);
       }),
     begin: (held) =>
       network('begin', async () => {
@@ -246,7 +246,7 @@ export function memoryJobsWithRules(rules: StoreRules, options: MemoryJobsOption
           .filter(({ record }) => after === undefined || record.id < Number(after))
           .toSorted((job, other) => other.record.id - job.record.id);
         const items = deadJobs.slice(0, limit).map(({ record, reason, diedMs }) => ({
-          ...jobOf(copyOf(record)),
+          ...jobOf(cloneRecord(record)),
           reason,
           diedMs,
         }));
@@ -319,4 +319,7 @@ export function memoryJobsWithRules(rules: StoreRules, options: MemoryJobsOption
 }
 
 /** Copies the payload, so that a caller cannot modify the stored job. */
-const copyOf = (record: JobRecord): JobRecord => ({ ...record, payload: structuredClone(record.payload) });
+const cloneRecord = (record: JobRecord): JobRecord => ({
+  ...record,
+  payload: structuredClone(record.payload),
+});

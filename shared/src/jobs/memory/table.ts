@@ -4,7 +4,7 @@
  */
 import { type Change, type JobRecord, relaunch } from '../decide.ts';
 import type { JobError, JobState } from '../job.ts';
-import { FAILING_THRESHOLD, type Vitals, summarizePeriod } from '../health.ts';
+import { CONSECUTIVE_FAILURE_THRESHOLD, type Vitals, summarizePeriod } from '../health.ts';
 import { KEY_RETENTION_MS, MAX_JOB_COUNT } from '../job-store.ts';
 import { memoryTable, type Table } from '../../outbox/memory/table.ts';
 
@@ -25,17 +25,17 @@ type LoggedRun = Readonly<{
 /** `expiresMs` is absent while its job is unfinished, or dead. */
 export type KeyRecord = Readonly<{ fingerprint: string; jobId: number; expiresMs?: number }>;
 type DeadRecord = Readonly<{ record: JobRecord; reason: JobError; diedMs: number }>;
-type Sample = Readonly<{ atMs: number; backlog: number }>;
-export type Start = Readonly<{ role: string; limitKey: string | undefined; atMs: number }>;
+type BacklogSample = Readonly<{ atMs: number; backlog: number }>;
+export type JobStart = Readonly<{ role: string; limitKey: string | undefined; atMs: number }>;
 
 export type JobTable = Readonly<{
   jobs: Map<number, JobRecord>;
   keys: Map<string, KeyRecord>;
   dead: Map<number, DeadRecord>;
   log: LoggedRun[];
-  samples: Sample[];
+  samples: BacklogSample[];
   /** The claims for roles that have rate limits. */
-  starts: Start[];
+  starts: JobStart[];
   /** Each recurrence's last processed due time, keyed by its ID as JSON. */
   recurrences: Map<string, number>;
   /** The keys that open transactions are writing. Each promise resolves when its transaction ends. */
@@ -108,16 +108,16 @@ export function vitalsOf(table: JobTable, nowMs: number, windowMs: number): Vita
     ({ state, runAtMs }) => state === 'ready' || (state === 'waiting' && runAtMs <= nowMs),
   );
   const samples = table.samples.filter(({ atMs }) => atMs > nowMs - windowMs);
-  const waits = table.log
+  const pickUpWaitsMs = table.log
     .filter(({ finishedMs, claimedMs }) => claimedMs > 0 && finishedMs > nowMs - windowMs)
     .map(({ claimedMs, readyMs }) => claimedMs - readyMs);
   const failing = [...table.jobs.values()].filter(
-    (job) => (job.uncountedFailures ?? 0) >= FAILING_THRESHOLD,
+    (job) => (job.uncountedFailures ?? 0) >= CONSECUTIVE_FAILURE_THRESHOLD,
   ).length;
   return {
     backlog: Math.min(MAX_JOB_COUNT, backlog.length),
     longestWaitMs: backlog.reduce((longest, { runAtMs }) => Math.max(longest, nowMs - runAtMs), 0),
-    ...summarizePeriod(samples, waits),
+    ...summarizePeriod(samples, pickUpWaitsMs),
     dead: Math.min(MAX_JOB_COUNT, table.dead.size),
     ...(failing > 0 && { failing: Math.min(MAX_JOB_COUNT, failing) }),
     snapshot: undefined,
@@ -128,8 +128,8 @@ export function vitalsOf(table: JobTable, nowMs: number, windowMs: number): Vita
 /** Removes the matching items and returns their number. */
 export function removeWhere<Item>(list: Item[], matches: (item: Item) => boolean): number {
   const remaining = list.filter((item) => !matches(item));
-  const dropped = list.length - remaining.length;
+  const removedCount = list.length - remaining.length;
   list.length = 0;
   for (const item of remaining) list.push(item);
-  return dropped;
+  return removedCount;
 }

@@ -8,7 +8,7 @@ import type { Network } from '../../outbox/memory/table.ts';
 import { type Row, rowOf } from '../../outbox/rows.ts';
 import { fingerprintOf, type JobRecord, keyHash, newRecord } from '../decide.ts';
 import { type CheckedJob, checkJobs, type Completion, type Enqueued, type Json } from '../job.ts';
-import { type HeldJob, type JobWriter, keyConflictError, type Settled } from '../job-store.ts';
+import { type HeldJob, type JobWriter, keyConflictError, type SettlementResult } from '../job-store.ts';
 import { type JobTable, type KeyRecord, stateOf } from './table.ts';
 
 /** A `memoryJobs` transaction. It offers a key-value store in place of your own tables. */
@@ -19,7 +19,7 @@ export type MemoryJobTransaction = Readonly<{
   set(id: string, value: unknown): void;
 }>;
 
-export type Staged = Readonly<{
+export type StagedWrites = Readonly<{
   values: Map<string, unknown>;
   jobs: Map<number, JobRecord>;
   keys: Map<string, KeyRecord>;
@@ -31,17 +31,17 @@ export type MemoryWrites = JobWriter<MemoryJobTransaction> &
   Readonly<{
     open(): MemoryJobTransaction;
     /** Throws if the transaction has ended or belongs to another store. */
-    stagedIn(tx: MemoryJobTransaction): Staged;
+    stagedIn(tx: MemoryJobTransaction): StagedWrites;
     /** Applies the staged writes synchronously. */
-    commit(staged: Staged): void;
+    commit(staged: StagedWrites): void;
     /** Ends the transaction and releases its keys. */
     close(tx: MemoryJobTransaction): void;
   }>;
 
 export function memoryWrites(table: JobTable, clock: Clock, network: Network): MemoryWrites {
-  const openTransactions = new WeakMap<MemoryJobTransaction, Staged>();
+  const openTransactions = new WeakMap<MemoryJobTransaction, StagedWrites>();
 
-  const stagedIn = (tx: MemoryJobTransaction): Staged => {
+  const stagedIn = (tx: MemoryJobTransaction): StagedWrites => {
     const stagedWrites = typeof tx === 'object' && tx !== null ? openTransactions.get(tx) : undefined;
     if (stagedWrites === undefined)
       throw new PermanentError(
@@ -68,14 +68,14 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
     });
   };
 
-  const stageJob = (staged: Staged, job: CheckedJob, key: string | undefined): JobRecord => {
+  const stageJob = (staged: StagedWrites, job: CheckedJob, key: string | undefined): JobRecord => {
     const payload = JSON.parse(JSON.stringify(job.payload)) as Json;
     const record = newRecord({ ...job, payload }, table.nextId(), key, clock.now());
     staged.jobs.set(record.id, record);
     return record;
   };
 
-  const writeOne = async (tx: MemoryJobTransaction, job: CheckedJob): Promise<Enqueued> => {
+  const writeJob = async (tx: MemoryJobTransaction, job: CheckedJob): Promise<Enqueued> => {
     const staged = stagedIn(tx);
     if (job.key === undefined) return { kind: 'enqueued', id: String(stageJob(staged, job, undefined).id) };
     const key = keyHash(job.key);
@@ -99,7 +99,7 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
   return {
     stagedIn,
     open() {
-      const staged: Staged = { values: new Map(), jobs: new Map(), keys: new Map(), unlock: new Map() };
+      const staged: StagedWrites = { values: new Map(), jobs: new Map(), keys: new Map(), unlock: new Map() };
       const tx: MemoryJobTransaction = {
         get: (id) => network('get', async () => staged.values.get(id) ?? table.values.get(id)),
         set: (id, value) => void staged.values.set(id, value),
@@ -131,7 +131,7 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
       );
       return network('write', async () => {
         const results: Enqueued[] = [];
-        for (const [index, job] of sorted) results[index] = await writeOne(tx, job);
+        for (const [index, job] of sorted) results[index] = await writeJob(tx, job);
         return results;
       });
     },
@@ -148,7 +148,9 @@ export async function prepareCompletion(
   held: HeldJob,
   { publish, enqueue }: Completion,
   nowMs: number,
-): Promise<Readonly<{ kind: 'ready'; rows: readonly Row[] }> | Extract<Settled, { kind: 'refused' }>> {
+): Promise<
+  Readonly<{ kind: 'ready'; rows: readonly Row[] }> | Extract<SettlementResult, { kind: 'refused' }>
+> {
   try {
     const conflict = (await write(tx, enqueue)).find(({ kind }) => kind === 'conflict');
     if (conflict?.kind === 'conflict') return { kind: 'refused', error: keyConflictError(conflict.first) };

@@ -72,19 +72,22 @@ async function claimWithinLimits(
   query: ClaimQuery,
   deadline: Deadline,
 ): Promise<readonly ClaimedJob[]> {
-  const limited = query.roles.filter(({ limits }) => limits !== undefined);
-  const counterOf = ({ role }: Role): string => `claims ${role}`;
+  const limitedRoles = query.roles.filter(({ limits }) => limits !== undefined);
+  const counterIdOf = ({ role }: Role): string => `claims ${role}`;
   // Read the counters first. Any claim that the usage misses will then have changed its counter.
-  const counters = await db.numbers.find({ _id: { $in: limited.map(counterOf) } }).toArray();
-  const usage = await usageOf(db, limited);
+  const counters = await db.numbers.find({ _id: { $in: limitedRoles.map(counterIdOf) } }).toArray();
+  const usage = await usageOf(db, limitedRoles);
   const chosen = await chooseClaims(db, claimer, query, usage);
   // Jobs of other roles stay out of the transaction: if this process died in it, their claims would wait for it.
   const { within = [], free = [] } = Object.groupBy(chosen, ({ seen }) =>
     findRole(query, seen.role)?.limits ? 'within' : 'free',
   );
   const committed = await db.transact(async (session) => {
-    for (const role of limited.filter((entry) => chosen.some(({ seen }) => seen.role === entry.role))) {
-      const counter = counters.find(({ _id }) => _id === counterOf(role)) ?? { _id: counterOf(role), n: 0 };
+    for (const role of limitedRoles.filter((entry) => chosen.some(({ seen }) => seen.role === entry.role))) {
+      const counter = counters.find(({ _id }) => _id === counterIdOf(role)) ?? {
+        _id: counterIdOf(role),
+        n: 0,
+      };
       // A changed counter does not match, so the upsert fails with a duplicate key.
       await db.numbers.updateOne(counter, { $inc: { n: 1 } }, { session, upsert: true });
     }
@@ -93,7 +96,7 @@ async function claimWithinLimits(
       const claimedNow = await writeClaim(db, deadline, entry, session);
       claimed.push(...claimedNow);
       const { role, limitKey, claimedMs } = entry.next;
-      if (claimedNow.length > 0 && periodsOf(findRole(query, role)?.limits).length > 0)
+      if (claimedNow.length > 0 && ratePeriodsOf(findRole(query, role)?.limits).length > 0)
         await db.starts.insertOne({ role, limitKey, atMs: claimedMs }, { session });
       // A claim that is too large for its time commits a part. Otherwise each try would be rolled back.
       if (deadline.isHalfOver()) break;
@@ -131,24 +134,24 @@ async function chooseClaims(
       ({ id }) => byId.get(id) ?? [],
     );
   };
-  const heads = (await mapConcurrently(query.roles, (role) => readLevelHeads(db, role))).flat();
+  const oldestJobPerLevel = (await mapConcurrently(query.roles, (role) => readLevelHeads(db, role))).flat();
   const capacities = new Map<string, number>();
   const capacityOf = (role: string, key?: string): number =>
     capacities.get(`${role} ${key ?? ''}`) ??
     (usage ? remainingCapacity(findRole(query, role)?.limits ?? {}, usage, role, key) : Infinity);
   const candidates: JobDocument[] = [];
-  let slots = query.limit;
-  for (const head of chooseDocuments(heads)) {
+  let freeSlots = query.limit;
+  for (const head of chooseDocuments(oldestJobPerLevel)) {
     const { role, limitKey, crashes } = head;
     // The head stays a candidate. If another worker has taken it since, this claim loses it and chooses again.
     candidates.push(head);
-    const limit = Math.min(slots, capacityOf(role), capacityOf(role, limitKey));
+    const limit = Math.min(freeSlots, capacityOf(role), capacityOf(role, limitKey));
     if (crashes > 0 || limit <= 0) continue;
     const field = levelFieldOf(findRole(query, role)?.limits);
     const options = { sort: { runAtMs: 1, _id: 1 }, limit } as const;
     const level = limit === 1 ? [head] : await db.jobs.find({ [field]: head[field] }, options).toArray();
     candidates.push(...level);
-    slots -= level.length;
+    freeSlots -= level.length;
     for (const key of new Set([undefined, limitKey]))
       capacities.set(`${role} ${key ?? ''}`, capacityOf(role, key) - level.length);
   }
@@ -197,7 +200,7 @@ async function usageOf(db: Database, roles: readonly Role[]): Promise<Usage> {
   const { nowMs } = await db.primary();
   await mapConcurrently(roles, async ({ role, limits }) => {
     await count('running', role, { state: 'running' });
-    for (const perMs of periodsOf(limits)) await count(perMs, role, { atMs: { $gt: nowMs - perMs } });
+    for (const perMs of ratePeriodsOf(limits)) await count(perMs, role, { atMs: { $gt: nowMs - perMs } });
   });
   return {
     running: (role, key) => counts.get(nameOf('running', role, key)) ?? 0,
@@ -208,7 +211,7 @@ async function usageOf(db: Database, roles: readonly Role[]): Promise<Usage> {
 const findRole = ({ roles }: ClaimQuery, name: string): Role | undefined =>
   roles.find(({ role }) => role === name);
 
-const periodsOf = ({ starts, startsPerKey }: ClaimLimits = {}): readonly number[] =>
+const ratePeriodsOf = ({ starts, startsPerKey }: ClaimLimits = {}): readonly number[] =>
   [starts, startsPerKey].flatMap((rate) => rate?.perMs ?? []);
 
 const levelFieldOf = ({ runningPerKey, startsPerKey }: ClaimLimits = {}): 'level' | 'keyLevel' =>

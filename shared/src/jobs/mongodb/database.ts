@@ -21,14 +21,14 @@ import {
 import { type Collections, collectionsOf, type JobDocument } from './documents.ts';
 import {
   createRequests,
-  limitCollection,
-  type LimitedCollection,
+  withRequestTimeouts,
+  type TimeLimitedCollection,
   MAX_PARALLEL_REQUESTS,
 } from './requests.ts';
 
-type LimitedCollections = {
+type TimeLimitedCollections = {
   readonly [Name in keyof Collections]: Collections[Name] extends Collection<infer Schema>
-    ? LimitedCollection<Schema>
+    ? TimeLimitedCollection<Schema>
     : never;
 };
 
@@ -38,7 +38,7 @@ export type Deadline = Readonly<{
   throwIfOver(): void;
 }>;
 
-export type Database = LimitedCollections &
+export type Database = TimeLimitedCollections &
   Readonly<{
     /** The primary's time in milliseconds since the epoch, and the ID of its election. */
     primary(): Promise<Readonly<{ nowMs: number; election: string }>>;
@@ -98,9 +98,9 @@ export function createJobDatabase(
   const collections = Object.fromEntries(
     Object.entries(collectionsOf(db, name)).map(([key, collection]) => [
       key,
-      limitCollection(collection as unknown as Collection, requests),
+      withRequestTimeouts(collection as unknown as Collection, requests),
     ]),
-  ) as unknown as LimitedCollections;
+  ) as unknown as TimeLimitedCollections;
   const inTime: Database['inTime'] = (operation, work) =>
     withTimeLimit(clock, limitMs, work, () =>
       storeUnavailable(`MongoDB did not respond to ${operation} within ${limitMs} ms.`),
@@ -195,7 +195,7 @@ export async function mapConcurrently<Item, Answer>(
 }
 
 /** https://www.mongodb.com/docs/manual/reference/error-codes/ */
-const CODE = {
+const MONGODB_ERROR_CODE = {
   unauthorized: 13,
   authenticationFailed: 18,
   lockTimeout: 24,
@@ -209,24 +209,31 @@ const hasCode = (error: unknown, ...codes: readonly unknown[]): boolean =>
   error instanceof Error && 'code' in error && codes.includes(error.code);
 
 /** The server has aborted the transaction: it was open for too long, one of its requests failed, or the primary changed. */
-export const isAborted = (error: unknown): boolean => hasCode(error, CODE.noSuchTransaction);
+export const isTransactionAborted = (error: unknown): boolean =>
+  hasCode(error, MONGODB_ERROR_CODE.noSuchTransaction);
 
 /** The driver sets this label if retrying the transaction may succeed. */
 export const isTransient = (error: unknown): boolean =>
   (error as Partial<MongoError> | null | undefined)?.hasErrorLabel?.('TransientTransactionError') === true;
 
-export const isDuplicate = (error: unknown): boolean => hasCode(error, CODE.duplicateKey);
+export const isDuplicateKeyError = (error: unknown): boolean =>
+  hasCode(error, MONGODB_ERROR_CODE.duplicateKey);
 
 /** Each insert here follows a read that found nothing, so a duplicate key also means that another writer came first. */
 export const isContention = (error: unknown): boolean =>
-  hasCode(error, CODE.writeConflict, CODE.lockTimeout, CODE.duplicateKey);
+  hasCode(
+    error,
+    MONGODB_ERROR_CODE.writeConflict,
+    MONGODB_ERROR_CODE.lockTimeout,
+    MONGODB_ERROR_CODE.duplicateKey,
+  );
 
 /** Converts driver errors to library errors. An unrecognized error means that the outcome is unknown. */
 export function translateError(operation: string, error: unknown): Error {
   if (error instanceof TransientError || error instanceof PermanentError || error instanceof ConfigError)
     return error;
   const text = `MongoDB: ${operation}: ${textOf(error)}`;
-  if (hasCode(error, CODE.unauthorized, CODE.authenticationFailed))
+  if (hasCode(error, MONGODB_ERROR_CODE.unauthorized, MONGODB_ERROR_CODE.authenticationFailed))
     return new ConfigError('STORE_DENIED', text, { cause: error });
   return storeUnavailable(text, error);
 }

@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto';
 import type { Db, IndexDescription } from 'mongodb';
 import type { Change, JobRecord } from '../decide.ts';
 import type { JobState, Json } from '../job.ts';
-import { type HeldJob, KEY_RETENTION_MS, type Settled } from '../job-store.ts';
+import { type HeldJob, KEY_RETENTION_MS, type SettlementResult } from '../job-store.ts';
 
 type StoredJobEnd = Readonly<{
   outcome: JobState;
@@ -60,7 +60,7 @@ export const collectionsOf = (db: Db, name: string) => ({
   numbers: db.collection<{ _id: string; n: number }>(`${name}_number`),
 });
 
-export const DOCUMENTS_VERSION = 1;
+export const DOCUMENT_FORMAT_VERSION = 1;
 
 /** A hint for queries that sort by ID. Without it, the server might scan all finished jobs. */
 export const STATE_INDEX = { state: 1, role: 1, _id: 1 } as const;
@@ -95,8 +95,8 @@ export const stateOf = ({ state }: JobDocument): JobState => (state === 'discard
 
 /** An ended job is mapped to `waiting`, so that no run appears to own it. */
 export function recordOf({ _id, state, payload = 'null', ...rest }: JobDocument): JobRecord {
-  const unfinished = UNFINISHED_STATES.find((candidate) => candidate === state) ?? 'waiting';
-  return { ...rest, id: _id, state: unfinished, payload: JSON.parse(payload) as Json };
+  const unfinishedState = UNFINISHED_STATES.find((candidate) => candidate === state) ?? 'waiting';
+  return { ...rest, id: _id, state: unfinishedState, payload: JSON.parse(payload) as Json };
 }
 
 /** The document after a change. */
@@ -140,7 +140,7 @@ export const retireJob = (document: JobDocument, nowMs: number): JobDocument => 
 });
 
 /** Finds out what happened to a run that no longer owns its job. */
-export function findEarlierSettlement(document: JobDocument | null, { token }: HeldJob): Settled {
+export function findEarlierSettlement(document: JobDocument | null, { token }: HeldJob): SettlementResult {
   const end = document?.ends.find((candidate) => String(candidate.token) === token);
   if (end !== undefined) return { kind: 'already', state: end.outcome };
   const isSameRun = document?.owner !== undefined && String(document.token) === token;

@@ -6,7 +6,7 @@
  * as it does after any unknown outcome.
  */
 import type { ClientSession, Db } from 'mongodb';
-import { type BackoffRange, pauseAfter } from '../../async/backoff.ts';
+import { type BackoffRange, exponentialBackoffMs } from '../../async/backoff.ts';
 import { loadOnce } from '../../async/load-once.ts';
 import { unlessAborted } from '../../async/time-limit.ts';
 import { type Clock, sleep, systemClock } from '../../core/clock.ts';
@@ -26,7 +26,7 @@ import { checkVersion } from '../../postgres/migrations.ts';
 import { checkJobs } from '../job.ts';
 import type { JobOutboxWriter, JobStore } from '../job-store.ts';
 import { createJobDatabase, translateError, withErrorTranslation } from './database.ts';
-import { DOCUMENTS_VERSION, JOB_INDEXES } from './documents.ts';
+import { DOCUMENT_FORMAT_VERSION, JOB_INDEXES } from './documents.ts';
 import { createLeaseOperations } from './leases.ts';
 import { createOperations } from './operations.ts';
 import { handlerTransaction, createRecurrenceOperations, writeJobs } from './transactions.ts';
@@ -84,7 +84,7 @@ export async function migrateMongodbJobs(
     await database.starts.createIndexes([{ key: { atMs: 1, role: 1, limitKey: 1 } }]);
     await database.numbers.updateOne(
       { _id: 'version' },
-      { $max: { n: DOCUMENTS_VERSION } },
+      { $max: { n: DOCUMENT_FORMAT_VERSION } },
       { upsert: true },
     );
   };
@@ -133,7 +133,7 @@ export function mongodbJobs(db: Db, options: MongodbJobsOptions = {}): JobStore<
     // A standalone server may hold the collections too, restored from a dump.
     await database.primary();
     const storedVersion = (await database.numbers.findOne({ _id: 'version' }))?.n ?? 0;
-    checkVersion(`collection ${collection}`, storedVersion, DOCUMENTS_VERSION);
+    checkVersion(`collection ${collection}`, storedVersion, DOCUMENT_FORMAT_VERSION);
   };
   const ready = loadOnce(() => database.inTime('a connection', connect));
 
@@ -179,7 +179,11 @@ export function mongodbJobs(db: Db, options: MongodbJobsOptions = {}): JobStore<
             error: textOf(error),
           });
         }
-        await sleep(clock, pauseAfter((failures += 1), LISTENER_BACKOFF) * (0.5 + Math.random()), signal);
+        await sleep(
+          clock,
+          exponentialBackoffMs((failures += 1), LISTENER_BACKOFF) * (0.5 + Math.random()),
+          signal,
+        );
       }
     },
   };

@@ -11,10 +11,10 @@ import type { JobState } from '../job.ts';
 import type {
   Ending,
   Exchange,
-  ExchangeAnswer,
+  ExchangeResponse,
   JobStore,
-  Renewed,
-  Settled,
+  RenewalResult,
+  SettlementResult,
   Settlement,
 } from '../job-store.ts';
 import { claimJobs } from './claims.ts';
@@ -22,7 +22,7 @@ import {
   CONTENTION_RETRY_MS,
   type Database,
   isContention,
-  isDuplicate,
+  isDuplicateKeyError,
   mapConcurrently,
 } from './database.ts';
 import {
@@ -65,18 +65,21 @@ export function createLeaseOperations(db: Database, electionGraceMs: number): Le
     },
     async rescue(limit, { judgeLeases = true, onDead } = {}) {
       const { nowMs, election } = await db.primary();
-      const due = await db.jobs
+      const dueJobs = await db.jobs
         .find({ state: 'waiting', runAtMs: { $lte: nowMs } }, { sort: { runAtMs: 1 }, limit })
         .toArray();
-      const promoted = await mapConcurrently(due, async (seen) => {
-        const record = promote(recordOf(seen), nowMs);
-        return record !== undefined && db.replace(seen, documentOf(seen, { kind: 'kept', record }, nowMs));
+      const promoted = await mapConcurrently(dueJobs, async (storedJob) => {
+        const record = promote(recordOf(storedJob), nowMs);
+        return (
+          record !== undefined &&
+          db.replace(storedJob, documentOf(storedJob, { kind: 'kept', record }, nowMs))
+        );
       });
       const mayRescue = nowMs >= (await readElectionTimeMs(election, nowMs)) + electionGraceMs;
       const expired = judgeLeases && mayRescue ? await findExpiredRuns(db, nowMs, limit) : [];
-      const states = await mapConcurrently(expired, async (seen) => {
-        const state = await rescueRun(db, seen, nowMs);
-        if (state === 'dead') onDead?.(jobOf(recordOf(seen)));
+      const states = await mapConcurrently(expired, async (storedJob) => {
+        const state = await rescueRun(db, storedJob, nowMs);
+        if (state === 'dead') onDead?.(jobOf(recordOf(storedJob)));
         return state;
       });
       const countOf = (state: JobState): number => states.filter((candidate) => candidate === state).length;
@@ -85,13 +88,13 @@ export function createLeaseOperations(db: Database, electionGraceMs: number): Le
         rescued: countOf('ready'),
         dead: countOf('dead'),
         cancelled: countOf('cancelled'),
-        more: due.length === limit || expired.length === limit,
+        more: dueJobs.length === limit || expired.length === limit,
       };
     },
   };
 }
 
-async function renewAndSettle(db: Database, request: Exchange): Promise<Omit<ExchangeAnswer, 'claimed'>> {
+async function renewAndSettle(db: Database, request: Exchange): Promise<Omit<ExchangeResponse, 'claimed'>> {
   const ids = [...request.renew, ...request.settle.map(({ held }) => held)].map(({ id }) => Number(id));
   if (ids.length === 0) return { renewed: [], settled: [] };
   const [{ nowMs, election }, jobDocuments] = await Promise.all([
@@ -100,17 +103,20 @@ async function renewAndSettle(db: Database, request: Exchange): Promise<Omit<Exc
   ]);
   const documents = new Map(jobDocuments.map((document) => [String(document._id), document]));
 
-  const renewed = await mapConcurrently(request.renew, async ({ leaseMs, ...held }): Promise<Renewed> => {
-    const document = documents.get(held.id);
-    if (document?.run !== runIdOf(held)) return { kind: 'lost' };
-    const lease = { _id: runIdOf(held), isRevoked: { $exists: false } };
-    const renewal = () =>
-      db.leases.updateOne(lease, { $max: { untilMs: nowMs + leaseMs } }, { upsert: true });
-    // The first insert may have collided with a delayed earlier renewal of this run, so try twice.
-    return (await isApplied(renewal())) || (await isApplied(renewal()))
-      ? { kind: 'renewed', cancelAsked: document.cancelAsked }
-      : { kind: 'lost' };
-  });
+  const renewed = await mapConcurrently(
+    request.renew,
+    async ({ leaseMs, ...held }): Promise<RenewalResult> => {
+      const document = documents.get(held.id);
+      if (document?.run !== runIdOf(held)) return { kind: 'lost' };
+      const lease = { _id: runIdOf(held), isRevoked: { $exists: false } };
+      const renewal = () =>
+        db.leases.updateOne(lease, { $max: { untilMs: nowMs + leaseMs } }, { upsert: true });
+      // The first insert may have collided with a delayed earlier renewal of this run, so try twice.
+      return (await isApplied(renewal())) || (await isApplied(renewal()))
+        ? { kind: 'renewed', cancelAsked: document.cancelAsked }
+        : { kind: 'lost' };
+    },
+  );
   const settled = await mapConcurrently(request.settle, ({ held, ending }) => {
     const document = documents.get(held.id) ?? null;
     const isCausedByElection = isDriverFailure(ending) && (document?.election ?? election) !== election;
@@ -138,12 +144,12 @@ async function settleRun(
   initialDocument: JobDocument | null,
   { held, ending }: Settlement,
   nowMs: number,
-): Promise<Settled> {
-  const decide = (seen: JobDocument): JobDocument | undefined => {
-    const change = settle(recordOf(seen), held, ending, nowMs);
-    return change && documentOf(seen, change, nowMs);
+): Promise<SettlementResult> {
+  const decide = (storedJob: JobDocument): JobDocument | undefined => {
+    const change = settle(recordOf(storedJob), held, ending, nowMs);
+    return change && documentOf(storedJob, change, nowMs);
   };
-  const write = async (session?: ClientSession): Promise<Settled> => {
+  const write = async (session?: ClientSession): Promise<SettlementResult> => {
     const { document, isChanged } = await db.change(initialDocument, decide, session);
     return isChanged ? { kind: 'settled', state: stateOf(document) } : findEarlierSettlement(document, held);
   };
@@ -153,8 +159,8 @@ async function settleRun(
   } catch (error) {
     if (!isContention(error)) throw error;
     if (ending.kind === 'released' || (ending.kind === 'failed' && !ending.counts)) {
-      const mark = { $set: { isReleased: true }, $max: { untilMs: nowMs } } as const;
-      await db.leases.updateOne({ _id: runIdOf(held) }, mark, { upsert: true });
+      const markReleasedUpdate = { $set: { isReleased: true }, $max: { untilMs: nowMs } } as const;
+      await db.leases.updateOne({ _id: runIdOf(held) }, markReleasedUpdate, { upsert: true });
     }
     return { kind: 'refused', error };
   }
@@ -178,25 +184,25 @@ const findExpiredRuns = (db: Database, nowMs: number, limit: number): Promise<Ex
  */
 async function rescueRun(
   db: Database,
-  { lease, ...seen }: ExpiredRun,
+  { lease, ...storedJob }: ExpiredRun,
   nowMs: number,
 ): Promise<JobState | undefined> {
-  const record = recordOf(seen);
-  const held = { id: String(seen._id), token: String(seen.token) };
+  const record = recordOf(storedJob);
+  const held = { id: String(storedJob._id), token: String(storedJob.token) };
   const change = lease[0]?.isReleased
     ? settle(record, held, { kind: 'released' }, nowMs)
     : rescue(record, nowMs);
-  if (change === undefined || seen.run === undefined) return undefined;
+  if (change === undefined || storedJob.run === undefined) return undefined;
   const revocation = db.leases.updateOne(
-    { _id: seen.run, untilMs: { $lt: nowMs } },
-    { $set: { isRevoked: true }, $setOnInsert: { untilMs: seen.leaseUntilMs } },
+    { _id: storedJob.run, untilMs: { $lt: nowMs } },
+    { $set: { isRevoked: true }, $setOnInsert: { untilMs: storedJob.leaseUntilMs } },
     { upsert: true },
   );
-  const next = documentOf(seen, change, nowMs);
+  const next = documentOf(storedJob, change, nowMs);
   if (!(await isApplied(revocation))) return undefined;
   try {
     // A plain write would wait for the transaction of a worker that died in its commit, and fail the whole pass.
-    return (await db.transact((session) => db.replace(seen, next, session))) ? stateOf(next) : undefined;
+    return (await db.transact((session) => db.replace(storedJob, next, session))) ? stateOf(next) : undefined;
   } catch (error) {
     if (isContention(error)) return undefined;
     throw error;
@@ -209,7 +215,7 @@ async function isApplied(upsert: Promise<unknown>): Promise<boolean> {
     await upsert;
     return true;
   } catch (error) {
-    if (isDuplicate(error)) return false;
+    if (isDuplicateKeyError(error)) return false;
     throw error;
   }
 }

@@ -2,12 +2,17 @@
  * Operator actions and queries for jobs in MongoDB: cancellation, dead jobs, counts, health, cleanup and single jobs.
  */
 import type { Filter, Hint } from 'mongodb';
-import { cancel, CRASHED, jobOf, relaunch } from '../decide.ts';
-import { FAILING_THRESHOLD, SAMPLE_INTERVAL_MS, SAMPLE_RETENTION_MS, summarizePeriod } from '../health.ts';
+import { cancel, CRASHED_ERROR, jobOf, relaunch } from '../decide.ts';
+import {
+  CONSECUTIVE_FAILURE_THRESHOLD,
+  SAMPLE_INTERVAL_MS,
+  SAMPLE_RETENTION_MS,
+  summarizePeriod,
+} from '../health.ts';
 import { PRIORITIES } from '../job.ts';
 import { type JobStore, LOG_RETENTION_MS, MAX_JOB_COUNT } from '../job-store.ts';
 import type { JobView, JobViews } from '../job-views.ts';
-import { MAX_PERIOD_MS } from '../limits.ts';
+import { MAX_RATE_PERIOD_MS } from '../limits.ts';
 import { type Database, mapConcurrently } from './database.ts';
 import {
   STATE_INDEX,
@@ -55,7 +60,7 @@ export function createOperations(db: Database): Operations {
     const [oldest] = await db.jobs.aggregate<{ sinceMs: number }>(stages).toArray();
     return nowMs - (oldest?.sinceMs ?? nowMs);
   };
-  const changeDead = async (
+  const updateDeadJobs = async (
     ids: readonly string[],
     next: (dead: JobDocument, nowMs: number) => JobDocument,
   ) => {
@@ -64,7 +69,7 @@ export function createOperations(db: Database): Operations {
     return (await mapConcurrently(matches, (dead) => db.replace(dead, next(dead, nowMs)))).filter(Boolean)
       .length;
   };
-  const inBatches = async (
+  const writeInBatches = async (
     filter: JobFilter,
     write: (batch: JobFilter) => Promise<number>,
   ): Promise<number> => {
@@ -90,24 +95,24 @@ export function createOperations(db: Database): Operations {
       const { documents, next } = await pageOf(db, { state: 'dead', ...roleFilter(role) }, limit, after);
       const items = documents.map((dead) => ({
         ...jobOf(recordOf(dead)),
-        reason: dead.error ?? CRASHED,
+        reason: dead.error ?? CRASHED_ERROR,
         diedMs: dead.finishedMs ?? 0,
       }));
       return { items, ...(next !== undefined && { next }) };
     },
     relaunch: (ids) =>
-      changeDead(ids, (dead, nowMs) =>
+      updateDeadJobs(ids, (dead, nowMs) =>
         documentOf(dead, { kind: 'kept', record: relaunch(recordOf(dead), nowMs) }, nowMs),
       ),
-    discard: (ids) => changeDead(ids, (dead, nowMs) => retireJob({ ...dead, state: 'discarded' }, nowMs)),
+    discard: (ids) => updateDeadJobs(ids, (dead, nowMs) => retireJob({ ...dead, state: 'discarded' }, nowMs)),
     async look(role) {
-      const inState = (state: JobDocument['state']) => count({ state, ...roleFilter(role) });
+      const countInState = (state: JobDocument['state']) => count({ state, ...roleFilter(role) });
       const roles = role === undefined ? await readyRoles(db) : [role];
       const [ready, waiting, running, dead, suspects] = await Promise.all([
-        inState('ready'),
-        inState('waiting'),
-        inState('running'),
-        inState('dead'),
+        countInState('ready'),
+        countInState('waiting'),
+        countInState('running'),
+        countInState('dead'),
         count({
           level: {
             $in: roles.flatMap((roleName) => PRIORITIES.map((priority) => suspectLevel(roleName, priority))),
@@ -124,17 +129,21 @@ export function createOperations(db: Database): Operations {
         limit: MAX_SAMPLED_RUNS,
         projection: { 'ends.pickedUpMs': 1 },
       } as const;
-      const [backlog, dead, failing, samples, finished, readyMs, dueMs] = await Promise.all([
-        backlogAt(nowMs),
-        count({ state: 'dead' }),
-        count({ state: { $in: UNFINISHED_STATES }, uncountedFailures: { $gte: FAILING_THRESHOLD } }),
-        db.samples.find({ _id: inWindow }).toArray(),
-        db.jobs.find({ finishedMs: inWindow }, newestFirst).toArray(),
-        longestWait({ state: 'ready' }, nowMs),
-        longestWait({ state: 'waiting', runAtMs: { $lte: nowMs } }, nowMs),
-      ]);
+      const [backlog, dead, failing, samples, finished, longestReadyWaitMs, longestDueWaitMs] =
+        await Promise.all([
+          backlogAt(nowMs),
+          count({ state: 'dead' }),
+          count({
+            state: { $in: UNFINISHED_STATES },
+            uncountedFailures: { $gte: CONSECUTIVE_FAILURE_THRESHOLD },
+          }),
+          db.samples.find({ _id: inWindow }).toArray(),
+          db.jobs.find({ finishedMs: inWindow }, newestFirst).toArray(),
+          longestWait({ state: 'ready' }, nowMs),
+          longestWait({ state: 'waiting', runAtMs: { $lte: nowMs } }, nowMs),
+        ]);
       const waitsMs = finished.flatMap(({ ends }) => ends.at(-1)?.pickedUpMs ?? []);
-      const longestWaitMs = Math.max(readyMs, dueMs);
+      const longestWaitMs = Math.max(longestReadyWaitMs, longestDueWaitMs);
       return {
         backlog,
         longestWaitMs,
@@ -147,20 +156,20 @@ export function createOperations(db: Database): Operations {
     },
     async tidy() {
       const { nowMs } = await db.primary();
-      const minute = { _id: nowMs - (nowMs % SAMPLE_INTERVAL_MS) };
+      const sampleFilter = { _id: nowMs - (nowMs % SAMPLE_INTERVAL_MS) };
       await db.samples.updateOne(
-        minute,
+        sampleFilter,
         { $setOnInsert: { backlog: await backlogAt(nowMs) } },
         { upsert: true },
       );
       await db.samples.deleteMany({ _id: { $lt: nowMs - SAMPLE_RETENTION_MS } });
-      await db.starts.deleteMany({ atMs: { $lt: nowMs - MAX_PERIOD_MS } });
+      await db.starts.deleteMany({ atMs: { $lt: nowMs - MAX_RATE_PERIOD_MS } });
       await db.leases.deleteMany({ untilMs: { $lt: nowMs - LEASE_RETENTION_MS } });
-      const keys = await inBatches(
+      const keys = await writeInBatches(
         { keyUntilMs: { $lte: nowMs } },
         async (batch) => (await db.jobs.updateMany(batch, RELEASE_KEY_UPDATE)).modifiedCount,
       );
-      const logged = await inBatches(
+      const logged = await writeInBatches(
         { finishedMs: { $lte: nowMs - LOG_RETENTION_MS }, state: { $ne: 'dead' }, key: { $exists: false } },
         async (batch) => (await db.jobs.deleteMany(batch)).deletedCount,
       );
@@ -175,12 +184,12 @@ export const createJobViews = (db: Database): JobViews => ({
     const { documents, next } = await pageOf(db, filter, pageSize, pageToken);
     return { jobs: documents.map(viewOf), ...(next !== undefined && { nextPageToken: next }) };
   },
-  async finished({ role: onlyRole, state, pageSize, pageToken }) {
+  async finished({ role: requestedRole, state, pageSize, pageToken }) {
     // Most documents are done, so reading by ID fills a page sooner than sorting all of them.
-    const hint = state === 'done' && onlyRole === undefined ? { _id: 1 } : STATE_INDEX;
+    const hint = state === 'done' && requestedRole === undefined ? { _id: 1 } : STATE_INDEX;
     const { documents, next } = await pageOf(
       db,
-      { state, ...roleFilter(onlyRole) },
+      { state, ...roleFilter(requestedRole) },
       pageSize,
       pageToken,
       hint,
@@ -198,12 +207,12 @@ export const createJobViews = (db: Database): JobViews => ({
     const document = await db.jobs.findOne({ _id: Number(id) });
     if (document === null) return undefined;
     const { run, owner = '', leaseUntilMs, cancelAsked, payload, ends } = document;
-    const renewed = run === undefined ? null : await db.leases.findOne({ _id: run });
+    const renewedLease = run === undefined ? null : await db.leases.findOne({ _id: run });
     return {
       ...viewOf(document),
       state: stateOf(document),
       ...(payload !== undefined && { payload: recordOf(document).payload }),
-      ...(run !== undefined && { lease: { owner, until: new Date(renewed?.untilMs ?? leaseUntilMs) } }),
+      ...(run !== undefined && { lease: { owner, until: new Date(renewedLease?.untilMs ?? leaseUntilMs) } }),
       cancelAsked,
       ends: ends.map(({ finishedMs, token: _token, ...end }) => ({
         ...end,

@@ -48,7 +48,7 @@ export function createRequests(db: Db, clock: Clock, limitMs: number): Requests 
 }
 
 /** The methods that the store uses, each with the position of its options. */
-const OPTIONS_POSITION = {
+const OPTIONS_ARGUMENT_INDEX = {
   aggregate: 1,
   countDocuments: 1,
   createIndexes: 1,
@@ -67,16 +67,16 @@ const OPTIONS_POSITION = {
 type DriverResult = Promise<unknown> & Readonly<{ toArray(): Promise<unknown> }>;
 
 /** A collection whose requests have timeouts. Its cursors support only `toArray`. */
-export type LimitedCollection<Schema extends Document> = Pick<
+export type TimeLimitedCollection<Schema extends Document> = Pick<
   Collection<Schema>,
-  keyof typeof OPTIONS_POSITION | 'collectionName'
+  keyof typeof OPTIONS_ARGUMENT_INDEX | 'collectionName'
 >;
 
-export function limitCollection<Schema extends Document>(
+export function withRequestTimeouts<Schema extends Document>(
   collection: Collection<Schema>,
   { send, maxTimeMS }: Requests,
-): LimitedCollection<Schema> {
-  const methods = Object.entries(OPTIONS_POSITION).map(([name, position]) => {
+): TimeLimitedCollection<Schema> {
+  const methods = Object.entries(OPTIONS_ARGUMENT_INDEX).map(([name, position]) => {
     const call = (args: readonly (object | undefined)[], limits: object): DriverResult =>
       (Reflect.get(collection, name) as (...driverArgs: object[]) => DriverResult).apply(collection, [
         ...Array.from({ length: position }, (_, index) => args[index] ?? {}),

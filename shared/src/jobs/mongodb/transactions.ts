@@ -15,9 +15,15 @@ import {
   type JobTransaction,
   keyConflictError,
   type RecurrenceId,
-  type Settled,
+  type SettlementResult,
 } from '../job-store.ts';
-import { type Database, isAborted, isTransient, mapConcurrently, translateError } from './database.ts';
+import {
+  type Database,
+  isTransactionAborted,
+  isTransient,
+  mapConcurrently,
+  translateError,
+} from './database.ts';
 import { documentOf, type JobDocument, recordOf, findEarlierSettlement, stateOf } from './documents.ts';
 
 /** Rejects with the errors of the driver. */
@@ -53,7 +59,9 @@ export async function writeJobs(
     return { kind: 'enqueued', id: String(record.id) };
   });
   // Insert in key order, so that one of two batches with the same keys always succeeds.
-  const sorted = newDocuments.toSorted(({ key: one = '' }, { key: other = '' }) => (one < other ? -1 : 1));
+  const sorted = newDocuments.toSorted(({ key: leftKey = '' }, { key: rightKey = '' }) =>
+    leftKey < rightKey ? -1 : 1,
+  );
   if (sorted.length > 0) await db.jobs.insertMany(sorted, { session });
   return results;
 }
@@ -62,12 +70,12 @@ export async function writeJobs(
  * Reserves IDs and returns the first. It runs outside the transaction, or all enqueues would conflict on the counter.
  */
 async function reserveIds(db: Database, count: number): Promise<number> {
-  const before = await db.numbers.findOneAndUpdate(
+  const previousCounter = await db.numbers.findOneAndUpdate(
     { _id: 'last ID' },
     { $inc: { n: count } },
     { upsert: true },
   );
-  return Number(before?.n ?? 0) + 1;
+  return Number(previousCounter?.n ?? 0) + 1;
 }
 
 /** The jobs that hold these keys. A key whose retention is over is freed. */
@@ -109,9 +117,9 @@ export function createRecurrenceOperations(db: Database): Pick<JobStore<unknown>
     async recur({ id, fromMs, toMs, jobs }) {
       const checked = checkJobs(jobs);
       const advanceProgress = async (session: ClientSession): Promise<boolean> => {
-        const seen = { _id: idOf(id), madeMs: fromMs };
+        const expectedProgress = { _id: idOf(id), madeMs: fromMs };
         const { matchedCount } = await db.recurrences.updateOne(
-          seen,
+          expectedProgress,
           { $set: { madeMs: toMs } },
           { session },
         );
@@ -136,16 +144,16 @@ export async function handlerTransaction(
     );
   const session = db.begin();
 
-  const complete = async ({ publish, enqueue }: Completion): Promise<Settled> => {
+  const complete = async ({ publish, enqueue }: Completion): Promise<SettlementResult> => {
     if (!session.inTransaction())
       throw new PermanentError(
         'TRANSACTION_OVER',
         "The job's transaction has already ended. Don't commit or abort it in the handler.",
       );
     const { nowMs } = await db.primary();
-    const seen = await db.jobs.findOne({ _id: Number(held.id) }, { session });
-    const change = seen && settle(recordOf(seen), held, { kind: 'done' }, nowMs);
-    if (!change) return findEarlierSettlement(seen, held);
+    const storedJob = await db.jobs.findOne({ _id: Number(held.id) }, { session });
+    const change = storedJob && settle(recordOf(storedJob), held, { kind: 'done' }, nowMs);
+    if (!change) return findEarlierSettlement(storedJob, held);
     const conflict = (await writeJobs(db, session, checkJobs(enqueue))).find(
       (result) => result.kind === 'conflict',
     );
@@ -162,7 +170,7 @@ export async function handlerTransaction(
       }
     }
     // The fence: a rescue since the transaction began makes this a write conflict.
-    await db.replace(seen, documentOf(seen, change, nowMs), session);
+    await db.replace(storedJob, documentOf(storedJob, change, nowMs), session);
     await session.commitTransaction();
     return { kind: 'settled', state: 'done' };
   };
@@ -175,7 +183,7 @@ export async function handlerTransaction(
       try {
         return await db.finish(session, () => complete(completion));
       } catch (error) {
-        if (isAborted(error) && (await isSamePrimary())) {
+        if (isTransactionAborted(error) && (await isSamePrimary())) {
           // This uses an attempt, so a handler whose transaction is always too slow is not retried forever.
           const text =
             "MongoDB aborted the job's transaction. Its default limit is 60 s, so call transaction() after any slow work.";

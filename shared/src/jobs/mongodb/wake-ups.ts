@@ -3,7 +3,7 @@
  * closes a silent connection.
  */
 import type { Db, Document } from 'mongodb';
-import { withSignal } from '../../async/time-limit.ts';
+import { withTimeoutSignal } from '../../async/time-limit.ts';
 import type { Clock } from '../../core/clock.ts';
 import { storeUnavailable } from '../../core/errors.ts';
 
@@ -25,7 +25,7 @@ export async function watchWakeUps(
   await db.client.withSession(async (session) => {
     const options = { session, readPreference: 'primary', useBigInt64: true } as const;
     const send = (command: Document): Promise<Cursor> =>
-      withSignal(clock, IDLE_MS + limitMs, signal, async (timeoutSignal) => {
+      withTimeoutSignal(clock, IDLE_MS + limitMs, signal, async (timeoutSignal) => {
         const { cursor } = await db
           .command(command, { ...options, signal: timeoutSignal })
           .catch((error: unknown) => {

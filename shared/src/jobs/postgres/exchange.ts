@@ -7,12 +7,19 @@ import { isResultUnknown, isRetryable } from '../../postgres/errors.ts';
 import { jsonOf, type Statement } from '../../postgres/connection.ts';
 import { STRICT_AGEING_MS } from '../decide.ts';
 import type { ClaimedJob, JobState } from '../job.ts';
-import type { Exchange, ExchangeAnswer, HeldJob, Renewed, Settled, Settlement } from '../job-store.ts';
+import type {
+  Exchange,
+  ExchangeResponse,
+  HeldJob,
+  RenewalResult,
+  SettlementResult,
+  Settlement,
+} from '../job-store.ts';
 import { jobJsonOf } from './json.ts';
 import type { Levels } from './levels.ts';
 import { toLimitRow } from './limits.ts';
 import { isLockTimeout, skippingLockedJobs } from './locked-jobs.ts';
-import { settledBeforeStatement } from './statements.ts';
+import { earlierSettlementsStatement } from './statements.ts';
 
 export type ExchangePorts = Readonly<{
   /** The quoted schema. */
@@ -26,7 +33,7 @@ export type ExchangePorts = Readonly<{
   monotonic: () => number;
 }>;
 
-export type ExchangeCall = (owner: string, call: number, request: Exchange) => Promise<ExchangeAnswer>;
+export type ExchangeCall = (owner: string, call: number, request: Exchange) => Promise<ExchangeResponse>;
 
 /** The settlements that were applied, with their positions in the request. */
 type AppliedSettlements = readonly Readonly<{ n: number; state: JobState }>[];
@@ -37,10 +44,10 @@ const MAX_SETTLE_RETRIES = 5;
 export function createExchange(ports: ExchangePorts): ExchangeCall {
   const { schema, query, levels, lockTimeoutMs, storable, monotonic } = ports;
   // An argument is evaluated before its function, and the setting ends with the statement.
-  const firstArgument = `case when set_config('lock_timeout', '${lockTimeoutMs}', true) <> '' then $1::jsonb end`;
+  const firstArgumentSql = `case when set_config('lock_timeout', '${lockTimeoutMs}', true) <> '' then $1::jsonb end`;
   const text = `select renewed, settled, claimed
-    from ${schema}.exchange_jobs(${firstArgument}, $2, $3, $4, $5, $6, $7, $8, $9)`;
-  const settleText = `select ${schema}.settle_jobs(${firstArgument}) as settled`;
+    from ${schema}.exchange_jobs(${firstArgumentSql}, $2, $3, $4, $5, $6, $7, $8, $9)`;
+  const settleSql = `select ${schema}.settle_jobs(${firstArgumentSql}) as settled`;
 
   /** A settlement that the database rejects would leave its job to expire as a crash. */
   const withStorableError = async ({ held, ending }: Settlement): Promise<Settlement> => {
@@ -51,7 +58,7 @@ export function createExchange(ports: ExchangePorts): ExchangeCall {
 
   const sendExchange = async (owner: string, call: number, { renew, settle, claim }: Exchange) => {
     const claimLevels = claim === undefined ? undefined : levels.next(claim);
-    const limited = (claim?.roles ?? []).flatMap(({ role, limits }) =>
+    const limitRows = (claim?.roles ?? []).flatMap(({ role, limits }) =>
       limits ? toLimitRow(role, limits) : [],
     );
     const startedMs = monotonic();
@@ -66,14 +73,14 @@ export function createExchange(ports: ExchangePorts): ExchangeCall {
       owner,
       call,
       claim?.suspect ?? false,
-      toJsonOrNull(limited),
+      toJsonOrNull(limitRows),
     ]);
     const claimed = jobJsonOf<readonly ClaimedJob[]>(row, 'claimed');
     const isFull = claimed.length === claim?.limit;
     if (claimLevels !== undefined)
       levels.found(claimed, { tookMs: monotonic() - startedMs, isWhole: claimLevels.isWhole, isFull });
     return {
-      renewed: inRequestOrder<Renewed, Readonly<{ n: number; cancelAsked: boolean }>>(
+      renewed: inRequestOrder<RenewalResult, Readonly<{ n: number; cancelAsked: boolean }>>(
         renew,
         jsonOf<readonly Readonly<{ n: number; cancelAsked: boolean }>[]>(row, 'renewed'),
         {
@@ -91,8 +98,8 @@ export function createExchange(ports: ExchangePorts): ExchangeCall {
     settle: readonly Settlement[],
     found: AppliedSettlements,
     retriesLeft: number,
-  ): Promise<readonly Settled[]> => {
-    const results: Settled[] = [];
+  ): Promise<readonly SettlementResult[]> => {
+    const results: SettlementResult[] = [];
     for (const { n, state } of found) results[n] = { kind: 'settled', state };
     const unmatched = [...settle.entries()].filter(([n]) => results[n] === undefined);
     if (unmatched.length === 0) return results;
@@ -104,18 +111,19 @@ export function createExchange(ports: ExchangePorts): ExchangeCall {
     for (const [index, [n, settlement]] of unmatched.entries()) {
       const result = earlierResults[index] ?? { kind: 'stolen' };
       // The run still owns the job, so a cancellation changed the row in between.
-      const isMissed = result.kind === 'already' && result.state === 'running';
-      results[n] = isMissed && retriesLeft > 0 ? await sendSettlement(settlement, retriesLeft - 1) : result;
+      const racedWithCancellation = result.kind === 'already' && result.state === 'running';
+      results[n] =
+        racedWithCancellation && retriesLeft > 0 ? await sendSettlement(settlement, retriesLeft - 1) : result;
     }
     return results;
   };
-  const sendSettlement = async (settlement: Settlement, retriesLeft: number): Promise<Settled> => {
-    const [row] = await query('a settlement', settleText, [JSON.stringify([toSettlementRow(settlement, 0)])]);
+  const sendSettlement = async (settlement: Settlement, retriesLeft: number): Promise<SettlementResult> => {
+    const [row] = await query('a settlement', settleSql, [JSON.stringify([toSettlementRow(settlement, 0)])]);
     const [result] = await resolveSettlements([settlement], jsonOf(row, 'settled'), retriesLeft);
     return result ?? { kind: 'stolen' };
   };
 
-  const settleSeparately = async (settlement: Settlement): Promise<Settled> => {
+  const settleSeparately = async (settlement: Settlement): Promise<SettlementResult> => {
     try {
       return await sendSettlement(settlement, MAX_SETTLE_RETRIES);
     } catch (error) {
@@ -132,7 +140,7 @@ export function createExchange(ports: ExchangePorts): ExchangeCall {
     } catch (error) {
       // One part failed and rolled back the rest. Send each part separately, so that only the bad one fails.
       if (isResultUnknown(error) || isLockTimeout(error) || request.settle.length === 0) throw error;
-      const settled: Settled[] = [];
+      const settled: SettlementResult[] = [];
       for (const settlement of request.settle) settled.push(await settleSeparately(settlement));
       return { ...(await sendExchange(owner, call, { ...request, settle: [] })), settled };
     }
@@ -165,8 +173,8 @@ export async function findEarlierSettlements(
   schema: string,
   query: Statement,
   held: readonly HeldJob[],
-): Promise<readonly Settled[]> {
-  const rows = await query('a settlement', settledBeforeStatement(schema), [
+): Promise<readonly SettlementResult[]> {
+  const rows = await query('a settlement', earlierSettlementsStatement(schema), [
     JSON.stringify(held.map(({ id, token }, n) => ({ n, id, token }))),
   ]);
   const results = rows.map(

@@ -19,7 +19,7 @@ export function exchangeFunctions(name: string, version: number): readonly strin
     renewFunction(schema),
     settleFunction(schema, version),
     claimFunction(schema, version),
-    claimWithinFunction(schema, version),
+    claimWithinLimitsFunction(schema, version),
     exchangeFunction(schema),
   ];
 }
@@ -29,7 +29,7 @@ const FORCE_INDEX_SCANS = `set jit = off set enable_seqscan = off set enable_bit
 /** Forces nested loops, so that one generic plan suits a table of any size. */
 const FORCE_NESTED_LOOPS = `${FORCE_INDEX_SCANS} set enable_hashjoin = off set enable_mergejoin = off set plan_cache_mode = force_generic_plan`;
 
-const MILLISECONDS = `* interval '1 ms'`;
+const TIMES_MILLISECOND_SQL = `* interval '1 ms'`;
 
 /**
  * Locks the rows of runs that still own their jobs, with one lookup each. A separate statement then updates them, so it
@@ -52,7 +52,7 @@ declare
 begin
   select array_agg(h.place), array_agg(h.n), array_agg(h.lease_ms) into places, ns, leases
     from ${lockHeldRowsSql(schema, 'renewals', 'lease_ms float8')};
-  with renewed as (update ${schema}.job t set lease_until = clock_timestamp() + r.lease_ms ${MILLISECONDS}
+  with renewed as (update ${schema}.job t set lease_until = clock_timestamp() + r.lease_ms ${TIMES_MILLISECOND_SQL}
     from unnest(places, ns, leases) as r(place, n, lease_ms) where t.ctid = r.place
     returning r.n, t.cancel_asked as "cancelAsked")
   select coalesce(json_agg(r), '[]') from renewed r into answer;
@@ -66,7 +66,7 @@ const ENDS_JOB_SQL = `(s.ending in ('done', 'dead', 'cancelled') or t.cancel_ask
 const OUTCOME_SQL = `case when s.ending in ('done', 'dead') then s.ending
   when s.ending = 'cancelled' or t.cancel_asked then 'cancelled' else 'dead' end`;
 
-const UNCOUNTED_FAILURES = `uncounted_failures = case when s.ending <> 'failed' then t.uncounted_failures
+const UNCOUNTED_FAILURES_SQL = `uncounted_failures = case when s.ending <> 'failed' then t.uncounted_failures
         when s.counts then 0 else t.uncounted_failures + 1 end,`;
 
 /**
@@ -95,9 +95,9 @@ begin
   kept as (update ${schema}.job t set
       state = case when s.ending = 'failed' and s.delay_ms > 0 then 2 else 0 end,
       attempts = t.attempts - case when s.ending = 'failed' and s.counts then 0 else 1 end,
-      ${version < 5 ? '' : UNCOUNTED_FAILURES}
+      ${version < 5 ? '' : UNCOUNTED_FAILURES_SQL}
       error = case when s.ending = 'failed' then s.error else t.error end,
-      run_at = case when s.ending = 'failed' then clock_timestamp() + s.delay_ms ${MILLISECONDS} else t.run_at end
+      run_at = case when s.ending = 'failed' then clock_timestamp() + s.delay_ms ${TIMES_MILLISECOND_SQL} else t.run_at end
     from unnest(places, ns, endings, delays, counted, errors) as s(place, n, ending, delay_ms, counts, error)
     where t.ctid = s.place and not ${ENDS_JOB_SQL}
     returning s.n, case t.state when 2 then 'waiting' else 'ready' end as state),
@@ -129,17 +129,17 @@ begin
         coalesce(to_timestamp(greatest(x.since, case when resumes then x.resume end)), '-infinity') as since
       from jsonb_to_recordset(levels) as x(role text, priority smallint, since float8, resume float8, lease_ms float8)),
     head as materialized (
-      select l.role, l.priority, l.lease_ms, l.since, h.run_at - l.priority * ageing_ms ${MILLISECONDS} as rank
+      select l.role, l.priority, l.lease_ms, l.since, h.run_at - l.priority * ageing_ms ${TIMES_MILLISECOND_SQL} as rank
       from level l cross join lateral (select t.run_at from ${schema}.job t
         where t.state = 0 and t.crashes = 0 and t.role = l.role and t.priority = l.priority and t.run_at >= l.since
         order by t.run_at, t.id limit 1) h
       order by rank),
     suspect as materialized (
-      select x.place, r.lease_ms, x.run_at - x.priority * ageing_ms ${MILLISECONDS} as rank
+      select x.place, r.lease_ms, x.run_at - x.priority * ageing_ms ${TIMES_MILLISECOND_SQL} as rank
       from (select role, min(lease_ms) as lease_ms from level where takes_suspect group by role) r cross join lateral
         (select t.ctid as place, t.run_at, t.priority from ${schema}.job t
           where t.state = 0 and t.crashes > 0 and t.role = r.role
-          order by t.run_at - t.priority * ageing_ms ${MILLISECONDS}, t.id limit 1 for update skip locked) x
+          order by t.run_at - t.priority * ageing_ms ${TIMES_MILLISECOND_SQL}, t.id limit 1 for update skip locked) x
       order by rank limit 1),
     due as materialized (select x.* from suspect x
       where not exists (select from head) or x.rank <= (select min(h.rank) from head h)),
@@ -156,7 +156,7 @@ begin
     resumes := false;
   end loop;
   -- Another statement, which sees the rows as they were when they were locked.
-  with claimed as (update ${schema}.job t set ${CLAIM_ASSIGNMENTS}, lease_until = clock_timestamp() + c.lease_ms ${MILLISECONDS}
+  with claimed as (update ${schema}.job t set ${CLAIM_ASSIGNMENTS}, lease_until = clock_timestamp() + c.lease_ms ${TIMES_MILLISECOND_SQL}
     from unnest(places, leases) with ordinality as c(place, lease_ms, ord) where t.ctid = c.place
     returning c.ord, ${claimedJobSql(version)} as job)
   ${SELECT_CLAIMED_SQL}
@@ -164,7 +164,7 @@ begin
 end $$`;
 
 /** `limited` lists the roles that have limits. Hash joins stay enabled, because a role may have thousands of keys. */
-const claimWithinFunction = (schema: string, version: number): string => `
+const claimWithinLimitsFunction = (schema: string, version: number): string => `
 create or replace function ${schema}.claim_jobs_within(levels jsonb, most integer, ageing_ms float8, claimer text, its_call bigint,
   takes_suspect boolean, limited jsonb) returns text language plpgsql volatile ${FORCE_INDEX_SCANS} as $$
 #variable_conflict use_column
@@ -184,7 +184,7 @@ const claimChosenSql = (
   schema: string,
   version: number,
 ): string => `claimed as (update ${schema}.job t set ${CLAIM_ASSIGNMENTS},
-      lease_until = clock_timestamp() + (select c.lease_ms from chosen c where c.id = t.id) ${MILLISECONDS}
+      lease_until = clock_timestamp() + (select c.lease_ms from chosen c where c.id = t.id) ${TIMES_MILLISECOND_SQL}
     where t.id = any (array(select c.id from chosen c))
     returning (select c.ord from chosen c where c.id = t.id) as ord, ${claimedJobSql(version)} as job, t.role, t.limit_key)`;
 

@@ -21,7 +21,7 @@ export type Heartbeat = Readonly<{
 
 const BEATS_PER_LEASE = 5;
 /** `SET TRANSACTION` and `LOCK` must be able to run before the first query, which takes the snapshot. */
-const PRECEDES_SNAPSHOT = /^(?:\s|--[^\n]*\n|\/\*(?:[^*]|\*(?!\/))*\*\/)*(?:set|lock|show)\b/i;
+const PRE_SNAPSHOT_STATEMENT_PATTERN = /^(?:\s|--[^\n]*\n|\/\*(?:[^*]|\*(?!\/))*\*\/)*(?:set|lock|show)\b/i;
 
 const ignore = (): undefined => undefined;
 
@@ -38,7 +38,7 @@ export function startHeartbeat(
     pendingStatements += 1;
     return transaction.own.query(text, values).finally(() => (pendingStatements -= 1));
   };
-  const isSilent = async (): Promise<boolean> => {
+  const isConnectionDead = async (): Promise<boolean> => {
     const backendPid = await pid;
     if (backendPid === undefined) return false;
     // A failed statement reverts SET LOCAL, so the server does not end that transaction. It only stays idle.
@@ -52,7 +52,7 @@ export function startHeartbeat(
       if (stopped.signal.aborted) return;
       // An empty statement takes no snapshot, and also works after a failed statement.
       if (pendingStatements === 0) send('/* heartbeat */').catch(ignore);
-      else if (await isSilent()) return transaction.rollback();
+      else if (await isConnectionDead()) return transaction.rollback();
     }
   };
   void runHeartbeat();
@@ -63,7 +63,7 @@ export function startHeartbeat(
         // Query builders pass an object with a `text`.
         if (
           pid === undefined &&
-          !PRECEDES_SNAPSHOT.test(String(propertyOf(statement, 'text') ?? statement))
+          !PRE_SNAPSHOT_STATEMENT_PATTERN.test(String(propertyOf(statement, 'text') ?? statement))
         ) {
           // Behind a pooler, only the transaction itself knows its server process.
           const pidQuery = transaction.query('begin', 'select pg_backend_pid()::text as pid');

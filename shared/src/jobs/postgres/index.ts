@@ -35,7 +35,7 @@ import { jobsMigrationPlan } from './migrations.ts';
 import { createRecurrenceOperations } from './recurrences.ts';
 import { createRescue } from './rescue.ts';
 import { claimedJobSql } from './statements.ts';
-import { OLDEST_TABLES_VERSION, TABLES_VERSION } from './tables.ts';
+import { MIN_TABLES_VERSION, TABLES_VERSION } from './tables.ts';
 import { handlerTransaction, type JobOutbox, jobWriter, writeJobs } from './transaction.ts';
 
 export { inTransaction, type PostgresTransaction } from '../../postgres/transaction.ts';
@@ -135,14 +135,14 @@ export function postgresJobs(
     log: aLog,
   });
   const { schema = DEFAULT_SCHEMA, clock = systemClock(), log = consoleLog(), outbox, listen } = options;
-  const limitMs =
+  const callTimeoutMs =
     options.callTimeout === undefined ? DEFAULT_CALL_TIMEOUT_MS : toMilliseconds(options.callTimeout);
   const startupGraceMs = toMilliseconds(options.rescueAfterStart ?? '60s', 'rescueAfterStart');
   const quotedSchema = quote(schema);
-  const tables = openSchema(pool, clock, limitMs, {
+  const tables = openSchema(pool, clock, callTimeoutMs, {
     schema,
     table: 'job_version',
-    oldest: OLDEST_TABLES_VERSION,
+    oldest: MIN_TABLES_VERSION,
     current: TABLES_VERSION,
   });
   const { query } = tables;
@@ -150,23 +150,25 @@ export function postgresJobs(
     schema: quotedSchema,
     levels: claimLevels(clock),
     // The limit applies to each wait, and a row that has other waiters takes two.
-    lockTimeoutMs: Math.ceil(Math.min(limitMs / 3, MAX_LOCK_WAIT_MS)),
+    lockTimeoutMs: Math.ceil(Math.min(callTimeoutMs / 3, MAX_LOCK_WAIT_MS)),
     storable: tables.storable,
     monotonic: () => clock.monotonic(),
   };
-  const exchangeOnReserved = createExchange({ ...exchangePorts, query: tables.kept });
+  const exchangeOnReservedConnection = createExchange({ ...exchangePorts, query: tables.kept });
   const exchangeOnPool = createExchange({ ...exchangePorts, query });
-  const waitingOwners = new Set<string>();
+  const workersWithOpenCall = new Set<string>();
   /** A worker overlaps its calls only if the first is overdue, so the reserved connection may be silent. */
   const exchange: ExchangeCall = (owner, call, request) => {
-    if (waitingOwners.has(owner)) return exchangeOnPool(owner, call, request);
-    waitingOwners.add(owner);
-    return exchangeOnReserved(owner, call, request).finally(() => waitingOwners.delete(owner));
+    if (workersWithOpenCall.has(owner)) return exchangeOnPool(owner, call, request);
+    workersWithOpenCall.add(owner);
+    return exchangeOnReservedConnection(owner, call, request).finally(() =>
+      workersWithOpenCall.delete(owner),
+    );
   };
 
   const begin = async (held: HeldJob, { leaseMs, runTimeoutMs } = DEFAULT_RUN_LIMITS) => {
     const transaction = await tables.begin({
-      timeoutMs: Math.max(runTimeoutMs, limitMs),
+      timeoutMs: Math.max(runTimeoutMs, callTimeoutMs),
       idleTimeoutMs: leaseMs,
     });
     const heartbeat = startHeartbeat(transaction, { clock, leaseMs, elsewhere: tables.kept });

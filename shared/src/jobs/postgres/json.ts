@@ -9,7 +9,7 @@ import { jsonOf, type PostgresRow } from '../../postgres/connection.ts';
  * A double holds any 15 digits. `json_build_object` writes `"name" : value` and `jsonb` writes `"name": value`, so the
  * lookbehind excludes the job's own times and token but nothing inside a payload.
  */
-const LONG_NUMBER = /(?<!Ms" : |"token" : "|[\d.])[\d.]{16}/;
+const LONG_NUMBER_PATTERN = /(?<!Ms" : |"token" : "|[\d.])[\d.]{16}/;
 const STRING_OR_NUMBER = /"(?:[^"\\]|\\.)*"|(?<!Ms" : |[\d.-])-?\d[\d.]*/g;
 /** No string in Postgres contains NUL, so this prefix is unambiguous. */
 const RAW_NUMBER_PREFIX = '\0';
@@ -20,11 +20,11 @@ const RAW_NUMBER_PREFIX = '\0';
  */
 export function jobJsonOf<Value>(row: PostgresRow | undefined, column: string): Value {
   const text = row?.[column];
-  if (typeof text !== 'string' || !LONG_NUMBER.test(text)) return jsonOf<Value>(row, column);
-  const marked = text.replaceAll(STRING_OR_NUMBER, (token) =>
+  if (typeof text !== 'string' || !LONG_NUMBER_PATTERN.test(text)) return jsonOf<Value>(row, column);
+  const jsonWithMarkedNumbers = text.replaceAll(STRING_OR_NUMBER, (token) =>
     token.startsWith('"') || isExact(token) ? token : JSON.stringify(RAW_NUMBER_PREFIX + token),
   );
-  const parsed: unknown = JSON.parse(marked);
+  const parsed: unknown = JSON.parse(jsonWithMarkedNumbers);
   // A reviver recurses, so one deeply nested payload would fail the whole claim or list.
   const pending = [parsed];
   for (const container of pending) {

@@ -31,22 +31,24 @@ export type Levels = Readonly<{
 }>;
 
 const SLOW_CLAIM_MS = 25;
-const MARGIN_MS = 10_000;
+const SCAN_LOOKBACK_MS = 10_000;
 const FULL_SCAN_INTERVAL_MS = 2_000;
 
 export function claimLevels(clock: Clock): Levels {
   const lastClaimedMsByLevel = new Map<string, number>();
-  let isSlow = false;
+  let areClaimsSlow = false;
   let lastJobOfFullClaim: ClaimedJob | undefined;
   let nextFullScanMs = -Infinity;
 
   return {
     next({ roles }) {
-      const isWhole = (!isSlow && lastJobOfFullClaim === undefined) || clock.monotonic() >= nextFullScanMs;
+      const isWhole =
+        (!areClaimsSlow && lastJobOfFullClaim === undefined) || clock.monotonic() >= nextFullScanMs;
       if (isWhole) nextFullScanMs = clock.monotonic() + FULL_SCAN_INTERVAL_MS;
       const since = (role: string, priority: number): number | undefined => {
-        const last = isWhole || !isSlow ? undefined : lastClaimedMsByLevel.get(`${role} ${priority}`);
-        return last === undefined ? undefined : (last - MARGIN_MS) / 1_000;
+        const lastClaimedMs =
+          isWhole || !areClaimsSlow ? undefined : lastClaimedMsByLevel.get(`${role} ${priority}`);
+        return lastClaimedMs === undefined ? undefined : (lastClaimedMs - SCAN_LOOKBACK_MS) / 1_000;
       };
       const resumeFrom = isWhole ? undefined : lastJobOfFullClaim;
       const levels = roles.flatMap(({ role, leaseMs }) =>
@@ -65,9 +67,9 @@ export function claimLevels(clock: Clock): Levels {
     },
     found(jobs, { tookMs, isWhole, isFull }) {
       lastJobOfFullClaim = isFull ? jobs.at(-1) : undefined;
-      if (tookMs > SLOW_CLAIM_MS) isSlow = true;
+      if (tookMs > SLOW_CLAIM_MS) areClaimsSlow = true;
       // A fast bounded claim does not show that an unbounded claim would be fast.
-      else if (isWhole) isSlow = false;
+      else if (isWhole) areClaimsSlow = false;
       for (const { role, priority, readyMs } of jobs)
         lastClaimedMsByLevel.set(`${role} ${priority}`, readyMs);
     },

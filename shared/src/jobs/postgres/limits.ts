@@ -12,7 +12,7 @@ import type { ClaimLimits } from '../job-store.ts';
 import { enqueueFunctions, rowSecurityStatements } from './tables.ts';
 
 /** Schema version 3, which adds limits and recreates the enqueue functions. */
-export function limitTables(name: string): readonly string[] {
+export function limitTableStatements(name: string): readonly string[] {
   const schema = quote(name);
   return [
     `create domain ${schema}.job_limit_key as text collate "C" check (octet_length(value) <= ${JOB_LIMITS.limitKeyBytes})`,
@@ -28,7 +28,7 @@ export function limitTables(name: string): readonly string[] {
     `drop function if exists ${schema}.enqueue_job(text, text, jsonb, text, integer, timestamptz, integer)`,
     ...enqueueFunctions(schema),
     capacityFunction(schema, name),
-    headsFunction(schema),
+    oldestJobPerKeyFunction(schema),
   ];
 }
 
@@ -84,7 +84,7 @@ begin
 end $$`;
 
 /** Returns the oldest job of each key and priority, with one index lookup each. */
-const headsFunction = (schema: string): string => `
+const oldestJobPerKeyFunction = (schema: string): string => `
 create function ${schema}.heads_of_keys(of_role text) returns table (limit_key text, priority smallint, run_at timestamptz)
 language plpgsql volatile as $$
 #variable_conflict use_column
@@ -106,7 +106,7 @@ begin
   end loop;
 end $$`;
 
-const MILLISECONDS = `* interval '1 ms'`;
+const TIMES_MILLISECOND_SQL = `* interval '1 ms'`;
 /**
  * In a role with per-key limits, jobs without a key are searched for among this many of the oldest jobs of each
  * priority.
@@ -129,7 +129,7 @@ export const chooseWithinLimitsSql = (schema: string): readonly string[] => [
   `plain as materialized (
     select x.id, h.role, x.limit_key, h.lease_ms, h.rank, x.run_at
     from (select l.role, l.priority, l.lease_ms, w.room, coalesce(to_timestamp(l.since), '-infinity') as since,
-        f.run_at - l.priority * ageing_ms ${MILLISECONDS} as rank
+        f.run_at - l.priority * ageing_ms ${TIMES_MILLISECOND_SQL} as rank
       from level l join wanted w on w.role = l.role and w.room > 0 and w.of_key is null
       cross join lateral (select t.run_at from ${schema}.job t
         where t.state = 0 and t.crashes = 0 and t.role = l.role and t.priority = l.priority
@@ -141,7 +141,7 @@ export const chooseWithinLimitsSql = (schema: string): readonly string[] => [
       order by t.run_at, t.id limit least(most, h.room) for update skip locked) x)`,
   `keyless as materialized (
     select x.id, l.role, null::text as limit_key, l.lease_ms,
-      min(x.run_at) over (partition by l.role, l.priority) - l.priority * ageing_ms ${MILLISECONDS} as rank, x.run_at
+      min(x.run_at) over (partition by l.role, l.priority) - l.priority * ageing_ms ${TIMES_MILLISECOND_SQL} as rank, x.run_at
     from level l join wanted w on w.role = l.role and w.room > 0 and w.of_key is not null
     cross join lateral (select t.id, t.run_at from ${schema}.job t
       where t.state = 0 and t.crashes = 0 and t.limit_key is null and t.id in (select n.id from ${schema}.job n
@@ -152,7 +152,7 @@ export const chooseWithinLimitsSql = (schema: string): readonly string[] => [
   `head as materialized (
     select h.* from (
       select distinct on (w.role, k.limit_key) w.role, k.limit_key, k.priority, w.lease_ms, w.room as of_role,
-        least(coalesce(m.room, w.of_key), w.room) as room, k.run_at - k.priority * ageing_ms ${MILLISECONDS} as rank
+        least(coalesce(m.room, w.of_key), w.room) as room, k.run_at - k.priority * ageing_ms ${TIMES_MILLISECOND_SQL} as rank
       from wanted w cross join lateral ${schema}.heads_of_keys(w.role) k
       left join room m on m.role = w.role and m.limit_key = k.limit_key
       where w.of_key is not null and w.room > 0 and coalesce(m.room, w.of_key) > 0
@@ -166,11 +166,11 @@ export const chooseWithinLimitsSql = (schema: string): readonly string[] => [
       order by t.run_at, t.id limit least(most, h.room) for update skip locked) x)`,
   `fresh as materialized (select * from plain union all select * from keyless union all select * from keyed)`,
   `suspect as materialized (
-    select x.id, w.role, x.limit_key, w.lease_ms, x.run_at - x.priority * ageing_ms ${MILLISECONDS} as rank, x.run_at
+    select x.id, w.role, x.limit_key, w.lease_ms, x.run_at - x.priority * ageing_ms ${TIMES_MILLISECOND_SQL} as rank, x.run_at
     from wanted w cross join lateral (select t.id, t.limit_key, t.run_at, t.priority from ${schema}.job t
       where t.state = 0 and t.crashes > 0 and t.role = w.role and not exists (select from room m
         where m.role = t.role and m.limit_key = t.limit_key and m.room <= 0)
-      order by t.run_at - t.priority * ageing_ms ${MILLISECONDS}, t.id limit 1 for update of t skip locked) x
+      order by t.run_at - t.priority * ageing_ms ${TIMES_MILLISECOND_SQL}, t.id limit 1 for update of t skip locked) x
     where takes_suspect and w.room > 0 order by rank limit 1)`,
   // A suspect goes first if it ranks before all heads. Otherwise it fills a leftover slot.
   `offered as materialized (
@@ -192,7 +192,7 @@ export const chooseWithinLimitsSql = (schema: string): readonly string[] => [
 /** Records the starts of rate-limited roles and deletes expired ones. It must follow `claimed`. */
 export const recordStartsSql = (schema: string): readonly string[] => [
   `started as (insert into ${schema}.job_start (role, limit_key, n, at, expires_at)
-    select c.role, c.limit_key, count(*), clock_timestamp(), clock_timestamp() + w.kept_ms ${MILLISECONDS}
+    select c.role, c.limit_key, count(*), clock_timestamp(), clock_timestamp() + w.kept_ms ${TIMES_MILLISECOND_SQL}
     from claimed c join wanted w on w.role = c.role where w.kept_ms is not null
     group by c.role, c.limit_key, w.kept_ms)`,
   `forgotten as (delete from ${schema}.job_start t using wanted w

@@ -4,8 +4,8 @@ import type { MigrationPlan } from '../../postgres/migrations.ts';
 import { checkIdentifier } from '../../postgres/names.ts';
 import { checkName } from '../job.ts';
 import { exchangeFunctions } from './functions.ts';
-import { limitTables } from './limits.ts';
-import { recurrenceTables } from './recurrences.ts';
+import { limitTableStatements } from './limits.ts';
+import { recurrenceTableStatements } from './recurrences.ts';
 import { jobGrantStatements, TABLES_VERSION, initialTableStatements, version5Statements } from './tables.ts';
 
 /** Throws ConfigError for an invalid account or role. */
@@ -25,8 +25,8 @@ export function jobsMigrationPlan(
     table: 'job_version',
     migrations: [
       { version: 1, statements: initialTableStatements(schema) },
-      { version: 2, statements: recurrenceTables(schema) },
-      { version: 3, statements: limitTables(schema) },
+      { version: 2, statements: recurrenceTableStatements(schema) },
+      { version: 3, statements: limitTableStatements(schema) },
       { version: 4, statements: exchangeFunctions(schema, 4) },
       {
         version: TABLES_VERSION,

@@ -1,7 +1,7 @@
 /** Operator actions and queries for jobs in Postgres: cancellation, dead jobs, counts, health and cleanup. */
 import { jsonOf } from '../../postgres/connection.ts';
 import type { Schema } from '../../postgres/schema.ts';
-import { FAILING_THRESHOLD, type Snapshot, type Vitals } from '../health.ts';
+import { CONSECUTIVE_FAILURE_THRESHOLD, type Snapshot, type Vitals } from '../health.ts';
 import { type DeadJob, type JobStore, MAX_JOB_COUNT } from '../job-store.ts';
 import { jobJsonOf } from './json.ts';
 
@@ -90,18 +90,18 @@ export function createOperations(schema: string, { query, version }: Schema): Op
       return (await queryValue('a look', text, [role ?? null])) as Awaited<ReturnType<Operations['look']>>;
     },
     async vitals(windowMs) {
-      const window = `statement_timestamp() - $1::float8 * interval '1 ms'`;
+      const windowStartSql = `statement_timestamp() - $1::float8 * interval '1 ms'`;
       const failingSql = `(select count(*) from (select from ${schema}.job
-        where uncounted_failures >= ${FAILING_THRESHOLD} limit ${MAX_JOB_COUNT}) x)`;
+        where uncounted_failures >= ${CONSECUTIVE_FAILURE_THRESHOLD} limit ${MAX_JOB_COUNT}) x)`;
       const text = `with backlog as (select run_at from ${schema}.job where state = 0
           or (state = 2 and run_at <= statement_timestamp()) limit ${MAX_JOB_COUNT})
         select json_build_object('backlog', (select count(*) from backlog),
         'longestWaitMs', (select greatest(0, extract(epoch from statement_timestamp()) - extract(epoch from min(run_at)))
           * 1000 from backlog),
-        'meanBacklog', (select avg(backlog) from ${schema}.job_sample where at > ${window}),
-        'coveredMs', (select count(*) * 60000 from ${schema}.job_sample where at > ${window}),
+        'meanBacklog', (select avg(backlog) from ${schema}.job_sample where at > ${windowStartSql}),
+        'coveredMs', (select count(*) * 60000 from ${schema}.job_sample where at > ${windowStartSql}),
         'pickUpP95Ms', (select percentile_disc(0.95) within group (order by picked_up_ms) from (
-          select picked_up_ms from ${schema}.job_log where finished_at > ${window} and picked_up_ms is not null
+          select picked_up_ms from ${schema}.job_log where finished_at > ${windowStartSql} and picked_up_ms is not null
           order by finished_at desc limit ${MAX_SAMPLED_RUNS}) x),
         'dead', (select count(*) from (select from ${schema}.job_dead limit ${MAX_JOB_COUNT}) x),
         'failing', ${(await version()) < 5 ? 0 : failingSql},

@@ -10,7 +10,7 @@ import { rowSecurityStatements } from './tables.ts';
 import { toEnqueueRow } from './transaction.ts';
 
 /** Schema version 2, which adds recurring jobs. */
-export function recurrenceTables(name: string): readonly string[] {
+export function recurrenceTableStatements(name: string): readonly string[] {
   const schema = quote(name);
   return [
     `create table ${schema}.job_recurrence (
@@ -27,7 +27,7 @@ export function recurrenceTables(name: string): readonly string[] {
 type Recurrences = Pick<JobStore<unknown>, 'recurrences' | 'recur'>;
 type ProgressRow = Readonly<{ nowMs: number; made: readonly Readonly<{ n: number; madeMs: number }>[] }>;
 
-const timeOf = (parameter: string): string => `to_timestamp(${parameter}::float8 / 1000)`;
+const timestampSql = (parameter: string): string => `to_timestamp(${parameter}::float8 / 1000)`;
 
 export function createRecurrenceOperations(schema: string, query: Statement): Recurrences {
   const idsRecordset = `jsonb_to_recordset($1::jsonb) as x(n integer, role text, name text, cron text)`;
@@ -38,8 +38,8 @@ export function createRecurrenceOperations(schema: string, query: Statement): Re
     select x.role, x.name, x.cron, date_trunc('milliseconds', clock_timestamp()) from ${idsRecordset}
     order by x.role, x.name, x.cron on conflict do nothing`;
   // The argument depends on the updated row, so nothing is enqueued if the update matched no row.
-  const recurSql = `with moved as (update ${schema}.job_recurrence r set made_at = ${timeOf('$5')}
-      where r.role = $1 and r.name = $2 and r.cron = $3 and r.made_at = ${timeOf('$4')} returning true as is_moved),
+  const recurSql = `with moved as (update ${schema}.job_recurrence r set made_at = ${timestampSql('$5')}
+      where r.role = $1 and r.name = $2 and r.cron = $3 and r.made_at = ${timestampSql('$4')} returning true as is_moved),
     put as (select e.answer from moved m cross join lateral
       ${schema}.enqueue_jobs(case when m.is_moved then $6::jsonb end) e)
     select (select count(*) from moved)::text as moved, (select count(*) from put)::text as jobs`;

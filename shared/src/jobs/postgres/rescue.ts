@@ -8,7 +8,7 @@
  */
 import { jsonOf, type Statement } from '../../postgres/connection.ts';
 import { isRetryable } from '../../postgres/errors.ts';
-import { CRASHED } from '../decide.ts';
+import { CRASHED_ERROR } from '../decide.ts';
 import { MAX_CRASHES } from '../job.ts';
 import type { JobStore } from '../job-store.ts';
 import { promoteStatement, rescueStatement } from './statements.ts';
@@ -25,7 +25,7 @@ type PrimaryStatus = Readonly<{
  * `$1`: the grace period in milliseconds. A WAL file's name begins with its timeline. A sample's time is truncated to
  * the minute, and a sample that is later than the last replayed commit was taken on this server.
  */
-const primaryStatement = (schema: string): string => `
+const primaryStatusStatement = (schema: string): string => `
   select json_build_object('timeline', w.timeline, 'nowMs', date_part('epoch', statement_timestamp()) * 1000,
     'mayBeNew', w.timeline <> '00000001' and pg_last_wal_replay_lsn() is not null and not exists (
       select from ${schema}.job_sample m where m.at > greatest(pg_last_xact_replay_timestamp(), pg_postmaster_start_time())
@@ -35,10 +35,10 @@ const primaryStatement = (schema: string): string => `
   from (select left(pg_walfile_name(pg_current_wal_lsn()), 8) as timeline) w`;
 
 /** A rejected timeline check is retried about every ten minutes, so that it does not flood the server's log. */
-const PASSES_AFTER_REJECTION = 600;
+const PASSES_BETWEEN_TIMELINE_RETRIES = 600;
 
 export function createRescue(schema: string, query: Statement, graceMs: number): JobStore<unknown>['rescue'] {
-  let firstSeen: PrimaryStatus | undefined;
+  let firstStatusOfTimeline: PrimaryStatus | undefined;
   let passesToSkip = 0;
 
   const shouldRescueLeases = async (): Promise<boolean> => {
@@ -46,16 +46,16 @@ export function createRescue(schema: string, query: Statement, graceMs: number):
     if (passesToSkip >= 0) return true;
     let primary: PrimaryStatus;
     try {
-      const [row] = await query('a timeline check', primaryStatement(schema), [graceMs]);
+      const [row] = await query('a timeline check', primaryStatusStatement(schema), [graceMs]);
       primary = jsonOf<PrimaryStatus>(row, 'answer');
     } catch (error) {
       if (isRetryable(error)) throw error;
       // This service withholds the WAL functions. The rescue statement still checks the server's start time.
-      passesToSkip = PASSES_AFTER_REJECTION;
+      passesToSkip = PASSES_BETWEEN_TIMELINE_RETRIES;
       return true;
     }
-    if (firstSeen?.timeline !== primary.timeline) firstSeen = primary;
-    const isInGrace = primary.mayBeNew && primary.nowMs - firstSeen.nowMs < graceMs;
+    if (firstStatusOfTimeline?.timeline !== primary.timeline) firstStatusOfTimeline = primary;
+    const isInGrace = primary.mayBeNew && primary.nowMs - firstStatusOfTimeline.nowMs < graceMs;
     return primary.hasExpiredLeases && !isInGrace;
   };
 
@@ -67,7 +67,7 @@ export function createRescue(schema: string, query: Statement, graceMs: number):
             limit,
             MAX_CRASHES,
             graceMs,
-            JSON.stringify(CRASHED),
+            JSON.stringify(CRASHED_ERROR),
           ])
         : [];
     for (const row of rescuedRows) if (row['state'] === 'dead') onDead?.(jsonOf(row, 'job'));

@@ -5,7 +5,7 @@
  * JSON, with 64-bit integers as strings and times as milliseconds, so client settings cannot change them.
  */
 
-const MILLISECONDS = `* interval '1 ms'`;
+const TIMES_MILLISECOND_SQL = `* interval '1 ms'`;
 
 const JOB_FIELDS = `'id', t.id::text, 'role', t.role, 'kind', t.kind, 'payload', t.payload,
   'priority', t.priority, 'attempt', t.attempts, 'maxAttempts', t.max_attempts, 'crashes', t.crashes,
@@ -36,7 +36,7 @@ export const endedJobsSql = (schema: string, endedTable: string): readonly strin
 ];
 
 /** Finds out what happened to runs whose settlements matched no running row. `$1` is the runs as JSON. */
-export const settledBeforeStatement = (schema: string): string => `
+export const earlierSettlementsStatement = (schema: string): string => `
   select json_build_object('n', x.n, 'state', coalesce(
       (select g.outcome from ${schema}.job_log g where g.id = x.id and g.token = x.token limit 1),
       case when t.state = 1 then 'running' when t.owner is null then null
@@ -58,7 +58,7 @@ export const rescueStatement = (schema: string): string => `
   with expired as materialized (
     select t.*, t.cancel_asked or t.attempts >= t.max_attempts or t.crashes + 1 >= $2::integer as is_over
     from ${schema}.job t where t.state = 1 and t.lease_until < statement_timestamp()
-      and pg_postmaster_start_time() < statement_timestamp() - $3::float8 ${MILLISECONDS}
+      and pg_postmaster_start_time() < statement_timestamp() - $3::float8 ${TIMES_MILLISECOND_SQL}
     order by t.id limit $1 for update skip locked),
   kept as (update ${schema}.job t set state = 0, crashes = t.crashes + 1, owner = null, call = null, error = $4::jsonb
     from expired x where t.id = x.id and not x.is_over returning 'ready' as state),

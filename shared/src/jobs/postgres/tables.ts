@@ -9,12 +9,12 @@
 import { MAX_JSON_DEPTH } from '../../input/json.ts';
 import { grantStatements, READ_WRITE } from '../../postgres/migrations.ts';
 import { quote } from '../../postgres/names.ts';
-import { DEFAULT_ATTEMPTS, DEFAULT_PRIORITY, JOB_LIMITS } from '../job.ts';
+import { DEFAULT_MAX_ATTEMPTS, DEFAULT_PRIORITY, JOB_LIMITS } from '../job.ts';
 
 /** The version that `migrate` creates. */
 export const TABLES_VERSION = 5;
 /** The store also runs on tables of this version, without the changes of `version5Statements`. */
-export const OLDEST_TABLES_VERSION = 4;
+export const MIN_TABLES_VERSION = 4;
 
 /** Postgres prints `jsonb` with spaces, which makes it up to twice as long as compact JSON. */
 const MAX_PAYLOAD_TEXT_BYTES = JOB_LIMITS.payloadBytes * 2;
@@ -143,7 +143,7 @@ const JOB_FIELDS =
 const KNOWN_FIELDS = `'{${JOB_FIELDS}, tracestate}'::text[]`;
 
 /** Rejects the whole list if a part of any job would be ignored, or if a payload is nested too deeply to be handled. */
-const CHECK_JOBS = `
+const VALIDATE_JOBS_SQL = `
   select format('job %s in the list %s', x.ordinality, x.problem) into problem from (
     select e.ordinality, case
       when jsonb_typeof(e.value) <> 'object' then 'is not a JSON object'
@@ -175,13 +175,13 @@ declare
   fresh bigint[];
   answered integer[];
   problem text;
-begin${CHECK_JOBS}
+begin${VALIDATE_JOBS_SQL}
   select array_agg(row(j.n, nextval('${schema}.job_id_seq'), j.role, j.kind, j.payload,
       case when j.key is not null then sha256(convert_to(j.key, 'UTF8')) end,
       case when j.key is not null then sha256(convert_to(concat_ws(E'\\n', j.role, j.kind, j.payload::text), 'UTF8')) end,
       coalesce(j.priority, ${DEFAULT_PRIORITY}),
       greatest(coalesce(j.at, clock_timestamp() + coalesce(j.after_ms, 0) * interval '1 ms'), clock_timestamp()),
-      coalesce(j.max_attempts, ${DEFAULT_ATTEMPTS}), j.traceparent, j.limit_key)::${schema}.new_job order by j.n)
+      coalesce(j.max_attempts, ${DEFAULT_MAX_ATTEMPTS}), j.traceparent, j.limit_key)::${schema}.new_job order by j.n)
     into items
     from (select e.ordinality::integer as n, r.* from jsonb_array_elements(jobs) with ordinality e,
       lateral (select (e.value->>'role') as role, (e.value->>'kind') as kind, (e.value->'payload') as payload,

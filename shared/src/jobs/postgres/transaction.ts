@@ -6,10 +6,10 @@ import { ConfigError, PermanentError } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
 import type { Transaction } from '../../postgres/begin.ts';
 import {
-  inSameTransaction,
+  sameTransactionSql,
   isOrmTransaction,
   transactionOrPoolCheck,
-  transactionOver,
+  transactionOverError,
 } from '../../postgres/caller-transaction.ts';
 import { jsonOf, type Statement } from '../../postgres/connection.ts';
 import { isResultUnknown, translateError } from '../../postgres/errors.ts';
@@ -20,7 +20,7 @@ import {
   type CheckedJob,
   checkJobs,
   type Completion,
-  DEFAULT_ATTEMPTS,
+  DEFAULT_MAX_ATTEMPTS,
   DEFAULT_PRIORITY,
   type Enqueued,
   type JobState,
@@ -31,7 +31,7 @@ import {
   type JobStore,
   type JobTransaction,
   keyConflictError,
-  type Settled,
+  type SettlementResult,
 } from '../job-store.ts';
 import { findEarlierSettlements } from './exchange.ts';
 import type { Heartbeat } from './heartbeat.ts';
@@ -56,9 +56,13 @@ export function handlerTransaction(
 ): JobTransaction<PostgresTransaction> {
   const { schema, transaction, heartbeat, query, outbox } = ports;
   let hasEnded = false;
-  const { tx, close, assertNoneRejected: assertNoneRefused } = createHandlerTransaction(heartbeat.own);
+  const {
+    tx,
+    close,
+    assertNoneRejected: assertNoStatementRejected,
+  } = createHandlerTransaction(heartbeat.own);
 
-  const undo = (): Promise<void> => {
+  const closeAndRollBack = (): Promise<void> => {
     close();
     heartbeat.stop();
     return transaction.rollback();
@@ -75,10 +79,10 @@ export function handlerTransaction(
     }
     await outbox.add(tx, held, publish);
   };
-  const complete = async (): Promise<Settled | undefined> => {
-    const done = JSON.stringify([{ n: 0, ...held, ending: 'done' }]);
+  const complete = async (): Promise<SettlementResult | undefined> => {
+    const doneSettlementJson = JSON.stringify([{ n: 0, ...held, ending: 'done' }]);
     const text = `select ${transaction.shortenIdleSql}, ${schema}.settle_jobs($1) as settled`;
-    const [row] = await transaction.query('a completion', text, [done]);
+    const [row] = await transaction.query('a completion', text, [doneSettlementJson]);
     const [settledRow] = jsonOf<readonly Readonly<{ state: JobState }>[]>(row, 'settled');
     return settledRow === undefined ? undefined : { kind: 'settled', state: settledRow.state };
   };
@@ -92,7 +96,7 @@ export function handlerTransaction(
         await prepare(completion);
         close();
         heartbeat.stop();
-        assertNoneRefused();
+        assertNoStatementRejected();
         const settled = await complete();
         if (settled !== undefined) {
           await transaction.commit();
@@ -100,31 +104,31 @@ export function handlerTransaction(
         }
       } catch (error) {
         const translated = translateError('a completion', error);
-        await undo();
+        await closeAndRollBack();
         if (isResultUnknown(translated)) throw translated;
         return { kind: 'refused', error: translated };
       }
-      await undo();
+      await closeAndRollBack();
       const [earlierResult] = await findEarlierSettlements(schema, query, [held]);
       return earlierResult ?? { kind: 'stolen' };
     },
     async rollback() {
       if (hasEnded) return;
       hasEnded = true;
-      await undo();
+      await closeAndRollBack();
     },
   };
 }
 
 /** `pg` queues the statement at once, so it precedes the caller's COMMIT. An ORM may send it later. */
 export function jobWriter(schema: string, log: Log): JobStore<PostgresTransaction>['write'] {
-  const check = transactionOrPoolCheck(
+  const checkTransaction = transactionOrPoolCheck(
     log,
     'inTransaction(pool, (tx) => queue.enqueue(tx, jobs)), or queue.submit(jobs)',
   );
   return async (tx, newJobs) => {
     const jobs = checkJobs(newJobs);
-    check(tx);
+    checkTransaction(tx);
     const transactionId = isOrmTransaction(tx) ? await transactionIdOf(tx) : undefined;
     return writeJobs(
       schema,
@@ -145,12 +149,12 @@ export async function writeJobs(
   if (jobs.length === 0) return [];
   // postgres.js would encode a `jsonb` parameter again. A false condition keeps the function from being called.
   const text = `select n::text as n, answer, id::text as id, state from ${schema}.enqueue_jobs($1::text::jsonb)
-    where ${inSameTransaction('$2')}`;
+    where ${sameTransactionSql('$2')}`;
   const rows = await query('an enqueue', text, [
     JSON.stringify(jobs.map(toEnqueueRow)),
     transactionId ?? null,
   ]);
-  if (rows.length === 0) throw transactionOver();
+  if (rows.length === 0) throw transactionOverError();
   const results: Enqueued[] = [];
   for (const { n, answer, id, state } of rows) {
     const jobId = typeof id === 'string' ? id : '';
@@ -174,6 +178,6 @@ export const toEnqueueRow = (job: CheckedJob) => ({
   priority: job.priority === DEFAULT_PRIORITY ? undefined : job.priority,
   at: job.atMs === undefined ? undefined : new Date(job.atMs).toISOString(),
   after_ms: job.delayMs === 0 ? undefined : job.delayMs,
-  max_attempts: job.maxAttempts === DEFAULT_ATTEMPTS ? undefined : job.maxAttempts,
+  max_attempts: job.maxAttempts === DEFAULT_MAX_ATTEMPTS ? undefined : job.maxAttempts,
   traceparent: job.traceparent,
 });

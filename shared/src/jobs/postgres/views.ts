@@ -11,15 +11,15 @@ import { jobJsonOf } from './json.ts';
 const QUERY_TIMEOUT_MS = 30_000;
 const STATES: readonly UnfinishedState[] = ['ready', 'running', 'waiting'];
 
-const milliseconds = (column: string): string => `extract(epoch from ${column}) * 1000`;
+const epochMillisecondsSql = (column: string): string => `extract(epoch from ${column}) * 1000`;
 /** Postgres has times that a Date cannot hold, such as `infinity`. */
-const RUN_AT = `least(greatest(t.run_at, 'epoch'), '9999-12-31T00:00:00Z')`;
-const STATE = `case t.state ${STATES.map((state, number) => `when ${number} then '${state}'`).join(' ')} end`;
+const CLAMPED_RUN_AT_SQL = `least(greatest(t.run_at, 'epoch'), '9999-12-31T00:00:00Z')`;
+const STATE_NAME_SQL = `case t.state ${STATES.map((state, number) => `when ${number} then '${state}'`).join(' ')} end`;
 
 /** The columns of a row `t` from `job`, or of its copy in `job_dead`. */
-const COLUMNS = `'id', t.id::text, 'role', t.role, 'kind', t.kind, 'priority', t.priority, 'attempts', t.attempts,
-  'maxAttempts', t.max_attempts, 'crashes', t.crashes, 'createdMs', ${milliseconds('t.created_at')},
-  'runMs', ${milliseconds(RUN_AT)}`;
+const JOB_COLUMNS_SQL = `'id', t.id::text, 'role', t.role, 'kind', t.kind, 'priority', t.priority, 'attempts', t.attempts,
+  'maxAttempts', t.max_attempts, 'crashes', t.crashes, 'createdMs', ${epochMillisecondsSql('t.created_at')},
+  'runMs', ${epochMillisecondsSql(CLAMPED_RUN_AT_SQL)}`;
 
 /** `schema` must already be validated. */
 export function postgresJobViews(pool: PostgresPool, schema: string, clock: Clock = systemClock()): JobViews {
@@ -27,7 +27,7 @@ export function postgresJobViews(pool: PostgresPool, schema: string, clock: Cloc
   const { query } = connectionsOf(pool, clock, QUERY_TIMEOUT_MS);
   return {
     async list({ role, state, pageSize, pageToken }) {
-      const text = `select json_build_object(${COLUMNS}, 'state', ${STATE}, 'error', t.error)::text as job
+      const text = `select json_build_object(${JOB_COLUMNS_SQL}, 'state', ${STATE_NAME_SQL}, 'error', t.error)::text as job
         from ${quotedSchema}.job t where ($1::text is null or t.role = $1) and ($2::smallint is null or t.state = $2)
           and ($3::bigint is null or t.id < $3) order by t.id desc limit $4`;
       const stateCode = state === undefined ? null : STATES.indexOf(state);
@@ -40,7 +40,7 @@ export function postgresJobViews(pool: PostgresPool, schema: string, clock: Cloc
     },
     async finished({ role, state, pageSize, pageToken }) {
       const text = `select json_build_object('id', g.id::text, 'role', g.role, 'kind', g.kind, 'attempts', g.attempts,
-          'finishedMs', ${milliseconds('g.finished_at')})::text as job
+          'finishedMs', ${epochMillisecondsSql('g.finished_at')})::text as job
         from ${quotedSchema}.job_log g where ($1::text is null or g.role = $1) and g.outcome = $2
           and ($3::bigint is null or g.id < $3) order by g.id desc limit $4`;
       const rows = await query('a list of jobs', text, [
@@ -60,17 +60,17 @@ export function postgresJobViews(pool: PostgresPool, schema: string, clock: Cloc
     },
     async show(id) {
       const text = `select json_build_object(
-        'job', (select json_build_object(${COLUMNS}, 'state', ${STATE}, 'error', t.error, 'payload', t.payload,
-            'owner', t.owner, 'leaseMs', ${milliseconds('t.lease_until')}, 'cancelAsked', t.cancel_asked)
+        'job', (select json_build_object(${JOB_COLUMNS_SQL}, 'state', ${STATE_NAME_SQL}, 'error', t.error, 'payload', t.payload,
+            'owner', t.owner, 'leaseMs', ${epochMillisecondsSql('t.lease_until')}, 'cancelAsked', t.cancel_asked)
           from ${quotedSchema}.job t where t.id = $1),
-        'dead', (select json_build_object(${COLUMNS}, 'state', 'dead', 'payload', t.payload,
+        'dead', (select json_build_object(${JOB_COLUMNS_SQL}, 'state', 'dead', 'payload', t.payload,
             'error', json_build_object('code', d.code, 'text', d.text))
           from ${quotedSchema}.job_dead d, jsonb_populate_record(null::${quotedSchema}.job, d.job) t where d.id = $1),
         'ended', (select json_build_object('id', g.id::text, 'role', g.role, 'kind', g.kind, 'state', g.outcome,
-            'attempts', g.attempts, 'crashes', g.crashes, 'createdMs', ${milliseconds('g.created_at')})
+            'attempts', g.attempts, 'crashes', g.crashes, 'createdMs', ${epochMillisecondsSql('g.created_at')})
           from ${quotedSchema}.job_log g where g.id = $1 order by g.finished_at desc limit 1),
         'ends', (select coalesce(json_agg(json_build_object('outcome', g.outcome,
-            'finishedMs', ${milliseconds('g.finished_at')}, 'pickedUpMs', g.picked_up_ms, 'ranMs', g.ran_ms)
+            'finishedMs', ${epochMillisecondsSql('g.finished_at')}, 'pickedUpMs', g.picked_up_ms, 'ranMs', g.ran_ms)
             order by g.finished_at), '[]')
           from ${quotedSchema}.job_log g where g.id = $1))::text as answer`;
       const [row] = await query('a look at a job', text, [id]);
@@ -128,12 +128,12 @@ const viewOf = ({ createdMs, runMs, error, ...rest }: JobRow): JobView => ({
 
 function detailsOf(stored: JobDetailsRow, ends: ShowResult['ends']): JobDetails {
   const { createdMs, runMs, leaseMs, owner, error, cancelAsked = false, ...rest } = stored;
-  const isHeld = rest.state === 'running' && typeof owner === 'string' && typeof leaseMs === 'number';
+  const hasLease = rest.state === 'running' && typeof owner === 'string' && typeof leaseMs === 'number';
   return {
     ...rest,
     createdAt: new Date(createdMs),
     ...(typeof runMs === 'number' && { runAt: new Date(runMs) }),
-    ...(isHeld && { lease: { owner, until: new Date(leaseMs) } }),
+    ...(hasLease && { lease: { owner, until: new Date(leaseMs) } }),
     ...(error && { error }),
     cancelAsked,
     ends: ends.map(

@@ -9,7 +9,7 @@ import type { DocumentData, DocumentReference, DocumentSnapshot, Timestamp } fro
 import { TransientError } from '../../core/errors.ts';
 import type { PayloadRef } from '../../payload/payload-store.ts';
 import { dataOf } from '../../firestore/values.ts';
-import { STREAM_FORMAT, type StreamPatch, type StreamState } from '../stream-state.ts';
+import { STREAM_FORMAT_VERSION, type StreamPatch, type StreamState } from '../stream-state.ts';
 import type { HeldMessage, ListedStream, StreamRef } from '../stream-store.ts';
 import type { FirestoreSdk } from '../../firestore/client-sdk.ts';
 import { isTimestamp } from '../../firestore/timestamps.ts';
@@ -44,8 +44,8 @@ export function streamFields(sdk: FirestoreSdk, patch: StreamPatch, shard: strin
     }),
     ...(uncounted !== undefined && { uncounted: { number: uncounted.number, failures: uncounted.failures } }),
     ...(lastError !== undefined && { lastError: errorFields(lastError) }),
-    ...(nextTryAt !== undefined && { nextTryAt: timestamp(sdk, nextTryAt) }),
-    ...(repairedAt !== undefined && { repairedAt: timestamp(sdk, repairedAt) }),
+    ...(nextTryAt !== undefined && { nextTryAt: toOptionalTimestamp(sdk, nextTryAt) }),
+    ...(repairedAt !== undefined && { repairedAt: toOptionalTimestamp(sdk, repairedAt) }),
     ...(waitingSince !== undefined && { waitingSince: toSortableTime(shard, waitingSince) }),
     ...(readyAt !== undefined && { readyAt: toSortableTime(shard, readyAt) }),
     ...(blocked !== undefined && {
@@ -73,7 +73,11 @@ export function newStreamFields(
   shard: string,
 ): DocumentData {
   const { lease: _, ...fields } = base;
-  return { ...streamFields(sdk, { ...fields, lease: null, ...patch }, shard), v: STREAM_FORMAT, ...ref };
+  return {
+    ...streamFields(sdk, { ...fields, lease: null, ...patch }, shard),
+    v: STREAM_FORMAT_VERSION,
+    ...ref,
+  };
 }
 
 /**
@@ -120,7 +124,7 @@ export function streamState(snapshot: StoredDocument): StreamState {
 }
 
 export const heldFields = (held: HeldMessage): DocumentData => ({
-  v: STREAM_FORMAT,
+  v: STREAM_FORMAT_VERSION,
   number: held.number,
   hash: held.hash,
   source: held.source,
@@ -196,7 +200,7 @@ const toMicros = ({ seconds, nanoseconds }: Timestamp): number =>
 const toMillisOrNull = (value: unknown): number | null => (isTimestamp(value) ? millisOf(value) : null);
 
 /** Rounded up, so that nothing is due before its time. 0 means "not set", as null does. */
-const timestamp = (sdk: FirestoreSdk, ms: number | null): Timestamp | null =>
+const toOptionalTimestamp = (sdk: FirestoreSdk, ms: number | null): Timestamp | null =>
   ms === null || ms === 0 ? null : sdk.Timestamp.fromMillis(Math.ceil(ms));
 
 const splitHashes = (text: string): readonly string[] => (text === '' ? [] : text.split(' '));
@@ -206,9 +210,12 @@ type Fields = Readonly<Record<string, Check>>;
 
 function readValidated(snapshot: StoredDocument, fields: Fields): DocumentData {
   const data = dataOf(snapshot) ?? {};
-  if (data.v !== STREAM_FORMAT) {
+  if (data.v !== STREAM_FORMAT_VERSION) {
     const foundVersion = JSON.stringify(data.v);
-    throw unreadableError(snapshot, `it has format version ${foundVersion}. Expected: ${STREAM_FORMAT}`);
+    throw unreadableError(
+      snapshot,
+      `it has format version ${foundVersion}. Expected: ${STREAM_FORMAT_VERSION}`,
+    );
   }
   const invalidField = findInvalidField(fields, data);
   if (invalidField === undefined) return data;
@@ -225,7 +232,7 @@ const findInvalidField = (fields: Fields, data: Readonly<Record<string, unknown>
 const isNonNegativeInteger: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
 const isText: Check = (value) => typeof value === 'string';
 const isTime: Check = isTimestamp;
-const isSortable: Check = (value) => timePartOf(value) !== '';
+const isSortableTime: Check = (value) => timePartOf(value) !== '';
 const orNull =
   (check: Check): Check =>
   (value) =>
@@ -253,12 +260,12 @@ const STREAM_FIELDS: Fields = {
     value === undefined || hasFields({ number: isNonNegativeInteger, code: isText, text: isText })(value),
   suspectsTo: isNonNegativeInteger,
   nextTryAt: orNull(isTime),
-  waitingSince: orNull(isSortable),
+  waitingSince: orNull(isSortableTime),
   gapAt: orNull(isNonNegativeInteger),
   repairedAt: orNull(isTime),
-  readyAt: orNull(isSortable),
+  readyAt: orNull(isSortableTime),
   run: orNull(hasFields({ number: isNonNegativeInteger, hashes: isText })),
-  blocked: orNull(hasFields({ at: isSortable, code: isText, text: isText })),
+  blocked: orNull(hasFields({ at: isSortableTime, code: isText, text: isText })),
   skipped: (value) =>
     Array.isArray(value) && value.every(hasFields({ from: isNonNegativeInteger, to: isNonNegativeInteger })),
   recentHashes: isText,

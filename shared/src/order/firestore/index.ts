@@ -21,7 +21,7 @@ import { boundedCalls, type CallOptions, CALL_SHAPE } from '../../firestore/call
 import { isPreconditionFailure } from '../../firestore/errors.ts';
 import { checkOptions, text, integer } from '../../core/options.ts';
 import { checkedFirestore, sdkOf } from '../../firestore/client-sdk.ts';
-import { oldStreams } from '../../firestore/unmigrated.ts';
+import { oldStreamChecks } from '../../firestore/unmigrated.ts';
 import { limitResults, countMatches, dataOf } from '../../firestore/values.ts';
 import { hashOf } from '../../core/hash.ts';
 import { withMigrationCheck } from '../../core/unmigrated.ts';
@@ -117,9 +117,12 @@ export function firestoreStreams(
   // The server's clock minus this process's, from the latest list. It sets the cutoff for due streams.
   let skewMs = 0;
 
-  const unmigratedStreams = oldStreams(client.collection(collection), calls);
+  const unmigratedStreams = oldStreamChecks(client.collection(collection), calls);
   /** A stream without a document starts at its first number, which is wrong if it only awaits its migration. */
-  const toStream = async (ref: StreamRef, snapshot: DocumentSnapshot): Promise<StreamDocument> => {
+  const toCheckedStreamDocument = async (
+    ref: StreamRef,
+    snapshot: DocumentSnapshot,
+  ): Promise<StreamDocument> => {
     if (!snapshot.exists) await unmigratedStreams.assertNew(ref.consumer, ref.key);
     return streamDocument(snapshot);
   };
@@ -127,7 +130,8 @@ export function firestoreStreams(
   return withMigrationCheck<StreamStore & StreamAdmin>(unmigratedStreams.check, {
     maxHeldBytes: MAX_HELD_BYTES,
 
-    read: (ref) => calls.call('read of a stream', async () => toStream(ref, await documentOf(ref).get())),
+    read: (ref) =>
+      calls.call('read of a stream', async () => toCheckedStreamDocument(ref, await documentOf(ref).get())),
 
     held: (ref, from, limit) =>
       calls.call('read of held messages', async () =>
@@ -170,18 +174,18 @@ export function firestoreStreams(
 
     transact: (ref, work) =>
       calls.transaction('transaction on a stream', async (assertNotTimedOut) => {
-        let completed: Readonly<{ result: Awaited<ReturnType<typeof work>> }> | undefined;
+        let callbackResult: Readonly<{ result: Awaited<ReturnType<typeof work>> }> | undefined;
         try {
           await firestore.runTransaction(
             async (transaction) => {
               assertNotTimedOut();
-              completed = undefined;
+              callbackResult = undefined;
               let exists: boolean | undefined;
               const result = await work({
                 async read() {
                   const snapshot = await transaction.get(documentOf(ref));
                   exists = snapshot.exists;
-                  return toStream(ref, snapshot);
+                  return toCheckedStreamDocument(ref, snapshot);
                 },
                 held: async (from, limit) =>
                   limitResults(limit, await transaction.get(heldQuery(ref, from, limit))).docs.map(
@@ -190,16 +194,17 @@ export function firestoreStreams(
                 commit: (state, change) => write(transaction, ref, exists ?? true, state, change),
               });
               assertNotTimedOut();
-              completed = { result };
+              callbackResult = { result };
             },
             { maxAttempts: calls.maxAttempts },
           );
         } catch (error) {
-          if (completed === undefined || !isPreconditionFailure(error)) throw error;
-          return { applied: false, result: completed.result };
+          if (callbackResult === undefined || !isPreconditionFailure(error)) throw error;
+          return { applied: false, result: callbackResult.result };
         }
-        if (completed === undefined) throw new Error('The transaction ended without running its callback.');
-        return { applied: true, result: completed.result };
+        if (callbackResult === undefined)
+          throw new Error('The transaction ended without running its callback.');
+        return { applied: true, result: callbackResult.result };
       }),
 
     list: (consumer, query) =>

@@ -21,13 +21,13 @@ type DocumentPage = Readonly<{
   nowMs: number;
 }>;
 
-type TimedState = Exclude<ListedState, 'any'>;
+type StateWithTimeField = Exclude<ListedState, 'any'>;
 /** The end of a page: its last time and document ID. */
 type PageCursor = readonly [time: string, id: string];
 
 const TIME_FIELD_BY_STATE = { due: 'readyAt', waiting: 'waitingSince', blocked: 'blocked.at' } as const;
 /** Each shard is asked for its share of a page, but at least this many, because shards are uneven. */
-const MIN_PER_SHARD = 4;
+const MIN_RESULTS_PER_SHARD = 4;
 
 /** The name of a shard has two digits. */
 export const MAX_SHARDS = 100;
@@ -38,7 +38,7 @@ export const shardOf = (id: string, shards: number): string =>
 
 const shardName = (index: number): string => `${String(index).padStart(2, '0')} `;
 
-const readFirstFromShard = (streams: CollectionReference, state: TimedState, shard: string) =>
+const readFirstFromShard = (streams: CollectionReference, state: StateWithTimeField, shard: string) =>
   selectFields(streams.where(TIME_FIELD_BY_STATE[state], '>=', shard).orderBy(TIME_FIELD_BY_STATE[state]))
     .limit(1)
     .get();
@@ -49,13 +49,14 @@ const readFirstFromShard = (streams: CollectionReference, state: TimedState, sha
  */
 async function shardsOf(
   streams: CollectionReference,
-  state: TimedState,
+  state: StateWithTimeField,
   shards: number,
 ): Promise<readonly string[]> {
   // Streams are rarely blocked, so that time has no shard.
   if (state === 'blocked') return [''];
-  const hasMore = shards < MAX_SHARDS && !(await readFirstFromShard(streams, state, shardName(shards))).empty;
-  return Array.from({ length: hasMore ? MAX_SHARDS : shards }, (_, index) => shardName(index));
+  const hasHigherShards =
+    shards < MAX_SHARDS && !(await readFirstFromShard(streams, state, shardName(shards))).empty;
+  return Array.from({ length: hasHigherShards ? MAX_SHARDS : shards }, (_, index) => shardName(index));
 }
 
 /**
@@ -79,7 +80,10 @@ export async function readStreamPage(
     if (firstMatch.empty) return { documents: [], nowMs: millisOf(firstMatch.readTime) };
   }
   const shardNames = await shardsOf(streams, state, shards);
-  const perShardLimit = Math.min(limit, Math.max(MIN_PER_SHARD, Math.ceil(limit / shardNames.length)));
+  const perShardLimit = Math.min(
+    limit,
+    Math.max(MIN_RESULTS_PER_SHARD, Math.ceil(limit / shardNames.length)),
+  );
   const shardResults = await Promise.all(
     shardNames.map(async (shard) => {
       const baseQuery = shardRangeQuery(streams, state, shard, until)
@@ -94,7 +98,7 @@ export async function readStreamPage(
   );
   const sortKeyOf = (document: QueryDocumentSnapshot): string =>
     `${timePartOf(document.get(TIME_FIELD_BY_STATE[state]))} ${document.id}`;
-  const fullShardEnds = shardResults
+  const lastKeysOfFullShards = shardResults
     .filter(({ docs }) => docs.length === perShardLimit)
     .flatMap(({ docs }) => docs.slice(-1).map(sortKeyOf))
     .toSorted();
@@ -102,11 +106,13 @@ export async function readStreamPage(
     .flatMap(({ docs }) => docs)
     .map((document) => ({ document, at: sortKeyOf(document) }))
     .toSorted((left, right) => (left.at < right.at ? -1 : 1));
-  const [end] = fullShardEnds;
-  const safeToReturn = end === undefined ? sorted : sorted.filter((entry) => entry.at <= end);
-  const page = safeToReturn.slice(0, limit);
+  const [cutoffSortKey] = lastKeysOfFullShards;
+  const entriesBeforeCutoff =
+    cutoffSortKey === undefined ? sorted : sorted.filter((entry) => entry.at <= cutoffSortKey);
+  const page = entriesBeforeCutoff.slice(0, limit);
   const last = page.at(-1);
-  const hasNextPage = last !== undefined && (end !== undefined || safeToReturn.length > limit);
+  const hasNextPage =
+    last !== undefined && (cutoffSortKey !== undefined || entriesBeforeCutoff.length > limit);
   return {
     documents: page.map(({ document }) => document),
     nowMs: Math.max(...shardResults.map(({ readTime }) => millisOf(readTime))),
@@ -152,7 +158,7 @@ export async function countStreams(
 
 function shardRangeQuery(
   streams: CollectionReference,
-  state: TimedState,
+  state: StateWithTimeField,
   shard: string,
   untilMs: number,
 ): Query {

@@ -21,7 +21,7 @@ import { boundedCalls, type CallOptions } from '../../firestore/calls.ts';
 import { counterDocuments, counterOf } from '../../sequence/firestore.ts';
 import { checkedFirestore, sdkOf } from '../../firestore/client-sdk.ts';
 import { projectOf } from '../../firestore/project.ts';
-import { oldOutbox } from '../../firestore/unmigrated.ts';
+import { oldOutboxChecks } from '../../firestore/unmigrated.ts';
 import { dataOf, fieldOf } from '../../firestore/values.ts';
 import { withMigrationCheck } from '../../core/unmigrated.ts';
 import { firestoreRelay } from './relay.ts';
@@ -107,7 +107,7 @@ export function firestoreOutbox(
     shards,
   };
   const relayStore = firestoreRelay(firestore, calls, locations);
-  const unmigratedOutbox = oldOutbox(locations.rows, locations.streams, calls);
+  const unmigratedOutbox = oldOutboxChecks(locations.rows, locations.streams, calls);
 
   return withMigrationCheck<OutboxStore<Transaction>>(unmigratedOutbox.check, {
     ...relayStore,

@@ -22,8 +22,8 @@ import {
   nextTryOf,
   PENDING_FIELDS,
   pendingRowOf,
-  placeOf,
-  placesEnd,
+  positionKeyOf,
+  positionKeyUpperBound,
   rowOfFields,
   sentFields,
   shardPath,
@@ -36,7 +36,7 @@ import {
 } from './rows.ts';
 import { firestoreGroups } from './groups.ts';
 import { firestoreFailures } from './failures.ts';
-import { findRetrying, findRetryingRows } from './retrying.ts';
+import { findRetryingStreams, findRetryingRows } from './retrying.ts';
 import type { RelayStore } from '../outbox-store.ts';
 import { type FirestoreSdk, sdkOf } from '../../firestore/client-sdk.ts';
 
@@ -58,7 +58,7 @@ export function firestoreRelay(
 ): RelayStore {
   const sdk = sdkOf(firestore);
   const { call, clock } = calls;
-  const bound = streams.doc('bound');
+  const boundDocument = streams.doc('bound');
   const sentUpdate = () => sentFields(sdk, clock.now(), retentionMs);
   const conditionalWrite = createConditionalWriter(calls);
   // The server's clock minus this process's, from the latest read. It sets the cutoff for due rows. It is measured from
@@ -71,7 +71,7 @@ export function firestoreRelay(
   };
 
   const store: RelayStore = {
-    listRetrying: (limit) => findRetrying(store, call, rows, limit),
+    listRetrying: (limit) => findRetryingStreams(store, call, rows, limit),
     listRetryingRows: (limit) => findRetryingRows(shards, call, rows, limit),
     readStream: (ref) =>
       call('read of a stream', async () => {
@@ -101,8 +101,8 @@ export function firestoreRelay(
     after: (ref, number, limit) =>
       call('query of rows', async () => {
         const query = rows
-          .where('place', '>', placeOf(ref, number))
-          .where('place', '<', placesEnd(ref))
+          .where('place', '>', positionKeyOf(ref, number))
+          .where('place', '<', positionKeyUpperBound(ref))
           .orderBy('place');
         return (await getWithLimit(query, limit)).map((document) => streamRowOf(document, ref));
       }),
@@ -115,7 +115,7 @@ export function firestoreRelay(
     bound: () =>
       call('read of the bound', async () => {
         const sentMs = clock.now();
-        const snapshot = await bound.get();
+        const snapshot = await boundDocument.get();
         recordReadTime(snapshot.readTime, sentMs);
         const boundTime: unknown = snapshot.get('at');
         return isTimestamp(boundTime) ? boundTime.toMillis() : 0;
@@ -123,9 +123,9 @@ export function firestoreRelay(
     raiseBound: (boundMs) =>
       call('write of the bound', () =>
         firestore.runTransaction(async (transaction) => {
-          const before: unknown = (await transaction.get(bound)).get('at');
+          const before: unknown = (await transaction.get(boundDocument)).get('at');
           if (isTimestamp(before) && before.toMillis() >= boundMs) return;
-          transaction.set(bound, { v: 1, at: timestampAt(sdk, boundMs) });
+          transaction.set(boundDocument, { v: 1, at: timestampAt(sdk, boundMs) });
         }),
       ),
     shards,
@@ -167,8 +167,8 @@ export function firestoreRelay(
       const nowMs = readTime.toMillis();
       const lease = leaseOf(data);
       const isBusy = lease.owner !== undefined && lease.owner !== owner && lease.untilMs > nowMs;
-      const isTaken = isBusy && !(fromWriter && isWritersLease(data));
-      if (isTaken || nextTryOf(data) > nowMs) return undefined;
+      const isLeasedByAnother = isBusy && !(fromWriter && isWritersLease(data));
+      if (isLeasedByAnother || nextTryOf(data) > nowMs) return undefined;
       const row = rowOfFields(id, data);
       const precondition = { lastUpdateTime: updateTime };
       // A rejection may hide our own applied write. Nobody can then publish the row until the lease expires.
@@ -179,9 +179,9 @@ export function firestoreRelay(
       return { row, version, attempts: Number(data['attempts']), createdMs: createdMsOf(snapshot), nowMs };
     },
     async markSent(ids) {
-      const markOne = (id: string) =>
+      const markRowSent = (id: string) =>
         conditionalWrite('mark of a row', () => rows.doc(id).update(sentUpdate()));
-      await Promise.all(ids.map(markOne));
+      await Promise.all(ids.map(markRowSent));
     },
     ...firestoreGroups(firestore, calls, rows, shards),
     ...firestoreFailures(firestore, call, rows, streams),
@@ -190,6 +190,6 @@ export function firestoreRelay(
 }
 
 function cursorOf(sdk: FirestoreSdk, text: string): [Timestamp, string] {
-  const slash = text.indexOf('/');
-  return [versionToTimestamp(sdk, text.slice(0, slash)), text.slice(slash + 1)];
+  const slashIndex = text.indexOf('/');
+  return [versionToTimestamp(sdk, text.slice(0, slashIndex)), text.slice(slashIndex + 1)];
 }

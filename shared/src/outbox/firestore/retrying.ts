@@ -10,7 +10,7 @@ import { fieldOf } from '../../firestore/values.ts';
 import type { RelayStore, RetryingRow, RetryingStream } from '../outbox-store.ts';
 import { PENDING_FIELDS, pendingRowOf, shardPath, streamId } from './rows.ts';
 
-export async function findRetrying(
+export async function findRetryingStreams(
   store: Pick<RelayStore, 'shards' | 'readStream' | 'after'>,
   call: Calls['call'],
   rows: CollectionReference,
@@ -26,9 +26,9 @@ export async function findRetrying(
         .flatMap(({ stream, place }) => stream ?? (place ? { key: place.key, epoch: place.epoch } : []));
     });
   const pending = await Promise.all(Array.from({ length: store.shards }, (_, shard) => streamsIn(shard)));
-  const distinct = new Map(pending.flat().map((ref) => [streamId(ref), ref]));
+  const streamsById = new Map(pending.flat().map((ref) => [streamId(ref), ref]));
   const retryingStreams = await Promise.all(
-    [...distinct.values()].map(async (ref) => {
+    [...streamsById.values()].map(async (ref) => {
       const { state } = await store.readStream(ref);
       if (state === undefined || state.attempts === 0 || state.blocked !== undefined) return [];
       const next = await store.after(ref, state.sent, 1);

@@ -32,11 +32,11 @@ export const streamId = ({ key, epoch }: StreamRef): string => hashOf('stream', 
 export const parkedEntryId = (ref: StreamRef): string => `stream.${streamId(ref)}`;
 
 /** The `place` value of a row. It keeps a stream's rows together in the index and spreads the streams out. */
-export const placeOf = (ref: StreamRef, number: number): string =>
+export const positionKeyOf = (ref: StreamRef, number: number): string =>
   `${streamId(ref)}.${String(number).padStart(NUMBER_DIGITS, '0')}`;
 
 /** Beyond the last number of a stream. */
-export const placesEnd = (ref: StreamRef): string => `${streamId(ref)}.~`;
+export const positionKeyUpperBound = (ref: StreamRef): string => `${streamId(ref)}.~`;
 
 /** `pendingAt` is a map with one field, named after the shard: each has a range of the index of its own. */
 const SHARD_DIGITS = 3;
@@ -45,7 +45,7 @@ const shardField = (shard: number): string => `s${String(shard).padStart(SHARD_D
 const FIRST_SHARD_FIELD = shardField(0);
 export const shardPath = (sdk: FirestoreSdk, shard: number): FieldPath =>
   new sdk.FieldPath('pendingAt', shardField(shard));
-const pendingIn = (name: string, shards: number, time: Timestamp | FieldValue): DocumentData => ({
+const pendingAtMap = (name: string, shards: number, time: Timestamp | FieldValue): DocumentData => ({
   [shardField(shardOf(name, shards))]: time,
 });
 
@@ -67,7 +67,7 @@ export const dueTimeFields = (
   milliseconds: number,
   shards: number,
 ): DocumentData => ({
-  pendingAt: pendingIn(groupOf(id), shards, timeOf(sdk, milliseconds)),
+  pendingAt: pendingAtMap(groupOf(id), shards, timeOf(sdk, milliseconds)),
 });
 
 const groupOf = (id: string): string => (id.includes('.') ? id.slice(0, id.lastIndexOf('.')) : id);
@@ -94,7 +94,7 @@ export function newRowFields(
       epoch: place.epoch,
       number: place.number,
       after: place.after,
-      place: placeOf(place, place.number),
+      place: positionKeyOf(place, place.number),
     }),
     ...(group !== undefined && { group }),
     ...(place === undefined && {
@@ -103,7 +103,7 @@ export function newRowFields(
       ...leaseFields(sdk, isGroupFollower ? undefined : lease),
     }),
     createdAt: sdk.FieldValue.serverTimestamp(),
-    ...(!isGroupFollower && { pendingAt: pendingIn(shardName, shards, sdk.FieldValue.serverTimestamp()) }),
+    ...(!isGroupFollower && { pendingAt: pendingAtMap(shardName, shards, sdk.FieldValue.serverTimestamp()) }),
   };
 }
 
@@ -128,7 +128,7 @@ export function rowOfFields(id: string, data: DocumentData): Row {
   const hasValidGroup = group === undefined || (typeof group === 'string' && id.startsWith(`${group}.`));
   if (!hasValidFields || !hasKnownState || !hasValidGroup)
     throw unreadableRowError(id, `its topic, message, group or state (${String(state)}) is invalid`);
-  const place = placeOfFields(id, data);
+  const place = streamPositionOf(id, data);
   const payload = payloadOf(data);
   return {
     id,
@@ -197,7 +197,7 @@ export function pendingRowOf(sdk: FirestoreSdk, document: QueryDocumentSnapshot,
   try {
     const { v, state, key, epoch } = data;
     const isStream = state === 'stream' && typeof key === 'string' && typeof epoch === 'string';
-    const place = isStream ? undefined : placeOfFields(id, data);
+    const place = isStream ? undefined : streamPositionOf(id, data);
     // An ordered row is validated when its stream is drained.
     if (place !== undefined) return { ...base, place };
     if (v !== ROW_VERSION) throw unreadableRowError(id, describeVersion(v, ROW_VERSION));
@@ -208,7 +208,10 @@ export function pendingRowOf(sdk: FirestoreSdk, document: QueryDocumentSnapshot,
   }
 }
 
-function placeOfFields(id: string, { key, epoch, number, after }: DocumentData): StreamPosition | undefined {
+function streamPositionOf(
+  id: string,
+  { key, epoch, number, after }: DocumentData,
+): StreamPosition | undefined {
   if (key === undefined) return undefined;
   const hasValidFields = typeof key === 'string' && typeof epoch === 'string';
   if (!hasValidFields || !Number.isSafeInteger(number) || !Number.isSafeInteger(after))
@@ -286,7 +289,7 @@ export const ROW_STATUS_FIELDS = [
 
 /** Throws TransientError for a row whose place cannot be used. */
 export function rowStatusOf(id: string, data: DocumentData, nowMs: number): Omit<RowStatus, 'createdMs'> {
-  const place = placeOfFields(id, data);
+  const place = streamPositionOf(id, data);
   return {
     nowMs,
     isSelected: data['pendingAt'] !== undefined,

@@ -14,7 +14,7 @@ import {
   type Table,
 } from './table.ts';
 import type { CounterHead, OutboxStore } from '../outbox-store.ts';
-import { anything, callable, checkOptions, clock as aClock, integer } from '../../core/options.ts';
+import { acceptAnyValue, callable, checkOptions, clock as aClock, integer } from '../../core/options.ts';
 import { DEFAULT_SHARDS, shardCount } from '../../core/shards.ts';
 
 /** A transaction of `memoryOutbox`. It stores values by ID instead of documents. */
@@ -76,7 +76,7 @@ export function memoryOutbox(options: MemoryOutboxOptions = {}): MemoryOutbox {
     network: callable,
     maxAttempts: integer(1),
     stamp: callable,
-    table: anything,
+    table: acceptAnyValue,
     shards: shardCount,
   });
   const { clock = systemClock(), network = (_request, send) => send(), maxAttempts = 5 } = options;

@@ -47,7 +47,7 @@ export function memoryRelayStore(table: Table, clock: Clock, network: Network, s
     shardOf(place === undefined ? (group ?? id) : keyOf(place), shards);
   const leasableAtMsOf = ({ owner, untilMs, nextTryMs }: MemoryRow): number =>
     Math.max(owner === undefined ? 0 : untilMs, nextTryMs);
-  const pendingIn = (shard: number): PendingRow[] => [
+  const pendingRowsInShard = (shard: number): PendingRow[] => [
     ...table
       .rows()
       .filter((row) => shardOfRow(row) === shard)
@@ -120,7 +120,7 @@ export function memoryRelayStore(table: Table, clock: Clock, network: Network, s
       network('pending', async () => {
         const place = ({ dueMs, id }: PendingRow): string => `${String(dueMs).padStart(16, '0')}/${id}`;
         const readMs = now();
-        const rows = pendingIn(shard)
+        const rows = pendingRowsInShard(shard)
           .filter(({ dueMs }) => dueMs >= fromMs && dueMs <= readMs)
           .filter((row) => after === undefined || place(row) > after)
           .toSorted((left, right) => (place(left) < place(right) ? -1 : 1))
@@ -225,7 +225,7 @@ export function memoryRelayStore(table: Table, clock: Clock, network: Network, s
       })),
     reopen: (id) =>
       network('reopen', async () => {
-        const { failure: _was, ...row } = rowOf(id) ?? { state: 'sent' };
+        const { failure: _failure, ...row } = rowOf(id) ?? { state: 'sent' };
         if (row.state !== 'failed') return false;
         table.put(`row/${id}`, { ...row, state: 'pending', dueMs: now(), attempts: 0, nextTryMs: 0 });
         return true;

@@ -5,11 +5,11 @@
  * trigger can be enabled always. Each row is deleted again by its own statement, because a trigger that suppressed it
  * would report no inserted row. The table is unlogged, so no publication can send its rows to another outbox.
  */
-import { FIXED_PATH } from './sql-writer.ts';
+import { FIXED_SEARCH_PATH_SQL } from './sql-writer.ts';
 
 /** Writers have no right to delete. A scan of the table would make serializable writers conflict with each other. */
-const discardFunction = (schema: string): string => `
-create function ${schema}.outbox_discard() returns trigger language plpgsql volatile security definer ${FIXED_PATH}
+const discardFunctionSql = (schema: string): string => `
+create function ${schema}.outbox_discard() returns trigger language plpgsql volatile security definer ${FIXED_SEARCH_PATH_SQL}
 set enable_seqscan = off as $$
 begin
   delete from ${schema}.outbox where ctid = new.ctid;
@@ -17,7 +17,7 @@ begin
 end $$`;
 
 /** The relation `outbox` may be the application's own, or other objects may depend on the view. Neither fails the migration. */
-const replaceView = (schema: string): string => `
+const replaceViewSql = (schema: string): string => `
 do $$ begin
   if not exists (select from pg_trigger
     where tgrelid = to_regclass('${schema}.outbox') and tgfoid = to_regproc('${schema}.outbox_insert')) then
@@ -35,6 +35,6 @@ exception when dependent_objects_still_exist then
 end $$`;
 
 export const insertTableStatements = (schema: string): readonly string[] => [
-  discardFunction(schema),
-  replaceView(schema),
+  discardFunctionSql(schema),
+  replaceViewSql(schema),
 ];

@@ -5,22 +5,22 @@
  * The table has room for about 1.6 times its nominal size, and a transaction leaves part of that free.
  */
 import { PermanentError } from '../../core/errors.ts';
-import { inSameTransaction, TRANSACTION_ID } from '../../postgres/caller-transaction.ts';
+import { sameTransactionSql, TRANSACTION_ID_SQL } from '../../postgres/caller-transaction.ts';
 import type { PostgresRow } from '../../postgres/client-types.ts';
 
 /** The table's nominal size, and some of the spare entries that even the smallest server has. */
-const MAX_KEYS = `current_setting('max_locks_per_transaction')::bigint * (current_setting('max_connections')::bigint
+const MAX_LOCKED_KEYS_SQL = `current_setting('max_locks_per_transaction')::bigint * (current_setting('max_connections')::bigint
   + current_setting('max_worker_processes')::bigint + current_setting('max_wal_senders')::bigint
   + current_setting('autovacuum_max_workers')::bigint) + 100`;
 
 /** IDs beyond this share take no lock. The primary key still rejects a concurrent call with the same ID. */
-const ID_SHARE = 1 / 8;
+const ID_LOCK_FRACTION = 1 / 8;
 
 /** Locks `$1`, unless it is null or the transaction has the ID `$3`. Prisma cannot read the `void` that the lock returns. */
-const LOCK_SQL = `select case when $3::text is distinct from ${TRANSACTION_ID}
+const LOCK_SQL = `select case when $3::text is distinct from ${TRANSACTION_ID_SQL}
     then pg_advisory_xact_lock(hashtextextended($1::text, 1))::text end as locked,
-    ${TRANSACTION_ID} as id, (${MAX_KEYS})::text as max
-  where ${inSameTransaction('$2')}`;
+    ${TRANSACTION_ID_SQL} as id, (${MAX_LOCKED_KEYS_SQL})::text as max
+  where ${sameTransactionSql('$2')}`;
 
 export type Lock = Readonly<{ kind: 'keys' | 'ids'; name: string }>;
 
@@ -38,20 +38,20 @@ type Request = Readonly<{
  * one key too many. `owner` is the client, which may have begun another transaction since the last call.
  */
 export function transactionLocks(): (owner: object, request: Request) => Promise<string> {
-  const byOwner = new WeakMap<object, HeldLocks>();
+  const locksByClient = new WeakMap<object, HeldLocks>();
   return async (owner, { lock, transactionId: expected, run }) => {
-    const previous = byOwner.get(owner);
-    const fullTransactionId =
+    const previous = locksByClient.get(owner);
+    const transactionIdAtLockLimit =
       previous && lock && !isWithinLockLimit(previous, lock) ? previous.transactionId : null;
-    const row = await run(LOCK_SQL, [lock?.name ?? null, expected ?? null, fullTransactionId]);
+    const row = await run(LOCK_SQL, [lock?.name ?? null, expected ?? null, transactionIdAtLockLimit]);
     const transactionId = String(row['id']);
-    let locked = byOwner.get(owner);
+    let locked = locksByClient.get(owner);
     if (locked?.transactionId !== transactionId) {
       locked = { transactionId, maxKeys: Number(row['max']), keys: new Set(), ids: new Set() };
-      byOwner.set(owner, locked);
+      locksByClient.set(owner, locked);
     }
     if (lock === undefined) return transactionId;
-    if (fullTransactionId !== transactionId) locked[lock.kind].add(lock.name);
+    if (transactionIdAtLockLimit !== transactionId) locked[lock.kind].add(lock.name);
     else if (lock.kind === 'keys')
       throw new PermanentError(
         'LIMIT_EXCEEDED',
@@ -62,4 +62,4 @@ export function transactionLocks(): (owner: object, request: Request) => Promise
 }
 
 const isWithinLockLimit = (locked: HeldLocks, { kind, name }: Lock): boolean =>
-  locked[kind].has(name) || locked[kind].size < locked.maxKeys * (kind === 'keys' ? 1 : ID_SHARE);
+  locked[kind].has(name) || locked[kind].size < locked.maxKeys * (kind === 'keys' ? 1 : ID_LOCK_FRACTION);

@@ -93,7 +93,7 @@ export function postgresRelay(schema: string, { query, storable }: Schema, shard
       };
       return { state: { ...rest, ...optionalFields }, version: result?.version ?? undefined, nowMs };
     },
-    async writeStream({ key, epoch }, seen, write, sent, { parked = [], isOver } = {}) {
+    async writeStream({ key, epoch }, expectedVersion, write, sent, { parked = [], isOver } = {}) {
       const { owner, blocked, parkedMs, nextTryMs } = write;
       const parkedDueSql =
         isOver || (parkedMs !== undefined && owner === undefined && blocked !== undefined)
@@ -108,15 +108,15 @@ export function postgresRelay(schema: string, { query, storable }: Schema, shard
         $6::bigint, $8::jsonb, $9::bigint`;
       const rowsExistSql = `(select count(*) from ${schema}.outbox_row where id = any ($10::text[] || $11::text[]))
         = cardinality(array(select distinct unnest($10::text[] || $11::text[])))`;
-      const written =
-        seen === undefined
+      const writeStreamSql =
+        expectedVersion === undefined
           ? `insert into ${schema}.outbox_stream (key, epoch, ${columns}, watch_due_ms)
               select $1, $2, ${values}, ${parkedDueSql ?? 'null'} where ${rowsExistSql} and $12::bigint is null
               on conflict do nothing returning version`
           : `update ${schema}.outbox_stream set (${columns}) = row(${values}), version = ${version}
               ${parkedDueSql === undefined ? '' : `, watch_due_ms = ${parkedDueSql}`}
               where key = $1 and epoch = $2 and version = $12::bigint and ${rowsExistSql} returning version`;
-      const text = `with written as (${written}),
+      const text = `with written as (${writeStreamSql}),
         marked as (update ${schema}.outbox_row set ${MARK_SENT_SQL}, version = ${version}
           where id = any ($10::text[]) and exists (select from written)),
         left_out as (update ${schema}.outbox_row set due_ms = null, version = ${version}
@@ -134,7 +134,7 @@ export function postgresRelay(schema: string, { query, storable }: Schema, shard
         parkedMs === undefined ? null : Math.round(parkedMs),
         sent,
         parked,
-        seen ?? null,
+        expectedVersion ?? null,
       ]);
     },
     async after({ key, epoch }, number, limit, maxBytes) {
@@ -202,9 +202,9 @@ export function postgresRelay(schema: string, { query, storable }: Schema, shard
         ...(rows.length === limit && last !== undefined && { next: `${last.dueMs}/${last.id}` }),
       };
     },
-    async defer({ id, version: seen }, untilMs) {
+    async defer({ id, version: expectedVersion }, untilMs) {
       const text = `update ${schema}.outbox_row set due_ms = $3, version = ${version} where id = $1 and version = $2::bigint`;
-      await query('a row', text, [id, seen, Math.round(untilMs)]);
+      await query('a row', text, [id, expectedVersion, Math.round(untilMs)]);
     },
     async countBlocked() {
       const text = `select count(*)::text as answer from ${schema}.outbox_stream where blocked is not null`;
@@ -247,7 +247,7 @@ export function postgresRelay(schema: string, { query, storable }: Schema, shard
     async remove(ids) {
       await query('rows', `delete from ${schema}.outbox_row where id = any ($1)`, [ids]);
     },
-    async reschedule(id, seen, update, group = { removed: [], next: id }) {
+    async reschedule(id, expectedVersion, update, group = { removed: [], next: id }) {
       const failed = 'code' in update;
       const change = failed
         ? `state = 2, due_ms = null, failure = $5::jsonb`
@@ -262,7 +262,7 @@ export function postgresRelay(schema: string, { query, storable }: Schema, shard
         select count(*) from next`;
       await query('a row', text, [
         id,
-        seen ?? null,
+        expectedVersion ?? null,
         group.next,
         group.removed,
         failed ? await failureJson(update.code, update.text) : null,

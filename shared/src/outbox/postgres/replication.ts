@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import type { Client } from 'pg';
 import type { LogicalReplicationService } from 'pg-logical-replication';
 import { onAbort } from '../../async/on-abort.ts';
-import { inTime } from '../../async/time-limit.ts';
+import { resultOrTimeout } from '../../async/time-limit.ts';
 import { type Clock, sleep } from '../../core/clock.ts';
 import { quote } from '../../postgres/names.ts';
 import { HANDSHAKE_TIMEOUT_MS } from '../../postgres/pool.ts';
@@ -27,7 +27,7 @@ const CLOSE_TIMEOUT_MS = 1_000;
 const POOLER_ADVICE =
   'If this address is a pooler such as PgBouncer, connect the tail to Postgres itself, with --direct-url or the option "connection".';
 /** https://www.postgresql.org/docs/current/errcodes-appendix.html */
-const ADVICE: Readonly<Record<string, string>> = {
+const ADVICE_BY_ERROR_CODE: Readonly<Record<string, string>> = {
   // A pooler rejects a replication connection, or opens an ordinary one that does not know the commands.
   '08P01': POOLER_ADVICE,
   '42601': POOLER_ADVICE,
@@ -53,7 +53,7 @@ export async function streamCommits(stream: StreamOptions, signal: AbortSignal):
     acknowledge: { auto: false, timeoutSeconds: 0 },
   });
   // A streaming connection accepts no queries, so a second one reads the server's settings.
-  let observer: Client | undefined;
+  let settingsClient: Client | undefined;
   const ended = new AbortController();
   const end = (reason: unknown): void => ended.abort(reason);
   const removeAbortHandler = onAbort(signal, () => end(signal.reason));
@@ -70,9 +70,9 @@ export async function streamCommits(stream: StreamOptions, signal: AbortSignal):
     options: {},
     async start(client, slot) {
       ended.signal.throwIfAborted();
-      observer = new (client.constructor as typeof Client)(settings).on('error', end);
-      await observer.connect();
-      await checkNotStandby(observer);
+      settingsClient = new (client.constructor as typeof Client)(settings).on('error', end);
+      await settingsClient.connect();
+      await checkNotStandby(settingsClient);
       await startReplication(client, slot, schema);
     },
     // The relay reads rows from the table, so only the type matters:
@@ -83,18 +83,18 @@ export async function streamCommits(stream: StreamOptions, signal: AbortSignal):
     .subscribe(plugin, `outbox_tail_${randomBytes(8).toString('hex')}`)
     .then(() => end(new Error('Postgres ended the replication stream.')), end);
   await confirmPositions(service, clock, ended, async (position) => {
-    if (observer === undefined) return;
+    if (settingsClient === undefined) return;
     // A reload can change the setting at any time.
-    await checkNotStandby(observer);
+    await checkNotStandby(settingsClient);
     await service.acknowledge(position, true);
   });
   removeAbortHandler();
   // A failed close leaves nothing to clean up, because the slot ends with the connection.
-  await inTime(
+  await resultOrTimeout(
     clock,
     CLOSE_TIMEOUT_MS,
     new AbortController().signal,
-    Promise.all([service.stop(), observer?.end()]),
+    Promise.all([service.stop(), settingsClient?.end()]),
   ).catch(() => {});
   return withAdvice(ended.signal.reason);
 }
@@ -162,6 +162,6 @@ async function confirmPositions(
 
 function withAdvice(error: unknown): unknown {
   if (!(error instanceof Error && 'code' in error)) return error;
-  const advice = ADVICE[String(error.code)];
+  const advice = ADVICE_BY_ERROR_CODE[String(error.code)];
   return advice === undefined ? error : new Error(`${error.message}. ${advice}`);
 }

@@ -11,7 +11,7 @@
  * to them or to an imported limit needs a new migration. Never overload a function: `migrate --grant` of release
  * cd87276a names it without its arguments, and would fail.
  */
-import { PUBLISHED_ATTRIBUTES } from '../../core/attributes.ts';
+import { PUBLISHER_ATTRIBUTES } from '../../core/attributes.ts';
 import { LIMITS } from '../../core/message.ts';
 import { DEFAULT_SHARDS } from '../../core/shards.ts';
 import { quote } from '../../postgres/names.ts';
@@ -22,25 +22,25 @@ export const MAX_MESSAGE_BYTES = 1_040_000;
 export const SQL_WRITER_FUNCTIONS = ['outbox_send', 'outbox_hash', 'outbox_check'];
 
 /** The caller's search path must not select the functions and operators that a body uses. */
-export const FIXED_PATH = 'set search_path = pg_catalog, pg_temp';
+export const FIXED_SEARCH_PATH_SQL = 'set search_path = pg_catalog, pg_temp';
 /** https://cloud.google.com/pubsub/docs/pubsub-basics#resource_names */
 const TOPIC_PATTERN =
   '^(projects/[^/[:space:]]+/topics/)?(?![Gg][Oo][Oo][Gg])[A-Za-z][A-Za-z0-9_.~+%-]{2,254}$';
-const OWN_ATTRIBUTES = `'{dedupId,sequence,sequenceKey,sequenceEpoch}'::text[]`;
+const OUTBOX_ATTRIBUTES_SQL = `'{dedupId,sequence,sequenceKey,sequenceEpoch}'::text[]`;
 /** A retry of the same message has another trace, and would get another number. */
-const VARYING_ATTRIBUTES = `'{sequence,sequenceEpoch,traceparent,tracestate}'::text[]`;
+const IGNORED_ATTRIBUTES_SQL = `'{sequence,sequenceEpoch,traceparent,tracestate}'::text[]`;
 
 const utf8Bytes = (text: string): string => `octet_length(convert_to(${text}, 'UTF8'))`;
 
 /** `hashOf` for two parts. */
 const hashFunction = (schema: string): string => `
-create function ${schema}.outbox_hash(kind text, name text) returns bytea language sql stable ${FIXED_PATH} as $$
+create function ${schema}.outbox_hash(kind text, name text) returns bytea language sql stable ${FIXED_SEARCH_PATH_SQL} as $$
   select sha256(convert_to(${utf8Bytes('kind')} || ':' || kind || ${utf8Bytes('name')} || ':' || name, 'UTF8'))
 $$`;
 
 export const checkFunction = (schema: string): string => `
 create or replace function ${schema}.outbox_check(topic text, id text, sequence_key text, attributes jsonb, ordering_key text)
-returns void language plpgsql stable ${FIXED_PATH} as $$
+returns void language plpgsql stable ${FIXED_SEARCH_PATH_SQL} as $$
 declare
   max_attributes integer := ${LIMITS.attributes} - case when sequence_key is null then 1 else 4 end;
   problem text := case
@@ -68,8 +68,8 @@ begin
         when ${utf8Bytes(`e.value #>> '{}'`)} > ${LIMITS.attributeValueBytes}
           then 'may have at most ${LIMITS.attributeValueBytes} bytes'
         when e.key ~ '^[Gg][Oo][Oo][Gg]' then 'starts with "goog", which Pub/Sub reserves'
-        when e.key = any (${OWN_ATTRIBUTES}) then 'is set by the outbox. Pass id or sequence_key instead'
-        when sequence_key is not null and e.key = any ('{${PUBLISHED_ATTRIBUTES.join(',')}}'::text[])
+        when e.key = any (${OUTBOX_ATTRIBUTES_SQL}) then 'is set by the outbox. Pass id or sequence_key instead'
+        when sequence_key is not null and e.key = any ('{${PUBLISHER_ATTRIBUTES.join(',')}}'::text[])
           then 'cannot be combined with sequence_key, because a delayed message would block its stream'
       end as fault from jsonb_each(attributes) e) a
     where a.fault is not null limit 1;
@@ -78,7 +78,7 @@ begin
 end $$`;
 
 /** `anycompatible` accepts json, jsonb, text and bytea without a cast, and reads an untyped parameter as text. */
-const READ_PAYLOAD = `
+const READ_PAYLOAD_SQL = `
   if payload is null then
     raise exception 'The payload is null. Pass an empty string for a message without data.'
       using errcode = 'null_value_not_allowed';
@@ -111,25 +111,25 @@ const ENFORCE_KEY_LIMIT_SQL = `
  * The relay keeps the order only within a stream, so an ordering key without a sequence key gets a stream of its own. Its
  * numbers are not published. TypeScript writers don't share its counter, so it needs no advisory lock.
  */
-const STREAM_KEY = `coalesce(sequence_key, 'ordering_key:' || substring(topic from '[^/]+$') || ':' || ordering_key)`;
+const STREAM_KEY_SQL = `coalesce(sequence_key, 'ordering_key:' || substring(topic from '[^/]+$') || ':' || ordering_key)`;
 
 /**
  * Under REPEATABLE READ, `for update` and `on conflict` turn a counter that is
  * newer than the snapshot into a serialization failure, which callers already retry.
  */
-const lockCounter = (schema: string): string => `
+const lockCounterSql = (schema: string): string => `
     insert into ${schema}.outbox_counter (key, epoch, next, outboxed) values (stream_key, gen_random_uuid(), 1, 0)
       on conflict (key) do nothing;
     select * into strict head from ${schema}.outbox_counter c where c.key = stream_key for update;`;
 
 /** Reads the layout of `encodeMessage`. A header is shorter than a row, so the first byte of its length is 0. */
-const compareWithFirst = (schema: string): string => `
+const compareWithExistingRowSql = (schema: string): string => `
   select * into strict earlier from ${schema}.outbox_row r where r.id = row_id;
   header_bytes := get_byte(earlier.message, 2) * 65536 + get_byte(earlier.message, 3) * 256 + get_byte(earlier.message, 4);
   header := convert_from(substr(earlier.message, 6, header_bytes), 'UTF8')::jsonb;
   if (earlier.topic, substr(earlier.message, 6 + header_bytes), header ->> 'orderingKey',
-      (header -> 'attributes') - ${VARYING_ATTRIBUTES})
-    is distinct from (topic, data, ordering_key, attributes - ${VARYING_ATTRIBUTES}) then
+      (header -> 'attributes') - ${IGNORED_ATTRIBUTES_SQL})
+    is distinct from (topic, data, ordering_key, attributes - ${IGNORED_ATTRIBUTES_SQL}) then
     raise exception 'The outbox already has a different message with this id. Give each message its own id.'
       using errcode = 'unique_violation', detail = format('The id is %L.', id);
   end if;`;
@@ -137,12 +137,12 @@ const compareWithFirst = (schema: string): string => `
 export const sendFunction = (name: string, schema: string): string => `
 create or replace function ${schema}.outbox_send(topic text, payload anycompatible, id text default null,
   sequence_key text default null, attributes jsonb default null, ordering_key text default null,
-  out number bigint, out is_repeat boolean) language plpgsql volatile ${FIXED_PATH} as $$
+  out number bigint, out is_repeat boolean) language plpgsql volatile ${FIXED_SEARCH_PATH_SQL} as $$
 #variable_conflict use_variable
 declare
   head ${schema}.outbox_counter;
   earlier ${schema}.outbox_row;
-  stream_key text := ${STREAM_KEY};
+  stream_key text := ${STREAM_KEY_SQL};
   locked_keys text;
   key_mark text;
   max_keys bigint;
@@ -153,7 +153,7 @@ declare
   header_bytes integer;
   data bytea;
   stored bytea;
-begin${READ_PAYLOAD}
+begin${READ_PAYLOAD_SQL}
   id := coalesce(id, gen_random_uuid()::text);
   attributes := coalesce(attributes, '{}');
   perform ${schema}.outbox_check(topic, id, sequence_key, attributes, ordering_key);
@@ -165,7 +165,7 @@ begin${READ_PAYLOAD}
   end if;
   if stream_key is null then
     shard_hash := ${schema}.outbox_hash('shard', row_id);
-  else${lockCounter(schema)}
+  else${lockCounterSql(schema)}
     shard_hash := ${schema}.outbox_hash('shard', format('[%s,%s]', to_json(stream_key), to_json(head.epoch)));
   end if;
   if sequence_key is not null then
@@ -194,12 +194,12 @@ begin${READ_PAYLOAD}
     update ${schema}.outbox_counter c set next = head.next + 1, outboxed = head.next where c.key = stream_key;
     return;
   end if;
-${compareWithFirst(schema)}
+${compareWithExistingRowSql(schema)}
   number := header -> 'attributes' ->> 'sequence';
 end $$`;
 
 const triggerFunction = (schema: string): string => `
-create function ${schema}.outbox_insert() returns trigger language plpgsql volatile ${FIXED_PATH} as $$
+create function ${schema}.outbox_insert() returns trigger language plpgsql volatile ${FIXED_SEARCH_PATH_SQL} as $$
 declare
   missing text := case
     when coalesce(new.id, '') = '' then 'id'
@@ -227,7 +227,7 @@ end $$`;
  * The view holds nothing and its trigger needs the caller's rights on the tables, so the grant to `public` opens nothing.
  * A schema that is shared with the application may already use the name, which must not fail the migration.
  */
-const insertView = (schema: string): string => `
+const insertViewSql = (schema: string): string => `
 do $$ begin
   if to_regtype('${schema}.outbox') is not null or to_regclass('${schema}.outbox') is not null then
     raise warning '${schema}.outbox already exists, so the view for inserts was not created. Call outbox_send instead.';
@@ -247,6 +247,6 @@ export function sqlWriterStatements(name: string): readonly string[] {
     checkFunction(schema),
     sendFunction(name, schema),
     triggerFunction(schema),
-    insertView(schema),
+    insertViewSql(schema),
   ];
 }

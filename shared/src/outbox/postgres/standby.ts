@@ -13,10 +13,10 @@ export async function checkNotStandby(client: Client): Promise<void> {
     `select current_setting('synchronous_standby_names') as names, current_setting('application_name') as own`,
   );
   const { names, own } = rows[0] ?? { names: '', own: '' };
-  const listed = [...names.matchAll(STANDBY_NAME_PATTERN)].map(([plain, quoted]) =>
+  const standbyNames = [...names.matchAll(STANDBY_NAME_PATTERN)].map(([plain, quoted]) =>
     (quoted?.replaceAll('""', '"') ?? plain).toLowerCase(),
   );
-  if (listed.includes('*') || listed.includes(own.toLowerCase()))
+  if (standbyNames.includes('*') || standbyNames.includes(own.toLowerCase()))
     throw new Error(
       `synchronous_standby_names is '${names}', so the tail would count as a standby. List only your standbys, by name.`,
     );

@@ -13,7 +13,7 @@ import { checkFunction, sendFunction, SQL_WRITER_FUNCTIONS, sqlWriterStatements 
 export const OUTBOX_VERSION = 3;
 
 /** For `migrate`. That release accepts only versions 1 and 2. */
-export const OUTBOX_NOTICE =
+export const OUTBOX_MIGRATION_NOTICE =
   'Version 3 of the outbox schema stops processes of release ac5f078a. Upgrade any that use this outbox.';
 
 /** The `owner` prefix of a lease that the writer got with its commit. */

@@ -1,5 +1,5 @@
 /** `pubsub-guarantees/outbox/postgres-tail`: log tailing for the Postgres outbox, through logical decoding. */
-import { pauseAfter } from '../../async/backoff.ts';
+import { exponentialBackoffMs } from '../../async/backoff.ts';
 import { sleep } from '../../core/clock.ts';
 import { textOf } from '../../core/errors.ts';
 import { checkOptions, isObject, text } from '../../core/options.ts';
@@ -18,7 +18,7 @@ export type PostgresTailOptions = Readonly<{
   schema?: string;
 }>;
 
-const BACKOFF = { minMs: 200, maxMs: 30_000 };
+const RECONNECT_BACKOFF = { minMs: 200, maxMs: 30_000 };
 
 /**
  * Returns a `tail` for `relay`, which then publishes rows right after their commit. It needs the package
@@ -44,10 +44,10 @@ export function postgresTail(options: PostgresTailOptions = {}): OutboxTail {
   return {
     async watch(onCommit, { clock, log, signal }) {
       let failures = 0;
-      let reported: string | undefined;
+      let lastLoggedError: string | undefined;
       const onStart = (): void => {
         failures = 0;
-        reported = undefined;
+        lastLoggedError = undefined;
         log.info('Tailing the Postgres log.', { event: 'outbox_tail_started' });
         // A new slot does not report the commits that preceded it.
         onCommit();
@@ -55,14 +55,14 @@ export function postgresTail(options: PostgresTailOptions = {}): OutboxTail {
       while (!signal.aborted) {
         const error = textOf(await streamCommits({ config, schema, clock, onStart, onCommit }, signal));
         if (signal.aborted) return;
-        if (error !== reported)
+        if (error !== lastLoggedError)
           log.warn('Log tailing is unavailable, so the relay polls.', {
             event: 'outbox_tail_unavailable',
             error,
           });
-        reported = error;
+        lastLoggedError = error;
         failures += 1;
-        await sleep(clock, pauseAfter(failures, BACKOFF) * (0.5 + Math.random()), signal);
+        await sleep(clock, exponentialBackoffMs(failures, RECONNECT_BACKOFF) * (0.5 + Math.random()), signal);
       }
     },
   };

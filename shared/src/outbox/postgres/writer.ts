@@ -4,16 +4,16 @@
  */
 import { ATTRIBUTE } from '../../core/attributes.ts';
 import { describedOptionError, textOf } from '../../core/errors.ts';
-import { type Log, withoutIdentifiers } from '../../core/log.ts';
+import { type Log, withHashedIdentifiers } from '../../core/log.ts';
 import type { OutgoingMessage } from '../../core/message.ts';
 import { shardOf } from '../../core/shards.ts';
 import {
   checkTransaction,
   commitsEachStatement,
-  inSameTransaction,
+  sameTransactionSql,
   isOrmTransaction,
   transactionOrPoolCheck,
-  transactionOver,
+  transactionOverError,
 } from '../../postgres/caller-transaction.ts';
 import { jsonOf } from '../../postgres/connection.ts';
 import { quote } from '../../postgres/names.ts';
@@ -38,7 +38,7 @@ type SlotJson = Readonly<{
 }>;
 
 /** The inserts of one transaction since its last `written`. */
-type Inserts = {
+type PendingInserts = {
   readonly transactionId: string | undefined;
   /** The inserts that are running or have failed. */
   readonly all: Set<Promise<unknown>>;
@@ -53,12 +53,12 @@ const readSlotSql = (quotedSchema: string): string =>
       from ${quotedSchema}.outbox_row where id = $1),
     'head', (select json_build_object('epoch', epoch, 'next', next, 'outboxed', outboxed)
       from ${quotedSchema}.outbox_counter where key = $2))::text as answer
-    where ${inSameTransaction('$3')}`;
+    where ${sameTransactionSql('$3')}`;
 
 /** One statement, so that no other statement runs between its parts. postgres.js would encode a `jsonb` parameter again. */
 const writeSlotSql = (quotedSchema: string): string =>
   `with moved as (insert into ${quotedSchema}.outbox_counter (key, epoch, next, outboxed)
-      select $5::text, $6::text, $7::bigint, $8::bigint where $5::text is not null and ${inSameTransaction('$9')}
+      select $5::text, $6::text, $7::bigint, $8::bigint where $5::text is not null and ${sameTransactionSql('$9')}
       on conflict (key) do update set epoch = excluded.epoch, next = excluded.next, outboxed = excluded.outboxed),
     added as (insert into ${quotedSchema}.outbox_row (id, topic, message, key, epoch, number, after, payload, slot_group, slot_count,
         shard, created_ms, due_ms, owner, until_ms)
@@ -68,8 +68,8 @@ const writeSlotSql = (quotedSchema: string): string =>
         case when x."isBehind" or $3::text is null then 0 else now_ms + $4::bigint end
       from jsonb_to_recordset($1::text::jsonb) as x(id text, topic text, message text, key text, epoch text, number bigint,
         after bigint, payload jsonb, "group" text, shard smallint, "isBehind" boolean), (select ${NOW_MS_SQL} as now_ms) c
-      where ${inSameTransaction('$9')})
-    select 1 as written where ${inSameTransaction('$9')}`;
+      where ${sameTransactionSql('$9')})
+    select 1 as written where ${sameTransactionSql('$9')}`;
 
 /** For a statement that returns no row outside its transaction. */
 async function queryInTransaction(
@@ -79,17 +79,18 @@ async function queryInTransaction(
   values: readonly unknown[],
 ) {
   const [row] = await statementIn(tx, operation, text, values);
-  if (row === undefined) throw transactionOver();
+  if (row === undefined) throw transactionOverError();
   return row;
 }
 
 /** Each call of an ORM's adapter returns a new object for the same transaction. */
-const ownerOf = (tx: PostgresTransaction): object => (isOrmTransaction(tx) ? (tx.orm as object) : tx);
+const underlyingTransactionOf = (tx: PostgresTransaction): object =>
+  isOrmTransaction(tx) ? (tx.orm as object) : tx;
 
-type Headers = Pick<OutgoingMessage, 'topic' | 'attributes'>;
+type TopicAndAttributes = Pick<OutgoingMessage, 'topic' | 'attributes'>;
 
 /** Never throws, because it serves a log line. */
-function headersOf(row: Row): Headers {
+function topicAndAttributesOf(row: Row): TopicAndAttributes {
   try {
     return outgoingOf(row);
   } catch {
@@ -101,14 +102,18 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
   const readSql = readSlotSql(quote(schema));
   const writeSql = writeSlotSql(quote(schema));
   const takeLock = transactionLocks();
-  const inserts = new WeakMap<PostgresTransaction, Inserts>();
+  const inserts = new WeakMap<PostgresTransaction, PendingInserts>();
   const latestSends = new WeakMap<object, Promise<unknown>>();
   /** The pools and clients whose latest call was a `reserve` without a transaction. */
-  const withoutTransaction = new WeakSet<PostgresTransaction>();
+  const autoCommitClients = new WeakSet<PostgresTransaction>();
   const checkTransactionOrPool = transactionOrPoolCheck(log, POOL_ADVICE);
 
-  const logLostMessage = ({ topic, attributes }: Headers, sequenceKey: string | undefined, error: unknown) =>
-    withoutIdentifiers(log).error('A message was not written to the outbox and will not be published.', {
+  const logLostMessage = (
+    { topic, attributes }: TopicAndAttributes,
+    sequenceKey: string | undefined,
+    error: unknown,
+  ) =>
+    withHashedIdentifiers(log).error('A message was not written to the outbox and will not be published.', {
       event: 'outbox_write_failed',
       topic,
       dedupId: attributes?.[ATTRIBUTE.dedupId],
@@ -127,8 +132,8 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
   return {
     written,
     checkReserve(tx) {
-      if (commitsEachStatement(tx)) withoutTransaction.add(tx);
-      else withoutTransaction.delete(tx);
+      if (commitsEachStatement(tx)) autoCommitClients.add(tx);
+      else autoCommitClients.delete(tx);
       if (!isOrmTransaction(tx)) return checkTransactionOrPool(tx);
       const problem = "an ORM's transaction, which could commit before add() has written its row";
       throw describedOptionError(
@@ -139,8 +144,8 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
     },
     async send(tx, { messages, sequenceKey }, add) {
       checkTransaction(tx, POOL_ADVICE);
-      withoutTransaction.delete(tx);
-      const owner = ownerOf(tx);
+      autoCommitClients.delete(tx);
+      const owner = underlyingTransactionOf(tx);
       // Concurrent calls in one transaction would read the same counter. If one fails, the transaction may be over, so
       // the calls that wait for it fail too.
       const sending = Promise.resolve(latestSends.get(owner)).then(async () => {
@@ -163,12 +168,12 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
       // Whatever another transaction writes under this key or this ID is committed before the read. A row ID depends on
       // the key, so the key's lock covers it.
       const lock: Lock = { kind: key === undefined ? 'ids' : 'keys', name: `${schema} ${key ?? firstRow}` };
-      const lockTransactionId = await takeLock(ownerOf(tx), {
+      const lockTransactionId = await takeLock(underlyingTransactionOf(tx), {
         lock: key === undefined && isUnique ? undefined : lock,
         transactionId: isOrmTransaction(tx) ? await transactionIdOf(tx) : undefined,
         run: (text, values) => queryInTransaction(tx, 'a lock', text, values),
       });
-      const transactionId = withoutTransaction.has(tx) ? undefined : lockTransactionId;
+      const transactionId = autoCommitClients.has(tx) ? undefined : lockTransactionId;
       // A pooled client comes back for other transactions, which must not inherit an error.
       if (inserts.get(tx)?.transactionId !== transactionId) inserts.delete(tx);
       const row = await queryInTransaction(tx, 'a slot', readSql, [
@@ -213,7 +218,7 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
         () => pending.all.delete(insert),
         (error: unknown) => {
           if (!pending.isAwaited)
-            for (const row of rows) logLostMessage(headersOf(row), row.place?.key, error);
+            for (const row of rows) logLostMessage(topicAndAttributesOf(row), row.place?.key, error);
         },
       );
       onWrite(rows.length);

@@ -12,7 +12,7 @@ import type { PayloadRef } from '../payload-store.ts';
 import type { FirestoreSdk } from '../../firestore/client-sdk.ts';
 
 /** The format of both kinds of document. */
-const VERSION = 1;
+const FORMAT_VERSION = 1;
 
 export type Manifest = Readonly<{
   bytes: number;
@@ -35,7 +35,7 @@ export const manifestFields = (
   chunkBytes: number,
   expiresAtMs: number,
 ): DocumentData => ({
-  v: VERSION,
+  v: FORMAT_VERSION,
   bytes: ref.bytes,
   digest: ref.digest,
   chunkBytes,
@@ -56,7 +56,7 @@ export const chunkFields = (
   data: Uint8Array,
   expiresAtMs: number,
 ) => ({
-  v: VERSION,
+  v: FORMAT_VERSION,
   payload: ref.id,
   index,
   data,
@@ -105,9 +105,9 @@ export const damagedPayloadError = (ref: PayloadRef, problem: string): Permanent
   new PermanentError('PAYLOAD_DAMAGED', `Payload ${ref.id} is damaged: ${problem}.`);
 
 function assertKnownVersion(snapshot: DocumentSnapshot, data: DocumentData): void {
-  if (data['v'] === VERSION) return;
+  if (data['v'] === FORMAT_VERSION) return;
   throw new TransientError(
     'UNREADABLE_STATE',
-    `Document ${snapshot.ref.path} has format version ${JSON.stringify(data['v'])}, but this release reads only version ${VERSION}.`,
+    `Document ${snapshot.ref.path} has format version ${JSON.stringify(data['v'])}, but this release reads only version ${FORMAT_VERSION}.`,
   );
 }

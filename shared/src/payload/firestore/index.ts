@@ -31,13 +31,13 @@ import {
 } from './documents.ts';
 import { payloadSweep } from './sweep.ts';
 import {
-  GRACE_MS,
+  DONE_CONTENT_RETENTION_MS,
   PAYLOAD_KEEP_MS,
   earliestExpiryMs,
   type PayloadRef,
   payloadRef,
   type PayloadStore,
-  REPEAT_MARGIN_MS,
+  EXTRA_RETENTION_MS,
 } from '../payload-store.ts';
 import { checkOptions, text } from '../../core/options.ts';
 
@@ -111,10 +111,10 @@ export function firestorePayloads(
       return chunkFields(sdk, ref, index, content.subarray(start, start + CHUNK_BYTES), untilMs);
     };
     for (let from = 0; from < lastBatchStart; from += CHUNKS_PER_COMMIT) {
-      const unfinished = { unfinishedAt: sdk.FieldValue.serverTimestamp() };
+      const unfinishedFields = { unfinishedAt: sdk.FieldValue.serverTimestamp() };
       await commit('write of chunks', (batch) => {
         for (const [offset, document] of documents.slice(from, from + CHUNKS_PER_COMMIT).entries()) {
-          batch.set(document, { ...fieldsOf(from + offset), ...unfinished });
+          batch.set(document, { ...fieldsOf(from + offset), ...unfinishedFields });
         }
       });
     }
@@ -131,7 +131,7 @@ export function firestorePayloads(
 
   const markDone = async (ref: PayloadRef, { chunkBytes, updateTime }: Manifest): Promise<void> => {
     const now = clock.now();
-    const removable = { expiresAt: timestampAt(sdk, now + GRACE_MS) };
+    const expiryFields = { expiresAt: timestampAt(sdk, now + DONE_CONTENT_RETENTION_MS) };
     const documents = chunksOf(ref, chunkBytes);
     const markManifest = (batch: WriteBatch): void =>
       void batch.update(manifests.doc(ref.id), doneFields(sdk, now + PAYLOAD_KEEP_MS), {
@@ -140,7 +140,7 @@ export function firestorePayloads(
     try {
       await commit('mark of a payload', (batch) => {
         markManifest(batch);
-        for (const document of documents) batch.update(document, removable);
+        for (const document of documents) batch.update(document, expiryFields);
       });
     } catch (error) {
       if (!isPreconditionFailure(error)) throw error;
@@ -149,7 +149,7 @@ export function firestorePayloads(
       // Either a chunk is missing, or another process just stored the payload again. In the second case it is not done.
       if (!stored.manifest.updateTime.isEqual(updateTime)) return;
       await commit('mark of a manifest', markManifest);
-      await forEachAtMost(READ_CONCURRENCY, documents, (document) => markChunk(document, removable));
+      await forEachAtMost(READ_CONCURRENCY, documents, (document) => markChunk(document, expiryFields));
     }
   };
   const markChunk = async (document: DocumentReference, fields: object): Promise<void> => {
@@ -167,7 +167,7 @@ export function firestorePayloads(
       let stored = await read(ref);
       for (let attempt = 1; !isAlreadyStored(stored, ref, untilMs); attempt += 1) {
         try {
-          await write(ref, content, untilMs + REPEAT_MARGIN_MS, stored);
+          await write(ref, content, untilMs + EXTRA_RETENTION_MS, stored);
           break;
         } catch (error) {
           // Either this commit was applied and its reply lost, or another process wrote the same: the next read

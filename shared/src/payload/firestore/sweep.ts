@@ -12,7 +12,7 @@ import { timestampAt } from '../../firestore/timestamps.ts';
 import { selectFields } from '../../firestore/select.ts';
 import type { Tally } from '../../core/sweep.ts';
 import { readManifest } from './documents.ts';
-import { GRACE_MS, type PayloadSweep, UNFINISHED_MS } from '../payload-store.ts';
+import { DONE_CONTENT_RETENTION_MS, type PayloadSweep, PARTIAL_WRITE_TIMEOUT_MS } from '../payload-store.ts';
 import { sdkOf } from '../../firestore/client-sdk.ts';
 
 /** Documents per query, without their bytes. */
@@ -31,14 +31,14 @@ export function payloadSweep({ manifests, chunks }: Collections, calls: Calls): 
 
   const sweepFrom = async (
     from: ResumePosition | undefined,
-    total: Tally,
+    counts: Tally,
     signal: AbortSignal,
   ): Promise<void> => {
     const now = calls.clock.now();
 
     const remove = async (document: QueryDocumentSnapshot): Promise<void> => {
       await calls.call('removal', () => document.ref.delete({ lastUpdateTime: document.updateTime }));
-      total.done += 1;
+      counts.done += 1;
     };
     /** Deletes an old unfinished chunk, unless another `put` has completed its payload. */
     const resolveUnfinishedChunk = async (chunk: QueryDocumentSnapshot): Promise<void> => {
@@ -51,7 +51,7 @@ export function payloadSweep({ manifests, chunks }: Collections, calls: Calls): 
       const { isDone, expiresAtMs } = stored.manifest;
       const fields = {
         unfinishedAt: sdk.FieldValue.delete(),
-        expiresAt: timestampAt(sdk, isDone ? now + GRACE_MS : expiresAtMs),
+        expiresAt: timestampAt(sdk, isDone ? now + DONE_CONTENT_RETENTION_MS : expiresAtMs),
       };
       await calls.call('end of a chunk', () =>
         chunk.ref.update(fields, { lastUpdateTime: chunk.updateTime }),
@@ -62,14 +62,14 @@ export function payloadSweep({ manifests, chunks }: Collections, calls: Calls): 
       selectFields(collection.where(field, '<=', timestampAt(sdk, untilMs)).orderBy(field), 'payload');
     const steps: readonly (readonly [Query, (document: QueryDocumentSnapshot) => Promise<void>])[] = [
       [dueQuery(chunks, 'expiresAt', now), remove],
-      [dueQuery(chunks, 'unfinishedAt', now - UNFINISHED_MS), resolveUnfinishedChunk],
+      [dueQuery(chunks, 'unfinishedAt', now - PARTIAL_WRITE_TIMEOUT_MS), resolveUnfinishedChunk],
       [dueQuery(manifests, 'expiresAt', now), remove],
     ];
     for (const [step, [query, work]] of steps.entries()) {
       if (signal.aborted) return;
       if (step < (from?.step ?? 0)) continue;
       const start = from?.step === step ? query.startAfter(from.after) : query;
-      const last = await processPages({ query, start, work }, calls, signal, total);
+      const last = await processPages({ query, start, work }, calls, signal, counts);
       if (last === undefined) continue;
       resumePosition = { step, after: last };
       return;
@@ -78,13 +78,13 @@ export function payloadSweep({ manifests, chunks }: Collections, calls: Calls): 
   };
 
   return async ({ signal }) => {
-    const total: Tally = { due: 0, done: 0, failed: 0, isWhole: false };
+    const counts: Tally = { due: 0, done: 0, failed: 0, isWhole: false };
     const from = resumePosition;
-    await sweepFrom(from, total, signal);
+    await sweepFrom(from, counts, signal);
     // Wrap around to the documents before the starting position.
-    if (from !== undefined && !signal.aborted) await sweepFrom(undefined, total, signal);
-    total.isWhole = resumePosition === undefined && !signal.aborted;
-    return total;
+    if (from !== undefined && !signal.aborted) await sweepFrom(undefined, counts, signal);
+    counts.isWhole = resumePosition === undefined && !signal.aborted;
+    return counts;
   };
 }
 
@@ -100,7 +100,7 @@ async function processPages(
   { query, start, work }: Step,
   calls: Calls,
   signal: AbortSignal,
-  total: Tally,
+  counts: Tally,
 ): Promise<QueryDocumentSnapshot | undefined> {
   let from = start;
   let lastTried: QueryDocumentSnapshot | undefined;
@@ -110,12 +110,12 @@ async function processPages(
       if (signal.aborted) return;
       // Documents start in query order.
       lastTried = document;
-      total.due += 1;
+      counts.due += 1;
       try {
         await work(document);
       } catch (error) {
         // A failed precondition means that another process rewrote or deleted the document.
-        if (!isPreconditionFailure(error)) total.failed += 1;
+        if (!isPreconditionFailure(error)) counts.failed += 1;
       }
     });
     const last = docs.at(-1);

@@ -12,7 +12,7 @@ import { holdLease } from '../../dedup/lease.ts';
 import { endBurst, renewBurst, startBurst, startedBurstRef } from '../../schedules/burst.ts';
 import { entryId } from '../../schedules/entry.ts';
 import type { Ledger } from '../../schedules/ledger.ts';
-import { Waiters } from '../../async/waiters.ts';
+import { LeaseWaiters } from '../../async/waiters.ts';
 import { positionRangeOf } from './arrival.ts';
 
 const LEASE_MS = 30_000;
@@ -22,7 +22,7 @@ const WAIT_BUDGET_MS = 25_000;
 type RunBurst = (key: string, message: Message, context: Context, next: Handler) => Promise<Outcome>;
 
 export function inBurstOrder(ledger: Ledger, clock: Clock): RunBurst {
-  const waiters = new Waiters(clock);
+  const waiters = new LeaseWaiters(clock);
   return async (key, message, context, next) => {
     const { deadline, signal, log } = context;
     const ref = startedBurstRef(context, key);

@@ -7,11 +7,11 @@ import { systemClock } from '../../core/clock.ts';
 import { toMilliseconds } from '../../core/duration.ts';
 import { storeUnavailable } from '../../core/errors.ts';
 import { checkOptions, clock as aClock, durationFrom, text } from '../../core/options.ts';
-import { claimBudget } from '../../dedup/claim-budget.ts';
+import { createClaimTimeBudget } from '../../dedup/claim-budget.ts';
 import { tryWrite, TTL_MARGIN_MS } from '../../dedup/firestore/documents.ts';
 import type { FirestoreClaimsOptions } from '../../dedup/firestore/index.ts';
 import { checkedFirestore, sdkOf } from '../../firestore/client-sdk.ts';
-import { unavailable } from '../../firestore/errors.ts';
+import { toStoreUnavailableError } from '../../firestore/errors.ts';
 import { versionPrecondition, timestampAt, toVersion } from '../../firestore/timestamps.ts';
 import { documentTurns } from '../../firestore/batched-documents.ts';
 import { dataOf } from '../../firestore/values.ts';
@@ -41,9 +41,9 @@ export function firestoreLatest(firestore: Firestore, options: FirestoreClaimsOp
 
   return {
     async read(id) {
-      const withinBudget = claimBudget(clock, timeoutMs, 'the read of a version');
+      const withinBudget = createClaimTimeBudget(clock, timeoutMs, 'the read of a version');
       const snapshot = await withinBudget(() =>
-        documents.get(id).catch((error) => Promise.reject(unavailable(error))),
+        documents.get(id).catch((error) => Promise.reject(toStoreUnavailableError(error))),
       );
       const [data, { updateTime, readTime }] = [dataOf(snapshot), snapshot];
       if (data === undefined || updateTime === undefined) return undefined;
@@ -69,7 +69,7 @@ export function firestoreLatest(firestore: Firestore, options: FirestoreClaimsOp
         revision === undefined
           ? documents.create(id, fields)
           : documents.update(id, fields, versionPrecondition(sdk, revision));
-      return claimBudget(clock, timeoutMs, 'the write of a version')(() => tryWrite(send));
+      return createClaimTimeBudget(clock, timeoutMs, 'the write of a version')(() => tryWrite(send));
     },
     // Microseconds, like the tokens of claims.
     tokenOf: (revision) => revision.slice(0, -3),

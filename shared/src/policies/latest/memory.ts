@@ -16,13 +16,13 @@ export function memoryLatest(options: Readonly<{ clock?: Clock }> = {}): LatestS
   const { clock = systemClock() } = options;
   const entries = new Map<string, Entry>();
   let lastRevision = 0;
-  let sweepAtSize = 0;
+  let cleanupSizeThreshold = 0;
 
   const removeExpired = (): void => {
     for (const [id, { record, writtenAt }] of entries) {
       if (clock.monotonic() - writtenAt >= record.retentionMs) entries.delete(id);
     }
-    sweepAtSize = entries.size * 2;
+    cleanupSizeThreshold = entries.size * 2;
   };
 
   return {
@@ -37,7 +37,7 @@ export function memoryLatest(options: Readonly<{ clock?: Clock }> = {}): LatestS
       lastRevision = Math.max(lastRevision + 1, Math.floor(clock.now() * 1_000));
       const revision = String(lastRevision);
       entries.set(id, { record, revision, writtenAt: clock.monotonic() });
-      if (entries.size > sweepAtSize) removeExpired();
+      if (entries.size > cleanupSizeThreshold) removeExpired();
       return { kind: 'written', revision };
     },
     tokenOf: (revision) => revision,

@@ -18,13 +18,13 @@ import { isTimestamp } from '../../firestore/timestamps.ts';
 /** The format version of instances and step records. */
 const FORMAT_VERSION = 1;
 
-const STATES: ReadonlySet<unknown> = new Set<SagaState>([
+const SAGA_STATES: ReadonlySet<unknown> = new Set<SagaState>([
   'running',
   'compensating',
   'completed',
   'compensated',
 ]);
-const STATUSES: ReadonlySet<unknown> = new Set<StepStatus>([
+const STEP_STATUSES: ReadonlySet<unknown> = new Set<StepStatus>([
   'idle',
   'skipped',
   'doing',
@@ -42,7 +42,7 @@ const RECORD_STATES: ReadonlySet<unknown> = new Set<StepRecordState>([
   'undoing',
   'undone',
 ]);
-const KINDS: ReadonlySet<unknown> = new Set(['begun', 'compensable', 'pivot', 'retriable']);
+const STEP_KINDS: ReadonlySet<unknown> = new Set(['begun', 'compensable', 'pivot', 'retriable']);
 
 /** Returns the complete document, which replaces the stored one. */
 export function instanceFields(
@@ -171,7 +171,7 @@ export function recordOf(snapshot: DocumentSnapshot): StepRecord | undefined {
 type Checks = Readonly<Record<string, (value: unknown) => boolean>>;
 
 const isString = (value: unknown): boolean => typeof value === 'string';
-const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 0;
+const isNonNegativeInteger = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 0;
 const isTime = (value: unknown): boolean => typeof value === 'number' && Number.isFinite(value);
 const isBoolean = (value: unknown): boolean => typeof value === 'boolean';
 const orNull =
@@ -196,8 +196,8 @@ const isOneOf =
     accepted.has(value);
 
 const STEP_CHECKS: Checks = {
-  status: isOneOf(STATUSES),
-  attempt: isCount,
+  status: isOneOf(STEP_STATUSES),
+  attempt: isNonNegativeInteger,
   body: orNull(isString),
   sentAt: orNull(isTimestamp),
   waitMs: orNull(isTime),
@@ -210,17 +210,17 @@ const INSTANCE_CHECKS: Checks = {
   consumer: isString,
   saga: isString,
   id: isString,
-  version: isCount,
+  version: isNonNegativeInteger,
   startHash: isString,
-  state: isOneOf(STATES),
+  state: isOneOf(SAGA_STATES),
   plan: listOf(
     hasShape({
       name: isString,
-      kind: isOneOf(KINDS),
-      group: isCount,
+      kind: isOneOf(STEP_KINDS),
+      group: isNonNegativeInteger,
       topic: isString,
       timeoutMs: isTime,
-      attempts: isCount,
+      attempts: isNonNegativeInteger,
     }),
   ),
   steps: mapOf(hasShape(STEP_CHECKS)),
@@ -228,10 +228,10 @@ const INSTANCE_CHECKS: Checks = {
   reason: orNull(isString),
   deadlineAtMs: orNull(isTime),
   late: isBoolean,
-  arm: isCount,
+  arm: isNonNegativeInteger,
   armedAtMs: orNull(isTime),
   wakeAtMs: orNull(isTime),
-  failure: orNull(hasShape({ text: isString, times: isCount })),
+  failure: orNull(hasShape({ text: isString, times: isNonNegativeInteger })),
   history: listOf(hasShape({ atMs: isTime, event: isString })),
   startedAtMs: isTime,
   atMs: isTime,

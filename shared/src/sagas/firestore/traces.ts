@@ -56,7 +56,7 @@ export function firestoreTraces(
   const { collection = 'pubsub-guarantees-saga-traces' } = options;
   const calls = boundedCalls(options);
   const traces = checkedFirestore(firestore).collection(collection);
-  const headDocument = (correlationId: string) => traces.doc(traceDocumentId(correlationId));
+  const traceHeadDocument = (correlationId: string) => traces.doc(traceDocumentId(correlationId));
   const commonFields = (correlationId: string): DocumentData => ({
     v: FORMAT_VERSION,
     correlationId,
@@ -64,15 +64,15 @@ export function firestoreTraces(
   });
 
   return {
-    isKnownIn: async (transaction, id) => (await transaction.get(headDocument(id))).exists,
+    isKnownIn: async (transaction, id) => (await transaction.get(traceHeadDocument(id))).exists,
     beginIn(transaction, id) {
       const now = sdk.FieldValue.serverTimestamp();
       const fields = { ...commonFields(id), beganAt: now, openSince: now, end: null, endedAt: null };
-      transaction.set(headDocument(id), fields);
+      transaction.set(traceHeadDocument(id), fields);
     },
     endIn(transaction, id, end) {
       const fields = { ...commonFields(id), end, endedAt: sdk.FieldValue.serverTimestamp(), openSince: null };
-      transaction.set(headDocument(id), fields, { merge: true });
+      transaction.set(traceHeadDocument(id), fields, { merge: true });
     },
     writeIn(transaction, row) {
       const { correlationId, consumer, dedupId, causationId, outcome, sent } = row;
@@ -84,7 +84,7 @@ export function firestoreTraces(
       calls.call('read of a trace', async () => {
         const name = traceDocumentId(id);
         const [head, { docs }] = await Promise.all([
-          headDocument(id).get(),
+          traceHeadDocument(id).get(),
           traces
             .where(sdk.FieldPath.documentId(), '>=', `${name}.`)
             .where(sdk.FieldPath.documentId(), '<', `${name}.${RANGE_END}`)
@@ -92,9 +92,9 @@ export function firestoreTraces(
         ]);
         return { head: headOf(head), rows: sortByCommitTime(docs.map(rowOf)) };
       }),
-    open: (olderMs, limit, after) =>
+    open: (minAgeMs, limit, after) =>
       calls.call('query of open traces', async () => {
-        const cutoff = sdk.Timestamp.fromMillis(calls.clock.now() - olderMs);
+        const cutoff = sdk.Timestamp.fromMillis(calls.clock.now() - minAgeMs);
         const query = traces
           .where('openSince', '<=', cutoff)
           .orderBy('openSince')

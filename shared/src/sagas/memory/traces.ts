@@ -27,7 +27,7 @@ export function memoryTraces(
   checkOptions<typeof options>(options, { clock: required(aClock) });
   const { clock } = options;
   const correlationIds = new Set<string>();
-  const rows = new Map<string, Set<string>>();
+  const rowKeysByCorrelationId = new Map<string, Set<string>>();
   const beginKey = (id: string): string => `trace-begin/${id}`;
   const endKey = (id: string): string => `trace-end/${id}`;
 
@@ -56,20 +56,22 @@ export function memoryTraces(
     writeIn(transaction, row) {
       const name = `trace-row/${traceRowId(row)}`;
       transaction.set(name, (atMs: number): TraceRow => {
-        const names = rows.get(row.correlationId) ?? new Set<string>();
-        rows.set(row.correlationId, names.add(name));
+        const names = rowKeysByCorrelationId.get(row.correlationId) ?? new Set<string>();
+        rowKeysByCorrelationId.set(row.correlationId, names.add(name));
         return { ...row, atMs };
       });
     },
     async read(id) {
-      const traceRows = [...(rows.get(id) ?? [])].map((name) => inbox.peek(name) as TraceRow);
+      const traceRows = [...(rowKeysByCorrelationId.get(id) ?? [])].map(
+        (name) => inbox.peek(name) as TraceRow,
+      );
       return { head: headOf(id), rows: sortByCommitTime(traceRows) };
     },
-    async open(olderMs, limit, after) {
+    async open(minAgeMs, limit, after) {
       const heads = [...correlationIds]
         .map((id) => headOf(id))
         .filter((head): head is TraceHead & { beganAtMs: number } => head?.beganAtMs !== undefined)
-        .filter(({ end, beganAtMs }) => end === undefined && beganAtMs <= clock.now() - olderMs)
+        .filter(({ end, beganAtMs }) => end === undefined && beganAtMs <= clock.now() - minAgeMs)
         .map((head) => ({ head, token: `${String(head.beganAtMs).padStart(16, '0')}/${head.correlationId}` }))
         .filter(({ token }) => after === undefined || token > after)
         .toSorted((left, right) => (left.token < right.token ? -1 : 1));

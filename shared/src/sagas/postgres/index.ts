@@ -5,10 +5,10 @@
  * Events for one instance run one at a time, and so do commands for one step. This is true even before the row exists.
  */
 import type { WithDeleteExpired } from '../../postgres/cleanup.ts';
-import { type BackoffRange, pauseAfter } from '../../async/backoff.ts';
+import { type BackoffRange, exponentialBackoffMs } from '../../async/backoff.ts';
 import { sleep } from '../../core/clock.ts';
 import { PermanentError, storeUnavailable, TransientError } from '../../core/errors.ts';
-import { commitAfter } from '../../postgres/begin.ts';
+import { runAndCommit } from '../../postgres/begin.ts';
 import { jsonOf, type PostgresPool } from '../../postgres/connection.ts';
 import { migrateStore, type MigrateStoreOptions } from '../../postgres/migrations.ts';
 import { asQueries, readForUpdate, sendInTransaction, statementIn } from '../../postgres/statements.ts';
@@ -43,7 +43,7 @@ export type PostgresSagas = SagaStore<PostgresTransaction> &
 /** Postgres indexes need no sharding. */
 const SHARDS = 1;
 /** Replaces `MAX_CODE_POINT`, which only a UTF-8 database can represent. Sort keys contain only ASCII characters below it. */
-const LAST_ASCII = '~';
+const MAX_ASCII_CHARACTER = '~';
 const CONTENTION_BACKOFF: BackoffRange = { minMs: 20, maxMs: 1_000 };
 /** The maximum attempts to change a step record under contention. */
 const MAX_ATTEMPTS = 10;
@@ -140,7 +140,7 @@ export function postgresSagas(
       const text = `select json_build_object('saga', t.saga, 'id', t.saga_id, 'wake', t.wake)::text as answer
         from ${s}.saga t where t.wake >= $1 and t.wake < $1 || lpad((${nowSql} - $2::bigint)::text, 16, '0') || $3
           and t.wake > $4 order by t.wake limit $5`;
-      const values = [from, Math.ceil(graceMs), LAST_ASCII, after ?? '', limit];
+      const values = [from, Math.ceil(graceMs), MAX_ASCII_CHARACTER, after ?? '', limit];
       type DueRow = Readonly<{ saga: string; id: string; wake: string }>;
       const dueRows = (await query('sagas to wake', text, values)).map((row) =>
         jsonOf<DueRow>(row, 'answer'),
@@ -162,7 +162,7 @@ export function postgresSagas(
         where t.total - t.bytes < ${MAX_PAGE_BYTES} order by t.by_state`;
       const rows = await query('sagas', text, [
         from,
-        to.replace(MAX_CODE_POINT, LAST_ASCII),
+        to.replace(MAX_CODE_POINT, MAX_ASCII_CHARACTER),
         listQuery.after ?? '',
         listQuery.limit,
       ]);
@@ -207,9 +207,9 @@ export function postgresStepRecords(
   options: PostgresSagasOptions = {},
 ): StepRecords<PostgresTransaction> {
   const { schema, s, clock, projectId, begin, cleanup } = setUpSagaStore(pool, options);
-  const columns = `'id', t.id, 'v', t.v, 'consumer', t.consumer, 'saga', t.saga, 'sagaId', t.saga_id, 'step', t.step,
+  const stepColumnsSql = `'id', t.id, 'v', t.v, 'consumer', t.consumer, 'saga', t.saga, 'sagaId', t.saga_id, 'step', t.step,
     'state', t.state, 'reply', t.reply, 'code', t.code, 'body', t.body`;
-  const selectSql = `select json_build_object(${columns})::text as answer from ${s}.saga_step t where t.id = $1`;
+  const selectSql = `select json_build_object(${stepColumnsSql})::text as answer from ${s}.saga_step t where t.id = $1`;
   const upsertSql = `insert into ${s}.saga_step as t (id, v, consumer, saga, saga_id, step, state, reply, code, body,
       written_ms, expires_ms)
     values ($1, ${FORMAT_VERSION}, $2, $3, $4, $5, $6, $7, $8, $9, ${s}.saga_now_ms(), ${s}.saga_now_ms() + ${STEP_RETENTION_MS})
@@ -259,7 +259,7 @@ export function postgresStepRecords(
       cleanup.wrote();
       for (let attempt = 1; ; attempt += 1) {
         try {
-          return await commitAfter(await begin(), async ({ query }) => {
+          return await runAndCommit(await begin(), async ({ query }) => {
             const tx = asQueries(query, operation);
             const { answer, record } = rule(await read(tx, ref));
             if (record !== undefined) await statementIn(tx, operation, upsertSql, valuesOf(record));
@@ -273,7 +273,7 @@ export function postgresStepRecords(
               error,
             );
         }
-        await sleep(clock, pauseAfter(attempt, CONTENTION_BACKOFF) * (0.5 + Math.random() / 2));
+        await sleep(clock, exponentialBackoffMs(attempt, CONTENTION_BACKOFF) * (0.5 + Math.random() / 2));
       }
     },
   };

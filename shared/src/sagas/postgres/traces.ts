@@ -24,14 +24,14 @@ const FORMAT_VERSION = 1;
 /** Rows are found by a hash, so the IDs in their columns can be escaped. */
 const toStorableText = (text: string): string => storableText(text, 'UTF8');
 
-type StoredHead = Readonly<{
+type StoredTraceHead = Readonly<{
   v: number;
   correlationId: string;
   beganMs: number | null;
   endedMs: number | null;
   ending: TraceEnd | null;
 }>;
-type StoredRow = Omit<TraceRow, 'correlationId' | 'causationId' | 'atMs'> &
+type StoredTraceRow = Omit<TraceRow, 'correlationId' | 'causationId' | 'atMs'> &
   Readonly<{ v: number; causationId: string | null; atMs: number }>;
 
 /**
@@ -50,15 +50,15 @@ export function postgresTraces(
   // Postgres evaluates a subquery once, so the value can bound an index scan.
   const nowSql = `(select ${s}.saga_now_ms())`;
   const expiresSql = `${nowSql} + ${TRACE_RETENTION_MS}`;
-  const HEAD_SQL = `json_build_object('v', t.v, 'correlationId', t.correlation_id, 'beganMs', t.began_ms,
+  const TRACE_HEAD_SQL = `json_build_object('v', t.v, 'correlationId', t.correlation_id, 'beganMs', t.began_ms,
     'endedMs', t.ended_ms, 'ending', t.ending)`;
 
   return {
     async isKnownIn(tx, correlationId) {
-      const text = `select ${HEAD_SQL}::text as answer from ${s}.saga_trace t where t.id = $1`;
+      const text = `select ${TRACE_HEAD_SQL}::text as answer from ${s}.saga_trace t where t.id = $1`;
       const id = traceDocumentId(correlationId);
       return (
-        (await readForUpdate<StoredHead>(tx, { what: 'a trace', text, id, scope: schema })) !== undefined
+        (await readForUpdate<StoredTraceHead>(tx, { what: 'a trace', text, id, scope: schema })) !== undefined
       );
     },
     beginIn(tx, correlationId) {
@@ -94,12 +94,12 @@ export function postgresTraces(
     },
     async read(correlationId) {
       const text = `select json_build_object(
-          'head', (select ${HEAD_SQL} from ${s}.saga_trace t where t.id = $1),
+          'head', (select ${TRACE_HEAD_SQL} from ${s}.saga_trace t where t.id = $1),
           'rows', coalesce((select json_agg(json_build_object('v', t.v, 'consumer', t.consumer, 'dedupId', t.dedup_id,
             'causationId', t.causation_id, 'outcome', t.outcome, 'sent', t.sent, 'atMs', t.at_ms))
             from ${s}.saga_trace_row t where t.trace = $1), '[]'))::text as answer`;
       const [resultRow] = await query('a trace', text, [traceDocumentId(correlationId)]);
-      type TraceResult = Readonly<{ head: StoredHead | null; rows: readonly StoredRow[] }>;
+      type TraceResult = Readonly<{ head: StoredTraceHead | null; rows: readonly StoredTraceRow[] }>;
       const { head, rows } = jsonOf<TraceResult>(resultRow, 'answer');
       return {
         head: head === null ? undefined : headOf(head),
@@ -108,11 +108,13 @@ export function postgresTraces(
     },
     async open(olderMs, limit, after) {
       const [beganAtMs, id] = cursorOf(after);
-      const text = `select json_build_object('id', t.id, 'head', ${HEAD_SQL})::text as answer from ${s}.saga_trace t
+      const text = `select json_build_object('id', t.id, 'head', ${TRACE_HEAD_SQL})::text as answer from ${s}.saga_trace t
         where t.ending is null and t.began_ms is not null and t.began_ms <= ${nowSql} - $1::bigint
           and (t.began_ms, t.id) > ($2::bigint, $3) order by t.began_ms, t.id limit $4`;
       const rows = await query('open traces', text, [Math.ceil(olderMs), beganAtMs, id, limit]);
-      const pageRows = rows.map((row) => jsonOf<Readonly<{ id: string; head: StoredHead }>>(row, 'answer'));
+      const pageRows = rows.map((row) =>
+        jsonOf<Readonly<{ id: string; head: StoredTraceHead }>>(row, 'answer'),
+      );
       const items = pageRows.map(({ head }) => headOf(head));
       const last = pageRows.at(-1);
       if (pageRows.length < limit || last === undefined) return { items };
@@ -129,7 +131,7 @@ function cursorOf(after: string | undefined): readonly [began: number, id: strin
     : [Number(after.slice(0, slashIndex)), after.slice(slashIndex + 1)];
 }
 
-function headOf({ v, correlationId, beganMs, endedMs, ending }: StoredHead): TraceHead {
+function headOf({ v, correlationId, beganMs, endedMs, ending }: StoredTraceHead): TraceHead {
   if (v !== FORMAT_VERSION) throw unreadableTraceError(correlationId);
   return {
     correlationId,
@@ -139,7 +141,7 @@ function headOf({ v, correlationId, beganMs, endedMs, ending }: StoredHead): Tra
   };
 }
 
-function rowOf({ v, causationId, ...rest }: StoredRow, correlationId: string): TraceRow {
+function rowOf({ v, causationId, ...rest }: StoredTraceRow, correlationId: string): TraceRow {
   if (v !== FORMAT_VERSION) throw unreadableTraceError(correlationId);
   return { correlationId, ...rest, ...(causationId !== null && { causationId }) };
 }

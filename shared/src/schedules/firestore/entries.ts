@@ -126,7 +126,7 @@ function describeInvalidField(data: DocumentData): string | undefined {
     burst: data['burst'] === undefined || isStoredBurst(data['burst']),
     token: data['state'] === 'firing' ? typeof data['token'] === 'string' : data['token'] === null,
     until: data['state'] === 'firing' ? isTimestamp(data['until']) : data['until'] === null,
-    inFlight: Array.isArray(data['inFlight']) && data['inFlight'].every(isRun),
+    inFlight: Array.isArray(data['inFlight']) && data['inFlight'].every(isPublishLease),
     tried: data['tried'] === null || isFailedSweepRecord(data['tried']),
     at: isTimestamp(data['at']),
   };
@@ -136,7 +136,7 @@ function describeInvalidField(data: DocumentData): string | undefined {
 
 const isStringOrNull = (value: unknown): boolean => value === null || typeof value === 'string';
 
-function isRun(value: unknown): value is PublishLease {
+function isPublishLease(value: unknown): value is PublishLease {
   const { token, untilMs } = (value ?? {}) as Partial<Record<keyof PublishLease, unknown>>;
   return typeof token === 'string' && Number.isFinite(untilMs);
 }

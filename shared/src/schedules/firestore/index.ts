@@ -13,7 +13,7 @@ import { isPreconditionFailure } from '../../firestore/errors.ts';
 import { checkedFirestore, sdkOf } from '../../firestore/client-sdk.ts';
 import { inRange, pageOf } from '../../firestore/pages.ts';
 import { versionPrecondition, toVersion } from '../../firestore/timestamps.ts';
-import { oldSchedules } from '../../firestore/unmigrated.ts';
+import { oldScheduleCheck } from '../../firestore/unmigrated.ts';
 import { selectFields } from '../../firestore/select.ts';
 import { limitResults, countMatches } from '../../firestore/values.ts';
 import { withMigrationCheck } from '../../core/unmigrated.ts';
@@ -160,5 +160,5 @@ export function firestoreLedger(
         );
       }),
   };
-  return withMigrationCheck(oldSchedules(entries, calls), ledger);
+  return withMigrationCheck(oldScheduleCheck(entries, calls), ledger);
 }

@@ -4,12 +4,12 @@ import { sleep } from '../../core/clock.ts';
 import { virtualClock } from '../virtual-clock.ts';
 import { supervise } from '../../fixtures/supervisor.ts';
 import { faultsByCall, type Fault } from './faults.ts';
-import { type Plan, startProcess } from './process.ts';
+import { type FaultPlan, startProcess } from './process.ts';
 import { through } from '../../fixtures/simulated-port.ts';
 
 const lost = (request: string, how: string): Error => new Error(`${request}: ${how}`);
 
-function started(plan: Partial<Plan> = {}) {
+function started(plan: Partial<FaultPlan> = {}) {
   const clock = virtualClock();
   const process = startProcess(clock, { lost, ...plan });
   const applied: string[] = [];

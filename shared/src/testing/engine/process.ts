@@ -10,15 +10,15 @@ import { type Fault, send } from './faults.ts';
 import { pausable } from './pausable.ts';
 
 /** `before` means that the request is not sent yet. `after` means that it is applied, but the reply has not arrived. */
-export type When = 'before' | 'after';
+export type CrashTiming = 'before' | 'after';
 
-export type Plan<Request extends string = string> = Readonly<{
+export type FaultPlan<Request extends string = string> = Readonly<{
   /** Returns the fault for a request. It is called once per request. Default: no fault. */
   faultOf?(request: Request): Fault | undefined;
   /**
    * Returns whether the process dies at this point. It is called before each request and after each successful request.
    */
-  dies?(request: Request, when: When): boolean;
+  dies?(request: Request, when: CrashTiming): boolean;
   /** Called once when the process dies, for example to start a replacement. */
   died?(): void;
   /** Creates the error for a request that was rejected or whose reply was lost. */
@@ -33,7 +33,7 @@ export type Process<Request extends string = string> = Readonly<{
    */
   call<Value>(request: Request, apply: () => Promise<Value>): Promise<Value>;
   /** A crash point that is not a request, for example inside a transaction. Returns whether the process survives. */
-  pass(request: Request, when: When): boolean;
+  pass(request: Request, when: CrashTiming): boolean;
   /** Resolves as soon as the process is not paused. It never resolves if the process is dead. */
   awake(): Promise<void>;
   alive(): boolean;
@@ -45,7 +45,7 @@ export type Process<Request extends string = string> = Readonly<{
 
 export function startProcess<Request extends string = string>(
   clock: Clock,
-  plan: Plan<Request>,
+  plan: FaultPlan<Request>,
 ): Process<Request> {
   /** Set while the process is paused or dead. Requests and replies wait for this promise. */
   let paused: Promise<void> | undefined;
@@ -59,7 +59,7 @@ export function startProcess<Request extends string = string>(
     paused = new Promise(() => {});
     plan.died?.();
   };
-  const pass = (request: Request, when: When): boolean => {
+  const pass = (request: Request, when: CrashTiming): boolean => {
     if (isAlive && plan.dies?.(request, when)) crash();
     return isAlive;
   };

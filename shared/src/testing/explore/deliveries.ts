@@ -6,11 +6,11 @@ import { sleep } from '../../core/clock.ts';
 import { codeOf, textOf, TransientError } from '../../core/errors.ts';
 import type { Message } from '../../core/message.ts';
 import type { Outcome } from '../../core/outcome.ts';
-import { pauseAfter } from '../../async/backoff.ts';
+import { exponentialBackoffMs } from '../../async/backoff.ts';
 import { settle } from '../../receive/settle.ts';
-import type { Machine } from './machine.ts';
-import type { Observed } from './observed.ts';
-import { DELIVERY, type Activity, type World } from './world.ts';
+import type { SimulatedProcess } from './machine.ts';
+import type { RunObserver } from './observed.ts';
+import { DELIVERY, type Activity, type RunState } from './world.ts';
 
 /**
  * A process's response to a message. A handler that acknowledges while it is still running calls `settleNow`, and its
@@ -19,7 +19,7 @@ import { DELIVERY, type Activity, type World } from './world.ts';
 export type Deliver = (message: Message, settleNow: (outcome: Outcome) => void) => Promise<Outcome>;
 
 /** A simulated process and its delivery function. */
-export type RunningProcess = Readonly<{ machine: Machine; deliver: Deliver }>;
+export type RunningProcess = Readonly<{ machine: SimulatedProcess; deliver: Deliver }>;
 
 export type Subscription = Readonly<{
   /**
@@ -31,10 +31,10 @@ export type Subscription = Readonly<{
 }>;
 
 export type SubscriptionParts = Readonly<{
-  world: World;
-  observed: Observed;
+  world: RunState;
+  observed: RunObserver;
   /** Returns a process for a delivery, avoiding `avoid` if possible. */
-  pick(avoid?: Machine): RunningProcess;
+  pick(avoid?: SimulatedProcess): RunningProcess;
   /** Whether messages can overtake each other. */
   canOvertake: boolean;
 }>;
@@ -44,7 +44,7 @@ const ACK_DEADLINE_MS = 60_000;
 const REDELIVERY_AFTER_CRASH_MS = 30_000;
 const BACKOFF = { minMs: 10_000, maxMs: 600_000 };
 /** The delay of a message that is overtaken by all the others. */
-const OVERTAKEN_MS = 15_000;
+const LATE_ARRIVAL_DELAY_MS = 15_000;
 
 export function subscription({ world, observed, pick, canOvertake }: SubscriptionParts): Subscription {
   const { clock } = world;
@@ -61,7 +61,7 @@ export function subscription({ world, observed, pick, canOvertake }: Subscriptio
   const attempt = (
     message: Message,
     index: number,
-    avoid: Machine | undefined,
+    avoid: SimulatedProcess | undefined,
   ): Promise<'answered' | 'unanswered'> =>
     new Promise((resolve) => {
       const { machine, deliver } = pick(avoid);
@@ -102,7 +102,7 @@ export function subscription({ world, observed, pick, canOvertake }: Subscriptio
     });
 
   const acknowledge = (
-    machine: Machine,
+    machine: SimulatedProcess,
     message: Message,
     index: number,
     outcome: Outcome,
@@ -127,14 +127,14 @@ export function subscription({ world, observed, pick, canOvertake }: Subscriptio
     for (let attempts = 1; !acknowledged.has(message); attempts += 1) {
       const result = await attempt(message, index, undefined);
       if (acknowledged.has(message)) return;
-      if (result === 'answered') await sleep(clock, pauseAfter(attempts, BACKOFF));
+      if (result === 'answered') await sleep(clock, exponentialBackoffMs(attempts, BACKOFF));
     }
   };
   /** Delivers the message one extra time, because Pub/Sub delivers at least once. */
   const deliverDuplicate = async (
     message: Message,
     index: number,
-    avoid: Machine,
+    avoid: SimulatedProcess,
     afterMs: number,
   ): Promise<void> => {
     activeDeliveries += 1;
@@ -153,7 +153,7 @@ export function subscription({ world, observed, pick, canOvertake }: Subscriptio
           : undefined;
         if (fault === 'late') {
           world.say(`✗ message ${index + 1} arrives after all the others`, arrivals);
-          await sleep(clock, OVERTAKEN_MS);
+          await sleep(clock, LATE_ARRIVAL_DELAY_MS);
         }
         await deliverUntilAcked(message, index);
         activeDeliveries -= 1;

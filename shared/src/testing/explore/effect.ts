@@ -4,9 +4,9 @@
  */
 import { TransientError } from '../../core/errors.ts';
 import { callable, checkOptions, flag, listOf, text } from '../../core/options.ts';
-import type { Machine } from './machine.ts';
+import type { SimulatedProcess } from './machine.ts';
 import { jsonOf, formatForTrace } from './format-value.ts';
-import type { World } from './world.ts';
+import type { RunState } from './world.ts';
 
 type Method = (...args: never[]) => unknown;
 
@@ -59,7 +59,7 @@ export type AppliedCalls = Readonly<{
   applied: readonly AppliedCall[];
 }>;
 
-const settings = new WeakMap<Effect<object>, EffectOptions<Record<string, Method>>>();
+const optionsByEffect = new WeakMap<Effect<object>, EffectOptions<Record<string, Method>>>();
 
 /**
  * Declares a test double for a service that your handler calls. All methods of `Api` must return promises. Throws
@@ -80,23 +80,23 @@ export function effect<Api extends object = Record<string, (...args: unknown[]) 
     optional: flag,
   });
   const handle: Effect<Api> = Object.freeze({ kind: 'effect' });
-  settings.set(handle, options as unknown as EffectOptions<Record<string, Method>>);
+  optionsByEffect.set(handle, options as unknown as EffectOptions<Record<string, Method>>);
   return handle;
 }
 
 export const isEffect = (value: unknown): value is Effect<object> =>
-  typeof value === 'object' && value !== null && settings.has(value as Effect<object>);
+  typeof value === 'object' && value !== null && optionsByEffect.has(value as Effect<object>);
 
 /** An applied call, with the index of the message that caused it. */
-type Applied = AppliedCall & Readonly<{ message: number | undefined }>;
+type AppliedCallRecord = AppliedCall & Readonly<{ message: number | undefined }>;
 
 /** The state of an effect during one run. */
-export type Service = Readonly<{
+export type EffectState = Readonly<{
   /** Returns the test double that the given simulated process calls. */
-  doubleFor(machine: Pick<Machine, 'call'>): object;
+  doubleFor(machine: Pick<SimulatedProcess, 'call'>): object;
   /** Calls a method of the effect as a step of the given process. */
-  invoke(machine: Pick<Machine, 'call'>, method: string, args: readonly unknown[]): Promise<unknown>;
-  applied: readonly Applied[];
+  invoke(machine: Pick<SimulatedProcess, 'call'>, method: string, args: readonly unknown[]): Promise<unknown>;
+  applied: readonly AppliedCallRecord[];
   /**
    * The `effect.method` name of each call that was ignored because another message had used its idempotency key with
    * different arguments.
@@ -106,27 +106,38 @@ export type Service = Readonly<{
   isOptional: boolean;
 }>;
 
-export const openServices = (world: World, effects: Effects): ReadonlyMap<string, Service> =>
-  new Map(Object.entries(effects).map(([name, declared]) => [name, openService(world, name, declared)]));
+export const createEffectStates = (world: RunState, effects: Effects): ReadonlyMap<string, EffectState> =>
+  new Map(
+    Object.entries(effects).map(([name, declaredEffect]) => [
+      name,
+      createEffectState(world, name, declaredEffect),
+    ]),
+  );
 
-function openService(world: World, name: string, declared: Effect<object>): Service {
-  const { idempotentBy, fencedBy, fake, reads = [], optional = false } = settings.get(declared) ?? {};
+function createEffectState(world: RunState, name: string, declaredEffect: Effect<object>): EffectState {
+  const {
+    idempotentBy,
+    fencedBy,
+    fake,
+    reads = [],
+    optional = false,
+  } = optionsByEffect.get(declaredEffect) ?? {};
   const implementation = fake?.();
-  const applied: Applied[] = [];
+  const applied: AppliedCallRecord[] = [];
   const resultsByKey = new Map<
     string,
     Readonly<{ value: unknown; args: unknown; message: number | undefined }>
   >();
   const sharedKeys: string[] = [];
-  const tokens = new Map<string, bigint>();
+  const highestTokens = new Map<string, bigint>();
   const checkFencingToken = (args: readonly unknown[]): void => {
     const { of, token } = fencedBy?.(...(args as never[])) ?? {};
     if (of === undefined || token === undefined) return;
-    const highest = tokens.get(of) ?? 0n;
+    const highest = highestTokens.get(of) ?? 0n;
     if (BigInt(token) < highest) {
       throw new TransientError('FENCED', `token ${token} is lower than ${highest}`);
     }
-    tokens.set(of, BigInt(token));
+    highestTokens.set(of, BigInt(token));
   };
   const apply = async (method: string, args: readonly unknown[], message: number | undefined) => {
     const perform = async (): Promise<unknown> =>
@@ -134,29 +145,29 @@ function openService(world: World, name: string, declared: Effect<object>): Serv
     if (reads.includes(method)) return { value: await perform(), note: '' };
     const key = idempotentBy?.(...(args as never[]));
     const methodKey = `${method} ${key}`;
-    const first = key === undefined ? undefined : resultsByKey.get(methodKey);
-    if (first !== undefined) {
-      if (first.message !== message && jsonOf(first.args) !== jsonOf(args))
+    const firstCall = key === undefined ? undefined : resultsByKey.get(methodKey);
+    if (firstCall !== undefined) {
+      if (firstCall.message !== message && jsonOf(firstCall.args) !== jsonOf(args))
         sharedKeys.push(`${name}.${method}`);
-      return { value: first.value, note: '(same key, not applied again)' };
+      return { value: firstCall.value, note: '(same key, not applied again)' };
     }
     checkFencingToken(args);
     const value = await perform();
-    const note = world.isTraced ? (ORDINALS[countRepeat(method, args)] ?? '← again') : '';
+    const note = world.isTraced ? (REPEAT_LABELS[countRepeat(method, args)] ?? '← again') : '';
     applied.push({ method, args, atMs: world.clock.monotonic(), message });
     if (key !== undefined) resultsByKey.set(methodKey, { value, args, message });
     return { value, note };
   };
-  const counts = new Map<string, number>();
+  const countsByCall = new Map<string, number>();
   /** Returns how many times an identical call was applied before. */
   const countRepeat = (method: string, args: readonly unknown[]): number => {
     const call = `${method} ${jsonOf(args)}`;
-    const previousCount = counts.get(call) ?? 0;
-    counts.set(call, previousCount + 1);
+    const previousCount = countsByCall.get(call) ?? 0;
+    countsByCall.set(call, previousCount + 1);
     return previousCount;
   };
 
-  const invoke: Service['invoke'] = async (machine, method, originalArgs) => {
+  const invoke: EffectState['invoke'] = async (machine, method, originalArgs) => {
     const args = copyOf(originalArgs);
     const pending = { name: `${name}.${method}`, activity: world.current() };
     if (!optional) world.unanswered.add(pending);
@@ -180,7 +191,7 @@ function openService(world: World, name: string, declared: Effect<object>): Serv
     isOptional: optional,
     invoke,
     sharedKeys,
-    doubleFor: (machine) => doubleOf((method, args) => invoke(machine, method, args), implementation),
+    doubleFor: (machine) => createDouble((method, args) => invoke(machine, method, args), implementation),
   };
 }
 
@@ -188,7 +199,7 @@ function openService(world: World, name: string, declared: Effect<object>): Serv
  * Creates an object that forwards every method call to `call`. If `fake` is given, the object has only the methods of
  * `fake`.
  */
-export const doubleOf = (
+export const createDouble = (
   call: (method: string, args: unknown[]) => Promise<unknown>,
   fake?: object,
 ): object =>
@@ -224,4 +235,4 @@ function copyOf<Value>(value: Value, ancestors: readonly unknown[] = []): Value 
 /** Properties that JavaScript reads from any object that is awaited or printed. */
 const IGNORED_PROPERTIES: ReadonlySet<string> = new Set(['then', 'toJSON', 'inspect', 'constructor']);
 
-const ORDINALS = ['', '← second', '← third', '← fourth', '← fifth'];
+const REPEAT_LABELS = ['', '← second', '← third', '← fourth', '← fifth'];

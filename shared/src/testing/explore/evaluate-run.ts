@@ -5,12 +5,12 @@
 import { textOf } from '../../core/errors.ts';
 import type { Message } from '../../core/message.ts';
 import type { PlannedFault } from './case-name.ts';
-import type { AppliedCalls, Effects, Service } from './effect.ts';
-import { compareWithBaseline, type RunFacts } from './run-comparison.ts';
-import { originalsOf } from './messages.ts';
-import type { MessageOutcome, Observed, PublishedMessage } from './observed.ts';
+import type { AppliedCalls, Effects, EffectState } from './effect.ts';
+import { compareWithBaseline, type WorkByMessage } from './run-comparison.ts';
+import { originalIndicesOf } from './messages.ts';
+import type { MessageOutcome, RunObserver, PublishedMessage } from './observed.ts';
 import { jsonOf } from './format-value.ts';
-import type { Line, Step, Violation, World } from './world.ts';
+import type { TraceLine, Step, Violation, RunState } from './world.ts';
 
 /** The result of a run, which your invariants receive. */
 export type Seen = Readonly<{
@@ -38,25 +38,25 @@ export type Scenario = Readonly<{
 }>;
 
 /** `baseline` is the work of the fault-free run. It is absent for that run itself. */
-export type RunOptions = Readonly<{ isTraced: boolean; baseline?: RunFacts }>;
+export type RunOptions = Readonly<{ isTraced: boolean; baseline?: WorkByMessage }>;
 
 export type RunResult = Readonly<{
   steps: readonly Step[];
-  lines: readonly Line[];
+  lines: readonly TraceLine[];
   violations: readonly Violation[];
-  facts: RunFacts;
+  facts: WorkByMessage;
   unreached: readonly PlannedFault[];
   /** Returns the full text of every applied call, published message and document. Trace lines truncate these values. */
   results(): readonly string[];
   /** Returns the name of an `effect.method` that was applied twice with equal arguments, if there is one. */
   repeated(): string | undefined;
-  sharedKeys: Service['sharedKeys'];
+  sharedKeys: EffectState['sharedKeys'];
 }>;
 
 type FinishedRun = Readonly<{
-  world: World;
-  observed: Observed;
-  services: ReadonlyMap<string, Service>;
+  world: RunState;
+  observed: RunObserver;
+  services: ReadonlyMap<string, EffectState>;
   documents: Seen['documents'];
   /** The initial documents. Set only if all documents in the store belong to the user. */
   before?: Seen['documents'];
@@ -67,11 +67,11 @@ export async function evaluateRun(
   { world, observed, services, documents, before }: FinishedRun,
   { baseline }: RunOptions,
 ): Promise<RunResult> {
-  const originals = originalsOf(messages);
+  const originalIndices = originalIndicesOf(messages);
   // Changed documents are counted only if there is one distinct message. With several messages, a fault can reorder
   // them and legitimately change the writes.
   const changedCount =
-    before !== undefined && originals.every((index) => index === 0)
+    before !== undefined && originalIndices.every((index) => index === 0)
       ? Object.keys({ ...before, ...documents }).filter((id) => jsonOf(before[id]) !== jsonOf(documents[id]))
           .length
       : undefined;
@@ -82,7 +82,7 @@ export async function evaluateRun(
     );
   if (baseline !== undefined) compareWithBaseline(world, facts, baseline);
   const { published, deadLetters } = observed;
-  const outcomes = originals.map((index) => observed.outcomes[index]);
+  const outcomes = originalIndices.map((index) => observed.outcomes[index]);
   const seen: Seen = { effects: Object.fromEntries(services), published, deadLetters, outcomes, documents };
   for (const [name, invariant] of Object.entries(invariants)) {
     try {

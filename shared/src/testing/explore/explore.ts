@@ -9,9 +9,9 @@ import type { Handler } from '../../core/handler.ts';
 import { callable, checkOptions, isObject, oneOf, required, type Shape } from '../../core/options.ts';
 import { START_MS } from '../virtual-clock.ts';
 import type { Doubles, Effects } from './effect.ts';
-import { exploreLevel, SEARCH_SHAPE, type SearchOptions, scenarioOf } from './options.ts';
-import { type HandlerParts, inMemoryLevel } from './run-in-memory.ts';
-import type { Explored, Level } from './search.ts';
+import { runExploration, SEARCH_SHAPE, type SearchOptions, scenarioOf } from './options.ts';
+import { type HandlerParts, inMemoryCaseRunner } from './run-in-memory.ts';
+import type { Explored, CaseRunner } from './search.ts';
 import type { Stage } from './stage.ts';
 import { inOrderStage } from './stages/in-order.ts';
 import { inboxStage } from './stages/inbox.ts';
@@ -79,16 +79,20 @@ export type ExploreOptions<Name extends StageName, Given extends Effects> = Sear
 export async function explore<Name extends StageName, Given extends Effects = Record<never, never>>(
   options: ExploreOptions<Name, Given>,
 ): Promise<Explored> {
-  checkOptions<ExploreOptions<StageName, Effects>>(options, SHAPE);
-  return exploreLevel(`explore ${options.stage}`, levelOf(STAGES[options.stage](), options), options);
+  checkOptions<ExploreOptions<StageName, Effects>>(options, EXPLORE_OPTIONS_SHAPE);
+  return runExploration(
+    `explore ${options.stage}`,
+    createCaseRunner(STAGES[options.stage](), options),
+    options,
+  );
 }
 
 /** Builds the runs for a handler in any stage. The kit's own tests pass mutated stages. */
-export function levelOf<Made, Given extends Effects>(
+export function createCaseRunner<Made, Given extends Effects>(
   stage: Stage<Made>,
   options: Omit<ExploreOptions<StageName, Given>, 'stage' | 'handler'> &
     Readonly<{ handler: (effects: Doubles<Given>, parts: HandlerParts) => NoInfer<Made> }>,
-): Level {
+): CaseRunner {
   const { handler, documents } = options;
   if (documents !== undefined && stage.hasDocuments !== true)
     throw describedOptionError(
@@ -96,7 +100,7 @@ export function levelOf<Made, Given extends Effects>(
       'set for a stage without transactions',
       'no value, unless stage is inbox, outbox, jobs or saga',
     );
-  return inMemoryLevel({
+  return inMemoryCaseRunner({
     ...scenarioOf(options, START_MS),
     stage,
     makeHandler: (doubles, parts) => handler(doubles as Doubles<Given>, parts),
@@ -117,7 +121,7 @@ const STAGES: Readonly<{ [Name in StageName]: () => Stage<HandlerOf[Name]> }> = 
   saga: sagaStage,
 };
 
-const SHAPE: Shape<Required<ExploreOptions<StageName, Effects>>> = {
+const EXPLORE_OPTIONS_SHAPE: Shape<Required<ExploreOptions<StageName, Effects>>> = {
   stage: required(oneOf(...(Object.keys(STAGES) as StageName[]))),
   handler: required(callable),
   documents: isObject,

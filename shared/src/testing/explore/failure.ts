@@ -4,7 +4,7 @@ import { ATTRIBUTE } from '../../core/attributes.ts';
 import type { Message } from '../../core/message.ts';
 import { nameOfCase, type PlannedFault } from './case-name.ts';
 import type { RunResult } from './evaluate-run.ts';
-import { type Line, BUILT_IN_INVARIANTS, type Violation } from './world.ts';
+import { type TraceLine, BUILT_IN_INVARIANTS, type Violation } from './world.ts';
 
 /**
  * The error that `explore` rejects with. `code` is `INVARIANT_BROKEN`, or `NOT_DETERMINISTIC` if two runs of the same
@@ -49,7 +49,7 @@ export function invariantBrokenError(failedRun: FailedRun): ExploreError {
   const advice = hintFor(invariant, played);
   const lines = [
     `Invariant "${invariant}" failed ${cause}   (${place})`,
-    ...traceOf(played.lines, messages, message),
+    ...formatTrace(played.lines, messages, message),
     `${text}${messageSuffix}`,
     `Replay: EXPLORE='${name}'`,
     ...(advice === undefined ? [] : [`Hint: ${advice}`]),
@@ -64,8 +64,8 @@ const MAX_TRACE_LINES = 60;
 const CONTEXT_LINES = 10;
 
 /** `failedMessage` is the index of the message that failed. Lines about unrelated messages are omitted. */
-export function traceOf(
-  lines: readonly Line[],
+export function formatTrace(
+  lines: readonly TraceLine[],
   messages: readonly Message[],
   failedMessage?: number,
 ): readonly string[] {
@@ -81,23 +81,25 @@ export function traceOf(
   const relevantLines = mergeRepeatedLines(
     lines.filter(({ message }) => message === undefined || keys.has(keyOf(message))),
   );
-  const width = Math.max(0, ...relevantLines.map(({ label }) => label.length));
+  const labelWidth = Math.max(0, ...relevantLines.map(({ label }) => label.length));
   const isLong = relevantLines.length > MAX_TRACE_LINES;
-  const faults = relevantLines.flatMap(({ text }, lineIndex) => (text.includes('✗') ? [lineIndex] : []));
-  const repeat = relevantLines.findIndex(({ text }) => text.includes('←'));
-  const anchorLines = [0, ...faults, repeat, relevantLines.length - 1];
+  const faultLineIndices = relevantLines.flatMap(({ text }, lineIndex) =>
+    text.includes('✗') ? [lineIndex] : [],
+  );
+  const firstRepeatIndex = relevantLines.findIndex(({ text }) => text.includes('←'));
+  const anchorLines = [0, ...faultLineIndices, firstRepeatIndex, relevantLines.length - 1];
   const isShown = (lineIndex: number): boolean =>
     !isLong || anchorLines.some((anchor) => Math.abs(anchor - lineIndex) <= CONTEXT_LINES);
   return relevantLines.flatMap(({ atMs, label, text }, lineIndex) => {
     if (isShown(lineIndex))
-      return [`${(atMs / 1_000).toFixed(3).padStart(9)}  ${label.padEnd(width)}  ${text}`];
+      return [`${(atMs / 1_000).toFixed(3).padStart(9)}  ${label.padEnd(labelWidth)}  ${text}`];
     return isShown(lineIndex - 1) ? ['        …'] : [];
   });
 }
 
 /** Merges identical consecutive lines, such as a sweep's shard reads. */
-function mergeRepeatedLines(lines: readonly Line[]): readonly Line[] {
-  const groups: { line: Line; times: number }[] = [];
+function mergeRepeatedLines(lines: readonly TraceLine[]): readonly TraceLine[] {
+  const groups: { line: TraceLine; times: number }[] = [];
   for (const line of lines) {
     const last = groups.at(-1);
     if (last !== undefined && isDeepStrictEqual(last.line, line)) last.times += 1;

@@ -8,7 +8,7 @@ import { TransientError } from '../../core/errors.ts';
 import type { Fault } from '../engine/faults.ts';
 import { type Process, startProcess } from '../engine/process.ts';
 import type { FaultKind } from './case-name.ts';
-import { inSameActivity, type StepKind, type World } from './world.ts';
+import { bindToCurrentActivity, type StepKind, type RunState } from './world.ts';
 
 /** A call, with its description for the trace. */
 export type Call<Value> = Readonly<{
@@ -23,7 +23,7 @@ export type Call<Value> = Readonly<{
   lost?(text: string): Error;
 }>;
 
-export type Machine = Readonly<{
+export type SimulatedProcess = Readonly<{
   /** The process's clock. Its timers do not fire while the process is stalled or dead. */
   clock: Clock;
   call<Value>(call: Call<Value>): Promise<Value>;
@@ -40,30 +40,30 @@ export type Machine = Readonly<{
   newId(): string;
 }>;
 
-const machineStorage = new AsyncLocalStorage<Machine>();
+const currentProcessStorage = new AsyncLocalStorage<SimulatedProcess>();
 
 /** Returns the simulated process that makes the current call. */
-export function currentMachine(): Machine {
-  const machine = machineStorage.getStore();
+export function currentProcess(): SimulatedProcess {
+  const machine = currentProcessStorage.getStore();
   if (machine === undefined) throw new Error('A store was called from outside a simulated process.');
   return machine;
 }
 
 /** The virtual duration of each call. */
-const CALL_MS = 1;
+const CALL_DURATION_MS = 1;
 /** Longer than a lease (30 s) and the ack deadline (60 s), so another process takes over during a stall. */
 export const STALL_MS = 75_000;
 /** Longer than both a caller's timeout and the first redelivery backoff. */
-const LATE_MS = 15_000;
+const LATE_CALL_DELAY_MS = 15_000;
 
 export const REDELIVERY_DELAY_MS = 20_000;
 
-export function startMachine(world: World, name: string): Machine {
+export function startSimulatedProcess(world: RunState, name: string): SimulatedProcess {
   const { clock } = world;
   const plannedFaults = new Map<string, Fault>();
   const deathListeners: (() => void)[] = [];
   let stalledUntil = -Infinity;
-  let ids = 0;
+  let idCount = 0;
   const errorFactories = new Map<string, (text: string) => Error>();
 
   const process: Process = startProcess(clock, {
@@ -74,11 +74,11 @@ export function startMachine(world: World, name: string): Machine {
     },
   });
 
-  const machine: Machine = {
+  const machine: SimulatedProcess = {
     clock: {
       now: process.clock.now,
       monotonic: process.clock.monotonic,
-      after: (milliseconds, callback) => process.clock.after(milliseconds, inSameActivity(callback)),
+      after: (milliseconds, callback) => process.clock.after(milliseconds, bindToCurrentActivity(callback)),
     },
     call<Value>({ name: called, kind, about, apply, answer, lost: lostBy }: Call<Value>): Promise<Value> {
       // A dead process makes no more calls, even if they were concurrent with the call at which it died.
@@ -87,8 +87,8 @@ export function startMachine(world: World, name: string): Machine {
       const activity = world.current();
       if (fault !== undefined) {
         if (lostBy !== undefined) errorFactories.set(id, lostBy);
-        const network = NETWORK_FAULTS[fault];
-        if (network !== undefined) plannedFaults.set(id, network);
+        const networkFault = NETWORK_FAULTS[fault];
+        if (networkFault !== undefined) plannedFaults.set(id, networkFault);
         const line = world.isTraced ? describeFault(fault, called, about) : undefined;
         if (line !== undefined) world.say(line, activity);
         if (fault === 'duplicate') activity?.repeat?.(0);
@@ -99,7 +99,7 @@ export function startMachine(world: World, name: string): Machine {
         }
       }
       return process.call(id, async () => {
-        await sleep(clock, CALL_MS);
+        await sleep(clock, CALL_DURATION_MS);
         const faultSuffix = fault === undefined ? undefined : RESULT_SUFFIXES[fault];
         try {
           // A timer applies a late call, but the call still belongs to the delivery that sent it.
@@ -113,7 +113,7 @@ export function startMachine(world: World, name: string): Machine {
         }
       });
     },
-    run: (work) => machineStorage.run(machine, work),
+    run: (work) => currentProcessStorage.run(machine, work),
     isAlive: process.alive,
     isAwake: () => process.alive() && clock.monotonic() >= stalledUntil,
     hasCaughtUp: () => process.alive() && clock.monotonic() > stalledUntil,
@@ -121,7 +121,7 @@ export function startMachine(world: World, name: string): Machine {
       if (process.alive()) deathListeners.push(callback);
       else callback();
     },
-    newId: () => `${name}-${(ids += 1)}`,
+    newId: () => `${name}-${(idCount += 1)}`,
   };
   return machine;
 }
@@ -132,7 +132,7 @@ const NETWORK_FAULTS: Readonly<Partial<Record<FaultKind, Fault>>> = {
   'crash-after': { kind: 'crash', when: 'after' },
   'lost-reply': { kind: 'reply lost' },
   error: { kind: 'refused' },
-  late: { kind: 'delayed', byMs: LATE_MS },
+  late: { kind: 'delayed', byMs: LATE_CALL_DELAY_MS },
 };
 
 /** Returns the trace line for a fault that occurs before the call is applied, or undefined for any other fault. */

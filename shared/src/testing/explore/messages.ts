@@ -49,7 +49,7 @@ function bodyOf(path: string, data: unknown): MessageParts['data'] {
  * Returns, for each message, the index of the first message that it duplicates, or else its own index. Work done for a
  * duplicate counts toward the original.
  */
-export function originalsOf(messages: readonly Message[]): readonly number[] {
+export function originalIndicesOf(messages: readonly Message[]): readonly number[] {
   const identities = messages.map(({ id, attributes, orderingKey }) => {
     const { [ATTRIBUTE.dedupId]: dedupId, [ATTRIBUTE.sequence]: sequence } = attributes;
     if (sequence === undefined) return dedupId ?? id;

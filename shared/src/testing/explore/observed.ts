@@ -8,11 +8,11 @@ import type { Context } from '../../core/handler.ts';
 import { checkOutgoing, type OutgoingMessage } from '../../core/message.ts';
 import type { Outcome } from '../../core/outcome.ts';
 import type { Publisher } from '../../publish/publisher.ts';
-import type { Service } from './effect.ts';
-import { countDistinct, type RunFacts } from './run-comparison.ts';
-import { currentMachine, type Machine } from './machine.ts';
+import type { EffectState } from './effect.ts';
+import { countDistinct, type WorkByMessage } from './run-comparison.ts';
+import { currentProcess, type SimulatedProcess } from './machine.ts';
 import { jsonOf, formatForTrace } from './format-value.ts';
-import { BUILT_IN_INVARIANTS, type World } from './world.ts';
+import { BUILT_IN_INVARIANTS, type RunState } from './world.ts';
 
 /**
  * A message's outcome, such as `ack handled` or `dead letter NO_SUCH_ORDER`. It is undefined until the message ends.
@@ -27,7 +27,7 @@ export type PublishedMessage = OutgoingMessage & Readonly<{ atMs: number }>;
  */
 type Lease = Readonly<{ lease: string; mayRerun: boolean }>;
 
-export type Observed = Readonly<{
+export type RunObserver = Readonly<{
   published: readonly PublishedMessage[];
   deadLetters: readonly PublishedMessage[];
   outcomes: readonly MessageOutcome[];
@@ -47,37 +47,40 @@ export type Observed = Readonly<{
   /** Records a publish that Pub/Sub accepted on behalf of this incoming message, and returns the new message ID. */
   sent(published: OutgoingMessage, message: number | undefined): string;
   /** Returns the publisher of a simulated process. */
-  publisherFor(machine: Machine): Publisher;
-  facts(): RunFacts;
+  publisherFor(machine: SimulatedProcess): Publisher;
+  facts(): WorkByMessage;
 }>;
 
 export const DEAD_LETTER_TOPIC = 'dead-letters';
 const FAILED_OUTCOME_PATTERN = /^(?:dead |saga compensated)/;
 
 /** `routeInternally` returns true if the run delivers a published message itself, and false otherwise. */
-export function observe(
-  world: World,
-  messages: number,
-  services: ReadonlyMap<string, Service>,
+export function createRunObserver(
+  world: RunState,
+  messageCount: number,
+  services: ReadonlyMap<string, EffectState>,
   routeInternally: (message: OutgoingMessage, source: number) => boolean,
-): Observed {
+): RunObserver {
   const published: PublishedMessage[] = [];
   const deadLetters: PublishedMessage[] = [];
-  const sources = new Map<PublishedMessage, number | undefined>();
-  const outcomes: MessageOutcome[] = Array.from({ length: messages });
-  const done = new Set<number>();
-  const owners = new Map<string, number>();
+  const sourceIndexByMessage = new Map<PublishedMessage, number | undefined>();
+  const outcomes: MessageOutcome[] = Array.from({ length: messageCount });
+  const completedMessages = new Set<number>();
+  const sourceIndexByDedupId = new Map<string, number>();
   const recordedAsDone = new Set<number>();
-  const tokens = new Map<string, bigint>();
-  const running = new Map<number, Set<Readonly<{ machine: Machine; context: Pick<Context, 'signal'> }>>>();
+  const highestTokens = new Map<string, bigint>();
+  const running = new Map<
+    number,
+    Set<Readonly<{ machine: SimulatedProcess; context: Pick<Context, 'signal'> }>>
+  >();
 
-  const add = (message: OutgoingMessage, source: number | undefined): string => {
+  const recordPublish = (message: OutgoingMessage, source: number | undefined): string => {
     const isDeadLetter = message.attributes[ATTRIBUTE.deadLetterReason] !== undefined;
     if (!isDeadLetter && source !== undefined && routeInternally(message, source)) return 'delivered';
     const list = isDeadLetter ? deadLetters : published;
     const entry = { ...message, topic: topicId(message), atMs: world.clock.monotonic() };
     list.push(entry);
-    sources.set(entry, source);
+    sourceIndexByMessage.set(entry, source);
     return String(published.length + deadLetters.length);
   };
 
@@ -100,9 +103,9 @@ export function observe(
             message,
           );
       }
-      const run = { machine: currentMachine(), context };
+      const run = { machine: currentProcess(), context };
       running.set(message, activeRuns.add(run));
-      const [token, previousToken] = [BigInt(context.fencingToken ?? 0), tokens.get(lease) ?? 0n];
+      const [token, previousToken] = [BigInt(context.fencingToken ?? 0), highestTokens.get(lease) ?? 0n];
       const isRerun = details.mayRerun && token === previousToken;
       if (context.fencingToken !== undefined && token <= previousToken && !isRerun)
         world.broke(
@@ -110,19 +113,19 @@ export function observe(
           `The handler started with token ${token} after token ${previousToken}.`,
           message,
         );
-      tokens.set(lease, token > previousToken ? token : previousToken);
+      highestTokens.set(lease, token > previousToken ? token : previousToken);
       return () => void activeRuns.delete(run);
     },
-    owns: (dedupId, message) => void owners.set(dedupId, message),
+    owns: (dedupId, message) => void sourceIndexByDedupId.set(dedupId, message),
     recorded: (message) => void recordedAsDone.add(message),
-    completed: (message) => void done.add(message),
-    isCompleted: (message) => done.has(message),
+    completed: (message) => void completedMessages.add(message),
+    isCompleted: (message) => completedMessages.has(message),
     acked(message, outcome) {
       outcomes[message] ??=
         outcome.kind === 'ack' ? `ack ${outcome.reason}` : `dead letter ${codeOf(outcome.error)}`;
-      const claimsDone =
+      const isReportedAsDone =
         outcome.kind === 'ack' && (outcome.reason === 'handled' || outcome.reason === 'duplicate');
-      if (claimsDone && !done.has(message))
+      if (isReportedAsDone && !completedMessages.has(message))
         world.broke(
           BUILT_IN_INVARIANTS.lost,
           'The message was acknowledged before its handler finished.',
@@ -130,17 +133,18 @@ export function observe(
         );
     },
     ended: (message, details) => void (outcomes[message] = details),
-    sent: add,
+    sent: recordPublish,
     publisherFor: (machine) => ({
       publish(message) {
-        const source = owners.get(message.attributes[ATTRIBUTE.dedupId] ?? '') ?? world.current()?.message;
+        const source =
+          sourceIndexByDedupId.get(message.attributes[ATTRIBUTE.dedupId] ?? '') ?? world.current()?.message;
         return machine.call({
           name: 'publish',
           kind: 'write',
           about: () => `publish ${topicId(message)} ${formatForTrace(message.data)}`,
           apply: async () => {
             checkOutgoing(message);
-            return add(message, source);
+            return recordPublish(message, source);
           },
           answer: () => `ok${dedupIdText(message)}`,
           lost: (text) => new TransientError('PUBLISH_FAILED', text),
@@ -149,14 +153,15 @@ export function observe(
     }),
     facts: () =>
       outcomes.map((outcome = '', message) => ({
-        isCompleted: done.has(message),
+        isCompleted: completedMessages.has(message),
         isGivenUp:
-          FAILED_OUTCOME_PATTERN.test(outcome) || deadLetters.some((entry) => sources.get(entry) === message),
+          FAILED_OUTCOME_PATTERN.test(outcome) ||
+          deadLetters.some((entry) => sourceIndexByMessage.get(entry) === message),
         effects: countDistinct(callsFor(services, message)),
         // Without a `dedupId`, each publish counts as a different message.
         published: countDistinct(
           published
-            .filter((entry) => sources.get(entry) === message)
+            .filter((entry) => sourceIndexByMessage.get(entry) === message)
             .map(({ topic, attributes }, index) => [
               topic,
               attributes[ATTRIBUTE.dedupId] ?? `unnamed ${index}`,
@@ -173,7 +178,7 @@ const dedupIdText = ({ attributes }: OutgoingMessage): string => {
   return name === undefined ? ', without a dedupId' : '';
 };
 
-const callsFor = (services: ReadonlyMap<string, Service>, message: number) =>
+const callsFor = (services: ReadonlyMap<string, EffectState>, message: number) =>
   [...services]
     .filter(([, { isOptional }]) => !isOptional)
     .flatMap(([name, { applied }]) =>

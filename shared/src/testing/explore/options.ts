@@ -4,7 +4,7 @@ import { callable, type Check, isObject, listOf, required, type Shape, integer }
 import { parseCase } from './case-name.ts';
 import { type AppliedCalls, type Effects, isEffect } from './effect.ts';
 import { type GivenMessage, messagesOf } from './messages.ts';
-import { type Explored, type Level, replay, search } from './search.ts';
+import { type Explored, type CaseRunner, replay, search } from './search.ts';
 import type { Invariant, Scenario, Seen } from './evaluate-run.ts';
 
 /** The argument that invariants receive, typed for these effects. */
@@ -67,9 +67,9 @@ export const scenarioOf = <Given extends Effects>(
 });
 
 /** Runs the case that `EXPLORE` names, or else all cases. `title` prefixes the output. */
-export async function exploreLevel<Given extends Effects>(
+export async function runExploration<Given extends Effects>(
   title: string,
-  level: Level,
+  level: CaseRunner,
   // oxlint-disable-next-line no-console -- the summary line, for the test's own output
   { depth = 1, runs = 2_000, seed = 1, invariants = {}, print = console.log }: SearchOptions<Given>,
 ): Promise<Explored> {

@@ -2,12 +2,12 @@
  * Records each run's work per message and compares it with the fault-free run. Every other run must do the same work,
  * and must not republish a message under a new `dedupId`.
  */
-import { BUILT_IN_INVARIANTS, type World } from './world.ts';
+import { BUILT_IN_INVARIANTS, type RunState } from './world.ts';
 
 /** The number of distinct calls per `effect.method`, or of distinct messages per topic. */
 type Counts = ReadonlyMap<string, number>;
 
-type MessageFacts = Readonly<{
+type MessageWork = Readonly<{
   isCompleted: boolean;
   /** Whether the message ended as a dead letter, a dead job or a compensated saga. */
   isGivenUp: boolean;
@@ -20,7 +20,7 @@ type MessageFacts = Readonly<{
 }>;
 
 /** Indexed by the message's position in the input. */
-export type RunFacts = readonly MessageFacts[];
+export type WorkByMessage = readonly MessageWork[];
 
 export function countDistinct(pairs: readonly (readonly [group: string, value: string])[]): Counts {
   const groups = new Map<string, Set<string>>();
@@ -28,9 +28,9 @@ export function countDistinct(pairs: readonly (readonly [group: string, value: s
   return new Map([...groups].map(([group, values]) => [group, values.size]));
 }
 
-export function compareWithBaseline(world: World, facts: RunFacts, baseline: RunFacts): void {
+export function compareWithBaseline(world: RunState, facts: WorkByMessage, baseline: WorkByMessage): void {
   /** If two orders compete for the last item, a fault can change the winner without losing any work. */
-  const hasMoved = (kind: 'effects' | 'published', name: string): boolean =>
+  const wasDoneForOtherMessage = (kind: 'effects' | 'published', name: string): boolean =>
     facts.some((other, index) => other[kind].has(name) && baseline[index]?.[kind].has(name) === false);
 
   for (const [message, actual] of facts.entries()) {
@@ -55,7 +55,7 @@ export function compareWithBaseline(world: World, facts: RunFacts, baseline: Run
     for (const kind of ['effects', 'published'] as const) {
       for (const [name, count] of expected[kind]) {
         const actualCount = actual[kind].get(name) ?? 0;
-        if (actualCount >= count || hasMoved(kind, name)) continue;
+        if (actualCount >= count || wasDoneForOtherMessage(kind, name)) continue;
         const description = kind === 'effects' ? `calls of ${name} took effect` : `messages reached ${name}`;
         world.broke(BUILT_IN_INVARIANTS.lost, `${actualCount} of ${count} ${description}.`, message);
       }

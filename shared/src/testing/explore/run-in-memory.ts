@@ -9,14 +9,14 @@ import type { Message, OutgoingMessage } from '../../core/message.ts';
 import type { Publisher } from '../../publish/publisher.ts';
 import type { PlannedFault } from './case-name.ts';
 import { type RunningProcess, subscription } from './deliveries.ts';
-import { openServices } from './effect.ts';
-import { type Machine, startMachine } from './machine.ts';
-import { originalsOf, SOURCE, TOPIC } from './messages.ts';
-import { observe } from './observed.ts';
-import type { Level } from './search.ts';
-import type { RunContext, Service, Stage } from './stage.ts';
+import { createEffectStates } from './effect.ts';
+import { type SimulatedProcess, startSimulatedProcess } from './machine.ts';
+import { originalIndicesOf, SOURCE, TOPIC } from './messages.ts';
+import { createRunObserver } from './observed.ts';
+import type { CaseRunner } from './search.ts';
+import type { RunContext, ProcessHandlers, Stage } from './stage.ts';
 import { evaluateRun, type RunResult, type RunOptions, type Scenario } from './evaluate-run.ts';
-import { createWorld, BUILT_IN_INVARIANTS, type World } from './world.ts';
+import { createRunState, BUILT_IN_INVARIANTS, type RunState } from './world.ts';
 
 /** The second argument of the `handler` option. */
 export type HandlerParts = Readonly<{
@@ -33,17 +33,17 @@ export type RunSetup<Given> = Scenario &
     documents: RunContext['documents'];
   }>;
 
-type StartedProcess = RunningProcess & Readonly<{ service: Service }>;
+type StartedProcess = RunningProcess & Readonly<{ service: ProcessHandlers }>;
 
 /** Returns a process that is not stalled, preferably a different process than `avoid`. */
-type PickProcess = (avoid?: Machine) => StartedProcess;
+type PickProcess = (avoid?: SimulatedProcess) => StartedProcess;
 
 /** Two processes are needed, so that the second can take over while the first is stalled. */
-const PROCESSES = 2;
+const MAX_PROCESSES = 2;
 const RUN_LIMIT_MS = 3_600_000;
 const POLL_INTERVAL_MS = 15_000;
 
-export const inMemoryLevel = <Given>(setup: RunSetup<Given>): Level => ({
+export const inMemoryCaseRunner = <Given>(setup: RunSetup<Given>): CaseRunner => ({
   messages: setup.messages,
   isDeterministic: true,
   order: 'by fault',
@@ -56,20 +56,20 @@ async function runCase<Given>(
   options: RunOptions,
 ): Promise<RunResult> {
   const { stage, makeHandler, effects, messages } = setup;
-  const world = createWorld(faults, options.isTraced);
+  const world = createRunState(faults, options.isTraced);
   const { clock } = world;
-  const services = openServices(world, effects);
-  const originals = originalsOf(messages);
-  const indices = new Map(messages.map(({ id }, index) => [id, originals[index]]));
+  const services = createEffectStates(world, effects);
+  const originalIndices = originalIndicesOf(messages);
+  const indexByMessageId = new Map(messages.map(({ id }, index) => [id, originalIndices[index]]));
   const dueTimes = messages.map(dueTimeOf);
 
   const deliverInternally = ({ topic: _topic, data, ...rest }: OutgoingMessage, index: number): void => {
-    const id = `published-${indices.size - messages.length + 1}`;
-    indices.set(id, index);
+    const id = `published-${indexByMessageId.size - messages.length + 1}`;
+    indexByMessageId.set(id, index);
     const publishTime = new Date(Math.ceil(clock.now()));
     inbound.receive({ ...rest, data: Buffer.from(data), id, publishTime, subscription: SOURCE }, index, 0);
   };
-  const observed = observe(world, messages.length, services, (message, index) => {
+  const observed = createRunObserver(world, messages.length, services, (message, index) => {
     const isRouted = openStage.routes?.(message) === true;
     if (!isRouted && message.topic !== TOPIC) return false;
     const deliverAt = isRouted ? message.attributes[ATTRIBUTE.deliverAt] : undefined;
@@ -81,11 +81,11 @@ async function runCase<Given>(
     return true;
   });
 
-  const slots: StartedProcess[] = [];
-  let starts = 0;
+  const processes: StartedProcess[] = [];
+  let startCount = 0;
   const start = (slot: number): StartedProcess => {
-    starts += 1;
-    const machine = startMachine(world, `process-${starts}`);
+    startCount += 1;
+    const machine = startSimulatedProcess(world, `process-${startCount}`);
     const publisher = observed.publisherFor(machine);
     const doubles = Object.fromEntries(
       [...services].map(([name, service]) => [name, service.doubleFor(machine)]),
@@ -96,38 +96,38 @@ async function runCase<Given>(
       makeHandler(doubles, { clock: machine.clock, publisher }),
     );
     const started: StartedProcess = { machine, deliver: service.deliver, service };
-    slots[slot] = started;
+    processes[slot] = started;
     machine.onDeath(() => void start(slot));
     return started;
   };
   // The second process starts on demand, because most runs need only one process.
-  const pick: PickProcess = (avoid) => {
-    const chosen = slots.find(({ machine }) => machine.isAwake() && machine !== avoid);
+  const pickProcess: PickProcess = (avoid) => {
+    const chosen = processes.find(({ machine }) => machine.isAwake() && machine !== avoid);
     if (chosen !== undefined) return chosen;
-    if (slots.length < PROCESSES) return start(slots.length);
-    return slots.find(({ machine }) => machine.isAwake()) ?? slots[0] ?? start(0);
+    if (processes.length < MAX_PROCESSES) return start(processes.length);
+    return processes.find(({ machine }) => machine.isAwake()) ?? processes[0] ?? start(0);
   };
   const openStage = stage.open({
     world,
     observed,
     messages,
     documents: stage.hasDocuments === true ? structuredClone(setup.documents) : {},
-    indexOf: (message) => indices.get(message.id),
-    dueMs: (message) => dueTimes[indices.get(message.id) ?? -1],
-    run: (kind, index, work) => runInBackground(world, pick, { kind, index, work }),
+    indexOf: (message) => indexByMessageId.get(message.id),
+    dueMs: (message) => dueTimes[indexByMessageId.get(message.id) ?? -1],
+    run: (kind, index, work) => runInBackground(world, pickProcess, { kind, index, work }),
   });
   const inbound = subscription({
     world,
     observed,
-    pick,
+    pick: pickProcess,
     canOvertake: messages.length > 1 || openStage.routes !== undefined,
   });
   const isFinished = (): boolean => inbound.isEmpty() && openStage.hasWork?.() !== true;
 
   for (const [index, message] of messages.entries())
-    inbound.receive(message, originals[index] ?? index, index);
-  if (await runUntil(isFinished, world, pick, dueTimes)) {
-    for (const { service } of slots) service.stop?.();
+    inbound.receive(message, originalIndices[index] ?? index, index);
+  if (await runUntil(isFinished, world, pickProcess, dueTimes)) {
+    for (const { service } of processes) service.stop?.();
     // Let stalled processes resume and late calls arrive.
     await clock.runToIdle(RUN_LIMIT_MS);
   } else {
@@ -147,38 +147,40 @@ async function runCase<Given>(
 /** Advances the clock and runs the background passes. Returns false if the time limit comes before the work ends. */
 async function runUntil(
   isFinished: () => boolean,
-  world: World,
-  pick: PickProcess,
+  world: RunState,
+  pickProcess: PickProcess,
   dueTimes: readonly (number | undefined)[],
 ): Promise<boolean> {
   const { clock } = world;
-  const milestones = [clock.now(), ...dueTimes.filter((due) => due !== undefined)].toSorted((a, b) => a - b);
+  const startAndDueTimes = [clock.now(), ...dueTimes.filter((due) => due !== undefined)].toSorted(
+    (a, b) => a - b,
+  );
   /** The wait doubles while no message is due, so a one-month delay takes only about 20 passes. */
   const waitForNextPass = (everyMs: number): Promise<void> => {
     const now = clock.now();
-    const last = milestones.findLast((milestone) => milestone <= now) ?? now;
-    const next = milestones.find((milestone) => milestone > now) ?? now;
+    const last = startAndDueTimes.findLast((milestone) => milestone <= now) ?? now;
+    const next = startAndDueTimes.find((milestone) => milestone > now) ?? now;
     return sleep(clock, Math.max(everyMs, Math.min(now - last, next - now)));
   };
   let isStopped = false;
-  const repeat = async (kind: string, everyMs: number, passIndex: number): Promise<void> => {
-    const work = async ({ passes }: Service) =>
+  const repeatPass = async (kind: string, everyMs: number, passIndex: number): Promise<void> => {
+    const work = async ({ passes }: ProcessHandlers) =>
       passes?.[passIndex]?.run().catch((error: unknown) => world.say(`the ${kind} failed: ${textOf(error)}`));
     for (await waitForNextPass(everyMs); !isStopped; await waitForNextPass(everyMs))
-      await runInBackground(world, pick, { kind, index: undefined, work }).catch(() => undefined);
+      await runInBackground(world, pickProcess, { kind, index: undefined, work }).catch(() => undefined);
   };
-  for (const [passIndex, { name, everyMs }] of (pick().service.passes ?? []).entries())
-    void repeat(name, everyMs, passIndex);
+  for (const [passIndex, { name, everyMs }] of (pickProcess().service.passes ?? []).entries())
+    void repeatPass(name, everyMs, passIndex);
   const waitUntilFinished = async (): Promise<true> => {
     while (!isFinished()) {
       // Starts the second process if the first is stalled. A job worker receives no delivery that would start it.
-      pick();
+      pickProcess();
       await waitForNextPass(POLL_INTERVAL_MS);
     }
     return true;
   };
   const isDone = await clock
-    .until(waitUntilFinished(), Math.max(...milestones) - clock.now() + RUN_LIMIT_MS)
+    .until(waitUntilFinished(), Math.max(...startAndDueTimes) - clock.now() + RUN_LIMIT_MS)
     .catch(() => false);
   isStopped = true;
   return isDone;
@@ -187,22 +189,22 @@ async function runUntil(
 type BackgroundWork<Value> = Readonly<{
   kind: string;
   index: number | undefined;
-  work(service: Service): Promise<Value>;
+  work(service: ProcessHandlers): Promise<Value>;
 }>;
 
 /** Runs a background pass or a task in a simulated process. Rejects if that process dies. */
 function runInBackground<Value>(
-  world: World,
-  pick: PickProcess,
+  world: RunState,
+  pickProcess: PickProcess,
   background: BackgroundWork<Value>,
-  avoid?: Machine,
+  avoid?: SimulatedProcess,
 ): Promise<Value> {
   return new Promise((resolve, reject) => {
-    const { machine, service } = pick(avoid);
+    const { machine, service } = pickProcess(avoid);
     const activity = world.begin(background.kind, background.index, (afterMs) => {
       world.clock.after(
         afterMs,
-        () => void runInBackground(world, pick, background, machine).catch(() => undefined),
+        () => void runInBackground(world, pickProcess, background, machine).catch(() => undefined),
       );
     });
     machine.onDeath(() => reject(new Error('the process has died')));

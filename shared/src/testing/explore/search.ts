@@ -10,7 +10,7 @@ import {
   findNondeterminism,
   type ExploreError,
   notRepeatableError,
-  traceOf,
+  formatTrace,
 } from './failure.ts';
 import type { RunResult, RunOptions } from './evaluate-run.ts';
 import type { Step } from './world.ts';
@@ -34,7 +34,7 @@ export type Limits = Readonly<{ depth: 1 | 2; runs: number; seed: number }>;
 type Case = readonly PlannedFault[];
 
 /** Runs cases, either in memory or on the local stack. */
-export type Level = Readonly<{
+export type CaseRunner = Readonly<{
   messages: readonly Message[];
   /** Whether two runs of one case are identical. If so, a case runs with tracing only after it has failed. */
   isDeterministic: boolean;
@@ -44,18 +44,20 @@ export type Level = Readonly<{
 }>;
 
 /** Runs the cases. Throws ExploreError at the first one that violates an invariant. */
-export async function search(level: Level, { depth, runs, seed }: Limits): Promise<Explored> {
-  const { messages, isDeterministic } = level;
-  const faultFreeRun = await level.play([], { isTraced: true });
-  if (isDeterministic) await assertDeterministic(level, faultFreeRun);
+export async function search(caseRunner: CaseRunner, { depth, runs, seed }: Limits): Promise<Explored> {
+  const { messages, isDeterministic } = caseRunner;
+  const faultFreeRun = await caseRunner.play([], { isTraced: true });
+  if (isDeterministic) await assertDeterministic(caseRunner, faultFreeRun);
   const baseline = faultFreeRun.facts;
   let runCount = 0;
-  const check = async (faults: Case, total: number): Promise<RunResult> => {
+  const checkCase = async (faults: Case, total: number): Promise<RunResult> => {
     runCount += 1;
     const run =
-      faults.length === 0 ? faultFreeRun : await level.play(faults, { isTraced: !isDeterministic, baseline });
+      faults.length === 0
+        ? faultFreeRun
+        : await caseRunner.play(faults, { isTraced: !isDeterministic, baseline });
     if (run.violations.length === 0) return run;
-    const traced = isDeterministic ? await level.play(faults, { isTraced: true, baseline }) : run;
+    const traced = isDeterministic ? await caseRunner.play(faults, { isTraced: true, baseline }) : run;
     const [violation] = traced.violations;
     if (violation === undefined) throw notRepeatableError(faults);
     throw invariantBrokenError({
@@ -67,24 +69,25 @@ export async function search(level: Level, { depth, runs, seed }: Limits): Promi
     });
   };
 
-  const groups = level.order === 'by step' ? faultFreeRun.steps.map((step) => [step]) : [faultFreeRun.steps];
-  const singles = groups.flatMap(faultsAt).map((fault): Case => [fault]);
-  const sampledSingles = sampleCases(singles, runs - 1, seed);
-  await check([], 1 + sampledSingles.length);
-  const pairs: Case[] = [];
+  const stepGroups =
+    caseRunner.order === 'by step' ? faultFreeRun.steps.map((step) => [step]) : [faultFreeRun.steps];
+  const singleFaultCases = stepGroups.flatMap(faultsAt).map((fault): Case => [fault]);
+  const sampledSingleFaultCases = sampleCases(singleFaultCases, runs - 1, seed);
+  await checkCase([], 1 + sampledSingleFaultCases.length);
+  const twoFaultCases: Case[] = [];
   const repeated = new Set<string | undefined>();
-  for (const single of sampledSingles) {
-    const run = await check(single, 1 + sampledSingles.length);
+  for (const singleFaultCase of sampledSingleFaultCases) {
+    const run = await checkCase(singleFaultCase, 1 + sampledSingleFaultCases.length);
     repeated.add(run.repeated());
-    if (depth === 2) pairs.push(...pairsStartingWith(single, run.steps));
+    if (depth === 2) twoFaultCases.push(...pairsStartingWith(singleFaultCase, run.steps));
   }
-  const sampledPairs = sampleCases(pairs, runs - runCount, seed);
-  const total = runCount + sampledPairs.length;
-  for (const pair of sampledPairs) await check(pair, total);
+  const sampledTwoFaultCases = sampleCases(twoFaultCases, runs - runCount, seed);
+  const total = runCount + sampledTwoFaultCases.length;
+  for (const pair of sampledTwoFaultCases) await checkCase(pair, total);
   const steps = faultFreeRun.steps.filter(({ kind }) => kind !== 'message').map(({ id }) => id);
   return {
     runs: runCount,
-    cases: 1 + singles.length + pairs.length,
+    cases: 1 + singleFaultCases.length + twoFaultCases.length,
     steps,
     notes: warningsFor(faultFreeRun),
     repeated: [...repeated].filter((name) => name !== undefined),
@@ -104,16 +107,16 @@ function warningsFor({ facts, sharedKeys }: RunResult): readonly string[] {
 
 /** Runs one case and returns its trace. */
 export async function replay(
-  level: Level,
+  caseRunner: CaseRunner,
   faults: Case,
 ): Promise<Readonly<{ lines: readonly string[]; isReached: boolean; failure?: ExploreError }>> {
-  const { messages } = level;
-  const faultFreeRun = await level.play([], { isTraced: true });
+  const { messages } = caseRunner;
+  const faultFreeRun = await caseRunner.play([], { isTraced: true });
   const run =
     faults.length === 0
       ? faultFreeRun
-      : await level.play(faults, { isTraced: true, baseline: faultFreeRun.facts });
-  const lines = traceOf(run.lines, messages);
+      : await caseRunner.play(faults, { isTraced: true, baseline: faultFreeRun.facts });
+  const lines = formatTrace(run.lines, messages);
   const isReached = run.unreached.length === 0;
   const [violation] = run.violations;
   if (violation === undefined) return { lines, isReached };
@@ -124,11 +127,11 @@ export async function replay(
   };
 }
 
-async function assertDeterministic(level: Level, faultFreeRun: RunResult): Promise<void> {
+async function assertDeterministic(caseRunner: CaseRunner, faultFreeRun: RunResult): Promise<void> {
   // Let real time pass, so that a handler that reads the system clock gets a different value. This avoids timers
   // because a test may have faked them.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2);
-  const difference = findNondeterminism(faultFreeRun, await level.play([], { isTraced: true }));
+  const difference = findNondeterminism(faultFreeRun, await caseRunner.play([], { isTraced: true }));
   if (difference !== undefined) throw difference;
 }
 
@@ -139,9 +142,9 @@ const faultsAt = (steps: readonly Step[]): readonly PlannedFault[] =>
   );
 
 /** Pairs the fault with each fault that can occur later in the resulting run. */
-function pairsStartingWith(single: Case, steps: readonly Step[]): readonly Case[] {
-  const faultIndex = steps.findIndex(({ id }) => id === single[0]?.step);
-  return faultsAt(steps.slice(faultIndex + 1)).map((second) => [...single, second]);
+function pairsStartingWith(singleFaultCase: Case, steps: readonly Step[]): readonly Case[] {
+  const faultIndex = steps.findIndex(({ id }) => id === singleFaultCase[0]?.step);
+  return faultsAt(steps.slice(faultIndex + 1)).map((second) => [...singleFaultCase, second]);
 }
 
 /** Returns a random sample of at most `runs` cases, in their original order. */

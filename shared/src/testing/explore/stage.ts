@@ -13,17 +13,17 @@ import { deliver } from '../../receive/deliver.ts';
 import { SAGA_ATTRIBUTE } from '../../sagas/attributes.ts';
 import type { Task } from '../../tasks/task-queue.ts';
 import type { Deliver } from './deliveries.ts';
-import type { Machine } from './machine.ts';
+import type { SimulatedProcess } from './machine.ts';
 import { SOURCE } from './messages.ts';
-import type { Observed } from './observed.ts';
+import type { RunObserver } from './observed.ts';
 import { formatForTrace } from './format-value.ts';
 import { storeUnavailable } from '../../core/errors.ts';
-import { BUILT_IN_INVARIANTS, type StepKind, type World } from './world.ts';
+import { BUILT_IN_INVARIANTS, type StepKind, type RunState } from './world.ts';
 
 /** The shared state of a run. */
 export type RunContext = Readonly<{
-  world: World;
-  observed: Observed;
+  world: RunState;
+  observed: RunObserver;
   /** The incoming messages. */
   messages: readonly Message[];
   /** The store's initial documents. */
@@ -39,22 +39,22 @@ export type RunContext = Readonly<{
   run<Value>(
     kind: string,
     index: number | undefined,
-    work: (service: Service) => Promise<Value>,
+    work: (service: ProcessHandlers) => Promise<Value>,
   ): Promise<Value>;
 }>;
 
 /** The functions that each simulated process runs. */
-export type Service = Readonly<{
+export type ProcessHandlers = Readonly<{
   deliver: Deliver;
   /** Periodic background work, such as a sweep. Each pass runs in one process. */
-  passes?: readonly Pass[];
+  passes?: readonly BackgroundPass[];
   /** Handles a due task and returns the HTTP status. */
   task?(task: Task): Promise<Readonly<{ status: number }>>;
   /** Stops the process's background work. It is called when no work is left. */
   stop?(): void;
 }>;
 
-export type Pass = Readonly<{
+export type BackgroundPass = Readonly<{
   /** For example, `sweep` or `relay`. */
   name: string;
   everyMs: number;
@@ -64,7 +64,7 @@ export type Pass = Readonly<{
 /** The stores of one run. */
 type OpenedStage<Given> = Readonly<{
   /** Starts a process. `handler` is the user's handler, created for this process. */
-  start(machine: Machine, publisher: Publisher, handler: Given): Service;
+  start(machine: SimulatedProcess, publisher: Publisher, handler: Given): ProcessHandlers;
   /**
    * Returns whether a published message is delivered back to the handler, regardless of its topic. The delivery waits
    * for its `deliverAt`, if it has one. Default: false.
@@ -90,7 +90,7 @@ const HANDLER_TIMEOUT = '55s';
 
 /** Returns a function that delivers a message to the handler as a receiver does, using the process's clock. */
 export const deliverTo =
-  (handler: Handler, { clock }: Pick<Machine, 'clock'>) =>
+  (handler: Handler, { clock }: Pick<SimulatedProcess, 'clock'>) =>
   (message: Message): Promise<Outcome> =>
     deliver(handler, message, {
       consumer: CONSUMER,
@@ -182,8 +182,8 @@ type Method = (...args: never[]) => Promise<unknown>;
  * Wraps a store so that each named method becomes a step called `PREFIX/METHOD`. Other methods are unchanged. The store
  * must be an object of closures.
  */
-export function storeSteps<Store extends object>(
-  machine: Machine,
+export function withStoreSteps<Store extends object>(
+  machine: SimulatedProcess,
   store: Store,
   prefix: string,
   kinds: Readonly<{ [Name in keyof Store as Store[Name] extends Method ? Name : never]?: StepKind }>,
@@ -200,7 +200,7 @@ export function storeSteps<Store extends object>(
 
 /** Makes one store call as a step of the process. */
 export const storeCall = <Value>(
-  machine: Machine,
+  machine: SimulatedProcess,
   name: string,
   kind: StepKind,
   runContext: RunContext,

@@ -61,15 +61,15 @@ export type Activity = Readonly<{
 
 export type Step = Readonly<{ id: string; kind: StepKind; faults: readonly FaultKind[] }>;
 
-export type Line = Readonly<{ atMs: number; label: string; text: string; message: number | undefined }>;
+export type TraceLine = Readonly<{ atMs: number; label: string; text: string; message: number | undefined }>;
 
 export type Violation = Readonly<{ invariant: string; text: string; message?: number | undefined }>;
 
-export type World = Readonly<{
+export type RunState = Readonly<{
   clock: VirtualClock;
   /** The steps, in the order in which they began. */
   steps: readonly Step[];
-  lines: readonly Line[];
+  lines: readonly TraceLine[];
   violations: readonly Violation[];
   /** Whether `say` records trace lines. Check it first, because formatting a line is slow. */
   isTraced: boolean;
@@ -91,7 +91,7 @@ export type World = Readonly<{
   unreached(): readonly PlannedFault[];
 }>;
 
-const activities = new AsyncLocalStorage<Activity>();
+const activityStorage = new AsyncLocalStorage<Activity>();
 
 /** The limit per name and delivery. At one millisecond per call, the time limit alone would allow millions of calls. */
 const MAX_CALLS = 5_000;
@@ -100,16 +100,16 @@ const MAX_CALLS = 5_000;
 const BACKGROUND = 'background';
 
 /** Binds `callback` to the current activity. */
-export const inSameActivity = (callback: () => void): (() => void) => {
-  const activity = activities.getStore();
-  return activity === undefined ? callback : () => activities.run(activity, callback);
+export const bindToCurrentActivity = (callback: () => void): (() => void) => {
+  const activity = activityStorage.getStore();
+  return activity === undefined ? callback : () => activityStorage.run(activity, callback);
 };
 
-export function createWorld(faults: readonly PlannedFault[], isTraced: boolean): World {
+export function createRunState(faults: readonly PlannedFault[], isTraced: boolean): RunState {
   const clock = virtualClock();
   const plannedFaults = new Map(faults.map(({ step, kind }) => [step, kind]));
   const steps: Step[] = [];
-  const lines: Line[] = [];
+  const lines: TraceLine[] = [];
   const violations: Violation[] = [];
   let isHalted = false;
   const activityCounts = new Map<string, number>();
@@ -124,8 +124,8 @@ export function createWorld(faults: readonly PlannedFault[], isTraced: boolean):
     hasFaults: faults.length > 0,
     unanswered: new Set(),
     isHalted: () => isHalted,
-    current: () => activities.getStore(),
-    within: (subject, work) => activities.run(subject, work),
+    current: () => activityStorage.getStore(),
+    within: (subject, work) => activityStorage.run(subject, work),
     begin(kind, message, repeat) {
       const number = (activityCounts.get(kind) ?? 0) + 1;
       activityCounts.set(kind, number);
@@ -134,7 +134,7 @@ export function createWorld(faults: readonly PlannedFault[], isTraced: boolean):
       return activity(`${kind} ${number}`, suffix, message, repeat);
     },
     step(name, kind) {
-      const { counts, suffix, repeat } = activities.getStore() ?? background;
+      const { counts, suffix, repeat } = activityStorage.getStore() ?? background;
       const number = (counts.get(name) ?? 0) + 1;
       counts.set(name, number);
       if (number === MAX_CALLS) {
@@ -153,7 +153,7 @@ export function createWorld(faults: readonly PlannedFault[], isTraced: boolean):
       plannedFaults.delete(id);
       return { id, fault };
     },
-    say(text, subject = activities.getStore() ?? background) {
+    say(text, subject = activityStorage.getStore() ?? background) {
       if (isTraced)
         lines.push({ atMs: clock.monotonic(), label: subject.label, text, message: subject.message });
     },

@@ -8,8 +8,8 @@ import type { Handler } from '../../core/handler.ts';
 import { type Check, checkOptions, port, required } from '../../core/options.ts';
 import type { Sweep } from '../../core/sweep.ts';
 import type { Effects } from '../explore/effect.ts';
-import { exploreLevel, SEARCH_SHAPE, type SearchOptions, scenarioOf } from '../explore/options.ts';
-import type { Explored, Level } from '../explore/search.ts';
+import { runExploration, SEARCH_SHAPE, type SearchOptions, scenarioOf } from '../explore/options.ts';
+import type { Explored, CaseRunner } from '../explore/search.ts';
 import { type LocalStack, environmentFor } from './local-stack.ts';
 import { runOnStack } from './run-on-stack.ts';
 import { startProcesses } from './processes.ts';
@@ -64,7 +64,7 @@ export async function exploreOnStack<Given extends Effects = Record<never, never
   const scenario = scenarioOf(options, Math.floor(stack.clock.now()));
   const saved = stack.save();
   const processes = startProcesses(options.module, environmentFor(stack));
-  const level: Level = {
+  const caseRunner: CaseRunner = {
     messages: scenario.messages,
     isDeterministic: false,
     // In this order, a replacement process can load while the other faults between two crashes run.
@@ -78,7 +78,7 @@ export async function exploreOnStack<Given extends Effects = Record<never, never
     },
   };
   try {
-    return await exploreLevel('explore on the stack', level, options);
+    return await runExploration('explore on the stack', caseRunner, options);
   } finally {
     await processes.close();
   }

@@ -29,7 +29,7 @@ export type LocalStack = Readonly<{
  * A lost reply is UNAVAILABLE, which Google's clients retry. An error uses a code that Firestore's client does not
  * retry for a plain write, so that the handler sees it.
  */
-export const ACTIONS: Readonly<Partial<Record<FaultKind, Action>>> = {
+export const RPC_ACTIONS_BY_FAULT: Readonly<Partial<Record<FaultKind, Action>>> = {
   'crash-before': { type: 'kill-caller', when: 'before' },
   'crash-after': { type: 'kill-caller', when: 'after' },
   'lost-reply': { type: 'lose-reply' },

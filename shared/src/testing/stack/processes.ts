@@ -42,14 +42,14 @@ const MODULE_LOADING_FLAGS =
 
 export function startProcesses(module: URL, variables: Readonly<Record<string, string>>): Processes {
   let processes: ServiceProcess[] = [];
-  let spares = 0;
+  let spareCount = 0;
   return {
     idle() {
-      if (!processes.every((serviceProcess) => serviceProcess.isAlive())) spares = SPARE_PROCESSES;
+      if (!processes.every((serviceProcess) => serviceProcess.isAlive())) spareCount = SPARE_PROCESSES;
       processes = processes.filter((serviceProcess) => serviceProcess.isAlive());
       for (;;) {
         const [first, ...others] = processes.filter((serviceProcess) => !serviceProcess.isBusy());
-        if (first !== undefined && others.length >= spares) return first;
+        if (first !== undefined && others.length >= spareCount) return first;
         processes.push(startProcess(module, variables));
       }
     },
@@ -90,7 +90,7 @@ function startProcess(module: URL, variables: Readonly<Record<string, string>>):
   );
   // Send errors are ignored. If the process has just died, its `close` event settles the request.
   const sendMessage = (request: ToService): void => void child.send(request, () => {});
-  const serve = async (effect: EffectCall): Promise<void> => {
+  const handleEffectCall = async (effect: EffectCall): Promise<void> => {
     const { call } = effect;
     try {
       if (pendingRequest?.onEffect === undefined) throw new Error('An effect was called outside a delivery.');
@@ -108,7 +108,7 @@ function startProcess(module: URL, variables: Readonly<Record<string, string>>):
   child.on('message', (message: FromService) => {
     if (child.killed) return;
     if (message.kind === 'answer') settle(message);
-    else if (message.kind === 'effect') void serve(message);
+    else if (message.kind === 'effect') void handleEffectCall(message);
   });
   return {
     ask: (request, onEffect) =>

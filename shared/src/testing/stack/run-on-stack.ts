@@ -5,7 +5,7 @@
  */
 import { describedOptionError, TransientError } from '../../core/errors.ts';
 import type { FaultKind, PlannedFault } from '../explore/case-name.ts';
-import { openServices } from '../explore/effect.ts';
+import { createEffectStates } from '../explore/effect.ts';
 import {
   RESULT_SUFFIXES,
   REDELIVERY_DELAY_MS,
@@ -13,17 +13,17 @@ import {
   type Call,
   STALL_MS,
 } from '../explore/machine.ts';
-import { observe } from '../explore/observed.ts';
+import { createRunObserver } from '../explore/observed.ts';
 import { evaluateRun, type RunResult, type RunOptions, type Scenario } from '../explore/evaluate-run.ts';
 import {
   type Activity,
   DELIVERY,
-  createWorld,
+  createRunState,
   BUILT_IN_INVARIANTS,
   type StepKind,
 } from '../explore/world.ts';
 import {
-  ACTIONS,
+  RPC_ACTIONS_BY_FAULT,
   kindOf,
   type LocalStack,
   publishedBy,
@@ -48,7 +48,7 @@ const FIRST_MESSAGE = 0;
  * A crash after a call leaves the same state as a crash before the next step, so it runs only if `EXPLORE` names it.
  * Late calls are not supported on the stack.
  */
-const NOT_SEARCHED: ReadonlySet<FaultKind> = new Set(['crash-after', 'late']);
+const UNSEARCHED_FAULT_KINDS: ReadonlySet<FaultKind> = new Set(['crash-after', 'late']);
 
 export async function runOnStack(
   setup: StackRunSetup,
@@ -56,13 +56,13 @@ export async function runOnStack(
   options: RunOptions,
 ): Promise<RunResult> {
   const { stack, processes, messages } = setup;
-  const inMemoryOnly = faults.filter(({ kind }) => kind === 'late' || kind === 'duplicate');
-  const world = createWorld(
-    faults.filter((fault) => !inMemoryOnly.includes(fault)),
+  const unsupportedFaults = faults.filter(({ kind }) => kind === 'late' || kind === 'duplicate');
+  const world = createRunState(
+    faults.filter((fault) => !unsupportedFaults.includes(fault)),
     true,
   );
-  const services = openServices(world, setup.effects);
-  const observed = observe(world, messages.length, services, () => false);
+  const services = createEffectStates(world, setup.effects);
+  const observed = createRunObserver(world, messages.length, services, () => false);
   const initializedProcesses = new Set<ServiceProcess>();
   /** The last entry is running. All earlier entries are stalled. */
   const activeWork: Work[] = [];
@@ -99,7 +99,7 @@ export async function runOnStack(
     const [name, kind] = [`${rpc.service}/${rpc.method}`, kindOf(rpc)];
     const description = `${name} ${resourceOf(rpc)}`;
     const fault = await step(work, name, kind, description);
-    const action = fault && ACTIONS[fault];
+    const action = fault && RPC_ACTIONS_BY_FAULT[fault];
     if (kind === 'read') {
       if (action === undefined && work.index !== undefined) world.say(description, work.activity);
       return { action };
@@ -128,7 +128,7 @@ export async function runOnStack(
   };
 
   /** Runs one delivery or sweep in an idle process. The response is undefined if the process died. */
-  const perform = async (
+  const runInIdleProcess = async (
     request: ToService,
     index?: number,
   ): Promise<readonly [Work, ServiceResponse | undefined]> => {
@@ -159,7 +159,7 @@ export async function runOnStack(
   const deliver = async (index: number): Promise<void> => {
     const message = messages[index];
     if (message === undefined) return;
-    const [work, answer] = await perform({ kind: 'deliver', message }, index);
+    const [work, answer] = await runInIdleProcess({ kind: 'deliver', message }, index);
     if (answer === undefined) return;
     if (!answer.isDone) return world.say(answer.text, work.activity);
     const fault = await step(work, 'ack', 'ack', 'ack');
@@ -176,7 +176,7 @@ export async function runOnStack(
     for (const delayMs of ROUND_DELAYS_MS) {
       for (const index of messages.keys()) if (observed.outcomes[index] === undefined) await deliver(index);
       await advance(delayMs);
-      const [{ activity }, sweepResponse] = await perform({ kind: 'sweep' });
+      const [{ activity }, sweepResponse] = await runInIdleProcess({ kind: 'sweep' });
       if (sweepResponse?.text) world.say(sweepResponse.text, activity);
       if (sweepResponse?.isDone === true && !observed.outcomes.includes(undefined)) return true;
     }
@@ -196,10 +196,10 @@ export async function runOnStack(
   );
   return {
     ...runResult,
-    unreached: [...runResult.unreached, ...inMemoryOnly],
+    unreached: [...runResult.unreached, ...unsupportedFaults],
     steps: runResult.steps.map((recordedStep) => ({
       ...recordedStep,
-      faults: recordedStep.faults.filter((kind) => !NOT_SEARCHED.has(kind)),
+      faults: recordedStep.faults.filter((kind) => !UNSEARCHED_FAULT_KINDS.has(kind)),
     })),
     violations: runResult.violations.map(({ invariant, text }) => ({ invariant, text })),
   };

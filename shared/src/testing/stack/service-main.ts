@@ -9,7 +9,7 @@ import { codeOf, PermanentError, textOf, TransientError } from '../../core/error
 import type { Message } from '../../core/message.ts';
 import { callable } from '../../core/options.ts';
 import { settle } from '../../receive/settle.ts';
-import { doubleOf } from '../explore/effect.ts';
+import { createDouble } from '../explore/effect.ts';
 import { CONSUMER, deliverTo } from '../explore/stage.ts';
 import type { StackService } from './index.ts';
 import type { ServiceResponse, FromService, ToService } from './protocol.ts';
@@ -27,12 +27,12 @@ const clock: Clock = {
 };
 
 let instance: ServiceInstance;
-let calls = 0;
+let callCount = 0;
 const pendingCalls = new Map<number, PromiseWithResolvers<unknown>>();
 const send = (message: FromService): void => void process.send?.(message);
 
 async function callEffect(effect: string, method: string, args: unknown[]): Promise<unknown> {
-  const call = (calls += 1);
+  const call = (callCount += 1);
   send({ kind: 'effect', call, effect, method, args });
   const pendingCall = Promise.withResolvers();
   pendingCalls.set(call, pendingCall);
@@ -43,7 +43,7 @@ async function begin(effects: readonly string[]): Promise<void> {
   const { service } = await moduleImport;
   callable('The export "service" of the module', service);
   const doubles = effects.map(
-    (name) => [name, doubleOf((method, args) => callEffect(name, method, args))] as const,
+    (name) => [name, createDouble((method, args) => callEffect(name, method, args))] as const,
   );
   instance = service(Object.fromEntries(doubles), { clock });
   callable('service().handler', instance.handler);
@@ -87,8 +87,8 @@ process.on('message', (request: ToService) => {
     case 'returned':
       return pendingCalls.get(request.call)?.resolve(request.value);
     case 'threw': {
-      const Failure = request.isPermanent ? PermanentError : TransientError;
-      return pendingCalls.get(request.call)?.reject(new Failure(request.code, request.text));
+      const ErrorClass = request.isPermanent ? PermanentError : TransientError;
+      return pendingCalls.get(request.call)?.reject(new ErrorClass(request.code, request.text));
     }
   }
 });

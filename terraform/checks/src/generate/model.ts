@@ -3,7 +3,7 @@ import {
   fileRules,
   type Format,
   FORMATS,
-  isChainRule,
+  hasUpstreamCondition,
   type Key,
   POLICIES,
   type Rule,
@@ -22,7 +22,7 @@ const withLevel = (level: LeveledRule['level'], rule: Rule): LeveledRule => {
 
 export const RULES: readonly LeveledRule[] = [
   ...fileRules().map((rule) => withLevel('error', rule)),
-  ...WARNINGS.map((rule) => withLevel(isChainRule(rule) ? 'chain' : 'warning', rule)),
+  ...WARNINGS.map((rule) => withLevel(hasUpstreamCondition(rule) ? 'chain' : 'warning', rule)),
 ];
 
 /** The policies that at least one kind of function accepts. */

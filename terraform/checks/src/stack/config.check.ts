@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { checkConfig, deriveTopology, loadConfig } from '../../../../emulator/src/config-loader/index.ts';
-import { Progress } from '../../../../emulator/src/commands/deploy/terraform-progress.ts';
+import { ApplyProgressReporter } from '../../../../emulator/src/commands/deploy/terraform-progress.ts';
 import { needsProvider } from '../google/server.ts';
 import { outputOf } from '../plans.ts';
 import { terraform } from '../terraform.ts';
@@ -169,7 +169,7 @@ test('terraform plan shows each config warning once, and deploy does not repeat 
   assert.equal(details.length, 2, details.join('\n'));
   assert.match(details.toSorted().join('\n'), /^Behind one, inOrder of two .*\nselect\.sequence_key of six /);
 
-  const progress = new Progress({ resource_changes: [] }, assert.fail);
+  const progress = new ApplyProgressReporter({ resource_changes: [] }, assert.fail);
   for (const line of events) progress.read(line);
 
   const { output_changes: outputs } = JSON.parse(

@@ -7,13 +7,13 @@ import type { Cloud } from '../../core/cloud.ts';
 import { idOf, notReadableError } from '../../core/deployment.ts';
 import {
   type Checks,
-  command,
+  commandRemedy,
   fail,
   type CheckResult,
   locationOf,
   ok,
   skipped,
-  skipUndescribed,
+  skipForMissingField,
   warn,
 } from './check.ts';
 import { wakeQueueOf } from './processes.ts';
@@ -33,7 +33,7 @@ const PUBLIC_PRINCIPALS = ['allUsers', 'allAuthenticatedUsers'];
 
 export const ACCESS_CHECKS: Checks = {
   async *'iam.invoke'({ pushAccount, sweep, service, environment }, { cloud, description }) {
-    if (service === undefined) return yield skipUndescribed('the service');
+    if (service === undefined) return yield skipForMissingField('the service');
     yield* checkPermission(cloud, pushAccount, 'call', [service]);
     if (sweep !== undefined) yield* checkPermission(cloud, sweep.account, 'call', [service]);
     const caller = environment['REPUBLISHER_SERVICE_ACCOUNT'];
@@ -84,27 +84,27 @@ export const ACCESS_CHECKS: Checks = {
   },
 
   async *'iam.callers'({ service, pushAccount, sweep }, { cloud, description }) {
-    if (service === undefined) return yield skipUndescribed('the service');
+    if (service === undefined) return yield skipForMissingField('the service');
     if ((await cloud.read('service', service))?.invokerIamDisabled)
       return yield fail(
         `${idOf(service)} does not authenticate requests, so anyone who can reach it can send it a message.`,
-        command(
+        commandRemedy(
           `gcloud run services update ${idOf(service)} --region=${locationOf(service)} --invoker-iam-check`,
         ),
       );
     // Owners and editors are ignored, because every project has them and they can change the function anyway.
-    const inherited = (await bindingsOf(cloud, `projects/${description.project}`)).filter(({ role }) =>
-      /^roles\/run\.\w*invoker$/i.test(role),
+    const inheritedBindings = (await bindingsOf(cloud, `projects/${description.project}`)).filter(
+      ({ role }) => /^roles\/run\.\w*invoker$/i.test(role),
     );
     const expectedCallers = [pushAccount, sweep?.account].map((email) => `serviceAccount:${email}`);
     const otherCallers = membersAllowedTo(
-      [...(await bindingsOf(cloud, service)), ...inherited],
+      [...(await bindingsOf(cloud, service)), ...inheritedBindings],
       'call',
     ).filter((member) => !expectedCallers.includes(member));
-    const report = otherCallers.some((member) => PUBLIC_PRINCIPALS.includes(member)) ? fail : warn;
+    const warnOrFail = otherCallers.some((member) => PUBLIC_PRINCIPALS.includes(member)) ? fail : warn;
     yield otherCallers.length === 0
       ? ok(`No other account is an invoker of ${idOf(service)}.`)
-      : report(
+      : warnOrFail(
           `${otherCallers.join(', ')} may call ${idOf(service)} and send it any message.`,
           'Remove the grant unless it is intentional.',
         );
@@ -164,7 +164,7 @@ async function* checkPermission(
     ).includes(member);
   for (const resource of resources) {
     if (!resource) continue;
-    if (account === undefined) return yield skipUndescribed('the service account or the projectNumber');
+    if (account === undefined) return yield skipForMissingField('the service account or the projectNumber');
     const project = resource.split('/', 2).join('/');
     // A database has no policy of its own.
     const owner = resource.startsWith(`${project}/databases/`) ? project : resource;
@@ -174,13 +174,13 @@ async function* checkPermission(
       : [...resourceBindings, ...(await bindingsOf(cloud, project, resource))];
     const permissionText = `${action} ${idOf(resource)}`;
     const remedy = `Grant it roles/${ROLES_BY_OPERATION[action][0]} on ${owner}.`;
-    const isUnclear =
+    const mayBeGrantedIndirectly =
       allBindings.some(({ role, members }) => !role.startsWith('roles/') && members.includes(member)) ||
       membersAllowedTo(allBindings, action).some((holder) => holder.startsWith('group:'));
     if (isGrantedUnconditionally(allBindings)) yield ok(`${account} may ${permissionText}.`);
     else if (membersAllowedTo(allBindings, action).includes(member))
       yield skipped(`${account} may ${permissionText} under a condition, which Desk cannot evaluate.`);
-    else if (isUnclear)
+    else if (mayBeGrantedIndirectly)
       yield warn(`${account} may ${permissionText} only if a group or a custom role allows it.`, remedy);
     else yield fail(`Desk found no role that lets ${account} ${permissionText}.`, remedy);
   }

@@ -29,7 +29,7 @@ export type Checks = Readonly<Record<string, Check>>;
 
 type Remedy = Pick<CheckResult, 'remedy' | 'isCommand' | 'incident'>;
 
-export const command = (remedy: string): Remedy => ({ remedy, isCommand: true });
+export const commandRemedy = (remedy: string): Remedy => ({ remedy, isCommand: true });
 export const withRunbook = (remedy: string, incident: string): Remedy => ({ remedy, incident });
 
 export const ok = (text: string): CheckResult => ({ status: 'ok', text });
@@ -48,10 +48,10 @@ export const skipped = (text: string): CheckResult => ({ status: 'skipped', text
 export const markAsPending = (awaits: string, result: CheckResult): CheckResult => ({ ...result, awaits });
 export const AWAITING_INDEXES = 'indexes to build';
 
-export const DEPLOY_AGAIN = 'Apply the deployment again.';
+export const REDEPLOY_REMEDY = 'Apply the deployment again.';
 
 /** Of `projects/P/locations/L/…`. */
 export const locationOf = (name: string): string => name.split('/')[3] ?? '';
 
-export const skipUndescribed = (field: string): CheckResult =>
+export const skipForMissingField = (field: string): CheckResult =>
   skipped(`The description does not include ${field}.`);

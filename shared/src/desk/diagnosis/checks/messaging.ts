@@ -5,13 +5,13 @@ import { idOf } from '../../core/deployment.ts';
 import { readCurrentValue } from '../../core/traffic.ts';
 import {
   type Checks,
-  command,
-  DEPLOY_AGAIN,
+  commandRemedy,
+  REDEPLOY_REMEDY,
   fail,
   type CheckResult,
   ok,
   skipped,
-  skipUndescribed,
+  skipForMissingField,
   warn,
   withRunbook,
 } from './check.ts';
@@ -46,14 +46,14 @@ export const MESSAGING_CHECKS: Checks = {
         ? ok(`The subscription ${idOf(name)} never expires.`)
         : warn(
             `Pub/Sub will delete the subscription ${idOf(name)} if it stays idle.`,
-            command(`gcloud pubsub subscriptions update ${idOf(name)} --expiration-period=never`),
+            commandRemedy(`gcloud pubsub subscriptions update ${idOf(name)} --expiration-period=never`),
           );
     }
   },
 
   async *'subscription.push'({ source, url, pushAccount }, { cloud }) {
     const resource = await cloud.read('subscription', source);
-    if (url === undefined) return yield skipUndescribed('the url');
+    if (url === undefined) return yield skipForMissingField('the url');
     if (resource === undefined) return;
     yield checkPushConfig(source, resource, url, pushAccount);
   },
@@ -86,7 +86,7 @@ export const MESSAGING_CHECKS: Checks = {
       .map(([name, live = 'none', described]) => `${name} ${live} instead of ${described}`);
     yield differences.length === 0
       ? ok(`The subscription ${idOf(source)} matches the description.`)
-      : warn(`The subscription ${idOf(source)} has ${differences.join(', ')}.`, DEPLOY_AGAIN);
+      : warn(`The subscription ${idOf(source)} has ${differences.join(', ')}.`, REDEPLOY_REMEDY);
   },
 
   async *'topic.subscribed'({ targetTopic, deadLetterTopic, returnTopic }, { cloud }) {
@@ -96,18 +96,18 @@ export const MESSAGING_CHECKS: Checks = {
       const resource = await cloud.read('subscriptions', topic);
       const subject = `The topic ${idOf(topic)}`;
       const noSubscriptionText = `${subject} has no subscription, so nobody receives its messages.`;
-      if (resource === undefined) yield fail(`${subject} does not exist.`, DEPLOY_AGAIN);
+      if (resource === undefined) yield fail(`${subject} does not exist.`, REDEPLOY_REMEDY);
       else if (resource.subscriptions?.length) yield ok(`${subject} has a subscription.`);
       else
         yield topic === targetTopic
           ? warn(noSubscriptionText, 'Subscribe to it.')
-          : fail(noSubscriptionText, DEPLOY_AGAIN);
+          : fail(noSubscriptionText, REDEPLOY_REMEDY);
     }
   },
 
   async *'topic.return'({ returnTopic, url, consumer, pushAccount }, { cloud }) {
     if (returnTopic === undefined || url === undefined)
-      return yield skipUndescribed('the returnTopic or the url');
+      return yield skipForMissingField('the returnTopic or the url');
     for (const name of (await cloud.read('subscriptions', returnTopic))?.subscriptions ?? []) {
       const resource = await cloud.read('subscription', name);
       yield resource !== undefined && isSameUrl(resource.pushConfig?.pushEndpoint ?? '', url)
@@ -125,7 +125,7 @@ export const MESSAGING_CHECKS: Checks = {
     // With Desk, the dead-letters function reads this subscription, and the described subscription only keeps a copy.
     const source =
       subscriptions.find((name) => idOf(name) === `${idOf(deadLetterTopic)}-store`) ?? deadLetterSubscription;
-    if (source === undefined) return yield skipUndescribed('the deadLetterSubscription');
+    if (source === undefined) return yield skipForMissingField('the deadLetterSubscription');
     const seconds = await readCurrentValue(deployment, { ...described, source }, 'oldest');
     if (seconds === undefined) return yield skipped(`There is no recent sample of ${idOf(source)}.`);
     yield seconds > MAX_BACKOFF_SECONDS
@@ -167,14 +167,17 @@ function checkPushConfig(
   if (!isSameUrl(pushEndpoint, url))
     return fail(
       `${subject} pushes to ${pushEndpoint.split('?')[0] || 'no endpoint'}, not to ${url}.`,
-      DEPLOY_AGAIN,
+      REDEPLOY_REMEDY,
     );
   if (pushAccount !== undefined && oidcToken?.serviceAccountEmail !== pushAccount)
-    return fail(`${subject} does not push as ${pushAccount}.`, DEPLOY_AGAIN);
+    return fail(`${subject} does not push as ${pushAccount}.`, REDEPLOY_REMEDY);
   if (!isSameUrl(oidcToken?.audience ?? pushEndpoint, url))
-    return fail(`${subject} sends tokens for the audience ${oidcToken?.audience}, not ${url}.`, DEPLOY_AGAIN);
+    return fail(
+      `${subject} sends tokens for the audience ${oidcToken?.audience}, not ${url}.`,
+      REDEPLOY_REMEDY,
+    );
   if (noWrapper && noWrapper.writeMetadata !== true)
-    return fail(`${subject} pushes unwrapped data without the message ID and attributes.`, DEPLOY_AGAIN);
+    return fail(`${subject} pushes unwrapped data without the message ID and attributes.`, REDEPLOY_REMEDY);
   return ok(`${subject} pushes to ${url}.`);
 }
 

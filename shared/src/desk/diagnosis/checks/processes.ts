@@ -15,41 +15,45 @@ import { readCurrentValue } from '../../core/traffic.ts';
 import {
   markAsPending,
   type Checks,
-  command,
-  DEPLOY_AGAIN,
+  commandRemedy,
+  REDEPLOY_REMEDY,
   fail,
   type CheckResult,
   locationOf,
   ok,
   skipped,
-  skipUndescribed,
+  skipForMissingField,
   warn,
   withRunbook,
 } from './check.ts';
 
 export const PROCESS_CHECKS: Checks = {
   async *'function.serving'({ service }, { cloud }) {
-    yield service === undefined ? skipUndescribed('the service') : await checkServing(cloud, service);
+    yield service === undefined
+      ? skipForMissingField('the service')
+      : await checkServiceIsReady(cloud, service);
   },
 
   async *'function.variables'({ service, environment }, { cloud }) {
-    if (service === undefined) return yield skipUndescribed('the service');
+    if (service === undefined) return yield skipForMissingField('the service');
     const resource = await cloud.read('service', service);
     if (resource === undefined) return;
     // A secret has no `value`.
     const plainVariables = (resource.template?.containers?.[0]?.env ?? []).filter(
       ({ value }) => value !== undefined,
     );
-    const live = Object.fromEntries(plainVariables.map(({ name, value }) => [name, value]));
+    const liveVariables = Object.fromEntries(plainVariables.map(({ name, value }) => [name, value]));
     const names = new Set([
       ...Object.keys(environment),
-      ...Object.keys(live).filter((name) => TOOLKIT_VARIABLE_PATTERN.test(name)),
+      ...Object.keys(liveVariables).filter((name) => TOOLKIT_VARIABLE_PATTERN.test(name)),
     ]);
-    const changed = [...names].filter((name) => optional(live, name) !== optional(environment, name));
-    yield changed.length === 0
+    const changedVariables = [...names].filter(
+      (name) => optional(liveVariables, name) !== optional(environment, name),
+    );
+    yield changedVariables.length === 0
       ? ok(`The service ${idOf(service)} has the described variables.`)
       : fail(
-          `The service ${idOf(service)} differs from the description in ${changed.join(', ')}.`,
+          `The service ${idOf(service)} differs from the description in ${changedVariables.join(', ')}.`,
           'Apply the deployment again, or update the description. Desk relies on it being accurate.',
         );
   },
@@ -59,14 +63,14 @@ export const PROCESS_CHECKS: Checks = {
     for (const name of [...(delays?.queues ?? []), ...(wakeQueue ? [wakeQueue] : [])]) {
       const resource = await cloud.read('queue', name);
       const subject = `The queue ${idOf(name)}`;
-      const effect =
+      const consequence =
         name === wakeQueue ? 'streams are retried only by the sweep' : 'delayed messages are not delivered';
-      if (resource === undefined) yield fail(`${subject} does not exist: ${effect}.`, DEPLOY_AGAIN);
+      if (resource === undefined) yield fail(`${subject} does not exist: ${consequence}.`, REDEPLOY_REMEDY);
       else if (resource.state === 'RUNNING') yield ok(`${subject} is running.`);
       else
         yield fail(
-          `${subject} is ${resource.state?.toLowerCase()}: ${effect}.`,
-          command(`gcloud tasks queues resume ${idOf(name)} --location=${locationOf(name)}`),
+          `${subject} is ${resource.state?.toLowerCase()}: ${consequence}.`,
+          commandRemedy(`gcloud tasks queues resume ${idOf(name)} --location=${locationOf(name)}`),
         );
     }
   },
@@ -78,12 +82,12 @@ export const PROCESS_CHECKS: Checks = {
       if (resource === undefined) continue;
       const { maxAttempts, maxRetryDuration = '0s' } = resource.retryConfig ?? {};
       // A republisher that knows the limit dead-letters before the last attempt, but only while it is up.
-      const report = maxAttempts === configuredMaxAttempts ? warn : fail;
+      const warnOrFail = maxAttempts === configuredMaxAttempts ? warn : fail;
       yield maxAttempts === -1 && millisecondsOf(maxRetryDuration) === 0
         ? ok(`The queue ${idOf(name)} retries without a limit.`)
-        : report(
+        : warnOrFail(
             `The queue ${idOf(name)} limits its retries, so a republisher outage can lose messages.`,
-            command(
+            commandRemedy(
               `gcloud tasks queues update ${idOf(name)} --location=${locationOf(name)} --max-attempts=-1 --max-retry-duration=0s`,
             ),
           );
@@ -95,7 +99,7 @@ export const PROCESS_CHECKS: Checks = {
     const service = description.republisher?.service;
     if (service === undefined)
       return yield skipped('The description does not name the republisher’s service.');
-    if (!service.startsWith('apps/')) return yield await checkServing(cloud, service);
+    if (!service.startsWith('apps/')) return yield await checkServiceIsReady(cloud, service);
     const resource = await cloud.read('application', service.split('/', 2).join('/'));
     yield resource?.servingStatus === 'SERVING'
       ? ok('The App Engine application is serving.')
@@ -109,7 +113,7 @@ export const PROCESS_CHECKS: Checks = {
     if (resource?.servingStatus === 'SERVING' && (await cloud.read('application', service)) === undefined)
       yield fail(
         `The App Engine service ${idOf(service)} does not exist: delayed messages are not delivered.`,
-        DEPLOY_AGAIN,
+        REDEPLOY_REMEDY,
       );
   },
 
@@ -147,7 +151,7 @@ export const PROCESS_CHECKS: Checks = {
     { description: { republisher, project } },
   ) {
     if (delays === undefined) return;
-    if (republisher === undefined) return yield skipUndescribed('the republisher');
+    if (republisher === undefined) return yield skipForMissingField('the republisher');
     const republisherEnvironment = republisher.environment;
     const topics = readListVariable(republisherEnvironment, 'ALLOWED_TOPICS').map((id) =>
       fullName(project, 'topics', 'ALLOWED_TOPICS', id),
@@ -194,13 +198,13 @@ export const PROCESS_CHECKS: Checks = {
 
   async *'sweep.running'({ sweep, streams, delays, hasOutbox, consumer }, { cloud, clock }) {
     const subject = `The sweep of ${consumer}`;
-    const effect = 'gaps, lost tasks and outbox rows are not handled';
+    const consequence = 'gaps, lost tasks and outbox rows are not handled';
     if (sweep === undefined) {
       const isNeeded =
         streams !== undefined || hasOutbox || (delays !== undefined && delays.ledger !== 'off');
       if (isNeeded)
         yield warn(
-          `${subject} is not in the description. Without a sweep, ${effect}.`,
+          `${subject} is not in the description. Without a sweep, ${consequence}.`,
           'Deploy a sweep and add it to the description.',
         );
       return;
@@ -208,19 +212,19 @@ export const PROCESS_CHECKS: Checks = {
     if (sweep.job === undefined)
       return yield skipped(`${subject} has no Cloud Scheduler job in the description.`);
     const job = await cloud.read('job', sweep.job);
-    const jobCommand = (verb: string) => command(`gcloud scheduler jobs ${verb} ${sweep.job}`);
+    const jobCommand = (verb: string) => commandRemedy(`gcloud scheduler jobs ${verb} ${sweep.job}`);
     // Sweeps tend to fail together. The text omits the function's name, so that identical findings are merged.
-    if (job === undefined) return yield fail(`The sweep does not exist: ${effect}.`, DEPLOY_AGAIN);
+    if (job === undefined) return yield fail(`The sweep does not exist: ${consequence}.`, REDEPLOY_REMEDY);
     const { state, lastAttemptTime, status: { code = 0 } = {} } = job;
     if (state !== 'ENABLED')
       yield fail(
-        `The sweep is ${state?.toLowerCase()}: ${effect}.`,
-        state === 'PAUSED' ? jobCommand('resume') : DEPLOY_AGAIN,
+        `The sweep is ${state?.toLowerCase()}: ${consequence}.`,
+        state === 'PAUSED' ? jobCommand('resume') : REDEPLOY_REMEDY,
       );
     else if (lastAttemptTime === undefined)
       yield markAsPending(AWAITING_SWEEPS, skipped(`${subject} has not run yet.`));
     else if (clock.now() - Date.parse(lastAttemptTime) > toMilliseconds(sweep.every) + MAX_SWEEP_MS) {
-      yield fail(`${subject} has not run since ${lastAttemptTime}: ${effect}.`, jobCommand('run'));
+      yield fail(`${subject} has not run since ${lastAttemptTime}: ${consequence}.`, jobCommand('run'));
     } else if (code > 0) {
       // A sweep fails until its grants apply and its indexes are built.
       const text = `The sweep failed at its last run, with code ${code}.`;
@@ -231,10 +235,10 @@ export const PROCESS_CHECKS: Checks = {
   async *alerts({ source }, { cloud, description }) {
     const { alertPolicies = [] } = (await cloud.read('alerts', `projects/${description.project}`)) ?? {};
     // The name is quoted inside a filter string, so the quotes are escaped in the JSON.
-    const quoted = `\\"${idOf(source)}\\"`;
+    const quotedSubscriptionId = `\\"${idOf(source)}\\"`;
     const matchingPolicies = alertPolicies.filter(
       ({ enabled, validity, conditions = [] }) =>
-        enabled === true && !validity?.code && JSON.stringify(conditions).includes(quoted),
+        enabled === true && !validity?.code && JSON.stringify(conditions).includes(quotedSubscriptionId),
     );
     if (matchingPolicies.length === 0)
       yield warn(
@@ -266,10 +270,10 @@ export const wakeQueueOf = (environment: Environment, project: string): string |
 const readListVariable = (environment: Environment, variable: string): readonly string[] =>
   optional(environment, variable)?.split(/\s*,\s*/) ?? [];
 
-async function checkServing(cloud: Cloud, service: string): Promise<CheckResult> {
+async function checkServiceIsReady(cloud: Cloud, service: string): Promise<CheckResult> {
   const resource = await cloud.read('service', service);
   const subject = `The service ${idOf(service)}`;
-  if (resource === undefined) return fail(`${subject} does not exist.`, DEPLOY_AGAIN);
+  if (resource === undefined) return fail(`${subject} does not exist.`, REDEPLOY_REMEDY);
   const { state, message = 'Cloud Run gives no reason' } = resource.terminalCondition ?? {};
   const { scaling, traffic = [], latestReadyRevision = '' } = resource;
   // This is how a service is switched off: https://cloud.google.com/run/docs/configuring/services/manual-scaling

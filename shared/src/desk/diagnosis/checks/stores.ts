@@ -18,15 +18,16 @@ import {
   withRunbook,
 } from './check.ts';
 
-type Suffix = keyof typeof COLLECTIONS;
+type CollectionSuffix = keyof typeof COLLECTIONS;
 
 /** How many streams are checked per consumer. Their IDs are hashes, so the first ones are a fair sample. */
 const STREAM_SAMPLE_SIZE = 20;
 const APPLY_STORE_REMEDY = 'Apply the store-firestore module, and wait for its operations to finish.';
 
-export function collectionsOf(consumerConfig: DescribedFunction): readonly Suffix[] {
+export function collectionsOf(consumerConfig: DescribedFunction): readonly CollectionSuffix[] {
   const { kind, claims, streams, delays, hasOutbox, environment } = consumerConfig;
-  const includeIf = (isUsed: unknown, ...suffixes: Suffix[]): Suffix[] => (isUsed ? suffixes : []);
+  const includeIf = (isUsed: unknown, ...suffixes: CollectionSuffix[]): CollectionSuffix[] =>
+    isUsed ? suffixes : [];
   return [
     ...includeIf(claims?.store === 'firestore' || usesLatest(consumerConfig), 'claims'),
     ...includeIf(streams, 'order-streams', 'order-held'),
@@ -83,7 +84,7 @@ export const STORE_CHECKS: Checks = {
 
   async *'firestore.indexes'(consumerConfig, deployment) {
     for (const suffix of collectionsOf(consumerConfig)) {
-      const { collection, field } = await fieldsOf(consumerConfig, deployment, suffix);
+      const { collection, field } = await readFieldSettings(consumerConfig, deployment, suffix);
       // A field without a setting has that of its collection, and a collection without one indexes everything.
       const isIndexed = (name: string, order = 'ASCENDING', states = ['READY']): boolean => {
         const setting = field(name) ?? field('*');
@@ -95,14 +96,14 @@ export const STORE_CHECKS: Checks = {
           )
         );
       };
-      const fieldsWithout = (...states: string[]): readonly string[] =>
+      const fieldsWithoutIndex = (...states: string[]): readonly string[] =>
         Object.entries<readonly string[]>(COLLECTIONS[suffix].indexed)
           .filter(([name, orders]) => !orders.every((order) => isIndexed(name, order, states)))
           .map(([name]) => name);
-      const missing = fieldsWithout('READY');
+      const missing = fieldsWithoutIndex('READY');
       if (missing.length > 0) {
         const text = `${collection} has no ready index on ${missing.join(', ')}, so its queries fail.`;
-        const isBuilding = fieldsWithout('READY', 'CREATING').length === 0;
+        const isBuilding = fieldsWithoutIndex('READY', 'CREATING').length === 0;
         yield { ...fail(text, APPLY_STORE_REMEDY), ...(isBuilding && { awaits: AWAITING_INDEXES }) };
       } else if (isIndexed('*'))
         yield warn(
@@ -115,7 +116,7 @@ export const STORE_CHECKS: Checks = {
 
   async *'firestore.ttl'(consumerConfig, deployment) {
     for (const suffix of collectionsOf(consumerConfig).filter((candidate) => COLLECTIONS[candidate].hasTtl)) {
-      const { collection, field } = await fieldsOf(consumerConfig, deployment, suffix);
+      const { collection, field } = await readFieldSettings(consumerConfig, deployment, suffix);
       const state = field(TTL_FIELD)?.ttlConfig?.state;
       const text = `${collection} has no active TTL policy, so expired documents are never deleted.`;
       yield state === 'ACTIVE'
@@ -199,9 +200,9 @@ export const STORE_CHECKS: Checks = {
     if (consumerConfig.claims?.store !== 'redis') return;
     const { markedAtMs } = await storesOf(consumerConfig).redis();
     const remedy = withRunbook('Do not seek or replay.', 'docs/incidents/redis-flushed.md');
-    const effect = 'duplicates of earlier messages will run again';
+    const consequence = 'duplicates of earlier messages will run again';
     if (markedAtMs === undefined)
-      return yield fail(`Redis was flushed, or no function has connected to it yet: ${effect}.`, remedy);
+      return yield fail(`Redis was flushed, or no function has connected to it yet: ${consequence}.`, remedy);
     // A function rewrites a missing marker when it connects, so a marker much newer than the function also indicates a
     // flush.
     const since = new Date(markedAtMs).toISOString();
@@ -210,7 +211,7 @@ export const STORE_CHECKS: Checks = {
     const isWithinRetention =
       clock.now() - markedAtMs < toMilliseconds(settingOf(consumerConfig, 'DEDUP_RETENTION'));
     yield isWithinRetention && markedAtMs > Date.parse(createTime) + FIRST_START_GRACE_MS
-      ? warn(`Redis was flushed or replaced before ${since}: ${effect}.`, remedy)
+      ? warn(`Redis was flushed or replaced before ${since}: ${consequence}.`, remedy)
       : ok(`Redis has kept its records since ${since}.`);
   },
 };
@@ -221,7 +222,11 @@ const FIRST_START_GRACE_MS = 900_000;
 export const databaseOf = ({ firestore }: DescribedFunction, { description }: Deployment): string =>
   `projects/${description.project}/databases/${firestore.database}`;
 
-async function fieldsOf(consumerConfig: DescribedFunction, deployment: Deployment, suffix: Suffix) {
+async function readFieldSettings(
+  consumerConfig: DescribedFunction,
+  deployment: Deployment,
+  suffix: CollectionSuffix,
+) {
   const collection = `${consumerConfig.firestore.collectionPrefix}-${suffix}`;
   const { fields = [] } =
     (await deployment.cloud.read('fields', databaseOf(consumerConfig, deployment))) ?? {};
@@ -270,11 +275,11 @@ async function checkCounter(
       remedy,
     );
   const advanceLink = link('Then advance the counter', 'counters advance', { key: ref.key, consumer });
-  const behindText = `${subject} will issue ${counter.next} next, but ${consumer}`;
+  const counterBehindPrefix = `${subject} will issue ${counter.next} next, but ${consumer}`;
   if (counter.next <= state.last)
-    return fail(`${behindText} has already processed number ${state.last}.`, remedy, advanceLink);
+    return fail(`${counterBehindPrefix} has already processed number ${state.last}.`, remedy, advanceLink);
   const [held] = await streams.held(ref, counter.next, 1);
   return held !== undefined && held.number >= ((await counters.read(ref.key)) ?? counter).next
-    ? fail(`${behindText} already holds number ${held.number}.`, remedy, advanceLink)
+    ? fail(`${counterBehindPrefix} already holds number ${held.number}.`, remedy, advanceLink)
     : ok(`The sampled counters are ahead of ${consumer}.`);
 }

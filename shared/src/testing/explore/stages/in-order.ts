@@ -12,16 +12,16 @@ import type { Message } from '../../../core/message.ts';
 import { type OrderedDelivery, orderedDelivery } from '../../../order/in-order.ts';
 import { type MemoryStreams, memoryStreams } from '../../../order/memory.ts';
 import type { StreamAdmin, StreamRef, StreamStore } from '../../../order/stream-store.ts';
-import type { Machine } from '../machine.ts';
+import type { SimulatedProcess } from '../machine.ts';
 import { SOURCE } from '../messages.ts';
 import { DEAD_LETTER_TOPIC } from '../observed.ts';
 import {
   CONSUMER,
   type RunContext,
   deliverTo,
-  type Pass,
+  type BackgroundPass,
   type Stage,
-  storeSteps,
+  withStoreSteps,
   observeHandler,
 } from '../stage.ts';
 import { BUILT_IN_INVARIANTS, type StepKind } from '../world.ts';
@@ -29,9 +29,9 @@ import { BUILT_IN_INVARIANTS, type StepKind } from '../world.ts';
 const SWEEP_EVERY_MS = 60_000;
 
 /** Creates in-order delivery on a store with injected faults. The kit's own tests pass a mutant. */
-type Ordering = typeof orderedDelivery;
+type OrderedDeliveryFactory = typeof orderedDelivery;
 
-export const inOrderStage = (ordering?: Ordering): Stage<Handler> => ({
+export const inOrderStage = (ordering?: OrderedDeliveryFactory): Stage<Handler> => ({
   open(runContext) {
     const streams = openStreams(runContext, ordering);
     return {
@@ -47,7 +47,7 @@ export const inOrderStage = (ordering?: Ordering): Stage<Handler> => ({
         });
         return {
           deliver: deliverTo(handle, machine),
-          passes: [sweepOf(ordered, handle.inner, machine)],
+          passes: [createSweepPass(ordered, handle.inner, machine)],
         };
       },
       hasWork: streams.hasWork,
@@ -57,13 +57,16 @@ export const inOrderStage = (ordering?: Ordering): Stage<Handler> => ({
 
 /** The streams of a run. */
 export type Streams = Readonly<{
-  start(machine: Machine): OrderedDelivery;
+  start(machine: SimulatedProcess): OrderedDelivery;
   /** Wraps the handler to check the order of sequence numbers. */
   inTurn(handler: Handler): Handler;
   hasWork(): boolean;
 }>;
 
-export function openStreams(runContext: RunContext, ordering: Ordering = orderedDelivery): Streams {
+export function openStreams(
+  runContext: RunContext,
+  ordering: OrderedDeliveryFactory = orderedDelivery,
+): Streams {
   const { world, observed, messages, indexOf } = runContext;
   const store = memoryStreams({ clock: world.clock });
   const sequences = messages.map((message, index) =>
@@ -79,7 +82,7 @@ export function openStreams(runContext: RunContext, ordering: Ordering = ordered
     );
   return {
     start: (machine) =>
-      ordering(streamSteps(machine, store, runContext), { clock: machine.clock, newId: machine.newId }),
+      ordering(withStreamSteps(machine, store, runContext), { clock: machine.clock, newId: machine.newId }),
     inTurn: (handler) => async (message, context) => {
       const index = indexOf(message);
       const sequence = index === undefined ? undefined : sequences[index];
@@ -100,7 +103,11 @@ export function openStreams(runContext: RunContext, ordering: Ordering = ordered
   };
 }
 
-export const sweepOf = (ordered: OrderedDelivery, inner: Handler, machine: Machine): Pass => {
+export const createSweepPass = (
+  ordered: OrderedDelivery,
+  inner: Handler,
+  machine: SimulatedProcess,
+): BackgroundPass => {
   const sweep = ordered.sweep(inner);
   return {
     name: 'sweep',
@@ -109,8 +116,8 @@ export const sweepOf = (ordered: OrderedDelivery, inner: Handler, machine: Machi
   };
 };
 
-function streamSteps(
-  machine: Machine,
+function withStreamSteps(
+  machine: SimulatedProcess,
   store: MemoryStreams,
   runContext: RunContext,
 ): StreamStore & StreamAdmin {
@@ -129,20 +136,20 @@ function streamSteps(
       answer: describeResult,
       lost: storeUnavailable,
     });
-  const stateOf = (ref: StreamRef): string => {
+  const describeStream = (ref: StreamRef): string => {
     const state = store.stateOf(ref);
     if (state === undefined) return 'a new stream';
     return `${state.last} done, ${state.held} held${state.lease ? ', leased' : ''}${state.blocked ? ', blocked' : ''}`;
   };
   return {
-    ...storeSteps(machine, store, 'order', { count: 'read', countHeld: 'read' }, runContext),
+    ...withStoreSteps(machine, store, 'order', { count: 'read', countHeld: 'read' }, runContext),
     read: (ref) =>
       call(
         'read',
         'read',
         ref.key,
         () => store.read(ref),
-        () => stateOf(ref),
+        () => describeStream(ref),
       ),
     held: (ref, ...rest) =>
       call(
@@ -166,7 +173,7 @@ function streamSteps(
         'write',
         ref.key,
         () => store.commit(ref, ...rest),
-        (version) => (version === undefined ? 'rejected: the stream has changed' : stateOf(ref)),
+        (version) => (version === undefined ? 'rejected: the stream has changed' : describeStream(ref)),
       ),
     // The whole transaction is one step, so a commit inside it has no fault of its own.
     transact: (ref, work) =>
@@ -175,7 +182,7 @@ function streamSteps(
         'write',
         ref.key,
         () => store.transact(ref, work),
-        () => stateOf(ref),
+        () => describeStream(ref),
       ),
   };
 }

@@ -17,11 +17,11 @@ import { silent } from '../../../core/log.ts';
 import type { Network } from '../../../outbox/memory/table.ts';
 import { relay } from '../../../outbox/relay.ts';
 import type { Publisher } from '../../../publish/publisher.ts';
-import type { Machine } from '../machine.ts';
+import type { SimulatedProcess } from '../machine.ts';
 import { DEAD_LETTER_TOPIC } from '../observed.ts';
-import { deliverTo, type RunContext, type Pass, type Stage, observeHandler } from '../stage.ts';
+import { deliverTo, type RunContext, type BackgroundPass, type Stage, observeHandler } from '../stage.ts';
 import { BUILT_IN_INVARIANTS } from '../world.ts';
-import { claimSteps, STORE_TIMEOUT_MS } from './once.ts';
+import { withClaimSteps, STORE_TIMEOUT_MS } from './once.ts';
 import { hasPendingRows, outboxNetwork, tableWithRowOwners, relayPass } from './outbox-rows.ts';
 
 export const inboxStage = (): Stage<InboxHandler<MemoryTransaction>> => ({
@@ -52,9 +52,9 @@ export const inboxStage = (): Stage<InboxHandler<MemoryTransaction>> => ({
 type Inbox = Readonly<{
   values: Pick<MemoryInboxDocuments, 'peek' | 'put'>;
   start(
-    machine: Machine,
+    machine: SimulatedProcess,
     publisher: Publisher,
-  ): Readonly<{ around(handler: InboxHandler<MemoryTransaction>): Handler; relay: Pass }>;
+  ): Readonly<{ around(handler: InboxHandler<MemoryTransaction>): Handler; relay: BackgroundPass }>;
   hasWork(): boolean;
   documents(): Readonly<Record<string, unknown>>;
 }>;
@@ -69,40 +69,46 @@ export function openInbox(runContext: RunContext, onCommit?: (message: number) =
     });
   };
   const table = tableWithRowOwners(runContext);
-  const memory = memoryInboxDocuments({ clock: runContext.world.clock, network, table, shards: 1 });
-  for (const [id, value] of Object.entries(runContext.documents)) memory.put(id, value);
-  const ids = new Set(Object.keys(runContext.documents));
+  const inboxDocuments = memoryInboxDocuments({ clock: runContext.world.clock, network, table, shards: 1 });
+  for (const [id, value] of Object.entries(runContext.documents)) inboxDocuments.put(id, value);
+  const documentIds = new Set(Object.keys(runContext.documents));
   /** A read returns a copy, as a database does. Changing that copy therefore writes nothing. */
   const trackWrites = (transaction: MemoryTransaction): MemoryTransaction => ({
     ...transaction,
     get: async (id) => structuredClone(await transaction.get(id)),
     set(id, value) {
-      ids.add(id);
+      documentIds.add(id);
       transaction.set(id, value);
     },
   });
-  const shared: MemoryInboxDocuments = {
-    ...memory,
+  const trackedDocuments: MemoryInboxDocuments = {
+    ...inboxDocuments,
     transact: (attempt, ...rest) =>
-      memory.transact((transaction) => attempt(trackWrites(transaction)), ...rest),
+      inboxDocuments.transact((transaction) => attempt(trackWrites(transaction)), ...rest),
   };
   return {
-    values: memory,
+    values: inboxDocuments,
     start(machine, publisher) {
       const { clock, newId } = machine;
-      const store = documentInbox(claimSteps(shared, machine, 'inbox', runContext), clock, STORE_TIMEOUT_MS);
+      const store = documentInbox(
+        withClaimSteps(trackedDocuments, machine, 'inbox', runContext),
+        clock,
+        STORE_TIMEOUT_MS,
+      );
       return {
         around: (handler) =>
           compose(inbox(store, { publisher, clock, newId })(handler), [
             deadLettering(publisher, DEAD_LETTER_TOPIC),
           ]),
-        relay: relayPass(relay(memory.outbox, publisher, { clock, log: silent, newId }), table),
+        relay: relayPass(relay(inboxDocuments.outbox, publisher, { clock, log: silent, newId }), table),
       };
     },
     hasWork: () => hasPendingRows(table),
     documents: () =>
       Object.fromEntries(
-        [...ids].map((id) => [id, memory.peek(id)] as const).filter(([, value]) => value !== undefined),
+        [...documentIds]
+          .map((id) => [id, inboxDocuments.peek(id)] as const)
+          .filter(([, value]) => value !== undefined),
       ),
   };
 }

@@ -7,7 +7,7 @@ import { storeUnavailable } from '../../../core/errors.ts';
 import { compose } from '../../../core/compose.ts';
 import { enqueueing } from '../../../jobs/enqueueing.ts';
 import type { NewJob } from '../../../jobs/job.ts';
-import type { Exchange, ExchangeAnswer, JobStore } from '../../../jobs/job-store.ts';
+import type { Exchange, ExchangeResponse, JobStore } from '../../../jobs/job-store.ts';
 import { jobs } from '../../../jobs/jobs.ts';
 import { type MemoryJobTransaction, memoryJobs } from '../../../jobs/memory/index.ts';
 import { type JobTable, memoryJobTable } from '../../../jobs/memory/table.ts';
@@ -19,7 +19,7 @@ import type { Message } from '../../../core/message.ts';
 import { callable, checkOptions, isObject, required } from '../../../core/options.ts';
 import { memoryOutbox } from '../../../outbox/memory/index.ts';
 import { relay } from '../../../outbox/relay.ts';
-import type { Machine } from '../machine.ts';
+import type { SimulatedProcess } from '../machine.ts';
 import { DEAD_LETTER_TOPIC } from '../observed.ts';
 import { deliverTo, type RunContext, type Stage, storeCall, observeHandler } from '../stage.ts';
 import type { Activity } from '../world.ts';
@@ -62,7 +62,7 @@ export const jobsStage = (): Stage<JobService> => ({
         );
         const { clock, newId } = machine;
         const runs = new Map<string, Activity>();
-        const asRun =
+        const withRunActivity =
           (handle: JobHandler<MemoryJobTransaction>): JobHandler<MemoryJobTransaction> =>
           (job, context) => {
             const run = world.begin('run', messageOf.get(Number(job.id)));
@@ -71,9 +71,9 @@ export const jobsStage = (): Stage<JobService> => ({
           };
         const roles = mapValues(service.roles, (role) => ({
           ...role,
-          handle: mapValues(role.handle, asRun),
+          handle: mapValues(role.handle, withRunActivity),
         }));
-        const store = jobSteps(queue, machine, runContext, runs);
+        const store = withJobSteps(queue, machine, runContext, runs);
         const options = { clock, log: silent, random: () => 0.5, drainOnSigterm: false };
         const jobWorker = world.within(world.begin('worker', undefined), () => worker(store, roles, options));
         const enqueue = observeHandler(runContext, enqueueing(jobs(store, { clock }), service.toJob), {
@@ -127,13 +127,13 @@ function openQueue(runContext: RunContext): Queue {
 /**
  * Wraps the store so that its calls are steps of the process. `runs` holds the latest run of each job in this process.
  */
-function jobSteps(
+function withJobSteps(
   { store, table }: Queue,
-  machine: Machine,
+  machine: SimulatedProcess,
   runContext: RunContext,
   runs: ReadonlyMap<string, Activity>,
 ): Queue['store'] {
-  const nameOf = ({ settle, renew, claim }: Exchange): string | undefined => {
+  const stepNameOf = ({ settle, renew, claim }: Exchange): string | undefined => {
     if (settle.length > 0) return 'jobs/settle';
     if (renew.length > 0) return 'jobs/renew';
     const ready = [...table.jobs.values()].filter(({ state }) => state === 'ready');
@@ -144,7 +144,7 @@ function jobSteps(
     submit: (list) => storeCall(machine, 'jobs/submit', 'write', runContext, () => store.submit(list)),
     adopt: (...args) => storeCall(machine, 'jobs/adopt', 'read', runContext, () => store.adopt(...args)),
     exchange(owner, call, exchange) {
-      const name = nameOf(exchange);
+      const name = stepNameOf(exchange);
       const apply = () => store.exchange(owner, call, exchange);
       if (name === undefined) return apply();
       return machine.call({
@@ -173,7 +173,7 @@ function jobSteps(
   };
 }
 
-const describeExchange = ({ settled, renewed, claimed }: ExchangeAnswer): string =>
+const describeExchange = ({ settled, renewed, claimed }: ExchangeResponse): string =>
   [
     ...settled.map((settlement) => ('state' in settlement ? settlement.state : settlement.kind)),
     ...renewed.map(({ kind }) => kind),

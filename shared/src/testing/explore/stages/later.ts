@@ -15,17 +15,17 @@ import { type MemoryLedger, memoryLedger } from '../../../schedules/memory.ts';
 import { sweepSchedules } from '../../../schedules/sweep.ts';
 import { memoryTasks } from '../../../tasks/memory.ts';
 import type { Task, TaskQueue } from '../../../tasks/task-queue.ts';
-import type { Machine } from '../machine.ts';
+import type { SimulatedProcess } from '../machine.ts';
 import { TOPIC } from '../messages.ts';
 import { DEAD_LETTER_TOPIC } from '../observed.ts';
 import {
   CONSUMER,
   type RunContext,
   deliverTo,
-  type Pass,
-  type Service,
+  type BackgroundPass,
+  type ProcessHandlers,
   type Stage,
-  storeSteps,
+  withStoreSteps,
   observeHandler,
 } from '../stage.ts';
 
@@ -33,12 +33,12 @@ import {
 const TASK_BACKOFF_MS = 10_000;
 const SWEEP_EVERY_MS = 300_000;
 
-type Ports = Readonly<{ queue: TaskQueue; ledger: MemoryLedger }>;
+type DelayStores = Readonly<{ queue: TaskQueue; ledger: MemoryLedger }>;
 
 /** Replaces a process's queue or ledger. The kit's own tests use it to pass a mutant. */
-type Mutate = (ports: Ports) => Ports;
+type MutateStores = (ports: DelayStores) => DelayStores;
 
-export const laterStage = (mutate?: Mutate): Stage<Handler> => ({
+export const laterStage = (mutate?: MutateStores): Stage<Handler> => ({
   open(runContext) {
     const delays = openDelays(runContext, mutate);
     return {
@@ -68,22 +68,22 @@ export const laterStage = (mutate?: Mutate): Stage<Handler> => ({
 /** The queue and the ledger of a run. */
 export type Delays = Readonly<{
   start(
-    machine: Machine,
+    machine: SimulatedProcess,
     publisher: Publisher,
   ): Readonly<{
     middleware: Middleware;
     queue: TaskQueue;
-    task: NonNullable<Service['task']>;
-    passes: readonly Pass[];
+    task: NonNullable<ProcessHandlers['task']>;
+    passes: readonly BackgroundPass[];
   }>;
   hasWork(): boolean;
 }>;
 
-export function openDelays(runContext: RunContext, mutate: Mutate = (ports) => ports): Delays {
+export function openDelays(runContext: RunContext, mutate: MutateStores = (ports) => ports): Delays {
   const { world, messages } = runContext;
   const tasks = memoryTasks({ clock: world.clock });
   const ledger = memoryLedger({ clock: world.clock });
-  const hasKeys = messages.some(({ attributes }) => attributes[ATTRIBUTE.scheduleKey] !== undefined);
+  const hasScheduleKeys = messages.some(({ attributes }) => attributes[ATTRIBUTE.scheduleKey] !== undefined);
   /** Maps a task name to the index of the message that created the task. */
   const messageByTask = new Map<string, number | undefined>();
   tasks.dispatchTo(
@@ -106,8 +106,8 @@ export function openDelays(runContext: RunContext, mutate: Mutate = (ports) => p
         },
       };
       const { queue, ledger: kept } = mutate({
-        queue: storeSteps(machine, trackingQueue, 'tasks', { create: 'write' }, runContext),
-        ledger: storeSteps(
+        queue: withStoreSteps(machine, trackingQueue, 'tasks', { create: 'write' }, runContext),
+        ledger: withStoreSteps(
           machine,
           ledger,
           'ledger',
@@ -124,7 +124,7 @@ export function openDelays(runContext: RunContext, mutate: Mutate = (ports) => p
         queue,
         middleware: delay(queue, { clock, topic: TOPIC, ledger: kept }),
         task: ({ body, scheduleTimeMs }: Task) => run({ body, etaMs: scheduleTimeMs }),
-        passes: hasKeys
+        passes: hasScheduleKeys
           ? [
               {
                 name: 'sweep-schedules',

@@ -5,7 +5,7 @@ import {
   documentClaims,
   type ClaimDocuments,
   type ClaimWrite,
-  type FoundClaim,
+  type ClaimReadResult,
 } from '../../../dedup/document-claims.ts';
 import { dedup } from '../../../dedup/dedup.ts';
 import { memoryDocuments } from '../../../dedup/memory.ts';
@@ -13,7 +13,7 @@ import { storeUnavailable } from '../../../core/errors.ts';
 import { guarded } from '../../../guarded.ts';
 import type { Handler, Middleware } from '../../../core/handler.ts';
 import type { Clock } from '../../../core/clock.ts';
-import type { Machine } from '../machine.ts';
+import type { SimulatedProcess } from '../machine.ts';
 import { DEAD_LETTER_TOPIC } from '../observed.ts';
 import { currentMessageName, deliverTo, type RunContext, type Stage, observeHandler } from '../stage.ts';
 
@@ -38,7 +38,7 @@ export const onceStage = (once: DedupFactory = defaultDedup): Stage<Handler> => 
     return {
       start(machine, publisher, handler) {
         const { clock, newId } = machine;
-        const documents = claimSteps(store, machine, 'once', runContext);
+        const documents = withClaimSteps(store, machine, 'once', runContext);
         const handle = guarded(observeHandler(runContext, handler, { endsBy: 'ack', isLeased: true }), {
           publisher,
           deadLetterTopic: DEAD_LETTER_TOPIC,
@@ -53,13 +53,13 @@ export const onceStage = (once: DedupFactory = defaultDedup): Stage<Handler> => 
 });
 
 /** Wraps the claim documents so that each call is a step of the process. */
-export function claimSteps<Documents extends ClaimDocuments>(
+export function withClaimSteps<Documents extends ClaimDocuments>(
   documents: Documents,
-  machine: Machine,
+  machine: SimulatedProcess,
   prefix: string,
   runContext: RunContext,
 ): Documents {
-  const lost = storeUnavailable;
+  const createLostError = storeUnavailable;
   const messageName = (): string => currentMessageName(runContext);
   const writeStep = (name: string, write: ClaimWrite, apply: () => ReturnType<ClaimDocuments['create']>) => {
     const message = runContext.world.current()?.message;
@@ -78,7 +78,7 @@ export function claimSteps<Documents extends ClaimDocuments>(
           return write.kind === 'claim' ? 'a record already exists' : 'rejected: the claim was lost';
         return write.kind === 'claim' ? `claimed, token ${documents.tokenOf(result.revision)}` : 'ok';
       },
-      lost,
+      lost: createLostError,
     });
   };
   return {
@@ -93,7 +93,7 @@ export function claimSteps<Documents extends ClaimDocuments>(
         about: () => `${prefix}/look ${messageName()}`,
         apply: () => documents.read(key),
         answer: describeClaim,
-        lost,
+        lost: createLostError,
       }),
     remove: (key, revision) =>
       machine.call({
@@ -102,7 +102,7 @@ export function claimSteps<Documents extends ClaimDocuments>(
         about: () => `${prefix}/release ${messageName()}`,
         apply: () => documents.remove(key, revision),
         answer: (result) => result,
-        lost,
+        lost: createLostError,
       }),
   };
 }
@@ -113,7 +113,7 @@ const STEP_NAMES: Readonly<Record<ClaimWrite['kind'], string>> = {
   done: 'complete',
 };
 
-function describeClaim(found: FoundClaim): string {
+function describeClaim(found: ClaimReadResult): string {
   if (found.kind !== 'found') return found.kind;
   const { record, readAtMs } = found;
   if (record.state === 'done') return 'done';

@@ -2,8 +2,8 @@
 import { ATTRIBUTE } from '../../../core/attributes.ts';
 import { type MemoryRow, memoryTable, type Network, type Table } from '../../../outbox/memory/table.ts';
 import { outgoingOf } from '../../../outbox/rows.ts';
-import { currentMachine } from '../machine.ts';
-import { type RunContext, type Pass, storeCall } from '../stage.ts';
+import { currentProcess } from '../machine.ts';
+import { type RunContext, type BackgroundPass, storeCall } from '../stage.ts';
 
 export type SweepingRelay = Readonly<{ sweep(context: Readonly<{ signal: AbortSignal }>): Promise<unknown> }>;
 
@@ -13,7 +13,7 @@ export const hasPendingRows = (table: Table): boolean =>
 /**
  * Runs the relay once a minute. It skips a pass if no row is pending, because faults in that pass would test nothing.
  */
-export const relayPass = (relay: SweepingRelay, table: Table): Pass => ({
+export const relayPass = (relay: SweepingRelay, table: Table): BackgroundPass => ({
   name: 'relay',
   everyMs: 60_000,
   run: async () => hasPendingRows(table) && relay.sweep({ signal: new AbortController().signal }),
@@ -28,7 +28,7 @@ export const outboxNetwork =
   (runContext: RunContext, prefix: string): Network =>
   (request, send) => {
     const name = `${prefix}/${request.replaceAll(' ', '-')}`;
-    return storeCall(currentMachine(), name, READ_REQUESTS.has(request) ? 'read' : 'write', runContext, send);
+    return storeCall(currentProcess(), name, READ_REQUESTS.has(request) ? 'read' : 'write', runContext, send);
   };
 
 /**

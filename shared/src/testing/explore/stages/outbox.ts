@@ -47,7 +47,12 @@ export const outboxStage = (): Stage<OutboxHandler> =>
     };
   });
 
-type Parts = Readonly<{ store: MemoryOutbox; publisher: Publisher; clock: Clock; newId(): string }>;
+type OutboxProcessParts = Readonly<{
+  store: MemoryOutbox;
+  publisher: Publisher;
+  clock: Clock;
+  newId(): string;
+}>;
 
 /** The key prefix under which `memoryOutbox` stores the user's documents. */
 const USER_DOCUMENT_PREFIX = 'own/';
@@ -56,7 +61,7 @@ const USER_DOCUMENT_PREFIX = 'own/';
  * `open` creates a process's relay and the extra fields of its handler's context. The kit's own tests pass a mutant.
  */
 export const createOutboxStage = <Given extends object>(
-  open: (parts: Parts) => SweepingRelay & Readonly<{ given: Given }>,
+  open: (parts: OutboxProcessParts) => SweepingRelay & Readonly<{ given: Given }>,
 ): Stage<(call: PlainMessage, context: Context & Given) => Promise<unknown>> => ({
   hasDocuments: true,
   open(runContext) {
@@ -84,18 +89,18 @@ export const createOutboxStage = <Given extends object>(
             .map(({ name, value }) => [name.slice(USER_DOCUMENT_PREFIX.length), value]),
         ),
       check() {
-        const next = new Map<string, number>();
+        const nextNumberByStream = new Map<string, number>();
         for (const { topic, attributes } of runContext.observed.published) {
           const number = Number(attributes[ATTRIBUTE.sequence]);
           if (Number.isNaN(number)) continue;
           const stream = `${attributes[ATTRIBUTE.sequenceKey]} of ${topic}`;
-          const expected = next.get(stream) ?? 1;
+          const expected = nextNumberByStream.get(stream) ?? 1;
           if (number > expected)
             runContext.world.broke(
               BUILT_IN_INVARIANTS.order,
               `Sequence number ${number} of ${stream} was published before ${expected}.`,
             );
-          next.set(stream, Math.max(expected, number + 1));
+          nextNumberByStream.set(stream, Math.max(expected, number + 1));
         }
       },
     };

@@ -6,9 +6,9 @@ import type { Handler } from '../../../core/handler.ts';
 import { TOPIC } from '../messages.ts';
 import { DEAD_LETTER_TOPIC } from '../observed.ts';
 import { runForMessage, deliverTo, type Stage, observeHandler } from '../stage.ts';
-import { openStreams, sweepOf } from './in-order.ts';
+import { openStreams, createSweepPass } from './in-order.ts';
 import { openDelays } from './later.ts';
-import { claimSteps, defaultDedup } from './once.ts';
+import { withClaimSteps, defaultDedup } from './once.ts';
 
 export const pipelineStage = (): Stage<Handler> => ({
   open(runContext) {
@@ -20,7 +20,7 @@ export const pipelineStage = (): Stage<Handler> => ({
         const { clock, newId } = machine;
         const { middleware, queue, task, passes } = delays.start(machine, publisher);
         const ordered = streams.start(machine);
-        const documents = claimSteps(claims, machine, 'once', runContext);
+        const documents = withClaimSteps(claims, machine, 'once', runContext);
         const once = defaultDedup(documents, { clock, guardClock: clock, newId });
         const observedHandler = observeHandler(runContext, handler, {
           endsBy: 'ack',
@@ -42,7 +42,7 @@ export const pipelineStage = (): Stage<Handler> => ({
         return {
           deliver: deliverTo(handle, machine),
           task,
-          passes: [...passes, sweepOf(ordered, handle.inner, machine)],
+          passes: [...passes, createSweepPass(ordered, handle.inner, machine)],
         };
       },
       hasWork: () => delays.hasWork() || streams.hasWork(),

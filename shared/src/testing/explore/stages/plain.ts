@@ -7,8 +7,8 @@ import type { Context } from '../../../core/handler.ts';
 import type { Message } from '../../../core/message.ts';
 import { callable } from '../../../core/options.ts';
 import { ack, type Outcome, retry } from '../../../core/outcome.ts';
-import type { Machine } from '../machine.ts';
-import { type RunContext, deliverTo, type Service, type Stage, observeHandler } from '../stage.ts';
+import type { SimulatedProcess } from '../machine.ts';
+import { type RunContext, deliverTo, type ProcessHandlers, type Stage, observeHandler } from '../stage.ts';
 
 /** A message with `ack` and `nack`, like the one that Google's client passes to a listener. */
 export type PlainMessage = Message & Readonly<{ ack(): void; nack(): void }>;
@@ -39,7 +39,11 @@ export const pullStage = (): Stage<PlainHandler> => ({
 });
 
 /** Creates the service for a handler that has no middleware. */
-export const plainService = (runContext: RunContext, machine: Machine, handler: PlainHandler): Service => ({
+export const plainService = (
+  runContext: RunContext,
+  machine: SimulatedProcess,
+  handler: PlainHandler,
+): ProcessHandlers => ({
   deliver(delivered, settleNow) {
     const index = runContext.indexOf(delivered);
     const message: PlainMessage = {

@@ -19,7 +19,7 @@ import { type OutsideStep, outsideParticipant } from '../../../sagas/outside-par
 import { type ParticipantStep, participant } from '../../../sagas/participant.ts';
 import { TOPIC } from '../messages.ts';
 import { DEAD_LETTER_TOPIC } from '../observed.ts';
-import { deliverTo, type Stage, storeSteps } from '../stage.ts';
+import { deliverTo, type Stage, withStoreSteps } from '../stage.ts';
 import { openInbox } from './inbox.ts';
 
 /** The value that `handler` returns for the `saga` stage. Every step of every saga needs a participant. */
@@ -56,7 +56,7 @@ export const sagaStage = (): Stage<SagaService> => ({
         const replyTo = [TOPIC];
         const orchestrate = around(orchestrator(instances, sagas, { topic: TOPIC }));
         const localParticipant = around(participant(records, { replyTo, steps }));
-        const recordsWithFaults = storeSteps(machine, records, 'steps', { change: 'write' }, runContext);
+        const recordsWithFaults = withStoreSteps(machine, records, 'steps', { change: 'write' }, runContext);
         const externalParticipant = compose(
           outsideParticipant(recordsWithFaults, { replyTo, steps: outside }),
           [deadLettering(publisher, DEAD_LETTER_TOPIC), publishing(publisher)],
