@@ -12,7 +12,7 @@ import { measureRun, measureStart } from './job-metrics.ts';
 import { rejectionToEnding } from './outcome.ts';
 import { reportLostLease, reportRejectedResult, reportSettled, reportStolen } from './report.ts';
 import { type Run, type RunEnd, startRun } from './run.ts';
-import { addJitter, type StoreRequestPacer } from './store-link.ts';
+import { addJitter, type StoreRequestPacer } from './store-request-pacer.ts';
 import type { WorkerSettings } from './worker-options.ts';
 
 /** The rules that a worker follows. Mutation tests replace one at a time to show that it is needed. */

@@ -15,7 +15,7 @@ import { RECURRENCE_RULES } from './recurrence.ts';
 import { recurringJobs } from './recurring.ts';
 import { reportCrashed } from './report.ts';
 import { callStore, MIN_CALL_TIMEOUT_MS } from './store-calls.ts';
-import { addJitter } from './store-link.ts';
+import { addJitter } from './store-request-pacer.ts';
 import type { WorkerSettings } from './worker-options.ts';
 
 export type MaintenancePorts = Readonly<{

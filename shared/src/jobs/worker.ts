@@ -14,7 +14,7 @@ import type { JobStore } from './job-store.ts';
 import { runMaintenance } from './maintenance.ts';
 import { OutageTracker } from './outage.ts';
 import { cancellableClock } from './store-calls.ts';
-import { StoreRequestPacer } from './store-link.ts';
+import { StoreRequestPacer } from './store-request-pacer.ts';
 import {
   type RoleOptions,
   type WorkerOptions,

@@ -23,7 +23,7 @@
  * recognized by its ID or its lease ID.
  */
 import { type Clock, type ClockReading, readClocks } from '../core/clock.ts';
-import { createHeldMessageCache, type HeldMessageCache } from './held-view.ts';
+import { createHeldMessageCache, type HeldMessageCache } from './held-message-cache.ts';
 import { type CompletePlan, contentBytes } from './plan.ts';
 import { applyPatch, type StreamState } from './stream-state.ts';
 import type { StreamDocument } from './stream-store.ts';

@@ -1,7 +1,7 @@
 /** The inputs of one cycle's plan, and the commit that the plan is building. */
 import type { Outcome } from '../core/outcome.ts';
 import type { Batch, BatchEnd, BatchProgress } from './batch.ts';
-import type { HeldMessageCache, Page } from './held-view.ts';
+import type { HeldMessageCache, Page } from './held-message-cache.ts';
 import type { Delivery, Visit } from './mailbox.ts';
 import type { StreamPolicy } from './options.ts';
 import { applyPatch, type StreamFields, type StreamState } from './stream-state.ts';

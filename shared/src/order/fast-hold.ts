@@ -11,7 +11,7 @@
  * whose version includes the message.
  */
 import type { PlanInput } from './draft.ts';
-import type { HeldMessageCache, Page } from './held-view.ts';
+import type { HeldMessageCache, Page } from './held-message-cache.ts';
 import type { Delivery } from './mailbox.ts';
 import type { StreamPolicy } from './options.ts';
 import type { CompletePlan } from './plan.ts';

@@ -5,7 +5,7 @@ import { TransientError } from '../core/errors.ts';
 import { identifierHash } from '../core/hash.ts';
 import type { PlanPrerequisite } from './draft.ts';
 import { leftoverNumbers } from './fast-hold.ts';
-import type { HeldMessageCache, Page } from './held-view.ts';
+import type { HeldMessageCache, Page } from './held-message-cache.ts';
 import type { StreamPolicy } from './options.ts';
 import { newStreamState, newStreamStateAtCounter, type StreamState } from './stream-state.ts';
 import type { HeldMessage, StreamRef, StreamTransaction } from './stream-store.ts';

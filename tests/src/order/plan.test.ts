@@ -6,7 +6,7 @@ import { ack } from '#shared/core/outcome.ts';
 import { virtualClock } from '#shared/testing/virtual-clock.ts';
 import { newProgress } from '#shared/order/batch.ts';
 import type { PlanInput } from '#shared/order/draft.ts';
-import { createHeldMessageCache } from '#shared/order/held-view.ts';
+import { createHeldMessageCache } from '#shared/order/held-message-cache.ts';
 import { delivery, type Delivery, visit } from '#shared/order/mailbox.ts';
 import type { Permit } from '#shared/order/permits.ts';
 import { memoryStreams } from '#shared/order/memory.ts';
