@@ -4,14 +4,14 @@ export function takeFirstSorted<T>(
   count: number,
   isBefore: (item: T, other: T) => boolean,
 ): readonly T[] {
-  const first: T[] = [];
+  const firstItems: T[] = [];
   for (const item of items) {
-    const last = first.at(-1);
-    if (first.length >= count && (last === undefined || !isBefore(item, last))) continue;
-    const index = first.findIndex((other) => isBefore(item, other));
-    if (index < 0) first.push(item);
-    else first.splice(index, 0, item);
-    if (first.length > count) first.pop();
+    const last = firstItems.at(-1);
+    if (firstItems.length >= count && (last === undefined || !isBefore(item, last))) continue;
+    const index = firstItems.findIndex((other) => isBefore(item, other));
+    if (index < 0) firstItems.push(item);
+    else firstItems.splice(index, 0, item);
+    if (firstItems.length > count) firstItems.pop();
   }
-  return first;
+  return firstItems;
 }

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { createPublicKey, verify } from 'node:crypto';
 import { test } from 'node:test';
-import { identity } from './identity.ts';
+import { createTokenSigner } from './identity.ts';
 
 const START = Date.UTC(2030, 0, 1);
 const clock = { now: () => START, after: () => () => {} };
 
 test("a token has Google's claims and verifies with the signer's public key", () => {
-  const signer = identity(clock);
+  const signer = createTokenSigner(clock);
   const [header = '', payload = '', signature = ''] = signer
     .token({ audience: 'https://target.example', email: 'caller@p.iam.gserviceaccount.com' })
     .split('.');
@@ -33,5 +33,5 @@ test("a token has Google's claims and verifies with the signer's public key", ()
 });
 
 test('two OIDC token signers have different signing keys', () => {
-  assert.notDeepEqual(identity(clock).jwks(), identity(clock).jwks());
+  assert.notDeepEqual(createTokenSigner(clock).jwks(), createTokenSigner(clock).jwks());
 });

@@ -17,7 +17,7 @@ export type Identity = Readonly<{
 const LIFETIME_SECONDS = 3_600;
 const ISSUER = 'https://accounts.google.com';
 
-export function identity(clock: Clock): Identity {
+export function createTokenSigner(clock: Clock): Identity {
   let keyPair: Readonly<{ id: string; privateKey: KeyObject; publicKey: KeyObject }> | undefined;
   const getKeyPair = () => {
     keyPair ??= { id: randomUUID(), ...generateKeyPairSync('rsa', { modulusLength: 2_048 }) };

@@ -26,7 +26,7 @@ export function toPlain<T>(value: T): T {
 export function* jsonPieces(value: unknown): Generator<string> {
   let piece = '';
   let count = 0;
-  for (const token of tokens(value)) {
+  for (const token of generateTokens(value)) {
     piece += token;
     if (piece.length < CHUNK_LENGTH && ++count % MAX_TOKENS_PER_CHUNK !== 0) continue;
     yield piece;
@@ -35,14 +35,14 @@ export function* jsonPieces(value: unknown): Generator<string> {
   yield `${piece}\n`;
 }
 
-function* tokens(value: unknown): Generator<string> {
+function* generateTokens(value: unknown): Generator<string> {
   let comma = '';
   if (value instanceof Iterator || Array.isArray(value)) {
     yield '[';
     for (const item of value) {
       yield item === undefined ? '' : comma;
       if (item === undefined) continue;
-      yield* Array.isArray(value) ? tokens(item) : [JSON.stringify(item)];
+      yield* Array.isArray(value) ? generateTokens(item) : [JSON.stringify(item)];
       comma = ',';
     }
     yield ']';
@@ -51,7 +51,7 @@ function* tokens(value: unknown): Generator<string> {
     for (const [name, each] of Object.entries(value)) {
       if (each === undefined) continue;
       yield `${comma}${JSON.stringify(name)}:`;
-      yield* tokens(each);
+      yield* generateTokens(each);
       comma = ',';
     }
     yield '}';
@@ -108,12 +108,12 @@ export function* parseLargeJson(bytes: Buffer, maxDirectBytes = MAX_DIRECT_PARSE
     return [name, yield* value()];
   }
   function* parseMembers<T>(member: () => Steps<T>, close: number | undefined): Steps<T[]> {
-    const all: T[] = [];
+    const members: T[] = [];
     while (!consume(close)) {
-      if (all.length > 0 && !consume(COMMA)) throw unexpectedTokenError();
-      all.push(yield* member());
+      if (members.length > 0 && !consume(COMMA)) throw unexpectedTokenError();
+      members.push(yield* member());
     }
-    return all;
+    return members;
   }
 
   const parsed = yield* value();

@@ -96,24 +96,24 @@ export function movableClock(
     advanceToEnd: boolean,
   ) {
     const startCountAtRequest = startCount;
-    const assertSameStart = (): void => {
+    const assertNoStateLoaded = (): void => {
       if (startCountAtRequest !== startCount)
         throw new Error('the clock was not moved to the end: another state was loaded');
     };
     const run = async (): Promise<number> => {
-      assertSameStart();
+      assertNoStateLoaded();
       cancelRealTimer();
       stopAt(now());
       const endCallbacks: (() => void)[] = [];
       currentMove = { atEnd: (action) => void endCallbacks.push(action) };
-      const target = end(stoppedAtMs);
+      const targetTimeMs = end(stoppedAtMs);
       let fired = 0;
       try {
         await waitUntilSettled();
-        assertSameStart();
+        assertNoStateLoaded();
         for (
           let due = timers.first();
-          due !== undefined && !isPastEnd(due.dueMs, target);
+          due !== undefined && !isPastEnd(due.dueMs, targetTimeMs);
           due = timers.first()
         ) {
           stoppedAtMs = Math.max(stoppedAtMs, due.dueMs);
@@ -121,9 +121,9 @@ export function movableClock(
           fired += 1;
           // Timers with the same due time fire without waiting in between.
           if ((timers.first()?.dueMs ?? Number.POSITIVE_INFINITY) > stoppedAtMs) await waitUntilSettled();
-          assertSameStart();
+          assertNoStateLoaded();
         }
-        if (advanceToEnd) stoppedAtMs = Math.max(stoppedAtMs, target);
+        if (advanceToEnd) stoppedAtMs = Math.max(stoppedAtMs, targetTimeMs);
       } finally {
         currentMove = undefined;
         // `freeze` or `resume` may have been called during the move.
@@ -132,9 +132,9 @@ export function movableClock(
       }
       return fired;
     };
-    const done = moves.then(run);
-    moves = done.catch(() => undefined);
-    return done;
+    const moveResult = moves.then(run);
+    moves = moveResult.catch(() => undefined);
+    return moveResult;
   }
 
   return {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createPublicKey, verify } from 'node:crypto';
 import { after, before, beforeEach, test } from 'node:test';
 import { status } from '@grpc/grpc-js';
-import { identity, type Identity } from '../identity.ts';
+import { createTokenSigner, type Identity } from '../identity.ts';
 import { startFixture, START_MS, until, type Fixture } from './fixture.ts';
 import { manualClock } from '../manual-clock.ts';
 
@@ -13,7 +13,7 @@ let signer: Identity;
 let fixture: Fixture;
 before(async () => {
   const clock = manualClock(START_MS);
-  signer = identity(clock);
+  signer = createTokenSigner(clock);
   fixture = await startFixture({ clock, identity: signer });
   await fixture.client.createQueue({ parent: fixture.parent, queue: { name: fixture.queue } });
 });

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { status } from '@grpc/grpc-js';
-import { identity } from '../identity.ts';
+import { createTokenSigner } from '../identity.ts';
 import { startFixture, START_MS, until, type Fixture } from './fixture.ts';
 import { manualClock } from '../manual-clock.ts';
 import { startRest, type RestFixture } from './rest-fixture.ts';
@@ -13,7 +13,7 @@ let fixture: Fixture;
 let rest: RestFixture;
 before(async () => {
   const clock = manualClock(START_MS);
-  fixture = await startFixture({ clock, identity: identity(clock) });
+  fixture = await startFixture({ clock, identity: createTokenSigner(clock) });
   rest = await startRest(fixture.tasks.rest);
 });
 after(async () => {

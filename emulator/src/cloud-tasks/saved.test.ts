@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { identity } from '../identity.ts';
+import { createTokenSigner } from '../identity.ts';
 import { manualClock } from '../manual-clock.ts';
 import { startFixture, START_MS, until, type Fixture } from './fixture.ts';
 
@@ -12,7 +12,7 @@ const clockAt = (now = START_MS) => manualClock(now);
 
 async function fixtureOf(t: TestContext, now = START_MS): Promise<Fixture> {
   const clock = clockAt(now);
-  const fixture = await startFixture({ clock, identity: identity(clock) });
+  const fixture = await startFixture({ clock, identity: createTokenSigner(clock) });
   t.after(fixture.close);
   return fixture;
 }

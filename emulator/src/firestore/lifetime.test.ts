@@ -4,7 +4,7 @@ import { until } from '../until.ts';
 import { LOCK_WAIT_MS } from './locks.ts';
 import { type ManualClock, manualClock } from '../manual-clock.ts';
 import { type Answer, type TestBed, testBed } from './testing.ts';
-import { IDLE_MS, TOTAL_MS } from './transactions.ts';
+import { IDLE_TIMEOUT_MS, MAX_LIFETIME_MS } from './transactions.ts';
 
 const [CANCELLED, INVALID_ARGUMENT, ABORTED] = [1, 3, 10];
 const database = 'projects/p/databases/(default)';
@@ -49,9 +49,9 @@ describe('transaction lifetime', () => {
   test('a transaction expires after 60 s of inactivity and releases its locks', async () => {
     const transaction = await begin();
     await read(transaction, 'a/a');
-    clock.advance(IDLE_MS - 1);
+    clock.advance(IDLE_TIMEOUT_MS - 1);
     await read(transaction, 'a/b');
-    clock.advance(IDLE_MS - 1);
+    clock.advance(IDLE_TIMEOUT_MS - 1);
     assert.equal(bed.server.stats().heldLocks, 2);
     clock.advance(1);
     assert.deepEqual([bed.server.stats().heldLocks, bed.server.stats().openTransactions], [0, 0]);
@@ -90,7 +90,7 @@ describe('transaction lifetime', () => {
 
   test('a transaction expires after 270 s even if it is in use', async () => {
     const transaction = await begin();
-    for (let passed = 0; passed < TOTAL_MS; passed += 30_000) {
+    for (let passed = 0; passed < MAX_LIFETIME_MS; passed += 30_000) {
       await read(transaction, 'a/a');
       clock.advance(30_000);
     }
@@ -100,7 +100,7 @@ describe('transaction lifetime', () => {
   test('a waiting write proceeds when the transaction that blocks it expires', async () => {
     const transaction = await begin();
     await read(transaction, 'a/a');
-    clock.advance(IDLE_MS - 10_000);
+    clock.advance(IDLE_TIMEOUT_MS - 10_000);
     const written = commit(undefined, set('a/a', 7));
     await waiting(1);
     clock.advance(10_000);

@@ -13,7 +13,7 @@ import { parseDocument } from './names.ts';
 import { readQuery } from './queries.ts';
 import { parseQuery, type WireQuery } from './query.ts';
 import { overlap, rangeOf, runQuery, indexRangesOf } from './query-run.ts';
-import { IDLE_MS } from './transactions.ts';
+import { IDLE_TIMEOUT_MS } from './transactions.ts';
 import { arrayOf, fieldsOf, type Value } from './values.ts';
 
 const root = 'projects/p/databases/d';
@@ -216,7 +216,7 @@ describe('index builds', () => {
       readQuery(asked, ({ docs }) => docs.length),
     );
     assert.equal(filled.building(), 1);
-    clock.advance(IDLE_MS);
+    clock.advance(IDLE_TIMEOUT_MS);
     assert.equal((await reading).result, 1);
   });
 

@@ -55,10 +55,10 @@ export function sortedEntries(orders: readonly Order[], maxRunLength = MAX_RUN_L
 
   return {
     *from(isBefore) {
-      const first = findRunIndex(isBefore);
-      for (let i = first; i < runs.length; i++) {
+      const firstRunIndex = findRunIndex(isBefore);
+      for (let i = firstRunIndex; i < runs.length; i++) {
         const run = runs[i] ?? [];
-        yield* i === first ? run.slice(firstNotBefore(run, isBefore)) : run;
+        yield* i === firstRunIndex ? run.slice(firstNotBefore(run, isBefore)) : run;
       }
     },
     append(entry) {

@@ -81,17 +81,17 @@ function isSnapshot(response: Answer): boolean {
 
 /** Summarizes a response, for example `CURRENT 1`, `change 1 rows/a`, `delete 1 rows/a` or `remove 1 rows/a`. */
 export function summarizeResponse(response: Answer): string {
-  const part = (key: string): Answer | undefined => response[key] as Answer | undefined;
-  const path = (name: unknown): string => String(name).split('/documents/')[1] ?? '';
-  const targetChange = part('targetChange');
+  const getResponseField = (key: string): Answer | undefined => response[key] as Answer | undefined;
+  const toDocumentPath = (name: unknown): string => String(name).split('/documents/')[1] ?? '';
+  const targetChange = getResponseField('targetChange');
   if (targetChange) {
     return [targetChange['targetChangeType'], ...(targetChange['targetIds'] as number[])].join(' ');
   }
-  const change = part('documentChange');
+  const change = getResponseField('documentChange');
   if (change) {
-    return `change ${String(change['targetIds'])} ${path((change['document'] as Answer)['name'])}`;
+    return `change ${String(change['targetIds'])} ${toDocumentPath((change['document'] as Answer)['name'])}`;
   }
-  const removal = part('documentDelete') ?? part('documentRemove');
-  const kind = part('documentDelete') ? 'delete' : 'remove';
-  return `${kind} ${String(removal?.['removedTargetIds'])} ${path(removal?.['document'])}`;
+  const removal = getResponseField('documentDelete') ?? getResponseField('documentRemove');
+  const kind = getResponseField('documentDelete') ? 'delete' : 'remove';
+  return `${kind} ${String(removal?.['removedTargetIds'])} ${toDocumentPath(removal?.['document'])}`;
 }

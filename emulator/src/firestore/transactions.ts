@@ -54,8 +54,8 @@ export type Transactions = Readonly<{
   endAll(): void;
 }>;
 
-export const IDLE_MS = 60_000;
-export const TOTAL_MS = 270_000;
+export const IDLE_TIMEOUT_MS = 60_000;
+export const MAX_LIFETIME_MS = 270_000;
 
 const ID_BYTES = 20;
 const NONCE_BYTES = 8;
@@ -85,15 +85,15 @@ export function transactions(
   // Prefixes every transaction ID of this database instance. IDs from another instance are treated as expired.
   const nonce = randomBytes(NONCE_BYTES);
   const entries = new Map<string, Entry>();
-  let lastNumber = 0;
+  let lastSequenceNumber = 0;
 
   const keyOf = (id: Uint8Array): string => Buffer.from(id).toString('base64');
 
-  function createId(age: number, number: number): Buffer {
+  function createId(age: number, sequenceNumber: number): Buffer {
     const id = Buffer.alloc(ID_BYTES);
     nonce.copy(id);
     id.writeUIntBE(age, NONCE_BYTES, 6);
-    id.writeUIntBE(number, NONCE_BYTES + 6, 6);
+    id.writeUIntBE(sequenceNumber, NONCE_BYTES + 6, 6);
     return id;
   }
 
@@ -113,10 +113,10 @@ export function transactions(
 
   function begin(options: TransactionOptions): Transaction {
     const snapshot = options.mode === 'readOnly' ? snapshotAt(options.readTime) : undefined;
-    lastNumber += 1;
+    lastSequenceNumber += 1;
     const retry = options.mode === 'readWrite' ? options.retry : undefined;
-    const age = (retry === undefined ? undefined : inheritedAge(retry)) ?? lastNumber;
-    const id = createId(age, lastNumber);
+    const age = (retry === undefined ? undefined : inheritedAge(retry)) ?? lastSequenceNumber;
+    const id = createId(age, lastSequenceNumber);
     const key = keyOf(id);
     const owner = locks.owner(
       age,
@@ -142,16 +142,16 @@ export function transactions(
     return transaction;
   }
 
-  const endsAt = ({ calls, startedAt, usedAt }: Entry): number =>
-    Math.min(startedAt + TOTAL_MS, calls > 0 ? Number.POSITIVE_INFINITY : usedAt + IDLE_MS);
+  const expiryTimeOf = ({ calls, startedAt, usedAt }: Entry): number =>
+    Math.min(startedAt + MAX_LIFETIME_MS, calls > 0 ? Number.POSITIVE_INFINITY : usedAt + IDLE_TIMEOUT_MS);
 
   /**
    * Sets the transaction's single expiry timer. If the transaction was used in the meantime, the timer is set again
    * when it fires.
    */
   function scheduleExpiry(entry: Entry): void {
-    entry.cancel = clock.after(Math.min(endsAt(entry) - clock.now(), IDLE_MS), () => {
-      if (clock.now() >= endsAt(entry)) end(entry.transaction, expiredError());
+    entry.cancel = clock.after(Math.min(expiryTimeOf(entry) - clock.now(), IDLE_TIMEOUT_MS), () => {
+      if (clock.now() >= expiryTimeOf(entry)) end(entry.transaction, expiredError());
       else scheduleExpiry(entry);
     });
   }
@@ -204,8 +204,8 @@ export function transactions(
       end(entry.transaction);
     },
     nextAge() {
-      lastNumber += 1;
-      return lastNumber;
+      lastSequenceNumber += 1;
+      return lastSequenceNumber;
     },
     open: () => [...entries.values()].filter(({ failure }) => failure === undefined).length,
     endAll() {

@@ -94,7 +94,7 @@ function parseOperation(wire: WireTransform, path: FieldPath): Transform['apply'
     }
     case 'appendMissingElements': {
       const elements = checkElements(wire.appendMissingElements, location, path.length);
-      return (current) => ({ value: append(elementsOf(current), elements), result: NULL });
+      return (current) => ({ value: appendMissingElements(elementsOf(current), elements), result: NULL });
     }
     case 'removeAllFromArray': {
       const elements = checkElements(wire.removeAllFromArray, location, path.length);
@@ -131,7 +131,7 @@ function checkElements(
 const elementsOf = (value: Value | undefined): readonly Value[] =>
   value?.valueType === 'arrayValue' ? value.arrayValue.values : [];
 
-function append(current: readonly Value[], elements: readonly Value[]): Value {
+function appendMissingElements(current: readonly Value[], elements: readonly Value[]): Value {
   const values = [...current];
   for (const element of elements) {
     if (!values.some((value) => equalValues(value, element))) values.push(element);

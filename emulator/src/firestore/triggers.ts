@@ -89,7 +89,7 @@ export function checkTriggers(triggers: readonly Trigger[]): void {
 export function firestoreTriggers(ports: TriggerPorts): Triggers {
   const { clock, triggers, definition, faults, remoteTargets, log } = ports;
   const sender = createHttpSender(systemClock(), remoteTargets);
-  const requests = createOutgoingFaults<DeliveryResult>({
+  const faultInjector = createOutgoingFaults<DeliveryResult>({
     faults,
     clock,
     service: 'firestore',
@@ -118,7 +118,7 @@ export function firestoreTriggers(ports: TriggerPorts): Triggers {
       // A request in flight cannot be cancelled individually. Only closing the sender ends it.
       return () => undefined;
     };
-    requests.send(place, send, (result) => {
+    faultInjector.send(place, send, (result) => {
       // `clear` dropped the delivery while it was in flight.
       if (!activeDeliveries.delete(delivery)) return;
       if (result.kind === 'lost' || (result.kind === 'response' && SUCCESS_STATUSES.has(result.status)))
@@ -156,21 +156,21 @@ export function firestoreTriggers(ports: TriggerPorts): Triggers {
         }
       }
     },
-    inFlight: () => scheduledSends.size + activeDeliveries.size + requests.beyond(),
+    inFlight: () => scheduledSends.size + activeDeliveries.size + faultInjector.beyond(),
     clear() {
       for (const immediate of scheduledSends) clearImmediate(immediate);
       for (const cancel of retryTimers) cancel();
       scheduledSends.clear();
       retryTimers.clear();
       activeDeliveries.clear();
-      requests.close();
+      faultInjector.close();
       sender.close();
     },
   };
 }
 
-function databaseOf(full: string): readonly string[] {
-  const [, project = '', , database = ''] = full.split('/', 4);
+function databaseOf(documentName: string): readonly string[] {
+  const [, project = '', , database = ''] = documentName.split('/', 4);
   return [project, database];
 }
 

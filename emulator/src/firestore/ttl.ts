@@ -46,12 +46,12 @@ export function expiringDatabase(
   options: DatabaseOptions = {},
 ): Database {
   if (policies.size === 0) return database(name, clock, options);
-  const expiring = largeMap<string, Readonly<{ doc: Doc; atMs: number }>>();
+  const expiringDocuments = largeMap<string, Readonly<{ doc: Doc; atMs: number }>>();
   let sweep: Readonly<{ atMs: number; cancel: Cancel }> | undefined;
 
   const trackChanges = (changes: readonly Change[]): void => {
     for (const change of changes) trackExpiry(change);
-    if (expiring.size() === 0) cancelSweep();
+    if (expiringDocuments.size() === 0) cancelSweep();
     options.onWritten?.(changes);
   };
   const store = database(name, clock, { ...options, onWritten: trackChanges });
@@ -59,10 +59,10 @@ export function expiringDatabase(
   function trackExpiry({ name: { full }, after }: Change): void {
     const atMs = after && expiryOf(after, policies);
     if (after === undefined || atMs === undefined) {
-      expiring.delete(full);
+      expiringDocuments.delete(full);
       return;
     }
-    expiring.set(full, { doc: after, atMs });
+    expiringDocuments.set(full, { doc: after, atMs });
     scheduleSweep(atMs);
   }
 
@@ -86,12 +86,12 @@ export function expiringDatabase(
 
   function runSweep(): void {
     sweep = undefined;
-    for (const { doc, atMs } of expiring.values()) if (atMs <= clock.now()) void remove(doc);
-    for (const { atMs } of expiring.values()) scheduleSweep(atMs);
+    for (const { doc, atMs } of expiringDocuments.values()) if (atMs <= clock.now()) void remove(doc);
+    for (const { atMs } of expiringDocuments.values()) scheduleSweep(atMs);
   }
 
   function clearExpiries(): void {
-    expiring.clear();
+    expiringDocuments.clear();
     cancelSweep();
   }
 
@@ -115,17 +115,17 @@ export function expiringDatabase(
   return {
     ...store,
     *restore(docs) {
-      const open = yield* store.restore(docs);
+      const finishRestore = yield* store.restore(docs);
       let earliestExpiryMs = Number.POSITIVE_INFINITY;
       yield* forEach(docs, (doc) => {
         const atMs = expiryOf(doc, policies);
         if (atMs === undefined) return;
-        expiring.set(doc.name.full, { doc, atMs });
+        expiringDocuments.set(doc.name.full, { doc, atMs });
         earliestExpiryMs = Math.min(earliestExpiryMs, atMs);
       });
       return (after) => {
-        open(after);
-        if (expiring.size() > 0) scheduleSweep(earliestExpiryMs);
+        finishRestore(after);
+        if (expiringDocuments.size() > 0) scheduleSweep(earliestExpiryMs);
       };
     },
     clear() {

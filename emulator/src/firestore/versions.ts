@@ -30,8 +30,8 @@ export function versions(): Versions {
   const open = new Map<object, number>();
   const byName = new Map<string, Version[]>();
   /** Oldest first. */
-  let log: Version[] = [];
-  let number = 0;
+  let versionLog: Version[] = [];
+  let commitNumber = 0;
 
   const firstChangeSince = (name: string, snapshotNumber: number): Change | undefined =>
     byName.get(name)?.find((version) => version.number > snapshotNumber)?.change;
@@ -39,21 +39,21 @@ export function versions(): Versions {
   function prune(): void {
     // Snapshots are opened in the order of their numbers, so the first is the oldest.
     const [oldest = Number.POSITIVE_INFINITY] = open.values();
-    const firstNeededIndex = log.findIndex((version) => version.number > oldest);
-    const dropCount = firstNeededIndex === -1 ? log.length : firstNeededIndex;
-    for (const { change } of log.slice(0, dropCount)) {
+    const firstNeededIndex = versionLog.findIndex((version) => version.number > oldest);
+    const dropCount = firstNeededIndex === -1 ? versionLog.length : firstNeededIndex;
+    for (const { change } of versionLog.slice(0, dropCount)) {
       const name = change.name.full;
-      const rest = byName.get(name)?.slice(1) ?? [];
-      if (rest.length === 0) byName.delete(name);
-      else byName.set(name, rest);
+      const remainingVersions = byName.get(name)?.slice(1) ?? [];
+      if (remainingVersions.length === 0) byName.delete(name);
+      else byName.set(name, remainingVersions);
     }
-    log = log.slice(dropCount);
+    versionLog = versionLog.slice(dropCount);
   }
 
   return {
     open() {
       const token = {};
-      const snapshotNumber = number;
+      const snapshotNumber = commitNumber;
       open.set(token, snapshotNumber);
       return {
         changeOf: (name) => firstChangeSince(name, snapshotNumber),
@@ -70,16 +70,16 @@ export function versions(): Versions {
       };
     },
     record(changes) {
-      number += 1;
+      commitNumber += 1;
       if (open.size === 0) return;
       for (const change of changes) {
-        const version = { number, change };
+        const version = { number: commitNumber, change };
         const documentVersions = byName.get(change.name.full);
         if (documentVersions === undefined) byName.set(change.name.full, [version]);
         else documentVersions.push(version);
-        log.push(version);
+        versionLog.push(version);
       }
     },
-    kept: () => log.length,
+    kept: () => versionLog.length,
   };
 }

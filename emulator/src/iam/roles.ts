@@ -4,30 +4,33 @@
  * https://cloud.google.com/tasks/docs/reference-access-control. A custom role can be bound but grants nothing, because
  * its definition is not available here.
  */
-const permissions = (prefix: string, verbs: string): readonly string[] =>
+const expandPermissions = (prefix: string, verbs: string): readonly string[] =>
   verbs.split(' ').map((verb) => `${prefix}.${verb}`);
 
 /** The valid permissions for each resource collection. */
 export const PERMISSIONS = {
-  topics: permissions(
+  topics: expandPermissions(
     'pubsub.topics',
     'attachSubscription create delete detachSubscription get getIamPolicy list publish setIamPolicy update updateTag',
   ),
-  subscriptions: permissions(
+  subscriptions: expandPermissions(
     'pubsub.subscriptions',
     'consume create delete get getIamPolicy list setIamPolicy update',
   ),
-  snapshots: permissions('pubsub.snapshots', 'create delete get getIamPolicy list seek setIamPolicy update'),
-  schemas: permissions(
+  snapshots: expandPermissions(
+    'pubsub.snapshots',
+    'create delete get getIamPolicy list seek setIamPolicy update',
+  ),
+  schemas: expandPermissions(
     'pubsub.schemas',
     'attach commit create delete get getIamPolicy list listRevisions rollback setIamPolicy validate',
   ),
   queues: [
-    ...permissions(
+    ...expandPermissions(
       'cloudtasks.queues',
       'create delete get getIamPolicy list pause purge resume setIamPolicy update',
     ),
-    ...permissions('cloudtasks.tasks', 'create delete fullView get list run'),
+    ...expandPermissions('cloudtasks.tasks', 'create delete fullView get list run'),
   ],
 } as const satisfies Readonly<Record<string, readonly string[]>>;
 
@@ -37,17 +40,17 @@ const ALL_PERMISSIONS: readonly string[] = Object.values(PERMISSIONS).flat();
 const PUBSUB_PERMISSIONS = ALL_PERMISSIONS.filter((name) => name.startsWith('pubsub.'));
 const QUEUE_PERMISSIONS = ALL_PERMISSIONS.filter((name) => name.startsWith('cloudtasks.queues.'));
 const CLOUD_TASKS_PERMISSIONS = ALL_PERMISSIONS.filter((name) => name.startsWith('cloudtasks.'));
-const withoutPolicies = (names: readonly string[]): readonly string[] =>
+const withoutIamPolicyPermissions = (names: readonly string[]): readonly string[] =>
   names.filter((name) => !name.endsWith('IamPolicy'));
 const readOnlyPermissions = (names: readonly string[]): readonly string[] =>
   names.filter((name) => /\.(?:get|list|listRevisions|validate|fullView)$/.test(name));
 
 const ROLES: Readonly<Record<string, readonly string[]>> = {
   'roles/owner': ALL_PERMISSIONS,
-  'roles/editor': withoutPolicies(ALL_PERMISSIONS),
+  'roles/editor': withoutIamPolicyPermissions(ALL_PERMISSIONS),
   'roles/viewer': readOnlyPermissions(ALL_PERMISSIONS),
   'roles/pubsub.admin': PUBSUB_PERMISSIONS,
-  'roles/pubsub.editor': withoutPolicies(PUBSUB_PERMISSIONS),
+  'roles/pubsub.editor': withoutIamPolicyPermissions(PUBSUB_PERMISSIONS),
   'roles/pubsub.viewer': readOnlyPermissions(PUBSUB_PERMISSIONS),
   'roles/pubsub.publisher': ['pubsub.topics.publish'],
   'roles/pubsub.subscriber': [

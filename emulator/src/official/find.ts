@@ -27,9 +27,12 @@ export type FindOptions<S extends OfficialService> = Readonly<{
   env?: NodeJS.ProcessEnv;
 }>;
 
-const TITLES: Readonly<Record<OfficialService, string>> = { pubsub: 'Pub/Sub', firestore: 'Firestore' };
+const SERVICE_DISPLAY_NAMES: Readonly<Record<OfficialService, string>> = {
+  pubsub: 'Pub/Sub',
+  firestore: 'Firestore',
+};
 /** The emulators' component names for `gcloud components install`. */
-const COMPONENTS: Readonly<Record<OfficialService, string>> = {
+const GCLOUD_COMPONENTS: Readonly<Record<OfficialService, string>> = {
   pubsub: 'pubsub-emulator',
   firestore: 'cloud-firestore-emulator',
 };
@@ -45,8 +48,8 @@ export function findOfficial<S extends OfficialService = OfficialService>({
   const problems = searchResults.flatMap(({ jar }) => ('wrong' in jar ? [jar.wrong] : []));
   const notInstalled = searchResults.filter(({ jar }) => !('wrong' in jar) && jar.path === undefined);
   if (notInstalled.length > 0) {
-    const titles = notInstalled.map(({ service }) => TITLES[service]).join(' and ');
-    const components = notInstalled.map(({ service }) => COMPONENTS[service]).join(' ');
+    const titles = notInstalled.map(({ service }) => SERVICE_DISPLAY_NAMES[service]).join(' and ');
+    const components = notInstalled.map(({ service }) => GCLOUD_COMPONENTS[service]).join(' ');
     problems.push(
       `Google's ${titles} emulator${notInstalled.length > 1 ? 's are' : ' is'} not installed: ` +
         `${cachedSdkRoot() === undefined ? 'install the Google Cloud CLI, then ' : ''}gcloud components install ${components}`,
@@ -59,7 +62,8 @@ export function findOfficial<S extends OfficialService = OfficialService>({
     ({ service, jar }) => [service, 'path' in jar ? (jar.path ?? '') : ''] as const,
   );
   const versions = jars.map(
-    ([service, path]) => `${TITLES[service]} ${jarVersion(path, COMPONENTS[service]) ?? '(unknown version)'}`,
+    ([service, path]) =>
+      `${SERVICE_DISPLAY_NAMES[service]} ${jarVersion(path, GCLOUD_COMPONENTS[service]) ?? '(unknown version)'}`,
   );
   return {
     ok: true,

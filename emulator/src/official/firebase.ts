@@ -16,16 +16,16 @@ import { findOfficial } from './find.ts';
 import { startFirebase } from './firebase-fixture.ts';
 
 const PROJECT_FOLDER = fileURLToPath(new URL('../../firebase/', import.meta.url));
-const FIREBASE = `${PROJECT_FOLDER}node_modules/.bin/firebase`;
+const FIREBASE_CLI_PATH = `${PROJECT_FOLDER}node_modules/.bin/firebase`;
 const DELAY_SECONDS = 2;
 
 void test('a Firebase function gets messages that the toolkit has delayed, ordered and de-duplicated', async (t) => {
-  if (!existsSync(FIREBASE))
+  if (!existsSync(FIREBASE_CLI_PATH))
     return t.skip('firebase-tools is not installed: npm ci --prefix emulator/firebase');
   const official = findOfficial();
   if (!official.ok) return t.skip(official.missing);
   process.env['METADATA_SERVER_DETECTION'] = 'none';
-  const firebaseOutput = await startFirebase(t, official, FIREBASE, PROJECT_FOLDER);
+  const firebaseOutput = await startFirebase(t, official, FIREBASE_CLI_PATH, PROJECT_FOLDER);
   process.env['PUBSUB_EMULATOR_HOST'] = '127.0.0.1:8690';
   process.env['FIRESTORE_EMULATOR_HOST'] = '127.0.0.1:8691';
   const toolkit = run(t, ['--toolkit', '--external', '--json', '--port-base', '0']);

@@ -16,14 +16,14 @@ export type Guard = Readonly<{
 }>;
 
 /** The shell's `read` returns only when the pipe closes, because nothing is ever written to it. */
-const SCRIPT = `trap '' HUP INT TERM; while read -r _; do :; done; kill -9 "$1" 2>/dev/null`;
+const KILL_ON_PIPE_CLOSE_SCRIPT = `trap '' HUP INT TERM; while read -r _; do :; done; kill -9 "$1" 2>/dev/null`;
 
-export function guard(pid: number): Guard {
+export function startOrphanGuard(pid: number): Guard {
   if (process.platform === 'win32') {
     const { promise, resolve } = Promise.withResolvers<void>();
     return { pid: undefined, gone: promise, dismiss: resolve };
   }
-  const shell: ChildProcess = spawn('/bin/sh', ['-c', SCRIPT, 'guard', String(pid)], {
+  const shell: ChildProcess = spawn('/bin/sh', ['-c', KILL_ON_PIPE_CLOSE_SCRIPT, 'guard', String(pid)], {
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,
   });

@@ -47,7 +47,7 @@ export class PortInUseError extends Error {
 
 /** Ten times the cold start time on a slow, loaded two-core machine, rounded up. */
 const STARTUP_TIMEOUT_MS = 180_000;
-const GRACE_MS = 3_000;
+const SIGKILL_DELAY_MS = 3_000;
 const POLL_MS = 10;
 const MAX_RECENT_LINES = 20;
 const PORT_IN_USE_PATTERN = /BindException|Address already in use/;
@@ -56,20 +56,20 @@ const JAVA_TOO_OLD_PATTERN = /UnsupportedClassVersionError/;
 /** Rejects with PortInUseError, or with a one-line error that ends with the emulator's last output lines. */
 export async function launch(options: LaunchOptions): Promise<LaunchedProcess> {
   const { title, command, args, port, readyLine, answers, log } = options;
-  const { limitMs = STARTUP_TIMEOUT_MS, timer = nodeTimer } = options;
+  const { limitMs = STARTUP_TIMEOUT_MS, timer = startTimeout } = options;
   const { child, guard } = spawnTied(command, args, options.kernel);
   const readyLogged = Promise.withResolvers<void>();
   const failure = Promise.withResolvers<never>();
   // Prevents an unhandled rejection after startup, when nothing awaits this promise.
   failure.promise.catch(() => undefined);
-  let lines: readonly string[] = [];
+  let recentLines: readonly string[] = [];
   let state: 'starting' | 'running' | 'ended' = 'starting';
   const fail = (problem: string): void =>
-    failure.reject(new Error(`${title} ${problem}: ${lines.slice(-6).join(' | ') || 'no output'}`));
+    failure.reject(new Error(`${title} ${problem}: ${recentLines.slice(-6).join(' | ') || 'no output'}`));
 
   const handleLine = (line: string): void => {
     if (line.trim() === '') return;
-    lines = [...lines.slice(1 - MAX_RECENT_LINES), line.trim()];
+    recentLines = [...recentLines.slice(1 - MAX_RECENT_LINES), line.trim()];
     log(line);
     if (state !== 'starting') return;
     if (readyLine.test(line)) readyLogged.resolve();
@@ -92,10 +92,10 @@ export async function launch(options: LaunchOptions): Promise<LaunchedProcess> {
       resolve();
     });
   });
-  const end = async (signal: NodeJS.Signals): Promise<void> => {
+  const stopProcess = async (signal: NodeJS.Signals): Promise<void> => {
     state = 'ended';
     child.kill(signal);
-    const killTimer = setTimeout(() => child.kill('SIGKILL'), GRACE_MS);
+    const killTimer = setTimeout(() => child.kill('SIGKILL'), SIGKILL_DELAY_MS);
     await Promise.all([exited, guard?.gone]);
     clearTimeout(killTimer);
   };
@@ -104,16 +104,16 @@ export async function launch(options: LaunchOptions): Promise<LaunchedProcess> {
     const ready = readyLogged.promise.then(() => waitUntilResponding(answers, () => state === 'ended'));
     await Promise.race([ready, failure.promise]);
   } catch (error) {
-    await end('SIGKILL');
+    await stopProcess('SIGKILL');
     throw error;
   } finally {
     cancelTimeout();
   }
   state = 'running';
-  return { pid: child.pid, guardPid: guard?.pid, close: () => end('SIGTERM') };
+  return { pid: child.pid, guardPid: guard?.pid, close: () => stopProcess('SIGTERM') };
 }
 
-function nodeTimer(milliseconds: number, onTimeout: () => void): () => void {
+function startTimeout(milliseconds: number, onTimeout: () => void): () => void {
   const timer = setTimeout(onTimeout, milliseconds);
   return () => clearTimeout(timer);
 }

@@ -6,7 +6,7 @@
  */
 import { type ChildProcessByStdio, spawn, spawnSync } from 'node:child_process';
 import type { Readable } from 'node:stream';
-import { type Guard, guard } from './guard.ts';
+import { type Guard, startOrphanGuard } from './guard.ts';
 
 export type TiedProcess = Readonly<{
   child: ChildProcessByStdio<null, Readable, Readable>;
@@ -46,7 +46,7 @@ export function spawnTied(
     detached: process.platform !== 'win32',
   });
   if (child.pid === undefined) return { child, guard: undefined };
-  const childGuard = guard(child.pid);
+  const childGuard = startOrphanGuard(child.pid);
   child.once('exit', childGuard.dismiss);
   void childGuard.gone.then(() => child.kill('SIGKILL'));
   return { child, guard: childGuard };

@@ -43,13 +43,13 @@ export function postgresBinaries(): readonly PostgresBinaries[] {
 }
 
 function findSystemBinaries(): PostgresBinaries | undefined {
-  const debian = '/usr/lib/postgresql';
-  const versions = existsSync(debian)
-    ? readdirSync(debian).toSorted((binaries, other) => Number(other) - Number(binaries))
+  const debianInstallRoot = '/usr/lib/postgresql';
+  const versions = existsSync(debianInstallRoot)
+    ? readdirSync(debianInstallRoot).toSorted((binaries, other) => Number(other) - Number(binaries))
     : [];
   const folders = [
     ...(process.env['PATH'] ?? '').split(delimiter),
-    ...versions.map((version) => join(debian, version, 'bin')),
+    ...versions.map((version) => join(debianInstallRoot, version, 'bin')),
   ];
   for (const folder of folders) {
     const found = binariesIn(folder);
@@ -102,10 +102,22 @@ export async function startPostgres(
   const account = unprivileged();
   if (account !== undefined) chownSync(directory, account.uid, account.gid);
   const port = await freePort();
-  const data = join(directory, 'data');
+  const dataDirectory = join(directory, 'data');
   const initdbResult = spawnSync(
     join(folder, 'initdb'),
-    ['-D', data, '-U', OWNER, '-A', 'trust', '-E', 'UTF8', '--locale=C', '--no-sync', '--no-instructions'],
+    [
+      '-D',
+      dataDirectory,
+      '-U',
+      OWNER,
+      '-A',
+      'trust',
+      '-E',
+      'UTF8',
+      '--locale=C',
+      '--no-sync',
+      '--no-instructions',
+    ],
     { encoding: 'utf8', ...account, cwd: directory },
   );
   if (initdbResult.status !== 0) throw new Error(`initdb failed: ${initdbResult.stderr}`);
@@ -126,7 +138,7 @@ export async function startPostgres(
     const log = openSync(logFile, 'w');
     // Use a separate process group, so that Ctrl-C does not reach the server. Its children exit when they detect that
     // it has exited.
-    const child = spawn(join(folder, 'postgres'), ['-D', data, ...flags], {
+    const child = spawn(join(folder, 'postgres'), ['-D', dataDirectory, ...flags], {
       stdio: ['ignore', 'ignore', log],
       detached: true,
       cwd: directory,

@@ -40,7 +40,7 @@ export type ActiveSubscriptionPorts = Readonly<{
   lives: (activeSubscription: ActiveSubscription) => boolean;
 }>;
 
-/** Creates the runtime state. Pushing does not start until `setPush` is called. */
+/** Creates the runtime state. Pushing does not start until `syncPushConsumer` is called. */
 export function createActiveSubscription(
   ports: ActiveSubscriptionPorts,
   config: Subscription,
@@ -90,7 +90,7 @@ export function createActiveSubscription(
 }
 
 /** Starts, replaces or stops the push consumer to match the current configuration. */
-export function setPush(
+export function syncPushConsumer(
   { log, identity, faults, remoteTargets, pushBackoff }: ActiveSubscriptionPorts,
   state: ActiveSubscription,
 ): void {

@@ -85,15 +85,15 @@ export type Backlog = Readonly<{
 }>;
 
 export function createBacklog(ordered: boolean): Backlog {
-  const ready = linkedQueue<Entry | OrderingKeyQueue>();
-  const lines = new Map<string, OrderingKeyQueue>();
+  const readyQueue = linkedQueue<Entry | OrderingKeyQueue>();
+  const queuesByOrderingKey = new Map<string, OrderingKeyQueue>();
   let serial = 0;
   let size = 0;
 
-  const getOrCreateLine = (key: string): OrderingKeyQueue | undefined => {
+  const getOrCreateKeyQueue = (key: string): OrderingKeyQueue | undefined => {
     if (!ordered || key === '') return undefined;
-    const existingLine = lines.get(key);
-    if (existingLine !== undefined) return existingLine;
+    const existingQueue = queuesByOrderingKey.get(key);
+    if (existingQueue !== undefined) return existingQueue;
     const line: OrderingKeyQueue = {
       key,
       waiting: linkedQueue(),
@@ -101,17 +101,17 @@ export function createBacklog(ordered: boolean): Backlog {
       queued: false,
       backoff: { alarm: createAlarm(() => requeueOrDelete(line)), setIn: undefined },
     };
-    lines.set(key, line);
+    queuesByOrderingKey.set(key, line);
     return line;
   };
   /** Marks an ordering key's queue as ready if it can be delivered, or deletes the queue if it is empty. */
   const requeueOrDelete = (line: OrderingKeyQueue): void => {
     if (line.outstanding.size > 0 || line.queued || line.backoff.alarm.index >= 0) return;
     if (line.waiting.size() === 0) {
-      lines.delete(line.key);
+      queuesByOrderingKey.delete(line.key);
     } else {
       line.queued = true;
-      ready.push(line);
+      readyQueue.push(line);
     }
   };
   const scheduleBackoff = (backoff: Backoff, { at, among }: RedeliveryTime): void => {
@@ -126,7 +126,7 @@ export function createBacklog(ordered: boolean): Backlog {
 
   return {
     add({ message, publishTimeMs, bytes }) {
-      const line = getOrCreateLine(message.orderingKey);
+      const line = getOrCreateKeyQueue(message.orderingKey);
       const entry: Entry = {
         message,
         publishTimeMs,
@@ -139,14 +139,14 @@ export function createBacklog(ordered: boolean): Backlog {
       };
       size += 1;
       if (line === undefined) {
-        ready.push(entry);
+        readyQueue.push(entry);
       } else {
         line.waiting.push(entry);
         requeueOrDelete(line);
       }
       return entry;
     },
-    hasReady: () => ready.size() > 0,
+    hasReady: () => readyQueue.size() > 0,
     take(capacity, isStale) {
       const taken: Entry[] = [];
       let bytes = 0;
@@ -157,10 +157,14 @@ export function createBacklog(ordered: boolean): Backlog {
         taken.push(entry);
         bytes += entry.bytes;
       };
-      for (let next = ready.peek(); next !== undefined && taken.length < capacity.turn; next = ready.peek()) {
+      for (
+        let next = readyQueue.peek();
+        next !== undefined && taken.length < capacity.turn;
+        next = readyQueue.peek()
+      ) {
         const first = 'waiting' in next ? next.waiting.peek() : next;
         if (first !== undefined && !fits(first, taken, bytes, capacity)) break;
-        ready.shift();
+        readyQueue.shift();
         if (!('waiting' in next)) {
           takeOne(next);
           continue;
@@ -184,9 +188,9 @@ export function createBacklog(ordered: boolean): Backlog {
       const { line } = entry;
       if (line === undefined) {
         size += 1;
-        if (until === undefined) ready.push(entry);
+        if (until === undefined) readyQueue.push(entry);
         else {
-          entry.backoff ??= { alarm: createAlarm(() => ready.push(entry)), setIn: undefined };
+          entry.backoff ??= { alarm: createAlarm(() => readyQueue.push(entry)), setIn: undefined };
           scheduleBackoff(entry.backoff, until);
         }
         return [];

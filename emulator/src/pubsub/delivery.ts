@@ -113,7 +113,7 @@ export function createDelivery(
     isHeld: (activeLease) => leases.get(activeLease.ackId) === activeLease,
     extend: (activeLease) =>
       deadlines.set(activeLease.deadline, clock.now() + activeLease.consumer.ackDeadlineSeconds() * 1000),
-    expire: (activeLease, countsAsAttempt) => fail(activeLease, countsAsAttempt),
+    expire: (activeLease, countsAsAttempt) => failLease(activeLease, countsAsAttempt),
     afterWait: () => dispatch(),
   });
   let consumerIndex = 0;
@@ -130,7 +130,7 @@ export function createDelivery(
   const admitPending = (): void => {
     for (const stored of pendingMessages.splice(0)) add(stored);
   };
-  const finish = (entry: Entry): void => {
+  const finishMessage = (entry: Entry): void => {
     unacked.delete(entry);
     const { message, publishTimeMs, bytes } = entry;
     if (!entry.isCopy) acked.add({ message, publishTimeMs, bytes });
@@ -153,7 +153,7 @@ export function createDelivery(
     deadlines.set(deadline, clock.now() + consumer.ackDeadlineSeconds() * 1000);
     return newLease;
   };
-  const release = (activeLease: Lease, end: LeaseEnd): void => {
+  const releaseLease = (activeLease: Lease, end: LeaseEnd): void => {
     deadlines.remove(activeLease.deadline);
     leaseGrace.over(activeLease);
     leases.delete(activeLease.ackId);
@@ -163,7 +163,7 @@ export function createDelivery(
   const putBack = (entry: Entry, until?: RedeliveryTime): void => {
     for (const later of backlog.putBack(entry, until)) {
       const revoked = leaseByEntry.get(later);
-      if (revoked !== undefined) release(revoked, 'revoked');
+      if (revoked !== undefined) releaseLease(revoked, 'revoked');
     }
   };
   const backoff = (failures: number): RedeliveryTime | undefined => {
@@ -171,9 +171,9 @@ export function createDelivery(
     return ms > 0 ? { at: clock.now() + ms, among: deadlines } : undefined;
   };
   /** If `countsAsAttempt` is true, the failure counts as a delivery attempt and increases the backoff. */
-  const fail = (activeLease: Lease, countsAsAttempt: boolean): void => {
+  const failLease = (activeLease: Lease, countsAsAttempt: boolean): void => {
     const { entry } = activeLease;
-    release(activeLease, 'failed');
+    releaseLease(activeLease, 'failed');
     if (!countsAsAttempt) putBack(entry, backoff(entry.failures + 1));
     else if (!countFailure(activeLease)) putBack(entry, backoff(entry.failures));
   };
@@ -184,13 +184,13 @@ export function createDelivery(
     if (deadLetterPolicy === null) return false;
     entry.countedFailures += 1;
     if (entry.countedFailures < deadLetterPolicy.maxDeliveryAttempts || !toDeadLetters(entry)) return false;
-    finish(entry);
+    finishMessage(entry);
     onEnded(entry, 'dead-lettered', consumer.kind);
     return true;
   };
   const nack = (nackedLeases: readonly Lease[]): void => {
     const sorted = nackedLeases.toSorted((a, b) => a.entry.serial - b.entry.serial);
-    for (const activeLease of nackedLeases) release(activeLease, 'failed');
+    for (const activeLease of nackedLeases) releaseLease(activeLease, 'failed');
     const entriesToRequeue = sorted
       .filter((activeLease) => !countFailure(activeLease))
       .map(({ entry }) => entry);
@@ -201,7 +201,7 @@ export function createDelivery(
     }
   };
   /** Resolves all IDs before any lease is changed. Duplicate IDs count once. */
-  const lookUp = (
+  const findLeases = (
     ids: Iterable<string>,
   ): Readonly<{ found: readonly Lease[]; invalid: readonly string[] }> => {
     const found: Lease[] = [];
@@ -272,25 +272,25 @@ export function createDelivery(
       if (index >= 0) consumers.splice(index, 1);
     },
     acknowledge(ids) {
-      const { found, invalid } = lookUp(ids);
+      const { found, invalid } = findLeases(ids);
       for (const activeLease of found) {
         leaseGrace.answered(activeLease);
-        release(activeLease, 'acked');
-        finish(activeLease.entry);
+        releaseLease(activeLease, 'acked');
+        finishMessage(activeLease.entry);
         onEnded(activeLease.entry, 'acknowledged', activeLease.consumer.kind);
       }
       dispatch();
       return invalid;
     },
     unordered(ids) {
-      const { found } = lookUp(ids);
+      const { found } = findLeases(ids);
       const requestedEntries = new Set(found.map(({ entry }) => entry));
       const hasEarlierOutstanding = ({ entry: { line, serial } }: Lease) =>
         line?.outstanding.values().some((other) => other.serial < serial && !requestedEntries.has(other));
       return found.filter(hasEarlierOutstanding).map(({ ackId }) => ackId);
     },
     modifyAckDeadlines(seconds) {
-      const { found, invalid } = lookUp(seconds.keys());
+      const { found, invalid } = findLeases(seconds.keys());
       const nacks: Lease[] = [];
       for (const activeLease of found) {
         const extension = seconds.get(activeLease.ackId) ?? 0;
@@ -309,7 +309,7 @@ export function createDelivery(
     takeBack(taken) {
       for (const activeLease of taken.toReversed()) {
         if (leases.get(activeLease.ackId) !== activeLease) continue;
-        release(activeLease, 'revoked');
+        releaseLease(activeLease, 'revoked');
         putBack(activeLease.entry);
       }
       dispatch();
@@ -334,19 +334,19 @@ export function createDelivery(
       return found;
     },
     acked: acked.all,
-    restart(messages, ackedBefore) {
-      for (const activeLease of leases.values()) release(activeLease, 'revoked');
+    restart(messages, retainedAckedMessages) {
+      for (const activeLease of leases.values()) releaseLease(activeLease, 'revoked');
       deadlines.close();
       nackDelays.close();
       resetBacklog();
       pendingMessages = [];
       unacked.clear();
-      acked.replace(new Set(ackedBefore));
+      acked.replace(new Set(retainedAckedMessages));
       for (const stored of messages) add(stored);
       dispatch();
     },
-    restore(messages, ackedBefore) {
-      acked.replace(ackedBefore);
+    restore(messages, retainedAckedMessages) {
+      acked.replace(retainedAckedMessages);
       return forEach(messages, ({ stored, failures, countedFailures }) =>
         Object.assign(add(stored), { failures, countedFailures }),
       );

@@ -11,14 +11,14 @@ import { DetailedError } from '../edge/error-details.ts';
 import type { Delivery } from './delivery.ts';
 import type { Confirmation } from './wire.ts';
 
-const MESSAGE =
+const INVALID_ACK_IDS_MESSAGE =
   'Some acknowledgement ids in the request were invalid. This could be because the acknowledgement ids have expired or the acknowledgement ids were malformed.';
-const INVALID = 'PERMANENT_FAILURE_INVALID_ACK_ID';
-const UNORDERED = 'TRANSIENT_FAILURE_UNORDERED_ACK_ID';
+const INVALID_ACK_ID_REASON = 'PERMANENT_FAILURE_INVALID_ACK_ID';
+const UNORDERED_ACK_ID_REASON = 'TRANSIENT_FAILURE_UNORDERED_ACK_ID';
 /** HTTP/2 peers reject headers over 64 KiB, and base64 adds a third. IDs beyond this size are left out of the error. */
 const MAX_DETAIL_BYTES = 32_768;
 /** The size of a metadata entry without its ID: the value plus three tags with their lengths. */
-const ENTRY_OVERHEAD_BYTES = UNORDERED.length + 8;
+const ENTRY_OVERHEAD_BYTES = UNORDERED_ACK_ID_REASON.length + 8;
 
 export type RejectedAckIds = Omit<Confirmation, 'ackIds'>;
 
@@ -35,15 +35,15 @@ export function acknowledgeInOrder(delivery: Delivery, ackIds: readonly string[]
 /** Throws INVALID_ARGUMENT with error details if any ack ID was rejected. */
 export function assertAllValid({ invalidAckIds, unorderedAckIds = [] }: RejectedAckIds): void {
   const failures = [
-    ...unorderedAckIds.map((id) => [id, UNORDERED] as const),
-    ...invalidAckIds.map((id) => [id, INVALID] as const),
+    ...unorderedAckIds.map((id) => [id, UNORDERED_ACK_ID_REASON] as const),
+    ...invalidAckIds.map((id) => [id, INVALID_ACK_ID_REASON] as const),
   ];
   if (failures.length === 0) return;
   let bytes = 0;
   const listedFailures = failures.filter(
     ([id]) => (bytes += Buffer.byteLength(id) + ENTRY_OVERHEAD_BYTES) <= MAX_DETAIL_BYTES,
   );
-  throw new DetailedError(status.INVALID_ARGUMENT, MESSAGE, {
+  throw new DetailedError(status.INVALID_ARGUMENT, INVALID_ACK_IDS_MESSAGE, {
     type: 'ErrorInfo',
     reason: 'EXACTLY_ONCE_ACKID_FAILURE',
     domain: 'pubsub.googleapis.com',

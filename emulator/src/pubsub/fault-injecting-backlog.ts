@@ -49,7 +49,7 @@ function withDeliveryFaults(
   /**
    * Delayed messages that were put back into their ordering key's queue. The fault rules are not applied to them again.
    */
-  const decided = new WeakSet<Entry>();
+  const alreadyDelayed = new WeakSet<Entry>();
 
   function hold(entry: Entry, left: number, ms: number): void {
     const heldMessage: HeldBackMessage = { entry, left, alarm: createAlarm(() => release(heldMessage)) };
@@ -67,8 +67,8 @@ function withDeliveryFaults(
       if (heldMessage.left <= 0) release(heldMessage);
     }
   }
-  function decide(entry: Entry): Action | undefined {
-    if (decided.delete(entry)) return undefined;
+  function chooseFault(entry: Entry): Action | undefined {
+    if (alreadyDelayed.delete(entry)) return undefined;
     const { name, enableExactlyOnceDelivery } = config();
     const skip = ({ type }: Action): string | undefined => {
       if (type === 'reorder' && entry.line !== undefined) return ORDERED_SKIP_REASON;
@@ -78,7 +78,7 @@ function withDeliveryFaults(
   }
   function delay(entry: Entry, ms: number): void {
     if (entry.line === undefined) return hold(entry, Number.POSITIVE_INFINITY, ms);
-    decided.add(entry);
+    alreadyDelayed.add(entry);
     backlog.putBack(entry, { at: now() + ms, among: deadlines });
   }
 
@@ -100,8 +100,8 @@ function withDeliveryFaults(
     /** Returns false if the next due message does not fit. */
     const takeDue = (): boolean => {
       for (let first = dueEntries[0]; first !== undefined; first = dueEntries[0]) {
-        const rest = remainingCapacity();
-        if (rest.messages < 1 || (first.bytes > rest.bytes && !rest.oversize)) return false;
+        const remaining = remainingCapacity();
+        if (remaining.messages < 1 || (first.bytes > remaining.bytes && !remaining.oversize)) return false;
         dueEntries.shift();
         if (!isStale(first)) addToBatch(first);
       }
@@ -110,7 +110,7 @@ function withDeliveryFaults(
     while (takeDue() && taken.length < Math.min(capacity.messages, capacity.turn)) {
       const [entry] = backlog.take(remainingCapacity(), isStale);
       if (entry === undefined) break;
-      const action = decide(entry);
+      const action = chooseFault(entry);
       if (action?.type === 'delay') delay(entry, action.ms);
       else if (action?.type === 'reorder') {
         hold(entry, action.window, action.atMostMs ?? DEFAULT_MAX_REORDER_WAIT_MS);

@@ -75,7 +75,7 @@ export function createLeaseGrace(clock: Clock, ports: LeaseGracePorts): LeaseGra
   const wasShortenedByMove = ({ since }: Lease): boolean =>
     clock.now() - since.clockMs > realClock.now() - since.realMs + ROUNDING_MS;
 
-  function wait(lease: Lease, startMs: number): void {
+  function waitForAckOrExpire(lease: Lease, startMs: number): void {
     const { consumer, since } = lease;
     const lastActivityMs = Math.max(since.realMs, lastResponseMs.get(consumer) ?? 0);
     const remainingMs = Math.min(lastActivityMs + graceMsOf(lease), startMs + MAX_GRACE_MS) - realClock.now();
@@ -83,7 +83,7 @@ export function createLeaseGrace(clock: Clock, ports: LeaseGracePorts): LeaseGra
     const hasTimedOut = move !== undefined && timedOutInMove.get(consumer) === move;
     if (remainingMs > 0 && !hasTimedOut) {
       const recheck = (): void => {
-        wait(lease, startMs);
+        waitForAckOrExpire(lease, startMs);
         if (!graceTimers.has(lease)) ports.afterWait();
       };
       graceTimers.set(lease, realClock.after(remainingMs, recheck));
@@ -111,7 +111,8 @@ export function createLeaseGrace(clock: Clock, ports: LeaseGracePorts): LeaseGra
     due(lease) {
       if (lease.consumer.kind === 'push' || !wasShortenedByMove(lease)) return ports.expire(lease, true);
       const move = moves?.current();
-      if (move === undefined || expiredInMove.get(lease.entry) !== move) return wait(lease, realClock.now());
+      if (move === undefined || expiredInMove.get(lease.entry) !== move)
+        return waitForAckOrExpire(lease, realClock.now());
       move.atEnd(() => {
         if (!ports.isHeld(lease)) return;
         lease.since = now();

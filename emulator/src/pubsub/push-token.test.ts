@@ -3,7 +3,7 @@ import { createPublicKey, verify } from 'node:crypto';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test, type TestContext } from 'node:test';
-import { identity } from '../identity.ts';
+import { createTokenSigner } from '../identity.ts';
 import { manualClock } from '../manual-clock.ts';
 import { subscriptionName, testServer, topicName, until } from './test-server.ts';
 
@@ -28,7 +28,7 @@ async function endpoint(t: TestContext): Promise<Readonly<{ url: string; got: (s
 
 async function start(t: TestContext) {
   const clock = manualClock(Date.UTC(2030, 0, 1));
-  const signer = identity(clock);
+  const signer = createTokenSigner(clock);
   const running = await testServer(t, clock, signer);
   /** Verifies the token's signature with the published key and returns its claims. */
   const claims = (authorization = ''): Record<string, unknown> => {

@@ -12,7 +12,7 @@ import type { UnackedMessage } from './backlog.ts';
 import {
   closeSubscription,
   createActiveSubscription,
-  setPush,
+  syncPushConsumer,
   type ActiveSubscription,
   type ActiveSubscriptionPorts,
 } from './active-subscription.ts';
@@ -258,7 +258,7 @@ export function createRegistry({
       const state = activate(config);
       subscriptions.set(config.name, state);
       target.subscriptions.add(state);
-      setPush(ports, state);
+      syncPushConsumer(ports, state);
       return config;
     },
     *prepareSubscription({ config, unacked, acked, idleMs }) {
@@ -269,7 +269,7 @@ export function createRegistry({
         subscriptions.set(config.name, state);
         // A detached subscription still names its topic, but the topic no longer lists it.
         if (!config.detached) topics.get(config.topic)?.subscriptions.add(state);
-        setPush(ports, state);
+        syncPushConsumer(ports, state);
       };
     },
     replaceSubscription(config) {
@@ -279,7 +279,7 @@ export function createRegistry({
       state.expiration.used();
       state.current = config;
       if (config.pushConfig !== null) endCalls(state, notPullableError());
-      if (pushChanged) setPush(ports, state);
+      if (pushChanged) syncPushConsumer(ports, state);
       return config;
     },
     policies: createPolicies(clock.now),

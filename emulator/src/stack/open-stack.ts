@@ -4,7 +4,7 @@
  */
 import { createFaults } from '../faults/index.ts';
 import { checkTriggers } from '../firestore/triggers.ts';
-import { identity } from '../identity.ts';
+import { createTokenSigner } from '../identity.ts';
 import { movableClock } from '../movable-clock.ts';
 import { waitUntilIdle } from '../wait-until-idle.ts';
 import type { RestResponse } from '../edge/rest-error.ts';
@@ -64,7 +64,7 @@ export async function openStack(options: StackOptions, extension?: Extension): P
     const movable = movableClock(() => waitUntilIdle(() => inFlight()));
     now = movable.now;
     closers.add(async () => movable.close());
-    const signer = identity(movable);
+    const signer = createTokenSigner(movable);
     const servers = await startServers(
       {
         services,

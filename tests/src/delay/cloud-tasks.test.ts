@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { test, type TestContext } from 'node:test';
 import { CloudTasksClient } from '@google-cloud/tasks';
 import { startCloudTasks, turnsDuring } from 'pubsub-guarantees-emulator';
-import { identity } from '../../../emulator/src/identity.ts';
+import { createTokenSigner } from '../../../emulator/src/identity.ts';
 import { systemClock } from '#shared/core/clock.ts';
 import { PermanentError, TransientError } from '#shared/core/errors.ts';
 import { virtualClock } from '#shared/testing/virtual-clock.ts';
@@ -169,7 +169,7 @@ async function local(t: TestContext) {
   const server = await startCloudTasks({
     clock: systemClock(),
     appEngine: () => url,
-    identity: identity(systemClock()),
+    identity: createTokenSigner(systemClock()),
   });
   const client = cloudTasksClient({ emulatorHost: server.address });
   t.after(async () => {

@@ -8,7 +8,7 @@ import { Client, credentials, type ServiceError } from '@grpc/grpc-js';
 import { googleAuthLibrary } from 'google-gax';
 import { startCloudTasks, type CloudTasksOptions } from '../../../../../emulator/src/cloud-tasks/index.ts';
 import { cloudTasksDefinition } from '../../../../../emulator/src/edge/protos.ts';
-import { identity, type Identity } from '../../../../../emulator/src/identity.ts';
+import { createTokenSigner, type Identity } from '../../../../../emulator/src/identity.ts';
 import { movableClock } from '../../../../../emulator/src/movable-clock.ts';
 import { waitUntilIdle } from '../../../../../emulator/src/wait-until-idle.ts';
 import type { World } from '../case.ts';
@@ -52,7 +52,7 @@ export async function tasksWorld(settings: Partial<CloudTasksOptions> = {}): Pro
   const clock = movableClock(() => waitUntilIdle(busy), { now: () => START_MS, after: () => () => {} });
   clock.freeze();
   const target = await startTarget(clock.now);
-  const signer = identity(clock);
+  const signer = createTokenSigner(clock);
   const routings: object[] = [];
   const tasks = await startCloudTasks({
     clock,

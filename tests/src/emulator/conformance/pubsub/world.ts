@@ -6,7 +6,7 @@
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { PubSub } from '@google-cloud/pubsub';
-import { identity } from '../../../../../emulator/src/identity.ts';
+import { createTokenSigner } from '../../../../../emulator/src/identity.ts';
 import { manualClock } from '../../../../../emulator/src/manual-clock.ts';
 import { startPubsub } from '../../../../../emulator/src/pubsub/index.ts';
 import type { ReceivedMessage } from '../../../../../emulator/src/pubsub/wire.ts';
@@ -69,7 +69,7 @@ export async function embeddedWorld(): Promise<PubsubWorld> {
     clock.advance(Math.min(Math.max(now - last, 0), LONGEST_TICK_MS));
     last = now;
   }, TICK_MS);
-  const signer = identity(clock);
+  const signer = createTokenSigner(clock);
   const server = await startPubsub({ clock, identity: signer });
   const pass = async (milliseconds: number): Promise<void> => {
     clock.advance(milliseconds);
