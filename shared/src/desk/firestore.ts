@@ -20,7 +20,7 @@ import { firestoreCounters } from '../sequence/firestore.ts';
 import type { DescribedFunction, Description } from './core/description.ts';
 import type { Desk, Stores } from './core/desk.ts';
 import { lazyDatabase } from './database.ts';
-import { createClaimReaders } from './diagnosis/claim-readers.ts';
+import { createClaimReaders } from './diagnosis/firestore-claims.ts';
 import { sendWithQuotaProject } from './diagnosis/quota-project.ts';
 import { googleCloud, localCloud } from './diagnosis/rest-cloud.ts';
 import { firestoreRecords } from './firestore-records.ts';
