@@ -8,7 +8,7 @@
  */
 import { status } from '@grpc/grpc-js';
 import { DetailedError } from '../edge/error-details.ts';
-import type { Delivery } from './delivery.ts';
+import type { Delivery } from './delivery-operations.ts';
 import type { Confirmation } from './wire.ts';
 
 const INVALID_ACK_IDS_MESSAGE =

@@ -14,7 +14,7 @@ import { type Abort, createOutgoingFaults } from '../faults/outgoing.ts';
 import type { Identity } from '../identity.ts';
 import { checkRemoteTarget } from '../loopback.ts';
 import { sendingAgents } from '../sending-agents.ts';
-import type { Delivery } from './delivery.ts';
+import type { Delivery } from './delivery-operations.ts';
 import type { Consumer, Lease } from './lease.ts';
 import { createPushBackoff } from './push-backoff.ts';
 import { pushRequest, type PushRequest } from './push-request.ts';

@@ -1,7 +1,7 @@
 /** The server's runtime state for one subscription. */
 import { status } from '@grpc/grpc-js';
 import { StatusError } from '../edge/status.ts';
-import type { Delivery } from './delivery.ts';
+import type { Delivery } from './delivery-operations.ts';
 import type { Expiration } from './expiration.ts';
 import type { Filter } from './filter.ts';
 import type { Consumer } from './lease.ts';

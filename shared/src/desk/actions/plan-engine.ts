@@ -9,6 +9,7 @@ import { JOB_PLAN_KINDS } from './jobs.ts';
 import { replay } from './replay.ts';
 import { SAGA_PLAN_KINDS } from './sagas.ts';
 import { SCHEDULE_PLAN_KINDS } from './schedule-plans.ts';
+import { fillPlanKind } from './stream-fill-plan.ts';
 import { STREAM_PLAN_KINDS } from './stream-plans.ts';
 import { drivePlan, type RunLimits } from '../plans/drive.ts';
 import type { PlanKind } from '../plans/kind.ts';
@@ -20,6 +21,7 @@ export const PLAN_KINDS: readonly PlanKind[] = [
   discard,
   restore,
   ...STREAM_PLAN_KINDS,
+  fillPlanKind,
   ...SCHEDULE_PLAN_KINDS,
   ...SAGA_PLAN_KINDS,
   ...JOB_PLAN_KINDS,

@@ -1,18 +1,16 @@
 /**
- * The plans for stopped streams: resume, skip, repair and fill.
+ * The plans for stopped streams: resume, skip and repair.
  *
  * An item's version identifies the failed message or the gap. Messages that are held after the dry run do not change it,
  * but a stream that has moved is left unchanged. Only a repair continues within its gap, because it advances the stream
  * in steps.
  */
 import { forEachAtMost } from '../../async/pool.ts';
-import { ATTRIBUTE } from '../../core/attributes.ts';
 import { codeOf, describedOptionError } from '../../core/errors.ts';
-import type { Message } from '../../core/message.ts';
 import type { StreamDetails } from '../../order/admin.ts';
 import { relay } from '../../outbox/relay.ts';
 import { CONSUMER_PARAMETER } from '../core/consumers.ts';
-import { notPossibleError, streamRefOf } from '../core/desk.ts';
+import { streamRefOf } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import {
   type Candidate,
@@ -25,13 +23,6 @@ import {
   type PlanRun,
 } from '../plans/kind.ts';
 import type { Item } from '../plans/plan.ts';
-import {
-  withIdentityAttributes,
-  predictResend,
-  type ResendReceipt,
-  resendMessage,
-  confirmResend,
-} from '../dead-letters/resend.ts';
 import { rangeText } from '../diagnosis/stream-text.ts';
 import { streamOperationsOf, orderedConsumers, SWEEP_NOTE } from './streams.ts';
 import { link } from '../core/view.ts';
@@ -47,7 +38,7 @@ const SELECTION_PARAMETERS = {
 } as const;
 type ConsumerRun = PlanRun<Readonly<{ consumer: string | undefined }>>;
 
-const STREAM_PLAN_DEFAULTS = {
+export const STREAM_PLAN_DEFAULTS = {
   role: 'operator',
   operand: 'keys',
   parameters: SELECTION_PARAMETERS,
@@ -58,7 +49,7 @@ const STREAM_PLAN_DEFAULTS = {
   }),
 } as const;
 
-function openStream({ desk, input }: ConsumerRun, key: string) {
+export function openStream({ desk, input }: ConsumerRun, key: string) {
   const consumerConfig = orderedConsumers.named(desk, input);
   const operations = streamOperationsOf(desk, consumerConfig);
   const ref = streamRefOf(consumerConfig, key);
@@ -180,7 +171,7 @@ const skipPlanKind = definePlanKind({
 const OUTBOX_PAGE_SIZE = 25;
 
 /** Whether the outbox has the first of these numbers, and which of them an operator has skipped there. */
-async function inspectOutboxRange(
+export async function inspectOutboxRange(
   run: ConsumerRun,
   key: string,
   { from, to }: Readonly<{ from: number; to: number }>,
@@ -260,79 +251,4 @@ const repairPlanKind = definePlanKind({
   },
 });
 
-const FILL_PARAMETERS = {
-  key: parameter.required(parameter.text('the sequenceKey of the stream')),
-  consumer: CONSUMER_PARAMETER,
-  number: parameter.required(parameter.integer('the missing number', 1)),
-  // The data is stored in the plan's own record.
-  data: { ...parameter.bytes('the data of the message', 262_144), placeholder: 'FILE' },
-  set: parameter.list('more attributes, as NAME=VALUE'),
-} as const;
-
-/** The message to fill in, or why the stream must not get it. */
-async function buildFillMessage(run: PlanRun<parameter.InputOf<typeof FILL_PARAMETERS>>) {
-  const { key, number, data = Buffer.alloc(0), set } = run.input;
-  if (data.length + set.length === 0) throw describedOptionError('The message', 'empty', 'data, set or both');
-  const { described: receiver, inspect } = openStream(run, key);
-  const { returnTopic: topic, consumer } = receiver;
-  if (topic === undefined) return `the description has no return topic for ${consumer}`;
-  const gap = (await inspect())?.gap;
-  if (gap === undefined || number < gap.from || number > gap.to)
-    return `the stream is not waiting for number ${number}`;
-  const { hasFirst, skipped } = await inspectOutboxRange(run, key, { from: number, to: number });
-  if (hasFirst && skipped.length === 0)
-    return `the outbox has the original message ${number}: use streams repair`;
-  const sequenceAttributes = { [ATTRIBUTE.sequenceKey]: key, [ATTRIBUTE.sequence]: String(number) };
-  const attributes = { ...parameter.parseAttributes('set', set), ...sequenceAttributes };
-  const draftMessage: Message = {
-    id: run.plan,
-    data,
-    attributes,
-    publishTime: new Date(run.desk.clock.now()),
-  };
-  const message = withIdentityAttributes(draftMessage, `plan/${run.plan}`);
-  const prediction = await predictResend(run.desk, receiver, message);
-  return prediction.class === 'runs'
-    ? { message, topic, consumer, receiver }
-    : (prediction.note ?? `it is ${prediction.class}`);
-}
-
-const fillPlanKind = definePlanKind<typeof FILL_PARAMETERS, ResendReceipt>({
-  ...STREAM_PLAN_DEFAULTS,
-  name: 'streams fill',
-  title: 'Fill in a missing number',
-  warning: 'This cannot be undone.',
-  summary: 'Sends a message that you write in place of a lost one.',
-  role: 'editor',
-  operand: 'key',
-  parameters: FILL_PARAMETERS,
-  classes: {
-    filled:
-      'Only this consumer receives your message. If the original arrives later and differs, it becomes a dead letter.',
-  },
-  async *candidates(run) {
-    const messageOrRejection = await buildFillMessage(run);
-    if (typeof messageOrRejection === 'string') throw notPossibleError(messageOrRejection);
-    yield {
-      id: run.input.key,
-      version: '',
-      class: 'filled',
-      isIncluded: true,
-      note: `number ${run.input.number}`,
-    };
-  },
-  async act(run) {
-    const messageOrRejection = await buildFillMessage(run);
-    return typeof messageOrRejection === 'string'
-      ? changedResult(messageOrRejection)
-      : resendMessage(run.desk, messageOrRejection, messageOrRejection.message);
-  },
-  confirm: ({ desk }, _, sent) => confirmResend(desk, sent),
-});
-
-export const STREAM_PLAN_KINDS: readonly PlanKind[] = [
-  resumePlanKind,
-  skipPlanKind,
-  repairPlanKind,
-  fillPlanKind,
-];
+export const STREAM_PLAN_KINDS: readonly PlanKind[] = [resumePlanKind, skipPlanKind, repairPlanKind];

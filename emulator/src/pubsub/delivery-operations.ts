@@ -1,0 +1,56 @@
+/** The operations of one subscription's delivery, which delivery.ts implements. */
+import type { Steps } from '../steps.ts';
+import type { Entry, UnackedMessage } from './backlog.ts';
+import type { Consumer, Lease } from './lease.ts';
+import type { Waiting } from './waiting-message.ts';
+import type { StoredMessage } from './stored-messages.ts';
+
+export type Delivery = Readonly<{
+  /** Adds a published message. Consumers that have already joined do not get it until `admit` is called. */
+  enqueue(stored: StoredMessage): void;
+  /** Makes the enqueued messages available and dispatches them. */
+  admit(): void;
+  /**
+   * Delivers all messages that can be delivered now. Call it whenever messages or consumer capacity may have become
+   * available.
+   */
+  dispatch(): void;
+  join(consumer: Consumer): void;
+  leave(consumer: Consumer): void;
+  /** Acknowledges the IDs that have a valid lease and returns the remaining IDs. */
+  acknowledge(ackIds: readonly string[]): readonly string[];
+  /**
+   * Returns the IDs that would be acknowledged out of order, because an earlier message with the same ordering key is
+   * outstanding and not in the list.
+   */
+  unordered(ackIds: readonly string[]): readonly string[];
+  /**
+   * Sets each ID's ack deadline in seconds, where 0 is a nack. Returns the IDs without a valid lease. The order of the
+   * IDs does not matter: a nack that revokes later messages of its ordering key does not invalidate their IDs in the
+   * same call.
+   */
+  modifyAckDeadlines(seconds: ReadonlyMap<string, number>): readonly string[];
+  /** Takes the messages back as if they had never been delivered. */
+  takeBack(leases: readonly Lease[]): void;
+  /** Returns all waiting and outstanding messages that are still within the retention period. */
+  unacked(): readonly Entry[];
+  /** Describes up to `limit` unacknowledged messages for inspection, in publish order. Has no side effects. */
+  look(limit: number): readonly Waiting[];
+  /** Returns the retained acknowledged messages. */
+  acked(): readonly StoredMessage[];
+  /**
+   * Revokes all leases and replaces the backlog with `unacked`. The `acked` messages are kept if the subscription
+   * retains acknowledged messages.
+   */
+  restart(unacked: readonly StoredMessage[], acked: readonly StoredMessage[]): void;
+  /** Loads saved messages. Call it before the first consumer joins. */
+  restore(unacked: readonly UnackedMessage[], acked: Set<StoredMessage>): Steps;
+  outstanding(): number;
+  /**
+   * Counts the work that must finish before the clock can be advanced further, such as leases in their grace period and
+   * messages that were just nacked.
+   */
+  awaited(): number;
+  backlog(): number;
+  close(): void;
+}>;

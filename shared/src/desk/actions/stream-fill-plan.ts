@@ -1,0 +1,86 @@
+/** The plan that sends an operator's message in place of a stream's lost one. */
+import { ATTRIBUTE } from '../../core/attributes.ts';
+import { describedOptionError } from '../../core/errors.ts';
+import type { Message } from '../../core/message.ts';
+import { CONSUMER_PARAMETER } from '../core/consumers.ts';
+import { notPossibleError } from '../core/desk.ts';
+import * as parameter from '../core/parameters.ts';
+import { changedResult, definePlanKind, type PlanRun } from '../plans/kind.ts';
+import {
+  withIdentityAttributes,
+  predictResend,
+  type ResendReceipt,
+  resendMessage,
+  confirmResend,
+} from '../dead-letters/resend.ts';
+import { inspectOutboxRange, openStream, STREAM_PLAN_DEFAULTS } from './stream-plans.ts';
+
+const FILL_PARAMETERS = {
+  key: parameter.required(parameter.text('the sequenceKey of the stream')),
+  consumer: CONSUMER_PARAMETER,
+  number: parameter.required(parameter.integer('the missing number', 1)),
+  // The data is stored in the plan's own record.
+  data: { ...parameter.bytes('the data of the message', 262_144), placeholder: 'FILE' },
+  set: parameter.list('more attributes, as NAME=VALUE'),
+} as const;
+
+/** The message to fill in, or why the stream must not get it. */
+async function buildFillMessage(run: PlanRun<parameter.InputOf<typeof FILL_PARAMETERS>>) {
+  const { key, number, data = Buffer.alloc(0), set } = run.input;
+  if (data.length + set.length === 0) throw describedOptionError('The message', 'empty', 'data, set or both');
+  const { described: receiver, inspect } = openStream(run, key);
+  const { returnTopic: topic, consumer } = receiver;
+  if (topic === undefined) return `the description has no return topic for ${consumer}`;
+  const gap = (await inspect())?.gap;
+  if (gap === undefined || number < gap.from || number > gap.to)
+    return `the stream is not waiting for number ${number}`;
+  const { hasFirst, skipped } = await inspectOutboxRange(run, key, { from: number, to: number });
+  if (hasFirst && skipped.length === 0)
+    return `the outbox has the original message ${number}: use streams repair`;
+  const sequenceAttributes = { [ATTRIBUTE.sequenceKey]: key, [ATTRIBUTE.sequence]: String(number) };
+  const attributes = { ...parameter.parseAttributes('set', set), ...sequenceAttributes };
+  const draftMessage: Message = {
+    id: run.plan,
+    data,
+    attributes,
+    publishTime: new Date(run.desk.clock.now()),
+  };
+  const message = withIdentityAttributes(draftMessage, `plan/${run.plan}`);
+  const prediction = await predictResend(run.desk, receiver, message);
+  return prediction.class === 'runs'
+    ? { message, topic, consumer, receiver }
+    : (prediction.note ?? `it is ${prediction.class}`);
+}
+
+export const fillPlanKind = definePlanKind<typeof FILL_PARAMETERS, ResendReceipt>({
+  ...STREAM_PLAN_DEFAULTS,
+  name: 'streams fill',
+  title: 'Fill in a missing number',
+  warning: 'This cannot be undone.',
+  summary: 'Sends a message that you write in place of a lost one.',
+  role: 'editor',
+  operand: 'key',
+  parameters: FILL_PARAMETERS,
+  classes: {
+    filled:
+      'Only this consumer receives your message. If the original arrives later and differs, it becomes a dead letter.',
+  },
+  async *candidates(run) {
+    const messageOrRejection = await buildFillMessage(run);
+    if (typeof messageOrRejection === 'string') throw notPossibleError(messageOrRejection);
+    yield {
+      id: run.input.key,
+      version: '',
+      class: 'filled',
+      isIncluded: true,
+      note: `number ${run.input.number}`,
+    };
+  },
+  async act(run) {
+    const messageOrRejection = await buildFillMessage(run);
+    return typeof messageOrRejection === 'string'
+      ? changedResult(messageOrRejection)
+      : resendMessage(run.desk, messageOrRejection, messageOrRejection.message);
+  },
+  confirm: ({ desk }, _, sent) => confirmResend(desk, sent),
+});
