@@ -70,7 +70,7 @@ export function listenerFor(
 }
 
 /**
- * Returns the body, undefined if it is too large, or `no room` if `onRequestStart` rejects its bytes. `onRequestStart` gets the declared
+ * Returns the body, undefined if it is too large, or `no room` if `reserveBytes` rejects its bytes. `reserveBytes` gets the declared
  * length, or else each chunk's length. Rejects if the request ends early. `rawBody` is set if the framework has already
  * read the body.
  */

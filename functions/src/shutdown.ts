@@ -20,7 +20,7 @@ import { describeError } from 'pubsub-guarantees/internal/error-text';
 const SHUTDOWN_SIGNALS = ['SIGTERM', 'SIGINT'] as const;
 /** Long enough for a publish, the slowest step of a delivery. */
 const GRACE_PERIOD_MS = 6_000;
-/** Starts when FINISH_MS ends, so that a process that got no CPU until then still has the full time. */
+/** Starts when GRACE_PERIOD_MS ends, so that a process that got no CPU until then still has the full time. */
 const RELEASE_TIMEOUT_MS = 2_000;
 
 export type ShutdownControl = Readonly<{

@@ -38,7 +38,7 @@ type RuntimeOptions = Readonly<{
   closeTimeout?: Duration;
 }>;
 
-/** The deadline after `closeTimeout`. With CLIENTS_MS, it leaves a second of the promised seven for the exit. */
+/** The deadline after `closeTimeout`. With CLIENT_CLOSE_TIMEOUT_MS, it leaves a second of the promised seven for the exit. */
 const SHUTDOWN_GRACE_MS = 5_000;
 /** How long aborted handlers have to return, so that their messages, claims and streams are released. */
 const RELEASE_TIMEOUT_MS = 2_000;

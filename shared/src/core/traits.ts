@@ -48,7 +48,7 @@ export function withTraits<Target extends object>(target: Target, added: Traits)
   return target;
 }
 
-/** Gives `wrapper` the inherited traits of the handlers that it calls. The longest `leastTime` applies. */
+/** Gives `wrapper` the inherited traits of the handlers that it calls. The longest `minimumTime` applies. */
 export function inheritTraits(wrapper: Handler, ...wrapped: readonly Handler[]): Handler {
   for (const handler of wrapped) {
     const { withStartCheck: _withStartCheck, minimumTime: leastTime, ...otherTraits } = traitsOf(handler);
