@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { createCallAdmission, runInTurns, sort, type Steps } from './steps.ts';
 
-test('sort gives the same result as toSorted, with under 400 comparisons per step', () => {
+test('the interruptible sort gives the same result as toSorted and yields within every 400 comparisons', () => {
   fc.assert(
     fc.property(fc.array(fc.nat(50), { maxLength: 2_000, size: 'max' }), (keys) => {
       const items = keys.map((key, place) => ({ key, place }));
@@ -34,7 +34,7 @@ test('runInTurns lets other work run during a long computation', async () => {
   assert.ok(await runInTurns(compute()));
 });
 
-test('admission starts a burst of calls in order, a limited number per event loop turn', async () => {
+test('createCallAdmission starts a burst of calls in order, a limited number per event loop turn', async () => {
   const calls = createCallAdmission(2);
   let begun = '';
   for (const name of 'abcde') void Promise.resolve(calls.enter()).then(() => (begun += name));

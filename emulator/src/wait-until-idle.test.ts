@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { waitUntilIdle } from './wait-until-idle.ts';
 
-test('the idle wait covers requests in flight and the requests that they start', async () => {
+test('waitUntilIdle waits for requests in flight and for the requests that they start', async () => {
   let inFlight = 1;
   const order: string[] = [];
   setTimeout(() => {
@@ -27,21 +27,21 @@ function slowly(): () => number {
   return () => (now += 10);
 }
 
-test('the idle wait rejects with the request count if nothing finishes within the limit', async () => {
+test('waitUntilIdle rejects with the request count if no request finishes before the timeout', async () => {
   await assert.rejects(
     waitUntilIdle(() => 3, 200, slowly()),
     /^Error: 3 requests are still in flight after 220 ms$/,
   );
 });
 
-test('the idle wait continues past its limit while requests keep finishing', async () => {
+test('waitUntilIdle keeps waiting past its timeout while requests keep finishing', async () => {
   let looks = 0;
   // One request finishes every tenth poll, which is half of the limit.
   await waitUntilIdle(() => Math.max(20 - Math.floor((looks += 1) / 10), 0), 200, slowly());
   assert.ok(looks * 10 > 5 * 200, `${looks} looks`);
 });
 
-test('the idle wait gives up after ten times its limit if every response causes a new request', async () => {
+test('waitUntilIdle rejects after ten times its timeout if every response causes a new request', async () => {
   let looks = 0;
   await assert.rejects(
     waitUntilIdle(() => 1 + ((looks += 1) % 2), 200, slowly()),
@@ -49,7 +49,7 @@ test('the idle wait gives up after ten times its limit if every response causes 
   );
 });
 
-test('the idle wait does not count time in which this process was stalled toward its limit', async () => {
+test('waitUntilIdle does not count time in which the process was stalled toward its timeout', async () => {
   let [looks, now] = [0, 0];
   await waitUntilIdle(
     () => ((looks += 1) < 5 ? 1 : 0),

@@ -47,7 +47,7 @@ function createFolder(t: TestContext): string {
   return folder;
 }
 
-test('every code block in the docs is covered by a check', () => {
+test('every code block in the docs is compiled, validated, quoted from a source file or run by a test', () => {
   assert.notDeepEqual(blocks, []);
   const unchecked = blocks.filter(({ location, language, marker, argument = '' }) => {
     if (marker === 'quote') return false;

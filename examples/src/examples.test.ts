@@ -38,7 +38,7 @@ function example(name: string, change: NodeJS.ProcessEnv = {}): Promise<Ended> {
   });
 }
 
-test('the once example charges once for three publishes', async () => {
+test('the deduplication example (once.ts) charges once for a message published three times', async () => {
   const { code, stdout, stderr } = await example('once');
   assert.deepEqual([code, stderr], [0, '']);
   assert.equal(stdout.match(/charging: order 42/g)?.length, 1);
@@ -68,7 +68,7 @@ test('the schedule example moves one reminder and cancels another', async () => 
   assert.match(stdout, /^arrived: (?:dinner at nine, the end|the end, dinner at nine)$/m);
 });
 
-test('the later example delivers neither reminder early', async () => {
+test('the delay example (later.ts) delivers neither of its two reminders early', async () => {
   const { code, stdout, stderr } = await example('later');
   assert.deepEqual([code, stderr], [0, '']);
   assert.match(stdout, /in two seconds: not early/);

@@ -71,7 +71,7 @@ const SUSPICIOUS = {
 } as const;
 
 for (const [target, messages] of Object.entries(SUSPICIOUS)) {
-  test(`${target} forwards a message with a suspicious attribute and logs a warning`, async () => {
+  test(`${target} forwards a message with a misspelled or ignored toolkit attribute and logs a warning`, async () => {
     for (const attributes of messages) {
       const { send, warned } = await setUp(target);
       assert.equal(await send(attributes as Readonly<Record<string, string>>), 'out');
@@ -79,7 +79,7 @@ for (const [target, messages] of Object.entries(SUSPICIOUS)) {
     }
   });
 
-  test(`${target} dead-letters a message with a suspicious attribute if STRICT_ATTRIBUTES=on`, async () => {
+  test(`with STRICT_ATTRIBUTES=on, ${target} dead-letters a message with a misspelled or ignored attribute`, async () => {
     for (const attributes of messages) {
       const { send, warned } = await setUp(target, { STRICT_ATTRIBUTES: 'on' });
       const went = await send(attributes as Readonly<Record<string, string>>);
@@ -89,7 +89,7 @@ for (const [target, messages] of Object.entries(SUSPICIOUS)) {
   });
 }
 
-test('attributes that a function applies cause no warning, even with STRICT_ATTRIBUTES=on', async () => {
+test('a function forwards correctly used attributes without a warning, even with STRICT_ATTRIBUTES=on', async () => {
   for (const [target, attributes] of [
     ['dedup', { dedupId: 'x', tenant: 'a' }],
     ['fifo', { sequence: '1', sequenceKey: 'k' }],

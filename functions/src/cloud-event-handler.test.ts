@@ -73,7 +73,7 @@ function recorder() {
   return { seen, handler: compose(async (message) => (seen.push(message), ack()), [dedup(memoryClaims())]) };
 }
 
-test('a message runs once per function and topic, even after its trigger is recreated', async (t) => {
+test('cloudEventHandler handles a message once per function and topic, even if the trigger is recreated', async (t) => {
   const { seen, handler } = recorder();
   const [book, mail] = [await serve(t, 'book', handler), await serve(t, 'mail', handler)];
   assert.equal(await book.send(published('orders', 'eventarc-1')), 204);
@@ -104,7 +104,7 @@ test('non-Pub/Sub events are deduplicated by source and ID, and cloudEventOf ret
   assert.deepEqual(seen[0]?.publishTime, new Date(time));
 });
 
-test('a nack returns 500 and logs an error that mentions retry: true', async (t) => {
+test('cloudEventHandler returns 500 for a failed handler and logs advice to set retry: true', async (t) => {
   const printed = t.mock.method(console, 'error', () => {});
   const failures: Record<string, Handler> = {
     throws: () => Promise.reject(new Error('down')),
@@ -131,7 +131,7 @@ test("a dead-lettered event is acknowledged, and its dead letter has the event's
   );
 });
 
-test('a snapshot whose read time differs between deliveries is still a duplicate', async () => {
+test('a repeated CloudEvent is deduplicated even if its Firestore snapshot has a different read time', async () => {
   class Snapshot {
     readonly readTime = crypto.randomUUID();
   }

@@ -243,7 +243,7 @@ const REFUSED: readonly (readonly [
 ];
 
 for (const [what, target, variables, says] of REFUSED) {
-  test(`readConfig rejects ${what} and names the variable`, () => {
+  test(`readConfig rejects an invalid environment and names the variable: ${what}`, () => {
     assert.throws(() => readConfig({ ...BASE, ...variables }, target), {
       name: 'ConfigError',
       message: says,
@@ -313,7 +313,7 @@ test('REDIS_PREFIX sets the key prefix, and requires DEDUP_STORE=redis', () => {
   );
 });
 
-test('wake-up and outbox variables are rejected in functions that would ignore them', () => {
+test('readConfig rejects WAKE_QUEUE and COUNTER_SCOPE for the delay function, which would ignore them', () => {
   const wake = { WAKE_QUEUE: 'wake', WAKE_URL: 'https://f', WAKE_SERVICE_ACCOUNT: 'a@b' };
   const { wake: read, outbox } = readConfig({ ...BASE, ...wake, OUTBOX: 'on' }, 'fifo');
   assert.equal(read?.queue, 'projects/p/locations/us-central1/queues/wake');

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { freePort, PROGRAM_PRELOAD, startStack, until } from 'pubsub-guarantees-emulator';
 
-test("the dead-letters function stores a push under its path's consumer, or returns 503 if it cannot", async (t) => {
+test('POST /CONSUMER stores a dead letter for that consumer, or returns 503 if the store fails', async (t) => {
   const stack = await startStack({ services: ['firestore'] });
   const port = await freePort();
   const framework = fileURLToPath(

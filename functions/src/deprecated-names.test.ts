@@ -19,7 +19,7 @@ test('the deprecated ORDER_POISON and ORDER_GAP set onPoison and onGap', () => {
   assert.throws(() => policies({ ORDER_POISON: 'drop' }), /ORDER_POISON is "drop"\. Expected: halt or skip/);
 });
 
-test('a deprecated variable and its replacement must agree', () => {
+test('orderConfig throws if a deprecated variable and its replacement have conflicting values', () => {
   const agreeing = {
     ORDER_POISON: 'halt',
     ORDER_ON_POISON: 'block',

@@ -117,7 +117,7 @@ test('after a publish timeout, fifo resends with the same dedupIds and counts no
   assert.deepEqual([ids.slice(3, 6), new Set(ids).size], [ids.slice(0, 3), 4]);
 });
 
-test('a message that makes every request time out does not block its predecessors', async () => {
+test('fifo still publishes earlier messages if a later message makes every batch time out', async () => {
   const fail = (numbers: readonly number[]) =>
     numbers.includes(3) ? new TransientError('PUBLISH_TIMEOUT', 'unknown outcome') : undefined;
   const { clock, send, requests, state } = await fifo({ fail });
@@ -130,7 +130,7 @@ test('a message that makes every request time out does not block its predecessor
 const rejectThree = (numbers: readonly number[]) =>
   numbers.includes(3) ? new PermanentError('PUBLISH_REFUSED', 'does not match the schema') : undefined;
 
-test('a rejected request blocks the stream at the poison message, after its predecessors', async () => {
+test('if Pub/Sub rejects a batch, fifo publishes up to the bad message and then blocks the stream', async () => {
   const { send, requests, state } = await fifo({ fail: rejectThree });
   await send(range(1, 5));
   assert.deepEqual(requests, ['1 2 3 4 5', '1', '2', '3']);
@@ -160,7 +160,7 @@ test('fifo dead-letters an expired message only after its predecessors are publi
   }
 });
 
-test('on shutdown, fifo records the request in flight and sends no further request', async () => {
+test('on shutdown, fifo saves the progress of the publish in flight and starts no further publish', async () => {
   const { clock, start, stop, requests, state } = await fifo();
   const answers = start(range(1, 4), (number) => ({ orderingKey: number <= 2 ? 'a' : 'b' }));
   await clock.advance(5);

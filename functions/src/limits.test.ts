@@ -113,7 +113,7 @@ const CALLS = [
   'stream transaction timeout < ORDER_LEASE',
 ];
 
-test('every entry of RELATIONS has a test case', () => {
+test('every required relation between two time limits has a test case', () => {
   const named = RELATIONS.map(({ small, large }) => `${small} < ${large}`);
   const tested: readonly string[] = [...CASES.map(({ relation }) => relation), ...CALLS];
   assert.deepEqual(named.toSorted(), tested.toSorted());
@@ -134,7 +134,7 @@ test('store timeouts fit within the lease, however short the lease is', () => {
   );
 });
 
-test('readConfig skips relations between settings that the function does not use', () => {
+test('readConfig does not compare time limits that the selected function does not use', () => {
   readConfig({ ...BASE, ORDER_LEASE: '1s' }, 'fifo');
   readConfig({ ...BASE, ORDER_LEASE: '1s', ORDER_ON_GAP: 'skip', ORDER_GAP_TIMEOUT: '1s' }, 'dedup');
   readConfig({ ...BASE, DEDUP_RETENTION: '2s', DEDUP_LEASE: '3s' }, 'delay');

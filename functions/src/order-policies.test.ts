@@ -68,7 +68,7 @@ test('by default, the same key from two subscriptions forms two streams', async 
   assert.deepEqual(counts(), { forwarded: 80 });
 });
 
-test('with ORDER_SCOPE=consumer, two subscriptions share a stream and differing data conflicts', async () => {
+test("with ORDER_SCOPE=consumer, a second subscription's different data for a sequence number conflicts", async () => {
   const { send, counts } = await fifo({ ORDER_SCOPE: 'consumer' });
   await send(40, 'first', 'one');
   await send(40, 'second', 'two');

@@ -18,7 +18,10 @@ type StopReason = Readonly<{ signal?: NodeJS.Signals | undefined; problem?: stri
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 const EXIT_INTERRUPTED = 130;
-/** npm forwards a Ctrl-C that the terminal has already sent to every process. That is not a second Ctrl-C. */
+/**
+ * A signal within this time of the first is not a second Ctrl-C. npm forwards a Ctrl-C that the terminal has already
+ * sent to every process, so one key press can arrive twice.
+ */
 const DUPLICATE_SIGNAL_WINDOW_MS = 500;
 
 /**
@@ -54,7 +57,7 @@ export async function runInForeground(
 
   const { signal, problem } = await stopRequest.promise;
   stoppingSinceMs ??= performance.now();
-  // A terminal sends Ctrl-C to the command too.
+  // On Ctrl-C in a terminal, the command has already received SIGINT, so it needs no further signal.
   const code = (await userCommand?.end(signal === 'SIGINT' && process.stdin.isTTY)) ?? 0;
   const problems = [...(problem === undefined ? [] : [problem]), ...(await attemptAll(started.shutdown))];
   for (const each of problems) process.stderr.write(`error: ${each}\n`);

@@ -85,7 +85,7 @@ const FOREIGN: Readonly<Record<string, (port: string) => Record<string, string>>
 };
 
 for (const [what, headersOf] of Object.entries(FOREIGN)) {
-  test(`every port returns 403 for ${what}`, async () => {
+  test(`every HTTP port of the stack rejects a cross-site request with 403: ${what}`, async () => {
     for (const [url, method, body] of requests()) {
       const headers = { 'content-type': 'text/plain', ...headersOf(portOf(url)) };
       const answer = await send(url, method, headers, body);

@@ -7,7 +7,7 @@ import { allFree, portsIn, ready, run } from './cli-fixture.ts';
 import { startStack } from './stack.ts';
 import type { Stack } from './stack-types.ts';
 
-// Otherwise Google's clients first look for a metadata server.
+// Stop Google's clients from searching for a metadata server.
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 
 const found = findOfficial();

@@ -86,8 +86,8 @@ const ROUTES = [
 type Route = (typeof ROUTES)[number];
 
 /**
- * Advances the clock until no tasks remain, then by another minute so that the lease of a dead run expires. Returns the
- * messages that arrived.
+ * Advances the clock until no tasks remain, then by another minute so that the lease of an interrupted attempt expires.
+ * Returns the messages that arrived.
  */
 async function ended(out: string): Promise<readonly Arrived[]> {
   const all: Arrived[] = [];

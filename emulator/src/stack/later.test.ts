@@ -95,15 +95,15 @@ for (const route of ['delay', 'pipeline']) {
     await purge();
     await stack.clock.advance(5 * MINUTE_MS);
     assert.deepEqual(await texts(out), []);
-    // A schedule counts as lost ten minutes after its due time. The sweep in the first move creates a task, and the
-    // second move runs it.
+    // A schedule counts as lost ten minutes after its due time. The sweep after the first `advance` creates a task, and
+    // the second `advance` runs it.
     await stack.clock.advance(10 * MINUTE_MS);
     await stack.clock.advance(SECOND_MS);
     assert.deepEqual(await texts(out), ['purged']);
   });
 }
 
-test('the earlier tests caused no sweep or index errors, and their data expires after the retention', async () => {
+test('delayed delivery logs no sweep or index errors, and its stored data expires after the retention', async () => {
   assert.deepEqual(
     // A store timeout does not count as a failed sweep, because the next sweep retries.
     lines.filter(

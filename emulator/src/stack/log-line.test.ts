@@ -27,7 +27,7 @@ test('debug lines about duplicate, held and stale messages are shown, but other 
   );
 });
 
-test('a debug line is hidden even if one of its field values contains a quoted outcome reason', () => {
+test('shouldShowLine hides a debug line in which "reason":"held" appears only inside a field value', () => {
   const quoting = line({ severity: 'DEBUG', message: 'done', reason: 'handled', dedupId: '"reason":"held"' });
   assert.equal(shouldShowLine(quoting), false);
 });

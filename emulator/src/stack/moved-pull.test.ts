@@ -110,28 +110,28 @@ async function assertEachOnce(count: number): Promise<void> {
   assert.equal(await deadLetters(), 0);
 }
 
-test('promptly acked messages arrive once if they are published just before a 45-day clock move', async () => {
+test('promptly acked messages arrive once if the clock is advanced by 45 days right after publishing', async () => {
   await subscribe((message) => message.ack());
   await publish(600);
   await stack.clock.advance(45 * DAY_MS);
   await assertEachOnce(600);
 });
 
-test('promptly acked messages arrive once if tasks publish them during a clock move', async () => {
+test('promptly acked messages arrive once if tasks publish them while the clock is being advanced', async () => {
   await subscribe((message) => message.ack());
   await publishLater(...Array.from({ length: 20 }, (_, n) => DAY_MS + n * 7 * MINUTE_MS));
   await stack.clock.advance(45 * DAY_MS);
   await assertEachOnce(20);
 });
 
-test('promptly acked messages arrive once during many short clock moves', async () => {
+test('promptly acked messages arrive once if the clock is advanced in many short steps', async () => {
   await subscribe((message) => message.ack());
   await publishLater(...Array.from({ length: 40 }, (_, n) => n * 15 * SECOND_MS));
   for (let move = 0; move < 60; move += 1) await stack.clock.advance(11 * SECOND_MS);
   await assertEachOnce(40);
 });
 
-test('a nack during a clock move counts as an attempt and is redelivered within the same move', async () => {
+test('a message nacked during clock.advance() uses an attempt and is redelivered before the call ends', async () => {
   let first = true;
   await subscribe((message) => {
     if (first || message.deliveryAttempt === 3) message.ack();
@@ -149,7 +149,7 @@ test('a nack during a clock move counts as an attempt and is redelivered within 
   assert.equal(await deadLetters(), 0);
 });
 
-test('a subscriber that misses the grace period gets a redelivery that does not count as an attempt', async () => {
+test('a message left unacked while the clock is advanced is redelivered without using an attempt', async () => {
   const held: Message[] = [];
   let first = true;
   await subscribe((message) => {

@@ -1,4 +1,7 @@
-/** The clock move of docs/local.md: a 40-day delay and a 45-day move, with a running subscriber. */
+/**
+ * Tests the example in docs/local.md: with a running subscriber, it delays messages by 40 days and advances the clock
+ * by 45 days.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Message, PubSub } from '@google-cloud/pubsub';
@@ -9,7 +12,7 @@ import { startToolkit } from './toolkit.ts';
 const COUNT = Math.ceil(Number(process.env['TEST_SCHEDULES'] ?? 300) / 5);
 const DAY_MS = 86_400_000;
 
-test(`${COUNT} messages with a 40-day delay each arrive once during a 45-day clock move`, async (t) => {
+test(`${COUNT} messages with a 40-day delay each arrive once when the clock is advanced by 45 days`, async (t) => {
   process.env['METADATA_SERVER_DETECTION'] = 'none';
   const toolkit = await startToolkit({ swept: ['delay'] });
   const pubsub = new PubSub({ apiEndpoint: toolkit.addresses.pubsub, projectId: toolkit.addresses.project });

@@ -10,7 +10,7 @@ function monotonicClock() {
   return { monotonic: () => passed, pass: (milliseconds: number) => void (passed += milliseconds) };
 }
 
-test('programClock advances from the last reading, unless the stack’s clock is frozen', async () => {
+test('programClock keeps running from its last sync, unless the stack’s clock is frozen', async () => {
   const { monotonic, pass } = monotonicClock();
   let stack = { nowMs: 5_000_000, frozen: false };
   const clock = programClock(async () => stack, monotonic);
@@ -34,7 +34,7 @@ test('programClock returns whole milliseconds even if the monotonic clock has fr
   assert.equal(clock.now(), 5_001);
 });
 
-test('concurrent sync calls share a reading, but never a reading that started before the call', async () => {
+test('sync() calls made during a clock request share one new request instead of the older result', async () => {
   const sent: PromiseWithResolvers<Awaited<ReturnType<ReadTime>>>[] = [];
   const clock = programClock(() => {
     const reading = Promise.withResolvers<Awaited<ReturnType<ReadTime>>>();
@@ -56,7 +56,7 @@ test('concurrent sync calls share a reading, but never a reading that started be
   assert.deepEqual(times, [1_000, ...Array.from({ length: 500 }, () => 2_000)]);
 });
 
-test('a failed reading rejects only the sync calls that waited for it, and the next call reads again', async () => {
+test('a failed clock request rejects only the sync() calls waiting for it, and the next call retries', async () => {
   const answers = [new Error('away'), { nowMs: 7_000, frozen: true }];
   const clock = programClock(async () => {
     const answer = answers.shift();

@@ -75,7 +75,8 @@ export async function startPrograms(
         samples,
       }),
       inFlight: () => sweeps.running(),
-      // Sweep after a move, so that streams whose retry became due are retried before a test checks them.
+      // Sweep after the clock is advanced, so that streams whose retry became due are retried before a test checks
+      // them.
       afterMove: () => sweeps.once(),
       // Provision again, because the loaded state may come from a stack without this topology.
       afterLoad: provisionResources,

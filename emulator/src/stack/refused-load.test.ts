@@ -5,7 +5,7 @@ import { type Message, PubSub } from '@google-cloud/pubsub';
 import { credentials } from '@grpc/grpc-js';
 import { startStack } from './stack.ts';
 
-test('a load that Cloud Tasks rejects does not disturb Pub/Sub leases or Firestore transactions', async (t) => {
+test('loading a state with invalid Cloud Tasks data leaves Pub/Sub leases and Firestore transactions intact', async (t) => {
   process.env['METADATA_SERVER_DETECTION'] = 'none';
   const stack = await startStack();
   const { pubsub: address, firestore, project: projectId } = stack.addresses;

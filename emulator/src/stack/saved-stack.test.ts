@@ -42,7 +42,7 @@ test("a load replaces every service's state and moves the clock forward to the s
   clock.close();
 });
 
-test('a load changes nothing if one service rejects its part', async () => {
+test('loading a saved state changes no service if one service rejects its data', async () => {
   const [pubsub, firestore, clock] = [holder('pubsub'), holder('firestore'), clockOf()];
   const holders = { pubsub, firestore };
   const before = captureAll(holders, 0);

@@ -169,7 +169,7 @@ async function connectExternal(service: ReplaceableService, address: string): Pr
       `The address of ${SERVICE_TITLES[service]} is ${JSON.stringify(address)}. Expected: host:port.`,
     );
   }
-  // A literal address of version 6 is in brackets in a URL, and without them for a socket.
+  // A URL encloses an IPv6 address in brackets, but a socket needs the address without them.
   if (!(await isPortListening(Number(url.port), url.hostname.replace(/^\[|\]$/g, '')))) {
     throw new Error(`Could not connect to the ${SERVICE_TITLES[service]} emulator at ${address}.`);
   }

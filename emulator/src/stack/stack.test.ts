@@ -119,7 +119,7 @@ test('an unused seeded subscription expires, and reset restores it with a fresh 
   await stack.reset();
 });
 
-test('another stack can load the output of GET /save and takes over its time', async (t) => {
+test('a second stack can load the output of GET /save and continues from the saved time', async (t) => {
   const other = await startStack();
   t.after(() => other.close());
   await stack.clock.advance(HOUR_MS);
@@ -219,7 +219,7 @@ test('GET /state counts unimplemented REST calls by route, ignoring resource nam
   });
 });
 
-test("reset ends a fault's outage immediately and restores the initial state", async () => {
+test('reset immediately ends a simulated Pub/Sub outage and restores the initial state', async () => {
   await stack.faults.restart('pubsub', { state: 'lost', downMs: 3_600_000 });
   for (let turn = 0; turn < 5; turn++) {
     assert.equal((await ask('POST', v1('subscriptions/billing:pull'), { maxMessages: 1 })).status, 503);
@@ -272,7 +272,7 @@ test('startStack starts only the selected services and types its addresses accor
   );
 });
 
-test('reset cancels a clock move that is in progress', async () => {
+test('reset makes a clock.advance() call in progress reject and resumes real time', async () => {
   await ask('POST', '/v2/projects/demo-project/locations/us-central1/queues/emails/tasks', {
     task: { httpRequest: { url: 'http://127.0.0.1:1/' } },
   });

@@ -100,7 +100,7 @@ async function chooseUrls(
     base === undefined
       ? await freePorts(length)
       : Array.from({ length }, (_, index) => base + LISTENERS.length + index);
-  // In order, so that the error names the lowest busy port.
+  // Check the ports one at a time, so that the error names the lowest busy port.
   if (base !== undefined) for (const port of ports) await assertFree(port);
   const urlAt = (index: number): string => `http://127.0.0.1:${ports[index]}`;
   return {

@@ -15,8 +15,8 @@ import type { Stack } from './stack-types.ts';
 export type StateManager = Pick<Stack, 'save' | 'saveAsText' | 'load' | 'reset'> &
   Readonly<{
     /**
-     * Records the current state, which has no messages yet, as the empty state. The programs see it while they finish
-     * their requests.
+     * Records the current state, which has no messages yet, as the empty state. Before a load or reset, the servers are
+     * set to this state until the programs finish their requests.
      */
     atRest(): void;
     /** Records the current state as the state that a reset restores. */

@@ -15,7 +15,7 @@ export type SweepScheduler = Readonly<{
   close(): Promise<void>;
 }>;
 
-/** A round runs hundreds of queries, so a shorter interval would keep an idle stack's CPU busy. */
+/** Sweeping every function runs hundreds of queries, so a shorter interval would keep an idle stack's CPU busy. */
 export const SWEEP_INTERVAL_MS = 5_000;
 
 /** `functions` maps the name of each function to sweep to its base URL. */

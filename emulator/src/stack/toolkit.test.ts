@@ -133,7 +133,7 @@ for (const route of ['fifo', 'pipeline'] as const) {
 }
 
 for (const route of ['fifo', 'pipeline'] as const) {
-  test(`${route} retries a stream's failed message with a wake-up task, and its sweep relays the outbox`, async () => {
+  test(`${route} retries a failed publish through a Cloud Tasks task, and its /sweep also scans the outbox`, async () => {
     const dispatched = (): number =>
       (stack.state() as unknown as { tasks: { dispatched: number } }).tasks.dispatched;
     const name = `woken ${route}`;

@@ -29,7 +29,7 @@ export const subscriptionName = (project: string, id: string): string =>
   `projects/${project}/subscriptions/${id}`;
 
 /**
- * The servers' ports come first, then the republisher's (reserved even if no function uses delays), then the
- * functions'.
+ * Returns the number of ports that a stack with this many functions uses. The servers come first, then the republisher,
+ * then the functions. The republisher's port is reserved even if no function uses delays.
  */
 export const portCount = (functions: number): number => LISTENERS.length + 1 + functions;

@@ -37,7 +37,7 @@ const kinds = (report: ReturnType<typeof judge>) => report.violations.map(({ kin
 const step = (number: number, key = 'k') =>
   call('fifo-in', `step ${number}`, { sequence: String(number), sequenceKey: key });
 
-test('a clean run on all lanes has no violations, and duplicate publishes are counted', () => {
+test("the demo's check finds no violations in a correct run and counts duplicate publishes", () => {
   const payment = call('dedup-in', 'pay', { dedupId: 'pay-1' });
   const again = call('dedup-in', 'pay', { dedupId: 'pay-1' });
   const plain = call('dedup-in', 'no id');
@@ -56,7 +56,7 @@ test('a clean run on all lanes has no violations, and duplicate publishes are co
   assert.equal(report.total.maxLatenessMs, 20);
 });
 
-test('a message whose handler ran twice is a duplicate', () => {
+test("the demo's check reports a duplicate violation if a message's handler ran twice", () => {
   const payment = call('dedup-in', 'pay', { dedupId: 'pay-1' });
   const report = judge([payment], [arrives(payment), arrives(payment)]);
   assert.deepEqual(kinds(report), ['duplicate']);
@@ -64,7 +64,7 @@ test('a message whose handler ran twice is a duplicate', () => {
   assert.match(report.violations[0]!.text, /dedup-in line \d+ \(dedupId "pay-1"\): delivered 2 times/);
 });
 
-test('a deduplicated copy counts as a repeat, but a redelivery does not', () => {
+test("the demo's check counts a copy with a new message ID as a repeat, but not a redelivery", () => {
   const payment = call('dedup-in', 'pay', { dedupId: 'pay-1' });
   const first = arrives(payment);
   const arrivals = [first, { ...first, effect: false }, arrives(payment, { effect: false })];
@@ -73,7 +73,7 @@ test('a deduplicated copy counts as a repeat, but a redelivery does not', () => 
   assert.equal(report.total.repeats, 1);
 });
 
-test('a deliberate duplicate on a lane without deduplication does not count as a crash repeat', () => {
+test("the demo's check counts a deliberate duplicate on the delay topic separately from other repeats", () => {
   const reminder = call('delay-in', 'r', { dedupId: 'r' });
   const again = call('delay-in', 'r', { dedupId: 'r' });
   const gone = { effect: false };
@@ -82,7 +82,7 @@ test('a deliberate duplicate on a lane without deduplication does not count as a
   assert.deepEqual([held, total.foreseen, total.repeats], [true, 1, 1]);
 });
 
-test('an arrival is early if it precedes the forwarded publish time plus the delay', () => {
+test("the demo's check reports a message that arrives before its publish time plus its delay as early", () => {
   const later = call('delay-in', 'r', { delay: '2' });
   const report = judge([later], [arrives(later, { atMs: ORIGIN_MS + 1_999 })]);
   assert.deepEqual(kinds(report), ['early']);
@@ -90,13 +90,13 @@ test('an arrival is early if it precedes the forwarded publish time plus the del
   assert.equal(judge([later], [arrives(later, { atMs: ORIGIN_MS + 2_000 })]).held, true);
 });
 
-test('an arrival before deliverAt is early, and an arrival after it counts as lateness', () => {
+test("the demo's check reports an arrival before deliverAt as early and measures lateness after it", () => {
   const later = call('pipeline-in', 'r', { deliverAt: '2030-01-31T09:00:00+01:00' });
   assert.deepEqual(kinds(judge([later], [arrives(later, { atMs: ORIGIN_MS - 1 })])), ['early']);
   assert.equal(judge([later], [arrives(later, { atMs: ORIGIN_MS + 123 })]).total.maxLatenessMs, 123);
 });
 
-test('an early repeat is a violation even if the subscriber deduplicated it', () => {
+test("the demo's check reports an early copy of a delayed message even if the subscriber discarded it", () => {
   const later = call('delay-in', 'r', { delay: '2' });
   const early = arrives(later, { atMs: ORIGIN_MS, effect: false });
   assert.deepEqual(kinds(judge([later], [arrives(later), early])), ['early']);
@@ -108,12 +108,12 @@ test('a delayed message without originPublishTime is reported as early', () => {
   assert.deepEqual(kinds(judge([later], [arrives(later, { attributes })])), ['early']);
 });
 
-test('delay and order are not checked on a lane that does not guarantee them', () => {
+test("the demo's check ignores delay and sequence attributes on the deduplication topic", () => {
   const asks = call('dedup-in', 'r', { delay: '5', sequence: '7', sequenceKey: 'k' });
   assert.equal(judge([asks], [arrives(asks, { atMs: ORIGIN_MS })]).held, true);
 });
 
-test('a sequence number that arrives before its predecessor is out of order', () => {
+test("the demo's check reports a message that arrives before its predecessor as out of order", () => {
   const steps = [step(1), step(2), step(3)];
   const [one, two, three] = steps.map((published) => arrives(published));
   const report = judge(steps, [one!, three!, two!]);
@@ -133,7 +133,7 @@ test('order is checked per key and by arrival time, not by when the handler ran'
   );
 });
 
-test('the ordering key is used if a message has no sequenceKey', () => {
+test("the demo's check groups messages by ordering key if they have no sequenceKey", () => {
   const steps = [1, 2].map((number) =>
     call('fifo-in', `${number}`, { sequence: String(number) }, { orderingKey: 'ok' }),
   );
@@ -142,7 +142,7 @@ test('the ordering key is used if a message has no sequenceKey', () => {
   assert.deepEqual(new Set(kinds(judge(steps, arrivals.toReversed()))), new Set(['out of order']));
 });
 
-test('a message that never arrives is lost', () => {
+test("the demo's check reports a message that never arrives as lost", () => {
   const one = call('dedup-in', 'a', { dedupId: 'a' });
   const two = call('delay-in', 'b');
   const report = judge([one, two], []);
@@ -150,7 +150,7 @@ test('a message that never arrives is lost', () => {
   assert.equal(report.total.lost, 2);
 });
 
-test('a message that arrives but never reaches the handler is lost', () => {
+test("the demo's check reports a message that arrives but never reaches the handler as lost", () => {
   const one = call('dedup-in', 'a', { dedupId: 'a' });
   assert.deepEqual(kinds(judge([one], [arrives(one, { effect: false })])), ['lost']);
 });
@@ -182,13 +182,13 @@ test('a message with changed, removed or added attributes is reported as corrupt
   }
 });
 
-test('an arrival that matches no published event is a violation', () => {
+test("the demo's check reports a received message that was never published as unexpected", () => {
   const one = call('dedup-in', 'a', { dedupId: 'a' });
   const unexpected = arrives(call('dedup-in', 'a', { dedupId: 'other' }));
   assert.deepEqual(kinds(judge([one], [arrives(one), unexpected])), ['unexpected']);
 });
 
-test('a publish that failed is a violation', () => {
+test("the demo's check reports a failed publish as a violation", () => {
   const { event } = call('dedup-in', 'a');
   assert.deepEqual(kinds(judge([{ event, error: 'no such topic' }], [])), ['not published']);
 });

@@ -80,7 +80,7 @@ test('--help prints the usage', async () => {
   assert.match(stdout, /--file FILE/);
 });
 
-test('--file runs custom events through a crash and dead-letters the invalid event', async () => {
+test('the demo with --file loses no custom event despite a crash and dead-letters the invalid event', async () => {
   const step = (publisher: string, number: number): object => ({
     topic: 'fifo-in',
     publisher,

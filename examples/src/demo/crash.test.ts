@@ -46,7 +46,7 @@ test('crashAt does not kill the functions after the signal is aborted', async ()
   assert.deepEqual(calls, []);
 });
 
-test('the crash plan rejects if the functions fail to restart', async () => {
+test("crashAt's done promise rejects if the functions fail to restart", async () => {
   const { functions, clock, stop } = fixture(() => Promise.reject(new Error('port is taken')));
   const plan = crashAt(1, functions, clock, stop.signal);
   plan.onPublished(1);

@@ -138,7 +138,7 @@ for (const [name, line, message] of bad) {
   });
 }
 
-test("parseEvents does not validate the toolkit's attributes", () => {
+test('parseEvents accepts invalid delay, sequence, deliverAt and cancel values without checking them', () => {
   const texts = [
     { delay: 'soon' },
     { delay: '-1' },

@@ -24,21 +24,21 @@ const missing = (published: Published[], deadLetters: Published[] = []) => {
   return missingOf(traceAll({ published, arrivals: [], deadLetters: deadLettered }).traces);
 };
 
-test('the demo keeps waiting for a message whose predecessor is in the file', () => {
+test('the demo keeps waiting for an ordered message if the event file contains its predecessor', () => {
   assert.deepEqual(
     missing([step(2), step(1)]).map(({ hopeless }) => hopeless),
     [false, false],
   );
 });
 
-test('a message whose predecessor is not in the file is reported with the missing number', () => {
+test("the demo names the missing sequence number if the event file lacks a message's predecessor", () => {
   const [one, three] = missing([step(1), step(3)]);
   assert.equal(one?.hopeless, false);
   assert.equal(three?.hopeless, true);
   assert.match(three?.text ?? '', /held, key "k" waits for number 2, which the file does not publish/);
 });
 
-test('a dead-lettered sequence number is a permanent gap for later messages', () => {
+test('the demo stops waiting for an ordered message whose predecessor was dead-lettered', () => {
   const two = step(2);
   const texts = missing([step(1), two, step(3)], [two]).map(({ hopeless }) => hopeless);
   assert.deepEqual(texts, [false, true]);

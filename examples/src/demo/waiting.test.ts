@@ -25,18 +25,18 @@ const quiet: Moment = {
 const look = (arrivals: Arrival[], change: Partial<Moment> = {}) =>
   waitingFor({ published: [published], arrivals, deadLetters: [] }, { ...quiet, ...change });
 
-test('the run is over when all messages have arrived and the topics are idle', () => {
+test('the demo stops waiting when all messages have arrived and the topics are idle', () => {
   assert.deepEqual(look([arrival]), { over: true, missing: 0 });
 });
 
-test('the run waits for a missing message until the timeout', () => {
+test('the demo waits for a missing message until the timeout', () => {
   assert.deepEqual(look([]), { over: false, missing: 1 });
   const past = quiet.nowMs - PATIENCE_MS;
   assert.equal(look([], { lastDueMs: past, servingSinceMs: past }).over, true);
   assert.equal(look([], { lastDueMs: past, servingSinceMs: past + 1 }).over, false);
 });
 
-test('the run continues while more messages may still arrive', () => {
+test('the demo keeps waiting while it is publishing, the functions are down or messages just arrived', () => {
   const { nowMs } = quiet;
   assert.equal(look([arrival], { publishingDone: false }).over, false);
   assert.equal(look([arrival], { lastSeenMs: nowMs - SETTLE_MS + 1 }).over, false);
@@ -49,7 +49,7 @@ test('the run continues while more messages may still arrive', () => {
   );
 });
 
-test('the run does not wait for a message whose predecessor is not in the file', () => {
+test('the demo does not wait for an ordered message whose predecessor is not in the event file', () => {
   const attributes = { sequence: '2', sequenceKey: 'k' };
   const held = { ...published, event: { ...published.event, topic: 'fifo-in', attributes } };
   const answer = waitingFor({ published: [held], arrivals: [], deadLetters: [] }, quiet);

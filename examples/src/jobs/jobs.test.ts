@@ -18,7 +18,9 @@ const [SQL = '', PYTHON = ''] = blocksRunBy('docs/jobs.md', import.meta.url);
 
 const [binaries] = postgresBinaries();
 if (binaries === undefined) {
-  test('the job examples', { skip: 'no postgres on this machine' }, () => {});
+  test('the job examples run against a real Postgres server', {
+    skip: 'no postgres on this machine',
+  }, () => {});
 } else {
   suite('the job examples', () => {
     let server: RunningPostgres;
@@ -37,7 +39,7 @@ if (binaries === undefined) {
       await server.close();
     });
 
-    test('the acquisition example exports each scene once, in order of priority', async () => {
+    test('the satellite image job example exports each scene once, in order of priority', async () => {
       const ended = await new Promise<Readonly<{ code: number; out: string; err: string }>>((resolve) => {
         const args = ['--conditions=source', EXAMPLE];
         execFile(process.execPath, args, { env, timeout: 240_000 }, (error, out, err) => {

@@ -11,7 +11,7 @@ import { postgresBinaries, startPostgres } from 'pubsub-guarantees-emulator';
 
 const [binaries] = postgresBinaries();
 
-test('Drizzle and Kysely on a real Postgres', {
+test('the ORM adapters work with Drizzle and Kysely on a real Postgres server', {
   skip: binaries === undefined && 'no postgres on this machine',
 }, async (t) => {
   assert.ok(binaries !== undefined);

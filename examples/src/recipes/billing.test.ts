@@ -5,7 +5,7 @@ import { PubSub } from '@google-cloud/pubsub';
 import { seedFrom, startStack, until } from 'pubsub-guarantees-emulator';
 import { startBilling } from './billing.ts';
 
-test('charges a duplicate order once and dead-letters an invalid order', async (t) => {
+test('the billing example charges a duplicated order once and dead-letters an invalid order', async (t) => {
   const topics = {
     orders: { subscriptions: ['orders-billing'] },
     'dead-letters': { subscriptions: ['dead'] },

@@ -117,10 +117,10 @@ mistake('inbox', [handlers.deletesFirst, handlers.deletesAfterwards], 'inbox/com
 
 const sample = { ...common, stage: 'plain', effects: samples.effects } as const;
 
-test('a consumer that records a message as seen before handling it loses the message', () =>
+test('explore finds that a consumer loses a message if it marks it as seen before handling it', () =>
   assertCaught('windowed', explore({ ...sample, handler: samples.windowed }), 'service.send#1=error'));
 
-test('an outbox without a request key forwards each row once but books twice', async () => {
+test('explore finds that a handler with an outbox but no idempotency key books a flight twice', async () => {
   const flights = effect({ fake: () => samples.flightTables([1]), reads: ['outboxRows'] });
   await explore({
     ...sample,
@@ -137,7 +137,7 @@ test('an outbox without a request key forwards each row once but books twice', a
   await assertCaught('booking', booking, 'ack#1=crash-before');
 });
 
-test('a function with a lease loses no message but sends a mail twice', async () => {
+test('explore finds that a handler with a lease loses no message but can send an email twice', async () => {
   await explore({ ...sample, handler: samples.leased, depth: 2 });
   const mailing = explore({
     ...sample,
@@ -147,7 +147,7 @@ test('a function with a lease loses no message but sends a mail twice', async ()
   await assertCaught('leased', mailing, 'leases.markSent#1=crash-before');
 });
 
-test('the traces in the gallery and the guide are up to date (UPDATE_DOCS=1 rewrites them)', () => {
+test("the failure traces printed in the testing docs match explore's output (UPDATE_DOCS=1 rewrites them)", () => {
   const traceOf = (name: string): string => traces.get(name) ?? '';
   const shown = assertBlocks('examples/src/testing/README.md', 'trace', traceOf);
   assert.deepEqual(shown, [...traces.keys()]);

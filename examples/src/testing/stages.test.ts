@@ -82,7 +82,7 @@ test('the delay example sends its reminder once under every fault', async () => 
   // #endregion
 });
 
-test('a pipeline delivers only the replacement of a moved reminder under every fault', async () => {
+test('a pipeline delivers only the new version of a rescheduled reminder under every injected fault', async () => {
   // #region pipeline
   await explore({
     stage: 'pipeline',
@@ -154,7 +154,7 @@ const asSql = (tx: MemoryJobTransaction) =>
     },
   }) as unknown as PostgresTransaction;
 
-test('the jobs example exports a scene once through its three roles under every fault', async () => {
+test('the jobs example exports a scene once across its three job queues under every injected fault', async () => {
   const overDocuments = Object.entries(roles).map(([name, role]) => {
     const handle = Object.entries(role.handle).map(
       ([kind, run]): [string, JobHandler<MemoryJobTransaction>] => [

@@ -29,7 +29,7 @@ export function testAbandonedHandlers(name: string, client: Client): void {
     await until(async () => (await column(open)).length === 0);
   });
 
-  test('an abandoned handler that keeps writing during the rollback commits nothing', async () => {
+  test('a timed-out inbox handler that keeps writing during the rollback commits nothing', async () => {
     const ended = Promise.withResolvers<void>();
     const handler = inbox(store())(async (_, context) => {
       if (!context.signal.aborted) await once(context.signal, 'abort');
@@ -57,7 +57,7 @@ const FAILING_INSERTS = `create or replace function fail() returns trigger langu
 
 export function testDatabaseErrors(client: Client): void {
   for (const level of ['read committed', 'repeatable read', 'serializable']) {
-    test(`at ${level}, the inbox retries a transaction unless the message caused its failure`, async (t) => {
+    test(`at ${level} isolation, the inbox reruns a transaction after a conflict but not a unique violation`, async (t) => {
       await pool.query(FAILING_INSERTS);
       t.after(() => pool.query('drop function fail cascade'));
       const store = postgresInbox<unknown>(pool, {
@@ -94,7 +94,7 @@ const deliverUntilAcked = (handler: Handler, id: string) =>
   });
 
 export function testRecipeBurst(name: string): void {
-  test('the recipe handles a burst of more orders than the pool has connections', async () => {
+  test('the documented ORM example handles a burst of more orders than the pool has connections', async () => {
     const { placeOrder, recordPayment } = await import(`../src/${name}.ts`);
     const ids = Array.from({ length: 30 }, (_, index) => `burst ${index}`);
     await Promise.all(ids.map((id) => placeOrder(id)));
@@ -111,7 +111,7 @@ export function testRecipeBurst(name: string): void {
 }
 
 export function testPrisma(): void {
-  test("a send after Prisma's own timeout is retried", async () => {
+  test("an outbox send after Prisma's transaction timeout gives a retry with TRANSACTION_TIMED_OUT", async () => {
     const { prisma } = await import('../src/prisma.ts');
     const store = postgresInbox(pool, {
       outbox: rows,

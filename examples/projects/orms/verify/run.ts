@@ -78,7 +78,7 @@ test('concurrent sends to one stream get consecutive sequence numbers', async ()
   assert.deepEqual(numbers, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]);
 });
 
-test('a root client, an unadapted transaction and reserve are rejected with the correct call to use', async () => {
+test('passing a root client or a raw ORM transaction, or calling reserve, fails and names the right call', async () => {
   assert.throws(() => client.adapt(client.root), /not the root client\. Use /);
   await assert.rejects(queue.enqueue(client.root as never, job(1)), /pubsub-guarantees\/orm/);
   await client.transact(async (tx) => {
@@ -105,7 +105,7 @@ function recorder(events: unknown[]) {
   };
 }
 
-test('after a forgotten await, each write commits with its transaction or fails with an error', async (t) => {
+test('a send or enqueue that is not awaited either commits with its transaction or fails with an error', async (t) => {
   const events: unknown[] = [];
   const logged = outbox(postgresOutbox(pool, { projectId: 'shop', log: recorder(events) }));
   const sends: Promise<boolean>[] = [];
@@ -205,7 +205,9 @@ testAbandonedHandlers(name, client);
 testDatabaseErrors(client);
 if (name === 'prisma') testPrisma();
 
-test('the recipe places an order and records a payment once', { skip: !hasRecipe }, async () => {
+test('the documented ORM example places an order and records a duplicated payment once', {
+  skip: !hasRecipe,
+}, async () => {
   const { placeOrder, recordPayment } = await import(`../src/${name}.ts`);
   await placeOrder('book');
   for (const _ of [1, 2]) assert.equal((await deliverOnce(recordPayment, 'book')).kind, 'ack');

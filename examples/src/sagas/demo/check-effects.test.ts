@@ -21,7 +21,7 @@ const ALL = ['payment', 'courier', 'kitchen', 'collect', 'notify'];
 const judged = (ends: readonly Ended[], ...effects: (readonly Effect[])[]) =>
   judge(ends, { effects: effects.flat() });
 
-test('a run passes if completed sagas have all effects and compensated sagas have none left', () => {
+test("the saga demo's check passes if completed sagas ran every step and compensated sagas undid theirs", () => {
   const report = judged(
     [end('a', 'completed'), end('b', 'compensated'), end('c', 'compensated')],
     did('a', ...ALL),
@@ -38,14 +38,14 @@ test('a run passes if completed sagas have all effects and compensated sagas hav
   assert.ok(holds(report));
 });
 
-test('a repeated step or compensation counts in effectsTwice', () => {
+test("the saga demo's check fails and increments effectsTwice if a step or compensation ran twice", () => {
   const completed = judged([end('a', 'completed')], did('a', ...ALL, 'collect'));
   assert.deepEqual([completed.effectsTwice, holds(completed)], [1, false]);
   const undone = ['payment', 'payment undo', 'payment undo'];
   assert.equal(judged([end('b', 'compensated')], did('b', ...undone)).effectsTwice, 1);
 });
 
-test('a saga with a missing or uncompensated effect counts as half done', () => {
+test("the saga demo's check counts a saga with a missing or uncompensated step as half done", () => {
   const wrong: readonly (readonly [Ended['state'], readonly string[]])[] = [
     ['completed', ALL.slice(1)],
     ['completed', ALL.slice(0, 4)],
@@ -62,7 +62,7 @@ test('a saga with a missing or uncompensated effect counts as half done', () => 
   }
 });
 
-test('a run fails if a saga is unfinished or parked, or if there are no sagas', () => {
+test("the saga demo's check fails if a saga is unfinished or parked, or if there are no sagas", () => {
   assert.equal(holds(judged([end('a', 'running')])), false);
   assert.equal(holds(judged([end('a', 'compensating', { isParked: true })])), false);
   assert.equal(holds(judged([])), false);
