@@ -87,7 +87,9 @@ function createProject(t: TestContext) {
   return { subscriber: join(cwd, 'subscriber.mts'), read, run, start, call, untilAcknowledged };
 }
 
-suite('getting started', { concurrency: true }, () => {
+suite('the getting-started code in the README and docs/first-project.md runs as documented', {
+  concurrency: true,
+}, () => {
   test('the project in docs/first-project.md stays short and prints the documented output', async (t) => {
     const { blocksOf, commandsOf } = readPage('docs/first-project.md');
     const { subscriber, read, run, start, call, untilAcknowledged } = createProject(t);

@@ -129,24 +129,28 @@ test('on a phone, the menu opens without JavaScript and shows counts', { skip: n
   }),
 );
 
-flow('an operator looks up a message by its ID', 'lookup', async (page) => {
+flow('looking up a message by its ID in Desk shows which consumer has handled it', 'lookup', async (page) => {
   await fill(page, 'Message ID or key', 'order-1');
   await page.keyboard.press('Enter');
   await reads(page, 'Done at dedup');
 });
 
-flow('an operator checks the live timeout settings and opens the traffic charts', 'windows', async (page) => {
-  await follow(page, 'Check the live settings');
-  await page.waitForURL(/live/);
-  await page.getByRole('heading', { name: 'dedup', exact: true }).click();
-  await reads(page, 'message retention 7d (subscription dedup-in-sub)');
-  await follow(page, 'Traffic');
-  await page
-    .getByRole('figure', { name: /^Backlog/ })
-    .first()
-    .locator('svg')
-    .waitFor();
-});
+flow(
+  "Desk shows a consumer's live message retention, and its Traffic page draws a backlog chart",
+  'windows',
+  async (page) => {
+    await follow(page, 'Check the live settings');
+    await page.waitForURL(/live/);
+    await page.getByRole('heading', { name: 'dedup', exact: true }).click();
+    await reads(page, 'message retention 7d (subscription dedup-in-sub)');
+    await follow(page, 'Traffic');
+    await page
+      .getByRole('figure', { name: /^Backlog/ })
+      .first()
+      .locator('svg')
+      .waitFor();
+  },
+);
 
 flow(
   'an operator discards selected dead letters, and the audit log shows the reason',

@@ -9,7 +9,7 @@ const database = 'projects/test-project/databases/(default)';
 const parent = `${database}/documents`;
 const over = (fieldPath: string) => ({ field: { fieldPath } });
 
-describe('aggregation queries', () => {
+describe('aggregation queries return the count, sum and average of the matching documents', () => {
   let bed: TestBed;
   let db: Firestore;
   before(async () => {

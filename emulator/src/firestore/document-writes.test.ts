@@ -5,7 +5,7 @@ import { type TestBed, testBed } from './testing.ts';
 
 const parent = 'projects/test-project/databases/(default)/documents';
 
-describe('single-document write methods', () => {
+describe('CreateDocument, UpdateDocument and DeleteDocument validate and write a single document', () => {
   let bed: TestBed;
   before(async () => {
     bed = await testBed();

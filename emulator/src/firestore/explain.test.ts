@@ -12,7 +12,7 @@ const definitions = {
   ],
 };
 
-describe('explain', () => {
+describe('explain reports the indexes that a query uses and, with analyze, its billable reads', () => {
   let bed: TestBed;
   before(async () => {
     bed = await testBed(systemClock(), { indexes: { mode: 'off', definitions } });

@@ -46,7 +46,7 @@ function store(past: History) {
   };
 }
 
-describe('history', () => {
+describe('the document history serves reads at past times for up to an hour', () => {
   test('a read at a past time reflects the creates, updates and deletes up to that time', () => {
     const { commit, at } = store(createHistory());
     commit(START + 10, 'c/a', int(1));

@@ -50,7 +50,7 @@ const task: Fields = {
   description: text('Learn Cloud Firestore'),
 };
 
-describe('indexUsage', () => {
+describe("indexUsage computes the number and size of a document's index entries", () => {
   test("the entry count matches Google's example: 13 single-field and 6 composite entries", () => {
     assert.equal(usage('cities/SF', city).count, 13);
     const indexes = [

@@ -33,7 +33,7 @@ const up = (fieldPath: string) => ({ fieldPath, order: 'ASCENDING' });
 const exempt = (collectionGroup: string, fieldPath: string) => ({ collectionGroup, fieldPath, indexes: [] });
 const TOO_MANY = 'too many index entries for entity /c/a';
 
-describe('the limit of 40,000 index entries per document', () => {
+describe('a write is rejected if its document would have more than 40,000 index entries', () => {
   test('a write with 40,000 index entries succeeds, and a larger one is rejected without a change', () =>
     withIndexes({}, async ({ db }) => {
       const doc = db.doc('c/a');
@@ -108,7 +108,7 @@ describe('the limit of 40,000 index entries per document', () => {
   });
 });
 
-describe('the limit of 7.5 KiB per index entry', () => {
+describe("a write is rejected if an index entry exceeds 7.5 KiB or a document's entries exceed 8 MiB", () => {
   const indexes = [
     {
       collectionGroup: 'c',

@@ -164,7 +164,7 @@ function checkSerial(events: readonly Event[]): State {
   return state;
 }
 
-describe('transaction isolation', () => {
+describe('concurrent transactions give the same result as running them one at a time', () => {
   test('random concurrent transactions are serializable and leave no request waiting', async () => {
     let aborted = 0;
     let committed = 0;

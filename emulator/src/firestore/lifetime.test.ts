@@ -14,7 +14,7 @@ const set = (path: string, n: number): object => ({
   update: { name: name(path), fields: { n: { integerValue: String(n) } } },
 });
 
-describe('transaction lifetime', () => {
+describe('a transaction ends and releases its locks if it expires, is retried or loses its client', () => {
   let bed: TestBed;
   let clock: ManualClock;
   before(async () => {

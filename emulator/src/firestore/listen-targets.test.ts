@@ -64,7 +64,7 @@ const commit = fc.uniqueArray(fc.record({ path, n: fc.option(fc.nat(9)) }), {
 /** Each round lists the commits that happen before the listener refreshes. */
 const rounds = fc.array(fc.array(commit, { minLength: 1, maxLength: 3 }), { maxLength: 8 });
 
-describe('a listener', () => {
+describe('a listener receives batched updates that keep its query result current', () => {
   test("a query listener's updates reproduce the query result, even if one update covers many commits", () => {
     const property = fc.property(query, rounds, (wire, all) => {
       const store = documents();

@@ -20,7 +20,7 @@ const query = (targetId: number, more: object = {}, target: object = {}) => ({
   },
 });
 
-describe('the Listen stream', () => {
+describe('the Listen stream sends updates for each of its targets and rejects invalid requests', () => {
   let bed: TestBed;
   let stream: RawListen;
   before(async () => {

@@ -27,7 +27,7 @@ const ids = (snapshot: QuerySnapshot): string[] => snapshot.docs.map(({ id }) =>
 const changes = (snapshot: QuerySnapshot): string[] =>
   snapshot.docChanges().map(({ type, doc }) => `${type} ${doc.id}`);
 
-describe('onSnapshot with the Firestore client', () => {
+describe("the Firestore client's onSnapshot reports committed changes to documents and query results", () => {
   let bed: TestBed;
   let db: Firestore;
   let stops: (() => void)[] = [];

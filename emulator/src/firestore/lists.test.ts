@@ -12,7 +12,7 @@ const group = (collectionId: string) => ({
   orderBy: [{ field: { fieldPath: '__name__' }, direction: 'ASCENDING' }],
 });
 
-describe('listing documents, collections and partitions', () => {
+describe('the list methods return documents, collection IDs and query partitions in pages', () => {
   let bed: TestBed;
   let db: Firestore;
   before(async () => {

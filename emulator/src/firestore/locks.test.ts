@@ -37,7 +37,7 @@ function party(locks = table()) {
   return { locks, log, owner, read, write };
 }
 
-describe('the lock table', () => {
+describe('the lock table queues conflicting requests and ends a deadlock by aborting the newest transaction', () => {
   test('readers share a document lock, and later writes and reads are served in arrival order', async () => {
     const { log, locks, owner, read, write } = party();
     const [one, two] = [owner(1), owner(2)];

@@ -40,7 +40,7 @@ const search = (more: object = {}): object => ({
   },
 });
 
-describe('findNearest', () => {
+describe('findNearest returns the documents whose vectors are closest to the query vector', () => {
   let bed: TestBed;
   let db: Firestore;
   before(async () => {

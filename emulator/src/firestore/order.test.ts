@@ -28,7 +28,7 @@ const { value: anyValue } = fc.letrec<{ value: Value }>((tie) => ({
   ),
 }));
 
-describe('the order of values', () => {
+describe('Firestore values, strings and document paths sort in one consistent order', () => {
   test('compareValues is a total order: reflexive, antisymmetric and transitive', () => {
     fc.assert(
       fc.property(anyValue, anyValue, anyValue, (a, b, c) => {
@@ -74,7 +74,7 @@ describe('the order of values', () => {
   });
 });
 
-describe('a field path', () => {
+describe('field paths are parsed, formatted and used to access nested fields, whatever the field names', () => {
   test('`__proto__` and `constructor` are treated as ordinary field names', () => {
     for (const name of ['__proto__', 'constructor']) {
       const other = setField(fieldsOf([]), ['n'], NULL);

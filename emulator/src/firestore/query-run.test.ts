@@ -85,7 +85,7 @@ const query = fc.record({
 });
 const change = fc.record({ i: fc.nat(260), n: fc.option(fc.nat(9)), m: fc.option(fc.nat(3)) });
 
-describe('a query', () => {
+describe('a query that uses an index reads only the matching documents and gives the same result as a scan', () => {
   test('an index returns the same results as a scan, also in a snapshot, despite writes during its build', () => {
     fc.assert(
       fc.property(
@@ -197,7 +197,7 @@ describe('a query', () => {
   });
 });
 
-describe('index builds', () => {
+describe('building an index neither expires a waiting transaction nor keeps deleted documents in memory', () => {
   const asked = parse({ where: field('n', 'EQUAL', 1) });
   const docOf = (i: number): Doc => ({
     name: nameOf(i),

@@ -6,7 +6,7 @@ import { type TestBed, testBed } from './testing.ts';
 
 const ids = async (query: Query): Promise<string[]> => (await query.get()).docs.map((doc) => doc.id);
 
-describe('queries', () => {
+describe('queries return the documents selected by their filters, order, cursors and limits', () => {
   let bed: TestBed;
   let db: Firestore;
   before(async () => {

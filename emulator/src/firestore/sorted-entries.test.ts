@@ -28,7 +28,7 @@ function entryOf(id: number, n: number): Entry {
 
 const compare = (a: Entry, b: Entry): number => compareEntries(a, b, ORDERS);
 
-describe('sortedEntries', () => {
+describe('sortedEntries keeps index entries in order and moves few of them on an insert or removal', () => {
   test('iteration from any position matches a sorted array after random inserts and removals', () => {
     const ids = fc.uniqueArray(fc.nat(60), { maxLength: 60 });
     // Each ID is toggled in turn: it is removed if present and inserted otherwise.

@@ -31,7 +31,7 @@ async function increment(db: Firestore, ref: DocumentReference): Promise<void> {
 /** A short delay that makes concurrently started transactions overlap. */
 const settled = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 60));
 
-describe('transactions', () => {
+describe('transactions lock the data that they read, so concurrent clients lose no update', () => {
   let bed: TestBed;
   let db: Firestore;
   before(async () => {

@@ -11,7 +11,7 @@ const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
 
-describe('time to live', () => {
+describe('a time-to-live (TTL) policy deletes documents after their expiry time', () => {
   let bed: TestBed;
   let db: Firestore;
   let clock: ManualClock;

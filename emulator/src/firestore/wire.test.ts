@@ -11,7 +11,7 @@ const update = (path: string, fields: object, more: object = {}): object => ({
   ...more,
 });
 
-describe('raw Firestore gRPC calls', () => {
+describe('raw Firestore gRPC calls return complete responses, and specific errors for invalid requests', () => {
   let bed: TestBed;
   before(async () => {
     bed = await testBed();

@@ -5,7 +5,7 @@ import { type TestBed, testBed } from './testing.ts';
 
 const [INVALID_ARGUMENT, NOT_FOUND, ALREADY_EXISTS, FAILED_PRECONDITION] = [3, 5, 6, 9];
 
-describe('writes', () => {
+describe('Firestore validates writes and applies them atomically, with their transforms and preconditions', () => {
   let bed: TestBed;
   let db: Firestore;
   before(async () => {

@@ -22,7 +22,7 @@ if (binaries === undefined) {
     skip: 'no postgres on this machine',
   }, () => {});
 } else {
-  suite('the job examples', () => {
+  suite('the example workers run jobs that are enqueued from TypeScript, psql and Python', () => {
     let server: RunningPostgres;
     let pool: pg.Pool;
     let env: NodeJS.ProcessEnv;

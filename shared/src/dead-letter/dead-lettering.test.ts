@@ -224,7 +224,7 @@ test('a message over the size limit is retried, and the reason is logged', async
   assert.match(lines.join('\n'), /The message stays.*LIMIT_EXCEEDED.*10000000 bytes/);
 });
 
-test("a dead letter's error can be a plain string", async () => {
+test("if a deadLetter outcome's error is a plain string, that string becomes the deadLetterError attribute", async () => {
   const letter = await letterOf(message(), async () => ({ kind: 'deadLetter', error: 'text' }));
   assert.deepEqual(
     [letter.attributes['deadLetterReason'], letter.attributes['deadLetterError']],

@@ -99,7 +99,7 @@ test('JSON validation rejects unknown fields, duplicate fields and values of the
   for (const [json, words] of cases) assert.match(judge(ALL, 'JSON', json) ?? 'it fits', words, json);
 });
 
-test('proto2 required fields and groups are validated', () => {
+test('proto2 validation rejects a missing required field and a malformed group', () => {
   const definition =
     'syntax = "proto2"; message R { required string a = 1; optional group G = 2 { optional int32 b = 1; } }';
   assert.equal(judge(definition, 'BINARY', Buffer.from('0a0178', 'hex')), undefined);

@@ -50,7 +50,7 @@ test('the real client creates, gets, lists and deletes schemas', async (t) => {
   assert.deepEqual(await all('FULL'), [PROTO]);
 });
 
-test('the real client validates schemas and messages', async (t) => {
+test("validateSchema and validateMessage in Google's client accept valid input and reject invalid input", async (t) => {
   const { pubsub } = await testServer(t);
   await pubsub.validateSchema({ type: SchemaTypes.Avro, definition: AVRO });
   for (const [type, definition] of [
