@@ -32,7 +32,7 @@ const messageOf = (number: number): Message => ({
 const BIN = fileURLToPath(new URL('../../shared/bin/pubsub-guarantees.js', import.meta.url));
 const PROJECT = 'demo-project';
 
-suite('the streams command on the local stack', () => {
+suite('the streams command lists and unblocks streams on the local stack, and reports errors in one line', () => {
   let stack: Awaited<ReturnType<typeof startStack>>;
   let env: NodeJS.ProcessEnv;
   before(async () => {

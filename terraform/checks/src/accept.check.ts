@@ -21,7 +21,10 @@ ASSUMPTIONS.unshift({
   },
 });`;
 
-describe('npm run accept', { skip: fullOnly.skip || needsProvider.skip, concurrency: true }, () => {
+describe('npm run accept reports its result and deletes its project when it runs the real Terraform', {
+  skip: fullOnly.skip || needsProvider.skip,
+  concurrency: true,
+}, () => {
   test('the acceptance run passes against fake APIs and reports that it did not run on Google Cloud', async (t) => {
     const options = { enableDelayMs: 1_000, operationMs: 200 };
     const { code, output, report, created, deleted } = await (await startAcceptance(t, { options })).ended;

@@ -18,7 +18,9 @@ const terraform = terraformThat('echo "planted failure" >&2; exit 1');
 const rejectBilling = ({ path }: Call): Reply | undefined =>
   path.endsWith('/billingInfo') ? failure(400, 'FAILED_PRECONDITION', 'Billing quota exceeded.') : undefined;
 
-describe('npm run accept', { concurrency: 2 }, () => {
+describe('npm run accept cleans up its own project after a failure, and never deletes another project', {
+  concurrency: 2,
+}, () => {
   const OBSTACLES = {
     'the user declines': [{ answer: 'n' }, /less than US\$2[^]*Cancelled/],
     'the region lacks a service': [{ args: ['--region', 'europe-north1'] }, /--region: .*Cloud Tasks/],

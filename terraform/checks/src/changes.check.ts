@@ -50,7 +50,9 @@ async function changed<Result>(file: string, edits: Variables, work: () => Promi
   }
 }
 
-describe('Terraform changes to an applied deployment:', { skip: there === undefined }, () => {
+describe('Terraform plans safe changes to an applied deployment and rejects changes that lose data', {
+  skip: there === undefined,
+}, () => {
   let applyOutput: string;
   before(async () => {
     applyOutput = await apply(there!, 'complete', APPLIED);

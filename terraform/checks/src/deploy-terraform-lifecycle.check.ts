@@ -153,7 +153,7 @@ async function runLifecycle(
 const SHORT_SLEEP = 'exec /bin/sleep 2';
 const STRICT: Options = { enableDelayMs: 1000, accountsPerMinute: 5, operationMs: 3000 };
 
-describe('the Terraform deployment lifecycle in an empty project', {
+describe('deploy creates and destroys a deployment with Terraform in an empty project', {
   ...needsProvider,
   concurrency: true,
 }, () => {

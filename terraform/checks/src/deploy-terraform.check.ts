@@ -57,78 +57,98 @@ const shell = async (command: string) =>
     env: { PATH: process.env['PATH'], ...apis.environment },
   });
 
-describe('before the first deployment', needsProvider, () => {
-  test('deploy explains a missing project, login, terminal or Terraform binary', fullOnly, async () => {
-    const output = await stops('topics: { orders: {} }', { yes: true }, { GOOGLE_OAUTH_ACCESS_TOKEN: '' });
-    assert.match(output, /does not set `project`.*\n.*does not set `region`.*\nNo Google credentials/);
-    assert.match(await stops(DEPLOYED, {}), /no terminal.*--yes/);
-    assert.match(await stops(DEPLOYED, { yes: true }, { PATH: '' }), /terraform is not on the PATH. Install/);
-    assert.match(await stops(DEPLOYED.replace('demo-project', 'mistyped'), { yes: true }), /:1: cannot find/);
-    intercept = () => failure(401, 'UNAUTHENTICATED', 'Expired.');
-    assert.match(await stops(DEPLOYED, { yes: true }), /Renew your credentials/);
-  });
+describe(
+  'deploy checks its prerequisites and explains failures before the first deployment',
+  needsProvider,
+  () => {
+    test('deploy explains a missing project, login, terminal or Terraform binary', fullOnly, async () => {
+      const output = await stops('topics: { orders: {} }', { yes: true }, { GOOGLE_OAUTH_ACCESS_TOKEN: '' });
+      assert.match(output, /does not set `project`.*\n.*does not set `region`.*\nNo Google credentials/);
+      assert.match(await stops(DEPLOYED, {}), /no terminal.*--yes/);
+      assert.match(
+        await stops(DEPLOYED, { yes: true }, { PATH: '' }),
+        /terraform is not on the PATH. Install/,
+      );
+      assert.match(
+        await stops(DEPLOYED.replace('demo-project', 'mistyped'), { yes: true }),
+        /:1: cannot find/,
+      );
+      intercept = () => failure(401, 'UNAUTHENTICATED', 'Expired.');
+      assert.match(await stops(DEPLOYED, { yes: true }), /Renew your credentials/);
+    });
 
-  test('deploy explains an App Engine app that is missing or in another region', fullOnly, async () => {
-    assert.match(
-      await stops(DEPLOYED.replace('europe-west1', 'us-east1'), { yes: true }),
-      /app is in europe-west1/,
+    test('deploy explains an App Engine app that is missing or in another region', fullOnly, async () => {
+      assert.match(
+        await stops(DEPLOYED.replace('europe-west1', 'us-east1'), { yes: true }),
+        /app is in europe-west1/,
+      );
+      const app = apis.resources.get('appengine/apps/demo-project');
+      apis.resources.delete('appengine/apps/demo-project');
+      const output = await stops(DEPLOYED, { yes: true });
+      apis.resources.set('appengine/apps/demo-project', app!);
+      assert.match(output, /need an App Engine app.*createApp: true/);
+    });
+
+    test('a region without Cloud Tasks is rejected before Terraform plans', async () => {
+      const output = await stops(DEPLOYED.replace('europe-west1', 'europe-west4'), { yes: true });
+      assert.match(
+        output,
+        /:2: this file needs Cloud Tasks and App Engine, which europe-west4 does not have/,
+      );
+      assert.equal(existsSync(STATE), false);
+    });
+
+    test("deploy stops if the App Engine service already serves the user's own site", async (t) => {
+      const service = apis.resources.get(`${SERVICES}/default`);
+      t.after(() =>
+        apis.resources.set(`${SERVICES}/default`, service!).delete(`${SERVICES}/default/versions/site`),
+      );
+      apis.resources.set(`${SERVICES}/default`, { id: 'default', split: { allocations: { site: 1 } } });
+      apis.resources.set(`${SERVICES}/default/versions/site`, { id: 'site' });
+      const output = await stops(`${DEPLOYED}republisher: { createApp: true }`, { yes: true });
+      assert.match(output, /service "default" serves the version "site", which is not a republisher/);
+    });
+
+    test(
+      'deploy stops if the user has a queue with a name that the deployment needs',
+      fullOnly,
+      async (t) => {
+        t.after(() => apis.resources.delete(`${QUEUES}/wake`));
+        apis.resources.set(`${QUEUES}/wake`, { retryConfig: { maxAttempts: 100 } });
+        assert.match(await stops(DEPLOYED, { yes: true }), /not in the Terraform state.*queues\/wake/s);
+      },
     );
-    const app = apis.resources.get('appengine/apps/demo-project');
-    apis.resources.delete('appengine/apps/demo-project');
-    const output = await stops(DEPLOYED, { yes: true });
-    apis.resources.set('appengine/apps/demo-project', app!);
-    assert.match(output, /need an App Engine app.*createApp: true/);
-  });
 
-  test('a region without Cloud Tasks is rejected before Terraform plans', async () => {
-    const output = await stops(DEPLOYED.replace('europe-west1', 'europe-west4'), { yes: true });
-    assert.match(output, /:2: this file needs Cloud Tasks and App Engine, which europe-west4 does not have/);
-    assert.equal(existsSync(STATE), false);
-  });
+    test('a dry run without credentials plans an empty project', async () => {
+      const policies =
+        'latest: { key: body:/id, version: body:/n }, debounce: { key: body:/user, wait: 1s, maxWait: 5s }';
+      const config = `region: europe-north1\nsubscribers:\n  billing: { topic: orders, later: true, ${policies} }\n`;
+      const output = await deploys(config, { dryRun: true }, { GOOGLE_OAUTH_ACCESS_TOKEN: '' });
+      assert.match(output, /Before you deploy:.*which europe-north1 does not have/s);
+      assert.match(output, /Plan for an EMPTY project/);
+      assert.match(output, /create {2}subscription billing-return/);
+      assert.match(output, /:3: warning: debounce\.key of billing differs/);
+      assert.deepEqual(apis.strays, []);
+      assert.equal(existsSync(STATE), false);
+      rmSync(join(project.folder, '.pubsub-guarantees'), { recursive: true });
+    });
 
-  test("deploy stops if the App Engine service already serves the user's own site", async (t) => {
-    const service = apis.resources.get(`${SERVICES}/default`);
-    t.after(() =>
-      apis.resources.set(`${SERVICES}/default`, service!).delete(`${SERVICES}/default/versions/site`),
-    );
-    apis.resources.set(`${SERVICES}/default`, { id: 'default', split: { allocations: { site: 1 } } });
-    apis.resources.set(`${SERVICES}/default/versions/site`, { id: 'site' });
-    const output = await stops(`${DEPLOYED}republisher: { createApp: true }`, { yes: true });
-    assert.match(output, /service "default" serves the version "site", which is not a republisher/);
-  });
+    // The next test deploys to another project with this state.
+    test('a first apply that fails shows the error and saves its state', async () => {
+      apis.resources.set('cloudresourcemanager/projects/unpaid', {
+        projectId: 'unpaid',
+        projectNumber: '456',
+      });
+      intercept = ({ method }) =>
+        method === 'POST' ? failure(400, 'FAILED_PRECONDITION', 'Billing is not enabled.') : undefined;
+      const config = 'project: unpaid\nregion: us-east1\nsubscribers: { other: { topic: sales } }\n';
+      assert.match(await stops(config, { yes: true }), /Billing is not enabled.*terraform apply failed/s);
+      assert.match(readState(), /"project": "unpaid"/);
+    });
+  },
+);
 
-  test('deploy stops if the user has a queue with a name that the deployment needs', fullOnly, async (t) => {
-    t.after(() => apis.resources.delete(`${QUEUES}/wake`));
-    apis.resources.set(`${QUEUES}/wake`, { retryConfig: { maxAttempts: 100 } });
-    assert.match(await stops(DEPLOYED, { yes: true }), /not in the Terraform state.*queues\/wake/s);
-  });
-
-  test('a dry run without credentials plans an empty project', async () => {
-    const policies =
-      'latest: { key: body:/id, version: body:/n }, debounce: { key: body:/user, wait: 1s, maxWait: 5s }';
-    const config = `region: europe-north1\nsubscribers:\n  billing: { topic: orders, later: true, ${policies} }\n`;
-    const output = await deploys(config, { dryRun: true }, { GOOGLE_OAUTH_ACCESS_TOKEN: '' });
-    assert.match(output, /Before you deploy:.*which europe-north1 does not have/s);
-    assert.match(output, /Plan for an EMPTY project/);
-    assert.match(output, /create {2}subscription billing-return/);
-    assert.match(output, /:3: warning: debounce\.key of billing differs/);
-    assert.deepEqual(apis.strays, []);
-    assert.equal(existsSync(STATE), false);
-    rmSync(join(project.folder, '.pubsub-guarantees'), { recursive: true });
-  });
-
-  // The next test deploys to another project with this state.
-  test('a first apply that fails shows the error and saves its state', async () => {
-    apis.resources.set('cloudresourcemanager/projects/unpaid', { projectId: 'unpaid', projectNumber: '456' });
-    intercept = ({ method }) =>
-      method === 'POST' ? failure(400, 'FAILED_PRECONDITION', 'Billing is not enabled.') : undefined;
-    const config = 'project: unpaid\nregion: us-east1\nsubscribers: { other: { topic: sales } }\n';
-    assert.match(await stops(config, { yes: true }), /Billing is not enabled.*terraform apply failed/s);
-    assert.match(readState(), /"project": "unpaid"/);
-  });
-});
-
-describe('during and after the first deployment', needsProvider, () => {
+describe('deploy applies the first plan, and afterwards stops at unsafe changes', needsProvider, () => {
   let first = '';
   before(async () => {
     const name = `${QUEUES}/delay`.replace('cloudtasks/', '');

@@ -54,7 +54,7 @@ function environmentOf({ values }: Planned): Environment {
   return { ...environment, [text(at(secret, 'key'))]: text(version?.values['secret_data']) };
 }
 
-describe('planned environment variables:', () => {
+describe('the functions and the republisher accept the environment variables that Terraform plans', () => {
   for (const { address, values } of ofType('google_cloudfunctions2_function')) {
     test(`the function ${address} accepts its planned environment variables`, () => {
       const environment = environmentOf({ address, type: '', values });

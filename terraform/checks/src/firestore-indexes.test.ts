@@ -179,7 +179,7 @@ choreographyContract(
   }),
 );
 
-describe("Desk's records", () => {
+describe("Desk's record store works with the planned Firestore indexes", () => {
   const records = firestoreRecords(client, 'pubsub-guarantees', systemClock()) as { commit: Made };
   beforeEach(async () => {
     for (const name of ['dead-letters', 'plans', 'audit']) {

@@ -92,7 +92,7 @@ test("--destroy removes the build account's grant even if its condition omits th
   assert.deepEqual(Object.keys(await contents(destroyed.state)).filter(isForBuilds), []);
 });
 
-describe('resuming an interrupted --destroy', { concurrency: 2 }, () => {
+describe('an interrupted --destroy completes when it is run again', { concurrency: 2 }, () => {
   for (const [number, command] of kindsOf(gone.changes, IS_DEEP)) {
     test(`rerunning --destroy completes it after a failure at command ${number}, ${command.slice(0, 60)}`, async () => {
       const broken = await destroy(whole, { failAt: number });

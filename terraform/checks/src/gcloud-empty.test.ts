@@ -57,7 +57,7 @@ test('a second run of gcloud.sh leaves the project unchanged', async () => {
 });
 
 // Each case is a separate test, so that it has its own timeout on a busy machine.
-describe('resuming an interrupted deployment', { concurrency: 2 }, () => {
+describe('an interrupted deployment completes when gcloud.sh is run again', { concurrency: 2 }, () => {
   for (const [number, command] of kindsOf(whole.changes, IS_DEEP)) {
     test(`rerunning gcloud.sh completes the deployment after a failure at command ${number}, ${command.slice(0, 60)}`, async () => {
       const broken = await all.run(EVERYTHING, { state: empty, failAt: number });

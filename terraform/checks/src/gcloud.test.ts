@@ -68,7 +68,7 @@ const against = async (given: Given, more: readonly string[] = []) =>
 const LATER = ['--app-engine-service', 'later'];
 const whole = await against({}, LATER);
 
-describe('gcloud.sh --dry-run', () => {
+describe('gcloud.sh --dry-run describes the same deployment as the Terraform plan', () => {
   test('the dry run matches the Terraform plan of the example "complete"', async () => {
     const { code, out, err } = await script(['--dry-run', ...COMPLETE]);
     assert.equal(code, 0, err);
@@ -147,7 +147,7 @@ describe('gcloud.sh --dry-run', () => {
   });
 });
 
-describe('invalid arguments are rejected with an explanation:', () => {
+describe('gcloud.sh rejects invalid arguments with an explanation', () => {
   const REFUSED: readonly (readonly [args: readonly string[], says: RegExp])[] = [
     [[], /--project is not set/],
     [IN_PROJECT, /--function is not set/],
@@ -202,7 +202,7 @@ describe('invalid arguments are rejected with an explanation:', () => {
   }
 });
 
-describe('with a fake gcloud', () => {
+describe('gcloud.sh checks the project and then creates or updates its resources through a fake gcloud', () => {
   const CHECKS: Readonly<Record<string, readonly [Given, RegExp]>> = {
     'another active project': [
       { faults: { ASKED: 'config get-value', ANSWER: 'other' } },

@@ -125,7 +125,9 @@ const REFUSED: Readonly<Record<string, readonly [settings: object, says: RegExp]
 // The runner does not count a skipped suite, so this test makes the skip visible.
 test('Terraform and the Google provider are installed', needsProvider, () => {});
 
-describe('with Terraform:', { skip: there === undefined }, () => {
+describe('terraform plan accepts valid module settings and rejects invalid settings', {
+  skip: there === undefined,
+}, () => {
   after(async () => there?.close());
 
   test('a misspelled module argument fails the plan', async () => {

@@ -287,7 +287,7 @@ const PLANTED: Readonly<Record<string, Planted>> = {
   },
 };
 
-describe('checkPlanned detects a planted defect:', () => {
+describe('checkPlanned detects each defect that is inserted into a recorded plan', () => {
   for (const [title, { plan = 'complete', type, from, to, finds }] of Object.entries(PLANTED)) {
     test(title, async () => {
       const { resources } = await readPlan(plan);

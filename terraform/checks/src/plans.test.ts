@@ -38,7 +38,9 @@ test("each function's handler timeout is below its function timeout, which is be
 // The runner does not count a skipped suite, so this test makes the skip visible.
 test('Terraform and the Google provider are installed', needsProvider, () => {});
 
-describe('with Terraform:', { skip: there === undefined }, () => {
+describe('the Terraform sources are formatted and valid, and reproduce the recorded plans', {
+  skip: there === undefined,
+}, () => {
   after(async () => there?.close());
 
   test('every Terraform file passes terraform fmt', async () => {

@@ -22,7 +22,7 @@ const lacks = ['redis-server', 'openssl'].filter(
 );
 const skip = lacks.length > 0 && `not on the path: ${lacks.join(', ')}`;
 
-describe('a function with Redis', { skip: skip !== false }, () => {
+describe('a function verifies the TLS certificate of its Redis server', { skip: skip !== false }, () => {
   let folder: string;
   let ports: Readonly<Record<string, number>>;
   const ends: (() => Promise<void>)[] = [];
@@ -94,7 +94,7 @@ describe('a function with Redis', { skip: skip !== false }, () => {
   }
 
   // The cases run concurrently, because each rejected connection takes the full claim timeout.
-  test("connects only if the server's certificate has a trusted CA and matches its address", async () => {
+  test('a function connects to Redis only if the certificate has a trusted CA and matches the address', async () => {
     const [own, both, common, none, commonOfNone, other] = await Promise.all([
       claimed('named', 'google.pem'),
       claimed('named', 'both.pem'),

@@ -207,7 +207,7 @@ const PLANTED: Readonly<Record<string, Planted>> = {
   },
 };
 
-describe('the static checks detect a planted defect:', () => {
+describe('the static checks detect each defect that is inserted into a copy of the Terraform sources', () => {
   let folder: string;
   before(async () => {
     folder = await mkdtemp(join(tmpdir(), 'planted-'));

@@ -72,7 +72,7 @@ const skip = needsProvider.skip || (!hasReleases && 'this clone lacks the commit
 test('Terraform is installed, and the clone has the release commits', { skip }, () => {});
 
 // The cases run concurrently, because an apply mostly waits.
-describe('upgrading a deployment of an earlier release', {
+describe('upgrading a deployment of an earlier release loses no data', {
   skip,
   concurrency: true,
 }, () => {

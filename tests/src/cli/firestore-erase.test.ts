@@ -25,7 +25,7 @@ const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', im
 const PROJECT = 'demo-project';
 const SOURCE = `projects/${PROJECT}/subscriptions/orders-once-push`;
 
-suite('erase', () => {
+suite('the erase command deletes exactly one Firestore record, unless a handler may still hold it', () => {
   let server: Awaited<ReturnType<typeof startFirestore>>;
   let firestore: Firestore;
   before(async () => {

@@ -28,9 +28,11 @@ const SOURCE = pathToFileURL(fileURLToPath(new URL('../../../shared/src/', impor
 
 const [binaries] = postgresBinaries();
 if (binaries === undefined) {
-  test('the jobs commands', { skip: 'no postgres on this machine' }, () => {});
+  test('the jobs commands migrate the tables, and list, relaunch and run jobs in Postgres', {
+    skip: 'no postgres on this machine',
+  }, () => {});
 } else {
-  suite('the jobs commands', () => {
+  suite('the jobs commands migrate the tables, and list, relaunch and run jobs in Postgres', () => {
     let server: RunningPostgres;
     let pool: ReturnType<typeof poolOf>;
     let store: JobStore<PostgresTransaction>;

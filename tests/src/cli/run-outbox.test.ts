@@ -20,7 +20,7 @@ const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', im
 const PROJECT = 'demo-project';
 const { signal } = new AbortController();
 
-suite('outbox commands', () => {
+suite('the outbox commands list and repair blocked streams and failed rows', () => {
   let server: Awaited<ReturnType<typeof startFirestore>>;
   let firestore: Firestore;
   let env: NodeJS.ProcessEnv;

@@ -31,7 +31,7 @@ const trip = defineSaga<{ city: string }>('trip', { version: 1 })
   .pivot('flight', { topic: 'steps', do: (data) => data, replyTimeout: '1h' })
   .retriable('letter', { topic: 'steps', do: (data) => data, replyTimeout: '1h' });
 
-suite('sagas on the local stack', () => {
+suite('the sagas commands list, cancel and unblock saga instances on the local stack', () => {
   let stack: Awaited<ReturnType<typeof startStack>>;
   let env: NodeJS.ProcessEnv;
   const closers: (() => Promise<unknown>)[] = [];

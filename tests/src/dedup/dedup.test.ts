@@ -31,7 +31,7 @@ function worker(clock: VirtualClock, store: ClaimStore, handler: Handler, option
 const errorOf = (outcome: Outcome): unknown => (outcome.kind === 'ack' ? undefined : outcome.error);
 const done: Handler = async () => ack();
 
-describe('dedup', () => {
+describe('dedup runs the handler for a new message, acks duplicates and releases the claim on failure', () => {
   test('dedup handles a new message and acks its duplicate without running the handler', async () => {
     const clock = virtualClock();
     const { deliver, runs } = worker(clock, memoryClaims({ clock }), done);
@@ -254,7 +254,7 @@ describe('dedup', () => {
   });
 });
 
-describe("waiting for another delivery's claim", () => {
+describe("a duplicate waits for another delivery's claim, and is acked only after the message completes", () => {
   const slow =
     (clock: VirtualClock, milliseconds: number): Handler =>
     async () => {

@@ -69,7 +69,7 @@ suite('the local stack’s Firestore', () => startFirestore({ clock: systemClock
 
 const official = process.env['TEST_FIRESTORE_EMULATOR_HOST'];
 if (official === undefined) {
-  test('the inbox in an external Firestore emulator', {
+  test('the inbox meets its contract in an external Firestore emulator', {
     skip: 'TEST_FIRESTORE_EMULATOR_HOST is not set',
   }, () => {});
 } else {

@@ -95,7 +95,7 @@ function suite(name: string, start: () => Promise<Server>): void {
     };
   });
 
-  describe(`claims in ${name}`, () => {
+  describe(`dedup claims in ${name} expire by server time and let only one delivery run the handler`, () => {
     let server: Server;
     let firestore: Firestore;
     let store: ClaimStore;
@@ -204,7 +204,7 @@ suite('the local stack’s Firestore', () => startFirestore({ clock: systemClock
 
 const official = process.env['TEST_FIRESTORE_EMULATOR_HOST'];
 if (official === undefined) {
-  test('claims in an external Firestore emulator', {
+  test('the claim store meets its contract in an external Firestore emulator', {
     skip: 'TEST_FIRESTORE_EMULATOR_HOST is not set',
   }, () => {});
 } else {

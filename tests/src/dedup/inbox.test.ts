@@ -45,7 +45,7 @@ const commits = (...faults: readonly (Network | undefined)[]): Network => {
   };
 };
 
-describe('the inbox', () => {
+describe("the inbox commits a handler's writes at most once and publishes its messages after the commit", () => {
   test('the handler receives a signal that is not aborted and a fencing token', async () => {
     const { clock, start } = world();
     const { deliver } = start(async (_message, { signal, fencingToken }) => {
@@ -210,7 +210,7 @@ describe('the inbox', () => {
   });
 });
 
-describe('a relay sweep of rows that crashed deliveries left unpublished', () => {
+describe('a relay sweep publishes the rows that crashed deliveries left unpublished', () => {
   const LEASE_MS = 30_000;
   const { signal } = new AbortController();
 

@@ -114,7 +114,7 @@ const STORES: readonly Store[] = [
 ];
 
 // The tests run concurrently, because they mostly wait for ack deadlines and leases.
-describe('deduplication in processes that are killed', { concurrency: true }, () => {
+describe('deduplication loses no message when its processes are killed', { concurrency: true }, () => {
   let compiled = '';
   before(async () => {
     compiled = await mkdtemp(join(tmpdir(), 'kills-compiled-'));

@@ -39,7 +39,7 @@ async function lease(renewal?: (inner: ClaimStore) => ClaimStore['renew'], deliv
   return { clock, store, sentAt, parent, ...holdLease(store, clock, options) };
 }
 
-describe('the heartbeat', () => {
+describe("the heartbeat renews a claim's lease, and aborts its signal if the lease is lost", () => {
   test('the heartbeat renews a lease at every third of its duration, until it is stopped', async () => {
     const { clock, sentAt, signal, isLost, stop } = await lease();
     await clock.advance(95_000);
@@ -184,7 +184,7 @@ describe('the heartbeat', () => {
   });
 });
 
-describe('deadlineSignal', () => {
+describe('deadlineSignal aborts at a deadline that can be moved until it has passed', () => {
   const start = (deadline: number) => {
     const clock = virtualClock();
     const parent = new AbortController();

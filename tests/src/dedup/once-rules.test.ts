@@ -45,7 +45,7 @@ const done: Handler = async () => ack();
 const codeIn = (outcome: Outcome): string =>
   outcome.kind === 'ack' ? outcome.reason : codeOf(outcome.error);
 
-describe('the dedup rules', () => {
+describe('dedup keeps its guarantees when claim requests are delayed or their replies are lost', () => {
   test('O1: a delayed claim request with different data does not cause a conflict for the original message', async () => {
     const { clock, start } = world();
     const first = start(async () => {
@@ -255,7 +255,7 @@ describe('the dedup rules', () => {
   });
 });
 
-describe('reported production failures', () => {
+describe('dedup withstands reported production failures, such as crashes, races and reused message IDs', () => {
   const crashed = async (lease: '30s' | '60s') => {
     const { clock, start } = world();
     const dead = start(() => new Promise(() => {}), { lease, retention: '1d' });

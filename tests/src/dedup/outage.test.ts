@@ -95,7 +95,9 @@ function check(policy: Policy, result: LoadResult, keepsRecords: boolean): void 
 }
 
 // The tests run concurrently, because they mostly wait for servers and leases.
-describe('a store that goes down and comes back under load', { concurrency: true }, () => {
+describe('dedup loses no message if its store goes down and recovers under load', {
+  concurrency: true,
+}, () => {
   for (const policy of ['retry', 'process'] as const) {
     test(`a Firestore outage loses no message with onStoreUnavailable set to ${policy}`, (t) =>
       withFirestore(async (outage) => {

@@ -7,7 +7,8 @@ import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
 import { type OpenInbox, openInbox } from './postgres-inbox.ts';
 
 const binaries = postgresBinaries();
-if (binaries.length === 0) test('the inbox in Postgres', { skip: 'no postgres on this machine' }, () => {});
+if (binaries.length === 0)
+  test('the inbox meets its contract in Postgres', { skip: 'no postgres on this machine' }, () => {});
 
 /** Runs both contract suites on one shared server. */
 function suite(name: string, open: () => Promise<OpenInbox>): void {
@@ -41,7 +42,9 @@ for (const binary of binaries) {
 const [first] = binaries;
 const program = pgbouncerProgram();
 if (first === undefined || program === undefined) {
-  test('the inbox through PgBouncer', { skip: 'no postgres or no pgbouncer on this machine' }, () => {});
+  test('the inbox meets its contract through PgBouncer', {
+    skip: 'no postgres or no pgbouncer on this machine',
+  }, () => {});
 } else {
   suite(`Postgres ${first.name} behind PgBouncer in transaction mode`, async () => {
     const server = await startPostgres(first);

@@ -29,9 +29,11 @@ function tidyingLate<Store>(make: () => Store): Store {
 }
 
 if (binaries === undefined) {
-  test('rules of claims in Postgres', { skip: 'no postgres on this machine' }, () => {});
+  test('dedup claims in Postgres stay exclusive, survive a crash and are deleted after they expire', {
+    skip: 'no postgres on this machine',
+  }, () => {});
 } else {
-  describe(`rules of claims in Postgres ${binaries.name}`, () => {
+  describe(`dedup claims in Postgres ${binaries.name} stay exclusive, survive a crash and are deleted after they expire`, () => {
     let server: RunningPostgres;
     let database: ClaimsDatabase;
     before(async () => {

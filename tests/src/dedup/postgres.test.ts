@@ -15,7 +15,8 @@ claimStoreContract('the model of the statements of Postgres', async () => {
 });
 
 const binaries = postgresBinaries();
-if (binaries.length === 0) test('claims in Postgres', { skip: 'no postgres on this machine' }, () => {});
+if (binaries.length === 0)
+  test('the claim store contract holds in Postgres', { skip: 'no postgres on this machine' }, () => {});
 
 for (const binary of binaries) {
   claimStoreContract(`Postgres ${binary.name}`, async () => {

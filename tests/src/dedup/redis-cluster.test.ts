@@ -16,7 +16,9 @@ import { hasRedisServer } from './redis-server.ts';
 const PREFIX = 'test:claims:';
 
 if (!hasRedisServer()) {
-  test('claims in a Redis cluster', { skip: 'no redis-server on the PATH' }, () => {});
+  test('dedup claims work across the masters of a Redis cluster and survive a slot migration', {
+    skip: 'no redis-server on the PATH',
+  }, () => {});
 } else {
   claimStoreContract('Redis in cluster mode', async () => {
     const server = await startRedisCluster();
@@ -41,7 +43,7 @@ if (!hasRedisServer()) {
     };
   });
 
-  describe('claims in a Redis cluster', () => {
+  describe('dedup claims work across the masters of a Redis cluster and survive a slot migration', () => {
     const withCluster = async (run: (server: RunningCluster) => Promise<void>): Promise<void> => {
       const server = await startRedisCluster();
       try {

@@ -33,7 +33,9 @@ async function canClaim(store: ClaimStore): Promise<boolean> {
   return claims.every(({ status }) => status === 'fulfilled');
 }
 
-suite('an unresponsive Redis connection', { skip }, () => {
+suite('an unresponsive Redis connection is replaced, or reported if the caller owns the client', {
+  skip,
+}, () => {
   test('an unresponsive Redis connection is replaced, even if the next connection hangs in its handshake', async (t) => {
     const server = await startRedis();
     t.after(server.close);
@@ -63,7 +65,7 @@ suite('an unresponsive Redis connection', { skip }, () => {
   });
 });
 
-suite('a URL that names one node of a three-node cluster', { skip }, () => {
+suite('a Redis URL that names one node of a three-node cluster gives access to all nodes', { skip }, () => {
   let cluster: RunningCluster;
   let nodes: Redis[];
   const url = (): string => `redis://127.0.0.1:${cluster.ports[0]}`;

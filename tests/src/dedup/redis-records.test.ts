@@ -57,7 +57,9 @@ async function withStore(run: (redis: Redis, store: ClaimStore) => Promise<void>
 }
 
 if (!hasRedisServer()) {
-  test('records in Redis', { skip: 'no redis-server on the PATH' }, () => {});
+  test('the Redis store reads current and older claim records, and leaves unknown records unchanged', {
+    skip: 'no redis-server on the PATH',
+  }, () => {});
 } else {
   claimStoreContract('Redis, with hashes as the middleware makes them', async () => {
     const server = await startRedis();
@@ -73,7 +75,7 @@ if (!hasRedisServer()) {
     };
   });
 
-  describe('records in Redis', () => {
+  describe('the Redis store reads current and older claim records, and leaves unknown records unchanged', () => {
     for (const [what, messageId, bytes] of [
       ['a typical Pub/Sub number', '11893021884321456', 21],
       ['a short number', '7', 21],

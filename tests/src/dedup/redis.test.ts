@@ -43,7 +43,7 @@ async function withRedis(
 const unavailable = (error: unknown): boolean => codeOf(error) === 'STORE_UNAVAILABLE';
 
 if (!hasRedisServer()) {
-  test('claims in Redis', { skip: 'no redis-server on the PATH' }, () => {});
+  test('the claim store contract holds in Redis', { skip: 'no redis-server on the PATH' }, () => {});
 } else {
   claimStoreContract('Redis', async () => {
     const server = await startRedis();
@@ -76,7 +76,7 @@ if (!hasRedisServer()) {
     };
   });
 
-  describe('claims in Redis', () => {
+  describe('the Redis claim store expires keys on time, and recovers from timeouts and restarts', () => {
     test('O8: a claim request that the client sends twice succeeds and keeps its original expiry', () =>
       withRedis(async ({ redis, store }) => {
         const asked = request({ leaseMs: 60_000 });

@@ -23,7 +23,9 @@ import { type OpenMongodbJobs, openMongodbJobs } from './mongodb-jobs.ts';
 
 const PLAIN = { publish: [], enqueue: [] };
 
-describe('jobs in MongoDB under faults', { skip: !hasMongod() && NO_MONGOD }, () => {
+describe('the MongoDB job store recovers from write conflicts, hung connections and elections', {
+  skip: !hasMongod() && NO_MONGOD,
+}, () => {
   let server: RunningMongodb;
   let subject: OpenMongodbJobs;
   before(async () => {

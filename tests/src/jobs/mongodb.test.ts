@@ -39,8 +39,15 @@ const PLAIN = { publish: [], enqueue: [] };
 const given = process.env['MONGODB_URL'];
 if (given !== undefined) jobsContract('the MongoDB of MONGODB_URL', () => openMongodbJobs(given));
 
-if (hasMongod()) describe('jobs in MongoDB', suites);
-else test('jobs in MongoDB', { skip: NO_MONGOD }, () => {});
+if (hasMongod())
+  describe(
+    'the MongoDB job store keeps the job guarantees under concurrent claims, takeovers and restarts',
+    suites,
+  );
+else
+  test('the MongoDB job store keeps the job guarantees under concurrent claims, takeovers and restarts', {
+    skip: NO_MONGOD,
+  }, () => {});
 
 function suites(): void {
   let server: RunningMongodb;
@@ -253,7 +260,7 @@ function suites(): void {
     await assert.rejects(outside, { code: 'INVALID_OPTION' });
   });
 
-  test('the command line shows, relaunches and lists a job', async () => {
+  test('the jobs commands show, relaunch and list a job in MongoDB', async () => {
     const command = async (...words: string[]) => (await node(CLI, 'jobs', ...words)).stdout;
     const run = await running({ payload: { $scene: 42 } });
     await settle(run, { kind: 'dead', error: ERROR });

@@ -69,7 +69,7 @@ const untilNone = (pool: pg.Pool, from: string, ...values: unknown[]) =>
 
 const [binaries] = postgresBinaries();
 
-describe('jobs in Postgres under faults', {
+describe('jobs in Postgres complete despite hung connections, paused workers and a failover', {
   skip: binaries === undefined && 'no postgres on this machine',
 }, () => {
   let server: RunningPostgres;
@@ -129,7 +129,7 @@ describe('jobs in Postgres under faults', {
     }
   });
 
-  describe('jobs with locks and long transactions', { concurrency: true }, () => {
+  describe('locks and long transactions do not keep jobs from completing', { concurrency: true }, () => {
     test(
       'a worker paused by SIGSTOP loses its locks, and another worker completes its job',
       RECOVERY,

@@ -40,9 +40,11 @@ const job = (role: string, change: Partial<NewJob> = {}): NewJob => ({
 });
 
 if (binaries === undefined) {
-  test('rules of jobs in Postgres', { skip: 'no postgres on this machine' }, () => {});
+  test('the Postgres job store keeps its guarantees for claims, concurrency limits and migrations', {
+    skip: 'no postgres on this machine',
+  }, () => {});
 } else {
-  describe(`rules of jobs in Postgres ${binaries.name}`, () => {
+  describe(`the job store in Postgres ${binaries.name} keeps its guarantees for claims, concurrency limits and migrations`, () => {
     let server: RunningPostgres;
     let pool: pg.Pool;
     before(async () => {

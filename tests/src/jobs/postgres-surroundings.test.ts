@@ -15,8 +15,14 @@ import { poolOf } from './postgres-jobs.ts';
 const [binaries] = postgresBinaries();
 
 if (binaries === undefined)
-  test('jobs in a shared Postgres server', { skip: 'no postgres on this machine' }, () => {});
-else describe('jobs in a shared Postgres server', suite);
+  test('the job store works on a shared Postgres server with other isolation levels, accounts and databases', {
+    skip: 'no postgres on this machine',
+  }, () => {});
+else
+  describe(
+    'the job store works on a shared Postgres server with other isolation levels, accounts and databases',
+    suite,
+  );
 
 function suite(): void {
   let server: RunningPostgres;

@@ -27,7 +27,7 @@ const settle = (store: Store, claimed: readonly ClaimedJob[], ending: Ending) =>
 
 const [binaries] = postgresBinaries();
 
-describe('job values in Postgres', {
+describe('the Postgres job store preserves unusual job values and rejects invalid jobs', {
   skip: binaries === undefined && 'no postgres on this machine',
 }, () => {
   let server: RunningPostgres;

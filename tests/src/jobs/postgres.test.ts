@@ -5,7 +5,8 @@ import { jobsContract } from '#shared/contracts/jobs/store.ts';
 import { openJobs } from './postgres-jobs.ts';
 
 const binaries = postgresBinaries();
-if (binaries.length === 0) test('jobs in Postgres', { skip: 'no postgres on this machine' }, () => {});
+if (binaries.length === 0)
+  test('the job store contract holds in Postgres', { skip: 'no postgres on this machine' }, () => {});
 
 for (const binary of binaries) {
   jobsContract(`Postgres ${binary.name}`, async () => {

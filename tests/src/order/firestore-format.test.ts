@@ -17,7 +17,7 @@ import { refusal } from '#shared/fixtures/option-error.ts';
 const FRESH = newStreamState(1);
 
 for (const [name, open] of firestoreServers('off')) {
-  suite(`the stored stream format on ${name}`, () => {
+  suite(`the stream store on ${name} writes format 3 and rejects documents that it cannot read`, () => {
     let opened: OpenedFirestore;
     before(async () => {
       opened = await open();

@@ -39,7 +39,7 @@ for (const [name, open] of firestoreServers('off')) {
     });
   }
 
-  suite(`streams on ${name}`, () => {
+  suite(`the stream store on ${name} commits and lists streams with the expected reads and writes`, () => {
     let opened: OpenedFirestore;
     before(async () => {
       opened = await open();

@@ -16,7 +16,7 @@ import { message } from './world.ts';
 const { signal } = new AbortController();
 
 for (const [name, open] of firestoreServers('enforce')) {
-  suite(`invalid outbox rows: ${name}`, () => {
+  suite(`an invalid or missing outbox row delays only its own stream on ${name}`, () => {
     let opened: OpenedFirestore;
     before(async () => {
       opened = await open();

@@ -31,7 +31,7 @@ for (const [name, open] of servers) {
     return { store, transact: (work) => firestore.runTransaction(work, { maxAttempts: 20 }), close };
   });
 
-  suite(`outbox and relay: ${name}`, () => {
+  suite(`the outbox and relay on ${name} number and publish rows with the expected reads and writes`, () => {
     let opened: OpenedFirestore;
     before(async () => {
       opened = await open();

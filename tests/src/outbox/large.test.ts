@@ -80,7 +80,7 @@ test('a send that fails in the payload store writes no row and does not affect o
 });
 
 for (const [name, open] of firestoreServers('enforce')) {
-  suite(`large messages: ${name}`, () => {
+  suite(`the outbox on ${name} publishes large messages in full`, () => {
     let opened: OpenedFirestore;
     before(async () => {
       opened = await open();

@@ -283,21 +283,24 @@ test('messages that are written to the outbox with plain SQL are published by th
     },
   );
 
-  await suite.test('only a granted account can write, whatever its search path', async (t) => {
-    const { schema, insert, publish } = await open();
-    await pool.query(`create role writer; create role guest; grant usage on schema ${schema} to guest;
+  await suite.test(
+    'only a granted account can write to the outbox with SQL, whatever its search path',
+    async (t) => {
+      const { schema, insert, publish } = await open();
+      await pool.query(`create role writer; create role guest; grant usage on schema ${schema} to guest;
       create function public.sha256(bytea) returns bytea language sql as 'select null::bytea'`);
-    await migrateOutbox(pool, { schema, grants: ['writer'] });
-    const client = await connect(t);
-    await client.query('set role guest');
-    await assert.rejects(client.query(insert(`values ('e', 'order', '1', 'T', '1')`)), { code: '42501' });
-    await client.query(`set role writer; set search_path = public, pg_catalog, ${schema}`);
-    const { rows } = await client.query(
-      `insert into outbox values ('e', 'order', '1', 'T', '1') returning id`,
-    );
-    assert.deepEqual(rows, [{ id: 'e' }]);
-    assert.equal((await publish()).length, 1);
-  });
+      await migrateOutbox(pool, { schema, grants: ['writer'] });
+      const client = await connect(t);
+      await client.query('set role guest');
+      await assert.rejects(client.query(insert(`values ('e', 'order', '1', 'T', '1')`)), { code: '42501' });
+      await client.query(`set role writer; set search_path = public, pg_catalog, ${schema}`);
+      const { rows } = await client.query(
+        `insert into outbox values ('e', 'order', '1', 'T', '1') returning id`,
+      );
+      assert.deepEqual(rows, [{ id: 'e' }]);
+      assert.equal((await publish()).length, 1);
+    },
+  );
 
   await suite.test(
     'outbox_send with an ordering_key publishes in order without adding sequence numbers',

@@ -36,7 +36,7 @@ async function open(version = binaries, pgbouncer?: string) {
 }
 
 if (binaries === undefined) {
-  test('the outbox in Postgres', { skip: 'no postgres on this machine' }, () => {});
+  test('the outbox contract holds in Postgres', { skip: 'no postgres on this machine' }, () => {});
 } else {
   const contract = (name: string, ...where: Parameters<typeof open>): void =>
     outboxContract(name, async () => {
@@ -46,7 +46,7 @@ if (binaries === undefined) {
   for (const version of versions) contract(`Postgres ${version.name}`, version);
   const pgbouncer = pgbouncerProgram();
   if (pgbouncer === undefined)
-    test('the outbox through PgBouncer', { skip: 'no pgbouncer on this machine' }, () => {});
+    test('the outbox contract holds through PgBouncer', { skip: 'no pgbouncer on this machine' }, () => {});
   else contract(`Postgres ${binaries.name} behind PgBouncer in transaction mode`, binaries, pgbouncer);
 
   test('a failed row insert fails its transaction, whether or not the caller awaits written()', async (t) => {

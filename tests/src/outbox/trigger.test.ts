@@ -24,7 +24,7 @@ import { message } from './world.ts';
 const ROWS = 'rows';
 const STREAMS = 'streams';
 
-suite('a trigger on the outbox', () => {
+suite('a trigger on the outbox publishes rows, even if its events are duplicated or redelivered', () => {
   let stack: Stack<'firestore'>;
   let firestore: Firestore;
   let relayed: Relay;

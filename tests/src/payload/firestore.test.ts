@@ -29,7 +29,7 @@ if (given !== undefined) servers.push([`Firestore at ${given}`, () => opened(giv
 for (const [name, open] of servers) {
   payloadStoreContract(name, open);
 
-  describe(`payloads in ${name}`, () => {
+  describe(`the payload store in ${name} keeps payloads readable after failed writes, and detects damage`, () => {
     let subject: Opened;
     before(async () => {
       subject = await open();

@@ -39,7 +39,9 @@ test('the process survives a server that accepts and terminates a connection in 
   await assert.rejects(query('a test', 'select 1'), { code: 'STORE_UNAVAILABLE' });
 });
 
-suite('connections to Postgres', { skip: binaries === undefined && 'no postgres on this machine' }, () => {
+suite('the Postgres stores respect their timeouts and recover from closed connections', {
+  skip: binaries === undefined && 'no postgres on this machine',
+}, () => {
   let server: Awaited<ReturnType<typeof startPostgres>>;
   let admin: Pool;
   before(async () => {

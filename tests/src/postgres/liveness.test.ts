@@ -23,7 +23,9 @@ const [binaries] = postgresBinaries();
 const pgbouncer = pgbouncerProgram();
 const CONCURRENT_CASES = 16;
 
-suite('liveness in Postgres', { skip: binaries === undefined && 'no postgres on this machine' }, () => {
+suite('a hung connection or paused process does not block the Postgres stores indefinitely', {
+  skip: binaries === undefined && 'no postgres on this machine',
+}, () => {
   let server: RunningPostgres;
   let admin: Pool;
   before(async () => {

@@ -42,7 +42,9 @@ test('storableText never truncates inside a character', () => {
   assert.equal(storableText('\0🙂\ud83d', 'UTF8'), '\\u{0}🙂\\u{d83d}');
 });
 
-suite('managed Postgres', { skip: binaries === undefined && 'no postgres on this machine' }, () => {
+suite('the stores work with managed Postgres settings, such as IAM accounts, Unix sockets and LATIN1', {
+  skip: binaries === undefined && 'no postgres on this machine',
+}, () => {
   let server: RunningPostgres;
   let admin: Pool;
   let sockets: string;

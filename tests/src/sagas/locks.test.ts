@@ -4,7 +4,7 @@ import { after, before, suite, test } from 'node:test';
 import { firestoreLocks, reread, versionOf } from '#shared/sagas/firestore/locks.ts';
 import { onLocalStack, type OpenedFirestore } from '../servers/firestore-servers.ts';
 
-suite('saga locks and rereads on Firestore', () => {
+suite('on Firestore, a saga lock excludes other sagas and reread detects a changed document', () => {
   let opened: OpenedFirestore;
   before(async () => {
     opened = await onLocalStack('enforce');

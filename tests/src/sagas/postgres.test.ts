@@ -13,7 +13,8 @@ import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
 import { type PostgresGround, postgresGround } from './postgres-ground.ts';
 
 const binaries = postgresBinaries();
-if (binaries.length === 0) test('sagas in Postgres', { skip: 'no postgres on this machine' }, () => {});
+if (binaries.length === 0)
+  test('the saga stores meet their contracts in Postgres', { skip: 'no postgres on this machine' }, () => {});
 
 /** Shares one server among consecutive suites, and closes it after the last suite. */
 function sharing(suites: number, open: () => Promise<PostgresGround>): () => Promise<PostgresGround> {
@@ -120,7 +121,9 @@ for (const [index, binary] of binaries.entries()) {
 const [first] = binaries;
 const program = pgbouncerProgram();
 if (first === undefined || program === undefined) {
-  test('sagas through PgBouncer', { skip: 'no postgres or no pgbouncer on this machine' }, () => {});
+  test('the saga stores meet their contracts through PgBouncer', {
+    skip: 'no postgres or no pgbouncer on this machine',
+  }, () => {});
 } else {
   const open = sharing(2, async () => {
     const server = await startPostgres(first);

@@ -49,7 +49,7 @@ for (const [name, open] of servers) {
   });
 }
 
-suite('schedules over Firestore', () => {
+suite('the Firestore ledger changes schedules atomically, with the expected reads and writes', () => {
   let opened: OpenedFirestore;
   before(async () => {
     opened = await onLocalStack('enforce');

@@ -27,7 +27,7 @@ for (const [name, open] of firestoreServers('off')) {
     };
   });
 
-  suite(`counters on ${name}`, () => {
+  suite(`counters on ${name} return consecutive numbers despite concurrent callers and lost replies`, () => {
     let opened: OpenedFirestore;
     before(async () => {
       opened = await open();

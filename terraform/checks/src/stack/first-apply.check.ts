@@ -43,7 +43,9 @@ function assertOrder(output: string, ...steps: readonly string[]): void {
 
 const ENABLE_AND_WAIT = ['google_project_service', 'terraform_data.services', 'google_(?!project_service)'];
 
-describe('in a new project', { concurrency: true }, () => {
+describe('the first apply in a new project creates the App Engine placeholder or the queues on request', {
+  concurrency: true,
+}, () => {
   test(
     'createApp deploys a placeholder App Engine service, and later applies keep a site that replaced it',
     needsProvider,

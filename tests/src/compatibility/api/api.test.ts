@@ -34,7 +34,7 @@ async function findBreaks(): Promise<ReadonlyMap<string, Breaks>> {
   );
 }
 
-describe('the released APIs', () => {
+describe('the current API stays compatible with every recorded release', () => {
   let found: ReadonlyMap<string, Breaks>;
   before(async () => {
     found = await findBreaks();
