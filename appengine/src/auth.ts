@@ -29,10 +29,11 @@ type Headers = Readonly<Record<string, string | readonly string[] | undefined>>;
 export function authentication(
   callers: Callers,
   readKeys: KeyReader,
-  monotonic: () => number = () => performance.now(),
+  monotonicNow: () => number = () => performance.now(),
 ): (headers: Headers) => Promise<TokenVerification> {
   const { appEngine, oidc } = callers;
-  const verify = oidc && tokenVerifier(oidc, readKeys, { now: () => Date.now(), monotonic });
+  const verifyToken =
+    oidc && tokenVerifier(oidc, readKeys, { now: () => Date.now(), monotonic: monotonicNow });
   return async (headers) => {
     const { authorization, 'x-appengine-queuename': queueName } = headers;
     if (appEngine !== false && typeof queueName === 'string' && queueName !== '') {
@@ -40,7 +41,7 @@ export function authentication(
       const reason = `The queue ${queueName} is not in this republisher's DELAY_QUEUES or DRAINING_QUEUES.`;
       return { allowed: false, status: 403, reason, proof: 'refused' };
     }
-    if (verify !== undefined) return verify(typeof authorization === 'string' ? authorization : '');
+    if (verifyToken !== undefined) return verifyToken(typeof authorization === 'string' ? authorization : '');
     const reason = 'The request does not come from a queue of this application.';
     return { allowed: false, status: 403, reason, proof: 'none' };
   };

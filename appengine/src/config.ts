@@ -52,7 +52,11 @@ export type Config = Readonly<{
 export function readConfig(environment: Environment): Config {
   const emulatorHosts = emulators(environment);
   const project = projectOf(environment);
-  const topics = required(environment, 'ALLOWED_TOPICS', 'topic IDs or full names, separated by commas');
+  const allowedTopicList = required(
+    environment,
+    'ALLOWED_TOPICS',
+    'topic IDs or full names, separated by commas',
+  );
   const maxAttempts = readInteger(environment, 'QUEUE_MAX_ATTEMPTS', 1, 1_000_000);
   const queues = delayQueues(environment, project);
   const callers = readCallers(environment, [...queues, ...drainingQueues(environment, project)]);
@@ -61,7 +65,7 @@ export function readConfig(environment: Environment): Config {
     port: readInteger(environment, 'PORT', 0, 65_535) ?? 8080,
     ...(emulatorHosts.tasks !== undefined && { host: '127.0.0.1' }),
     emulators: emulatorHosts,
-    allowedTopics: topics
+    allowedTopics: allowedTopicList
       .split(',')
       .map((name) => fullName(project, 'topics', 'ALLOWED_TOPICS', name.trim())),
     deadLetterTopic: topic(environment, project, 'DEAD_LETTER_TOPIC'),
@@ -118,12 +122,12 @@ function readTarget(environment: Environment, { appEngine, oidc }: Callers): Con
   if (url !== undefined && service !== undefined) {
     throw bad('REPUBLISHER_SERVICE', service, 'no value, because REPUBLISHER_URL is set');
   }
-  const account = optional(environment, 'REPUBLISHER_SERVICE_ACCOUNT');
+  const configuredAccount = optional(environment, 'REPUBLISHER_SERVICE_ACCOUNT');
   if (url === undefined && appEngine !== false) {
-    if (account !== undefined && oidc === undefined) {
+    if (configuredAccount !== undefined && oidc === undefined) {
       throw bad(
         'REPUBLISHER_SERVICE_ACCOUNT',
-        account,
+        configuredAccount,
         'no value on App Engine, unless OIDC_SERVICE_ACCOUNT is set',
       );
     }
@@ -143,7 +147,7 @@ function readTarget(environment: Environment, { appEngine, oidc }: Callers): Con
     throw bad('REPUBLISHER_URL', url, 'the https URL at which the queue calls this republisher');
   }
   const targetUrl = calledUrl(environment, 'REPUBLISHER_URL', url ?? audience);
-  const serviceAccount = account ?? oidc.serviceAccounts[0] ?? '';
+  const serviceAccount = configuredAccount ?? oidc.serviceAccounts[0] ?? '';
   if (!oidc.serviceAccounts.includes(serviceAccount)) {
     throw bad(
       'REPUBLISHER_SERVICE_ACCOUNT',

@@ -16,10 +16,10 @@ async function main(): Promise<void> {
   });
   const server = await start(config, systemClock(), log);
   log.info('listening', { port: server.port });
-  let stopping = false;
-  const stop = (): void => {
-    if (stopping) return;
-    stopping = true;
+  let isStopping = false;
+  const stopServer = (): void => {
+    if (isStopping) return;
+    isStopping = true;
     const exitOnTimeout = (): void => {
       log.error('The process did not stop in time.');
       process.exit(1);
@@ -32,8 +32,8 @@ async function main(): Promise<void> {
       process.exitCode = 1;
     });
   };
-  process.on('SIGTERM', stop);
-  process.on('SIGINT', stop);
+  process.on('SIGTERM', stopServer);
+  process.on('SIGINT', stopServer);
 }
 
 try {

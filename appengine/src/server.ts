@@ -52,15 +52,15 @@ const HEALTH_PATHS: ReadonlySet<string> = new Set([
 
 /** Rejects with an error that names the port if it cannot listen. */
 export async function startServer(ports: ServerPorts, { port, host }: ServerOptions): Promise<RunningServer> {
-  let closing = false;
+  let isClosing = false;
   const server = createServer((request, response) => {
     // A connection that is kept alive would delay the end until it times out.
     response.once('close', () => {
-      if (closing) setImmediate(() => server.closeIdleConnections());
+      if (isClosing) setImmediate(() => server.closeIdleConnections());
     });
     handleRequest(ports, request, response).catch((error: unknown) => {
       ports.log.error('A request failed.', { error: describeError(error) });
-      send(response, 409, 'failed');
+      sendResponse(response, 409, 'failed');
     });
   });
   await listen(server, port, host);
@@ -69,7 +69,7 @@ export async function startServer(ports: ServerPorts, { port, host }: ServerOpti
     port: typeof address === 'object' && address !== null ? address.port : port,
     close: () =>
       new Promise((resolve) => {
-        closing = true;
+        isClosing = true;
         server.close(() => resolve());
         server.closeIdleConnections();
       }),
@@ -90,11 +90,11 @@ async function handleRequest(
 ): Promise<void> {
   const { authenticate, log } = ports;
   const path = request.url?.split('?', 1)[0] ?? '';
-  if (HEALTH_PATHS.has(path)) return send(response, 200, 'ok');
-  if (path !== '/republish') return send(response, 404, 'not found');
+  if (HEALTH_PATHS.has(path)) return sendResponse(response, 200, 'ok');
+  if (path !== '/republish') return sendResponse(response, 404, 'not found');
   if (request.method !== 'POST') {
     response.setHeader('Allow', 'POST');
-    return send(response, 405, 'only POST');
+    return sendResponse(response, 405, 'only POST');
   }
   const verification = await authenticate(request.headers);
   if (!verification.allowed) {
@@ -107,8 +107,8 @@ async function handleRequest(
     });
     return rejectAndClose(response, status, reason);
   }
-  const run = (): Promise<void> => handleTask(ports, request, response);
-  await (ports.room === undefined ? run() : ports.room.during(run));
+  const runTask = (): Promise<void> => handleTask(ports, request, response);
+  await (ports.room === undefined ? runTask() : ports.room.during(runTask));
 }
 
 async function handleTask(
@@ -124,7 +124,7 @@ async function handleTask(
     return rejectAndClose(response, 413, `The body must be at most ${MAX_BODY_BYTES} bytes.`);
   }
   const { status } = await republish({ body, ...taskHeaders(request.headers) });
-  send(
+  sendResponse(
     response,
     status,
     status === 403 ? 'The topic is not in ALLOWED_TOPICS.' : status >= 400 ? 'try again' : '',
@@ -134,7 +134,7 @@ async function handleTask(
 /** Returns the body, undefined if it is too large, or `no room` if `take` rejects its bytes. */
 async function readBody(
   request: IncomingMessage,
-  reserveBytes: (bytes: number) => boolean,
+  reserveBytes: (bodyBytes: number) => boolean,
 ): Promise<Buffer | 'no room' | undefined> {
   const contentLength = Number(request.headers['content-length'] ?? Number.NaN);
   if (contentLength > MAX_BODY_BYTES) return undefined;
@@ -155,10 +155,10 @@ async function readBody(
 /** Responds and closes the connection without reading the rest of the body. */
 function rejectAndClose(response: ServerResponse, status: number, text: string): void {
   response.setHeader('Connection', 'close');
-  send(response, status, text);
+  sendResponse(response, status, text);
 }
 
-function send(response: ServerResponse, status: number, text: string): void {
+function sendResponse(response: ServerResponse, status: number, text: string): void {
   if (response.headersSent || response.destroyed) return;
   response.writeHead(status, text === '' ? {} : { 'Content-Type': 'text/plain; charset=utf-8' });
   response.end(text);

@@ -24,26 +24,26 @@ export async function start(
   config: Config,
   clock: Clock,
   log: Log,
-  keys: KeyReader = googleKeys(),
+  readKeys: KeyReader = googleKeys(),
 ): Promise<RunningServer> {
   const stopController = new AbortController();
   const publishAbortController = new AbortController();
   const pubsub = pubsubClient({ projectId: config.project, emulatorHost: config.emulators.pubsub });
   const rawPublisher = pubsubPublisher(pubsub, { log });
   const publisher = untilStopped(rawPublisher, publishAbortController.signal);
-  const tasks = taskCreator({ projectId: config.project, emulatorHost: config.emulators.tasks });
+  const tasksClient = taskCreator({ projectId: config.project, emulatorHost: config.emulators.tasks });
   const { collectionPrefix } = config.firestore;
   const firestore = lazyFirestore(config);
   const byteLimiter = bytesInFlight({ limit: config.maxBytesInFlight, clock, log, capability: 'republish' });
   const closeClients = async (): Promise<void> => {
     await rawPublisher.close();
-    await Promise.all([pubsub.close(), tasks.close(), firestore.terminate()]);
+    await Promise.all([pubsub.close(), tasksClient.close(), firestore.terminate()]);
   };
   try {
     const { queues, target } = config;
     const namedQueues = queues.map((queue) => ({
       name: queue,
-      queue: cloudTasksQueue(tasks, { queue, target, clock }),
+      queue: cloudTasksQueue(tasksClient, { queue, target, clock }),
     }));
     const taskHandler = republish(
       {
@@ -79,7 +79,7 @@ export async function start(
     );
     const server = await startServer(
       {
-        authenticate: authentication(config.callers, keys),
+        authenticate: authentication(config.callers, readKeys),
         republish: taskHandler,
         room: byteLimiter,
         log,
@@ -90,9 +90,9 @@ export async function start(
       port: server.port,
       async close() {
         stopController.abort();
-        const timer = setTimeout(() => publishAbortController.abort(), shutdownLimits(config).finishMs);
+        const abortTimer = setTimeout(() => publishAbortController.abort(), shutdownLimits(config).finishMs);
         await server.close();
-        clearTimeout(timer);
+        clearTimeout(abortTimer);
         await closeClients();
       },
     };

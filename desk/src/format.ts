@@ -20,7 +20,7 @@ export const formatUtc = (ms: number): string =>
     ? `${new Date(ms).toISOString().slice(0, 19).replace('T', ' ')} UTC`
     : 'no time';
 
-const UNITS = [
+const DURATION_UNITS = [
   ['day', 86_400_000],
   ['hour', 3_600_000],
   ['minute', 60_000],
@@ -31,22 +31,22 @@ const UNITS = [
 export function formatDuration(ms: number): string {
   let remainingMs = Math.abs(ms);
   const parts: string[] = [];
-  for (const [name, unit] of UNITS) {
-    const count = Math.floor(remainingMs / unit);
+  for (const [name, unitMs] of DURATION_UNITS) {
+    const count = Math.floor(remainingMs / unitMs);
     if (count > 0) parts.push(`${count} ${name}${count === 1 ? '' : 's'}`);
     // Only the adjacent unit is added, so one day and three seconds is shown as one day.
     else if (parts.length > 0) break;
     if (parts.length === 2) break;
-    remainingMs -= count * unit;
+    remainingMs -= count * unitMs;
   }
   return parts.length === 0 ? 'less than a second' : parts.join(' ');
 }
 
 /** Seen from `nowMs`: `in 45 days`, `2 minutes ago`, `now`. */
 export function formatRelativeTime(ms: number, nowMs: number): string {
-  const difference = ms - nowMs;
-  if (Math.abs(difference) < 1_000) return 'now';
-  return difference > 0 ? `in ${formatDuration(difference)}` : `${formatDuration(difference)} ago`;
+  const offsetMs = ms - nowMs;
+  if (Math.abs(offsetMs) < 1_000) return 'now';
+  return offsetMs > 0 ? `in ${formatDuration(offsetMs)}` : `${formatDuration(offsetMs)} ago`;
 }
 
 /** `12 bytes`, `3.4 kB`, `10.0 MB`. */
@@ -62,15 +62,19 @@ export type Preview = Readonly<{ kind: 'empty' | 'JSON' | 'text' | 'bytes'; text
 
 /** The preview limit. Users can download the rest. */
 const MAX_PREVIEW_BYTES = 16_384;
-const HEX_BYTES = 256;
+const HEX_PREVIEW_BYTES = 256;
 
 /** Returns formatted JSON, text, or the first bytes in hexadecimal. */
 export function preview(data: Uint8Array, maxLength = 2_000): Preview {
   if (data.length === 0) return { kind: 'empty', text: '', isCut: false };
-  const text = textOf(data);
+  const text = tryDecodeText(data);
   if (text === undefined) {
-    const hex = Buffer.from(data.subarray(0, HEX_BYTES)).toString('hex');
-    return { kind: 'bytes', text: hex.replaceAll(/(..)/g, '$1 ').trim(), isCut: data.length > HEX_BYTES };
+    const hex = Buffer.from(data.subarray(0, HEX_PREVIEW_BYTES)).toString('hex');
+    return {
+      kind: 'bytes',
+      text: hex.replaceAll(/(..)/g, '$1 ').trim(),
+      isCut: data.length > HEX_PREVIEW_BYTES,
+    };
   }
   const json = data.length <= MAX_PREVIEW_BYTES ? formatJson(text) : undefined;
   const fullText = escapeInvisible(json ?? text);
@@ -82,7 +86,7 @@ export function preview(data: Uint8Array, maxLength = 2_000): Preview {
   };
 }
 
-function textOf(data: Uint8Array): string | undefined {
+function tryDecodeText(data: Uint8Array): string | undefined {
   try {
     // With `stream`, a character that is cut in half is dropped instead of causing an error.
     return new TextDecoder('utf-8', { fatal: true }).decode(data.subarray(0, MAX_PREVIEW_BYTES), {
@@ -119,7 +123,9 @@ function toReadable(value: unknown): unknown {
   if (typeof value === 'number' && !Number.isFinite(value)) return String(value);
   if (Array.isArray(value)) return value.map(toReadable);
   if (typeof value === 'object' && value !== null) {
-    return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, toReadable(each)]));
+    return Object.fromEntries(
+      Object.entries(value).map(([name, fieldValue]) => [name, toReadable(fieldValue)]),
+    );
   }
   return value;
 }

@@ -9,7 +9,7 @@ import type { RendererObject } from 'marked';
 import type { Html } from './html.ts';
 
 /** The root folder of the deployment package, then of the repository. */
-const ROOTS = ['..', '../..'];
+const DOCS_ROOTS = ['..', '../..'];
 
 const renderer: RendererObject = {
   /** The pages link to each other's headings. */
@@ -27,7 +27,7 @@ export async function readIncident(
   name: string,
 ): Promise<Readonly<{ title: string; content: Html }> | undefined> {
   if (!/^[\w-]+\.md$/.test(name)) return undefined;
-  const file = ROOTS.map((root) => new URL(`${root}/docs/incidents/${name}`, import.meta.url)).find(
+  const file = DOCS_ROOTS.map((root) => new URL(`${root}/docs/incidents/${name}`, import.meta.url)).find(
     existsSync,
   );
   if (file === undefined) return undefined;

@@ -102,7 +102,7 @@ export function drawMenu(
       }));
     return { ...entry, tabs, isCurrent: tabs.some(({ isCurrent }) => isCurrent) };
   });
-  const items = entries.map(({ name, icon, count, href, tabs: [firstTab, secondTab], isCurrent }) => {
+  const menuItems = entries.map(({ name, icon, count, href, tabs: [firstTab, secondTab], isCurrent }) => {
     const badge = count && counts[count];
     return (
       firstTab &&
@@ -111,12 +111,12 @@ export function drawMenu(
       }</a></li>`
     );
   });
-  const current = entries.find(({ isCurrent, tabs }) => isCurrent && tabs.length > 1);
+  const currentEntry = entries.find(({ isCurrent, tabs }) => isCurrent && tabs.length > 1);
   return {
-    menu: html`<nav id="menu" aria-label="Main" popover><ul data-live="menu">${items}</ul></nav>`,
+    menu: html`<nav id="menu" aria-label="Main" popover><ul data-live="menu">${menuItems}</ul></nav>`,
     tabs:
-      current &&
-      html`<nav class="tabs" aria-label="${current.name}"><p>${current.name}</p><ul>${current.tabs.map(
+      currentEntry &&
+      html`<nav class="tabs" aria-label="${currentEntry.name}"><p>${currentEntry.name}</p><ul>${currentEntry.tabs.map(
         ({ label, href, isCurrent }) =>
           html`<li><a href="${href}"${isCurrent && html` aria-current="page"`}>${label}</a></li>`,
       )}</ul></nav>`,

@@ -19,8 +19,8 @@ export function notices(): Notices {
     add(notice) {
       const noticeId = randomUUID();
       noticesById.set(noticeId, notice);
-      const [oldest] = noticesById.keys();
-      if (noticesById.size > MAX_NOTICES && oldest !== undefined) noticesById.delete(oldest);
+      const [oldestId] = noticesById.keys();
+      if (noticesById.size > MAX_NOTICES && oldestId !== undefined) noticesById.delete(oldestId);
       return noticeId;
     },
     of: (noticeId) => (noticeId === undefined ? undefined : noticesById.get(noticeId)),

@@ -11,7 +11,7 @@ const SECURITY_HEADERS: Readonly<Record<string, string>> = {
   'cache-control': 'no-store',
 };
 
-const ASSETS = {
+const ASSET_CONTENT_TYPES = {
   'desk.css': 'text/css; charset=utf-8',
   'desk.js': 'text/javascript; charset=utf-8',
   'desk.svg': 'image/svg+xml',
@@ -23,9 +23,9 @@ export function createBaseApp(): Hono {
     await next();
     for (const [name, value] of Object.entries(SECURITY_HEADERS)) context.header(name, value);
   });
-  for (const [name, type] of Object.entries(ASSETS)) {
+  for (const [name, contentType] of Object.entries(ASSET_CONTENT_TYPES)) {
     const bytes = new Uint8Array(readFileSync(new URL(`../assets/${name}`, import.meta.url)));
-    app.get(`/desk/assets/${name}`, (context) => context.body(bytes, 200, { 'content-type': type }));
+    app.get(`/desk/assets/${name}`, (context) => context.body(bytes, 200, { 'content-type': contentType }));
   }
   return app;
 }

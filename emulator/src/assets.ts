@@ -62,8 +62,8 @@ export function functionsFrameworkPath(): string {
 /** The folder of the library package. Throws if it is not installed. */
 export function libraryFolder(): string {
   // A clone and a git install have both packages side by side.
-  const sibling = join(REPOSITORY_ROOT, 'shared');
-  if (existsSync(join(sibling, LIBRARY_COMMAND))) return sibling;
+  const siblingFolder = join(REPOSITORY_ROOT, 'shared');
+  if (existsSync(join(siblingFolder, LIBRARY_COMMAND))) return siblingFolder;
   return join(dirname(resolveOrExplain('pubsub-guarantees', 'This option')), '../..');
 }
 

@@ -10,10 +10,10 @@ import { SeedError } from './seed/seed-parts.ts';
 import { type CommandLine, readCommandLine } from './stack/command-line.ts';
 import { assertWritable, environmentOf, exportLines, writeFileAtomically } from './stack/environment.ts';
 import { explainBusyPort, runInForeground, type StartedStack } from './stack/foreground.ts';
-import { summary } from './stack/help.ts';
+import { readySummary } from './stack/help.ts';
 import { terminalLine } from './stack/log-line.ts';
 import { resolveUserPath } from './stack/input-files.ts';
-import { asOption, OptionError } from './stack/option.ts';
+import { withOptionError, OptionError } from './stack/option.ts';
 import { plannedAddresses } from './stack/planned-addresses.ts';
 import { StateError } from './stack/saved-stack.ts';
 import { UnsupportedError } from './stack/services.ts';
@@ -23,36 +23,36 @@ import { startToolkit } from './stack/toolkit.ts';
 
 type RunningStack = Pick<Stack, 'addresses' | 'clock' | 'saveAsText' | 'close'>;
 
-function fail(message: string, code: number): never {
+function exitWithError(message: string, exitCode: number): never {
   console.error(`error: ${message}`);
-  process.exit(code);
+  process.exit(exitCode);
 }
 
 async function startAll(commandLine: CommandLine): Promise<StartedStack> {
   const { start, json, jsonLog, quiet, save, writeEnv, command } = commandLine;
   // Check now that the file is writable. At shutdown, a failure would lose the state.
   for (const file of [save, writeEnv])
-    if (file !== undefined) asOption(() => assertWritable(resolveUserPath(file)));
+    if (file !== undefined) withOptionError(() => assertWritable(resolveUserPath(file)));
   // If the user gave a command to run, print to standard error so that standard output holds only that command's
   // output.
   const print = command.length > 0 ? console.error : console.log;
-  const write = quiet ? () => undefined : json ? console.error : print;
+  const writeProgress = quiet ? () => undefined : json ? console.error : print;
   const removeEnvFile = (): unknown =>
     writeEnv !== undefined && rmSync(resolveUserPath(writeEnv), { force: true });
   removeEnvFile();
-  if (!json) write('starting …');
+  if (!json) writeProgress('starting …');
   let now: () => number = Date.now;
-  const log = jsonLog ? write : (text: string): void => write(terminalLine(text, now()));
-  const running: RunningStack =
+  const log = jsonLog ? writeProgress : (text: string): void => writeProgress(terminalLine(text, now()));
+  const runningStack: RunningStack =
     start.kind === 'toolkit'
       ? await startToolkit({ ...start.options, log })
       : await startStack({ ...start.options, log });
-  const { addresses, clock, saveAsText, close } = running;
+  const { addresses, clock, saveAsText, close } = runningStack;
   now = clock.now;
   const environment = environmentOf(addresses);
   if (writeEnv !== undefined)
     writeFileAtomically(resolveUserPath(writeEnv), `${exportLines(environment).join('\n')}\n`);
-  if (command.length === 0) print(json ? JSON.stringify(addresses) : summary(addresses));
+  if (command.length === 0) print(json ? JSON.stringify(addresses) : readySummary(addresses));
   const saveState = (): unknown =>
     save !== undefined && writeFileAtomically(resolveUserPath(save), saveAsText());
   return { environment, shutdown: [saveState, close, removeEnvFile] };
@@ -69,11 +69,11 @@ try {
   else if (text === 'environment')
     console.log(exportLines(environmentOf(plannedAddresses(commandLine))).join('\n'));
   else process.exit(await runInForeground(() => startAll(commandLine), command));
-} catch (thrown) {
-  const error = explainBusyPort(thrown);
+} catch (caughtError) {
+  const error = explainBusyPort(caughtError);
   const message = error instanceof Error ? error.message : String(error);
-  if (error instanceof StateError) fail(`${options?.load}: ${message}`, 2);
+  if (error instanceof StateError) exitWithError(`${options?.load}: ${message}`, 2);
   if (error instanceof PlanError || error instanceof UnsupportedError)
-    fail(`${options?.faults}: ${message}`, 2);
-  fail(message, error instanceof OptionError || error instanceof SeedError ? 2 : 1);
+    exitWithError(`${options?.faults}: ${message}`, 2);
+  exitWithError(message, error instanceof OptionError || error instanceof SeedError ? 2 : 1);
 }

@@ -32,8 +32,8 @@ export type Moves = Readonly<{
 
 /** One manual advance of a clock. Each advance is a distinct object. */
 export type Move = Readonly<{
-  /** Calls `act` once after the clock advance ends, even if the advance fails. */
-  atEnd(act: () => void): void;
+  /** Calls `onEnd` once after the clock advance ends, even if the advance fails. */
+  atEnd(onEnd: () => void): void;
 }>;
 
 /** Node's largest timer delay: 2^31 - 1 ms (https://nodejs.org/api/timers.html#settimeoutcallback-delay-args). */
@@ -68,23 +68,23 @@ export function systemClock(timers: RealTimers = NODE_TIMERS): Clock {
   return {
     now: () => Date.now(),
     after(milliseconds, callback) {
-      let cancel: Cancel;
-      let extensions = 0;
+      let cancelTimer: Cancel;
+      let extensionCount = 0;
       const scheduleTimer = (remainingMs: number): void => {
         const stepMs = Math.min(Math.max(remainingMs, 0), MAX_TIMER_MS);
         const dueMs = timers.monotonic() + stepMs;
-        cancel = timers.set(stepMs, () => {
+        cancelTimer = timers.set(stepMs, () => {
           if (remainingMs > stepMs) return scheduleTimer(remainingMs - stepMs);
           const lateMs = timers.monotonic() - dueMs;
           // An immediate timer is not a deadline, so it is never extended.
-          if (lateMs < STALL_THRESHOLD_MS || milliseconds <= 0 || extensions === MAX_EXTENSIONS)
+          if (lateMs < STALL_THRESHOLD_MS || milliseconds <= 0 || extensionCount === MAX_EXTENSIONS)
             return callback();
-          extensions += 1;
+          extensionCount += 1;
           scheduleTimer(Math.min(lateMs, MAX_EXTENSION_MS));
         });
       };
       scheduleTimer(milliseconds);
-      return () => cancel();
+      return () => cancelTimer();
     },
   };
 }

@@ -32,9 +32,9 @@ export async function turnsDuring(work: () => Promise<unknown>): Promise<number>
  * computation.
  */
 export async function cpuMillisecondsDuring(work: () => unknown): Promise<number> {
-  const before = process.cpuUsage();
+  const usageBefore = process.cpuUsage();
   await work();
-  const { user, system } = process.cpuUsage(before);
+  const { user, system } = process.cpuUsage(usageBefore);
   return (user + system) / 1_000;
 }
 
@@ -45,12 +45,12 @@ export async function cpuMillisecondsDuring(work: () => unknown): Promise<number
 export async function childrensCpuMillisecondsDuring(
   work: () => Promise<unknown>,
 ): Promise<number | undefined> {
-  const before = childProcessTicks();
+  const ticksBefore = childProcessTicks();
   await work();
-  const after = childProcessTicks();
-  return before === undefined || after === undefined
+  const ticksAfter = childProcessTicks();
+  return ticksBefore === undefined || ticksAfter === undefined
     ? undefined
-    : ((after - before) * 1_000) / TICKS_PER_SECOND;
+    : ((ticksAfter - ticksBefore) * 1_000) / TICKS_PER_SECOND;
 }
 
 function childProcessTicks(): number | undefined {

@@ -6,8 +6,8 @@ export function takeFirstSorted<T>(
 ): readonly T[] {
   const firstItems: T[] = [];
   for (const item of items) {
-    const last = firstItems.at(-1);
-    if (firstItems.length >= count && (last === undefined || !isBefore(item, last))) continue;
+    const lastItem = firstItems.at(-1);
+    if (firstItems.length >= count && (lastItem === undefined || !isBefore(item, lastItem))) continue;
     const index = firstItems.findIndex((other) => isBefore(item, other));
     if (index < 0) firstItems.push(item);
     else firstItems.splice(index, 0, item);

@@ -26,9 +26,9 @@ export async function freePorts(count: number): Promise<readonly number[]> {
 export async function freePort(): Promise<number> {
   for (let tries = 0; tries < PORT_COUNT; tries += 1) {
     const port = FIRST_PORT + Math.floor(Math.random() * PORT_COUNT);
-    const reservation = await reserve(port);
+    const reservation = await reservePort(port);
     if (reservation === undefined) continue;
-    if (await isFree(port)) {
+    if (await isPortFree(port)) {
       if (reservations.push(reservation) > MAX_RESERVATIONS) reservations.shift()?.close();
       return port;
     }
@@ -38,7 +38,7 @@ export async function freePort(): Promise<number> {
 }
 
 /** Reserves the port. Returns undefined if this or another process has already reserved it. */
-export function reserve(port: number): Promise<Socket | undefined> {
+export function reservePort(port: number): Promise<Socket | undefined> {
   return new Promise((resolve) => {
     const socket = createSocket('udp4').unref();
     socket.once('error', () => socket.close(() => resolve(undefined)));
@@ -46,7 +46,7 @@ export function reserve(port: number): Promise<Socket | undefined> {
   });
 }
 
-function isFree(port: number): Promise<boolean> {
+function isPortFree(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer();
     server.once('error', () => resolve(false));

@@ -22,48 +22,51 @@ export type Heap<T extends HeapItem> = Readonly<{
 export function createHeap<T extends HeapItem>(): Heap<T> {
   const items: T[] = [];
 
-  const storeAt = (item: T, place: number): void => {
-    items[place] = item;
-    item.place = place;
+  const storeAt = (item: T, heapIndex: number): void => {
+    items[heapIndex] = item;
+    item.place = heapIndex;
   };
 
-  const siftUp = (item: T, from: number): void => {
-    let place = from;
-    while (place > 0) {
-      const parentIndex = (place - 1) >> 1;
+  const siftUp = (item: T, startIndex: number): void => {
+    let heapIndex = startIndex;
+    while (heapIndex > 0) {
+      const parentIndex = (heapIndex - 1) >> 1;
       const parent = items[parentIndex];
       if (parent === undefined || !isBefore(item, parent)) break;
-      storeAt(parent, place);
-      place = parentIndex;
+      storeAt(parent, heapIndex);
+      heapIndex = parentIndex;
     }
-    storeAt(item, place);
+    storeAt(item, heapIndex);
   };
 
-  const siftDown = (item: T, from: number): void => {
-    let place = from;
+  const siftDown = (item: T, startIndex: number): void => {
+    let heapIndex = startIndex;
     for (;;) {
-      const left = items[2 * place + 1];
-      const right = items[2 * place + 2];
-      const child = right !== undefined && left !== undefined && isBefore(right, left) ? right : left;
+      const leftChild = items[2 * heapIndex + 1];
+      const rightChild = items[2 * heapIndex + 2];
+      const child =
+        rightChild !== undefined && leftChild !== undefined && isBefore(rightChild, leftChild)
+          ? rightChild
+          : leftChild;
       if (child === undefined || !isBefore(child, item)) break;
-      const next = child.place;
-      storeAt(child, place);
-      place = next;
+      const childIndex = child.place;
+      storeAt(child, heapIndex);
+      heapIndex = childIndex;
     }
-    storeAt(item, place);
+    storeAt(item, heapIndex);
   };
 
   return {
     add: (item) => siftUp(item, items.length),
     first: () => items[0],
     remove(item) {
-      const place = item.place;
-      if (place === -1) return;
+      const heapIndex = item.place;
+      if (heapIndex === -1) return;
       item.place = -1;
-      const last = items.pop();
-      if (last === undefined || last === item) return;
-      siftDown(last, place);
-      if (last.place === place) siftUp(last, place);
+      const lastItem = items.pop();
+      if (lastItem === undefined || lastItem === item) return;
+      siftDown(lastItem, heapIndex);
+      if (lastItem.place === heapIndex) siftUp(lastItem, heapIndex);
     },
     clear() {
       for (const item of items) item.place = -1;

@@ -25,10 +25,10 @@ export function toPlain<T>(value: T): T {
 /** Yields `JSON.stringify(toPlain(value))` and a trailing newline, in chunks. */
 export function* jsonPieces(value: unknown): Generator<string> {
   let piece = '';
-  let count = 0;
+  let tokenCount = 0;
   for (const token of generateTokens(value)) {
     piece += token;
-    if (piece.length < CHUNK_LENGTH && ++count % MAX_TOKENS_PER_CHUNK !== 0) continue;
+    if (piece.length < CHUNK_LENGTH && ++tokenCount % MAX_TOKENS_PER_CHUNK !== 0) continue;
     yield piece;
     piece = '';
   }
@@ -36,23 +36,23 @@ export function* jsonPieces(value: unknown): Generator<string> {
 }
 
 function* generateTokens(value: unknown): Generator<string> {
-  let comma = '';
+  let separator = '';
   if (value instanceof Iterator || Array.isArray(value)) {
     yield '[';
     for (const item of value) {
-      yield item === undefined ? '' : comma;
+      yield item === undefined ? '' : separator;
       if (item === undefined) continue;
       yield* Array.isArray(value) ? generateTokens(item) : [JSON.stringify(item)];
-      comma = ',';
+      separator = ',';
     }
     yield ']';
   } else if (isObject(value)) {
     yield '{';
     for (const [name, each] of Object.entries(value)) {
       if (each === undefined) continue;
-      yield `${comma}${JSON.stringify(name)}:`;
+      yield `${separator}${JSON.stringify(name)}:`;
       yield* generateTokens(each);
-      comma = ',';
+      separator = ',';
     }
     yield '}';
   } else yield JSON.stringify(value);
@@ -67,25 +67,25 @@ const WHITE_SPACE: ReadonlySet<number | undefined> = new Set(Buffer.from(' \t\r\
  * invalid or too deeply nested JSON.
  */
 export function* parseLargeJson(bytes: Buffer, maxDirectBytes = MAX_DIRECT_PARSE_BYTES): Steps<unknown> {
-  if (bytes.length <= maxDirectBytes) return parseChecked(bytes);
+  if (bytes.length <= maxDirectBytes) return parseWithDepthCheck(bytes);
   let offset = 0;
   let depth = 0;
   const unexpectedTokenError = (): SyntaxError =>
     new SyntaxError(`Unexpected token or end of JSON at byte ${offset}`);
-  const peek = (): number | undefined => {
+  const peekByte = (): number | undefined => {
     while (WHITE_SPACE.has(bytes[offset])) offset += 1;
     return bytes[offset];
   };
-  const consume = (byte: number | undefined): boolean => {
-    if (peek() !== byte) return false;
+  const consumeByte = (byte: number | undefined): boolean => {
+    if (peekByte() !== byte) return false;
     offset += 1;
     return true;
   };
 
   function* value(): Steps<unknown> {
-    const first = peek();
+    const firstByte = peekByte();
     const start = offset;
-    const isNested = first === OPEN_LIST || first === OPEN_OBJECT;
+    const isNested = firstByte === OPEN_LIST || firstByte === OPEN_OBJECT;
     const end = endOfValue(bytes, start, isNested ? start + maxDirectBytes : bytes.length);
     yield;
     if (!isNested || end < start + maxDirectBytes) {
@@ -95,33 +95,33 @@ export function* parseLargeJson(bytes: Buffer, maxDirectBytes = MAX_DIRECT_PARSE
     offset += 1;
     if (++depth > MAX_DOCUMENT_DEPTH)
       throw new SyntaxError(`it is nested more than ${MAX_DOCUMENT_DEPTH} levels deep`);
-    const nested =
-      first === OPEN_LIST
+    const nestedValue =
+      firstByte === OPEN_LIST
         ? yield* parseMembers(value, CLOSE_LIST)
         : Object.fromEntries(yield* parseMembers(parseProperty, CLOSE_OBJECT));
     depth -= 1;
-    return nested;
+    return nestedValue;
   }
   function* parseProperty(): Steps<[string, unknown]> {
     const name = yield* value();
-    if (typeof name !== 'string' || !consume(COLON)) throw unexpectedTokenError();
+    if (typeof name !== 'string' || !consumeByte(COLON)) throw unexpectedTokenError();
     return [name, yield* value()];
   }
-  function* parseMembers<T>(member: () => Steps<T>, close: number | undefined): Steps<T[]> {
+  function* parseMembers<T>(parseMember: () => Steps<T>, closingByte: number | undefined): Steps<T[]> {
     const members: T[] = [];
-    while (!consume(close)) {
-      if (members.length > 0 && !consume(COMMA)) throw unexpectedTokenError();
-      members.push(yield* member());
+    while (!consumeByte(closingByte)) {
+      if (members.length > 0 && !consumeByte(COMMA)) throw unexpectedTokenError();
+      members.push(yield* parseMember());
     }
     return members;
   }
 
-  const parsed = yield* value();
-  if (peek() !== undefined) throw unexpectedTokenError();
-  return parsed;
+  const rootValue = yield* value();
+  if (peekByte() !== undefined) throw unexpectedTokenError();
+  return rootValue;
 }
 
-function parseChecked(bytes: Buffer): unknown {
+function parseWithDepthCheck(bytes: Buffer): unknown {
   checkJsonDepth(bytes, 'it', MAX_DOCUMENT_DEPTH);
   return JSON.parse(bytes.toString());
 }
@@ -129,7 +129,7 @@ function parseChecked(bytes: Buffer): unknown {
 /** Adds `start` to syntax errors, because V8 reports positions and lines relative to the parsed slice. */
 function parseValue(bytes: Buffer, start: number, end: number): unknown {
   try {
-    return parseChecked(bytes.subarray(start, end));
+    return parseWithDepthCheck(bytes.subarray(start, end));
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
     throw new SyntaxError(`in the value at byte ${start}: ${error.message}`, { cause: error });
@@ -141,10 +141,10 @@ function parseValue(bytes: Buffer, start: number, end: number): unknown {
  */
 function endOfValue(bytes: Buffer, start: number, limit: number): number {
   const end = Math.min(limit, bytes.length);
-  for (let offset = start, depth = 0, inString = false; offset < end; offset += 1) {
+  for (let offset = start, depth = 0, isInString = false; offset < end; offset += 1) {
     const byte = bytes[offset];
-    if (byte === QUOTE) inString = !inString;
-    else if (inString) offset += byte === BACKSLASH ? 1 : 0;
+    if (byte === QUOTE) isInString = !isInString;
+    else if (isInString) offset += byte === BACKSLASH ? 1 : 0;
     else if (byte === OPEN_LIST || byte === OPEN_OBJECT) depth += 1;
     else if (byte === CLOSE_LIST || byte === CLOSE_OBJECT) {
       if (depth-- === 0) return offset;

@@ -6,13 +6,13 @@
 import { lookup, type LookupAddress } from 'node:dns';
 import { BlockList, isIP, type LookupFunction } from 'node:net';
 
-const LOOPBACK = new BlockList();
-LOOPBACK.addSubnet('127.0.0.0', 8, 'ipv4');
-LOOPBACK.addAddress('::1', 'ipv6');
-LOOPBACK.addSubnet('::ffff:127.0.0.0', 104, 'ipv6');
+const LOOPBACK_ADDRESSES = new BlockList();
+LOOPBACK_ADDRESSES.addSubnet('127.0.0.0', 8, 'ipv4');
+LOOPBACK_ADDRESSES.addAddress('::1', 'ipv6');
+LOOPBACK_ADDRESSES.addSubnet('::ffff:127.0.0.0', 104, 'ipv6');
 
 const isLoopback = (address: string): boolean =>
-  LOOPBACK.check(address, isIP(address) === 6 ? 'ipv6' : 'ipv4');
+  LOOPBACK_ADDRESSES.check(address, isIP(address) === 6 ? 'ipv6' : 'ipv4');
 
 /**
  * Returns an error message if the URL's host is a non-loopback IP address. Host names are checked later, by
@@ -30,9 +30,9 @@ export const loopbackLookup: LookupFunction = (hostname, options, callback) => {
     const remoteAddress = addresses.find(({ address }) => !isLoopback(address));
     if (remoteAddress !== undefined)
       return callback(new Error(notLoopbackMessage(`${hostname} (${remoteAddress.address})`)), []);
-    const [first] = addresses;
-    if (options.all || first === undefined) callback(null, addresses);
-    else callback(null, first.address, first.family);
+    const [firstAddress] = addresses;
+    if (options.all || firstAddress === undefined) callback(null, addresses);
+    else callback(null, firstAddress.address, firstAddress.family);
   });
 };
 

@@ -3,8 +3,8 @@ import type { Clock } from './clock.ts';
 
 export type ManualClock = Clock & Readonly<{ advance(milliseconds: number): void; timers(): number }>;
 
-export function manualClock(start = Date.UTC(2030, 0, 1)): ManualClock {
-  let now = start;
+export function manualClock(startMs = Date.UTC(2030, 0, 1)): ManualClock {
+  let now = startMs;
   const timers = new Set<{ at: number; callback: () => void }>();
   return {
     now: () => now,
@@ -14,15 +14,15 @@ export function manualClock(start = Date.UTC(2030, 0, 1)): ManualClock {
       return () => timers.delete(timer);
     },
     advance(milliseconds) {
-      const end = now + milliseconds;
+      const targetMs = now + milliseconds;
       for (;;) {
-        const [next] = [...timers].filter(({ at }) => at <= end).toSorted((a, b) => a.at - b.at);
-        if (next === undefined) break;
-        timers.delete(next);
-        now = Math.max(now, next.at);
-        next.callback();
+        const [nextTimer] = [...timers].filter(({ at }) => at <= targetMs).toSorted((a, b) => a.at - b.at);
+        if (nextTimer === undefined) break;
+        timers.delete(nextTimer);
+        now = Math.max(now, nextTimer.at);
+        nextTimer.callback();
       }
-      now = end;
+      now = targetMs;
     },
     timers: () => timers.size,
   };

@@ -41,25 +41,25 @@ type Timer = HeapItem & { readonly callback: () => void };
 /** `waitUntilSettled` must resolve when no work is in flight that the next timer could overtake. */
 export function movableClock(
   waitUntilSettled: () => Promise<void>,
-  real: Clock = systemClock(),
+  realClock: Clock = systemClock(),
 ): MovableClock {
   const timers = createHeap<Timer>();
-  let sequence = 0;
+  let nextSequence = 0;
   /**
    * The offset from the real clock while running. It is undefined while stopped, and `stoppedAtMs` then holds the time.
    */
   let offset: number | undefined = 0;
   let stoppedAtMs = 0;
   let cancelRealTimer: Cancel = () => {};
-  let moves: Promise<unknown> = Promise.resolve();
+  let moveQueue: Promise<unknown> = Promise.resolve();
   let currentMove: Move | undefined;
-  let wantsFrozen = false;
+  let shouldStayFrozen = false;
   /** Counts successful `startAt` calls. A move fails if this count has changed since the move was requested. */
   let startCount = 0;
 
-  const now = (): number => (offset === undefined ? stoppedAtMs : real.now() + offset);
+  const now = (): number => (offset === undefined ? stoppedAtMs : realClock.now() + offset);
 
-  function fire(timer: Timer): void {
+  function fireTimer(timer: Timer): void {
     timers.remove(timer);
     timer.callback();
   }
@@ -68,10 +68,15 @@ export function movableClock(
   function scheduleRealTimer(): void {
     cancelRealTimer();
     cancelRealTimer = () => {};
-    const first = timers.first();
-    if (offset === undefined || first === undefined) return;
-    cancelRealTimer = real.after(Math.max(first.dueMs - now(), 0), () => {
-      for (let due = timers.first(); due !== undefined && due.dueMs <= now(); due = timers.first()) fire(due);
+    const earliestTimer = timers.first();
+    if (offset === undefined || earliestTimer === undefined) return;
+    cancelRealTimer = realClock.after(Math.max(earliestTimer.dueMs - now(), 0), () => {
+      for (
+        let dueTimer = timers.first();
+        dueTimer !== undefined && dueTimer.dueMs <= now();
+        dueTimer = timers.first()
+      )
+        fireTimer(dueTimer);
       scheduleRealTimer();
     });
   }
@@ -82,7 +87,7 @@ export function movableClock(
   }
 
   function resumeRealTime(): void {
-    if (offset === undefined) offset = stoppedAtMs - real.now();
+    if (offset === undefined) offset = stoppedAtMs - realClock.now();
     scheduleRealTimer();
   }
 
@@ -90,24 +95,24 @@ export function movableClock(
    * Queues a move. Moves run one at a time with real time paused, and the clock then returns to its running or frozen
    * mode.
    */
-  function move(
+  function queueMove(
     end: (start: number) => number,
     isPastEnd: (due: number, end: number) => boolean,
-    advanceToEnd: boolean,
+    shouldAdvanceToEnd: boolean,
   ) {
     const startCountAtRequest = startCount;
     const assertNoStateLoaded = (): void => {
       if (startCountAtRequest !== startCount)
         throw new Error('the clock was not moved to the end: another state was loaded');
     };
-    const run = async (): Promise<number> => {
+    const runMove = async (): Promise<number> => {
       assertNoStateLoaded();
       cancelRealTimer();
       stopAt(now());
       const endCallbacks: (() => void)[] = [];
       currentMove = { atEnd: (action) => void endCallbacks.push(action) };
       const targetTimeMs = end(stoppedAtMs);
-      let fired = 0;
+      let firedCount = 0;
       try {
         await waitUntilSettled();
         assertNoStateLoaded();
@@ -117,23 +122,23 @@ export function movableClock(
           due = timers.first()
         ) {
           stoppedAtMs = Math.max(stoppedAtMs, due.dueMs);
-          fire(due);
-          fired += 1;
+          fireTimer(due);
+          firedCount += 1;
           // Timers with the same due time fire without waiting in between.
           if ((timers.first()?.dueMs ?? Number.POSITIVE_INFINITY) > stoppedAtMs) await waitUntilSettled();
           assertNoStateLoaded();
         }
-        if (advanceToEnd) stoppedAtMs = Math.max(stoppedAtMs, targetTimeMs);
+        if (shouldAdvanceToEnd) stoppedAtMs = Math.max(stoppedAtMs, targetTimeMs);
       } finally {
         currentMove = undefined;
         // `freeze` or `resume` may have been called during the move.
-        if (!wantsFrozen) resumeRealTime();
+        if (!shouldStayFrozen) resumeRealTime();
         for (const action of endCallbacks) action();
       }
-      return fired;
+      return firedCount;
     };
-    const moveResult = moves.then(run);
-    moves = moveResult.catch(() => undefined);
+    const moveResult = moveQueue.then(runMove);
+    moveQueue = moveResult.catch(() => undefined);
     return moveResult;
   }
 
@@ -142,7 +147,7 @@ export function movableClock(
     after(milliseconds, callback) {
       const timer: Timer = {
         dueMs: now() + Math.max(milliseconds, 0),
-        sequence: sequence++,
+        sequence: nextSequence++,
         place: -1,
         callback,
       };
@@ -154,33 +159,33 @@ export function movableClock(
         if (wasFirst && currentMove === undefined) scheduleRealTimer();
       };
     },
-    moves: { real, current: () => currentMove },
-    isFrozen: () => wantsFrozen,
+    moves: { real: realClock, current: () => currentMove },
+    isFrozen: () => shouldStayFrozen,
     freeze() {
-      wantsFrozen = true;
+      shouldStayFrozen = true;
       if (currentMove !== undefined) return;
       cancelRealTimer();
       stopAt(now());
     },
     resume() {
-      wantsFrozen = false;
+      shouldStayFrozen = false;
       if (currentMove === undefined) resumeRealTime();
     },
     advance: (milliseconds) =>
-      move(
+      queueMove(
         (start) => start + milliseconds,
         (due, end) => due > end,
         true,
       ),
     runUntilIdle: (limitMs) =>
-      move(
+      queueMove(
         (start) => start + limitMs,
         (due, end) => due > end,
         false,
       ),
     nextDueMs: () => timers.first()?.dueMs,
     async startAt(time, action) {
-      const before = { offset, stands: stoppedAtMs };
+      const previousTime = { offset, stands: stoppedAtMs };
       const jumpMs = Math.max(time - now(), 0);
       if (offset === undefined) stoppedAtMs += jumpMs;
       else offset += jumpMs;
@@ -188,12 +193,12 @@ export function movableClock(
         action();
         startCount += 1;
       } catch (error) {
-        ({ offset, stands: stoppedAtMs } = before);
+        ({ offset, stands: stoppedAtMs } = previousTime);
         throw error;
       } finally {
         if (currentMove === undefined) scheduleRealTimer();
       }
-      await moves;
+      await moveQueue;
     },
     close() {
       cancelRealTimer();

@@ -19,7 +19,7 @@ import type { Steps } from './steps.ts';
 
 /** `value` is undefined if the field is absent. */
 export type Reader<T> = (value: unknown, location: string) => T;
-type Shape = Readonly<Record<string, Reader<unknown>>>;
+type FieldReaders = Readonly<Record<string, Reader<unknown>>>;
 
 export class SavedError extends Error {
   constructor(message: string) {
@@ -52,9 +52,9 @@ export const fieldLocation = (location: string, field: string): string =>
   /^[A-Za-z_][A-Za-z0-9_]*$/.test(field) ? `${location}.${field}` : `${location}[${JSON.stringify(field)}]`;
 
 /** Runs a server validation, and rethrows its StatusError as a SavedError that starts with the location. */
-export function checkAtLocation<T>(location: string, check: () => T): T {
+export function checkAtLocation<T>(location: string, validate: () => T): T {
   try {
-    return check();
+    return validate();
   } catch (error) {
     if (error instanceof StatusError) throw new SavedError(`${location} is refused: ${error.message}`);
     throw error;
@@ -62,7 +62,7 @@ export function checkAtLocation<T>(location: string, check: () => T): T {
 }
 
 /** Returns a reader for an object with these fields and no others. */
-export function record<S extends Shape>(
+export function record<S extends FieldReaders>(
   shape: S,
 ): Reader<{ readonly [Field in keyof S]: ReturnType<S[Field]> }> {
   const fields = Object.entries(shape).map(([field, read]) => ({
@@ -80,11 +80,11 @@ export function record<S extends Shape>(
         );
       }
     }
-    const parsed: Record<string, unknown> = {};
+    const parsedFields: Record<string, unknown> = {};
     for (const { field, read, place: suffix } of fields) {
-      parsed[field] = read(Object.hasOwn(input, field) ? input[field] : undefined, location + suffix);
+      parsedFields[field] = read(Object.hasOwn(input, field) ? input[field] : undefined, location + suffix);
     }
-    return parsed as { [Field in keyof S]: ReturnType<S[Field]> };
+    return parsedFields as { [Field in keyof S]: ReturnType<S[Field]> };
   };
 }
 
@@ -117,12 +117,12 @@ export function longList<T>(read: Reader<T>, key?: keyof T & string): Reader<Lon
   return (value = [], location) => {
     if (!Array.isArray(value)) throw invalidValueError(location, value, 'a list');
     return function* (onItem) {
-      const seen = largeMap<unknown, true>();
+      const seenKeys = largeMap<unknown, true>();
       for (let index = 0; index < value.length; index += 1) {
         const itemLocation = `${location}[${index}]`;
         const item = read(value[index], itemLocation);
         const name = key === undefined ? item : item[key];
-        if (!seen.set(name, true))
+        if (!seenKeys.set(name, true))
           throw invalidValueError(
             key === undefined ? itemLocation : fieldLocation(itemLocation, key),
             name,
@@ -142,11 +142,11 @@ export function assertUnique<T>(
   field: string,
   key: (item: T) => string,
 ): void {
-  const seen = new Set<string>();
+  const seenKeys = new Set<string>();
   items.forEach((item, index) => {
     const name = key(item);
-    if (seen.has(name)) throw invalidValueError(`${location}[${index}]${field}`, name, 'each one once');
-    seen.add(name);
+    if (seenKeys.has(name)) throw invalidValueError(`${location}[${index}]${field}`, name, 'each one once');
+    seenKeys.add(name);
   });
 }
 
@@ -162,16 +162,16 @@ export const bool: Reader<boolean> = (value, location) => {
 
 export function oneOf<Name extends string>(...names: readonly Name[]): Reader<Name> {
   return (value, location) => {
-    const found = names.find((name) => name === value);
-    if (found === undefined) throw invalidValueError(location, value, names.join(', '));
-    return found;
+    const matchingName = names.find((name) => name === value);
+    if (matchingName === undefined) throw invalidValueError(location, value, names.join(', '));
+    return matchingName;
   };
 }
 
-export function integerBetween(from: number, to: number): Reader<number> {
+export function integerBetween(min: number, max: number): Reader<number> {
   return (value, location) => {
-    if (typeof value === 'number' && Number.isInteger(value) && value >= from && value <= to) return value;
-    throw invalidValueError(location, value, `an integer from ${from} to ${to}`);
+    if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max) return value;
+    throw invalidValueError(location, value, `an integer from ${min} to ${max}`);
   };
 }
 
@@ -183,25 +183,26 @@ export const number: Reader<number> = (value, location) => {
 /** Reads an object whose values are strings. */
 export const strings: Reader<Readonly<Record<string, string>>> = (value, location) => {
   const input = object(value, location);
-  for (const [name, each] of Object.entries(input)) {
-    if (typeof each !== 'string') throw invalidValueError(fieldLocation(location, name), each, 'a string');
+  for (const [name, fieldValue] of Object.entries(input)) {
+    if (typeof fieldValue !== 'string')
+      throw invalidValueError(fieldLocation(location, name), fieldValue, 'a string');
   }
   return { ...input } as Record<string, string>;
 };
 
 export const bytes: Reader<Buffer> = (value, location) => {
   if (typeof value === 'string' && value.length % 4 === 0) {
-    const decoded = Buffer.from(value, 'base64');
+    const decodedBytes = Buffer.from(value, 'base64');
     // Decoding skips invalid characters, so detect them by checking the decoded length.
     const padding = value.endsWith('==') ? 2 : value.endsWith('=') ? 1 : 0;
-    if (decoded.length === (value.length / 4) * 3 - padding) return decoded;
+    if (decodedBytes.length === (value.length / 4) * 3 - padding) return decodedBytes;
   }
   throw invalidValueError(location, value, 'base64');
 };
 
 export const time: Reader<Timestamp> = (value, location) => {
-  const read = typeof value === 'string' ? readTimestamp(value) : undefined;
-  if (read !== undefined) return read;
+  const parsedTime = typeof value === 'string' ? readTimestamp(value) : undefined;
+  if (parsedTime !== undefined) return parsedTime;
   throw invalidValueError(location, value, 'a time as in 2030-01-31T23:59:59.123Z');
 };
 
@@ -212,8 +213,8 @@ export const timeMs: Reader<number> = (value, location) => {
 };
 
 export const duration: Reader<Duration> = (value, location) => {
-  const read = typeof value === 'string' ? readDuration(value) : undefined;
-  if (read !== undefined) return read;
+  const parsedDuration = typeof value === 'string' ? readDuration(value) : undefined;
+  if (parsedDuration !== undefined) return parsedDuration;
   throw invalidValueError(location, value, 'a duration in seconds as in 10s or 0.5s');
 };
 
@@ -229,7 +230,7 @@ const READERS_BY_KIND: Readonly<Record<string, readonly [Reader<unknown>, absent
  * Returns a reader for each field of a protobuf type. They convert Google's JSON format to the form that a method
  * receives in a request.
  */
-export function shapeOf<Message>(type: protobuf.Type): {
+export function fieldReadersOf<Message>(type: protobuf.Type): {
   [Field in keyof Message]-?: Reader<Required<Message>[Field]>;
 } {
   const readers = type.fieldsArray.flatMap((field) => {
@@ -250,15 +251,15 @@ function readerOf(field: protobuf.Field): (typeof READERS_BY_KIND)[string] | und
   const { resolvedType: type } = field;
   if (type instanceof protobuf.Enum) return [oneOf(...Object.keys(type.values)), type.valuesById[0]];
   return type && kindOf(field) === 'message'
-    ? [record(shapeOf<Record<string, unknown>>(type)), null]
+    ? [record(fieldReadersOf<Record<string, unknown>>(type)), null]
     : READERS_BY_KIND[kindOf(field)];
 }
 
 /** Formats milliseconds since the epoch as RFC 3339, with microsecond precision. */
-export const writeMs = (ms: number): string => writeMicros(Math.floor(ms * 1000));
+export const formatEpochMs = (ms: number): string => formatEpochMicros(Math.floor(ms * 1000));
 
 /** Formats microseconds since the epoch as RFC 3339. */
-export function writeMicros(micros: number): string {
+export function formatEpochMicros(micros: number): string {
   const seconds = Math.floor(micros / 1_000_000);
   return writeTimestamp({ seconds: String(seconds), nanos: (micros - seconds * 1_000_000) * 1000 });
 }
@@ -271,8 +272,8 @@ export { writeDuration, writeTimestamp };
  */
 export const mapLazily = <T>(
   items: readonly T[],
-  save: (item: T, index: number) => unknown,
-): Iterable<unknown> => (items.length === 0 ? [] : items.values().map(save));
+  convertItem: (item: T, index: number) => unknown,
+): Iterable<unknown> => (items.length === 0 ? [] : items.values().map(convertItem));
 
 /** Returns the fields without those that are empty, false, zero or unset. */
 export function omitEmptyFields(fields: Readonly<Record<string, unknown>>): Record<string, unknown> {

@@ -13,12 +13,12 @@ import { loopbackLookup } from './loopback.ts';
 const IDLE_TIMEOUT_MS = 1_000;
 
 /** Returns one agent per URL protocol. The caller must destroy them. */
-export function sendingAgents(remoteTargets: boolean): Readonly<Record<'http:' | 'https:', Agent>> {
+export function sendingAgents(allowsRemoteTargets: boolean): Readonly<Record<'http:' | 'https:', Agent>> {
   // The timeout only affects idle connections.
   const options = {
     keepAlive: true,
     timeout: IDLE_TIMEOUT_MS,
-    ...(!remoteTargets && { lookup: loopbackLookup }),
+    ...(!allowsRemoteTargets && { lookup: loopbackLookup }),
   };
   return { 'http:': new Agent(options), 'https:': new TlsAgent(options) };
 }

@@ -11,7 +11,7 @@ export type Steps<T = void> = Generator<void, T, void>;
  * How long a computation may block the event loop. A client call spans several turns and can be delayed this long in
  * each.
  */
-const SLICE_MS = 5;
+const TIME_SLICE_MS = 5;
 
 export function runAtOnce<T>(steps: Steps<T>): T {
   for (;;) {
@@ -22,11 +22,11 @@ export function runAtOnce<T>(steps: Steps<T>): T {
 
 export async function runInTurns<T>(steps: Steps<T>): Promise<T> {
   for (;;) {
-    const end = performance.now() + SLICE_MS;
+    const sliceEndMs = performance.now() + TIME_SLICE_MS;
     do {
       const step = steps.next();
       if (step.done) return step.value;
-    } while (performance.now() < end);
+    } while (performance.now() < sliceEndMs);
     await nextTurn();
   }
 }
@@ -41,22 +41,22 @@ export type CallAdmission = Readonly<{
  * Spreads a burst of calls over several event loop turns. Otherwise one turn would handle every call that is buffered
  * in the sockets.
  */
-export function createCallAdmission(perTurn: number): CallAdmission {
-  const queue: (() => void)[] = [];
-  let admitted = 0;
+export function createCallAdmission(callsPerTurn: number): CallAdmission {
+  const waitingCalls: (() => void)[] = [];
+  let admittedThisTurn = 0;
   function admitNext(): void {
-    const next = queue.splice(0, perTurn);
-    admitted = next.length;
-    if (admitted > 0) setImmediate(admitNext);
-    for (const begin of next) begin();
+    const next = waitingCalls.splice(0, callsPerTurn);
+    admittedThisTurn = next.length;
+    if (admittedThisTurn > 0) setImmediate(admitNext);
+    for (const startCall of next) startCall();
   }
   return {
     enter() {
-      if (admitted === perTurn) return new Promise((begin) => queue.push(begin));
-      if (admitted++ === 0) setImmediate(admitNext);
+      if (admittedThisTurn === callsPerTurn) return new Promise((startCall) => waitingCalls.push(startCall));
+      if (admittedThisTurn++ === 0) setImmediate(admitNext);
       return undefined;
     },
-    waiting: () => queue.length,
+    waiting: () => waitingCalls.length,
   };
 }
 
@@ -73,9 +73,9 @@ export function* mapSteps<T, U>(
   items: readonly T[],
   convert: (item: T, index: number) => Steps<U>,
 ): Steps<U[]> {
-  const converted: U[] = [];
-  for (const [index, item] of items.entries()) converted.push(yield* convert(item, index));
-  return converted;
+  const convertedItems: U[] = [];
+  for (const [index, item] of items.entries()) convertedItems.push(yield* convert(item, index));
+  return convertedItems;
 }
 
 /** The number of items that one step of a sort handles. */
@@ -88,13 +88,13 @@ export function* sort<T extends object>(items: readonly T[], compare: (a: T, b: 
   const middle = items.length >> 1;
   const left = yield* sort(items.slice(0, middle), compare);
   const right = yield* sort(items.slice(middle), compare);
-  const merged = left.concat(right);
+  const mergedItems = left.concat(right);
   // When the left half is exhausted, the rest of the right half is already in position.
-  for (let l = 0, r = 0, a = left[0]; a !== undefined; a = left[l]) {
-    const b = right[r];
-    if (b !== undefined && compare(b, a) < 0) merged[l + r++] = b;
-    else merged[r + l++] = a;
-    if ((l + r) % ITEMS_PER_SORT_STEP === 0) yield;
+  for (let leftIndex = 0, rightIndex = 0, a = left[0]; a !== undefined; a = left[leftIndex]) {
+    const b = right[rightIndex];
+    if (b !== undefined && compare(b, a) < 0) mergedItems[leftIndex + rightIndex++] = b;
+    else mergedItems[rightIndex + leftIndex++] = a;
+    if ((leftIndex + rightIndex) % ITEMS_PER_SORT_STEP === 0) yield;
   }
-  return merged;
+  return mergedItems;
 }

@@ -3,7 +3,7 @@
  * of by a clock, so a suspended or busy machine does not use it up. It is two minutes on an idle machine, and longer on
  * a busy machine.
  */
-import { setTimeout as pause } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 const TIMEOUT_MS = 120_000;
 
@@ -24,10 +24,10 @@ export async function until<Found>(
   description: string | (() => string) = () => String(check),
   intervalMs = 5,
 ): Promise<Exclude<Found, false | undefined | null | 0 | ''>> {
-  for (let polls = 0; polls < TIMEOUT_MS / Math.max(intervalMs, 1); polls += 1) {
+  for (let pollCount = 0; pollCount < TIMEOUT_MS / Math.max(intervalMs, 1); pollCount += 1) {
     const result = await check();
     if (result) return result as Exclude<Found, false | undefined | null | 0 | ''>;
-    await pause(intervalMs);
+    await sleep(intervalMs);
   }
   throw new Error(`not within two minutes: ${typeof description === 'string' ? description : description()}`);
 }

@@ -10,7 +10,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 /**
  * The number of consecutive idle event loop turns to require, because a request that just finished may start another.
  */
-const IDLE_TURNS = 4;
+const REQUIRED_IDLE_TURNS = 4;
 
 /**
  * The number of event loop turns to poll without sleeping while requests are in flight. A local response usually
@@ -18,7 +18,7 @@ const IDLE_TURNS = 4;
  * that, polling sleeps to leave the CPU to the slow target. The budget is in turns instead of time, so that a busy
  * machine does not use it up.
  */
-const EAGER_TURNS = 100;
+const MAX_TURNS_WITHOUT_SLEEP = 100;
 
 /** The total wait is capped at this multiple of the limit, in case responses keep causing new requests. */
 const MAX_TOTAL_WAIT_FACTOR = 10;
@@ -32,25 +32,25 @@ const MAX_POLL_GAP_MS = 100;
  * times `limitMs` in total. `now` returns monotonic real time in milliseconds.
  */
 export async function waitUntilIdle(
-  inFlight: () => number,
+  countInFlight: () => number,
   limitMs = 60_000,
   now: () => number = () => performance.now(),
 ): Promise<void> {
   let idleTurns = 0;
   let busyTurns = 0;
   let [previousCount, lastPollMs, stalledMs, totalMs] = [0, now(), 0, 0];
-  while (idleTurns < IDLE_TURNS) {
-    const count = inFlight();
-    idleTurns = count === 0 ? idleTurns + 1 : 0;
-    busyTurns = count === 0 ? 0 : busyTurns + 1;
-    await (busyTurns < EAGER_TURNS ? new Promise((resolve) => setImmediate(resolve)) : wait(1));
+  while (idleTurns < REQUIRED_IDLE_TURNS) {
+    const inFlightCount = countInFlight();
+    idleTurns = inFlightCount === 0 ? idleTurns + 1 : 0;
+    busyTurns = inFlightCount === 0 ? 0 : busyTurns + 1;
+    await (busyTurns < MAX_TURNS_WITHOUT_SLEEP ? new Promise((resolve) => setImmediate(resolve)) : wait(1));
     const nowMs = now();
     const elapsedMs = Math.min(nowMs - lastPollMs, MAX_POLL_GAP_MS);
     totalMs += elapsedMs;
-    stalledMs = count === previousCount ? stalledMs + elapsedMs : 0;
-    [previousCount, lastPollMs] = [count, nowMs];
-    if (count === 0) continue;
+    stalledMs = inFlightCount === previousCount ? stalledMs + elapsedMs : 0;
+    [previousCount, lastPollMs] = [inFlightCount, nowMs];
+    if (inFlightCount === 0) continue;
     if (stalledMs > limitMs || totalMs > MAX_TOTAL_WAIT_FACTOR * limitMs)
-      throw new Error(`${count} requests are still in flight after ${Math.round(totalMs)} ms`);
+      throw new Error(`${inFlightCount} requests are still in flight after ${Math.round(totalMs)} ms`);
   }
 }

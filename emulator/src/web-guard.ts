@@ -30,15 +30,18 @@ export function rejectIfCrossSite(request: IncomingMessage, response: ServerResp
 
 /** Returns a one-line reason to reject the request, or undefined if it is allowed. */
 function findCrossSiteProblem(headers: IncomingHttpHeaders): string | undefined {
-  const { host, origin, 'sec-fetch-site': site } = headers;
+  const { host, origin, 'sec-fetch-site': fetchSite } = headers;
   if (host === undefined || !LOOPBACK_HOST.test(host)) {
     return `The header Host is ${JSON.stringify(host ?? '')}. Expected: localhost, 127.0.0.1 or [::1], and a port.`;
   }
   if (origin !== undefined && origin.toLowerCase() !== `http://${host.toLowerCase()}`) {
     return `The header Origin is ${JSON.stringify(origin)}. Expected: none, or http://${host}.`;
   }
-  if (site !== undefined && !(typeof site === 'string' && ALLOWED_FETCH_SITES.has(site.toLowerCase()))) {
-    return `The header Sec-Fetch-Site is ${JSON.stringify(site)}. Expected: none, same-origin, or no such header.`;
+  if (
+    fetchSite !== undefined &&
+    !(typeof fetchSite === 'string' && ALLOWED_FETCH_SITES.has(fetchSite.toLowerCase()))
+  ) {
+    return `The header Sec-Fetch-Site is ${JSON.stringify(fetchSite)}. Expected: none, same-origin, or no such header.`;
   }
   return undefined;
 }

@@ -6,7 +6,7 @@ import { deliver, settle } from 'pubsub-guarantees/receive';
 import { memoryClaims, memoryStreams } from 'pubsub-guarantees/testing';
 import { virtualClock } from 'pubsub-guarantees/testing';
 import { readConfig } from './config.ts';
-import { pipeline } from './pipelines.ts';
+import { createPipeline } from './pipelines.ts';
 
 const BASE = {
   GOOGLE_CLOUD_PROJECT: 'p',
@@ -21,7 +21,7 @@ async function setUp(target: string, environment: Readonly<Record<string, string
   const clock = virtualClock();
   const published: OutgoingMessage[] = [];
   const warned: string[] = [];
-  const { handler } = await pipeline(readConfig({ ...BASE, ...environment }, target), {
+  const { handler } = await createPipeline(readConfig({ ...BASE, ...environment }, target), {
     clock,
     log: silent,
     publisher: {

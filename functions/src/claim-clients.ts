@@ -7,14 +7,14 @@ import { redisNames } from 'pubsub-guarantees/internal/environment';
 import type { Config, DedupConfig } from './config.ts';
 import { claimCallTimeout } from './limits.ts';
 
-export type Claims = Readonly<{ claims: ClaimStore; evictionPolicy?: Promise<string | undefined> }>;
+export type ClaimPorts = Readonly<{ claims: ClaimStore; evictionPolicy?: Promise<string | undefined> }>;
 
 export async function createClaimStore(
   config: Config,
   dedup: DedupConfig,
   firestore: () => Promise<Firestore>,
   log: Log,
-): Promise<Claims> {
+): Promise<ClaimPorts> {
   if (dedup.postgres !== undefined) {
     const { createPostgresClaimStore: claimsInPostgres } = await import('./postgres-clients.ts');
     return { claims: claimsInPostgres(dedup.postgres, claimCallTimeout(dedup.lease), log) };
@@ -34,15 +34,15 @@ export async function createClaimStore(
     COLLECTION_PREFIX: config.firestore.collectionPrefix,
   });
   // Resolved after the first connection, so that the function starts even if Redis is down.
-  const policy = Promise.withResolvers<string | undefined>();
+  const evictionPolicyResult = Promise.withResolvers<string | undefined>();
   const connection = connectRedis(dedup.redisUrl, {
     callTimeout: claimCallTimeout(dedup.lease),
     onError: (error) => log.warn('Redis is not reachable.', { error: describeError(error) }),
     onReady(redis) {
-      policy.resolve(evictionPolicy(redis));
+      evictionPolicyResult.resolve(evictionPolicy(redis));
       // A flush deletes the marker with the records, which is how the doctor detects it. No delivery depends on it.
       redis.set(marker, new Date().toISOString(), 'NX').catch(() => undefined);
     },
   });
-  return { claims: connection.claims(prefix), evictionPolicy: policy.promise };
+  return { claims: connection.claims(prefix), evictionPolicy: evictionPolicyResult.promise };
 }

@@ -42,13 +42,13 @@ export type Ports = Readonly<{
   evictionPolicy: Promise<string | undefined>;
 }>;
 
-export async function connect(config: Config, clock: Clock, log: Log): Promise<Ports> {
+export async function connectClients(config: Config, clock: Clock, log: Log): Promise<Ports> {
   const firestore = lazyFirestore(config);
   const needsOrder = config.name === 'fifo' || config.name === 'pipeline';
   const pubsub = pubsubClient({ projectId: config.project, emulatorHost: config.emulators.pubsub });
   const publisher = pubsubPublisher(pubsub, { log });
   const needsCounters = needsOrder && config.order.start === 'counter';
-  const [claimPorts, tasks, streams, wakes, counterStart, outboxPorts, sagaPorts, versions] =
+  const [claimPorts, tasks, streamStore, wakeTasks, counterStart, outboxPorts, sagaPorts, versionStore] =
     await Promise.all([
       // A saga stores its claims in its inbox.
       config.saga === undefined && config.dedup
@@ -57,9 +57,9 @@ export async function connect(config: Config, clock: Clock, log: Log): Promise<P
       config.delay && taskQueue(config.delay, config.emulators, clock),
       needsOrder ? createStreamStore(config, firestore, clock) : undefined,
       config.wake && wakePort(config, config.wake, clock, log),
-      needsCounters ? counters(config, firestore, clock) : undefined,
-      config.outbox.isOn ? outbox(config, firestore, publisher, clock, log) : undefined,
-      config.saga && sagas(config, config.saga, firestore, clock),
+      needsCounters ? createCounterStart(config, firestore, clock) : undefined,
+      config.outbox.isOn ? createOutboxPorts(config, firestore, publisher, clock, log) : undefined,
+      config.saga && createSagaPorts(config, config.saga, firestore, clock),
       config.policies?.latest && config.dedup && createVersionStore(config, config.dedup, firestore, clock),
     ]);
   return {
@@ -68,12 +68,12 @@ export async function connect(config: Config, clock: Clock, log: Log): Promise<P
     publisher,
     claims: claimPorts?.claims,
     tasks,
-    streams,
+    streams: streamStore,
     counters: counterStart,
     outbox: outboxPorts,
     sagas: sagaPorts,
-    wakes,
-    versions,
+    wakes: wakeTasks,
+    versions: versionStore,
     ledger:
       config.delay !== undefined && config.delay.ledger !== 'off'
         ? lazyLedger(() => createScheduleLedger(config, firestore, clock))
@@ -108,12 +108,16 @@ function lazyFirestore(config: Config): LazyFirestore {
   };
 }
 
-async function counters(config: Config, firestore: LazyFirestore, clock: Clock): Promise<CounterStart> {
+async function createCounterStart(
+  config: Config,
+  firestore: LazyFirestore,
+  clock: Clock,
+): Promise<CounterStart> {
   const { counterStart } = await import('./outbox-clients.ts');
   return counterStart(config, await firestore(), clock);
 }
 
-async function outbox(
+async function createOutboxPorts(
   config: Config,
   firestore: LazyFirestore,
   publisher: Publisher,
@@ -124,7 +128,7 @@ async function outbox(
   return outboxPorts(config, await firestore(), publisher, clock, log);
 }
 
-async function sagas(
+async function createSagaPorts(
   config: Config,
   saga: SagaConfig,
   firestore: LazyFirestore,

@@ -7,9 +7,9 @@ import { checkSelectors } from './selector-check.ts';
 import { timeoutSettingsOf } from './timeout-warnings.ts';
 
 /** `variables` are those that can cause the problem, the most likely one first. */
-type Problem = Readonly<{ variables: readonly string[]; text: string }>;
+type ConfigProblem = Readonly<{ variables: readonly string[]; text: string }>;
 
-const CAUSES: Readonly<Record<string, readonly string[]>> = {
+const VARIABLES_BY_PROBLEM_CODE: Readonly<Record<string, readonly string[]>> = {
   RETENTION_TOO_SHORT: ['DEDUP_RETENTION'],
   REPEAT_OUTLIVES_RECORDS: ['DEDUP_RETENTION', 'PUBLISHER_REPEATS_WITHIN', 'DELAY_SPREAD'],
   TASK_OUTLIVES_RECORDS: ['DEDUP_RETENTION', 'REPUBLISHER_OUTAGE'],
@@ -22,12 +22,12 @@ export function checkFunction(
   kind: string,
   environment: Environment,
   subscription: SubscriptionWindows,
-): readonly Problem[] {
+): readonly ConfigProblem[] {
   try {
     const config = readConfig(environment, kind);
     if (config.policies !== undefined) checkSelectors(config.policies);
     return checkTimeouts(timeoutSettingsOf(config, subscription)).map(({ code, text }) => {
-      const variables = CAUSES[code] ?? [];
+      const variables = VARIABLES_BY_PROBLEM_CODE[code] ?? [];
       return { variables, text: `${code}: ${text} (${variables.join(', ')})` };
     });
   } catch (error) {

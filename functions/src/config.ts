@@ -87,16 +87,16 @@ const DELAY_TOPIC_VARIABLES: Readonly<
 };
 
 /** Throws ConfigError. */
-export function readConfig(environment: Environment, target: string | undefined): Config {
-  const config = settingsOf(environment, target);
+export function readConfig(environment: Environment, functionTarget: string | undefined): Config {
+  const config = parseConfig(environment, functionTarget);
   checkLimits(config);
   return config;
 }
 
-function settingsOf(environment: Environment, target: string | undefined): Config {
-  const name = FUNCTION_KINDS.find((kind) => kind === target);
+function parseConfig(environment: Environment, functionTarget: string | undefined): Config {
+  const name = FUNCTION_KINDS.find((kind) => kind === functionTarget);
   if (name === undefined)
-    throw bad('FUNCTION_TARGET', target, `one of ${FUNCTION_KINDS.join(', ')}, dead-letters`);
+    throw bad('FUNCTION_TARGET', functionTarget, `one of ${FUNCTION_KINDS.join(', ')}, dead-letters`);
   const emulatorHosts = emulators(environment);
   const project = projectOf(environment);
   const saga = name === 'saga' ? sagaConfig(environment, project) : undefined;
@@ -113,15 +113,15 @@ function settingsOf(environment: Environment, target: string | undefined): Confi
       delayTopicVariable !== 'TARGET_TOPIC' && { [String(delayTopicVariable)]: delay.topic }),
     ...(returnTopic !== undefined && { RETURN_TOPIC: returnTopic }),
   });
-  const source = optional(environment, 'SOURCE_SUBSCRIPTION');
+  const sourceSubscription = optional(environment, 'SOURCE_SUBSCRIPTION');
   const order = orderConfig(environment);
   const hasStreams = ORDERING_KINDS.includes(name);
   return {
     name,
     project,
     consumer: optional(environment, 'CONSUMER') ?? optional(environment, 'K_SERVICE') ?? name,
-    ...(source !== undefined && {
-      source: fullName(project, 'subscriptions', 'SOURCE_SUBSCRIPTION', source),
+    ...(sourceSubscription !== undefined && {
+      source: fullName(project, 'subscriptions', 'SOURCE_SUBSCRIPTION', sourceSubscription),
     }),
     ...(targetTopic !== undefined && { targetTopic }),
     deadLetterTopic,
@@ -179,7 +179,9 @@ function dedupConfig(environment: Environment): DedupConfig {
 function assertDistinctTopics(topics: Readonly<Record<string, string>>): void {
   const names = Object.keys(topics);
   for (const [index, variable] of names.entries()) {
-    const duplicateVariable = names.slice(0, index).find((earlier) => topics[earlier] === topics[variable]);
+    const duplicateVariable = names
+      .slice(0, index)
+      .find((earlierVariable) => topics[earlierVariable] === topics[variable]);
     if (duplicateVariable !== undefined)
       throw bad(variable, topics[variable], `a different topic from ${duplicateVariable}`);
   }

@@ -14,18 +14,21 @@ import {
   type ProcessServices,
   STOPPING_RESPONSE,
 } from './responses.ts';
-import { listenerFor } from './requests.ts';
+import { toRequestListener } from './requests.ts';
 
 /** A sweep must release its plans before the next sweep starts a minute later. */
 const SWEEP_TIMEOUT_MS = 55_000;
 
 /** Throws ConfigError for an invalid variable. */
-export function serveDeadLetters(environment: Environment, instance: ProcessServices): RequestListener {
+export function serveDeadLetters(
+  environment: Environment,
+  processServices: ProcessServices,
+): RequestListener {
   const description = parseDescription(
     required(environment, 'DESK_DESCRIPTION', 'the text of guarantees.json'),
   );
   const clock = systemClock();
-  const log = jsonLog(instance.write, {
+  const log = jsonLog(processServices.write, {
     projectId: description.project,
     labels: { function: 'dead-letters' },
   });
@@ -36,7 +39,7 @@ export function serveDeadLetters(environment: Environment, instance: ProcessServ
     capability: 'delivery',
   });
   const desk = openDesk(description, { environment, clock, log });
-  const { stop, counted, hasBegun } = instance.stopping(log);
+  const { stop, counted, hasBegun } = processServices.stopping(log);
   const storeDeadLetter = counted(keepDeadLetters(desk));
   const handleRequest = async (request: IncomingMessage): Promise<HttpResponse> => {
     if (hasBegun()) return STOPPING_RESPONSE;
@@ -55,5 +58,5 @@ export function serveDeadLetters(environment: Environment, instance: ProcessServ
     });
     return byteBudget.during(() => handleBodyRequest({ room: byteBudget, log }, endpoint, request));
   };
-  return listenerFor(handleRequest, log);
+  return toRequestListener(handleRequest, log);
 }

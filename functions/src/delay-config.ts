@@ -50,11 +50,15 @@ function readRepublisher(environment: Environment): DelayConfig['republisher'] {
   }
   if (service !== undefined)
     throw bad('REPUBLISHER_SERVICE', service, 'no value, because REPUBLISHER_URL is set');
-  const accepted = 'the email address of the account that calls REPUBLISHER_URL';
+  const expectedDescription = 'the email address of the account that calls REPUBLISHER_URL';
   const variable = 'REPUBLISHER_SERVICE_ACCOUNT';
   const validatedUrl = calledUrl(environment, 'REPUBLISHER_URL', url);
   return {
     url: validatedUrl,
-    serviceAccount: email(variable, required(environment, variable, accepted), accepted),
+    serviceAccount: email(
+      variable,
+      required(environment, variable, expectedDescription),
+      expectedDescription,
+    ),
   };
 }

@@ -13,7 +13,7 @@ import { untilStopped } from 'pubsub-guarantees/publish';
 import { deliver, settle } from 'pubsub-guarantees/receive';
 import { memoryStreams, virtualClock } from 'pubsub-guarantees/testing';
 import { readConfig } from './config.ts';
-import { pipeline } from './pipelines.ts';
+import { createPipeline } from './pipelines.ts';
 
 const BASE = { GOOGLE_CLOUD_PROJECT: 'p', TARGET_TOPIC: 'out', DEAD_LETTER_TOPIC: 'dead-letters' };
 const STREAM = { consumer: 'c', source: 'projects/p/subscriptions/in', key: 'k' };
@@ -46,7 +46,7 @@ async function fifo({ environment, publishMs = 15, hasBatchMethod = true, fail }
     return numbers.map(String);
   };
   const publish = async (message: OutgoingMessage): Promise<string> => (await publishBatch([message])).join();
-  const { handler, stop } = await pipeline(readConfig({ ...BASE, ...environment }, 'fifo'), {
+  const { handler, stop } = await createPipeline(readConfig({ ...BASE, ...environment }, 'fifo'), {
     clock,
     log: silent,
     publisher: untilStopped({ publish, ...(hasBatchMethod && { publishBatch }) }, end.signal),

@@ -19,7 +19,7 @@ const repeatableOption = { type: 'string', multiple: true } as const;
 const { values } = parseArgs({ options: { target: repeatableOption, port: repeatableOption } });
 const { target: targets = [], port: ports = [] } = values;
 const environments = JSON.parse(process.env['ENVIRONMENTS'] ?? '{}') as Record<string, NodeJS.ProcessEnv>;
-let stopping: ShutdownControl | undefined;
+let shutdownControl: ShutdownControl | undefined;
 
 for (const [index, target] of targets.entries()) {
   try {
@@ -29,7 +29,7 @@ for (const [index, target] of targets.entries()) {
       functionEnvironment?.['FUNCTION_TARGET'] ?? target,
       {
         write: (line) => console.log(`[${target}] ${line}`),
-        stopping: (log) => (stopping ??= stopOnSignal(log)),
+        stopping: (log) => (shutdownControl ??= stopOnSignal(log)),
       },
     );
     const server = createServer({ maxHeaderSize: MAX_HEADER_BYTES }, listener);

@@ -7,7 +7,7 @@ import {
   type LimitName,
   orderCallTimeout,
   orderTransactionTimeout,
-  RELATIONS,
+  LIMIT_RELATIONS,
 } from './limits.ts';
 
 const BASE = {
@@ -114,7 +114,7 @@ const CALLS = [
 ];
 
 test('every required relation between two time limits has a test case', () => {
-  const named = RELATIONS.map(({ small, large }) => `${small} < ${large}`);
+  const named = LIMIT_RELATIONS.map(({ small, large }) => `${small} < ${large}`);
   const tested: readonly string[] = [...CASES.map(({ relation }) => relation), ...CALLS];
   assert.deepEqual(named.toSorted(), tested.toSorted());
 });

@@ -35,7 +35,7 @@ export type LimitName =
   | 'stream store timeout'
   | 'stream transaction timeout';
 
-export type Relation = Readonly<{
+export type LimitRelation = Readonly<{
   /** `small` times `times` (default 1) must be at most `large`, or below it where `isBelow`. */
   small: LimitName;
   times?: number;
@@ -44,7 +44,7 @@ export type Relation = Readonly<{
   reason: string;
 }>;
 
-export const RELATIONS: readonly Relation[] = [
+export const LIMIT_RELATIONS: readonly LimitRelation[] = [
   {
     small: 'minimum handler time',
     times: 2,
@@ -158,31 +158,41 @@ function limitsOf(config: Config): Limits {
 /** Throws ConfigError `INVALID_OPTION` for the first violated relation, with both values and the reason. */
 export function checkLimits(config: Config): void {
   const limits = limitsOf(config);
-  for (const relation of RELATIONS) {
+  for (const relation of LIMIT_RELATIONS) {
     const error = violationOf(relation, limits);
     if (error !== undefined) throw error;
   }
 }
 
 function violationOf(
-  { small, times = 1, large, isBelow, reason }: Relation,
+  { small, times = 1, large, isBelow, reason }: LimitRelation,
   limits: Limits,
 ): ConfigError | undefined {
-  const [low, high] = [limits[small], limits[large]];
-  if (low === undefined || high === undefined) return undefined;
-  const requiredMs = toMilliseconds(low) * times;
-  const availableMs = toMilliseconds(high);
+  const [smallerLimit, largerLimit] = [limits[small], limits[large]];
+  if (smallerLimit === undefined || largerLimit === undefined) return undefined;
+  const requiredMs = toMilliseconds(smallerLimit) * times;
+  const availableMs = toMilliseconds(largerLimit);
   if (isBelow === true ? requiredMs < availableMs : requiredMs <= availableMs) return undefined;
-  const multiple = times === 1 ? '' : `${times} times `;
+  const multiplierText = times === 1 ? '' : `${times} times `;
   // Report the error on a variable. If both limits are variables, use the smaller one.
-  if (!isVariable(small)) {
-    return bad(large, high, `at least ${multiple}the ${small} (${low}), because ${reason}`);
+  if (!isEnvironmentVariable(small)) {
+    return bad(
+      large,
+      largerLimit,
+      `at least ${multiplierText}the ${small} (${smallerLimit}), because ${reason}`,
+    );
   }
-  const bound = isVariable(large) ? `${large} (${high})` : `the ${large} (${high})`;
+  const boundText = isEnvironmentVariable(large)
+    ? `${large} (${largerLimit})`
+    : `the ${large} (${largerLimit})`;
   const comparison =
-    isBelow === true ? 'less than' : times === 1 ? 'at most' : `at most ${FRACTIONS[times] ?? 'a part'} of`;
-  return bad(small, low, `${comparison} ${bound}, because ${reason}`);
+    isBelow === true
+      ? 'less than'
+      : times === 1
+        ? 'at most'
+        : `at most ${FRACTION_WORDS[times] ?? 'a part'} of`;
+  return bad(small, smallerLimit, `${comparison} ${boundText}, because ${reason}`);
 }
 
-const FRACTIONS: Readonly<Record<number, string>> = { 2: 'half', 3: 'a third' };
-const isVariable = (name: LimitName): boolean => /^[A-Z_]+$/.test(name);
+const FRACTION_WORDS: Readonly<Record<number, string>> = { 2: 'half', 3: 'a third' };
+const isEnvironmentVariable = (name: LimitName): boolean => /^[A-Z_]+$/.test(name);

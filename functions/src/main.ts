@@ -2,7 +2,7 @@
 import { parseArgs } from 'node:util';
 import { http } from '@google-cloud/functions-framework';
 import { ConfigError, jsonLog } from 'pubsub-guarantees/internal';
-import { raiseHeaderLimit, takeRequests } from './requests.ts';
+import { raiseHeaderLimit, interceptRequests } from './requests.ts';
 import { serve } from './serve.ts';
 import { stopOnSignal } from './shutdown.ts';
 
@@ -16,16 +16,16 @@ const target = flags.target?.toString() ?? process.env['FUNCTION_TARGET'];
 const port = Number(flags.port ?? process.env['PORT'] ?? 8080);
 
 try {
-  const write = (line: string): void => console.log(line);
-  const listener = await serve(process.env, target, { write, stopping: stopOnSignal });
+  const writeLine = (line: string): void => console.log(line);
+  const listener = await serve(process.env, target, { write: writeLine, stopping: stopOnSignal });
   let hasWarned = false;
-  // Reached only if `takeRequests` does not find the server.
+  // Reached only if `interceptRequests` does not find the server.
   http(String(target), (request, response) => {
-    if (!hasWarned) jsonLog(write).warn(MIDDLEWARE_WARNING);
+    if (!hasWarned) jsonLog(writeLine).warn(MIDDLEWARE_WARNING);
     hasWarned = true;
     listener(request, response);
   });
-  takeRequests(port, listener);
+  interceptRequests(port, listener);
   raiseHeaderLimit();
 } catch (error) {
   if (!(error instanceof ConfigError)) throw error;

@@ -25,9 +25,13 @@ export type OrderConfig = Readonly<{
 }>;
 
 /** A deprecated variable, its replacement, and the current value for each of its values. */
-type Alias<Value> = Readonly<{ name: string; replacement: string; values: ReadonlyMap<string, Value> }>;
+type DeprecatedAlias<Value> = Readonly<{
+  name: string;
+  replacement: string;
+  values: ReadonlyMap<string, Value>;
+}>;
 
-const POISON_ALIAS: Alias<OrderConfig['onPoison']> = {
+const POISON_ALIAS: DeprecatedAlias<OrderConfig['onPoison']> = {
   name: 'ORDER_POISON',
   replacement: 'ORDER_ON_POISON',
   values: new Map([
@@ -35,7 +39,7 @@ const POISON_ALIAS: Alias<OrderConfig['onPoison']> = {
     ['skip', 'skip'],
   ]),
 };
-const GAP_ALIAS: Alias<OrderConfig['onGap']> = {
+const GAP_ALIAS: DeprecatedAlias<OrderConfig['onGap']> = {
   name: 'ORDER_GAP',
   replacement: 'ORDER_ON_GAP',
   values: new Map([
@@ -71,18 +75,18 @@ export function deprecationWarnings(environment: Environment): readonly string[]
   });
 }
 
-/** Returns the value of the deprecated variable if it is set, or else `current`. Throws if both are set and disagree. */
+/** Returns the value of the deprecated variable if it is set, or else `currentValue`. Throws if both are set and disagree. */
 function applyDeprecatedAlias<Value>(
   environment: Environment,
-  { name, replacement, values }: Alias<Value>,
-  current: Value,
+  { name, replacement, values }: DeprecatedAlias<Value>,
+  currentValue: Value,
 ): Value {
   const deprecatedValue = optional(environment, name);
-  if (deprecatedValue === undefined) return current;
+  if (deprecatedValue === undefined) return currentValue;
   const value = values.get(deprecatedValue);
   if (value === undefined) throw bad(name, deprecatedValue, [...values.keys()].join(' or '));
   const replacementValue = optional(environment, replacement);
-  if (replacementValue !== undefined && value !== current)
+  if (replacementValue !== undefined && value !== currentValue)
     throw bad(
       name,
       deprecatedValue,
@@ -95,11 +99,12 @@ function positiveInteger(
   environment: Environment,
   variable: string,
   defaultValue: number,
-  alternatives = '',
+  alternativesText = '',
 ): number {
   const value = optional(environment, variable);
   if (value === undefined) return defaultValue;
-  const number = /^[1-9][0-9]{0,15}$/.test(value) ? Number(value) : Number.NaN;
-  if (!Number.isSafeInteger(number)) throw bad(variable, value, `an integer of 1 or more${alternatives}`);
-  return number;
+  const parsedInteger = /^[1-9][0-9]{0,15}$/.test(value) ? Number(value) : Number.NaN;
+  if (!Number.isSafeInteger(parsedInteger))
+    throw bad(variable, value, `an integer of 1 or more${alternativesText}`);
+  return parsedInteger;
 }

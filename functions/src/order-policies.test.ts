@@ -9,7 +9,7 @@ import { deliver, settle } from 'pubsub-guarantees/receive';
 import { memoryStreams } from 'pubsub-guarantees/testing';
 import { virtualClock } from 'pubsub-guarantees/testing';
 import { readConfig } from './config.ts';
-import { pipeline } from './pipelines.ts';
+import { createPipeline } from './pipelines.ts';
 
 const BASE = { GOOGLE_CLOUD_PROJECT: 'p', TARGET_TOPIC: 'out', DEAD_LETTER_TOPIC: 'dead-letters' };
 
@@ -17,7 +17,7 @@ async function fifo(environment: Readonly<Record<string, string>>) {
   const clock = virtualClock();
   const published: OutgoingMessage[] = [];
   const config = readConfig({ ...BASE, ...environment }, 'fifo');
-  const { handler } = await pipeline(config, {
+  const { handler } = await createPipeline(config, {
     clock,
     log: silent,
     publisher: {

@@ -33,7 +33,7 @@ export async function counterStart(
   clock: Clock,
 ): Promise<CounterStart> {
   const { firestoreCounterStart } = await import('pubsub-guarantees/internal/order/firestore');
-  const { counters: collection, scope } = countersOf(config);
+  const { counters: collection, scope } = counterSettingsOf(config);
   return firestoreCounterStart(firestore, { collection, ...scope, clock });
 }
 
@@ -45,7 +45,7 @@ export async function outboxStore(
 ): Promise<OutboxStore<Transaction>> {
   const { firestoreOutbox } = await import('pubsub-guarantees/internal/outbox/firestore');
   const { collectionPrefix: prefix } = config.firestore;
-  const { counters, scope } = countersOf(config);
+  const { counters, scope } = counterSettingsOf(config);
   return firestoreOutbox(firestore, {
     rows: rowsCollectionOf(config),
     streams: `${prefix}-outbox-streams`,
@@ -78,7 +78,7 @@ export async function outboxPorts(
 
 const rowsCollectionOf = ({ firestore }: Config): string => `${firestore.collectionPrefix}-outbox-rows`;
 
-const countersOf = ({ firestore, outbox }: Config) => ({
+const counterSettingsOf = ({ firestore, outbox }: Config) => ({
   counters: `${firestore.collectionPrefix}-counters`,
   scope: outbox.counterScope === undefined ? {} : { scope: outbox.counterScope },
 });

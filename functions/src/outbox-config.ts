@@ -28,10 +28,10 @@ export function outboxConfig(
   usesCounters: boolean,
   { hasRows }: Readonly<{ hasRows: boolean }> = { hasRows: false },
 ): OutboxConfig {
-  const isOn = choice(environment, 'OUTBOX', hasRows ? ['on'] : ['off', 'on']) === 'on';
-  const shards = readShardCount(environment, isOn);
+  const isOutboxEnabled = choice(environment, 'OUTBOX', hasRows ? ['on'] : ['off', 'on']) === 'on';
+  const shards = readShardCount(environment, isOutboxEnabled);
   const baseConfig = {
-    isOn,
+    isOn: isOutboxEnabled,
     ...(shards !== undefined && { shards }),
     ...(optional(environment, 'OUTBOX_RETENTION') !== undefined && {
       retention: duration(environment, 'OUTBOX_RETENTION', '8d', { least: '1m' }),
@@ -39,7 +39,7 @@ export function outboxConfig(
   };
   const counterScope = optional(environment, 'COUNTER_SCOPE');
   if (counterScope === undefined) return baseConfig;
-  if (!isOn && !usesCounters) {
+  if (!isOutboxEnabled && !usesCounters) {
     throw bad('COUNTER_SCOPE', counterScope, 'no value, unless OUTBOX=on or ORDER_START=counter');
   }
   if (Buffer.byteLength(counterScope) > MAX_SCOPE_BYTES) {
@@ -48,10 +48,10 @@ export function outboxConfig(
   return { ...baseConfig, counterScope };
 }
 
-function readShardCount(environment: Environment, isOn: boolean): number | undefined {
+function readShardCount(environment: Environment, isOutboxEnabled: boolean): number | undefined {
   const value = optional(environment, 'OUTBOX_SHARDS');
   if (value === undefined) return undefined;
-  if (!isOn) throw bad('OUTBOX_SHARDS', value, 'no value, unless OUTBOX=on');
+  if (!isOutboxEnabled) throw bad('OUTBOX_SHARDS', value, 'no value, unless OUTBOX=on');
   const isValidShardCount = /^[1-9][0-9]{0,2}$/.test(value) && Number(value) <= MAX_SHARDS;
   if (!isValidShardCount) throw bad('OUTBOX_SHARDS', value, `an integer from 1 to ${MAX_SHARDS}`);
   return Number(value);

@@ -9,7 +9,7 @@ import type { Task } from 'pubsub-guarantees/tasks';
 import { memoryClaims, memoryLedger, memoryStreams } from 'pubsub-guarantees/testing';
 import { memoryPublisher, virtualClock } from 'pubsub-guarantees/testing';
 import { readConfig } from './config.ts';
-import { pipeline } from './pipelines.ts';
+import { createPipeline } from './pipelines.ts';
 
 const SOURCE = 'projects/p/topics/source';
 const TARGET = 'projects/p/topics/out';
@@ -40,7 +40,7 @@ async function play(environment: Record<string, string> = {}) {
     },
     'pipeline',
   );
-  const { handler } = await pipeline(config, {
+  const { handler } = await createPipeline(config, {
     clock,
     log: silent,
     publisher,

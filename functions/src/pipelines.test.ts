@@ -5,7 +5,7 @@ import { memoryClaims, memoryStreams, memoryPayloads, memoryTasks } from 'pubsub
 import { virtualClock } from 'pubsub-guarantees/testing';
 import { readConfig } from './config.ts';
 import type { OutboxPorts } from './outbox-clients.ts';
-import { pipeline } from './pipelines.ts';
+import { createPipeline } from './pipelines.ts';
 
 const ENVIRONMENT = {
   GOOGLE_CLOUD_PROJECT: 'p',
@@ -18,7 +18,7 @@ const ENVIRONMENT = {
 
 function parts(target: string, outbox?: OutboxPorts) {
   const clock = virtualClock();
-  return pipeline(readConfig(ENVIRONMENT, target), {
+  return createPipeline(readConfig(ENVIRONMENT, target), {
     clock,
     log: silent,
     publisher: { publish: async () => '1' },

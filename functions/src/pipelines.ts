@@ -19,13 +19,13 @@ const PIPELINE_BUILDER_LOADERS: Readonly<Record<Config['name'], () => Promise<Pi
 };
 
 /** Rejects with ConfigError if a required port is missing. */
-export async function pipeline(config: Config, ports: Ports): Promise<Pipeline> {
-  const assemble = await PIPELINE_BUILDER_LOADERS[config.name]();
+export async function createPipeline(config: Config, ports: Ports): Promise<Pipeline> {
+  const buildPipeline = await PIPELINE_BUILDER_LOADERS[config.name]();
   const policies =
     config.policies &&
     (await import('./pipelines/policies.ts')).functionPolicies(config.policies, config, ports);
-  const { sweeps, ...rest } = assemble(config, ports, policies ?? {});
+  const { sweeps, ...otherParts } = buildPipeline(config, ports, policies ?? {});
   const { outbox } = ports;
-  if (outbox === undefined) return { ...rest, sweeps };
-  return { ...rest, sweeps: { ...payloadSweep(outbox), ...sweeps, outbox: outbox.sweep } };
+  if (outbox === undefined) return { ...otherParts, sweeps };
+  return { ...otherParts, sweeps: { ...payloadSweep(outbox), ...sweeps, outbox: outbox.sweep } };
 }

@@ -3,7 +3,7 @@ import { ConfigError } from 'pubsub-guarantees/internal';
 import {
   COMBINATION_RULES,
   DELAYING_KINDS,
-  evaluate,
+  evaluateRules,
   FORMATS,
   FUNCTION_KINDS,
   type FunctionKind,
@@ -69,8 +69,8 @@ function isPolicyEnabled(environment: Environment, kind: FunctionKind, policy: P
   );
   for (const [, { variable, kinds = POLICIES[policy].kinds ?? FUNCTION_KINDS }] of keysInUse) {
     if (kinds.includes(kind)) continue;
-    const accepted = `no value in a ${kind} function. It applies only to ${kinds.join(' or ')}`;
-    throw bad(variable, environment[variable], accepted);
+    const expectedValue = `no value in a ${kind} function. It applies only to ${kinds.join(' or ')}`;
+    throw bad(variable, environment[variable], expectedValue);
   }
   return keysInUse.length > 0;
 }
@@ -92,18 +92,18 @@ function readValue(environment: Environment, { variable, format }: PolicyKey): u
 }
 
 function readKeySelector(environment: Environment, variable: string): unknown {
-  const accepted = 'a selector such as body:/id, or a JSON array such as ["attribute:shop","body:/id"]';
-  const text = required(environment, variable, accepted);
+  const expectedValue = 'a selector such as body:/id, or a JSON array such as ["attribute:shop","body:/id"]';
+  const text = required(environment, variable, expectedValue);
   try {
     return text.startsWith('[') ? JSON.parse(text) : text;
   } catch {
-    throw bad(variable, text, accepted);
+    throw bad(variable, text, expectedValue);
   }
 }
 
 /** The rules name keys of the config file, so the error names their variables instead. */
 function checkRules(environment: Environment, kind: FunctionKind, policies: Policies): void {
-  const [finding] = evaluate(
+  const [finding] = evaluateRules(
     [...COMBINATION_RULES, ...POLICY_LIMITS],
     toRuleInput(environment, kind, policies),
   );
@@ -134,13 +134,14 @@ function checkRules(environment: Environment, kind: FunctionKind, policies: Poli
 function readReturnPath(environment: Environment, project: string): NonNullable<PolicyConfig['returns']> {
   const requireVariable = (variable: string, purpose: string): string =>
     required(environment, variable, `${purpose}. A function that delays messages needs it for any policy`);
-  const subscription = (variable: string, purpose: string): string =>
+  const readSubscription = (variable: string, purpose: string): string =>
     fullName(project, 'subscriptions', variable, requireVariable(variable, purpose));
   requireVariable('RETURN_TOPIC', 'a private topic through which delayed messages come back');
-  const returnSubscription = subscription('RETURN_SUBSCRIPTION', 'the push subscription of RETURN_TOPIC');
+  const returnSubscription = readSubscription('RETURN_SUBSCRIPTION', 'the push subscription of RETURN_TOPIC');
   // Without it, returned messages would have other claims, schedules and streams than new messages.
   if (
-    subscription('SOURCE_SUBSCRIPTION', 'the subscription that delivers new messages') === returnSubscription
+    readSubscription('SOURCE_SUBSCRIPTION', 'the subscription that delivers new messages') ===
+    returnSubscription
   )
     throw bad('RETURN_SUBSCRIPTION', returnSubscription, 'a different subscription from SOURCE_SUBSCRIPTION');
   return { topic: topic(environment, project, 'RETURN_TOPIC'), subscription: returnSubscription };

@@ -35,11 +35,11 @@ const MAX_CONNECTIONS = 100;
 /** Throws ConfigError. */
 export function postgresConfig(environment: Environment): PostgresConfig {
   const url = required(environment, 'POSTGRES_URL', POSTGRES_URL_FORMS);
-  const parsed = parsePostgresUrl(url);
+  const parsedUrl = parsePostgresUrl(url);
   // The value may contain a password, so the error omits it.
-  if (parsed === undefined) throw badSecret('POSTGRES_URL', 'not a Postgres URL', POSTGRES_URL_FORMS);
-  const byIam = choice(environment, 'POSTGRES_IAM', ['off', 'on']) === 'on';
-  if (byIam && (parsed.password !== '' || parsed.searchParams.has('password')))
+  if (parsedUrl === undefined) throw badSecret('POSTGRES_URL', 'not a Postgres URL', POSTGRES_URL_FORMS);
+  const usesIamLogin = choice(environment, 'POSTGRES_IAM', ['off', 'on']) === 'on';
+  if (usesIamLogin && (parsedUrl.password !== '' || parsedUrl.searchParams.has('password')))
     throw badSecret(
       'POSTGRES_URL',
       'a URL with a password',
@@ -48,15 +48,17 @@ export function postgresConfig(environment: Environment): PostgresConfig {
   const schema = optional(environment, 'POSTGRES_SCHEMA') ?? 'claims';
   if (!isIdentifier(schema)) throw bad('POSTGRES_SCHEMA', schema, IDENTIFIER_RULE);
   const text = optional(environment, 'POSTGRES_CONNECTIONS') ?? '10';
-  const connections = /^\d{1,3}$/.test(text) ? Number(text) : 0;
-  if (connections < 1 || connections > MAX_CONNECTIONS)
+  const maxConnections = /^\d{1,3}$/.test(text) ? Number(text) : 0;
+  if (maxConnections < 1 || maxConnections > MAX_CONNECTIONS)
     throw bad('POSTGRES_CONNECTIONS', text, `an integer from 1 to ${MAX_CONNECTIONS}`);
-  return { url, schema, byIam, connections };
+  return { url, schema, byIam: usesIamLogin, connections: maxConnections };
 }
 
 /** Throws ConfigError if a Postgres variable is set for another store. */
 export function rejectPostgresVariables(environment: Environment): void {
-  const strayVariable = POSTGRES_VARIABLES.find((variable) => optional(environment, variable) !== undefined);
-  if (strayVariable !== undefined)
-    throw badSecret(strayVariable, 'set', 'no value, unless DEDUP_STORE=postgres');
+  const unexpectedVariable = POSTGRES_VARIABLES.find(
+    (variable) => optional(environment, variable) !== undefined,
+  );
+  if (unexpectedVariable !== undefined)
+    throw badSecret(unexpectedVariable, 'set', 'no value, unless DEDUP_STORE=postgres');
 }

@@ -11,7 +11,7 @@ import { deliver } from 'pubsub-guarantees/receive';
 import { memoryClaims, memoryStreams, memoryTasks, virtualClock } from 'pubsub-guarantees/testing';
 import { startPubsub, until } from 'pubsub-guarantees-emulator';
 import { readConfig } from './config.ts';
-import { pipeline } from './pipelines.ts';
+import { createPipeline } from './pipelines.ts';
 
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 
@@ -41,7 +41,7 @@ async function troubledPipeline() {
     const code = codes[ref.key];
     return code === undefined ? streams.read(ref) : Promise.reject(new TransientError(code, ref.key));
   };
-  const { handler } = await pipeline(readConfig(ENVIRONMENT, 'pipeline'), {
+  const { handler } = await createPipeline(readConfig(ENVIRONMENT, 'pipeline'), {
     clock,
     log: silent,
     publisher: { publish },

@@ -7,7 +7,13 @@ import { gzipSync } from 'node:zlib';
 import { http } from '@google-cloud/functions-framework';
 import { getTestServer } from '@google-cloud/functions-framework/testing';
 import { jsonLog } from 'pubsub-guarantees';
-import { bodyOf, listenerFor, MAX_BODY_BYTES, raiseHeaderLimit, takeRequests } from './requests.ts';
+import {
+  readRequestBody,
+  toRequestListener,
+  MAX_BODY_BYTES,
+  raiseHeaderLimit,
+  interceptRequests,
+} from './requests.ts';
 
 type Seen = Readonly<
   { headers: IncomingHttpHeaders; body: Buffer | 'no room' | undefined } | { error: unknown }
@@ -20,11 +26,11 @@ const lines: string[] = [];
 const portOf = (listening: Server): number => (listening.address() as AddressInfo).port;
 
 before(async () => {
-  const listener = listenerFor(
+  const listener = toRequestListener(
     async (request) => {
       if (request.url === '/broken') throw new Error('a bug');
       try {
-        seen.push({ headers: request.headers, body: await bodyOf(request) });
+        seen.push({ headers: request.headers, body: await readRequestBody(request) });
       } catch (error) {
         seen.push({ error });
       }
@@ -37,7 +43,7 @@ before(async () => {
   server = getTestServer('raw');
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
-  takeRequests(portOf(server), listener);
+  interceptRequests(portOf(server), listener);
 });
 
 after(() => {

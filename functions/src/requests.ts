@@ -40,7 +40,7 @@ const REQUEST_START_CHANNEL = 'http.server.request.start';
  * Replaces the request listeners of the server on `port` when its first request arrives. Other servers, such as a
  * metrics exporter, are unaffected.
  */
-export function takeRequests(port: number, listener: RequestListener): void {
+export function interceptRequests(port: number, listener: RequestListener): void {
   const onRequestStart = (event: unknown): void => {
     const { server, socket } = event as Readonly<{ server: Server; socket: Socket }>;
     if (socket.localPort !== port) return;
@@ -52,19 +52,19 @@ export function takeRequests(port: number, listener: RequestListener): void {
 }
 
 /** Sends the result of `handleRequest` as JSON. A rejection is logged and returns 500, so the sender retries. */
-export function listenerFor(
+export function toRequestListener(
   handleRequest: (request: IncomingMessage) => Promise<HttpResponse>,
   log: Log,
 ): RequestListener {
   return (request, response) => {
-    const send = ({ status, body }: HttpResponse): void => {
+    const sendResponse = ({ status, body }: HttpResponse): void => {
       response.statusCode = status;
       if (status !== 204) response.setHeader('content-type', 'application/json; charset=utf-8');
       response.end(body);
     };
-    handleRequest(request).then(send, (error: unknown) => {
+    handleRequest(request).then(sendResponse, (error: unknown) => {
       log.error('A request failed.', { error: error instanceof Error ? error.stack : String(error) });
-      send({ status: 500, body: JSON.stringify({ error: 'The function failed. See its log.' }) });
+      sendResponse({ status: 500, body: JSON.stringify({ error: 'The function failed. See its log.' }) });
     });
   };
 }
@@ -74,7 +74,7 @@ export function listenerFor(
  * length, or else each chunk's length. Rejects if the request ends early. `rawBody` is set if the framework has already
  * read the body.
  */
-export async function bodyOf(
+export async function readRequestBody(
   request: IncomingMessage & Readonly<{ rawBody?: Buffer }>,
   reserveBytes: (bytes: number) => boolean = () => true,
 ): Promise<Buffer | 'no room' | undefined> {
@@ -84,14 +84,14 @@ export async function bodyOf(
   const hasUsableLength = declaredLength <= MAX_BODY_BYTES;
   if (hasUsableLength && !reserveBytes(declaredLength)) return 'no room';
   // Allocate the final buffer, because concatenating chunks would double the memory use.
-  const preallocated = hasUsableLength ? Buffer.allocUnsafeSlow(declaredLength) : undefined;
+  const bodyBuffer = hasUsableLength ? Buffer.allocUnsafeSlow(declaredLength) : undefined;
   const chunks: Buffer[] = [];
   let bytes = 0;
   // Read and discard the rest of an oversized body, so that the response can be sent.
   for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
     bytes += chunk.length;
-    if (preallocated !== undefined) {
-      chunk.copy(preallocated, bytes - chunk.length);
+    if (bodyBuffer !== undefined) {
+      chunk.copy(bodyBuffer, bytes - chunk.length);
     } else if (bytes > MAX_BODY_BYTES) {
       chunks.length = 0;
     } else {
@@ -100,5 +100,5 @@ export async function bodyOf(
     }
   }
   if (bytes > MAX_BODY_BYTES) return undefined;
-  return preallocated ?? Buffer.concat(chunks, bytes);
+  return bodyBuffer ?? Buffer.concat(chunks, bytes);
 }

@@ -8,7 +8,7 @@ import type { Task } from 'pubsub-guarantees/tasks';
 import { memoryClaims, memoryStreams } from 'pubsub-guarantees/testing';
 import { memoryPublisher, virtualClock } from 'pubsub-guarantees/testing';
 import { readConfig } from './config.ts';
-import { pipeline } from './pipelines.ts';
+import { createPipeline } from './pipelines.ts';
 
 const SOURCE = 'projects/p/topics/source';
 const ENVIRONMENT = {
@@ -40,7 +40,7 @@ test('pipeline reschedules a message with a task if another delivery holds its c
       return 'created' as const;
     },
   };
-  const { handler, sweeps } = await pipeline(readConfig(ENVIRONMENT, 'pipeline'), {
+  const { handler, sweeps } = await createPipeline(readConfig(ENVIRONMENT, 'pipeline'), {
     clock,
     log: silent,
     publisher,

@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Log } from 'pubsub-guarantees/internal';
 import { describeError } from 'pubsub-guarantees/internal/error-text';
 import type { BytesInFlight, HttpRequest, HttpResponse } from 'pubsub-guarantees/receive';
-import { bodyOf, MAX_BODY_BYTES } from './requests.ts';
+import { readRequestBody, MAX_BODY_BYTES } from './requests.ts';
 import type { ShutdownControl } from './shutdown.ts';
 
 export type Endpoint = (request: HttpRequest) => Promise<HttpResponse>;
@@ -31,9 +31,9 @@ export async function handleBodyRequest(
   endpoint: Endpoint,
   request: IncomingMessage,
 ): Promise<HttpResponse> {
-  let rawBody: Awaited<ReturnType<typeof bodyOf>>;
+  let rawBody: Awaited<ReturnType<typeof readRequestBody>>;
   try {
-    rawBody = await bodyOf(request, room.take);
+    rawBody = await readRequestBody(request, room.take);
   } catch (error) {
     log.warn('A request ended before its body was complete.', { error: describeError(error) });
     return { status: 400, body: JSON.stringify({ error: 'The request body is incomplete.' }) };

@@ -48,22 +48,23 @@ export async function sagaPorts(
 }
 
 /** A relative path starts at the working directory, which is the source folder of a deployed function. */
-async function loadDefinitions(module: string): Promise<readonly SagaDefinition[]> {
+async function loadDefinitions(modulePath: string): Promise<readonly SagaDefinition[]> {
   let importedModule: Readonly<{ default?: unknown }>;
   try {
-    importedModule = (await import(pathToFileURL(resolve(module)).href)) as typeof importedModule;
+    importedModule = (await import(pathToFileURL(resolve(modulePath)).href)) as typeof importedModule;
   } catch (error) {
     const reason = describeError(error);
-    const value = `${JSON.stringify(module)}, which cannot be loaded: ${reason}`;
+    const value = `${JSON.stringify(modulePath)}, which cannot be loaded: ${reason}`;
     const option = { path: 'SAGA_MODULE', value, accepted: EXPECTED_MODULE };
     throw new ConfigError('INVALID_OPTION', `SAGA_MODULE is ${value}. Expected: ${EXPECTED_MODULE}.`, {
       cause: error,
       option,
     });
   }
-  const { default: list } = importedModule;
-  if (!Array.isArray(list) || list.length === 0) throw bad('SAGA_MODULE', module, EXPECTED_MODULE);
-  return list as readonly SagaDefinition[];
+  const { default: defaultExport } = importedModule;
+  if (!Array.isArray(defaultExport) || defaultExport.length === 0)
+    throw bad('SAGA_MODULE', modulePath, EXPECTED_MODULE);
+  return defaultExport as readonly SagaDefinition[];
 }
 
 const EXPECTED_MODULE = 'a file whose default export is a non-empty array of sagas from defineSaga';

@@ -17,9 +17,9 @@ export type SagaConfig = Readonly<{
 
 /** Throws ConfigError for an invalid variable, or for one that only other functions support. */
 export function sagaConfig(environment: Environment, project: string): SagaConfig {
-  const target = optional(environment, 'TARGET_TOPIC');
-  if (target !== undefined)
-    throw bad('TARGET_TOPIC', target, 'no value in a saga function, because each step names its topic');
+  const targetTopic = optional(environment, 'TARGET_TOPIC');
+  if (targetTopic !== undefined)
+    throw bad('TARGET_TOPIC', targetTopic, 'no value in a saga function, because each step names its topic');
   // The instance, its event's claim and its outgoing messages commit together, so they need one database.
   choice(environment, 'DEDUP_STORE', ['firestore']);
   choice(environment, 'DEDUP_ON_STORE_UNAVAILABLE', ['retry']);

@@ -10,7 +10,7 @@ import { defineSaga, type SagaStore } from 'pubsub-guarantees/sagas';
 import { memoryInbox, memorySagas, memoryTasks, virtualClock } from 'pubsub-guarantees/testing';
 import type { Ports } from './clients.ts';
 import { readConfig } from './config.ts';
-import { pipeline } from './pipelines.ts';
+import { createPipeline } from './pipelines.ts';
 import { sagaPorts } from './saga-clients.ts';
 
 const ENVIRONMENT = {
@@ -148,7 +148,7 @@ async function running(between: (inbox: Inbox) => Inbox = (inbox) => inbox, more
     subscriptionWindows: async () => undefined,
     evictionPolicy: Promise.resolve(undefined),
   } satisfies Ports;
-  const { handler, sweeps } = await pipeline(readConfig(ENVIRONMENT, 'saga'), { ...ports, ...more });
+  const { handler, sweeps } = await createPipeline(readConfig(ENVIRONMENT, 'saga'), { ...ports, ...more });
   const context = () =>
     contextFor(clock, {
       consumer: 'saga',

@@ -17,13 +17,13 @@ import {
   type ProcessServices,
   STOPPING_RESPONSE,
 } from './responses.ts';
-import { connect } from './clients.ts';
+import { connectClients } from './clients.ts';
 import { type Config, readConfig } from './config.ts';
 import { deprecationWarnings } from './order-config.ts';
-import { pipeline } from './pipelines.ts';
+import { createPipeline } from './pipelines.ts';
 import { toRuleInput } from './policy-config.ts';
 import type { OutboxPorts } from './outbox-clients.ts';
-import { listenerFor } from './requests.ts';
+import { toRequestListener } from './requests.ts';
 import { runSweeps, withDeprecatedFields, withHandlerTimeout } from './sweeping.ts';
 import { warnOnTimeoutConflicts, assertNoTimeoutConflicts } from './timeout-warnings.ts';
 
@@ -31,13 +31,13 @@ import { warnOnTimeoutConflicts, assertNoTimeoutConflicts } from './timeout-warn
 export async function serve(
   environment: NodeJS.ProcessEnv,
   target: string | undefined,
-  instance: ProcessServices,
+  processServices: ProcessServices,
 ): Promise<RequestListener> {
   if (target === 'dead-letters')
-    return (await import('./dead-letters.ts')).serveDeadLetters(environment, instance);
+    return (await import('./dead-letters.ts')).serveDeadLetters(environment, processServices);
   const config = readConfig(environment, target);
   const clock = systemClock();
-  const log = jsonLog(instance.write, {
+  const log = jsonLog(processServices.write, {
     projectId: config.project,
     labels: { consumer: config.consumer, function: config.name },
     debug: config.debug,
@@ -49,8 +49,8 @@ export async function serve(
   ))
     log.warn(text, { event: 'config_warning' });
   if (environment['COLD_START']) log.warn('COLD_START is deprecated and has no effect. Remove it.');
-  const { stop, counted, hasBegun, whenStopped } = instance.stopping(log);
-  const basePorts = await connect(config, clock, log);
+  const { stop, counted, hasBegun, whenStopped } = processServices.stopping(log);
+  const basePorts = await connectClients(config, clock, log);
   const byteBudget = bytesInFlight({ limit: config.maxBytesInFlight, clock, log, capability: 'delivery' });
   const { publisher, payloads } = basePorts;
   const ports = {
@@ -59,7 +59,7 @@ export async function serve(
     payloads: payloads && payloadsThatFit(payloads, byteBudget),
   };
   await assertNoTimeoutConflicts(config, ports);
-  const { handler, sweeps, wake, stop: releaseStreams } = await pipeline(config, ports);
+  const { handler, sweeps, wake, stop: releaseStreams } = await createPipeline(config, ports);
   if (releaseStreams !== undefined) whenStopped(releaseStreams);
   const hasSweeps = Object.keys(sweeps).length > 0;
   const endpoint = httpEndpoint(counted(warnOnTimeoutConflicts(config, ports)(handler)), {
@@ -84,7 +84,7 @@ export async function serve(
     const pathEndpoint = endpoints.get(path) ?? endpoint;
     return byteBudget.during(() => handleBodyRequest({ room: byteBudget, log }, pathEndpoint, request));
   };
-  return listenerFor(async (request) => {
+  return toRequestListener(async (request) => {
     const response = hasBegun() ? STOPPING_RESPONSE : await routeRequest(request);
     // The process may get no CPU after it responds.
     await ports.wakes?.settled();
@@ -109,14 +109,14 @@ async function loadOptionalEndpoints(
 ): Promise<ReadonlyMap<string, Endpoint>> {
   const endpoints = new Map<string, Endpoint>();
   if (wake !== undefined) {
-    const { handleWakeRequest: answerWake } = await import('./wake-endpoint.ts');
+    const { handleWakeRequest: handleWake } = await import('./wake-endpoint.ts');
     const wakeStream = (stream: WakeStream): ReturnType<StreamWake> =>
       withHandlerTimeout(config, clock, log, (context) => wake(stream, context), stop);
-    endpoints.set('/wake', (request) => answerWake(request, config.consumer, wakeStream, log));
+    endpoints.set('/wake', (request) => handleWake(request, config.consumer, wakeStream, log));
   }
   if (outbox !== undefined) {
-    const { handleRowCreated: answerCreated } = await import('./outbox-endpoint.ts');
-    endpoints.set('/outbox', (request) => answerCreated(request, outbox.created, log));
+    const { handleRowCreated: handleCreatedRow } = await import('./outbox-endpoint.ts');
+    endpoints.set('/outbox', (request) => handleCreatedRow(request, outbox.created, log));
   }
   return endpoints;
 }

@@ -29,44 +29,44 @@ export type ShutdownControl = Readonly<{
   /** Returns whether shutdown has begun. */
   hasBegun(): boolean;
   /** Registers cleanup that runs when the grace period ends. The process waits for it. */
-  whenStopped(work: () => Promise<void>): void;
+  whenStopped(cleanup: () => Promise<void>): void;
   /** Wraps a handler so that shutdown also waits for runs that outlive their request. */
   counted(handler: Handler): Handler;
 }>;
 
 /** Installs the shutdown handlers for the whole process. */
 export function stopOnSignal(log: Log): ShutdownControl {
-  const stop = new AbortController();
+  const stopController = new AbortController();
   const activeWork = new Set<object>();
   const cleanups: (() => Promise<void>)[] = [];
   const servers = new Set<Server>();
-  let hasBegun = false;
+  let isShuttingDown = false;
   let exitCode = 0;
 
   const exitWhenIdle = (): void => {
-    if (hasBegun && activeWork.size === 0) process.exit(exitCode);
+    if (isShuttingDown && activeWork.size === 0) process.exit(exitCode);
   };
-  const markDone = (item: object): void => {
-    activeWork.delete(item);
+  const markDone = (workItem: object): void => {
+    activeWork.delete(workItem);
     exitWhenIdle();
   };
-  const runCleanup = async (work: () => Promise<void>): Promise<void> => {
-    activeWork.add(work);
+  const runCleanup = async (cleanup: () => Promise<void>): Promise<void> => {
+    activeWork.add(cleanup);
     try {
-      await work();
+      await cleanup();
     } catch (error) {
       log.warn('A shutdown step failed.', { error: describeError(error) });
     } finally {
-      markDone(work);
+      markDone(cleanup);
     }
   };
   const beginShutdown = (): void => {
-    if (hasBegun) return;
-    hasBegun = true;
+    if (isShuttingDown) return;
+    isShuttingDown = true;
     for (const server of servers) server.close().closeIdleConnections();
     setTimeout(() => {
-      stop.abort();
-      for (const work of cleanups) void runCleanup(work);
+      stopController.abort();
+      for (const cleanup of cleanups) void runCleanup(cleanup);
       setTimeout(() => {
         log.error('The process did not stop in time.', { event: 'stopped_late', inFlight: activeWork.size });
         process.exit(1);
@@ -101,20 +101,20 @@ export function stopOnSignal(log: Log): ShutdownControl {
     servers.add(requestEvent.server);
     activeWork.add(requestEvent.response);
     requestEvent.response.once('close', () => markDone(requestEvent.response));
-    if (hasBegun) requestEvent.response.setHeader('Connection', 'close');
+    if (isShuttingDown) requestEvent.response.setHeader('Connection', 'close');
   });
 
   return {
-    stop: stop.signal,
-    hasBegun: () => hasBegun,
-    whenStopped: (work) => void cleanups.push(work),
+    stop: stopController.signal,
+    hasBegun: () => isShuttingDown,
+    whenStopped: (cleanup) => void cleanups.push(cleanup),
     counted: (handler) => async (message, context) => {
-      const run = {};
-      activeWork.add(run);
+      const runToken = {};
+      activeWork.add(runToken);
       try {
         return await handler(message, context);
       } finally {
-        markDone(run);
+        markDone(runToken);
       }
     },
   };

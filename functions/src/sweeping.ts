@@ -22,9 +22,9 @@ export async function runSweeps(
   config: Pick<Config, 'consumer' | 'timeout'>,
   clock: Clock,
   log: Log,
-  stop?: AbortSignal,
+  stopSignal?: AbortSignal,
 ): Promise<Readonly<Record<string, object>>> {
-  const sweep = async (context: SweepContext): Promise<Readonly<Record<string, object>>> => {
+  const runAllSweeps = async (context: SweepContext): Promise<Readonly<Record<string, object>>> => {
     const entries = Object.entries(sweeps);
     const results = await Promise.allSettled(entries.map(async ([, runSweep]) => runSweep(context)));
     const failures = results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []));
@@ -35,7 +35,7 @@ export async function runSweeps(
       ),
     );
   };
-  return withHandlerTimeout(config, clock, log, sweep, stop);
+  return withHandlerTimeout(config, clock, log, runAllSweeps, stopSignal);
 }
 
 /** For each sweep: the deprecated fields of the `/sweep` response, and the current field that each one repeats. */
@@ -50,36 +50,38 @@ export function withDeprecatedFields(
   results: Readonly<Record<string, object>>,
 ): Readonly<Record<string, object>> {
   return Object.fromEntries(
-    Object.entries(results).map(([sweep, result]) => {
-      const aliases = Object.entries(DEPRECATED_FIELDS[sweep] ?? {}).map(([deprecatedField, current]) => [
-        deprecatedField,
-        Reflect.get(result, current),
-      ]);
-      return [sweep, { ...result, ...Object.fromEntries(aliases) }];
+    Object.entries(results).map(([sweepName, result]) => {
+      const aliases = Object.entries(DEPRECATED_FIELDS[sweepName] ?? {}).map(
+        ([deprecatedField, currentField]) => [deprecatedField, Reflect.get(result, currentField)],
+      );
+      return [sweepName, { ...result, ...Object.fromEntries(aliases) }];
     }),
   );
 }
 
-/** Runs background work with a signal that is aborted after the handler timeout, or by `stop`. */
+/** Runs background work with a signal that is aborted after the handler timeout, or by `stopSignal`. */
 export async function withHandlerTimeout<Result>(
   config: Pick<Config, 'consumer' | 'timeout'>,
   clock: Clock,
   log: Log,
   work: (context: SweepContext) => Promise<Result>,
-  stop?: AbortSignal,
+  stopSignal?: AbortSignal,
 ): Promise<Result> {
   const limitMs = toMilliseconds(config.timeout);
   const timeoutController = new AbortController();
-  const cancel = clock.after(limitMs, () => timeoutController.abort());
+  const cancelTimeout = clock.after(limitMs, () => timeoutController.abort());
   const context = contextFor(clock, {
     consumer: config.consumer,
     deadline: clock.monotonic() + limitMs,
-    signal: stop === undefined ? timeoutController.signal : AbortSignal.any([timeoutController.signal, stop]),
+    signal:
+      stopSignal === undefined
+        ? timeoutController.signal
+        : AbortSignal.any([timeoutController.signal, stopSignal]),
     log,
   });
   try {
     return await work(context);
   } finally {
-    cancel();
+    cancelTimeout();
   }
 }

@@ -26,8 +26,8 @@ export function warnOnTimeoutConflicts(config: Config, ports: TimeoutCheckPorts)
     void work().catch((error: unknown) =>
       ports.log.warn('Could not check for conflicting timeouts.', { error: describeError(error) }),
     );
-  const warn = (windows: Windows): void => {
-    for (const { code, text } of checkTimeouts(windows)) {
+  const logConflicts = (timeoutSettings: Windows): void => {
+    for (const { code, text } of checkTimeouts(timeoutSettings)) {
       ports.log.warn(text, { event: 'windows_do_not_fit', code });
     }
   };
@@ -38,7 +38,7 @@ export function warnOnTimeoutConflicts(config: Config, ports: TimeoutCheckPorts)
       const settings = await ports.subscriptionWindows(subscription);
       if (settings !== undefined) attemptsLeft = 0;
       // After the last attempt, check the other settings even if the subscription is unknown.
-      if (attemptsLeft === 0) warn(timeoutSettingsOf(config, settings));
+      if (attemptsLeft === 0) logConflicts(timeoutSettingsOf(config, settings));
       isReading = false;
     } catch (error) {
       attemptsLeft = 0;
@@ -49,7 +49,7 @@ export function warnOnTimeoutConflicts(config: Config, ports: TimeoutCheckPorts)
   if (config.checkWindows !== 'off') {
     runInBackground(async () => {
       const evictionPolicy = await ports.evictionPolicy;
-      if (evictionPolicy !== undefined) warn({ evictionPolicy });
+      if (evictionPolicy !== undefined) logConflicts({ evictionPolicy });
     });
   }
   return (next) => async (message, context) => {
@@ -79,8 +79,12 @@ export async function assertNoTimeoutConflicts(
     timeoutSettingsOf(config, { messageRetentionMs: 0, ...subscriptionSettings }),
   );
   if (problems.length === 0) return;
-  const texts = problems.map(({ code, text }) => `${code}: ${text}`);
-  throw bad('CHECK_WINDOWS', 'enforce', `no conflicting timeouts or retention periods. ${texts.join(' ')}`);
+  const problemTexts = problems.map(({ code, text }) => `${code}: ${text}`);
+  throw bad(
+    'CHECK_WINDOWS',
+    'enforce',
+    `no conflicting timeouts or retention periods. ${problemTexts.join(' ')}`,
+  );
 }
 
 export function timeoutSettingsOf(config: Config, subscription: SubscriptionWindows | undefined): Windows {

@@ -4,7 +4,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { readConfig } from './config.ts';
-import { RELATIONS } from './limits.ts';
+import { LIMIT_RELATIONS } from './limits.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
@@ -83,7 +83,7 @@ test('setting a function variable to its documented default changes nothing', ()
 
 test('docs/variables.md names every variable that has a startup limit', () => {
   const [, section = ''] = /## Limits checked at startup\n([^]*?)\n## /.exec(page) ?? [];
-  const limited = RELATIONS.flatMap(({ small, large }) => [small, large]).filter((name) =>
+  const limited = LIMIT_RELATIONS.flatMap(({ small, large }) => [small, large]).filter((name) =>
     /^[A-Z_]+$/.test(name),
   );
   assert.ok(limited.length > 4);

@@ -30,12 +30,12 @@ export function wakeConfig(
   hasStreams: boolean,
 ): WakeConfig | undefined {
   if (!hasStreams || optional(environment, 'WAKE_QUEUE') === undefined) {
-    const accepted = hasStreams
+    const expectedValue = hasStreams
       ? 'no value, unless WAKE_QUEUE is set'
       : 'no value, except in a fifo or pipeline function';
     for (const variable of WAKE_VARIABLES) {
       const value = optional(environment, variable);
-      if (value !== undefined) throw bad(variable, value, accepted);
+      if (value !== undefined) throw bad(variable, value, expectedValue);
     }
     return undefined;
   }
@@ -53,9 +53,9 @@ export function wakeConfig(
 }
 
 function readWakeUrl(environment: Environment): string {
-  const accepted = 'the https URL of this function, without a path (needed with WAKE_QUEUE)';
-  const value = calledUrl(environment, 'WAKE_URL', required(environment, 'WAKE_URL', accepted));
+  const expectedValue = 'the https URL of this function, without a path (needed with WAKE_QUEUE)';
+  const value = calledUrl(environment, 'WAKE_URL', required(environment, 'WAKE_URL', expectedValue));
   const { pathname, search, hash } = new URL(value);
-  if (pathname !== '/' || search !== '' || hash !== '') throw bad('WAKE_URL', value, accepted);
+  if (pathname !== '/' || search !== '' || hash !== '') throw bad('WAKE_URL', value, expectedValue);
   return value;
 }

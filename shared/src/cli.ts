@@ -1,14 +1,14 @@
 /** The `pubsub-guarantees` program. Errors go to standard error. */
 import { loadCommands } from './cli/commands.ts';
 import { type Invocation, parseCommandLine } from './cli/parser.ts';
-import { CommandError, CommandLineError, outputOf, escapeForTerminal } from './cli/usage.ts';
+import { CommandError, CommandLineError, formatOutput, escapeForTerminal } from './cli/usage.ts';
 import { codeOf, textOf } from './core/errors.ts';
 
-async function run({ command, request, json }: Invocation): Promise<void> {
+async function runInvocation({ command, request, json }: Invocation): Promise<void> {
   if (command.deprecation !== undefined) console.error(`warning: ${command.deprecation}`);
   const result = await command.run(request);
   if (typeof result === 'number') return exitAfterOutput(result);
-  console.log(outputOf(result, json));
+  console.log(formatOutput(result, json));
   process.exitCode = result.exitCode ?? 0;
   if (result.hasOpenClient) exitAfterOutput(result.exitCode ?? 0);
 }
@@ -22,16 +22,16 @@ try {
   const rawArgs = process.argv.slice(2);
   // Unlike the other groups, `desk` prints its help if no command follows.
   const args = rawArgs.length === 1 && rawArgs[0] === 'desk' ? ['desk', '--help'] : rawArgs;
-  const parsed = parseCommandLine(await loadCommands(args), args, process.env);
-  if (typeof parsed === 'string') console.log(parsed);
-  else await run(parsed);
+  const invocationOrHelp = parseCommandLine(await loadCommands(args), args, process.env);
+  if (typeof invocationOrHelp === 'string') console.log(invocationOrHelp);
+  else await runInvocation(invocationOrHelp);
 } catch (error) {
   if (error instanceof CommandError) {
     console.error(`error: ${error.message.split(/\r?\n/).map(escapeForTerminal).join('\n')}`);
     process.exit(1);
   }
   const text = escapeForTerminal(textOf(error).split('\n')[0] ?? '');
-  const isUsage = error instanceof CommandLineError;
-  console.error(`error: ${text}${isUsage ? '' : ` (${codeOf(error)})`}`);
-  process.exit(isUsage ? 2 : 1);
+  const isUsageError = error instanceof CommandLineError;
+  console.error(`error: ${text}${isUsageError ? '' : ` (${codeOf(error)})`}`);
+  process.exit(isUsageError ? 2 : 1);
 }

@@ -107,8 +107,9 @@ function checkCombination(options: GuardedOptions): void {
   if (debounce && later)
     throw describedOptionError('debounce', 'set together with later', 'only one of the two options');
   if (returnSubscription === undefined && (debounce ?? (select && (later ?? retryLater)))) {
-    const accepted = 'the subscription of a private return topic, so that a message is not delayed twice';
-    throw describedOptionError('returnSubscription', 'missing', accepted);
+    const expectedDescription =
+      'the subscription of a private return topic, so that a message is not delayed twice';
+    throw describedOptionError('returnSubscription', 'missing', expectedDescription);
   }
 }
 

@@ -5,7 +5,7 @@
  * A message arrives through the consumer's subscription. After a delay, a burst or a retry, it returns through the
  * return subscription. Each stage declares on which of the two routes it runs.
  */
-import { ATTRIBUTE, SEQUENCE_ATTRIBUTES, without } from './core/attributes.ts';
+import { ATTRIBUTE, SEQUENCE_ATTRIBUTES, omitAttributes } from './core/attributes.ts';
 import { textOf } from './core/errors.ts';
 import { compose } from './core/compose.ts';
 import type { Handler, Middleware } from './core/handler.ts';
@@ -35,13 +35,13 @@ export type StageOption = (typeof STAGE_OPTIONS)[number];
 type ConsumerParts = Readonly<Partial<Record<StageOption, Middleware>>> &
   Readonly<{ handler: Handler; publisher: Publisher; deadLetterTopic: string; returnSubscription?: string }>;
 
-type Stage = Readonly<{
+type StageDefinition = Readonly<{
   runs: 'onArrival' | 'onReturn' | 'always';
   /** Returns undefined if the consumer does not have the stage. */
   build(parts: ConsumerParts): Middleware | undefined;
 }>;
 
-const deadLetters = ({ publisher, deadLetterTopic }: ConsumerParts): Middleware =>
+const buildDeadLetterStage = ({ publisher, deadLetterTopic }: ConsumerParts): Middleware =>
   deadLettering(publisher, deadLetterTopic);
 
 /** Stages that follow from the options, and have no option of their own. */
@@ -54,7 +54,7 @@ type DerivedStage =
   | 'publish';
 
 /** From outermost to innermost. */
-const STAGES: Readonly<Record<StageOption | DerivedStage, Stage>> = {
+const STAGES: Readonly<Record<StageOption | DerivedStage, StageDefinition>> = {
   route: { runs: 'always', build: markRoute },
   // Selectors can replace an invalid attribute, so they run before the attributes are validated.
   selectorDeadLetters: {
@@ -63,7 +63,7 @@ const STAGES: Readonly<Record<StageOption | DerivedStage, Stage>> = {
       select && publishDeadLetters(publisher, deadLetterTopic),
   },
   select: { runs: 'always', build: ({ select }) => select },
-  deadLetters: { runs: 'always', build: deadLetters },
+  deadLetters: { runs: 'always', build: buildDeadLetterStage },
   attributes: { runs: 'always', build: ({ attributes }) => attributes },
   // Debounce comes before `retryLater`, which would otherwise return a message that has not joined its burst.
   debounce: { runs: 'onArrival', build: ({ debounce }) => debounce },
@@ -80,7 +80,7 @@ const STAGES: Readonly<Record<StageOption | DerivedStage, Stage>> = {
   // A dead letter is published before its claim is released. In a stream, `onPoison` decides about it instead.
   claimedDeadLetters: {
     runs: 'always',
-    build: (parts) => (parts.once && !parts.inOrder ? deadLetters(parts) : undefined),
+    build: (parts) => (parts.once && !parts.inOrder ? buildDeadLetterStage(parts) : undefined),
   },
   // Expiry comes after `once`, so that a late copy of a completed message is still a duplicate.
   expire: {
@@ -97,24 +97,27 @@ const FIRST_INNER_STAGE_INDEX = STAGE_LIST.indexOf(STAGES.once);
 
 /** Returns the handler inside all of its stages, and inside only those that follow ordering. */
 export function assembleStages(parts: ConsumerParts): Readonly<{ outer: Handler; inner: Handler }> {
-  const build = (stages: readonly Stage[]): Middleware[] =>
+  const buildMiddleware = (stages: readonly StageDefinition[]): Middleware[] =>
     stages.flatMap((stage) => {
       const middleware = stage.build(parts);
       return middleware === undefined ? [] : [onRoute(stage.runs, middleware)];
     });
-  const check = expiryCheck(parts);
-  const handler = (check && traitsOf(parts.handler).withStartCheck?.(check)) ?? parts.handler;
-  const inner = compose(handler, build(STAGE_LIST.slice(FIRST_INNER_STAGE_INDEX)));
+  const checkExpiry = expiryCheck(parts);
+  const handler = (checkExpiry && traitsOf(parts.handler).withStartCheck?.(checkExpiry)) ?? parts.handler;
+  const innerHandler = compose(handler, buildMiddleware(STAGE_LIST.slice(FIRST_INNER_STAGE_INDEX)));
   const isUnordered = !parts.inOrder && (parts.debounce ?? parts.latest ?? traitsOf(handler).ignoresOrder);
-  if (isUnordered) withTraits(inner, { withoutSequence: sequenceRemover(parts) });
-  return { outer: compose(inner, build(STAGE_LIST.slice(0, FIRST_INNER_STAGE_INDEX))), inner };
+  if (isUnordered) withTraits(innerHandler, { withoutSequence: sequenceRemover(parts) });
+  return {
+    outer: compose(innerHandler, buildMiddleware(STAGE_LIST.slice(0, FIRST_INNER_STAGE_INDEX))),
+    inner: innerHandler,
+  };
 }
 
-function onRoute(runs: Stage['runs'], middleware: Middleware): Middleware {
-  if (runs === 'always') return middleware;
+function onRoute(route: StageDefinition['runs'], middleware: Middleware): Middleware {
+  if (route === 'always') return middleware;
   return (next) => {
     const stage = compose(next, [middleware]);
-    const [onArrival, onReturn] = runs === 'onArrival' ? [stage, next] : [next, stage];
+    const [onArrival, onReturn] = route === 'onArrival' ? [stage, next] : [next, stage];
     return inheritTraits(
       (message, context) => (context.isReturn ? onReturn : onArrival)(message, context),
       stage,
@@ -127,14 +130,14 @@ function markRoute({ returnSubscription, expire }: ConsumerParts): Middleware {
   // A delivery may name the project by its ID or by its number.
   const shortName = (name = ''): string => name.slice(name.lastIndexOf('/') + 1);
   const returnName = returnSubscription && shortName(returnSubscription);
-  const flags = expire && { hasExpiry: true };
+  const expiryFlags = expire && { hasExpiry: true };
   return (next) => (message, context) => {
     const isReturn = shortName(message.subscription) === returnName;
     if (isReturn && isResentAs(message, 'arrival'))
-      return next(withoutArrivalRequest(message), { ...context, ...flags });
+      return next(withoutArrivalRequest(message), { ...context, ...expiryFlags });
     return next(
       message,
-      isReturn || flags ? { ...context, ...flags, ...(isReturn && { isReturn }) } : context,
+      isReturn || expiryFlags ? { ...context, ...expiryFlags, ...(isReturn && { isReturn }) } : context,
     );
   };
 }
@@ -142,18 +145,26 @@ function markRoute({ returnSubscription, expire }: ConsumerParts): Middleware {
 /** The sequence attributes stay if a selector reads them, because it runs again when the message returns. */
 function sequenceRemover(parts: ConsumerParts): (message: Message) => Message {
   const selectors = STAGE_OPTIONS.flatMap((option) => traitsOf(parts[option] ?? {}).selectors ?? []);
-  const tryRead = (read: (message: Message) => string, message: Message): string | undefined => {
+  const tryReadSelector = (
+    readSelector: (message: Message) => string,
+    message: Message,
+  ): string | undefined => {
     try {
-      return read(message);
+      return readSelector(message);
     } catch {
       return undefined;
     }
   };
   return (message) => {
     if (message.attributes[ATTRIBUTE.sequence] === undefined) return message;
-    const attributes = without(message.attributes, [...SEQUENCE_ATTRIBUTES, ATTRIBUTE.fencingToken]);
-    const stripped = { ...message, attributes };
-    return selectors.every((read) => tryRead(read, stripped) === tryRead(read, message)) ? stripped : message;
+    const attributes = omitAttributes(message.attributes, [...SEQUENCE_ATTRIBUTES, ATTRIBUTE.fencingToken]);
+    const strippedMessage = { ...message, attributes };
+    return selectors.every(
+      (readSelector) =>
+        tryReadSelector(readSelector, strippedMessage) === tryReadSelector(readSelector, message),
+    )
+      ? strippedMessage
+      : message;
   };
 }
 
@@ -164,7 +175,7 @@ function sequenceRemover(parts: ConsumerParts): (message: Message) => Message {
 function expiryCheck(parts: ConsumerParts): StartCheck | undefined {
   const { expire, inOrder } = parts;
   if (expire === undefined) return undefined;
-  const runExpiry = compose(async () => ack(), inOrder ? [deadLetters(parts), expire] : [expire]);
+  const runExpiry = compose(async () => ack(), inOrder ? [buildDeadLetterStage(parts), expire] : [expire]);
   return async (message, context) => {
     const outcome = await runExpiry(message, context);
     if (outcome.kind === 'ack' && outcome.reason === 'handled') return undefined;
@@ -178,5 +189,6 @@ function expiryCheck(parts: ConsumerParts): StartCheck | undefined {
   };
 }
 
-const startCheckMiddleware = (check: StartCheck | undefined): Middleware | undefined =>
-  check && ((next) => async (message, context) => (await check(message, context)) ?? next(message, context));
+const startCheckMiddleware = (checkExpiry: StartCheck | undefined): Middleware | undefined =>
+  checkExpiry &&
+  ((next) => async (message, context) => (await checkExpiry(message, context)) ?? next(message, context));

@@ -26,14 +26,14 @@ const PLATFORM_HOST = /\.(run\.app|appspot\.com)$/;
 export function deployedApp(desk: Desk, config: Config, keys: JWTVerifyGetKey): Hono {
   const app = new Hono();
   const enforceChangeLimit = createChangeLimiter(desk.clock);
-  const actorOf = (request: Request): Promise<Actor> => identify(request, config, keys);
+  const identifyActor = (request: Request): Promise<Actor> => identify(request, config, keys);
   app.get('/health', (context) => context.json({ status: 'ok' }));
   app.use(async ({ req: { raw: request } }, next) => {
     const { hostname } = new URL(request.url);
     if (!PLATFORM_HOST.test(hostname) && !config.hosts.includes(hostname)) {
       throw new HTTPException(403, { message: `The host ${hostname} is not in DESK_HOSTS.` });
     }
-    const actor = await actorOf(request);
+    const actor = await identifyActor(request);
     if (request.method !== 'GET' && request.method !== 'HEAD') {
       if (!isSameOrigin(request))
         throw new HTTPException(403, {
@@ -50,7 +50,10 @@ export function deployedApp(desk: Desk, config: Config, keys: JWTVerifyGetKey): 
   const counts = menuCounts(() => readMenuCounts(desk), COUNTS_MAX_AGE_MS);
   app.route(
     '/',
-    createBaseApp().route('/', operatorApp({ desk: async () => desk, identify: actorOf, frame, counts })),
+    createBaseApp().route(
+      '/',
+      operatorApp({ desk: async () => desk, identify: identifyActor, frame, counts }),
+    ),
   );
   app.onError((error, context) => errorResponse(desk, error, context));
   return app;

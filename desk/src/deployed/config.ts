@@ -15,19 +15,20 @@ export type Config = Readonly<{
 }>;
 
 /** https://cloud.google.com/iap/docs/signed-headers-howto#verifying_the_jwt_payload */
-const AUDIENCE = /^\/projects\/\d+\/(locations\/[\w-]+\/services|apps|global\/backendServices)\/[\w:.-]+$/;
+const AUDIENCE_PATTERN =
+  /^\/projects\/\d+\/(locations\/[\w-]+\/services|apps|global\/backendServices)\/[\w:.-]+$/;
 const AUDIENCE_FORMATS =
   '/projects/NUMBER/ and then locations/REGION/services/NAME, apps/PROJECT or global/backendServices/ID';
-const DOMAIN = /^[a-z0-9-]+(\.[a-z0-9-]+)+$/;
+const DOMAIN_PATTERN = /^[a-z0-9-]+(\.[a-z0-9-]+)+$/;
 
 /** Throws ConfigError. */
 export function readConfig(environment: Environment): Config {
   const audience = required(environment, 'IAP_AUDIENCE', AUDIENCE_FORMATS);
-  if (!AUDIENCE.test(audience)) throw bad('IAP_AUDIENCE', audience, AUDIENCE_FORMATS);
+  if (!AUDIENCE_PATTERN.test(audience)) throw bad('IAP_AUDIENCE', audience, AUDIENCE_FORMATS);
   const port = optional(environment, 'PORT') ?? '8080';
   if (!/^\d+$/.test(port) || Number(port) > 65_535) throw bad('PORT', port, 'a port number up to 65535');
   const hosts = readList(environment, 'DESK_HOSTS');
-  const invalidHost = hosts.find((host) => !DOMAIN.test(host));
+  const invalidHost = hosts.find((host) => !DOMAIN_PATTERN.test(host));
   if (invalidHost !== undefined) throw bad('DESK_HOSTS', invalidHost, 'host names such as desk.example.com');
   return {
     description: parseDescription(required(environment, 'DESK_DESCRIPTION', 'the text of guarantees.json')),
@@ -50,7 +51,7 @@ function readRoles(environment: Environment): Config['roles'] {
   for (const entry of readList(environment, 'DESK_ROLES')) {
     const [, principal = '', domain = '', roleName] = /^((?:[^@\s:=]+@)?([^@=]+))=(\w+)$/.exec(entry) ?? [];
     const role = ROLES.find((candidate) => candidate === roleName);
-    if (role === undefined || !DOMAIN.test(domain) || roles.has(principal)) {
+    if (role === undefined || !DOMAIN_PATTERN.test(domain) || roles.has(principal)) {
       throw bad(
         'DESK_ROLES',
         entry,

@@ -7,7 +7,7 @@ import { createRemoteJWKSet, errors, type JWTVerifyGetKey, jwtVerify } from 'jos
 import type { Actor } from 'pubsub-guarantees/desk';
 import type { Config } from './config.ts';
 
-const ISSUER = 'https://cloud.google.com/iap';
+const IAP_ISSUER = 'https://cloud.google.com/iap';
 /** The clock skew that Google recommends allowing. */
 const SKEW_SECONDS = 30;
 
@@ -32,7 +32,7 @@ export async function identify(request: Request, config: Config, keys: JWTVerify
     throw unauthenticatedError('The request did not come through Identity-Aware Proxy.');
   const { payload } = await jwtVerify(assertion, keys, {
     algorithms: ['ES256'],
-    issuer: ISSUER,
+    issuer: IAP_ISSUER,
     audience: config.audience,
     requiredClaims: ['exp'],
     maxTokenAge: '10 minutes',

@@ -21,7 +21,7 @@ import { faultsPage } from './faults.ts';
 import { logPage } from './log.ts';
 import { fetchDescription, localFrame, localOperator } from './operator.ts';
 import { fieldsOf, publicationOf, publish } from './publish.ts';
-import { type Prefill, publishPage } from './publish-page.ts';
+import { type FormPrefill, publishPage } from './publish-page.ts';
 import { findMessageData, subscriptionPage, topicsPage } from './topics.ts';
 
 const PUBLISH_PATH = '/desk/publish';
@@ -51,7 +51,7 @@ export function localDesk(ports: DeskPorts): Desk {
     return context.html(page({ ...frame, counts: operator.counts.latest() }, content), renderOptions.status);
   };
   const notFound = (context: Context) => renderPage(context, 'Page not found', [], { status: 404 });
-  const renderPublishPage = async (context: Context, prefill: Prefill, renderOptions?: RenderOptions) => {
+  const renderPublishPage = async (context: Context, prefill: FormPrefill, renderOptions?: RenderOptions) => {
     // The form is still useful without examples.
     const examples = await fetchDescription(ports).then(
       ({ functions }) => examplesFor(functions),

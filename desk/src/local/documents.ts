@@ -37,7 +37,7 @@ export function collectionPage(
   if (looks.firestore === undefined) return EXTERNAL_FIRESTORE_NOTICE;
   const fetchedDocuments = looks.firestore.documents(database, path, PAGE_SIZE + 1, afterDocumentId);
   const pageDocuments = fetchedDocuments.slice(0, PAGE_SIZE);
-  const last = pageDocuments.at(-1);
+  const lastDocument = pageDocuments.at(-1);
   return html`<p><a href="/desk/documents">All collections</a></p>
 ${liveSection(
   'documents',
@@ -46,7 +46,7 @@ ${liveSection(
     ? html`<p class="empty">No ${afterDocumentId === '' ? '' : 'more '}documents.</p>`
     : html`${pageDocuments.map(documentCard)}`,
 )}
-${fetchedDocuments.length > PAGE_SIZE && last !== undefined ? html`<p><a href="${collectionPath(database, path, last.id)}">Next page</a></p>` : ''}`;
+${fetchedDocuments.length > PAGE_SIZE && lastDocument !== undefined ? html`<p><a href="${collectionPath(database, path, lastDocument.id)}">Next page</a></p>` : ''}`;
 }
 
 const documentCard = ({ id, fields, updatedMs }: DocumentLook): Html =>

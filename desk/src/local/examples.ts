@@ -11,17 +11,17 @@ export type Example = Readonly<{
   fields: Readonly<{ topic: string; data: string; attributes: string; copies: string }>;
 }>;
 
-const STAGES = ['claims', 'streams', 'delays'] as const;
+const GUARANTEE_STAGES = ['claims', 'streams', 'delays'] as const;
 
-type Template = Pick<Example, 'key' | 'name' | 'outcome'> &
+type ExampleTemplate = Pick<Example, 'key' | 'name' | 'outcome'> &
   Readonly<{
-    stage: (typeof STAGES)[number];
+    stage: (typeof GUARANTEE_STAGES)[number];
     data: object;
     attributes: Readonly<Record<string, string>>;
     copies?: number;
   }>;
 
-const TEMPLATES: readonly Template[] = [
+const EXAMPLE_TEMPLATES: readonly ExampleTemplate[] = [
   {
     key: 'once',
     name: 'Duplicate',
@@ -65,15 +65,16 @@ const TEMPLATES: readonly Template[] = [
   },
 ];
 
-const countStages = (consumer: DescribedFunction): number => STAGES.filter((stage) => consumer[stage]).length;
+const countStages = (consumer: DescribedFunction): number =>
+  GUARANTEE_STAGES.filter((stage) => consumer[stage]).length;
 
 export function examplesFor(consumers: readonly DescribedFunction[]): readonly Example[] {
   // The consumer with the fewest stages shows a guarantee most clearly.
-  const candidates = consumers
+  const sortedConsumers = consumers
     .filter(({ kind }) => kind !== 'saga')
     .toSorted((a, b) => countStages(a) - countStages(b));
-  return TEMPLATES.flatMap(({ stage, data, attributes, copies = 1, ...labels }) => {
-    const topic = candidates.find((consumer) => consumer[stage])?.sourceTopic;
+  return EXAMPLE_TEMPLATES.flatMap(({ stage, data, attributes, copies = 1, ...labels }) => {
+    const topic = sortedConsumers.find((consumer) => consumer[stage])?.sourceTopic;
     if (topic === undefined) return [];
     // Other stages on the topic may reject a message that lacks their attributes.
     const topicConsumers = consumers.filter(({ sourceTopic }) => sourceTopic === topic);

@@ -94,17 +94,17 @@ const SWEEP_INTERVAL_MS = 2_000;
 
 /** Sweeps may overlap, because each runs its plans to the end. Returns a function that stops them all. */
 function startSweeping(desk: Desk): () => Promise<void> {
-  const stop = new AbortController();
+  const stopController = new AbortController();
   const activeSweeps = new Set<Promise<unknown>>();
   const timer = setInterval(() => {
-    const sweep = sweepPlans(desk, { deadline: Infinity, signal: stop.signal })
+    const sweep = sweepPlans(desk, { deadline: Infinity, signal: stopController.signal })
       .catch((error: unknown) => desk.log.warn('The plan sweep failed.', { error: describeError(error) }))
       .finally(() => activeSweeps.delete(sweep));
     activeSweeps.add(sweep);
   }, SWEEP_INTERVAL_MS);
   return async () => {
     clearInterval(timer);
-    stop.abort();
+    stopController.abort();
     await Promise.all(activeSweeps);
   };
 }

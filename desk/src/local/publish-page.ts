@@ -7,19 +7,19 @@ import { idOf, formatRelativeTime } from '../format.ts';
 import { queuedTasksTable } from './queued-tasks.ts';
 import type { Example } from './examples.ts';
 import { messageSummary } from './message-view.ts';
-import { type Fields, MAX_COPIES } from './publish.ts';
+import { type PublishFields, MAX_COPIES } from './publish.ts';
 import { deliveriesTable, EXTERNAL_PUBSUB_NOTICE, subscriptionPath } from './subscription.ts';
 
 /** The form starts with an example's fields, or with the fields of a rejected form. */
-export type Prefill = Readonly<{ example?: string | undefined; typed?: Fields }>;
+export type FormPrefill = Readonly<{ example?: string | undefined; typed?: PublishFields }>;
 
 const MAX_ROWS = 10;
-const EMPTY_FIELDS: Fields = { topic: '', data: '', attributes: '', orderingKey: '', copies: '1' };
+const EMPTY_FIELDS: PublishFields = { topic: '', data: '', attributes: '', orderingKey: '', copies: '1' };
 
 export function publishPage(
   ports: DeskPorts,
   examples: readonly Example[],
-  prefill: Prefill,
+  prefill: FormPrefill,
 ): readonly Html[] {
   const nowMs = ports.clock.now();
   const selectedExample = examples.find(({ key }) => key === prefill.example);
@@ -29,13 +29,13 @@ export function publishPage(
     ...selectedExample?.fields,
     ...prefill.typed,
   };
-  const links = examples.map(
+  const exampleLinks = examples.map(
     ({ key, name, outcome }) =>
       html`<li><a href="/desk/publish?example=${key}"${key === selectedExample?.key && html` aria-current="true"`}><strong>${name}</strong> <span class="quiet">${outcome}</span></a></li>`,
   );
   return [
-    html`<p class="summary">Send a test message${links.length > 0 && ', or start from an example'}.</p>`,
-    html`<section>${links.length > 0 && html`<ul class="examples" aria-label="Examples">${links}</ul>`}${publishForm(ports, fields)}</section>`,
+    html`<p class="summary">Send a test message${exampleLinks.length > 0 && ', or start from an example'}.</p>`,
+    html`<section>${exampleLinks.length > 0 && html`<ul class="examples" aria-label="Examples">${exampleLinks}</ul>`}${publishForm(ports, fields)}</section>`,
     liveSection('due', 'Queued for later', queuedTasksTable(ports, MAX_ROWS, '/desk/publish')),
     liveSection('arrived', 'Waiting for a subscriber', pullBacklogTable(ports, nowMs)),
     liveSection(
@@ -48,7 +48,7 @@ export function publishPage(
 
 const isInternalTopic = (topic: string): boolean => /[-/]dead-letters$|-return$/.test(topic);
 
-function publishForm({ looks }: DeskPorts, fields: Fields): Html {
+function publishForm({ looks }: DeskPorts, fields: PublishFields): Html {
   // Dead-letter and return topics come last, so that they are not preselected.
   const options = (looks.pubsub?.topics() ?? [])
     .map(({ config }) => config.name)

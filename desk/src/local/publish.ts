@@ -9,7 +9,7 @@ export type Publication = Readonly<{
   copies: number;
 }>;
 
-export type Fields = Readonly<{
+export type PublishFields = Readonly<{
   topic: string;
   data: string;
   attributes: string;
@@ -25,11 +25,11 @@ export function publicationOf(form: FormData): Publication {
   const { topic, data, attributes, orderingKey, copies } = fieldsOf(form);
   if (!/^projects\/[^/:]+\/topics\/[^/:]+$/.test(topic))
     throw new Error('The topic name is invalid. Choose a topic from the list.');
-  const count = Number(copies);
-  if (!Number.isInteger(count) || count < 1 || count > MAX_COPIES) {
+  const copyCount = Number(copies);
+  if (!Number.isInteger(copyCount) || copyCount < 1 || copyCount > MAX_COPIES) {
     throw new Error(`Copies must be an integer from 1 to ${MAX_COPIES}, not "${copies}".`);
   }
-  if (count * (data.length + attributes.length) > MAX_PUBLISH_BYTES) {
+  if (copyCount * (data.length + attributes.length) > MAX_PUBLISH_BYTES) {
     throw new Error(`Together, the copies exceed Pub/Sub's limit of ${MAX_PUBLISH_BYTES} bytes.`);
   }
   const attributeLines = attributes.split(/\r?\n/).filter((line) => line.trim() !== '');
@@ -38,13 +38,16 @@ export function publicationOf(form: FormData): Publication {
     if (separatorIndex < 1) throw new Error(`Write the attribute "${line.trim()}" as name=value.`);
     return [line.slice(0, separatorIndex).trim(), line.slice(separatorIndex + 1).trim()] as const;
   });
-  const duplicate = [...Map.groupBy(attributeEntries, ([name]) => name)].find(([, all]) => all.length > 1);
-  if (duplicate !== undefined) throw new Error(`The attribute "${duplicate[0]}" is given twice.`);
-  return { topic, data, orderingKey, copies: count, attributes: Object.fromEntries(attributeEntries) };
+  const duplicateAttribute = [...Map.groupBy(attributeEntries, ([name]) => name)].find(
+    ([, sameNameEntries]) => sameNameEntries.length > 1,
+  );
+  if (duplicateAttribute !== undefined)
+    throw new Error(`The attribute "${duplicateAttribute[0]}" is given twice.`);
+  return { topic, data, orderingKey, copies: copyCount, attributes: Object.fromEntries(attributeEntries) };
 }
 
-export function fieldsOf(form: FormData): Fields {
-  const text = (name: keyof Fields): string => {
+export function fieldsOf(form: FormData): PublishFields {
+  const text = (name: keyof PublishFields): string => {
     const value = form.get(name);
     return typeof value === 'string' ? value : '';
   };

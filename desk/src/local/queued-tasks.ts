@@ -11,7 +11,7 @@ import { messageSummary } from './message-view.ts';
 const MAX_TASKS = 100;
 
 export function queuedTasksPage(ports: DeskPorts): readonly Html[] {
-  const queues = (ports.looks.tasks?.queues() ?? []).map(({ name, isPaused, stats }) => [
+  const queueRows = (ports.looks.tasks?.queues() ?? []).map(({ name, isPaused, stats }) => [
     html`${idOf(name)}${isPaused && html` <strong class="warning">paused</strong>`}`,
     stats.pending,
     stats.succeeded,
@@ -23,7 +23,7 @@ export function queuedTasksPage(ports: DeskPorts): readonly Html[] {
     liveSection(
       'queues',
       'Queues',
-      table('Queues', ['Queue', 'Waiting', 'Done', 'Given up'], queues, 'No queues.'),
+      table('Queues', ['Queue', 'Waiting', 'Done', 'Given up'], queueRows, 'No queues.'),
     ),
   ];
 }
@@ -33,12 +33,12 @@ export function queuedTasksTable({ looks, clock }: DeskPorts, limit: number, ret
   const nowMs = clock.now();
   const findSchedule = scheduleFinder(looks);
   const rows = (looks.tasks?.tasks(limit) ?? []).map((task) => {
-    const delayedMessage = tryDecode(task);
+    const delayedMessage = tryDecodeDelayed(task);
     const schedule = delayedMessage?.entry && findSchedule(delayedMessage.entry.id);
     const isObsolete = schedule !== undefined && schedule['generation'] !== delayedMessage?.entry?.generation;
-    const atMs = delayedMessage?.dueTimeMs ?? task.dueMs;
+    const dueAtMs = delayedMessage?.dueTimeMs ?? task.dueMs;
     return [
-      html`<strong>${task.isInFlight ? 'running' : formatRelativeTime(atMs, nowMs)}</strong><br><span class="quiet">${formatUtc(atMs)}</span>`,
+      html`<strong>${task.isInFlight ? 'running' : formatRelativeTime(dueAtMs, nowMs)}</strong><br><span class="quiet">${formatUtc(dueAtMs)}</span>`,
       isObsolete
         ? html`<span class="quiet">Obsolete task: its schedule was moved, replaced or cancelled</span>`
         : html`${describeTask(task, delayedMessage)}${schedule && scheduleLink(schedule)}`,
@@ -46,13 +46,13 @@ export function queuedTasksTable({ looks, clock }: DeskPorts, limit: number, ret
         ? html`<code>${task.method} ${task.url}</code>`
         : html`<span class="whole">${idOf(delayedMessage.topic)}</span>`,
       html`${task.dispatches}${task.lastStatus && html`<br><span class="quiet">last: ${task.lastStatus.message}</span>`}`,
-      atMs > nowMs && !isObsolete ? moveClockButton(atMs, returnPath) : '',
+      dueAtMs > nowMs && !isObsolete ? moveClockButton(dueAtMs, returnPath) : '',
     ];
   });
   return table('Queued tasks', ['Due', 'Message', 'Target', 'Attempts', 'Clock'], rows, 'Nothing is queued.');
 }
 
-function tryDecode({ body }: TaskLook): Delayed | undefined {
+function tryDecodeDelayed({ body }: TaskLook): Delayed | undefined {
   try {
     return decodeDelayed(body);
   } catch {
@@ -91,6 +91,6 @@ function describeTask(task: TaskLook, delayedMessage: Delayed | undefined): Html
   }`;
 }
 
-const moveClockButton = (atMs: number, returnPath: string): Html =>
+const moveClockButton = (dueAtMs: number, returnPath: string): Html =>
   html`<form method="post" action="/desk/clock/to"><input type="hidden" name="back" value="${returnPath}">
-<button name="at" value="${Math.ceil(atMs)}">Move clock here</button></form>`;
+<button name="at" value="${Math.ceil(dueAtMs)}">Move clock here</button></form>`;

@@ -14,7 +14,7 @@ export const subscriptionPath = (name: string): string => {
 export const EXTERNAL_PUBSUB_NOTICE = html`<p class="empty">This stack uses an external Pub/Sub server, so Desk cannot show its contents.</p>`;
 
 export function deliveriesTable(finishedDeliveries: readonly Ended[], nowMs: number): Html {
-  const list = table(
+  const tableHtml = table(
     'Recent deliveries',
     ['When', 'Subscription', 'Outcome', 'Message'],
     finishedDeliveries.map(({ subscription, message, endedMs, how, by, failures }) => [
@@ -25,8 +25,8 @@ export function deliveriesTable(finishedDeliveries: readonly Ended[], nowMs: num
     ]),
     'No deliveries yet.',
   );
-  if (finishedDeliveries.length === 0) return list;
-  return html`<p class="quiet">A consumer acknowledges a message whether it handles, drops, holds or dead-letters it, so use <a href="/desk/lookup">Look up</a> or the <a href="/desk/log">log</a> to see what happened.</p>${list}`;
+  if (finishedDeliveries.length === 0) return tableHtml;
+  return html`<p class="quiet">A consumer acknowledges a message whether it handles, drops, holds or dead-letters it, so use <a href="/desk/lookup">Look up</a> or the <a href="/desk/log">log</a> to see what happened.</p>${tableHtml}`;
 }
 
 export const describeBacklog = ({ waiting, inFlight }: SubscriptionLook): string =>

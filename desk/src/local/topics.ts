@@ -18,17 +18,17 @@ const MAX_DELIVERIES = 20;
 export function topicsPage({ looks }: DeskPorts): Html {
   const { pubsub } = looks;
   if (pubsub === undefined) return EXTERNAL_PUBSUB_NOTICE;
-  const byName = new Map(pubsub.subscriptions().map((each) => [each.config.name, each]));
+  const subscriptionsByName = new Map(pubsub.subscriptions().map((each) => [each.config.name, each]));
   const topics = pubsub.topics();
   const attachedNames = new Set(topics.flatMap(({ subscriptions }) => subscriptions));
   const rows = [
     ...topics.flatMap(({ config, subscriptions }) => {
-      const topicSubscriptions = subscriptions.flatMap((name) => byName.get(name) ?? []);
+      const topicSubscriptions = subscriptions.flatMap((name) => subscriptionsByName.get(name) ?? []);
       return topicSubscriptions.length === 0
         ? [[idOf(config.name), html`<span class="quiet">none, so messages are dropped</span>`, '', '']]
         : topicSubscriptions.map((each) => [idOf(config.name), ...subscriptionCells(each)]);
     }),
-    ...[...byName.values()]
+    ...[...subscriptionsByName.values()]
       .filter(({ config }) => !attachedNames.has(config.name))
       .map((each) => [html`<span class="quiet">deleted or detached</span>`, ...subscriptionCells(each)]),
   ];
@@ -59,8 +59,8 @@ export function subscriptionPage({ looks, clock }: DeskPorts, name: string): rea
   if (pubsub === undefined || subscriptionInfo === undefined) return undefined;
   const { config } = subscriptionInfo;
   const nowMs = clock.now();
-  const waiting = pubsub.waiting(name, MAX_MESSAGES);
-  const total = subscriptionInfo.waiting + subscriptionInfo.inFlight;
+  const waitingMessages = pubsub.waiting(name, MAX_MESSAGES);
+  const backlogSize = subscriptionInfo.waiting + subscriptionInfo.inFlight;
   const finishedDeliveries = pubsub
     .ended()
     .filter(({ subscription }) => subscription === name)
@@ -77,17 +77,17 @@ ${config.deadLetterPolicy === null ? '' : html`<dt>Dead letters</dt><dd>to ${idO
     liveSection(
       'backlog',
       'Backlog',
-      html`<p>${describeBacklog(subscriptionInfo)}${total > waiting.length ? `; the first ${waiting.length} are shown` : ''}</p>
-${waiting.map((each) => messageCard(each.message, describeMessageState(each, nowMs), `message-${each.message.messageId}`, `${subscriptionPath(name)}/messages/${each.message.messageId}`))}`,
+      html`<p>${describeBacklog(subscriptionInfo)}${backlogSize > waitingMessages.length ? `; the first ${waitingMessages.length} are shown` : ''}</p>
+${waitingMessages.map((each) => messageCard(each.message, describeMessageState(each, nowMs), `message-${each.message.messageId}`, `${subscriptionPath(name)}/messages/${each.message.messageId}`))}`,
     ),
     liveSection('ended', 'Recent deliveries', deliveriesTable(finishedDeliveries, nowMs)),
   ];
 }
 
 function describeMessageState({ state, untilMs, failures, publishTimeMs }: Waiting, nowMs: number): string {
-  const until = untilMs === undefined ? '' : ` until ${formatUtc(untilMs)}`;
-  const failed = failures === 0 ? '' : `, failed ${failures} time${failures === 1 ? '' : 's'}`;
-  return `${state}${until}${failed}, published ${formatRelativeTime(publishTimeMs, nowMs)}`;
+  const untilText = untilMs === undefined ? '' : ` until ${formatUtc(untilMs)}`;
+  const failureText = failures === 0 ? '' : `, failed ${failures} time${failures === 1 ? '' : 's'}`;
+  return `${state}${untilText}${failureText}, published ${formatRelativeTime(publishTimeMs, nowMs)}`;
 }
 
 /** Returns the data of a message in the subscription's backlog. */

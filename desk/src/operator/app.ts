@@ -25,7 +25,7 @@ import { RUNS_PATH } from '../menu.ts';
 import type { Html } from '../html.ts';
 import { type Frame, liveRegion, type Notice, page, pathOf } from '../page.ts';
 import { blockHtml } from './blocks.ts';
-import { actionOf, addressOf, formOf, inputOf, type Viewer, valuesOf } from './forms.ts';
+import { findAction, addressOf, formOf, inputOf, type Viewer, valuesOf } from './forms.ts';
 import type { MenuCounts } from './menu-counts.ts';
 import { searchForm } from './search-form.ts';
 
@@ -77,24 +77,25 @@ async function hasOnlyJobs(desk: Desk, actor: Actor): Promise<boolean> {
 async function handleApiRequest(ports: OperatorPorts, action: Action, context: Context): Promise<Response> {
   const { req: request } = context;
   const actor = await ports.identify(request.raw);
-  const allow = action.outcome === undefined ? 'GET' : 'POST';
-  if (request.method !== allow) {
-    const text = `This action needs ${allow}, not ${request.method}.`;
-    return context.json({ code: 'INVALID_OPTION', text }, 405, { allow });
+  const allowedMethod = action.outcome === undefined ? 'GET' : 'POST';
+  if (request.method !== allowedMethod) {
+    const text = `This action needs ${allowedMethod}, not ${request.method}.`;
+    return context.json({ code: 'INVALID_OPTION', text }, 405, { allow: allowedMethod });
   }
   const desk = await ports.desk();
   try {
-    const input = allow === 'GET' ? valuesOf(new URL(request.url).searchParams) : await jsonOf(context);
+    const input =
+      allowedMethod === 'GET' ? valuesOf(new URL(request.url).searchParams) : await readJsonBody(context);
     const { result, download } = await perform(desk, actor, action.name, input);
-    if (allow === 'POST') ports.counts.expire();
-    return download === undefined ? context.json(result) : attachment(download);
+    if (allowedMethod === 'POST') ports.counts.expire();
+    return download === undefined ? context.json(result) : downloadResponse(download);
   } catch (error) {
-    const { status, ...failure } = failureOf(error, desk);
+    const { status, ...failure } = toErrorResponse(error, desk);
     return context.json(failure, status);
   }
 }
 
-async function jsonOf({ req: request }: Context): Promise<unknown> {
+async function readJsonBody({ req: request }: Context): Promise<unknown> {
   const isJson = /^application\/json\s*(;|$)/i.test(request.header('content-type') ?? '');
   let problem = 'The body is not JSON';
   try {
@@ -136,7 +137,7 @@ async function handlePageRequest(ports: OperatorPorts, action: Action, context: 
       inputOf(action, submittedValues),
     );
     if (isPost) ports.counts.expire();
-    if (download !== undefined) return attachment(download);
+    if (download !== undefined) return downloadResponse(download);
     if (next !== undefined) return context.redirect(addressOf(next), 303);
     const blocks = view.map((block) => blockHtml(block, viewer));
     // Reads cost nothing on the local stack, so its overview refreshes at the fast rate.
@@ -144,13 +145,13 @@ async function handlePageRequest(ports: OperatorPorts, action: Action, context: 
       action.isLive === true || (action.name === 'overview' && ports.frame(actor).stack !== undefined);
     const content = action.isLive ? [liveRegion(refreshesQuickly ? 'view' : 'slow', blocks)] : blocks;
     if (isSearch) return context.html(renderPage([...expandedForm, ...content]));
-    const filter =
+    const filterSection =
       form && !isChange && action.operand === undefined
         ? html`<details class="filter"><summary>Filter ${filterTags(submittedValues)}</summary>${form}</details>`
         : html``;
-    return context.html(renderPage([filter, ...content]));
+    return context.html(renderPage([filterSection, ...content]));
   } catch (error) {
-    const { status, text } = failureOf(error, desk);
+    const { status, text } = toErrorResponse(error, desk);
     const isInitialPageLoad = !isPost && Object.keys(submittedValues).length === 0;
     // Opening a page that needs input is not an error until the form is submitted.
     if (status === 400 && isInitialPageLoad) return context.html(renderPage(expandedForm));
@@ -183,11 +184,11 @@ function buttonLabelOf(action: Action): string {
 }
 
 const createViewer = ({ role }: Actor, { description }: Desk): Viewer => ({
-  may: ({ action }) => ROLES.indexOf(role) >= ROLES.indexOf(actionOf(action)?.role ?? 'editor'),
+  may: ({ action }) => ROLES.indexOf(role) >= ROLES.indexOf(findAction(action)?.role ?? 'editor'),
   consumers: [...description.functions, ...description.orchestrators].map(({ consumer }) => consumer),
 });
 
-const attachment = ({ name, bytes }: NonNullable<Performed['download']>): Response =>
+const downloadResponse = ({ name, bytes }: NonNullable<Performed['download']>): Response =>
   new Response(new Uint8Array(bytes), {
     headers: {
       'content-type': 'application/octet-stream',
@@ -201,7 +202,7 @@ const HTTP_STATUS_BY_CODE: Readonly<Record<string, 400 | 403 | 404>> = {
   DESK_NOT_FOUND: 404,
 };
 
-function failureOf(error: unknown, { log }: Desk) {
+function toErrorResponse(error: unknown, { log }: Desk) {
   if (error instanceof ConfigError || error instanceof PermanentError || error instanceof TransientError) {
     const status = HTTP_STATUS_BY_CODE[error.code] ?? (error instanceof PermanentError ? 409 : 503);
     return { status, code: error.code, text: error.message } as const;

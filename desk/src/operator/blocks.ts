@@ -16,27 +16,27 @@ export function blockHtml(block: Block, viewer: Viewer): Html {
       const facts = block.facts
         .filter(([, value]) => value !== undefined)
         .map(([name, value]) => html`<dt>${name}</dt><dd>${cellHtml(value, viewer)}</dd>`);
-      return section(block, html`<dl>${facts}</dl>`);
+      return sectionHtml(block, html`<dl>${facts}</dl>`);
     }
     case 'table':
       if (block.layout === 'timeline')
-        return section(
+        return sectionHtml(
           block,
           timelineHtml(block, (cell) => cellHtml(cell, viewer)),
         );
       if (block.layout === 'topology')
-        return section(
+        return sectionHtml(
           block,
           topologyHtml(block, (cell) => cellHtml(cell, viewer)),
         );
-      return section(block, tableHtml(block, viewer));
+      return sectionHtml(block, tableHtml(block, viewer));
     case 'charts': {
       const notes = block.notes.map((note) => html`<p>${cellHtml(note, viewer)}</p>`);
       const charts = block.charts.map((chart) => chartHtml(chart, block));
-      return section(block, html`${notes}<div class="charts">${charts}</div>`);
+      return sectionHtml(block, html`${notes}<div class="charts">${charts}</div>`);
     }
     case 'data':
-      return section(block, html`<pre tabindex="0">${block.text}</pre>`);
+      return sectionHtml(block, html`<pre tabindex="0">${block.text}</pre>`);
     case 'links': {
       const links = html`<p class="links">${block.label && html`<span class="label">${block.label}</span>`}${block.links.filter(viewer.may).map((link) => linkHtml(link, block.current))}</p>`;
       if (block.warning === undefined) return links;
@@ -45,12 +45,12 @@ export function blockHtml(block: Block, viewer: Viewer): Html {
     case 'form':
       if (!viewer.may(block.call)) return html``;
       return block.isFolded
-        ? section({ title: block.call.text, isFolded: true }, formOf(block.call, block.ask, viewer))
+        ? sectionHtml({ title: block.call.text, isFolded: true }, formOf(block.call, block.ask, viewer))
         : html`<section>${formOf(block.call, block.ask, viewer)}</section>`;
   }
 }
 
-const section = (
+const sectionHtml = (
   { title, isFolded }: Readonly<{ title: string; isFolded?: boolean }>,
   content: Html,
 ): Html =>
@@ -58,8 +58,8 @@ const section = (
     ? html`<details class="fold"><summary><h2>${title}</h2></summary>${content}</details>`
     : html`<section><h2>${title}</h2>${content}</section>`;
 
-const linkHtml = (link: Link, current: string | undefined): Html =>
-  html`<a href="${addressOf(link)}"${link.text === current && html` aria-current="true"`}>${link.text}</a>`;
+const linkHtml = (link: Link, currentLinkText: string | undefined): Html =>
+  html`<a href="${addressOf(link)}"${link.text === currentLinkText && html` aria-current="true"`}>${link.text}</a>`;
 
 function cellHtml(cell: Cell, viewer: Viewer): Html | string {
   if (cell instanceof Date) return timeHtml(cell.getTime());
@@ -81,15 +81,15 @@ function textHtml(text: string): Html | string {
 function tableHtml({ title, columns, rows, empty, select }: Table, viewer: Viewer): Html {
   const cells = rows.map((row) => row.map((cell) => cellHtml(cell, viewer)));
   const allowedActions = select?.calls.filter(viewer.may) ?? [];
-  const [first] = allowedActions;
-  if (select === undefined || first === undefined || rows.length === 0)
+  const [firstAction] = allowedActions;
+  if (select === undefined || firstAction === undefined || rows.length === 0)
     return table(title, columns, cells, empty);
   const selectableRows = select.values.map((value, row) => [
     html`<input type="checkbox" name="${select.parameter}" value="${fieldText(value)}" aria-label="Select ${value}">`,
     ...(cells[row] ?? []),
   ]);
   // A GET: the next page is the action's form with the selection filled in.
-  return html`<form action="${pathOf(first.action)}">${hiddenFields(first.input)}
+  return html`<form action="${pathOf(firstAction.action)}">${hiddenFields(firstAction.input)}
 ${table(title, ['Select', ...columns], selectableRows, empty)}
 <p class="links">${allowedActions.map(({ action, text }) => html`<button formaction="${pathOf(action)}">${text}</button>`)}</p></form>`;
 }

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { actionOf, fieldText, inputOf } from './forms.ts';
+import { findAction, fieldText, inputOf } from './forms.ts';
 
-const skip = actionOf('streams skip') ?? assert.fail();
+const skip = findAction('streams skip') ?? assert.fail();
 
 test('a key with quotes or control characters survives a round trip through a form', () => {
   const keys = ['plain', 'a\nb', 'a\r\nb', '\u001b[2J', '"', '"quoted"', '"a\\nb"', '"\\"a\\""', '\u202e'];

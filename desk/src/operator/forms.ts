@@ -16,7 +16,7 @@ import { escapeInvisible } from '../format.ts';
 /** The current user. A page offers only the actions that this user may perform. */
 export type Viewer = Readonly<{ may(call: Call): boolean; consumers: readonly string[] }>;
 
-export const actionOf = (name: string): Action | undefined =>
+export const findAction = (name: string): Action | undefined =>
   ACTIONS.find((candidate) => candidate.name === name);
 
 /**
@@ -58,7 +58,7 @@ export function formOf(
   visibleFields: readonly string[],
   viewer: Viewer,
 ): Html {
-  const { parameters = {}, outcome } = actionOf(name) ?? {};
+  const { parameters = {}, outcome } = findAction(name) ?? {};
   const hiddenInput = Object.fromEntries(
     Object.entries(input).filter(([field]) => !visibleFields.includes(field)),
   );
@@ -67,12 +67,12 @@ export function formOf(
     return html`<form ${formAttributes} class="action">${hiddenFields(hiddenInput)}<button>${text}</button></form>`;
   const fields = Object.entries(parameters)
     .filter(([field]) => visibleFields.includes(field))
-    .map(([field, parameter]): Field => ({ name: field, parameter, value: textOf(input[field]) }));
-  const advanced = fields.filter(({ parameter }) => parameter.isAdvanced);
+    .map(([field, parameter]): Field => ({ name: field, parameter, value: toInputText(input[field]) }));
+  const advancedFields = fields.filter(({ parameter }) => parameter.isAdvanced);
   // The fold is open if it holds a value, so that a link cannot hide one in a change.
   const advancedSection =
-    advanced.length > 0 &&
-    html`<details class="advanced"${advanced.some(hasNonDefaultValue) && ' open'}><summary>Advanced options</summary>${advanced.map(fieldHtml)}</details>`;
+    advancedFields.length > 0 &&
+    html`<details class="advanced"${advancedFields.some(hasNonDefaultValue) && ' open'}><summary>Advanced options</summary>${advancedFields.map(fieldHtml)}</details>`;
   return html`<form ${formAttributes} class="parameters">
 ${hiddenFields(hiddenInput)}${fields.filter(({ parameter }) => !parameter.isAdvanced).map(fieldHtml)}${advancedSection}<p class="submit"><button class="main">${text}</button></p>
 ${visibleFields.includes('consumer') && html`<datalist id="consumers">${viewer.consumers.map((consumerName) => html`<option value="${consumerName}"></option>`)}</datalist>`}</form>`;
@@ -81,14 +81,16 @@ ${visibleFields.includes('consumer') && html`<datalist id="consumers">${viewer.c
 type Field = Readonly<{ name: string; parameter: Parameter; value: string }>;
 
 /** The entries of a list may be quoted already. A rejected form comes back with the browser's CR LF. */
-const textOf = (value: Values[string] = ''): string =>
+const toInputText = (value: Values[string] = ''): string =>
   typeof value === 'object'
     ? value.map((item) => fieldText(unquote(item))).join('\n')
     : String(value).replaceAll('\r\n', '\n');
 
 /** A `version` is filled in by the page, and can only prevent a change. */
 const hasNonDefaultValue = ({ name, parameter, value }: Field): boolean =>
-  name !== 'version' && value !== '' && value !== textOf(parameter.parse(name, undefined) as Values[string]);
+  name !== 'version' &&
+  value !== '' &&
+  value !== toInputText(parameter.parse(name, undefined) as Values[string]);
 
 function fieldHtml(field: Field): Html {
   const { kind, help, isRequired } = field.parameter;
@@ -115,9 +117,9 @@ function inputControlHtml({ name, parameter: { kind, choices, isRequired }, valu
 
 /** The fields of a query or a form by name. A name that occurs several times gives a list. */
 export function valuesOf(fields: URLSearchParams): Values {
-  const byName = Map.groupBy(fields, ([name]) => name);
+  const pairsByName = Map.groupBy(fields, ([name]) => name);
   return Object.fromEntries(
-    [...byName].map(([name, pairs]) => [
+    [...pairsByName].map(([name, pairs]) => [
       name,
       pairs.length === 1 ? pairs[0]?.[1] : pairs.map(([, value]) => value),
     ]),

@@ -15,22 +15,22 @@ export type MenuCounts = Readonly<{
   expire(): void;
 }>;
 
-export function menuCounts(read: () => Promise<Attention>, maxAgeMs: number): MenuCounts {
-  let cached = { counts: {} as Attention, readAt: 0 };
+export function menuCounts(readCounts: () => Promise<Attention>, maxAgeMs: number): MenuCounts {
+  let cachedCounts = { counts: {} as Attention, readAt: 0 };
   let freshUntil = 0;
   /** Set while a read is in flight. Settles when the read does, or after `MAX_WAIT_MS`. */
   let pendingRead: Promise<unknown> | undefined;
-  const reload = async (): Promise<void> => {
+  const reloadCounts = async (): Promise<void> => {
     freshUntil = performance.now() + maxAgeMs;
-    cached = { counts: await read().catch(() => ({})), readAt: performance.now() };
+    cachedCounts = { counts: await readCounts().catch(() => ({})), readAt: performance.now() };
     pendingRead = undefined;
   };
   return {
     async refresh() {
-      if (performance.now() >= freshUntil) pendingRead ??= Promise.race([reload(), sleep(MAX_WAIT_MS)]);
+      if (performance.now() >= freshUntil) pendingRead ??= Promise.race([reloadCounts(), sleep(MAX_WAIT_MS)]);
       return pendingRead;
     },
-    latest: () => (performance.now() - cached.readAt < MAX_STALE_MS ? cached.counts : {}),
+    latest: () => (performance.now() - cachedCounts.readAt < MAX_STALE_MS ? cachedCounts.counts : {}),
     expire() {
       freshUntil = 0;
     },

@@ -14,46 +14,46 @@ const MAX_DEPTH = 4;
 
 export function topologyHtml({ rows, empty }: Table, drawCell: DrawCell): Html {
   if (rows.length === 0) return html`<p class="empty">${empty}</p>`;
-  const undrawnConsumers = Map.groupBy(rows, ([from]) => from);
-  const sources = new Set(undrawnConsumers.keys());
-  const targets = new Set(rows.map(([, , , to]) => to));
+  const undrawnConsumers = Map.groupBy(rows, ([sourceTopic]) => sourceTopic);
+  const sourceTopics = new Set(undrawnConsumers.keys());
+  const targetTopics = new Set(rows.map(([, , , targetTopic]) => targetTopic));
 
   function topicHtml(topic: Cell, depth: number): Html {
     const consumers = depth < MAX_DEPTH ? undrawnConsumers.get(topic) : undefined;
     // A topic in a cycle, or with several publishers, lists its consumers only once.
-    const isDrawnElsewhere = consumers === undefined && sources.has(topic);
+    const isDrawnElsewhere = consumers === undefined && sourceTopics.has(topic);
     const continuationNote = undrawnConsumers.has(topic) ? 'continues below' : 'continues above';
-    const node = html`<p class="topic"><span class="unseen">${depth === 0 ? 'Topic' : 'Publishes to topic'} </span>${drawCell(topic)}${
+    const topicNode = html`<p class="topic"><span class="unseen">${depth === 0 ? 'Topic' : 'Publishes to topic'} </span>${drawCell(topic)}${
       isDrawnElsewhere && html` <small>${continuationNote}</small>`
     }</p>`;
-    if (consumers === undefined) return html`<div class="flow">${node}</div>`;
+    if (consumers === undefined) return html`<div class="flow">${topicNode}</div>`;
     undrawnConsumers.delete(topic);
     const branches = consumers.map((row) => {
-      const [, , , to] = row;
+      const [, , , targetTopic] = row;
       return html`<li><div class="branch">${consumerHtml(row, drawCell)}${
-        to !== undefined && html`<div class="next">${topicHtml(to, depth + 1)}</div>`
+        targetTopic !== undefined && html`<div class="next">${topicHtml(targetTopic, depth + 1)}</div>`
       }</div></li>`;
     });
-    return html`<div class="flow">${node}<ul role="list" aria-label="Consumers of ${topic}">${branches}</ul></div>`;
+    return html`<div class="flow">${topicNode}<ul role="list" aria-label="Consumers of ${topic}">${branches}</ul></div>`;
   }
 
-  const roots = [...sources].toSorted(
-    (left, right) => Number(targets.has(left)) - Number(targets.has(right)),
+  const rootTopics = [...sourceTopics].toSorted(
+    (left, right) => Number(targetTopics.has(left)) - Number(targetTopics.has(right)),
   );
-  const trees = roots.flatMap((topic) =>
+  const trees = rootTopics.flatMap((topic) =>
     undrawnConsumers.has(topic) ? html`<li>${topicHtml(topic, 0)}</li>` : [],
   );
   return html`<ul class="topology" role="list">${trees}</ul>`;
 }
 
 function consumerHtml(
-  [, name, kind, , queue, delayed, deadLetters, ...counts]: Row,
+  [, name, kind, , queue, delayedCell, deadLetters, ...counts]: Row,
   drawCell: DrawCell,
 ): Html {
   const countLabels = counts.filter((count) => count !== undefined).map((count) => html`${drawCell(count)} `);
   return html`<div class="stage">
 <div class="consumer"><p><b>${drawCell(name)}</b> <small>${drawCell(kind)}</small></p>${countLabels.length > 0 && html`<p>${countLabels}</p>`}</div>
 <div class="sides">${
-    queue !== undefined && html`<p>${drawCell(queue)} ${drawCell(delayed)}</p>`
+    queue !== undefined && html`<p>${drawCell(queue)} ${drawCell(delayedCell)}</p>`
   }${deadLetters !== undefined && html`<p>${drawCell(deadLetters)}</p>`}</div></div>`;
 }

@@ -28,13 +28,13 @@ export type AttemptPorts = Readonly<{
   onWire: Set<AttemptRecord>;
 }>;
 
-/** Counts the dispatch and sends it. `done` is called asynchronously, or never if the sender closes first. */
+/** Counts the dispatch and sends it. `onFinished` is called asynchronously, or never if the sender closes first. */
 export function startAttempt(
   ports: AttemptPorts,
   task: Task,
   queueName: string,
   now: number,
-  done: (outcome: AttemptOutcome, record: AttemptRecord) => void,
+  onFinished: (outcome: AttemptOutcome, record: AttemptRecord) => void,
 ): void {
   const record: AttemptRecord = { scheduleMicros: task.scheduleMicros, dispatchMs: now };
   const headers = attemptHeaders({
@@ -53,7 +53,7 @@ export function startAttempt(
   ports.onWire.add(record);
   const finishAttempt = (outcome: AttemptOutcome): void => {
     ports.onWire.delete(record);
-    done(outcome, record);
+    onFinished(outcome, record);
   };
   const url = resolveUrl(task.target, ports.appEngine);
   if (typeof url !== 'string') {
@@ -63,13 +63,13 @@ export function startAttempt(
   const { method, body } = task.target;
   const allHeaders = { ...taskHeaders(task.target, ports.identity), ...headers };
   const request = { url, method, body, headers: allHeaders, deadlineMs: task.deadlineMs };
-  const send = (onOutcome: (outcome: AttemptOutcome) => void) => {
+  const sendRequest = (onOutcome: (outcome: AttemptOutcome) => void) => {
     ports.sender.send(request, onOutcome);
     // There is nothing to cancel, because only closing the sender aborts a request in flight.
     return () => {};
   };
-  if (ports.requests === undefined) send(finishAttempt);
-  else ports.requests.send(queueName, send, finishAttempt);
+  if (ports.requests === undefined) sendRequest(finishAttempt);
+  else ports.requests.send(queueName, sendRequest, finishAttempt);
 }
 
 function taskHeaders(target: Target, identity: Identity | undefined): Headers {
@@ -81,9 +81,9 @@ function resolveUrl(target: Target, appEngine: AppEngineLocator | undefined): st
   if (target.kind === 'http') return target.url;
   const routingJson = JSON.stringify(target.routing);
   try {
-    const base = appEngine?.(nonEmptyRouting(target));
+    const baseUrl = appEngine?.(nonEmptyRouting(target));
     // The URL is concatenated, because resolving a URI such as //host/path against the base would change the host.
-    if (base !== undefined) return `${base.replace(/\/+$/, '')}${target.relativeUri}`;
+    if (baseUrl !== undefined) return `${baseUrl.replace(/\/+$/, '')}${target.relativeUri}`;
     return { error: `no App Engine service runs for the routing ${routingJson}` };
   } catch (error) {
     return { error: `the App Engine service for the routing ${routingJson} was not found: ${String(error)}` };

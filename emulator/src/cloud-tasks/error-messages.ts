@@ -6,7 +6,7 @@ import { status } from '@grpc/grpc-js';
 import { DetailedError } from '../edge/error-details.ts';
 import { invalidArgument, type StatusError } from '../edge/status.ts';
 
-type Bound = 'low' | 'high';
+type RangeBound = 'low' | 'high';
 
 const RANGE_MESSAGES = {
   // These messages were recorded from the real service.
@@ -27,17 +27,17 @@ const RANGE_MESSAGES = {
   // These messages follow the pattern of the messages recorded from the real service.
   'RetryConfig.maxBackoff': { low: 'cannot be negative.' },
   'RetryConfig.maxRetryDuration': { low: 'cannot be negative.' },
-} as const satisfies Readonly<Record<string, Readonly<Partial<Record<Bound, string>>>>>;
+} as const satisfies Readonly<Record<string, Readonly<Partial<Record<RangeBound, string>>>>>;
 
-export type Setting = keyof typeof RANGE_MESSAGES;
+export type QueueSetting = keyof typeof RANGE_MESSAGES;
 
 /** INVALID_ARGUMENT for a setting below its range. */
-export const belowRangeError = (setting: Setting): StatusError =>
+export const belowRangeError = (setting: QueueSetting): StatusError =>
   invalidArgument(`${setting} ${RANGE_MESSAGES[setting].low}`);
 
 /** INVALID_ARGUMENT for a setting above its range. */
 export const aboveRangeError = (
-  setting: Extract<Setting, `RateLimits.${string}` | 'RetryConfig.minBackoff'>,
+  setting: Extract<QueueSetting, `RateLimits.${string}` | 'RetryConfig.minBackoff'>,
 ): StatusError => invalidArgument(`${setting} ${RANGE_MESSAGES[setting].high}`);
 
 const API_REFERENCE_URL = 'https://cloud.google.com/tasks/docs/reference/rest/v2/projects.locations.queues';
@@ -116,8 +116,8 @@ const PACIFIC_TIME_FORMAT: Intl.DateTimeFormatOptions = {
 function pacificTime(timeMs: number): string {
   const format = new Intl.DateTimeFormat('en-US', PACIFIC_TIME_FORMAT);
   const parts = new Map(format.formatToParts(timeMs).map(({ type, value }) => [type, value]));
-  const part = (type: Intl.DateTimeFormatPartTypes): string => parts.get(type) ?? '';
-  const date = `${part('year').padStart(4, '0')}-${part('month')}-${part('day')}`;
-  const offset = part('timeZoneName').replace('GMT', '');
-  return `${date}T${part('hour')}:${part('minute')}:${part('second')}${offset}`;
+  const datePart = (type: Intl.DateTimeFormatPartTypes): string => parts.get(type) ?? '';
+  const date = `${datePart('year').padStart(4, '0')}-${datePart('month')}-${datePart('day')}`;
+  const offset = datePart('timeZoneName').replace('GMT', '');
+  return `${date}T${datePart('hour')}:${datePart('minute')}:${datePart('second')}${offset}`;
 }

@@ -9,8 +9,8 @@ export type Headers = Readonly<Record<string, string>>;
 export type TargetKind = 'http' | 'appEngine';
 
 /** The User-Agent values recorded from the real service. */
-const HTTP_AGENT = 'Google-Cloud-Tasks';
-export const APP_ENGINE_AGENT = 'AppEngine-Google; (+http://code.google.com/appengine)';
+const HTTP_USER_AGENT = 'Google-Cloud-Tasks';
+export const APP_ENGINE_USER_AGENT = 'AppEngine-Google; (+http://code.google.com/appengine)';
 
 /** The API reference marks the first two prefixes "Google use only". The service sets X-CloudTasks-* itself. */
 const RESERVED_PREFIX = /^x-(?:google|appengine|cloudtasks)-/i;
@@ -42,32 +42,33 @@ const MAX_HTTP_HEADER_BYTES = 80 * 1024;
  */
 export function storedHeaders(kind: TargetKind, callerHeaders: Headers, bodyBytes: number): Headers {
   const retainedHeaders: Record<string, string> = {};
-  const seen = new Set<string>();
+  const seenNames = new Set<string>();
   let callerAgent = '';
-  let bytes = 0;
+  let headerBytes = 0;
   for (const [name, value] of Object.entries(callerHeaders)) {
     checkHeader(name, value);
     const lowerName = name.toLowerCase();
-    if (seen.has(lowerName)) throw invalidArgument(`The header ${name} is given twice, in different case.`);
-    seen.add(lowerName);
-    bytes += Buffer.byteLength(name) + Buffer.byteLength(value);
+    if (seenNames.has(lowerName))
+      throw invalidArgument(`The header ${name} is given twice, in different case.`);
+    seenNames.add(lowerName);
+    headerBytes += Buffer.byteLength(name) + Buffer.byteLength(value);
     if (lowerName === 'user-agent') callerAgent = value;
     else if (!REPLACED_HEADERS.has(lowerName) && !RESERVED_PREFIX.test(name)) retainedHeaders[name] = value;
   }
   if (kind === 'http') {
-    if (bytes >= MAX_HTTP_HEADER_BYTES) {
-      throw invalidArgument(`HttpRequest.headers has ${bytes} bytes: less than 80KB is accepted.`);
+    if (headerBytes >= MAX_HTTP_HEADER_BYTES) {
+      throw invalidArgument(`HttpRequest.headers has ${headerBytes} bytes: less than 80KB is accepted.`);
     }
-    return { ...retainedHeaders, 'User-Agent': HTTP_AGENT };
+    return { ...retainedHeaders, 'User-Agent': HTTP_USER_AGENT };
   }
   if (bodyBytes > 0) {
     retainedHeaders['Content-Length'] = String(bodyBytes);
-    if (!seen.has('content-type')) retainedHeaders['Content-Type'] = 'application/octet-stream';
+    if (!seenNames.has('content-type')) retainedHeaders['Content-Type'] = 'application/octet-stream';
   }
   // "Cloud Tasks will append … to the modified User-Agent" (API reference, AppEngineHttpRequest.headers).
   return {
     ...retainedHeaders,
-    'User-Agent': callerAgent === '' ? APP_ENGINE_AGENT : `${callerAgent} ${APP_ENGINE_AGENT}`,
+    'User-Agent': callerAgent === '' ? APP_ENGINE_USER_AGENT : `${callerAgent} ${APP_ENGINE_USER_AGENT}`,
   };
 }
 

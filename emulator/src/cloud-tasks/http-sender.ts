@@ -21,22 +21,22 @@ type OutgoingRequest = Readonly<{
 }>;
 
 export type HttpSender = Readonly<{
-  send(outgoing: OutgoingRequest, done: (outcome: AttemptOutcome) => void): void;
-  /** Aborts requests in flight without calling their `done`, and closes idle connections. */
+  send(outgoingRequest: OutgoingRequest, onOutcome: (outcome: AttemptOutcome) => void): void;
+  /** Aborts requests in flight without calling their `onOutcome`, and closes idle connections. */
   close(): void;
 }>;
 
 /**
  * `clock` measures the deadlines (see `CloudTasksOptions.deadlineClock`). Only targets on this machine are reachable
- * unless `remoteTargets` is true.
+ * unless `canReachRemoteHosts` is true.
  */
-export function createHttpSender(clock: Clock, remoteTargets = false): HttpSender {
-  const agents = sendingAgents(remoteTargets);
+export function createHttpSender(clock: Clock, canReachRemoteHosts = false): HttpSender {
+  const agents = sendingAgents(canReachRemoteHosts);
   const abortCallbacks = new Set<() => void>();
 
   const openRequest = ({ url, method, headers, body }: OutgoingRequest): ClientRequest => {
     const target = new URL(url);
-    const blockReason = remoteTargets ? undefined : checkRemoteTarget(target);
+    const blockReason = canReachRemoteHosts ? undefined : checkRemoteTarget(target);
     if (blockReason !== undefined) throw new Error(blockReason);
     const isHttps = target.protocol === 'https:';
     // Content-Length is always set if the method allows a body. Otherwise Node would choose the framing by method.
@@ -47,26 +47,26 @@ export function createHttpSender(clock: Clock, remoteTargets = false): HttpSende
   };
 
   return {
-    send(outgoing, done) {
+    send(outgoingRequest, onOutcome) {
       let request: ClientRequest;
       try {
-        request = openRequest(outgoing);
+        request = openRequest(outgoingRequest);
       } catch (error) {
         const outcome: AttemptOutcome = { kind: 'unreachable', error: messageOf(error) };
-        queueMicrotask(() => done(outcome));
+        queueMicrotask(() => onOutcome(outcome));
         return;
       }
-      let settled = false;
+      let isSettled = false;
       const settle = (outcome: AttemptOutcome | undefined): void => {
-        if (settled) return;
-        settled = true;
+        if (isSettled) return;
+        isSettled = true;
         cancelDeadline();
         abortCallbacks.delete(abort);
         if (outcome?.kind !== 'response') request.destroy();
-        if (outcome !== undefined) done(outcome);
+        if (outcome !== undefined) onOutcome(outcome);
       };
       const abort = (): void => settle(undefined);
-      const cancelDeadline = clock.after(outgoing.deadlineMs, () => settle({ kind: 'timeout' }));
+      const cancelDeadline = clock.after(outgoingRequest.deadlineMs, () => settle({ kind: 'timeout' }));
       abortCallbacks.add(abort);
       request.on('error', (error) => settle({ kind: 'unreachable', error: messageOf(error) }));
       request.once('close', () => settle({ kind: 'unreachable', error: 'the connection was closed' }));
@@ -76,7 +76,7 @@ export function createHttpSender(clock: Clock, remoteTargets = false): HttpSende
         response.once('end', () => settle({ kind: 'response', status, retryAfter: headers['retry-after'] }));
         response.resume();
       });
-      request.end(outgoing.body);
+      request.end(outgoingRequest.body);
     },
     close() {
       for (const abort of abortCallbacks) abort();

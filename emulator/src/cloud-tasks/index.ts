@@ -132,7 +132,7 @@ export async function startCloudTasks(options: CloudTasksOptions = {}): Promise<
     168 * HOUR_MS,
   );
 
-  const definition = cloudTasksDefinition();
+  const serviceDefinition = cloudTasksDefinition();
   const sender = createHttpSender(options.deadlineClock ?? systemClock(), options.remoteTargets);
   const queues = new Map<string, Queue>();
   const attemptsInFlight = new Set<AttemptRecord>();
@@ -157,8 +157,8 @@ export async function startCloudTasks(options: CloudTasksOptions = {}): Promise<
   const deletedNames = createRememberedNames(clock, queueNameRetentionMs);
   const openQueue = (config: QueueConfig, history?: QueueHistory): Queue =>
     createQueue(ports, config, createRememberedNames(clock, taskNameRetentionMs), history);
-  let sequence = 0;
-  const nextSequence = (): number => ++sequence;
+  let lastSequence = 0;
+  const nextSequence = (): number => ++lastSequence;
   const supportedFeatures = { appEngine: appEngine !== undefined, oidcTokens: identity !== undefined };
   const dropRequests = (): void => {
     outgoingFaults.close();
@@ -189,12 +189,12 @@ export async function startCloudTasks(options: CloudTasksOptions = {}): Promise<
       ...supportedFeatures,
       maxTaskBytes,
       nextSequence,
-      sizeOf: (task) => definition.CreateTask?.responseSerialize(task).length ?? 0,
+      sizeOf: (task) => serviceDefinition.CreateTask?.responseSerialize(task).length ?? 0,
     }),
     ...iamMethods(iam),
   });
   const handlers = Object.entries(methods).map(([name, method]) => [name, unary<never, object>(log, method)]);
-  const server = await serve(port, [[definition, Object.fromEntries(handlers)]], {
+  const server = await serve(port, [[serviceDefinition, Object.fromEntries(handlers)]], {
     ...(faults && { intercept: rpcFaults(faults, 'tasks') }),
   });
 

@@ -73,14 +73,18 @@ export type ListTasksRequest = Readonly<{
 }>;
 
 /** The range of google.protobuf.Timestamp: years 1 to 9999. */
-const MIN_SECONDS = -62_135_596_800;
-const MAX_SECONDS = 253_402_300_799;
+const MIN_TIMESTAMP_SECONDS = -62_135_596_800;
+const MAX_TIMESTAMP_SECONDS = 253_402_300_799;
 
 /** Returns seconds and nanoseconds since the epoch. Throws INVALID_ARGUMENT if the timestamp is out of range. */
 export function parseTimestamp(time: Timestamp, field: string): { seconds: number; nanos: number } {
   const seconds = Number(time.seconds);
-  const inRange = seconds >= MIN_SECONDS && seconds <= MAX_SECONDS && time.nanos >= 0 && time.nanos < 1e9;
-  if (inRange) return { seconds, nanos: time.nanos };
+  const isInRange =
+    seconds >= MIN_TIMESTAMP_SECONDS &&
+    seconds <= MAX_TIMESTAMP_SECONDS &&
+    time.nanos >= 0 &&
+    time.nanos < 1e9;
+  if (isInRange) return { seconds, nanos: time.nanos };
   throw invalidArgument(
     `${field} (seconds ${time.seconds}, nanos ${time.nanos}) is not a valid Timestamp: accepted are the years 1 to 9999 and 0 to 999999999 nanos.`,
   );
@@ -91,8 +95,8 @@ export function parseTimestamp(time: Timestamp, field: string): { seconds: numbe
  */
 export function parseDurationMs(duration: Duration, field: string): number {
   const seconds = Number(duration.seconds);
-  const valid = seconds >= 0 && seconds <= 315_576_000_000 && duration.nanos >= 0 && duration.nanos < 1e9;
-  if (valid) return seconds * 1000 + duration.nanos / 1e6;
+  const isValid = seconds >= 0 && seconds <= 315_576_000_000 && duration.nanos >= 0 && duration.nanos < 1e9;
+  if (isValid) return seconds * 1000 + duration.nanos / 1e6;
   throw invalidArgument(
     `${field} (seconds ${duration.seconds}, nanos ${duration.nanos}) is not a valid Duration of zero or more.`,
   );

@@ -2,9 +2,9 @@
 import { invalidNameError, invalidParentError, invalidTaskIdError } from './error-messages.ts';
 
 /** The allowed characters and lengths come from the API reference for Queue.name and Task.name. */
-const LOCATION = String.raw`projects/[A-Za-z0-9:.-]+/locations/[A-Za-z0-9-]+`;
-const LOCATION_NAME = new RegExp(`^${LOCATION}$`);
-const QUEUE_NAME = new RegExp(`^${LOCATION}/queues/[A-Za-z0-9-]{1,100}$`);
+const LOCATION_PATTERN = String.raw`projects/[A-Za-z0-9:.-]+/locations/[A-Za-z0-9-]+`;
+const LOCATION_NAME = new RegExp(`^${LOCATION_PATTERN}$`);
+const QUEUE_NAME = new RegExp(`^${LOCATION_PATTERN}/queues/[A-Za-z0-9-]{1,100}$`);
 const TASK_ID = /^[A-Za-z0-9_-]{1,500}$/;
 
 export function checkLocationName(parent: string): void {

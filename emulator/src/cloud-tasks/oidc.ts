@@ -16,11 +16,11 @@ export type OidcToken = Readonly<{
  * Every service account address ends in gserviceaccount.com, including the App Engine and Compute Engine defaults
  * (https://cloud.google.com/iam/docs/service-account-types). The server signs tokens only for such addresses.
  */
-const SERVICE_ACCOUNT = /^[a-z0-9][a-z0-9.:-]*@(?:[a-z0-9-]+\.)+gserviceaccount\.com$/;
+const SERVICE_ACCOUNT_PATTERN = /^[a-z0-9][a-z0-9.:-]*@(?:[a-z0-9-]+\.)+gserviceaccount\.com$/;
 
 /** Throws INVALID_ARGUMENT if the address is missing or is not a service account. */
 export function validateOidcToken({ serviceAccountEmail, audience }: OidcToken): OidcToken {
-  if (SERVICE_ACCOUNT.test(serviceAccountEmail)) return { serviceAccountEmail, audience };
+  if (SERVICE_ACCOUNT_PATTERN.test(serviceAccountEmail)) return { serviceAccountEmail, audience };
   throw invalidArgument(
     serviceAccountEmail === ''
       ? 'HttpRequest.oidcToken.serviceAccountEmail is required.'

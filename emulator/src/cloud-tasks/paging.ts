@@ -24,27 +24,28 @@ export function pageOf<T>(
   now: number,
 ): Page<T> {
   if (request.pageSize < 0) throw invalidArgument(`The page size ${request.pageSize} must not be negative.`);
-  const size = Math.min(request.pageSize || limits.maxSize, limits.maxSize);
+  const pageSize = Math.min(request.pageSize || limits.maxSize, limits.maxSize);
   const afterKey = request.pageToken === '' ? undefined : readToken(request, now);
   const page: T[] = [];
-  let bytes = 0;
+  let pageBytes = 0;
   for (const item of items) {
     const key = keyOf(item);
     if (afterKey !== undefined && typeof afterKey !== typeof key) throw invalidTokenError(request.pageToken);
     if (afterKey !== undefined && key <= afterKey) continue;
-    bytes += limits.bytesOf(item);
-    const last = page.at(-1);
-    if (last !== undefined && (page.length === size || bytes > limits.maxBytes)) {
-      return { items: page, nextPageToken: writeToken([keyOf(last), now, request.filter ?? '']) };
+    pageBytes += limits.bytesOf(item);
+    const lastItem = page.at(-1);
+    if (lastItem !== undefined && (page.length === pageSize || pageBytes > limits.maxBytes)) {
+      return { items: page, nextPageToken: writeToken([keyOf(lastItem), now, request.filter ?? '']) };
     }
     page.push(item);
   }
   return { items: page, nextPageToken: '' };
 }
 
-type Token = readonly [key: string | number, madeMs: number, filter: string];
+type PageTokenFields = readonly [key: string | number, madeMs: number, filter: string];
 
-const writeToken = (token: Token): string => Buffer.from(JSON.stringify(token)).toString('base64url');
+const writeToken = (token: PageTokenFields): string =>
+  Buffer.from(JSON.stringify(token)).toString('base64url');
 
 function readToken({ pageToken, filter = '' }: PageRequest, now: number): string | number {
   const [key, createdMs, tokenFilter] = parseToken(pageToken);
@@ -61,8 +62,8 @@ function readToken({ pageToken, filter = '' }: PageRequest, now: number): string
 
 function parseToken(token: string): readonly unknown[] {
   try {
-    const parsed: unknown = JSON.parse(Buffer.from(token, 'base64url').toString());
-    return Array.isArray(parsed) ? parsed : [];
+    const tokenFields: unknown = JSON.parse(Buffer.from(token, 'base64url').toString());
+    return Array.isArray(tokenFields) ? tokenFields : [];
   } catch {
     return [];
   }

@@ -41,7 +41,7 @@ export function withPermissionChecks<M extends Readonly<Record<string, Method>>>
   iam: IamPorts,
   methods: M,
 ): M {
-  const check = createPermissionCheck({
+  const checkPermission = createPermissionCheck({
     ...iam,
     needs: REQUIRED_PERMISSIONS,
     owner: policyOwner,
@@ -50,8 +50,8 @@ export function withPermissionChecks<M extends Readonly<Record<string, Method>>>
   const wrappedEntries = Object.entries(methods).map(([name, method]) => [
     name,
     (request: never) => {
-      const denial = check(name, request);
-      if (denial !== undefined) throw denial;
+      const permissionError = checkPermission(name, request);
+      if (permissionError !== undefined) throw permissionError;
       return method(request);
     },
   ]);

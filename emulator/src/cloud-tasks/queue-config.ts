@@ -61,17 +61,19 @@ export function defaultQueueConfig(name: string): QueueConfig {
 }
 
 function parseRateLimits(limits: QueueMessage['rateLimits']): RateLimits {
-  const perSecond = limits?.maxDispatchesPerSecond || QUEUE_DEFAULTS.maxDispatchesPerSecond;
-  const concurrent = limits?.maxConcurrentDispatches || QUEUE_DEFAULTS.maxConcurrentDispatches;
-  if (perSecond < 0) throw belowRangeError('RateLimits.maxDispatchesPerSecond');
-  if (perSecond > MAX_DISPATCHES_PER_SECOND) throw aboveRangeError('RateLimits.maxDispatchesPerSecond');
-  if (concurrent < 0) throw belowRangeError('RateLimits.maxConcurrentDispatches');
-  if (concurrent > MAX_CONCURRENT_DISPATCHES) throw aboveRangeError('RateLimits.maxConcurrentDispatches');
+  const dispatchesPerSecond = limits?.maxDispatchesPerSecond || QUEUE_DEFAULTS.maxDispatchesPerSecond;
+  const concurrentDispatches = limits?.maxConcurrentDispatches || QUEUE_DEFAULTS.maxConcurrentDispatches;
+  if (dispatchesPerSecond < 0) throw belowRangeError('RateLimits.maxDispatchesPerSecond');
+  if (dispatchesPerSecond > MAX_DISPATCHES_PER_SECOND)
+    throw aboveRangeError('RateLimits.maxDispatchesPerSecond');
+  if (concurrentDispatches < 0) throw belowRangeError('RateLimits.maxConcurrentDispatches');
+  if (concurrentDispatches > MAX_CONCURRENT_DISPATCHES)
+    throw aboveRangeError('RateLimits.maxConcurrentDispatches');
   return {
-    maxDispatchesPerSecond: perSecond,
+    maxDispatchesPerSecond: dispatchesPerSecond,
     // The service computes the burst size. Real queues show 100 at 500 per second, and 10 at 1 per second.
-    maxBurstSize: Math.max(10, Math.ceil(perSecond / 5)),
-    maxConcurrentDispatches: concurrent,
+    maxBurstSize: Math.max(10, Math.ceil(dispatchesPerSecond / 5)),
+    maxConcurrentDispatches: concurrentDispatches,
   };
 }
 
@@ -122,10 +124,10 @@ export function configToMessage({ name, routingOverride, rateLimits, retry }: Qu
 }
 
 /** Converts a queue to the message that the service returns. */
-export function queueToMessage(config: QueueConfig, paused: boolean, purgedMs: number | undefined): object {
+export function queueToMessage(config: QueueConfig, isPaused: boolean, purgedMs: number | undefined): object {
   return {
     ...configToMessage(config),
-    state: paused ? 'PAUSED' : 'RUNNING',
+    state: isPaused ? 'PAUSED' : 'RUNNING',
     purgeTime: purgedMs === undefined ? null : timestampOfMs(purgedMs),
   };
 }

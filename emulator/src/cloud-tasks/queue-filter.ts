@@ -19,13 +19,13 @@ type Condition = Readonly<{
 /** Returns whether a queue message matches the filter. */
 export type QueueFilter = (queue: object) => boolean;
 
-const CONDITION =
+const CONDITION_PATTERN =
   /\s*(?:(?<negated>NOT\s+|-)?(?<field>[A-Za-z][\w.]*)\s*(?<operator><=|>=|!=|<|>|=|:)\s*(?:"(?<quoted>[^"]*)"|(?<bare>[^\s"()]+))|(?<other>\S+))/gy;
 
 /** Throws INVALID_ARGUMENT for an invalid condition. An empty filter matches every queue. */
 export function queueFilter(text: string): QueueFilter {
   const conditions: Condition[] = [];
-  for (const { groups = {} } of text.trimEnd().matchAll(CONDITION)) {
+  for (const { groups = {} } of text.trimEnd().matchAll(CONDITION_PATTERN)) {
     const { negated, field = '', operator = '', quoted, bare = '', other } = groups;
     if (other === 'AND' && conditions.length > 0) continue;
     if (other === 'OR' || other?.startsWith('(')) {
@@ -33,7 +33,7 @@ export function queueFilter(text: string): QueueFilter {
     }
     if (other !== undefined) throw filterError(`${JSON.stringify(other)} is no condition`);
     const value = quoted ?? bare;
-    const condition = { negated: negated !== undefined, operator, value, ...fieldOf(field) };
+    const condition = { negated: negated !== undefined, operator, value, ...resolveField(field) };
     // Rejects a value of the wrong type now, even if there are no queues to compare.
     if (value !== '*') toComparable(condition.kind, value, field);
     conditions.push(condition);
@@ -46,7 +46,7 @@ export function queueFilter(text: string): QueueFilter {
   };
 }
 
-function fieldOf(name: string): Pick<Condition, 'kind' | 'path'> {
+function resolveField(name: string): Pick<Condition, 'kind' | 'path'> {
   const field = fieldAt(tasksType('Queue'), name);
   if (field === undefined) throw filterError(`a queue has no field ${name}`);
   return { kind: kindOf(field), path: camelCase(name).split('.') };
@@ -62,9 +62,9 @@ function valueAt(json: unknown, path: readonly string[]): unknown {
 function matchesCondition({ kind, operator, value }: Condition, fieldValue: unknown): boolean {
   if (value === '*' && (operator === ':' || operator === '=')) return fieldValue !== undefined;
   // JSON omits a numeric field that is 0.
-  const actual = fieldValue ?? (kind === 'int32' || kind === 'double' ? 0 : undefined);
-  if (typeof actual !== 'string' && typeof actual !== 'number') return operator === '!=';
-  const [left, right] = [toComparable(kind, String(actual)), toComparable(kind, value)];
+  const actualValue = fieldValue ?? (kind === 'int32' || kind === 'double' ? 0 : undefined);
+  if (typeof actualValue !== 'string' && typeof actualValue !== 'number') return operator === '!=';
+  const [left, right] = [toComparable(kind, String(actualValue)), toComparable(kind, value)];
   switch (operator) {
     case '<':
       return left < right;
@@ -86,14 +86,14 @@ function matchesCondition({ kind, operator, value }: Condition, fieldValue: unkn
 /** Strings are compared case-insensitively, as in Cloud Logging. */
 function toComparable(kind: string, text: string, field = ''): number | string {
   if (kind === 'string' || kind === 'enum') return text.toLowerCase();
-  const number = numberOf(kind, text);
+  const number = parseNumericValue(kind, text);
   if (number === undefined || Number.isNaN(number)) {
     throw filterError(`${JSON.stringify(text)} cannot be compared with ${field}`);
   }
   return number;
 }
 
-function numberOf(kind: string, text: string): number | undefined {
+function parseNumericValue(kind: string, text: string): number | undefined {
   if (kind === 'Timestamp') return Date.parse(text);
   if (kind === 'int32' || kind === 'double') return Number(text);
   const duration = kind === 'Duration' ? readDuration(text) : undefined;

@@ -27,7 +27,7 @@ export type QueueMethodPorts = Readonly<{
 }>;
 
 export function queueMethods({ clock, queues, deletedNames, open }: QueueMethodPorts) {
-  const find = (name: string): Queue => findQueue(queues, name);
+  const requireQueue = (name: string): Queue => findQueue(queues, name);
 
   const addQueue = (config: QueueConfig): object => {
     if (deletedNames.has(config.name)) {
@@ -36,9 +36,9 @@ export function queueMethods({ clock, queues, deletedNames, open }: QueueMethodP
         'The queue cannot be created because a queue with this name existed too recently.',
       );
     }
-    const created = open(config);
-    queues.set(config.name, created);
-    return created.toMessage();
+    const newQueue = open(config);
+    queues.set(config.name, newQueue);
+    return newQueue.toMessage();
   };
 
   return {
@@ -68,16 +68,16 @@ export function queueMethods({ clock, queues, deletedNames, open }: QueueMethodP
       return addQueue(applyUpdateMask(defaultQueueConfig(message.name), message, paths));
     },
 
-    getQueue: ({ name }: NameRequest): object => find(name).toMessage(),
+    getQueue: ({ name }: NameRequest): object => requireQueue(name).toMessage(),
 
     /** Lists queues in lexicographical order, as the API reference specifies. */
     listQueues(request: ListQueuesRequest): object {
       checkLocationName(request.parent);
-      const matches = queueFilter(request.filter);
+      const matchesFilter = queueFilter(request.filter);
       const names = [...queues.keys()].filter((name) => name.startsWith(`${request.parent}/queues/`)).sort();
-      const queueMessages = names.map((name) => ({ name, message: find(name).toMessage() }));
+      const queueMessages = names.map((name) => ({ name, message: requireQueue(name).toMessage() }));
       const { items, nextPageToken } = pageOf(
-        queueMessages.filter(({ message }) => matches(message)),
+        queueMessages.filter(({ message }) => matchesFilter(message)),
         ({ name }) => name,
         request,
         { maxSize: MAX_PAGE_SIZE, maxBytes: Number.POSITIVE_INFINITY, bytesOf: () => 0 },
@@ -97,19 +97,19 @@ export function queueMethods({ clock, queues, deletedNames, open }: QueueMethodP
     },
 
     purgeQueue({ name }: NameRequest): object {
-      const queue = find(name);
+      const queue = requireQueue(name);
       queue.purge();
       return queue.toMessage();
     },
 
     pauseQueue({ name }: NameRequest): object {
-      const queue = find(name);
+      const queue = requireQueue(name);
       queue.setPaused(true);
       return queue.toMessage();
     },
 
     resumeQueue({ name }: NameRequest): object {
-      const queue = find(name);
+      const queue = requireQueue(name);
       queue.setPaused(false);
       return queue.toMessage();
     },

@@ -20,16 +20,16 @@ export type CloudTasksStats = QueueStats & Readonly<{ queues: number }>;
 
 export function totalStats(queues: readonly Readonly<{ stats(): QueueStats }>[]): CloudTasksStats {
   const queueStats = queues.map((queue) => queue.stats());
-  const sum = (pick: (stats: QueueStats) => number): number =>
-    queueStats.reduce((total, stats) => total + pick(stats), 0);
+  const sumCounter = (selectCounter: (stats: QueueStats) => number): number =>
+    queueStats.reduce((total, stats) => total + selectCounter(stats), 0);
   const dueTimes = queueStats.flatMap(({ nextDueMs }) => nextDueMs ?? []);
   return {
     queues: queues.length,
-    pending: sum((stats) => stats.pending),
-    inFlight: sum((stats) => stats.inFlight),
-    dispatched: sum((stats) => stats.dispatched),
-    succeeded: sum((stats) => stats.succeeded),
-    givenUp: sum((stats) => stats.givenUp),
+    pending: sumCounter((stats) => stats.pending),
+    inFlight: sumCounter((stats) => stats.inFlight),
+    dispatched: sumCounter((stats) => stats.dispatched),
+    succeeded: sumCounter((stats) => stats.succeeded),
+    givenUp: sumCounter((stats) => stats.givenUp),
     nextDueMs: dueTimes.length > 0 ? Math.min(...dueTimes) : undefined,
   };
 }

@@ -6,10 +6,10 @@ import { invalidArgument, unimplemented } from '../edge/status.ts';
 import type { QueueMessage } from './messages.ts';
 import { configToMessage, parseQueueConfig, type QueueConfig } from './queue-config.ts';
 
-type Section = 'rateLimits' | 'retryConfig' | 'appEngineRoutingOverride';
+type ConfigSection = 'rateLimits' | 'retryConfig' | 'appEngineRoutingOverride';
 
 /** Maps each mask path to the section and field that it changes. A path without a field replaces the whole section. */
-const MASK_PATHS: Readonly<Record<string, readonly [part: Section, field?: string]>> = {
+const MASK_PATHS: Readonly<Record<string, readonly [part: ConfigSection, field?: string]>> = {
   rate_limits: ['rateLimits'],
   'rate_limits.max_dispatches_per_second': ['rateLimits', 'maxDispatchesPerSecond'],
   'rate_limits.max_concurrent_dispatches': ['rateLimits', 'maxConcurrentDispatches'],
@@ -26,7 +26,7 @@ const MASK_PATHS: Readonly<Record<string, readonly [part: Section, field?: strin
 };
 
 /** "Any value specified for an output only field will be ignored" (API reference, UpdateQueueRequest.queue). */
-const OUTPUT_ONLY = new Set([
+const OUTPUT_ONLY_PATHS = new Set([
   'name',
   'state',
   'purge_time',
@@ -42,19 +42,24 @@ const UNSUPPORTED_PATHS = /^stackdriver_logging_config(?:\.|$)/;
  * unset gets its default, as at creation. Throws INVALID_ARGUMENT or UNIMPLEMENTED.
  */
 export function applyUpdateMask(
-  current: QueueConfig,
+  currentConfig: QueueConfig,
   message: QueueMessage,
   paths: readonly string[],
 ): QueueConfig {
   if (paths.length === 0) return parseQueueConfig(message);
-  let merged = configToMessage(current);
-  for (const path of paths) merged = { ...merged, ...patchForPath(merged, message, path) };
-  return parseQueueConfig(merged);
+  let mergedMessage = configToMessage(currentConfig);
+  for (const path of paths)
+    mergedMessage = { ...mergedMessage, ...patchForPath(mergedMessage, message, path) };
+  return parseQueueConfig(mergedMessage);
 }
 
-function patchForPath(merged: QueueMessage, message: QueueMessage, path: string): Partial<QueueMessage> {
+function patchForPath(
+  mergedMessage: QueueMessage,
+  message: QueueMessage,
+  path: string,
+): Partial<QueueMessage> {
   if (UNSUPPORTED_PATHS.test(path)) throw unsupportedPathError(path);
-  if (OUTPUT_ONLY.has(path)) return {};
+  if (OUTPUT_ONLY_PATHS.has(path)) return {};
   const [section, field] = MASK_PATHS[path] ?? [];
   if (section === undefined) {
     throw invalidArgument(
@@ -63,7 +68,7 @@ function patchForPath(merged: QueueMessage, message: QueueMessage, path: string)
   }
   if (field === undefined) return { [section]: message[section] };
   const requestedSection: Readonly<Record<string, unknown>> = message[section] ?? {};
-  return { [section]: { ...merged[section], [field]: requestedSection[field] } };
+  return { [section]: { ...mergedMessage[section], [field]: requestedSection[field] } };
 }
 
 const unsupportedPathError = (path: string): Error =>

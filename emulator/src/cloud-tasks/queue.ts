@@ -36,7 +36,7 @@ export type Queue = Readonly<{
   add(task: Task): void;
   remove(task: Task): void;
   purge(): void;
-  setPaused(paused: boolean): void;
+  setPaused(isPaused: boolean): void;
   /** Applies new settings, including to tasks that are already waiting. */
   reconfigure(config: QueueConfig): void;
   /** Dispatches the task immediately, ignoring its schedule time, the rate limits and a paused state. */
@@ -62,12 +62,12 @@ export function createQueue(
   const { maxDispatchesPerSecond, maxBurstSize } = initialConfig.rateLimits;
   const tasks = largeMap<string, Task>();
   const waitingTasks = createHeap<Task>();
-  const bucket = createTokenBucket(maxDispatchesPerSecond, maxBurstSize, clock.now());
+  const tokenBucket = createTokenBucket(maxDispatchesPerSecond, maxBurstSize, clock.now());
   let config = initialConfig;
   const counts = { dispatched: 0, succeeded: 0, givenUp: 0 };
-  let inFlight = 0;
-  let paused = history.paused ?? false;
-  let closed = false;
+  let inFlightCount = 0;
+  let isPaused = history.paused ?? false;
+  let isClosed = false;
   let { purgedMs } = history;
 
   /**
@@ -77,9 +77,9 @@ export function createQueue(
   const snapshots = new Set<WeakRef<Map<Task, Task>>>();
   const preserveForSnapshots = (task: Task): void => {
     for (const snapshot of snapshots) {
-      const copies = snapshot.deref();
-      if (copies === undefined) snapshots.delete(snapshot);
-      else if (!copies.has(task)) copies.set(task, copyTask(task));
+      const taskCopies = snapshot.deref();
+      if (taskCopies === undefined) snapshots.delete(snapshot);
+      else if (!taskCopies.has(task)) taskCopies.set(task, copyTask(task));
     }
   };
 
@@ -92,21 +92,21 @@ export function createQueue(
   const deleteExpiredTasks = (): void => {
     if (clock.now() < earliestExpiryMs) return;
     for (const task of expiredTasks(tasks.values(), clock.now())) giveUp(task, 'is 31 days old');
-    const [oldest] = tasks.values();
-    earliestExpiryMs = oldest === undefined ? Number.POSITIVE_INFINITY : expiryMsOf(oldest);
+    const [oldestTask] = tasks.values();
+    earliestExpiryMs = oldestTask === undefined ? Number.POSITIVE_INFINITY : expiryMsOf(oldestTask);
   };
 
   const pump = (): void => {
     deleteExpiredTasks();
-    if (closed || paused) return alarm.set(undefined);
+    if (isClosed || isPaused) return alarm.set(undefined);
     for (;;) {
       const now = clock.now();
       const task = waitingTasks.first();
       if (task === undefined) return alarm.set(undefined);
       if (task.dueMs > now) return alarm.set(task.dueMs);
       // No timer is needed, because `pump` runs again when an attempt ends.
-      if (inFlight >= config.rateLimits.maxConcurrentDispatches) return alarm.set(undefined);
-      const waitMs = bucket.take(now);
+      if (inFlightCount >= config.rateLimits.maxConcurrentDispatches) return alarm.set(undefined);
+      const waitMs = tokenBucket.take(now);
       if (waitMs > 0) return alarm.set(now + waitMs);
       waitingTasks.remove(task);
       dispatch(task, undefined);
@@ -115,12 +115,12 @@ export function createQueue(
 
   /** `forcedAtMs` is the time of the RunTask call, from which the retry's backoff is measured. */
   const dispatch = (task: Task, forcedAtMs: number | undefined): void => {
-    inFlight += 1;
+    inFlightCount += 1;
     counts.dispatched += 1;
     preserveForSnapshots(task);
     startAttempt(ports, task, config.name, clock.now(), (outcome, record) => {
-      if (closed) return;
-      inFlight -= 1;
+      if (isClosed) return;
+      inFlightCount -= 1;
       preserveForSnapshots(task);
       recordOutcome(task, record, outcome, clock.now());
       handleAttemptOutcome(task, outcome, record, forcedAtMs);
@@ -144,16 +144,16 @@ export function createQueue(
     // The attempt that is still running will schedule the retry.
     if (task.inFlight > 0) return;
     const now = clock.now();
-    const failure = `${describeOutcome(outcome)} at attempt ${task.dispatches}`;
+    const failureText = `${describeOutcome(outcome)} at attempt ${task.dispatches}`;
     if (shouldGiveUp(config.retry, task.dispatches, now - (task.first?.dispatchMs ?? record.dispatchMs))) {
-      giveUp(task, `failed for the last time: ${failure}`);
+      giveUp(task, `failed for the last time: ${failureText}`);
       return;
     }
     const backoffEndMs = (forcedAtMs ?? now) + backoffMs(config.retry, task.dispatches);
-    const retryMs = Math.max(backoffEndMs, retryAfterMs(task.target.kind, outcome, now) ?? 0);
-    log(`task ${task.name}: ${failure}, next in ${Math.max(retryMs - now, 0)} ms`);
-    task.scheduleMicros = Math.floor(retryMs * 1000);
-    task.dueMs = Math.min(Math.ceil(retryMs), expiryMsOf(task));
+    const retryAtMs = Math.max(backoffEndMs, retryAfterMs(task.target.kind, outcome, now) ?? 0);
+    log(`task ${task.name}: ${failureText}, next in ${Math.max(retryAtMs - now, 0)} ms`);
+    task.scheduleMicros = Math.floor(retryAtMs * 1000);
+    task.dueMs = Math.min(Math.ceil(retryAtMs), expiryMsOf(task));
     waitingTasks.add(task);
   };
 
@@ -181,11 +181,11 @@ export function createQueue(
       for (const task of tasks.values()) if (clock.now() < expiryMsOf(task)) yield task;
     },
     snapshot() {
-      const [snapshotTasks, copies] = [tasks.toArray(), new Map<Task, Task>()];
-      const snapshot = new WeakRef(copies);
+      const [snapshotTasks, taskCopies] = [tasks.toArray(), new Map<Task, Task>()];
+      const snapshot = new WeakRef(taskCopies);
       snapshots.add(snapshot);
       return (function* () {
-        for (const task of snapshotTasks) yield copies.get(task) ?? task;
+        for (const task of snapshotTasks) yield taskCopies.get(task) ?? task;
         snapshots.delete(snapshot);
       })();
     },
@@ -207,13 +207,13 @@ export function createQueue(
       pump();
     },
     setPaused(value) {
-      paused = value;
+      isPaused = value;
       pump();
     },
     reconfigure(newConfig) {
       config = newConfig;
       const { maxDispatchesPerSecond: rate, maxBurstSize: burst } = config.rateLimits;
-      bucket.resize(rate, burst, clock.now());
+      tokenBucket.resize(rate, burst, clock.now());
       for (const task of tasks.values())
         task.target = applyRoutingOverride(task.target, config.routingOverride);
       pump();
@@ -223,16 +223,16 @@ export function createQueue(
       dispatch(task, clock.now());
     },
     pump,
-    past: () => ({ paused, purgedMs }),
-    toMessage: () => queueToMessage(config, paused, purgedMs),
+    past: () => ({ paused: isPaused, purgedMs }),
+    toMessage: () => queueToMessage(config, isPaused, purgedMs),
     stats: () => ({
       pending: tasks.size(),
-      inFlight,
+      inFlight: inFlightCount,
       ...counts,
       nextDueMs: alarm.atMs,
     }),
     close() {
-      closed = true;
+      isClosed = true;
       alarm.set(undefined);
     },
   };

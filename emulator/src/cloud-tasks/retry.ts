@@ -30,10 +30,10 @@ export function backoffMs(retry: RetryConfig, failures: number): number {
  * specifies for an age limit without a retry limit.
  */
 export function shouldGiveUp(retry: RetryConfig, attempts: number, sinceFirstAttemptMs: number): boolean {
-  const unlimited = retry.maxAttempts === -1;
+  const hasUnlimitedAttempts = retry.maxAttempts === -1;
   const hasDurationLimit = retry.maxRetryDurationMs > 0;
-  if (unlimited && !hasDurationLimit) return false;
-  const attemptsExhausted = unlimited || attempts >= retry.maxAttempts;
-  const durationExhausted = !hasDurationLimit || sinceFirstAttemptMs >= retry.maxRetryDurationMs;
-  return attemptsExhausted && durationExhausted;
+  if (hasUnlimitedAttempts && !hasDurationLimit) return false;
+  const isOutOfAttempts = hasUnlimitedAttempts || attempts >= retry.maxAttempts;
+  const isOutOfTime = !hasDurationLimit || sinceFirstAttemptMs >= retry.maxRetryDurationMs;
+  return isOutOfAttempts && isOutOfTime;
 }

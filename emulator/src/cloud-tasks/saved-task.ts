@@ -21,10 +21,10 @@ import {
   timeMs,
   integerBetween,
   writeDuration,
-  writeMicros,
-  writeMs,
+  formatEpochMicros,
+  formatEpochMs,
 } from '../saved-json.ts';
-import { APP_ENGINE_AGENT, type Headers } from './headers.ts';
+import { APP_ENGINE_USER_AGENT, type Headers } from './headers.ts';
 import { durationOfMs, type Routing } from './messages.ts';
 import type { Target, TargetRules } from './target.ts';
 import { createTask, TASK_TTL_MS, type AttemptRecord, type Task } from './task.ts';
@@ -38,7 +38,7 @@ export const SAVED_ROUTING_SCHEMA = record({
   instance: optionalText,
 });
 
-const timeMicros: Reader<number> = (value, fieldPath) => {
+const readTimeMicros: Reader<number> = (value, fieldPath) => {
   const { seconds, nanos } = time(value, fieldPath);
   return Number(seconds) * 1_000_000 + Math.floor(nanos / 1000);
 };
@@ -50,7 +50,7 @@ const REQUEST_FIELDS = {
 };
 
 const SAVED_ATTEMPT_SCHEMA = record({
-  scheduleTime: timeMicros,
+  scheduleTime: readTimeMicros,
   dispatchTime: timeMs,
   responseTime: optional(timeMs, undefined),
   responseStatus: optional(record({ code: optionalCount, message: optionalText }), undefined),
@@ -74,7 +74,7 @@ export const SAVED_TASK_SCHEMA = record({
     }),
     null,
   ),
-  scheduleTime: timeMicros,
+  scheduleTime: readTimeMicros,
   createTime: timeMs,
   dispatchDeadline: optional(duration, null),
   dispatchCount: optionalCount,
@@ -90,8 +90,8 @@ export function saveTask(task: Task): object {
   return omitEmptyFields({
     name: task.name,
     ...saveTarget(task.target),
-    scheduleTime: writeMicros(task.scheduleMicros),
-    createTime: writeMs(task.createdMs),
+    scheduleTime: formatEpochMicros(task.scheduleMicros),
+    createTime: formatEpochMs(task.createdMs),
     dispatchDeadline: writeDuration(durationOfMs(task.deadlineMs)),
     dispatchCount: task.dispatches,
     responseCount: task.responses,
@@ -128,29 +128,29 @@ function callerHeadersOf({ kind, headers }: Target): Headers | undefined {
   const callerEntries = Object.entries(headers).flatMap(([name, value]) => {
     if (name === 'Content-Length') return [];
     if (name !== 'User-Agent') return [[name, value] as const];
-    const agent = kind === 'http' ? '' : value.slice(0, -APP_ENGINE_AGENT.length).trimEnd();
-    return agent === '' ? [] : [[name, agent] as const];
+    const callerUserAgent = kind === 'http' ? '' : value.slice(0, -APP_ENGINE_USER_AGENT.length).trimEnd();
+    return callerUserAgent === '' ? [] : [[name, callerUserAgent] as const];
   });
   return callerEntries.length > 0 ? Object.fromEntries(callerEntries) : undefined;
 }
 
 const saveAttempt = ({ scheduleMicros, dispatchMs, responseMs, status }: AttemptRecord): object =>
   omitEmptyFields({
-    scheduleTime: writeMicros(scheduleMicros),
-    dispatchTime: writeMs(dispatchMs),
-    responseTime: responseMs === undefined ? undefined : writeMs(responseMs),
+    scheduleTime: formatEpochMicros(scheduleMicros),
+    dispatchTime: formatEpochMs(dispatchMs),
+    responseTime: responseMs === undefined ? undefined : formatEpochMs(responseMs),
     responseStatus: status && omitEmptyFields(status),
   });
 
 /** Throws a one-line error if this server cannot accept the task. */
 export function restoreTask(
-  saved: ReturnType<typeof SAVED_TASK_SCHEMA>,
+  savedTask: ReturnType<typeof SAVED_TASK_SCHEMA>,
   fieldPath: string,
   sequence: number,
   now: number,
   rules: TargetRules,
 ): Task {
-  const { name, httpRequest, appEngineHttpRequest, dispatchDeadline, scheduleTime, createTime } = saved;
+  const { name, httpRequest, appEngineHttpRequest, dispatchDeadline, scheduleTime, createTime } = savedTask;
   if (httpRequest !== null && appEngineHttpRequest !== null) {
     throw new SavedError(
       `${fieldPath} has httpRequest and appEngineHttpRequest. Expected: only one of them.`,
@@ -162,19 +162,19 @@ export function restoreTask(
   const dueMs = Math.min(Math.ceil(scheduleTime / 1000), createTime + TASK_TTL_MS);
   return Object.assign(task, {
     scheduleMicros: scheduleTime,
-    dueMs: saved.inFlight ? Math.min(dueMs, now) : dueMs,
-    dispatches: saved.dispatchCount,
-    responses: saved.responseCount,
-    executions: saved.executionCount,
-    ...(saved.firstAttempt && { first: restoreAttempt(saved.firstAttempt) }),
-    ...(saved.lastAttempt && { last: restoreAttempt(saved.lastAttempt) }),
-    ...(saved.previousResponse && { previous: saved.previousResponse }),
+    dueMs: savedTask.inFlight ? Math.min(dueMs, now) : dueMs,
+    dispatches: savedTask.dispatchCount,
+    responses: savedTask.responseCount,
+    executions: savedTask.executionCount,
+    ...(savedTask.firstAttempt && { first: restoreAttempt(savedTask.firstAttempt) }),
+    ...(savedTask.lastAttempt && { last: restoreAttempt(savedTask.lastAttempt) }),
+    ...(savedTask.previousResponse && { previous: savedTask.previousResponse }),
   });
 }
 
-const restoreAttempt = (saved: ReturnType<typeof SAVED_ATTEMPT_SCHEMA>): AttemptRecord => ({
-  scheduleMicros: saved.scheduleTime,
-  dispatchMs: saved.dispatchTime,
-  ...(saved.responseTime !== undefined && { responseMs: saved.responseTime }),
-  ...(saved.responseStatus && { status: saved.responseStatus }),
+const restoreAttempt = (savedAttempt: ReturnType<typeof SAVED_ATTEMPT_SCHEMA>): AttemptRecord => ({
+  scheduleMicros: savedAttempt.scheduleTime,
+  dispatchMs: savedAttempt.dispatchTime,
+  ...(savedAttempt.responseTime !== undefined && { responseMs: savedAttempt.responseTime }),
+  ...(savedAttempt.responseStatus && { status: savedAttempt.responseStatus }),
 });

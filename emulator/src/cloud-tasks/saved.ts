@@ -13,7 +13,7 @@
 import type { Clock } from '../clock.ts';
 import type { ServerState } from '../faults/restart.ts';
 import type { Policies } from '../iam/policies.ts';
-import { POLICY, readPolicy, savePolicy } from '../iam/saved-policy.ts';
+import { POLICY_SCHEMA, readPolicy, savePolicy } from '../iam/saved-policy.ts';
 import {
   checkAtLocation,
   assertUnique,
@@ -32,7 +32,7 @@ import {
   timeMs,
   integerBetween,
   writeDuration,
-  writeMs,
+  formatEpochMs,
 } from '../saved-json.ts';
 import { forEach, mapSteps, sort, type Steps } from '../steps.ts';
 import { durationOfMs } from './messages.ts';
@@ -81,7 +81,7 @@ const SAVED_QUEUE_SCHEMA = record({
   purgeTime: optional(timeMs, undefined),
   tasks: longList(SAVED_TASK_SCHEMA, 'name'),
   rememberedTaskNames: RESERVED_NAMES_SCHEMA,
-  iamPolicy: POLICY,
+  iamPolicy: POLICY_SCHEMA,
 });
 
 const SAVED_STATE_SCHEMA = record({
@@ -103,7 +103,7 @@ export function savedTasks(ports: SavedTasksPorts): ServerState {
       const state = SAVED_STATE_SCHEMA(saved, 'tasks');
       assertUnique(state.queues, 'tasks.queues', '.name', ({ name }) => name);
       const usedNames = new Set(state.queues.map(({ name }) => name));
-      const deleted = yield* readNames(
+      const deletedQueueNames = yield* readNames(
         state.rememberedQueueNames,
         (name) => usedNames.has(name),
         checkQueueName,
@@ -116,7 +116,7 @@ export function savedTasks(ports: SavedTasksPorts): ServerState {
         ports.dropRequests();
         queues.clear();
         deletedNames.clear();
-        for (const { name, until } of deleted) deletedNames.restore(name, until);
+        for (const { name, until } of deletedQueueNames) deletedNames.restore(name, until);
         for (const { queue, policy } of restoredQueues) {
           queues.set(queue.config.name, queue);
           if (policy !== undefined) policies.restore(queue, policy);
@@ -129,9 +129,9 @@ export function savedTasks(ports: SavedTasksPorts): ServerState {
 
 type ReservedName = Readonly<{ name: string; until: number }>;
 
-function saveNames(remembered: RememberedNames): Iterable<unknown> {
-  const { names, endsMs } = remembered.all();
-  return mapLazily(names, (name, i) => ({ name, until: writeMs(endsMs[i] ?? 0) }));
+function saveNames(rememberedNames: RememberedNames): Iterable<unknown> {
+  const { names, endsMs } = rememberedNames.all();
+  return mapLazily(names, (name, i) => ({ name, until: formatEpochMs(endsMs[i] ?? 0) }));
 }
 
 function saveQueue(queue: Queue): object {
@@ -154,7 +154,7 @@ function saveQueue(queue: Queue): object {
       maxDoublings: retry.maxDoublings,
     }),
     state: paused ? 'PAUSED' : 'RUNNING',
-    purgeTime: purgedMs === undefined ? undefined : writeMs(purgedMs),
+    purgeTime: purgedMs === undefined ? undefined : formatEpochMs(purgedMs),
     tasks: queue.tasks.size() === 0 ? [] : queue.snapshot().map(saveTask),
     rememberedTaskNames: saveNames(queue.remembered),
   });
@@ -162,18 +162,18 @@ function saveQueue(queue: Queue): object {
 
 /** Restores a queue and its tasks. The queue sets no timer and dispatches nothing until its first `pump`. */
 function* restoreQueue(
-  saved: ReturnType<typeof SAVED_QUEUE_SCHEMA>,
+  savedQueue: ReturnType<typeof SAVED_QUEUE_SCHEMA>,
   statePath: string,
   ports: SavedTasksPorts,
 ) {
-  const { tasks, rememberedTaskNames, state, purgeTime, iamPolicy, ...settings } = saved;
+  const { tasks, rememberedTaskNames, state, purgeTime, iamPolicy, ...settings } = savedQueue;
   checkAtLocation(`${statePath}.name`, () => checkQueueName(settings.name));
   const config = checkAtLocation(statePath, () =>
     parseQueueConfig({ ...settings, stackdriverLoggingConfig: null }),
   );
   const checkTaskInQueue = (name: string, fieldPath: string): void => {
-    const { queue: owner } = checkAtLocation(fieldPath, () => parseTaskName(name));
-    if (owner !== config.name)
+    const { queue: owningQueue } = checkAtLocation(fieldPath, () => parseTaskName(name));
+    if (owningQueue !== config.name)
       throw invalidValueError(fieldPath, name, `the name of a task of ${config.name}`);
   };
   const rules = { ...ports.rules, routingOverride: config.routingOverride };
@@ -191,14 +191,14 @@ function* restoreQueue(
 
 /** Returns the reserved names, oldest first. A name cannot be both in use and reserved. */
 function* readNames(
-  saved: LongList<ReservedName>,
+  savedNames: LongList<ReservedName>,
   isUsed: (name: string) => boolean,
-  check: (name: string, statePath: string) => void,
+  validateName: (name: string, statePath: string) => void,
 ): Steps<readonly ReservedName[]> {
   const names: ReservedName[] = [];
-  yield* saved(({ name, until }, statePath) => {
+  yield* savedNames(({ name, until }, statePath) => {
     const fieldPath = `${statePath}.name`;
-    checkAtLocation(fieldPath, () => check(name, fieldPath));
+    checkAtLocation(fieldPath, () => validateName(name, fieldPath));
     if (isUsed(name)) throw invalidValueError(fieldPath, name, 'a name that nothing has now');
     names.push({ name, until });
   });

@@ -24,7 +24,7 @@ export type Target = HttpTarget | AppEngineTarget;
 /** API reference: HttpRequest.url (after encoding) and AppEngineHttpRequest.relative_uri. */
 const MAX_URI_CHARACTERS = 2083;
 
-const METHODS = new Set(['POST', 'GET', 'HEAD', 'PUT', 'DELETE', 'PATCH', 'OPTIONS']);
+const HTTP_METHODS = new Set(['POST', 'GET', 'HEAD', 'PUT', 'DELETE', 'PATCH', 'OPTIONS']);
 /** The methods that allow a body, for each target type (API reference, `body`). */
 const HTTP_BODY_METHODS = new Set(['POST', 'PUT', 'PATCH']);
 const APP_ENGINE_BODY_METHODS = new Set(['POST', 'PUT']);
@@ -46,7 +46,7 @@ export function parseTarget(task: TaskMessage, rules: TargetRules): Target {
 
 function parseHttp(request: HttpRequestMessage, rules: TargetRules): HttpTarget {
   const oidc = parseAuthorization(request, rules);
-  const method = methodOf(request.httpMethod);
+  const method = parseHttpMethod(request.httpMethod);
   checkBody(method, request.body, HTTP_BODY_METHODS);
   return {
     kind: 'http',
@@ -76,14 +76,14 @@ function validateUrl(url: string): string {
   if (!/^https?:\/\//.test(url)) {
     throw invalidArgument("HttpTarget.url must start with 'http://' or 'https://'.");
   }
-  const parsed = URL.parse(url);
-  if (parsed === null) throw invalidArgument(`HttpRequest.url ${JSON.stringify(url)} is not a valid URL.`);
-  if (parsed.username !== '' || parsed.password !== '') {
+  const parsedUrl = URL.parse(url);
+  if (parsedUrl === null) throw invalidArgument(`HttpRequest.url ${JSON.stringify(url)} is not a valid URL.`);
+  if (parsedUrl.username !== '' || parsedUrl.password !== '') {
     throw unimplemented('HttpRequest.url with a user name or password: put it into an Authorization header.');
   }
-  if (parsed.href.length > MAX_URI_CHARACTERS) {
+  if (parsedUrl.href.length > MAX_URI_CHARACTERS) {
     throw invalidArgument(
-      `HttpRequest.url has ${parsed.href.length} characters after encoding: at most ${MAX_URI_CHARACTERS} are accepted.`,
+      `HttpRequest.url has ${parsedUrl.href.length} characters after encoding: at most ${MAX_URI_CHARACTERS} are accepted.`,
     );
   }
   return url;
@@ -96,7 +96,7 @@ function parseAppEngine(request: AppEngineRequestMessage, rules: TargetRules): A
       'AppEngineHttpRequest: this server was started without an App Engine application.',
     );
   }
-  const method = methodOf(request.httpMethod);
+  const method = parseHttpMethod(request.httpMethod);
   checkBody(method, request.body, APP_ENGINE_BODY_METHODS);
   const ownRouting = withRoutingDefaults(request.appEngineRouting);
   return {
@@ -144,17 +144,17 @@ function validateRelativeUri(uri: string): string {
   return uri;
 }
 
-function methodOf(method: string): string {
+function parseHttpMethod(method: string): string {
   if (method === 'HTTP_METHOD_UNSPECIFIED') return 'POST';
-  if (METHODS.has(method)) return method;
+  if (HTTP_METHODS.has(method)) return method;
   throw invalidArgument(
-    `The HTTP method ${JSON.stringify(method)} is not one of ${[...METHODS].join(', ')}.`,
+    `The HTTP method ${JSON.stringify(method)} is not one of ${[...HTTP_METHODS].join(', ')}.`,
   );
 }
 
-function checkBody(method: string, body: Buffer, allowed: ReadonlySet<string>): void {
-  if (body.length === 0 || allowed.has(method)) return;
+function checkBody(method: string, body: Buffer, allowedMethods: ReadonlySet<string>): void {
+  if (body.length === 0 || allowedMethods.has(method)) return;
   throw invalidArgument(
-    `A body is allowed with the HTTP methods ${[...allowed].join(', ')} only, not with ${method}.`,
+    `A body is allowed with the HTTP methods ${[...allowedMethods].join(', ')} only, not with ${method}.`,
   );
 }

@@ -50,7 +50,7 @@ export function taskMethods(ports: TaskMethodPorts) {
     throw taskTooLargeError(bytes, maxTaskBytes);
   };
 
-  const find = (name: string): { queue: Queue; task: Task } => {
+  const findTask = (name: string): { queue: Queue; task: Task } => {
     const queue = queues.get(parseTaskName(name).queue);
     const task = queue?.tasks.get(name);
     if (queue !== undefined && task !== undefined) return { queue, task };
@@ -59,7 +59,7 @@ export function taskMethods(ports: TaskMethodPorts) {
 
   return {
     createTask({ parent, task: message, responseView }: CreateTaskRequest): object {
-      const view = viewOf(responseView);
+      const view = parseView(responseView);
       if (message == null) throw invalidArgument('CreateTaskRequest.task is required.');
       checkNameInQueue(message.name, parent);
       const queue = findQueue(queues, parent);
@@ -74,18 +74,18 @@ export function taskMethods(ports: TaskMethodPorts) {
     },
 
     getTask({ name, responseView }: NameAndViewRequest): object {
-      const view = viewOf(responseView);
+      const view = parseView(responseView);
       if (queues.get(parseTaskName(name).queue)?.remembered.has(name) === true) {
         throw notFound(
           'The task no longer exists, though a task with this name existed recently. The task either successfully completed or was deleted.',
         );
       }
-      return taskToMessage(find(name).task, view);
+      return taskToMessage(findTask(name).task, view);
     },
 
     /** Lists tasks in creation order. The API reference allows any order. */
     listTasks(request: ListTasksRequest): object {
-      const view = viewOf(request.responseView);
+      const view = parseView(request.responseView);
       const { tasks } = findQueue(queues, request.parent);
       const limits = {
         maxSize: MAX_PAGE_SIZE,
@@ -103,14 +103,14 @@ export function taskMethods(ports: TaskMethodPorts) {
     },
 
     deleteTask({ name }: NameRequest): object {
-      const { queue, task } = find(name);
+      const { queue, task } = findTask(name);
       queue.remove(task);
       return {};
     },
 
     runTask({ name, responseView }: NameAndViewRequest): object {
-      const view = viewOf(responseView);
-      const { queue, task } = find(name);
+      const view = parseView(responseView);
+      const { queue, task } = findTask(name);
       queue.run(task);
       return taskToMessage(task, view);
     },
@@ -126,7 +126,7 @@ function checkNameInQueue(name: string, parent: string): void {
   );
 }
 
-function viewOf(view: string): 'BASIC' | 'FULL' {
+function parseView(view: string): 'BASIC' | 'FULL' {
   if (view === 'FULL') return 'FULL';
   if (view === 'BASIC' || view === 'VIEW_UNSPECIFIED') return 'BASIC';
   throw invalidArgument(`The response view ${JSON.stringify(view)} is not one of BASIC, FULL.`);

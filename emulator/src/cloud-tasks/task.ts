@@ -80,11 +80,11 @@ export function createTask(
 
 /** Rounds the due time up to a whole millisecond, so that a task is never even slightly early. */
 function parseSchedule(message: TaskMessage, now: number): { scheduleMicros: number; dueMs: number } {
-  const immediate = { scheduleMicros: Math.floor(now * 1000), dueMs: now };
-  if (message.scheduleTime == null) return immediate;
+  const immediateSchedule = { scheduleMicros: Math.floor(now * 1000), dueMs: now };
+  if (message.scheduleTime == null) return immediateSchedule;
   const { seconds, nanos } = parseTimestamp(message.scheduleTime, 'Task.scheduleTime');
   const dueMs = seconds * 1000 + Math.ceil(nanos / 1e6);
-  if (dueMs <= now) return immediate;
+  if (dueMs <= now) return immediateSchedule;
   if (dueMs > now + MAX_SCHEDULE_AHEAD_MS) throw scheduleTooFarError(dueMs);
   return { scheduleMicros: seconds * 1e6 + Math.floor(nanos / 1000), dueMs };
 }
@@ -163,11 +163,11 @@ export function taskAsStored(task: Task): object {
 }
 
 function targetToMessage(target: Target, body: { body?: Buffer }, appEngineRouting: object): object {
-  const common = { httpMethod: target.method, headers: target.headers, ...body };
+  const commonFields = { httpMethod: target.method, headers: target.headers, ...body };
   const oidc = target.kind === 'http' && target.oidc !== undefined ? { oidcToken: target.oidc } : {};
   return target.kind === 'http'
-    ? { httpRequest: { ...common, url: target.url, ...oidc } }
-    : { appEngineHttpRequest: { ...common, relativeUri: target.relativeUri, appEngineRouting } };
+    ? { httpRequest: { ...commonFields, url: target.url, ...oidc } }
+    : { appEngineHttpRequest: { ...commonFields, relativeUri: target.relativeUri, appEngineRouting } };
 }
 
 const routingOf = (target: Target): Partial<AppEngineTarget['routing']> =>

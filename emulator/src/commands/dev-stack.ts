@@ -36,20 +36,20 @@ export async function startDevStack(
   options: Pick<StackOptions, 'portBase' | 'log'> = {},
 ): Promise<DevStack> {
   const topology = deriveTopology({ ...config, desk: true });
-  const ttl = EXPIRING_COLLECTIONS.map((suffix) => ({
+  const ttlPolicies = EXPIRING_COLLECTIONS.map((suffix) => ({
     collectionGroup: `${config.database.prefix}-${suffix}`,
     field: 'expiresAt',
   }));
   const functions = await Promise.all(topology.functions.map((each) => withBundledSagas(each, config)));
-  const running = await startTopology(
+  const runningTopology = await startTopology(
     { ...topology, functions, deskSubscriptions: deskSubscriptions(topology) },
-    { ...options, ttl, outcomes: true },
+    { ...options, ttl: ttlPolicies, outcomes: true },
   );
   const environment = {
-    ...environmentOf(running.addresses),
+    ...environmentOf(runningTopology.addresses),
     PUBSUB_GUARANTEES: JSON.stringify(topology.app),
   };
-  return { ...running, topology, environment };
+  return { ...runningTopology, topology, environment };
 }
 
 /** Bundles the definitions as `deploy` does. Node cannot run every TypeScript file that the bundler accepts. */
@@ -67,12 +67,12 @@ async function withBundledSagas(derivedFunction: DerivedFunction, config: Config
 
 /** The same subscriptions as in terraform/modules/desk. */
 function deskSubscriptions({ functions, subscribers, republisher }: Topology): DeskSubscription[] {
-  const owners = [
+  const deadLetterOwners = [
     ...functions.map((each) => [each.name, each] as const),
     ...Object.entries(subscribers),
     ...(republisher ? [['republisher', republisher] as const] : []),
   ];
-  return owners.map(([consumer, { deadLetterTopic }]) => ({
+  return deadLetterOwners.map(([consumer, { deadLetterTopic }]) => ({
     name: `${deadLetterTopic}-store`,
     topic: deadLetterTopic,
     consumer,

@@ -6,11 +6,11 @@ const GUARANTEES = ['once', 'inOrder', 'later'] as const;
 
 /** `envFile` is mentioned if the user has to start their own program. */
 export function devSummary({ topology, addresses }: DevStack, envFile: string | undefined): string {
-  const rows = rowsOf(topology);
+  const rows = consumerRows(topology);
   return [
     `Ready. The project ${topology.project} runs on local emulators.`,
     '',
-    ...(rows.length === 0 ? [] : [...table([['NAME', 'KIND', 'FROM', 'TO'], ...rows]), '']),
+    ...(rows.length === 0 ? [] : [...formatTable([['NAME', 'KIND', 'FROM', 'TO'], ...rows]), '']),
     `Desk, the operator console: ${addresses.control}/desk/`,
     ...(envFile === undefined ? [] : [`Run your code with: node --env-file=${envFile} FILE`]),
     'Press Ctrl-C to stop.',
@@ -18,7 +18,7 @@ export function devSummary({ topology, addresses }: DevStack, envFile: string | 
   ].join('\n');
 }
 
-function rowsOf({ functions, subscribers }: Topology): (readonly string[])[] {
+function consumerRows({ functions, subscribers }: Topology): (readonly string[])[] {
   return [
     ...functions.map(({ name, kind, from, targets }) => [name, kind, from, targets.join(', ')]),
     ...Object.entries(subscribers).map(([name, each]) => {
@@ -33,7 +33,7 @@ function rowsOf({ functions, subscribers }: Topology): (readonly string[])[] {
   ];
 }
 
-function table(rows: readonly (readonly string[])[]): string[] {
+function formatTable(rows: readonly (readonly string[])[]): string[] {
   const widthOf = (column: number): number => Math.max(...rows.map((row) => row[column]?.length ?? 0));
   return rows.map((row) =>
     `  ${row.map((cell, column) => cell.padEnd(widthOf(column))).join('  ')}`.trimEnd(),

@@ -25,13 +25,13 @@ const MAX_PORT = 65_535;
 /** Resolves to the command's exit code, or to 0 after Ctrl-C without a command. The caller must then exit the process. */
 export async function runDev(options: DevOptions): Promise<number> {
   try {
-    return await runInForeground(() => start(options), options.command);
+    return await runInForeground(() => startDevSession(options), options.command);
   } catch (error) {
     throw explainBusyPort(error);
   }
 }
 
-async function start({
+async function startDevSession({
   config: path,
   portBase = DEFAULT_PORT_BASE,
   command,

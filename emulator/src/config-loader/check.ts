@@ -3,7 +3,7 @@ import { statSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { programPath } from '../assets.ts';
 import { policySettings } from '../model/index.js';
-import type { Config, ConfigPath, Problem, Variables } from './config.ts';
+import type { Config, ConfigPath, ConfigProblem, Variables } from './config.ts';
 import { deriveTopology } from './derive.ts';
 import type { Subscription } from './topology.ts';
 
@@ -21,7 +21,7 @@ export async function checkConfig(config: Config): Promise<void> {
   const { functions, subscriptions } = deriveTopology(config);
   if (functions.length === 0) return;
   const { checkFunction } = (await import(pathToFileURL(programPath('configCheck')).href)) as ConfigCheck;
-  const problems: Problem[] = [];
+  const problems: ConfigProblem[] = [];
   for (const { name, kind, module, variables } of functions) {
     if (module !== undefined && statSync(module, { throwIfNoEntry: false })?.isFile() !== true) {
       problems.push({ keys: ['functions', name, 'module'], text: `${name}: there is no file ${module}` });

@@ -37,10 +37,10 @@ export type Config = Readonly<{
 export type ConfigPath = readonly (string | number)[];
 
 /** A mistake in the file, at the key that has it. */
-export type Problem = Readonly<{ keys: ConfigPath; text: string }>;
+export type ConfigProblem = Readonly<{ keys: ConfigPath; text: string }>;
 
 export function withDefaults(file: ConfigFile): Omit<Config, 'path' | 'locate'> {
-  const service = file.republisher?.createApp === true && { service: 'default' };
+  const serviceOverride = file.republisher?.createApp === true && { service: 'default' };
   return {
     project: file.project,
     region: file.region,
@@ -56,7 +56,7 @@ export function withDefaults(file: ConfigFile): Omit<Config, 'path' | 'locate'> 
     database: { ...(defaultsOf(DATABASE_KEYS) as Config['database']), ...file.database },
     republisher: {
       ...(defaultsOf(REPUBLISHER_KEYS) as Config['republisher']),
-      ...service,
+      ...serviceOverride,
       ...file.republisher,
     },
     serviceAccount: file.serviceAccount,

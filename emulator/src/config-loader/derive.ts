@@ -21,7 +21,7 @@ import { publishersTo } from './rules.ts';
 import type { DerivedFunction, DerivedSubscriber, Subscription, Topology } from './topology.ts';
 
 /** The names that differ between a project and the stack of `npm start`. */
-export type Naming = Readonly<{
+export type ResourceNaming = Readonly<{
   delayQueue: string;
   wakeQueue: string;
   pushSubscription(functionName: string, topic: string): string;
@@ -30,7 +30,7 @@ export type Naming = Readonly<{
   deadLetterSubscription(topic: string): string;
 }>;
 
-const DEPLOYED_NAMING: Naming = {
+const DEPLOYED_NAMING: ResourceNaming = {
   delayQueue: QUEUE_NAMES.delay,
   wakeQueue: QUEUE_NAMES.wake,
   pushSubscription: (name) => name + NAME_SUFFIXES.pushSubscription,
@@ -41,18 +41,18 @@ const DEPLOYED_NAMING: Naming = {
 const DAY_SECONDS = 86_400;
 const APP_ENGINE_F1_BYTES = 384_000_000;
 
-type Context = Readonly<{
+type DerivationContext = Readonly<{
   config: Config;
-  naming: Naming;
+  naming: ResourceNaming;
   project: string;
   delayQueue: string;
   wakeQueue: string;
 }>;
 
-export function deriveTopology(config: Config, naming: Naming = DEPLOYED_NAMING): Topology {
+export function deriveTopology(config: Config, naming: ResourceNaming = DEPLOYED_NAMING): Topology {
   const { project = 'demo-project', region = 'us-central1' } = config;
-  const queue = (id: string): string => `projects/${project}/locations/${region}/queues/${id}`;
-  const [delayQueue, wakeQueue] = [queue(naming.delayQueue), queue(naming.wakeQueue)];
+  const queuePath = (id: string): string => `projects/${project}/locations/${region}/queues/${id}`;
+  const [delayQueue, wakeQueue] = [queuePath(naming.delayQueue), queuePath(naming.wakeQueue)];
   const context = { config, naming, project, delayQueue, wakeQueue };
   const functions = Object.entries(config.functions).map(([name, each]) =>
     deriveFunction(name, each, context),
@@ -69,14 +69,14 @@ export function deriveTopology(config: Config, naming: Naming = DEPLOYED_NAMING)
   const subscriptions = [
     ...functions.flatMap(pushSubscriptions),
     ...Object.values(subscribers).flatMap(pullSubscriptions),
-    ...unique(deadLetterOwners.map((owner) => owner.deadLetterTopic)).map((topic) => ({
+    ...sortedUnique(deadLetterOwners.map((owner) => owner.deadLetterTopic)).map((topic) => ({
       name: naming.deadLetterSubscription(topic),
       topic,
       ackDeadlineSeconds: 60,
       retentionSeconds: 31 * DAY_SECONDS,
     })),
   ];
-  const topics = unique([...namedTopics(config), ...subscriptions.map(({ topic }) => topic)]);
+  const topics = sortedUnique([...namedTopics(config), ...subscriptions.map(({ topic }) => topic)]);
   return {
     project,
     region,
@@ -99,7 +99,11 @@ export function deriveTopology(config: Config, naming: Naming = DEPLOYED_NAMING)
   };
 }
 
-function deriveFunction(name: string, functionConfig: FunctionConfig, context: Context): DerivedFunction {
+function deriveFunction(
+  name: string,
+  functionConfig: FunctionConfig,
+  context: DerivationContext,
+): DerivedFunction {
   const { config, naming } = context;
   const { kind, from } = functionConfig;
   const subscription = naming.pushSubscription(name, from);
@@ -147,7 +151,7 @@ const returnTopicOf = (owner: string): string => owner + NAME_SUFFIXES.returnTop
 function deriveSubscriber(
   name: string,
   subscriberConfig: SubscriberConfig,
-  { config, naming }: Context,
+  { config, naming }: DerivationContext,
 ): DerivedSubscriber {
   const { topic, ...options } = subscriberConfig;
   const warnings = chainWarnings(
@@ -168,10 +172,10 @@ function deriveSubscriber(
 
 function deriveRepublisher(
   subscribers: readonly DerivedSubscriber[],
-  context: Context,
+  context: DerivationContext,
 ): Topology['republisher'] {
   const { config, naming } = context;
-  const allowedTopics = unique([
+  const allowedTopics = sortedUnique([
     ...Object.values(config.functions)
       .filter(({ kind }) => DELAYING_KINDS.includes(kind))
       .map((each) => (each.kind === 'delay' ? each.to : each.from)),
@@ -234,10 +238,10 @@ const databaseVariables = ({ database }: Config): Variables => ({
 
 /** Returns the topics whose names are written in the file. */
 const namedTopics = ({ topics, functions, subscribers }: Config): string[] =>
-  unique([
+  sortedUnique([
     ...Object.keys(topics),
     ...Object.values(functions).flatMap((each) => [each.from, ...targetsOf(each)]),
     ...Object.values(subscribers).map(({ topic }) => topic),
   ]);
 
-const unique = (names: readonly string[]): string[] => [...new Set(names)].toSorted();
+const sortedUnique = (names: readonly string[]): string[] => [...new Set(names)].toSorted();

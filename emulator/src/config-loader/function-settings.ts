@@ -22,7 +22,7 @@ const OMITTED_IF_DEFAULT = ['LOG_LEVEL', 'STRICT_ATTRIBUTES', 'CHECK_WINDOWS', '
 
 const toSeconds = (duration: string): number => millisecondsOf(duration) / 1_000;
 
-const defaults = (...names: readonly (keyof typeof ENV_KEYS)[]): Variables =>
+const defaultVariables = (...names: readonly (keyof typeof ENV_KEYS)[]): Variables =>
   Object.fromEntries(names.map((name) => [name, String(Reflect.get(ENV_KEYS[name], 'default'))]));
 
 /** Whether the republisher sends the function's delayed messages to its return topic. */
@@ -38,20 +38,20 @@ export const maxBytesInFlight = (memoryBytes: number): string =>
 export function timeoutsOf(
   env: Variables,
 ): Readonly<{ handler: number; platform: number; ackDeadline: number }> {
-  const handler = toSeconds(env['HANDLER_TIMEOUT'] ?? ENV_KEYS.HANDLER_TIMEOUT.default);
-  return { handler, platform: handler + 10, ackDeadline: handler + 30 };
+  const handlerSeconds = toSeconds(env['HANDLER_TIMEOUT'] ?? ENV_KEYS.HANDLER_TIMEOUT.default);
+  return { handler: handlerSeconds, platform: handlerSeconds + 10, ackDeadline: handlerSeconds + 30 };
 }
 
 /** Returns the variables of `env:` with their defaults, and those that follow from them. */
 export function envVariables({ kind, env }: FunctionConfig): Variables {
-  const omittedDefaults = defaults(...OMITTED_IF_DEFAULT);
+  const omittedDefaults = defaultVariables(...OMITTED_IF_DEFAULT);
   const variables = {
-    ...defaults('HANDLER_TIMEOUT'),
+    ...defaultVariables('HANDLER_TIMEOUT'),
     FUNCTION_TIMEOUT: `${timeoutsOf(env).platform}s`,
     MAX_BYTES_IN_FLIGHT: maxBytesInFlight(512 * 2 ** 20),
-    ...(DEDUPLICATING_KINDS.includes(kind) && defaults('DEDUP_LEASE', 'DEDUP_RETENTION')),
-    ...(ORDERING_KINDS.includes(kind) && defaults('ORDER_LEASE')),
-    ...(DELAYING_KINDS.includes(kind) && defaults('DELAY_LEDGER', 'DELAY_PAYLOADS')),
+    ...(DEDUPLICATING_KINDS.includes(kind) && defaultVariables('DEDUP_LEASE', 'DEDUP_RETENTION')),
+    ...(ORDERING_KINDS.includes(kind) && defaultVariables('ORDER_LEASE')),
+    ...(DELAYING_KINDS.includes(kind) && defaultVariables('DELAY_LEDGER', 'DELAY_PAYLOADS')),
     ...(kind === 'saga' && { OUTBOX: 'on' }),
     ...Object.fromEntries(Object.entries(env).filter(([name, value]) => omittedDefaults[name] !== value)),
   };

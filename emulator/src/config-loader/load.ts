@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { InputError, parseYamlOrJson, readBytes, toUtf8 } from '../input/index.js';
 import type { ConfigFile } from '../model/index.js';
-import { CONFIG_FILE, type Config, type Problem, withDefaults } from './config.ts';
+import { CONFIG_FILE, type Config, type ConfigProblem, withDefaults } from './config.ts';
 import { type LineProblem, portabilityProblems } from './portable-yaml.ts';
 import { ruleProblems } from './rules.ts';
 import { schemaProblems } from './validate-schema.ts';
@@ -44,19 +44,19 @@ function explainMissingFile(): string {
 }
 
 /** Omits each section or entry that the schema rejects, so that the remaining checks can run on the rest. */
-function omitInvalidEntries(file: unknown, problems: readonly Problem[]): ConfigFile {
+function omitInvalidEntries(file: unknown, problems: readonly ConfigProblem[]): ConfigFile {
   if (problems.some(({ keys }) => keys.length === 0)) return {};
-  const valid = structuredClone(file) as Record<string, Record<string, unknown> | undefined>;
+  const validSections = structuredClone(file) as Record<string, Record<string, unknown> | undefined>;
   for (const [section = '', entry] of problems.map(({ keys }) => keys)) {
-    if (entry === undefined) Reflect.deleteProperty(valid, section);
-    else Reflect.deleteProperty(valid[section] ?? {}, entry);
+    if (entry === undefined) Reflect.deleteProperty(validSections, section);
+    else Reflect.deleteProperty(validSections[section] ?? {}, entry);
   }
-  return valid;
+  return validSections;
 }
 
 function throwIfProblems(path: string, problems: readonly LineProblem[]): void {
-  const sorted = problems.toSorted((left, right) => left.line - right.line);
-  const lines = [...new Set(sorted.map(({ line, text }) => `${path}:${line}: ${text}`))];
+  const sortedProblems = problems.toSorted((left, right) => left.line - right.line);
+  const lines = [...new Set(sortedProblems.map(({ line, text }) => `${path}:${line}: ${text}`))];
   if (lines.length === 0) return;
   const overflowNote =
     lines.length > MAX_REPORTED_PROBLEMS ? [`and ${lines.length - MAX_REPORTED_PROBLEMS} more problems`] : [];

@@ -30,22 +30,28 @@ export function portabilityProblems(source: string, value: unknown): LineProblem
     merge: true,
     uniqueKeys: false,
   });
-  const isFlow = isMap(document?.contents) && document.contents.flow === true;
+  const isFlowStyle = isMap(document?.contents) && document.contents.flow === true;
   const problems = lines.flatMap((line, index) => {
-    const text = checkLine(line, isFlow);
+    const text = checkLine(line, isFlowStyle);
     return text === undefined ? [] : [{ line: index + 1, text }];
   });
-  const report = (offset = 0, text?: string): void => {
+  const reportProblem = (offset = 0, text?: string): void => {
     if (text !== undefined) problems.push({ line: lineCounter.linePos(offset).line, text });
   };
   if (secondDocument !== undefined)
-    report(secondDocument.range[0], 'Terraform cannot read a second YAML document. Remove the --- line');
+    reportProblem(
+      secondDocument.range[0],
+      'Terraform cannot read a second YAML document. Remove the --- line',
+    );
   if (document === undefined) return problems;
   visit(document, {
     Node(role, node, ancestors) {
       const pair = ancestors.at(-1);
-      const takesBoolean = role === 'value' && isPair(pair) && BOOLEAN_KEYS.has(String(pair.key));
-      report(node.range?.[0], checkNode(node, role === 'key' ? 'key' : takesBoolean ? 'boolean' : 'text'));
+      const isBooleanSetting = role === 'value' && isPair(pair) && BOOLEAN_KEYS.has(String(pair.key));
+      reportProblem(
+        node.range?.[0],
+        checkNode(node, role === 'key' ? 'key' : isBooleanSetting ? 'boolean' : 'text'),
+      );
     },
   });
   const commentLineIndex = lines.findIndex((line) => /(?:^|[\s,{])\/[/*]/.test(line));
@@ -57,12 +63,12 @@ export function portabilityProblems(source: string, value: unknown): LineProblem
   return problems;
 }
 
-function checkLine(line: string, isFlow: boolean): string | undefined {
+function checkLine(line: string, isFlowStyle: boolean): string | undefined {
   // Terraform ends a line, and so a comment, at U+0085, U+2028 and U+2029.
-  const code = /(?!\t)[\p{Cc}\u2028\u2029\uFEFF\uFFFE\uFFFF]/u.exec(line)?.[0].charCodeAt(0);
-  if (code !== undefined)
-    return `the line has the invisible character U+${code.toString(16).toUpperCase().padStart(4, '0')}. Remove it`;
-  if (!isFlow && /^[ -]*\t/.test(line))
+  const invisibleCharCode = /(?!\t)[\p{Cc}\u2028\u2029\uFEFF\uFFFE\uFFFF]/u.exec(line)?.[0].charCodeAt(0);
+  if (invisibleCharCode !== undefined)
+    return `the line has the invisible character U+${invisibleCharCode.toString(16).toUpperCase().padStart(4, '0')}. Remove it`;
+  if (!isFlowStyle && /^[ -]*\t/.test(line))
     return 'Terraform cannot read a tab at the start of a line. Use spaces';
   if (/"[^"]*(?<!\\)\\\//.test(line)) return 'Terraform cannot read the escape \\/. Remove the backslash';
   return line.startsWith('%') ? 'Terraform cannot read every % directive. Remove this line' : undefined;
@@ -74,10 +80,10 @@ function checkNode(node: Node, role: NodeRole): string | undefined {
     return `Terraform cannot read the anchor &${node.anchor}. Use only letters, digits, - and _`;
   if (isScalar(node)) return checkScalar(node, role);
   if (!isMap(node)) return undefined;
-  const merge = node.items.find(({ key }) => isScalar(key) && key.source === '<<');
-  if (merge === undefined) return undefined;
-  if (isSeq(merge.value)) return 'Terraform cannot merge a list of maps. Give << one map';
-  return merge === node.items[0]
+  const mergePair = node.items.find(({ key }) => isScalar(key) && key.source === '<<');
+  if (mergePair === undefined) return undefined;
+  if (isSeq(mergePair.value)) return 'Terraform cannot merge a list of maps. Give << one map';
+  return mergePair === node.items[0]
     ? undefined
     : 'in Terraform, << overrides the keys before it. Make << the first key of this map';
 }
@@ -90,8 +96,8 @@ function checkScalar({ type, source = '', value }: Scalar, role: NodeRole): stri
   if (type !== 'PLAIN') return undefined;
   const quoteAdvice = `Write ${JSON.stringify(source.slice(0, 60))} in quotes`;
   if (/^(?:y|n|yes|no|on|off)$/i.test(source)) {
-    const boolean = /^(?:y|on)/i.test(source);
-    return `Terraform reads ${source} as ${boolean}, but other YAML parsers read it as text. ${role === 'boolean' ? `Write ${boolean}` : quoteAdvice}`;
+    const booleanValue = /^(?:y|on)/i.test(source);
+    return `Terraform reads ${source} as ${booleanValue}, but other YAML parsers read it as text. ${role === 'boolean' ? `Write ${booleanValue}` : quoteAdvice}`;
   }
   if (/^[“”„‘’]/.test(source)) return 'YAML does not read curly quotes as quotes. Use straight quotes';
   if (/^\d{4}-\d\d?-\d\d?(?:$|[Tt ])/.test(source))

@@ -1,6 +1,18 @@
 /** Applies the rules and the warnings of the config model to the functions and subscribers of a file. */
-import { chainWarnings, describeFinding, evaluate, fileRules, consumerWarnings } from '../model/index.js';
-import { type Config, type FunctionConfig, type ConfigPath, type Problem, targetsOf } from './config.ts';
+import {
+  chainWarnings,
+  describeFinding,
+  evaluateRules,
+  fileRules,
+  consumerWarnings,
+} from '../model/index.js';
+import {
+  type Config,
+  type FunctionConfig,
+  type ConfigPath,
+  type ConfigProblem,
+  targetsOf,
+} from './config.ts';
 
 type Consumer = Readonly<{
   section: string;
@@ -24,13 +36,17 @@ const consumersOf = ({ functions, subscribers }: Config): Consumer[] => [
   })),
 ];
 
-const keysOf = ({ section, name }: Consumer, path: string): ConfigPath => [section, name, ...path.split('.')];
+const configPathOf = ({ section, name }: Consumer, path: string): ConfigPath => [
+  section,
+  name,
+  ...path.split('.'),
+];
 
-export function ruleProblems(config: Config): Problem[] {
+export function ruleProblems(config: Config): ConfigProblem[] {
   const rules = fileRules();
   return consumersOf(config).flatMap((consumer) =>
-    evaluate(rules, consumer.settings).map((finding) => ({
-      keys: keysOf(consumer, finding.key),
+    evaluateRules(rules, consumer.settings).map((finding) => ({
+      keys: configPathOf(consumer, finding.key),
       text: describeFinding(consumer.name, finding),
     })),
   );
@@ -53,5 +69,5 @@ export const configWarnings = (config: Config): string[] =>
     return [
       ...consumerWarnings(name, settings),
       ...chainWarnings(name, settings, publishersTo(config, topic)),
-    ].map(({ key, text }) => `${config.locate(keysOf(consumer, key))}: warning: ${text}`);
+    ].map(({ key, text }) => `${config.locate(configPathOf(consumer, key))}: warning: ${text}`);
   });

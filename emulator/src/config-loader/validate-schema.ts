@@ -3,7 +3,7 @@ import { createRequire } from 'node:module';
 import { type OutputUnit, type Schema, Validator } from '@cfworker/json-schema';
 import { CONFIG_SCHEMA } from '../assets.ts';
 import { nearest } from '../input/index.js';
-import type { ConfigPath, Problem } from './config.ts';
+import type { ConfigPath, ConfigProblem } from './config.ts';
 import { explainUnsettable } from './variables.ts';
 
 const schema = createRequire(import.meta.url)(CONFIG_SCHEMA) as Schema;
@@ -26,12 +26,13 @@ const TYPE_ADVICE: Readonly<Record<string, string>> = {
   boolean: 'Use true or false, without quotes',
 };
 
-export function schemaProblems(file: unknown): Problem[] {
+export function schemaProblems(file: unknown): ConfigProblem[] {
   const { errors } = new Validator(schema, '7', false).validate(file);
-  const rules = new Map<string, OutputUnit>();
+  const errorsByLocation = new Map<string, OutputUnit>();
   // The validator reports `required` and `additionalProperties` once for each key, but `explainSchemaError` covers all keys.
-  for (const error of errors) rules.set(`${error.instanceLocation} ${error.keywordLocation}`, error);
-  return [...rules.values()]
+  for (const error of errors)
+    errorsByLocation.set(`${error.instanceLocation} ${error.keywordLocation}`, error);
+  return [...errorsByLocation.values()]
     .filter(({ keyword }) => !WRAPPER_KEYWORDS.has(keyword))
     .flatMap((error) => explainSchemaError(error, file));
 }
@@ -39,24 +40,24 @@ export function schemaProblems(file: unknown): Problem[] {
 function explainSchemaError(
   { keyword, keywordLocation, instanceLocation }: OutputUnit,
   file: unknown,
-): Problem[] {
-  const keys = keysOf(instanceLocation);
-  const rule = ruleAt(keysOf(keywordLocation).slice(0, -1));
+): ConfigProblem[] {
+  const keys = splitJsonPointer(instanceLocation);
+  const rule = ruleAt(splitJsonPointer(keywordLocation).slice(0, -1));
   const value = keys.reduce(getMember, file);
   if (keyword === 'additionalProperties') {
     if (rule.additionalProperties !== false) return [];
     return unknownKeys(value, rule).map((key) => ({
       keys: [...keys, key],
-      text: explainKey(key, keys, rule),
+      text: explainUnknownKey(key, keys, rule),
     }));
   }
   if (keyword === 'required') {
-    const missing = (rule.required ?? []).filter((key) => getMember(value, key) === undefined);
-    return missing.map((key) => ({ keys, text: `${nameOf(keys)} needs the key "${key}"` }));
+    const missingKeys = (rule.required ?? []).filter((key) => getMember(value, key) === undefined);
+    return missingKeys.map((key) => ({ keys, text: `${formatConfigPath(keys)} needs the key "${key}"` }));
   }
   const subject = keywordLocation.includes('/propertyNames/')
-    ? `${formatValue(keys.at(-1))} is not a valid name in ${nameOf(keys.slice(0, -1))}`
-    : `${nameOf(keys)} is ${formatValue(value)}`;
+    ? `${formatValue(keys.at(-1))} is not a valid name in ${formatConfigPath(keys.slice(0, -1))}`
+    : `${formatConfigPath(keys)} is ${formatValue(value)}`;
   return [{ keys, text: `${subject}. ${adviceFor(rule, value)}` }];
 }
 
@@ -67,29 +68,30 @@ function unknownKeys(value: unknown, { properties = {}, patternProperties = {} }
   );
 }
 
-function explainKey(key: string, parent: ConfigPath, rule: Schema): string {
+function explainUnknownKey(key: string, parent: ConfigPath, rule: Schema): string {
   const isVariable = parent.at(-1) === 'env';
   const reason = isVariable ? explainUnsettable(key) : undefined;
-  if (reason !== undefined) return `${formatValue(key)} cannot be set in ${nameOf(parent)}: ${reason}`;
+  if (reason !== undefined)
+    return `${formatValue(key)} cannot be set in ${formatConfigPath(parent)}: ${reason}`;
   const candidates = Object.keys(rule.properties ?? {});
-  const fallback = isVariable
+  const fallbackAdvice = isVariable
     ? 'docs/config-file.md lists the variables'
     : `The keys are ${candidates.join(', ')}`;
   const advice = /\w[:=]\S/.test(key)
     ? 'Write KEY: VALUE, with a space after the colon'
-    : (suggest(key, candidates) ?? fallback);
-  return `unknown ${isVariable ? 'variable' : 'key'} ${formatValue(key)} in ${nameOf(parent)}. ${advice}`;
+    : (suggestNearest(key, candidates) ?? fallbackAdvice);
+  return `unknown ${isVariable ? 'variable' : 'key'} ${formatValue(key)} in ${formatConfigPath(parent)}. ${advice}`;
 }
 
 function adviceFor(rule: Schema, value: unknown): string {
   if (rule.enum === undefined)
     return (rule['errorMessage'] as string | undefined) ?? TYPE_ADVICE[String(rule.type)] ?? '';
   const values = rule.enum.map(String);
-  const suggestion = typeof value === 'string' ? suggest(value, values) : undefined;
+  const suggestion = typeof value === 'string' ? suggestNearest(value, values) : undefined;
   return suggestion ?? `Use one of ${values.map(formatValue).join(', ')}`;
 }
 
-function suggest(word: string, candidates: readonly string[]): string | undefined {
+function suggestNearest(word: string, candidates: readonly string[]): string | undefined {
   const match = nearest(word.slice(0, MAX_VALUE_LENGTH), candidates);
   return match && `Did you mean "${match}"?`;
 }
@@ -97,12 +99,12 @@ function suggest(word: string, candidates: readonly string[]): string | undefine
 /** Returns the part of the schema at a path that may pass through references. */
 const ruleAt = (path: readonly string[]): Schema =>
   path.reduce<Schema>(
-    (rule, key) => (key === '$ref' ? ruleAt(keysOf(rule.$ref ?? '')) : (rule[key] as Schema)),
+    (rule, key) => (key === '$ref' ? ruleAt(splitJsonPointer(rule.$ref ?? '')) : (rule[key] as Schema)),
     schema,
   );
 
 /** Splits a JSON pointer such as `#/functions/orders-once`. */
-const keysOf = (pointer: string): string[] =>
+const splitJsonPointer = (pointer: string): string[] =>
   pointer
     .split('/')
     .slice(1)
@@ -111,7 +113,7 @@ const keysOf = (pointer: string): string[] =>
 const getMember = (value: unknown, key: string): unknown => Reflect.get(value as object, key);
 
 const MAX_VALUE_LENGTH = 60;
-const nameOf = (keys: ConfigPath): string =>
+const formatConfigPath = (keys: ConfigPath): string =>
   keys.map((key) => formatValue(key).replace(/^"([\w-]+)"$/, '$1')).join('.') || 'the file';
 
 function formatValue(value: unknown): string {

@@ -1,9 +1,15 @@
 /** Finds mistakes that involve several keys of a config file. */
 import { NAME_SUFFIXES, ORDERING_KINDS, RESERVED_NAMES } from '../model/index.js';
-import { type Config, type FunctionConfig, type ConfigPath, type Problem, targetsOf } from './config.ts';
+import {
+  type Config,
+  type FunctionConfig,
+  type ConfigPath,
+  type ConfigProblem,
+  targetsOf,
+} from './config.ts';
 import { deriveTopology } from './derive.ts';
 
-export const wiringProblems = (config: Config): Problem[] => [
+export const wiringProblems = (config: Config): ConfigProblem[] => [
   ...findReservedNames(config),
   ...findNameCollisions(config),
   ...findTopicLoops(config),
@@ -12,7 +18,7 @@ export const wiringProblems = (config: Config): Problem[] => [
   ...findRepublisherConflicts(config),
 ];
 
-function* findReservedNames(config: Config): Generator<Problem> {
+function* findReservedNames(config: Config): Generator<ConfigProblem> {
   for (const section of ['functions', 'subscribers'] as const) {
     for (const name of Object.keys(config[section])) {
       if (new RegExp(RESERVED_NAMES).test(name)) {
@@ -26,7 +32,7 @@ function* findReservedNames(config: Config): Generator<Problem> {
   }
 }
 
-function* findNameCollisions(config: Config): Generator<Problem> {
+function* findNameCollisions(config: Config): Generator<ConfigProblem> {
   // `dev` always runs Desk, so the names of its return topics are taken even without `desk: true`.
   const { functions, subscribers } = deriveTopology({ ...config, desk: true });
   const topics = new Map<string | undefined, string>([
@@ -71,7 +77,7 @@ function* topicMentions({
 const targetKey = ({ kind }: FunctionConfig): string => (kind === 'saga' ? 'steps' : 'to');
 
 /** Reports each loop once, at the function that closes it. */
-function* findTopicLoops({ functions }: Config): Generator<Problem> {
+function* findTopicLoops({ functions }: Config): Generator<ConfigProblem> {
   const nextTopics = new Map<string, readonly string[]>();
   for (const [name, each] of Object.entries(functions)) {
     const path = findPath(nextTopics, targetsOf(each), each.from);
@@ -86,23 +92,26 @@ function* findTopicLoops({ functions }: Config): Generator<Problem> {
 
 function findPath(
   nextTopics: ReadonlyMap<string, readonly string[]>,
-  starts: readonly string[],
-  goal: string,
+  startTopics: readonly string[],
+  goalTopic: string,
 ): string[] | undefined {
   // A Map's iterator also visits the entries that the loop adds.
-  const previous = new Map<string, string | undefined>(starts.map((topic) => [topic, undefined]));
-  for (const topic of previous.keys()) {
-    for (const next of nextTopics.get(topic) ?? []) if (!previous.has(next)) previous.set(next, topic);
+  const predecessorByTopic = new Map<string, string | undefined>(
+    startTopics.map((topic) => [topic, undefined]),
+  );
+  for (const topic of predecessorByTopic.keys()) {
+    for (const next of nextTopics.get(topic) ?? [])
+      if (!predecessorByTopic.has(next)) predecessorByTopic.set(next, topic);
   }
-  if (!previous.has(goal)) return undefined;
+  if (!predecessorByTopic.has(goalTopic)) return undefined;
   const path = [];
-  for (let topic: string | undefined = goal; topic !== undefined; topic = previous.get(topic))
+  for (let topic: string | undefined = goalTopic; topic !== undefined; topic = predecessorByTopic.get(topic))
     path.push(topic);
   return path.reverse();
 }
 
-function* findSharedSources({ functions, subscribers }: Config): Generator<Problem> {
-  const readers = Map.groupBy(
+function* findSharedSources({ functions, subscribers }: Config): Generator<ConfigProblem> {
+  const readersByTopic = Map.groupBy(
     [
       ...Object.entries(functions).map(([name, { kind, from }]) => ({ name, kind, topic: from })),
       ...Object.entries(subscribers).map(([name, { topic }]) => ({ name, kind: 'subscriber', topic })),
@@ -111,7 +120,7 @@ function* findSharedSources({ functions, subscribers }: Config): Generator<Probl
   );
   for (const [name, { kind, from }] of Object.entries(functions)) {
     if (kind !== 'pipeline' && kind !== 'saga') continue;
-    const otherReader = readers
+    const otherReader = readersByTopic
       .get(from)
       ?.find((each) => each.name !== name && (kind === 'pipeline' || each.kind === 'saga'));
     if (otherReader === undefined) continue;
@@ -127,22 +136,23 @@ function* findSharedSources({ functions, subscribers }: Config): Generator<Probl
 }
 
 /** A subscriber handles messages concurrently, which would undo a function's ordering without any error. */
-function* findLostOrdering({ functions, subscribers }: Config): Generator<Problem> {
+function* findLostOrdering({ functions, subscribers }: Config): Generator<ConfigProblem> {
   const orderingFunctions = Object.entries(functions).filter(([, { kind }]) => ORDERING_KINDS.includes(kind));
   for (const [name, { topic, inOrder, debounce, latest }] of Object.entries(subscribers)) {
-    const [source] = orderingFunctions.find(([, each]) => targetsOf(each).includes(topic)) ?? [];
+    const [orderingFunctionName] =
+      orderingFunctions.find(([, each]) => targetsOf(each).includes(topic)) ?? [];
     // `debounce` and `latest` do not depend on arrival order.
-    if (source === undefined || inOrder || (debounce ?? latest) !== undefined) continue;
+    if (orderingFunctionName === undefined || inOrder || (debounce ?? latest) !== undefined) continue;
     yield {
       keys: ['subscribers', name],
-      text: `${name} would lose the order in which ${source} publishes to ${topic}. Add inOrder: true`,
+      text: `${name} would lose the order in which ${orderingFunctionName} publishes to ${topic}. Add inOrder: true`,
     };
   }
 }
 
 function* findRepublisherConflicts({
   republisher: { service, createApp, image },
-}: Config): Generator<Problem> {
+}: Config): Generator<ConfigProblem> {
   if (image !== undefined && (createApp || service !== 'republisher')) {
     yield {
       keys: ['republisher', 'image'],

@@ -44,21 +44,21 @@ export function createAfterReply(server: Server): AfterReply {
     });
   });
 
-  function ping(pingState: PingState): void {
+  function sendPing(pingState: PingState): void {
     pingState.pinging = true;
     afterEventLoopTurns(REPLY_EVENT_LOOP_TURNS, () => {
       const callbacks = pingState.acts.splice(0);
-      const timeout = setTimeout(() => done(), PING_TIMEOUT_MS);
+      const timeout = setTimeout(() => finishPing(), PING_TIMEOUT_MS);
       let isFinished = false;
-      const done = (): void => {
+      const finishPing = (): void => {
         if (isFinished) return;
         isFinished = true;
         clearTimeout(timeout);
-        if (pingState.acts.length > 0) ping(pingState);
+        if (pingState.acts.length > 0) sendPing(pingState);
         else pingState.pinging = false;
         for (const callback of callbacks) callback();
       };
-      if (pingState.session.destroyed || !pingState.session.ping(done)) done();
+      if (pingState.session.destroyed || !pingState.session.ping(finishPing)) finishPing();
     });
   }
 
@@ -66,7 +66,7 @@ export function createAfterReply(server: Server): AfterReply {
     const pingState = connections.get(peer);
     if (pingState === undefined) return afterEventLoopTurns(REPLY_EVENT_LOOP_TURNS, callback);
     pingState.acts.push(callback);
-    if (!pingState.pinging) ping(pingState);
+    if (!pingState.pinging) sendPing(pingState);
   };
 }
 

@@ -37,13 +37,20 @@ export function createGrpcClient(
   };
   return {
     async call(method, request) {
-      const [path, encode, decode] = codecOf(method);
+      const [path, encodeRequest, decodeResponse] = codecOf(method);
       const options = { deadline: Date.now() + timeoutMs };
-      const requestArgs = [path, passThrough, passThrough, encode(request), metadataOf(), options] as const;
+      const requestArgs = [
+        path,
+        passThrough,
+        passThrough,
+        encodeRequest(request),
+        metadataOf(),
+        options,
+      ] as const;
       if (definition[method]?.responseStream) {
         return await client
           .makeServerStreamRequest(...requestArgs)
-          .map((bytes: Buffer): unknown => decode(bytes))
+          .map((bytes: Buffer): unknown => decodeResponse(bytes))
           .toArray();
       }
       const reply = await new Promise<Buffer>((resolve, reject) => {
@@ -51,7 +58,7 @@ export function createGrpcClient(
           bytes === undefined ? reject(error) : resolve(bytes),
         );
       });
-      return decode(reply);
+      return decodeResponse(reply);
     },
     stream: (method, headers) => client.makeBidiStreamRequest(...codecOf(method), metadataOf(headers)),
     close: () => client.close(),

@@ -83,27 +83,27 @@ export async function serve(
   const sockets = new Map<string, Socket>();
   const dropConnection = (peer: string): void => void sockets.get(peer)?.destroy();
   const unimplementedCounter = countUnimplemented();
-  const implemented = new Set<string>();
+  const implementedPaths = new Set<string>();
   for (const [definition, implementation] of services) {
     const handlers: UntypedServiceImplementation = {};
     for (const [name, method] of Object.entries(definition)) {
       const handler = implementation[name] ?? implementation[method.originalName ?? name];
       if (handler === undefined) continue;
-      implemented.add(method.path);
+      implementedPaths.add(method.path);
       const countingHandler = unimplementedCounter.watched(method.path, method, handler);
       handlers[name] =
         intercept === undefined ? countingHandler : intercept(name, method, countingHandler, dropConnection);
     }
     server.addService(withUnknownFieldCheck(definition), handlers);
   }
-  const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
+  const connectionInjector = server.createConnectionInjector(ServerCredentials.createInsecure());
   capCallDeadlines(server);
   const afterReply = createAfterReply(server);
   onCall(server, ({ ':path': path }) => {
-    if (typeof path === 'string' && !implemented.has(path)) unimplementedCounter.count(methodOf(path));
+    if (typeof path === 'string' && !implementedPaths.has(path)) unimplementedCounter.count(methodOf(path));
   });
-  const http = restServer(
-    async (...request) => (await emulatorPaths?.(...request)) ?? rest.handle(...request),
+  const httpServer = restServer(
+    async (...request) => (await emulatorPaths?.(...request)) ?? restGateway.handle(...request),
   );
   /** Connections that were not passed to @grpc/grpc-js, which therefore does not close them. */
   const nonGrpcSockets = new Set<Socket>();
@@ -117,52 +117,55 @@ export async function serve(
       onDisconnect(peer);
     });
     detectProtocol(socket, (isHttp2) => {
-      if (!isHttp2) return void http.emit('connection', socket);
+      if (!isHttp2) return void httpServer.emit('connection', socket);
       nonGrpcSockets.delete(socket);
-      injector.injectConnection(socket);
+      connectionInjector.injectConnection(socket);
     });
   });
   const boundPort = await listen(listener, port);
   const address = `127.0.0.1:${boundPort}`;
-  const rest = createRestGateway(address, Object.assign({}, ...services.map(([definition]) => definition)));
-  let closing: Promise<void> | undefined;
+  const restGateway = createRestGateway(
+    address,
+    Object.assign({}, ...services.map(([definition]) => definition)),
+  );
+  let closePromise: Promise<void> | undefined;
   return {
     address,
-    rest: rest.handle,
+    rest: restGateway.handle,
     port: boundPort,
     unimplemented: unimplementedCounter.counts,
     afterReply,
     down() {
-      const closed = new Promise<void>((resolve) => listener.close(() => resolve()));
+      const listenerClosed = new Promise<void>((resolve) => listener.close(() => resolve()));
       for (const socket of sockets.values()) socket.destroy();
-      return closed;
+      return listenerClosed;
     },
     async up() {
-      if (closing === undefined && !listener.listening) await listen(listener, boundPort);
+      if (closePromise === undefined && !listener.listening) await listen(listener, boundPort);
     },
-    isDown: () => closing === undefined && !listener.listening,
+    isDown: () => closePromise === undefined && !listener.listening,
     close() {
-      closing ??= new Promise<void>((resolve) => {
+      closePromise ??= new Promise<void>((resolve) => {
         listener.close(() => resolve());
         server.forceShutdown();
-        rest.close();
+        restGateway.close();
         for (const socket of nonGrpcSockets) socket.destroy();
       });
-      return closing;
+      return closePromise;
     },
   };
 }
 
 /** Throws an error that names the port if it is in use. */
 export async function assertFree(port: number): Promise<void> {
-  const probe = createServer();
-  await listen(probe, port);
-  await new Promise((resolve) => probe.close(resolve));
+  const probeServer = createServer();
+  await listen(probeServer, port);
+  await new Promise((resolve) => probeServer.close(resolve));
 }
 
 function listen(server: NetServer, port: number): Promise<number> {
   return new Promise((resolve, reject) => {
-    const fail = (error: NodeJS.ErrnoException): void =>
+    const onListenError = (error: NodeJS.ErrnoException): void =>
       reject(
         new Error(
           error.code === 'EADDRINUSE'
@@ -171,9 +174,9 @@ function listen(server: NetServer, port: number): Promise<number> {
           { cause: error },
         ),
       );
-    server.once('error', fail);
+    server.once('error', onListenError);
     server.listen(port, '127.0.0.1', () => {
-      server.off('error', fail);
+      server.off('error', onListenError);
       resolve((server.address() as AddressInfo).port);
     });
   });

@@ -19,24 +19,25 @@ const HTTP2_PREFACE_START = 'PRI';
 
 /** Peeks at a connection's first bytes and reports whether the client uses HTTP/2. */
 export function detectProtocol(socket: Socket, onDetected: (isHttp2: boolean) => void): void {
-  const peek = (): void => {
+  const peekFirstBytes = (): void => {
     const firstBytes = socket.read(HTTP2_PREFACE_START.length) as Buffer | null;
     if (firstBytes === null) return;
-    socket.off('readable', peek).unshift(firstBytes);
+    socket.off('readable', peekFirstBytes).unshift(firstBytes);
     onDetected(firstBytes.toString('latin1') === HTTP2_PREFACE_START);
   };
-  socket.on('readable', peek).on('error', () => socket.destroy());
+  socket.on('readable', peekFirstBytes).on('error', () => socket.destroy());
 }
 
 /** Creates a server that does not listen. Pass it connections with `emit('connection', socket)`. */
-export function restServer(handle: RestHandler): Server {
+export function restServer(restHandler: RestHandler): Server {
   async function handleRequest(request: IncomingMessage): Promise<RestResponse> {
     const { method = 'GET', url = '/' } = request;
     const [path = '/', query = ''] = url.split(/\?(.*)/, 2);
     const body = await readBody(request, MAX_BODY_BYTES);
     if (body === undefined) throw invalidArgument(`The body has more than ${MAX_BODY_BYTES} bytes.`);
     return (
-      (await handle(method, path, query, body)) ?? restError(notFound(`Method not found: ${method} ${path}`))
+      (await restHandler(method, path, query, body)) ??
+      restError(notFound(`Method not found: ${method} ${path}`))
     );
   }
   return createServer({ keepAliveTimeout: 0 }, (request, response) => {
@@ -55,18 +56,18 @@ export function restServer(handle: RestHandler): Server {
 /** Returns undefined if the body exceeds `limit` bytes. */
 export async function readBody(request: IncomingMessage, limit: number): Promise<Buffer | undefined> {
   const chunks: Buffer[] = [];
-  let size = 0;
+  let bodyBytes = 0;
   for await (const chunk of request) {
-    size += (chunk as Buffer).length;
+    bodyBytes += (chunk as Buffer).length;
     // Data beyond the limit is read and discarded, so that a response can still be sent.
-    if (size <= limit) chunks.push(chunk as Buffer);
+    if (bodyBytes <= limit) chunks.push(chunk as Buffer);
     // Yields to the event loop, because Node reads dozens of chunks per turn and each may cause milliseconds of garbage
     // collection.
     if (chunks.length > 1) await nextTurn();
   }
-  if (size > limit) return undefined;
+  if (bodyBytes > limit) return undefined;
   // Copies in steps, because Buffer.concat would block the event loop for a saved state of hundreds of megabytes.
-  const body = Buffer.allocUnsafe(size);
+  const body = Buffer.allocUnsafe(bodyBytes);
   let offset = 0;
   await runInTurns(forEach(chunks, (chunk) => (offset += chunk.copy(body, offset))));
   return body;

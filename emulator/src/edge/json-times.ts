@@ -14,15 +14,16 @@ export function readTimestamp(text: string): Timestamp | undefined {
   const match = RFC_3339.exec(text);
   if (match === null) return undefined;
   const [year = 0, month = 0, day = 0, hour = 0, minute = 0, second = 0] = match.slice(1, 7).map(Number);
-  const [, , , , , , , fraction = '', sign, hours, minutes] = match;
+  const [, , , , , , , fraction = '', sign, offsetHours, offsetMinutes] = match;
   // Date.UTC is avoided, because it maps years below 100 to the twentieth century.
   const midnightMs = new Date(0).setUTCFullYear(year, month - 1, day);
   // An invalid date such as 30 February rolls over into the next month, so the day is checked.
   const isValidDate = month >= 1 && month <= 12 && new Date(midnightMs).getUTCDate() === day;
   if (!isValidDate || hour > 23 || minute > 59 || second > 59) return undefined;
-  const offset = sign === undefined ? 0 : Number(`${sign}1`) * (Number(hours) * 3600 + Number(minutes) * 60);
+  const utcOffsetSeconds =
+    sign === undefined ? 0 : Number(`${sign}1`) * (Number(offsetHours) * 3600 + Number(offsetMinutes) * 60);
   return {
-    seconds: String(midnightMs / 1000 + (hour * 60 + minute) * 60 + second - offset),
+    seconds: String(midnightMs / 1000 + (hour * 60 + minute) * 60 + second - utcOffsetSeconds),
     nanos: nanosOf(fraction),
   };
 }

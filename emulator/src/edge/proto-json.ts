@@ -24,11 +24,11 @@ export function kindOf({ type, resolvedType }: protobuf.Field): string {
 
 /** Returns the field at a path such as `retry_config.maxAttempts`, or undefined if there is none. */
 export function fieldAt(type: protobuf.Type, path: string): protobuf.Field | undefined {
-  const [name = '', ...rest] = camelCase(path).split('.');
+  const [name = '', ...remainingSegments] = camelCase(path).split('.');
   const field = Object.hasOwn(type.fields, name) ? type.fields[name] : undefined;
-  if (field === undefined || rest.length === 0) return field;
+  if (field === undefined || remainingSegments.length === 0) return field;
   return kindOf(field) === 'message'
-    ? fieldAt(field.resolvedType as protobuf.Type, rest.join('.'))
+    ? fieldAt(field.resolvedType as protobuf.Type, remainingSegments.join('.'))
     : undefined;
 }
 
@@ -43,7 +43,7 @@ export function fromJson(type: protobuf.Type, json: unknown, fieldPath = ''): Me
       throw invalidPayload(`Unknown name ${JSON.stringify(name)}${locationSuffix}: Cannot find field.`);
     }
     if (value === null && kindOf(field) !== 'NullValue') continue;
-    if (field.partOf?.oneof.some((other) => other in message)) {
+    if (field.partOf?.oneof.some((oneofMember) => oneofMember in message)) {
       throw invalidPayload(`Oneof field '${snakeCase(field.partOf.name)}'${locationSuffix} is already set.`);
     }
     message[field.name] = readField(field, value, `${fieldPath}${fieldPath && '.'}${snakeCase(field.name)}`);
@@ -81,27 +81,29 @@ function readValue(field: protobuf.Field, json: unknown, fieldPath: string): unk
   return typeof json === 'string' ? (NUMBER_READERS[kind] ?? STRING_READERS[kind])?.(json) : undefined;
 }
 
-type Readers = Readonly<Record<string, (text: string) => unknown>>;
+type ReadersByKind = Readonly<Record<string, (text: string) => unknown>>;
 
 const fitsInBits = (bits: number, text: string): boolean =>
   /^-?\d{1,19}$/.test(text) && BigInt.asIntN(bits, BigInt(text)) === BigInt(text);
 
-const NUMBER_READERS: Readers = {
+const NUMBER_READERS: ReadersByKind = {
   int32: (text) => (fitsInBits(32, text) ? Number(text) : undefined),
   int64: (text) => (fitsInBits(64, text) ? text : undefined),
   double: (text) =>
     /^(?:NaN|-?Infinity|-?\d+(?:\.\d*)?(?:[eE][+-]?\d+)?)$/.test(text) ? Number(text) : undefined,
 };
 
-const STRING_READERS: Readers = {
+const STRING_READERS: ReadersByKind = {
   string: (text) => text,
   /** Google's guide to pulling over REST sends `"returnImmediately": "false"`. */
   bool: (text) => [true, false].find((value) => String(value) === text),
   /** Accepts standard and URL-safe base64, with or without padding. */
   bytes(text) {
-    const digits = text.replace(/={1,2}$/, '');
-    if (/[^A-Za-z0-9+/_-]/.test(digits) || digits.length % 4 === 1) return undefined;
-    return digits.length < text.length && text.length % 4 !== 0 ? undefined : Buffer.from(text, 'base64');
+    const base64Digits = text.replace(/={1,2}$/, '');
+    if (/[^A-Za-z0-9+/_-]/.test(base64Digits) || base64Digits.length % 4 === 1) return undefined;
+    return base64Digits.length < text.length && text.length % 4 !== 0
+      ? undefined
+      : Buffer.from(text, 'base64');
   },
   Timestamp: readTimestamp,
   Duration: readDuration,

@@ -25,7 +25,7 @@ export type Definition = Readonly<Record<string, Rpc>>;
 const DECODE_OPTIONS = { longs: String, enums: String, bytes: Buffer, defaults: true, oneofs: true };
 
 /** Maps a proto folder to the package that ships it. All other protos come from google-gax. */
-const PACKAGES = [
+const PROTO_PACKAGES = [
   ['google/pubsub/', '@google-cloud/pubsub'],
   ['google/firestore/', '@google-cloud/firestore'],
   ['google/cloud/tasks/', '@google-cloud/tasks'],
@@ -57,12 +57,12 @@ export function definitionOf(server: 'pubsub' | 'firestore' | 'tasks'): Definiti
 
 /** Looks up a message type by its short name, such as `Topic`. */
 export const pubsubType = (name: string): protobuf.Type =>
-  load(PUBSUB_PROTO).lookupType(`google.pubsub.v1.${name}`);
+  loadProtos(PUBSUB_PROTO).lookupType(`google.pubsub.v1.${name}`);
 export const tasksType = (name: string): protobuf.Type =>
-  load(TASKS_PROTO).lookupType(`google.cloud.tasks.v2.${name}`);
+  loadProtos(TASKS_PROTO).lookupType(`google.cloud.tasks.v2.${name}`);
 /** Looks up `Status` or one of its detail types. */
 export const statusType = (name: string): protobuf.Type =>
-  load('google/rpc/status.proto', 'google/rpc/error_details.proto').lookupType(`google.rpc.${name}`);
+  loadProtos('google/rpc/status.proto', 'google/rpc/error_details.proto').lookupType(`google.rpc.${name}`);
 
 export const encode = (type: protobuf.Type, message: object): Buffer =>
   type.encode(type.fromObject(message)).finish() as Buffer;
@@ -70,25 +70,25 @@ export const encode = (type: protobuf.Type, message: object): Buffer =>
 export const decode = (type: protobuf.Type, bytes: Uint8Array): Record<string, unknown> =>
   type.toObject(type.decode(bytes), DECODE_OPTIONS);
 
-const roots = new Map<string, protobuf.Root>();
-const services = new Map<string, Definition>();
+const rootCache = new Map<string, protobuf.Root>();
+const definitionCache = new Map<string, Definition>();
 
 function serviceOf(file: string, name: string): Definition {
   const definition =
-    services.get(name) ??
+    definitionCache.get(name) ??
     Object.fromEntries(
-      load(file)
+      loadProtos(file)
         .lookupService(name)
         .methodsArray.map((method) => [method.name, rpcOf(name, method)]),
     );
-  services.set(name, definition);
+  definitionCache.set(name, definition);
   return definition;
 }
 
 function rpcOf(service: string, method: protobuf.Method): Rpc {
   const { name, resolvedRequestType: request, resolvedResponseType: response } = method;
   if (request === null || response === null) throw new Error(`the messages of ${name} are not defined`);
-  const options = (method.parsedOptions ?? []) as readonly Readonly<Record<string, Binding>>[];
+  const options = (method.parsedOptions ?? []) as readonly Readonly<Record<string, HttpBinding>>[];
   return {
     path: `/${service}/${name}`,
     originalName: name.replace(/^./, (letter) => letter.toLowerCase()),
@@ -100,53 +100,53 @@ function rpcOf(service: string, method: protobuf.Method): Rpc {
     responseDeserialize: (bytes) => decode(response, bytes),
     request,
     response,
-    http: options.flatMap((option) => option['(google.api.http)'] ?? []).flatMap(rulesOf),
+    http: options.flatMap((option) => option['(google.api.http)'] ?? []).flatMap(httpRulesOf),
   };
 }
 
-type Binding = Readonly<
+type HttpBinding = Readonly<
   Partial<Record<'get' | 'post' | 'put' | 'patch' | 'delete' | 'body', string>> & {
-    additional_bindings?: Binding | Binding[];
+    additional_bindings?: HttpBinding | HttpBinding[];
   }
 >;
 
-const rulesOf = ({
+const httpRulesOf = ({
   body,
   additional_bindings: additionalBindings = [],
   ...verbs
-}: Binding): readonly HttpRule[] => [
+}: HttpBinding): readonly HttpRule[] => [
   ...Object.entries(verbs).map(([verb, template]) => ({ verb: verb.toUpperCase(), template, body })),
-  ...[additionalBindings].flat().flatMap(rulesOf),
+  ...[additionalBindings].flat().flatMap(httpRulesOf),
 ];
 
-function load(...files: string[]): protobuf.Root {
-  const cachedRoot = roots.get(files.join());
+function loadProtos(...files: string[]): protobuf.Root {
+  const cachedRoot = rootCache.get(files.join());
   if (cachedRoot !== undefined) return cachedRoot;
   const root = new protobuf.Root();
   // Skips google/api, which only declares options. The parser keeps options without their declarations.
-  root.resolvePath = (_, file) => (file.startsWith('google/api/') ? null : pathOf(file));
+  root.resolvePath = (_, file) => (file.startsWith('google/api/') ? null : findProtoFile(file));
   root.loadSync(files).resolveAll();
-  roots.set(files.join(), root);
+  rootCache.set(files.join(), root);
   return root;
 }
 
 /** The packages' `exports` hide their protos, so this searches upward from the main entry point. */
-function pathOf(file: string): string {
-  const name = PACKAGES.find(([folder]) => file.startsWith(folder))?.[1] ?? 'google-gax';
-  const entry = generatedClientOf(createRequire(import.meta.url).resolve(name), name);
-  for (let folder = dirname(entry); folder !== dirname(folder); folder = dirname(folder)) {
+function findProtoFile(file: string): string {
+  const name = PROTO_PACKAGES.find(([folder]) => file.startsWith(folder))?.[1] ?? 'google-gax';
+  const entryPoint = generatedClientOf(createRequire(import.meta.url).resolve(name), name);
+  for (let folder = dirname(entryPoint); folder !== dirname(folder); folder = dirname(folder)) {
     const path = join(folder, 'protos', file);
     if (existsSync(path)) return path;
   }
-  throw new Error(`the package at ${entry} does not ship ${file}`);
+  throw new Error(`the package at ${entryPoint} does not ship ${file}`);
 }
 
 /** Firestore 9 keeps its generated client and current protos in a second package. Earlier versions have only one. */
-function generatedClientOf(entry: string, name: string): string {
-  if (name !== '@google-cloud/firestore') return entry;
+function generatedClientOf(entryPoint: string, name: string): string {
+  if (name !== '@google-cloud/firestore') return entryPoint;
   try {
-    return createRequire(entry).resolve('@google-cloud/firestore-api');
+    return createRequire(entryPoint).resolve('@google-cloud/firestore-api');
   } catch {
-    return entry;
+    return entryPoint;
   }
 }

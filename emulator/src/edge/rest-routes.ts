@@ -38,11 +38,11 @@ export function createRouter(definition: Definition): (method: string, path: str
     .toSorted((a, b) => Number(b.template.includes(':')) - Number(a.template.includes(':')));
   return (method, path) => {
     for (const { verb, pattern, template, ...route } of routes) {
-      const values = verb === method ? pattern.exec(path) : null;
-      if (values === null) continue;
+      const pathMatch = verb === method ? pattern.exec(path) : null;
+      if (pathMatch === null) continue;
       return {
         ...route,
-        bound: variablesOf(template).map((field, i) => [field, values[i + 1] ?? '']),
+        bound: variablesOf(template).map((field, i) => [field, pathMatch[i + 1] ?? '']),
       };
     }
     return undefined;
@@ -50,7 +50,7 @@ export function createRouter(definition: Definition): (method: string, path: str
 }
 
 /** Firestore's document and collection templates overlap. A document path has an even number of segments. */
-const WILDCARDS: Readonly<Record<string, string>> = {
+const WILDCARD_PATTERNS: Readonly<Record<string, string>> = {
   '/*/**': '(?:/[^/]+/[^/]+)+',
   '/**': '(?:/[^/]+/[^/]+)*',
   '**': '.+',
@@ -58,11 +58,11 @@ const WILDCARDS: Readonly<Record<string, string>> = {
 };
 
 function patternOf(template: string): RegExp {
-  const grouped = template.replace(
+  const groupedTemplate = template.replace(
     PATH_VARIABLE_PATTERN,
     (_all, _field, segments?: string) => `(${segments ?? '*'})`,
   );
   return new RegExp(
-    `^${grouped.replace(/\/\*\/\*\*|\/?\*\*|\*/g, (wildcard) => WILDCARDS[wildcard] ?? '')}$`,
+    `^${groupedTemplate.replace(/\/\*\/\*\*|\/?\*\*|\*/g, (wildcard) => WILDCARD_PATTERNS[wildcard] ?? '')}$`,
   );
 }

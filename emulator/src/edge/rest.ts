@@ -36,14 +36,14 @@ const CALL_TIMEOUT_MS = 300_000;
  * the first request, and the handler never rejects.
  */
 export function createRestGateway(address: string, definition: Definition): RestGateway {
-  const routeOf = createRouter(definition);
+  const findRoute = createRouter(definition);
   let client: GrpcClient | undefined;
-  const close = (): void => {
+  const closeClient = (): void => {
     client?.close();
     client = undefined;
   };
-  const handle: RestHandler = async (method, path, query, body) => {
-    const route = routeOf(method, path);
+  const handleRequest: RestHandler = async (method, path, query, body) => {
+    const route = findRoute(method, path);
     if (route === undefined) return undefined;
     try {
       const parameters = new URLSearchParams(query);
@@ -51,22 +51,23 @@ export function createRestGateway(address: string, definition: Definition): Rest
       const request = fromJson(route.rpc.request, requestOf(route, parameters, body));
       client ??= createGrpcClient(address, definition, CALL_TIMEOUT_MS);
       const reply = await client.call(route.name, request);
-      const write = (message: unknown): object => toJson(route.rpc.response, message as object, enumsAsInts);
-      return { status: 200, body: Array.isArray(reply) ? reply.map(write) : write(reply) };
+      const toResponseJson = (message: unknown): object =>
+        toJson(route.rpc.response, message as object, enumsAsInts);
+      return { status: 200, body: Array.isArray(reply) ? reply.map(toResponseJson) : toResponseJson(reply) };
     } catch (error) {
       // A channel backs off after a refused connection. Closing it lets the next request reconnect immediately.
-      if ((error as Partial<ServiceError>).code === status.UNAVAILABLE) close();
+      if ((error as Partial<ServiceError>).code === status.UNAVAILABLE) closeClient();
       return restError(error);
     }
   };
-  return { handle, close };
+  return { handle: handleRequest, close: closeClient };
 }
 
 /** Google's own clients request enums as numbers. */
-function requestsNumericEnums(alt: string): boolean {
-  if (alt === 'json' || alt === 'json;enum-encoding=int') return alt !== 'json';
+function requestsNumericEnums(altParameter: string): boolean {
+  if (altParameter === 'json' || altParameter === 'json;enum-encoding=int') return altParameter !== 'json';
   throw invalidArgument(
-    `The parameter alt is ${JSON.stringify(alt)}; accepted are json and json;enum-encoding=int.`,
+    `The parameter alt is ${JSON.stringify(altParameter)}; accepted are json and json;enum-encoding=int.`,
   );
 }
 
@@ -111,9 +112,9 @@ function readParameter({ rpc }: Route, name: string, rawValues: readonly string[
 }
 
 /** A non-object is left unchanged, so that `fromJson` rejects it with its location. */
-function withField(json: unknown, [name, ...rest]: readonly string[], value: unknown): unknown {
+function withField(json: unknown, [name, ...remainingPath]: readonly string[], value: unknown): unknown {
   if (name === undefined) return value;
-  return isObject(json) ? { ...json, [name]: withField(json[name] ?? {}, rest, value) } : json;
+  return isObject(json) ? { ...json, [name]: withField(json[name] ?? {}, remainingPath, value) } : json;
 }
 
 /** Returns undefined for an empty body, and for the `""` that Google's client sends with DELETE. */

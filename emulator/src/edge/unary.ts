@@ -18,7 +18,7 @@ export function unary<Request extends object, Response>(
   handler: (request: Request, call: ServerUnaryCall<Request, Response>) => Response | Promise<Response>,
 ): handleUnaryCall<Request, Response> {
   return (call, callback) => {
-    const handle = async (): Promise<void> => {
+    const handleCall = async (): Promise<void> => {
       try {
         if (validationErrors.has(call.request)) throw validationErrors.get(call.request);
         callback(null, await handler(call.request, call));
@@ -26,25 +26,25 @@ export function unary<Request extends object, Response>(
         callback(toStatus(error, call.getPath(), log));
       }
     };
-    void handle();
+    void handleCall();
   };
 }
 
 /**
- * Adds a check of the encoded request to the unary methods that match `methods`. An error from `check` becomes the
+ * Adds a check of the encoded request to the unary methods that match `methodPattern`. An error from `validateBytes` becomes the
  * call's status.
  */
 export function withRequestBytesCheck(
   definition: Definition,
-  methods: RegExp,
-  check: (bytes: Buffer, rpc: Rpc) => void,
+  methodPattern: RegExp,
+  validateBytes: (bytes: Buffer, rpc: Rpc) => void,
 ): Definition {
-  const withCheck = (rpc: Rpc): Rpc => ({
+  const withValidation = (rpc: Rpc): Rpc => ({
     ...rpc,
     requestDeserialize(bytes) {
       const request = rpc.requestDeserialize(bytes) as object;
       try {
-        check(bytes, rpc);
+        validateBytes(bytes, rpc);
       } catch (error) {
         validationErrors.set(request, error);
       }
@@ -52,6 +52,9 @@ export function withRequestBytesCheck(
     },
   });
   return Object.fromEntries(
-    Object.entries(definition).map(([name, rpc]) => [name, methods.test(name) ? withCheck(rpc) : rpc]),
+    Object.entries(definition).map(([name, rpc]) => [
+      name,
+      methodPattern.test(name) ? withValidation(rpc) : rpc,
+    ]),
   );
 }

@@ -25,34 +25,34 @@ export type UnimplementedCounter = Readonly<{
 }>;
 
 /** Clients choose the names, so any names beyond this limit share one counter. */
-const MAX_NAMES = 1_000;
+const MAX_METHOD_NAMES = 1_000;
 const OVERFLOW_NAME = 'others';
 
 export function countUnimplemented(): UnimplementedCounter {
   const counts = new Map<string, number>();
-  const count = (method: string): void => {
-    const name = counts.size < MAX_NAMES || counts.has(method) ? method : OVERFLOW_NAME;
+  const incrementCount = (method: string): void => {
+    const name = counts.size < MAX_METHOD_NAMES || counts.has(method) ? method : OVERFLOW_NAME;
     counts.set(name, (counts.get(name) ?? 0) + 1);
   };
   const countIfUnimplemented = (path: string, error: Partial<ServerErrorResponse> | null): void => {
-    if (error?.code === status.UNIMPLEMENTED) count(methodOf(path));
+    if (error?.code === status.UNIMPLEMENTED) incrementCount(methodOf(path));
   };
   return {
-    count,
+    count: incrementCount,
     watched(path, { requestStream, responseStream }, handler) {
       if (requestStream || responseStream) {
-        const stream = handler as (call: ServerWritableStream<unknown, unknown>) => void;
+        const streamHandler = handler as (call: ServerWritableStream<unknown, unknown>) => void;
         return (call: ServerWritableStream<unknown, unknown>) => {
           call.once('error', (error) => countIfUnimplemented(path, error));
-          stream(call);
+          streamHandler(call);
         };
       }
-      const unary = handler as (
+      const unaryHandler = handler as (
         call: ServerUnaryCall<unknown, unknown>,
         callback: sendUnaryData<unknown>,
       ) => void;
       return (call: ServerUnaryCall<unknown, unknown>, callback: sendUnaryData<unknown>) =>
-        unary(call, (error, value, trailer, flags) => {
+        unaryHandler(call, (error, value, trailer, flags) => {
           countIfUnimplemented(path, error);
           callback(error, value, trailer, flags);
         });

@@ -25,8 +25,8 @@ function findUnknownField(bytes: Uint8Array, type: protobuf.Type): string | unde
       reader.skipType(tag & 7);
       continue;
     }
-    const inner = findUnknownField(reader.bytes(), field.resolvedType);
-    if (inner !== undefined) return `${field.id}.${inner}`;
+    const nestedFieldPath = findUnknownField(reader.bytes(), field.resolvedType);
+    if (nestedFieldPath !== undefined) return `${field.id}.${nestedFieldPath}`;
   }
   return undefined;
 }

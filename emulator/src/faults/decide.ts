@@ -28,7 +28,7 @@ export function wildcardMatcher(pattern: string): (resource: string) => boolean 
   const suffix = middleParts.pop();
   if (suffix === undefined) return (resource) => resource === pattern;
   return (resource) => {
-    const end = resource.length - suffix.length;
+    const suffixStart = resource.length - suffix.length;
     if (!resource.startsWith(prefix) || !resource.endsWith(suffix)) return false;
     let position = prefix.length;
     // Matching each part at its earliest position leaves the most room for the later parts.
@@ -37,6 +37,6 @@ export function wildcardMatcher(pattern: string): (resource: string) => boolean 
       if (partIndex < 0) return false;
       position = partIndex + part.length;
     }
-    return position <= end;
+    return position <= suffixStart;
   };
 }

@@ -78,48 +78,54 @@ export type Faults = Readonly<{
 
 type CompiledRule = Readonly<{ rule: Rule; index: number; matches: (resource: string) => boolean }>;
 /** The call count for one method and resource, and how often each matching rule has fired. */
-type Counter = { n: number; readonly rules: readonly { readonly prepared: CompiledRule; fired: number }[] };
+type CallCounter = {
+  n: number;
+  readonly rules: readonly { readonly prepared: CompiledRule; fired: number }[];
+};
 
 const EMPTY_PLAN: Plan = { seed: 0, rules: [] };
 
 export function createFaults({ log = () => {} }: Readonly<{ log?: (line: string) => void }> = {}): Faults {
   const targets = new Map<Service, FaultTarget>();
-  const records = createFaultLog();
+  const faultLog = createFaultLog();
   let caller: Caller | undefined;
   let plan = EMPTY_PLAN;
   let fireCounts: number[] = [];
   let rulesByMethod = new Map<string, readonly CompiledRule[]>();
-  let counters = new Map<string, Counter>();
+  let counters = new Map<string, CallCounter>();
 
-  function activatePlan(next: Plan): void {
-    const killRuleIndex = next.rules.findIndex(({ action }) => action.type === 'kill-caller');
+  function activatePlan(newPlan: Plan): void {
+    const killRuleIndex = newPlan.rules.findIndex(({ action }) => action.type === 'kill-caller');
     if (killRuleIndex >= 0 && caller === undefined) {
       const problem = `rules[${killRuleIndex}].action.type is "kill-caller"`;
       throw new PlanError(`${problem}, but no caller is attached. Call faults.attachCaller({ kill }) first.`);
     }
-    plan = next;
-    fireCounts = next.rules.map(() => 0);
-    rulesByMethod = groupByMethod(next.rules);
+    plan = newPlan;
+    fireCounts = newPlan.rules.map(() => 0);
+    rulesByMethod = groupByMethod(newPlan.rules);
     counters = new Map();
-    records.clear();
+    faultLog.clear();
   }
 
   function counterOf(
     key: string,
     methodRules: readonly CompiledRule[],
     resource: string,
-  ): Counter | undefined {
+  ): CallCounter | undefined {
     const existingCounter = counters.get(key);
     if (existingCounter !== undefined) return existingCounter;
     const rules = methodRules.filter(({ matches }) => matches(resource));
     if (rules.length === 0) return undefined;
-    const counter: Counter = { n: 0, rules: rules.map((prepared) => ({ prepared, fired: 0 })) };
+    const counter: CallCounter = {
+      n: 0,
+      rules: rules.map((compiledRule) => ({ prepared: compiledRule, fired: 0 })),
+    };
     counters.set(key, counter);
     return counter;
   }
 
-  function record(fault: Omit<FaultRecord, 'sequence' | 'timeMs'>): void {
-    records.add({ timeMs: targets.get(fault.service)?.clock.now() ?? Date.now(), ...fault });
+  function recordFault(fault: Omit<FaultRecord, 'sequence' | 'timeMs'>): void {
+    faultLog.add({ timeMs: targets.get(fault.service)?.clock.now() ?? Date.now(), ...fault });
     const { service, method, resource, n, action, skipped } = fault;
     const skipNote = skipped === undefined ? '' : `, skipped: ${skipped}`;
     log(`fault: ${action} at ${service} ${method} ${resource} (${n})${skipNote}`);
@@ -130,13 +136,13 @@ export function createFaults({ log = () => {} }: Readonly<{ log?: (line: string)
     clear: () => activatePlan(EMPTY_PLAN),
     plan: () => plan,
     fired: () => fireCounts,
-    log: records.all,
-    dropped: records.dropped,
+    log: faultLog.all,
+    dropped: faultLog.dropped,
     async restart(service, spec) {
       const target = targets.get(service);
       if (target === undefined)
         throw new PlanError(`service is "${service}", which this stack does not run.`);
-      record({ service, method: 'restart', resource: '', n: 0, rule: null, action: 'restart' });
+      recordFault({ service, method: 'restart', resource: '', n: 0, rule: null, action: 'restart' });
       await target.restart(spec);
     },
     up: async () => void (await Promise.all([...targets.values()].map((target) => target.up()))),
@@ -147,11 +153,11 @@ export function createFaults({ log = () => {} }: Readonly<{ log?: (line: string)
         log(`restart of ${service} failed: ${error instanceof Error ? error.message : String(error)}`);
       }
     },
-    attachCaller(attached) {
+    attachCaller(newCaller) {
       if (caller !== undefined) throw new PlanError('A caller is already attached. Detach it first.');
-      caller = attached;
+      caller = newCaller;
       return () => {
-        if (caller === attached) caller = undefined;
+        if (caller === newCaller) caller = undefined;
       };
     },
     caller: () => caller,
@@ -175,17 +181,17 @@ export function createFaults({ log = () => {} }: Readonly<{ log?: (line: string)
         if (only !== undefined && action.type !== only) continue;
         if (ruleState.fired >= (rule.times ?? Number.POSITIVE_INFINITY)) continue;
         if (!ruleFires(plan.seed, index, rule, { service, method, resource, n })) continue;
-        const skipped = skip?.(action);
-        record({
+        const skipReason = skip?.(action);
+        recordFault({
           service,
           method,
           resource,
           n,
           rule: index,
           action: action.type,
-          ...(skipped !== undefined && { skipped }),
+          ...(skipReason !== undefined && { skipped: skipReason }),
         });
-        if (skipped !== undefined) return undefined;
+        if (skipReason !== undefined) return undefined;
         ruleState.fired += 1;
         fireCounts[index] = (fireCounts[index] ?? 0) + 1;
         return { action, rule: index, n };
@@ -206,7 +212,7 @@ function groupByMethod(rules: readonly Rule[]): Map<string, readonly CompiledRul
   const compiledRules = rules.map(
     (rule, index): CompiledRule => ({ rule, index, matches: wildcardMatcher(rule.resource) }),
   );
-  const grouped = new Map<string, readonly CompiledRule[]>();
+  const groupedRules = new Map<string, readonly CompiledRule[]>();
   for (const service of new Set(rules.map((rule) => rule.service))) {
     for (const [name, method] of Object.entries(methodsOf(service))) {
       const methodRules = compiledRules.filter(
@@ -214,8 +220,8 @@ function groupByMethod(rules: readonly Rule[]): Map<string, readonly CompiledRul
           rule.service === service &&
           (rule.method === name || (rule.method === '*' && rpcSupportsAction(method, rule.action))),
       );
-      if (methodRules.length > 0) grouped.set(`${service} ${name}`, methodRules);
+      if (methodRules.length > 0) groupedRules.set(`${service} ${name}`, methodRules);
     }
   }
-  return grouped;
+  return groupedRules;
 }

@@ -13,8 +13,8 @@ import type { Faults } from './faults.ts';
 import { parseRestart } from './parse-plan.ts';
 import { SERVICES } from './plan.ts';
 
-const DEFAULT_LIMIT = 1_000;
-const MAX_LIMIT = 100_000;
+const DEFAULT_RECORD_LIMIT = 1_000;
+const MAX_RECORD_LIMIT = 100_000;
 
 /** `query` excludes the question mark. Returns undefined for paths other than the fault routes. Never rejects. */
 export function handleFaultRequest(
@@ -39,27 +39,27 @@ async function routeRequest(
   body: Buffer,
 ): Promise<RestResponse> {
   if (path === '/log') {
-    if (method !== 'GET') return notAllowed(method, path, 'GET');
+    if (method !== 'GET') return methodNotAllowed(method, path, 'GET');
     return { status: 200, body: queryLog(faults, new URLSearchParams(query)) };
   }
   if (path === '/faults/restart') {
-    if (method !== 'POST') return notAllowed(method, path, 'POST');
+    if (method !== 'POST') return methodNotAllowed(method, path, 'POST');
     const { service, ...spec } = parseRestart(parsePlanBody(body));
     await faults.restart(service, spec);
     return { status: 200, body: { service, ...spec } };
   }
   if (method === 'POST') faults.set(parsePlanBody(body));
   else if (method === 'DELETE') faults.clear();
-  else if (method !== 'GET') return notAllowed(method, path, 'GET, POST, DELETE');
+  else if (method !== 'GET') return methodNotAllowed(method, path, 'GET, POST, DELETE');
   return { status: 200, body: planStatus(faults) };
 }
 
 function planStatus(faults: Faults): object {
   const { seed, rules } = faults.plan();
-  const fired = faults.fired();
+  const fireCounts = faults.fired();
   return {
     seed,
-    rules: rules.map((rule, index) => ({ ...rule, fired: fired[index] })),
+    rules: rules.map((rule, index) => ({ ...rule, fired: fireCounts[index] })),
     recorded: faults.log().length,
     dropped: faults.dropped(),
   };
@@ -70,13 +70,13 @@ function queryLog(faults: Faults, query: URLSearchParams): object {
   const service = query.get('service');
   const method = query.get('method');
   if (service !== null) expectOneOf('service', service, SERVICES);
-  const after = integerParameter(query, 'after', 0, 0, Number.MAX_SAFE_INTEGER);
-  const limit = integerParameter(query, 'limit', DEFAULT_LIMIT, 1, MAX_LIMIT);
+  const afterSequence = integerParameter(query, 'after', 0, 0, Number.MAX_SAFE_INTEGER);
+  const limit = integerParameter(query, 'limit', DEFAULT_RECORD_LIMIT, 1, MAX_RECORD_LIMIT);
   const records = faults
     .log()
     .filter(
       (record) =>
-        record.sequence > after &&
+        record.sequence > afterSequence &&
         (service === null || record.service === service) &&
         (method === null || record.method === method),
     );
@@ -110,7 +110,7 @@ export function parsePlanBody(body: Buffer): unknown {
   }
 }
 
-const notAllowed = (method: string, path: string, allowedMethods: string): RestResponse => ({
+const methodNotAllowed = (method: string, path: string, allowedMethods: string): RestResponse => ({
   status: 405,
   body: { error: `${path} does not support ${method}. Expected: ${allowedMethods}.` },
 });

@@ -99,16 +99,16 @@ export function actionsOf({ kind, also }: Method): readonly string[] {
 export const isRpc = ({ kind }: Method): boolean =>
   kind !== 'deliver' && kind !== 'request' && kind !== 'trigger';
 
-const TASK_NAME = /^(projects\/[^/]+\/locations\/[^/]+\/queues\/[^/]+)\/tasks\/[^/]*$/;
+const TASK_NAME_PATTERN = /^(projects\/[^/]+\/locations\/[^/]+\/queues\/[^/]+)\/tasks\/[^/]*$/;
 
 /** Returns the resource that a request refers to, or '' if it names none. A task maps to its queue. */
 export function resourceOf(method: Method, message: unknown): string {
   for (const path of method.about) {
     let value: unknown = message;
-    for (const step of path.split('.')) {
-      value = typeof value === 'object' && value !== null ? Reflect.get(value, step) : undefined;
+    for (const segment of path.split('.')) {
+      value = typeof value === 'object' && value !== null ? Reflect.get(value, segment) : undefined;
     }
-    if (typeof value === 'string' && value !== '') return TASK_NAME.exec(value)?.[1] ?? value;
+    if (typeof value === 'string' && value !== '') return TASK_NAME_PATTERN.exec(value)?.[1] ?? value;
   }
   return '';
 }

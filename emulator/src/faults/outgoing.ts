@@ -8,17 +8,17 @@ import type { Clock } from '../clock.ts';
 import type { Faults } from './faults.ts';
 import type { Service } from './plan.ts';
 
-/** Aborts a pending request. Its `done` callback is then never called. */
+/** Aborts a pending request. Its `onOutcome` callback is then never called. */
 export type Abort = () => void;
-/** Sends the request; `done` is called with the result. */
-type Send<Outcome> = (done: (outcome: Outcome) => void) => Abort;
+/** Sends the request; `onOutcome` is called with the result. */
+type SendRequest<Outcome> = (onOutcome: (outcome: Outcome) => void) => Abort;
 
 export type OutgoingFaults<Outcome> = Readonly<{
   /**
-   * Sends a request for `resource` through the fault plan. `done` is never called synchronously, and `send` must follow
+   * Sends a request for `resource` through the fault plan. `onOutcome` is never called synchronously, and `send` must follow
    * the same rule. Aborting a duplicated request aborts only the original.
    */
-  send(resource: string, send: Send<Outcome>, done: (outcome: Outcome) => void): Abort;
+  send(resource: string, send: SendRequest<Outcome>, onOutcome: (outcome: Outcome) => void): Abort;
   /** Returns the correction to the caller's in-flight count: duplicates in flight minus delayed requests. */
   beyond(): number;
   /** Cancels the delayed requests and the duplicates. */
@@ -51,13 +51,13 @@ export function createOutgoingFaults<Outcome>(ports: OutgoingPorts<Outcome>): Ou
     lost,
     duplicateTimeoutMs: getDuplicateTimeoutMs,
   } = ports;
-  const brokenResult = (): Outcome => broken('the connection was broken by the faults');
+  const brokenConnectionOutcome = (): Outcome => broken('the connection was broken by the faults');
   const delayedRequests = new Set<Abort>();
-  const duplicates = new Set<Abort>();
+  const duplicateRequests = new Set<Abort>();
 
-  function sendDuplicate(send: Send<Outcome>): void {
+  function sendDuplicate(send: SendRequest<Outcome>): void {
     const cleanUp = (): void => {
-      duplicates.delete(abort);
+      duplicateRequests.delete(abort);
       cancelTimeout();
     };
     const abortRequest = send(cleanUp);
@@ -67,53 +67,57 @@ export function createOutgoingFaults<Outcome>(ports: OutgoingPorts<Outcome>): Ou
     };
     const cancelTimeout =
       getDuplicateTimeoutMs === undefined ? () => {} : clock.after(getDuplicateTimeoutMs(), abort);
-    duplicates.add(abort);
+    duplicateRequests.add(abort);
   }
 
   /** Reports `outcome` without sending the request. */
-  function completeWithoutSending(outcome: Outcome, done: (outcome: Outcome) => void): Abort {
+  function completeWithoutSending(outcome: Outcome, onOutcome: (outcome: Outcome) => void): Abort {
     let isAborted = false;
     queueMicrotask(() => {
-      if (!isAborted) done(outcome);
+      if (!isAborted) onOutcome(outcome);
     });
     return () => {
       isAborted = true;
     };
   }
 
-  function sendAfterDelay(ms: number, send: Send<Outcome>, done: (outcome: Outcome) => void): Abort {
-    const cancel = clock.after(ms, () => {
-      delayedRequests.delete(stopWaiting);
-      abort = send(done);
+  function sendAfterDelay(
+    ms: number,
+    send: SendRequest<Outcome>,
+    onOutcome: (outcome: Outcome) => void,
+  ): Abort {
+    const cancelDelay = clock.after(ms, () => {
+      delayedRequests.delete(abortDelayedRequest);
+      abort = send(onOutcome);
     });
-    const stopWaiting = (): void => {
-      delayedRequests.delete(stopWaiting);
-      cancel();
+    const abortDelayedRequest = (): void => {
+      delayedRequests.delete(abortDelayedRequest);
+      cancelDelay();
     };
-    let abort: Abort = stopWaiting;
-    delayedRequests.add(stopWaiting);
+    let abort: Abort = abortDelayedRequest;
+    delayedRequests.add(abortDelayedRequest);
     return () => abort();
   }
 
   return {
-    send(resource, send, done) {
+    send(resource, send, onOutcome) {
       const action = faults?.concern(service, method)
         ? faults.decide(service, method, resource)?.action
         : undefined;
       switch (action?.type) {
         case 'fail':
           return completeWithoutSending(
-            action.status === undefined ? brokenResult() : answered(action.status),
-            done,
+            action.status === undefined ? brokenConnectionOutcome() : answered(action.status),
+            onOutcome,
           );
         case 'lose':
-          return completeWithoutSending(lost ?? brokenResult(), done);
+          return completeWithoutSending(lost ?? brokenConnectionOutcome(), onOutcome);
         case 'lose-reply':
-          return send(() => done(broken('the answer was lost by the faults')));
+          return send(() => onOutcome(broken('the answer was lost by the faults')));
         case 'delay':
-          return sendAfterDelay(action.ms, send, done);
+          return sendAfterDelay(action.ms, send, onOutcome);
         case 'duplicate': {
-          const abort = send(done);
+          const abort = send(onOutcome);
           sendDuplicate(send);
           return abort;
         }
@@ -123,12 +127,12 @@ export function createOutgoingFaults<Outcome>(ports: OutgoingPorts<Outcome>): Ou
         case 'drop-ack':
         case 'reorder':
         case 'restart':
-          return send(done);
+          return send(onOutcome);
       }
     },
-    beyond: () => duplicates.size - delayedRequests.size,
+    beyond: () => duplicateRequests.size - delayedRequests.size,
     close() {
-      for (const stop of [...delayedRequests, ...duplicates]) stop();
+      for (const stop of [...delayedRequests, ...duplicateRequests]) stop();
     },
   };
 }

@@ -173,14 +173,14 @@ export function rpcSupportsAction(method: Method, { type, ...fields }: Action): 
 
 function parseActionFields(fieldPath: string, type: ActionType, fields: Json): Action {
   const pathOfField = (name: string): string => `${fieldPath}.${name}`;
-  const code = fields['code'] !== undefined && {
+  const codeField = fields['code'] !== undefined && {
     code: expectOneOf(pathOfField('code'), fields['code'], GRPC_ERROR_CODE_NAMES),
   };
   switch (type) {
     case 'fail':
       return {
         type,
-        ...code,
+        ...codeField,
         ...(fields['message'] !== undefined && {
           message: expectNonEmptyString(pathOfField('message'), fields['message']),
         }),
@@ -189,7 +189,7 @@ function parseActionFields(fieldPath: string, type: ActionType, fields: Json): A
         }),
       };
     case 'lose-reply':
-      return { type, ...code };
+      return { type, ...codeField };
     case 'delay':
       return { type, ms: expectInteger(pathOfField('ms'), fields['ms'], 1, MAX_DELAY_MS) };
     case 'cut':

@@ -29,26 +29,26 @@ export type FaultLog = Readonly<{
 const MAX_RECORDS = 100_000;
 
 export function createFaultLog(maxRecords = MAX_RECORDS): FaultLog {
-  let buffer: FaultRecord[] = [];
+  let records: FaultRecord[] = [];
   /** The index of the oldest record. Shifting the array on every addition would be too slow. */
-  let start = 0;
-  let sequence = 0;
+  let oldestIndex = 0;
+  let lastSequence = 0;
   return {
     add(record) {
-      sequence += 1;
-      buffer.push({ sequence, ...record });
-      if (buffer.length - start > maxRecords) start += 1;
-      if (start > maxRecords) {
-        buffer = buffer.slice(start);
-        start = 0;
+      lastSequence += 1;
+      records.push({ sequence: lastSequence, ...record });
+      if (records.length - oldestIndex > maxRecords) oldestIndex += 1;
+      if (oldestIndex > maxRecords) {
+        records = records.slice(oldestIndex);
+        oldestIndex = 0;
       }
     },
-    all: () => buffer.slice(start),
-    dropped: () => sequence - (buffer.length - start),
+    all: () => records.slice(oldestIndex),
+    dropped: () => lastSequence - (records.length - oldestIndex),
     clear() {
-      buffer = [];
-      start = 0;
-      sequence = 0;
+      records = [];
+      oldestIndex = 0;
+      lastSequence = 0;
     },
   };
 }

@@ -21,13 +21,13 @@ import type { RestartSpec, Service } from './plan.ts';
  * returns a function that installs the state, which cannot fail and does no work per message, document or task.
  * Discarding that function leaves no timer behind.
  */
-export type ServerState = Readonly<{ capture(): object; prepare(saved: unknown): Steps<() => void> }>;
+export type ServerState = Readonly<{ capture(): object; prepare(savedState: unknown): Steps<() => void> }>;
 
 /**
  * The server's externally visible state. `detach` stops further restart faults, and a server that is down stays down.
  */
 export type Restartable = ServerState &
-  Readonly<{ save(): object; load(saved: unknown): void; detach(): void }>;
+  Readonly<{ save(): object; load(savedState: unknown): void; detach(): void }>;
 
 type Outage = {
   /** The state to restore when the outage ends. */
@@ -48,16 +48,16 @@ export function makeRestartable(
   state: ServerState,
   log: (line: string) => void,
 ): Restartable {
-  const load = (saved: unknown): void => runAtOnce(state.prepare(saved))();
-  const save = (): object => toPlain(state.capture());
-  if (faults === undefined) return { ...state, save, load, detach: () => {} };
-  const emptyState = save();
+  const loadState = (savedState: unknown): void => runAtOnce(state.prepare(savedState))();
+  const saveState = (): object => toPlain(state.capture());
+  if (faults === undefined) return { ...state, save: saveState, load: loadState, detach: () => {} };
+  const emptyState = saveState();
   let outage: Outage | undefined;
-  let closed = false;
+  let isClosed = false;
 
   async function restoreAndListen({ kept }: Outage): Promise<void> {
-    if (closed) return;
-    load(kept);
+    if (isClosed) return;
+    loadState(kept);
     outage = undefined;
     await server.up();
   }
@@ -75,7 +75,7 @@ export function makeRestartable(
     clock,
     async restart({ state: statePolicy, downMs }: RestartSpec) {
       if (outage !== undefined) throw new PlanError(`service is "${service}", which is down`);
-      const stateToRestore = statePolicy === 'kept' ? save() : emptyState;
+      const stateToRestore = statePolicy === 'kept' ? saveState() : emptyState;
       const newOutage: Outage = {
         kept: stateToRestore,
         down: server.down(),
@@ -84,7 +84,7 @@ export function makeRestartable(
       };
       outage = newOutage;
       // Clears the state immediately, so that no work becomes due during the outage.
-      load(emptyState);
+      loadState(emptyState);
       if (downMs === 0) return endOutage(newOutage);
       newOutage.cancel = clock.after(downMs, () => {
         endOutage(newOutage).catch((error: unknown) =>
@@ -97,27 +97,27 @@ export function makeRestartable(
     // Without an outage, the server may still be down because its port was in use.
     up: () => (outage === undefined ? server.up() : endOutage(outage)),
   };
-  const detach = faults.attach(service, faultTarget);
-  const prepare: ServerState['prepare'] = function* (saved) {
-    const installState = yield* state.prepare(saved);
+  const detachTarget = faults.attach(service, faultTarget);
+  const prepareState: ServerState['prepare'] = function* (savedState) {
+    const installState = yield* state.prepare(savedState);
     return () => {
       // The server may have been closed while the state was built.
-      if (closed) return;
+      if (isClosed) return;
       installState();
       if (outage === undefined) return;
-      outage.kept = save();
-      load(emptyState);
+      outage.kept = saveState();
+      loadState(emptyState);
     };
   };
   return {
-    save: () => outage?.kept ?? save(),
+    save: () => outage?.kept ?? saveState(),
     capture: () => outage?.kept ?? state.capture(),
-    prepare,
-    load: (saved) => runAtOnce(prepare(saved))(),
+    prepare: prepareState,
+    load: (savedState) => runAtOnce(prepareState(savedState))(),
     detach() {
-      closed = true;
+      isClosed = true;
       outage?.cancel();
-      detach();
+      detachTarget();
     },
   };
 }

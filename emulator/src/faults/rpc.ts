@@ -22,8 +22,8 @@ import { cutAfter, failStream, discardResponses, onFirstRequest } from './stream
 
 type UnaryCall = ServerUnaryCall<unknown, unknown>;
 type UnaryHandler = (call: UnaryCall, callback: sendUnaryData<unknown>) => void;
-type Stream = ServerWritableStream<unknown, unknown>;
-type Duplex = ServerDuplexStream<unknown, unknown>;
+type WritableCall = ServerWritableStream<unknown, unknown>;
+type DuplexCall = ServerDuplexStream<unknown, unknown>;
 
 /** Returns a reason if the real service never has this fault on such a call. */
 export type GetSkipReason = (action: Action, resource: string) => string | undefined;
@@ -37,35 +37,47 @@ type MethodContext = Readonly<{
   decide: (request: unknown) => Fault | undefined;
 }>;
 
-export function rpcFaults(faults: Faults, service: Service, skip?: GetSkipReason): Intercept {
+export function rpcFaults(faults: Faults, service: Service, getSkipReason?: GetSkipReason): Intercept {
   return (name, rpc, handler, dropConnection) => {
     const { requestStream, responseStream } = rpc;
     const method = rpcMethod(name, rpc);
-    const decide = (request: unknown): Fault | undefined => {
+    const decideFault = (request: unknown): Fault | undefined => {
       const resource = resourceOf(method, request);
-      return faults.decide(service, name, resource, skip && { skip: (action) => skip(action, resource) });
+      return faults.decide(
+        service,
+        name,
+        resource,
+        getSkipReason && { skip: (action) => getSkipReason(action, resource) },
+      );
     };
-    const context: MethodContext = { faults, service, name, method, cut: dropConnection, decide };
+    const context: MethodContext = {
+      faults,
+      service,
+      name,
+      method,
+      cut: dropConnection,
+      decide: decideFault,
+    };
     if (requestStream) return wrapDuplexHandler(context, handler);
     return responseStream ? wrapServerStreamHandler(context, handler) : wrapUnaryHandler(context, handler);
   };
 }
 
-/** Calls `proceed` with the request's fault. This is synchronous unless an attached caller has an `onCall` hook. */
+/** Calls `continueCall` with the request's fault. This is synchronous unless an attached caller has an `onCall` hook. */
 function withFault(
   { faults, service, name, method, decide }: MethodContext,
   request: unknown,
-  proceed: (fault: Fault | undefined, onApplied?: CallVerdict['applied']) => void,
+  continueCall: (fault: Fault | undefined, onApplied?: CallVerdict['applied']) => void,
 ): void {
   const faultFromRules = (): Fault | undefined =>
     faults.concern(service, name) ? decide(request) : undefined;
   const hookResult = faults
     .caller()
     ?.onCall?.({ service, method: name, resource: resourceOf(method, request), request });
-  if (hookResult === undefined) return proceed(faultFromRules());
+  if (hookResult === undefined) return continueCall(faultFromRules());
   void hookResult.then(
-    ({ action, applied }) => proceed(action === undefined ? faultFromRules() : { action }, applied),
-    (error: unknown) => proceed({ action: { type: 'fail', code: 'INTERNAL', message: String(error) } }),
+    ({ action, applied }) => continueCall(action === undefined ? faultFromRules() : { action }, applied),
+    (error: unknown) => continueCall({ action: { type: 'fail', code: 'INTERNAL', message: String(error) } }),
   );
 }
 
@@ -118,8 +130,8 @@ function applyUnaryFault(
     case 'cut':
       return action.when === 'after' ? handler(call, cutConnection) : cutConnection();
     case 'kill-caller': {
-      const kill = (): void => killCaller(context, cutConnection);
-      return action.when === 'after' ? handler(call, kill) : kill();
+      const killAndDisconnect = (): void => killCaller(context, cutConnection);
+      return action.when === 'after' ? handler(call, killAndDisconnect) : killAndDisconnect();
     }
     case 'drop-ack':
       return callback(null, {});
@@ -128,7 +140,7 @@ function applyUnaryFault(
       return handler(call, () => handler(call, callback));
     case 'restart':
       cutConnection();
-      return restart(context, action);
+      return restartService(context, action);
     case 'lose':
     case 'reorder':
       return handler(call, callback);
@@ -139,8 +151,8 @@ function wrapServerStreamHandler(
   context: MethodContext,
   originalHandler: UntypedHandleCall,
 ): UntypedHandleCall {
-  const handler = originalHandler as (call: Stream) => void;
-  return (call: Stream): void =>
+  const handler = originalHandler as (call: WritableCall) => void;
+  return (call: WritableCall): void =>
     withFault(context, call.request, (fault) => {
       if (fault === undefined) return handler(call);
       applyStreamFault(context, fault, call, () => handler(call));
@@ -150,14 +162,14 @@ function wrapServerStreamHandler(
 /** The stream's resource is named in its first request, which reaches the handler after the fault is decided. */
 function wrapDuplexHandler(context: MethodContext, originalHandler: UntypedHandleCall): UntypedHandleCall {
   const { faults, service, name, decide } = context;
-  const handler = originalHandler as (call: Duplex) => void;
-  return (call: Duplex): void => {
+  const handler = originalHandler as (call: DuplexCall) => void;
+  return (call: DuplexCall): void => {
     if (!faults.concern(service, name)) return handler(call);
     onFirstRequest(call, (request, resume) => {
-      const run = (): void => resume(() => handler(call));
+      const runHandler = (): void => resume(() => handler(call));
       const fault = decide(request);
-      if (fault === undefined) run();
-      else applyStreamFault(context, fault, call, run);
+      if (fault === undefined) runHandler();
+      else applyStreamFault(context, fault, call, runHandler);
     });
   };
 }
@@ -165,8 +177,8 @@ function wrapDuplexHandler(context: MethodContext, originalHandler: UntypedHandl
 function applyStreamFault(
   context: MethodContext,
   fault: Fault,
-  call: Stream | Duplex,
-  run: () => void,
+  call: WritableCall | DuplexCall,
+  runHandler: () => void,
 ): void {
   const { action } = fault;
   const cutConnection = (): void => {
@@ -177,29 +189,29 @@ function applyStreamFault(
       return failStream(call, injectedFailureError(fault, action));
     case 'lose-reply':
       discardResponses(call, lostReplyError(fault, action));
-      return run();
+      return runHandler();
     case 'delay':
       return void setTimeout(() => {
-        if (!call.cancelled) run();
+        if (!call.cancelled) runHandler();
       }, action.ms);
     case 'cut':
       if (!action.afterMessages) return cutConnection();
       cutAfter(call, action.afterMessages, cutConnection);
-      return run();
+      return runHandler();
     case 'kill-caller':
       return killCaller(context, cutConnection);
     case 'restart':
       cutConnection();
-      return restart(context, action);
+      return restartService(context, action);
     case 'drop-ack':
     case 'duplicate':
     case 'lose':
     case 'reorder':
-      return run();
+      return runHandler();
   }
 }
 
-function restart(
+function restartService(
   { faults, service }: MethodContext,
   { state, downMs = 0 }: Extract<Action, { type: 'restart' }>,
 ): void {

@@ -13,10 +13,10 @@ export function failStream(call: Stream, error: Error): void {
 
 /** Discards all of the handler's responses, and ends the call with `error` when the handler ends it. */
 export function discardResponses(call: Stream, error: Error): void {
-  const end = call.end.bind(call) as Stream['end'];
+  const originalEnd = call.end.bind(call) as Stream['end'];
   call.write = () => true;
   call.end = (() => {
-    call.end = end;
+    call.end = originalEnd;
     failStream(call, error);
     return call;
   }) as Stream['end'];
@@ -24,14 +24,14 @@ export function discardResponses(call: Stream, error: Error): void {
 
 /** Calls `onLimit` once after `responseLimit` responses have been written. Later responses are discarded. */
 export function cutAfter(call: Stream, responseLimit: number, onLimit: () => void): void {
-  const write = call.write.bind(call) as (response: unknown, onWritten: WriteCallback) => boolean;
+  const originalWrite = call.write.bind(call) as (response: unknown, onWritten: WriteCallback) => boolean;
   let sentCount = 0;
   call.write = (response: unknown) => {
     if (sentCount >= responseLimit) return true;
     sentCount += 1;
     const isLast = sentCount === responseLimit;
     // Waits one event loop turn, so that the socket can flush the last response.
-    return write(response, () => {
+    return originalWrite(response, () => {
       if (isLast) setImmediate(onLimit);
     });
   };
@@ -43,15 +43,15 @@ export function cutAfter(call: Stream, responseLimit: number, onLimit: () => voi
  */
 export function onFirstRequest(
   call: ServerDuplexStream<unknown, unknown>,
-  onRequest: (request: unknown, resume: (start: () => void) => void) => void,
+  onRequest: (request: unknown, resume: (startHandler: () => void) => void) => void,
 ): void {
   const endCall = (): void => void call.end();
   call.once('end', endCall);
   call.once('data', (request: unknown) => {
     call.off('end', endCall);
     call.pause();
-    onRequest(request, (start) => {
-      start();
+    onRequest(request, (startHandler) => {
+      startHandler();
       call.emit('data', request);
       call.resume();
     });

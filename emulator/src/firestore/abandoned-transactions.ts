@@ -7,7 +7,7 @@ import type { Cancel, Clock } from '../clock.ts';
 
 export type AbandonedTransactionTracker = Readonly<{
   /** Tracks which transaction a call uses, begins or ends, and on which connection. */
-  during<Answer>(call: TrackedCall, run: () => Promise<Answer>): Promise<Answer>;
+  during<Answer>(call: TrackedCall, runCall: () => Promise<Answer>): Promise<Answer>;
   disconnected(peer: string): void;
   close(): void;
 }>;
@@ -25,7 +25,7 @@ export function trackAbandonedTransactions(
   rollback: (database: string, transaction: Uint8Array) => void,
 ): AbandonedTransactionTracker {
   const lastUses = new Map<string, TransactionUse>();
-  const timers = new Set<Cancel>();
+  const graceTimers = new Set<Cancel>();
 
   function recordUse({ peer, request }: TrackedCall, transaction: Uint8Array | undefined): void {
     const database = databaseIn(request);
@@ -43,11 +43,11 @@ export function trackAbandonedTransactions(
   }
 
   return {
-    async during(call, run) {
+    async during(call, runCall) {
       const transactionId = transactionIn(call.request);
       recordUse(call, transactionId);
       try {
-        const response = await run();
+        const response = await runCall();
         recordUse(call, transactionIn(Array.isArray(response) ? response[0] : response));
         return response;
       } finally {
@@ -58,16 +58,16 @@ export function trackAbandonedTransactions(
     disconnected(peer) {
       const orphanedUses = [...lastUses].filter(([, use]) => use.peer === peer);
       if (orphanedUses.length === 0) return;
-      const cancel = clock.after(DISCONNECT_GRACE_MS, () => {
-        timers.delete(cancel);
+      const cancelTimer = clock.after(DISCONNECT_GRACE_MS, () => {
+        graceTimers.delete(cancelTimer);
         // A transaction that was used again on another connection has a new entry and is kept.
         for (const [key, use] of orphanedUses) if (lastUses.get(key) === use) rollBackAbandoned(key, use);
       });
-      timers.add(cancel);
+      graceTimers.add(cancelTimer);
     },
     close() {
-      for (const cancel of timers) cancel();
-      timers.clear();
+      for (const cancelTimer of graceTimers) cancelTimer();
+      graceTimers.clear();
       lastUses.clear();
     },
   };

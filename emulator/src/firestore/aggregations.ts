@@ -32,23 +32,25 @@ const MAX_AGGREGATIONS = 5;
 const [MIN_INT64, MAX_INT64] = [-(2n ** 63n), 2n ** 63n - 1n];
 
 /** Throws INVALID_ARGUMENT for an unknown or invalid aggregation. */
-export function parseAggregations(wire: readonly WireAggregation[]): readonly Aggregation[] {
-  if (wire.length === 0) throw invalidArgument('Aggregations can not be empty.');
-  if (wire.length > MAX_AGGREGATIONS) {
+export function parseAggregations(wireAggregations: readonly WireAggregation[]): readonly Aggregation[] {
+  if (wireAggregations.length === 0) throw invalidArgument('Aggregations can not be empty.');
+  if (wireAggregations.length > MAX_AGGREGATIONS) {
     throw invalidArgument(
-      `an aggregation query has 1 to ${MAX_AGGREGATIONS} aggregations; this one has ${wire.length}`,
+      `an aggregation query has 1 to ${MAX_AGGREGATIONS} aggregations; this one has ${wireAggregations.length}`,
     );
   }
   let unnamedCount = 0;
-  const parsed = wire.map((each) => {
+  const parsedAggregations = wireAggregations.map((each) => {
     if (each.alias !== '') checkFieldName(each.alias, 'alias');
     else unnamedCount += 1;
     return parseAggregation(each, each.alias === '' ? `field_${unnamedCount}` : each.alias);
   });
-  const duplicateAlias = parsed.map(({ alias }) => alias).find((alias, i, all) => all.indexOf(alias) < i);
+  const duplicateAlias = parsedAggregations
+    .map(({ alias }) => alias)
+    .find((alias, i, all) => all.indexOf(alias) < i);
   if (duplicateAlias !== undefined)
     throw invalidArgument(`Aggregation aliases contain duplicate alias: ${duplicateAlias}.`);
-  return parsed;
+  return parsedAggregations;
 }
 
 export const aggregate = (aggregations: readonly Aggregation[], docs: readonly Doc[]): Fields =>
@@ -59,7 +61,7 @@ export function requireAggregatedFields(query: Query, aggregations: readonly Agg
   const fields = aggregations.flatMap(({ field }) => (field === undefined ? [] : [field]));
   if (fields.length === 0) return query;
   const { filter } = query;
-  const matches: Filter['matches'] = (doc) =>
+  const matchesDocument: Filter['matches'] = (doc) =>
     filter?.matches(doc) !== false && fields.every((path) => fieldOf(doc, path) !== undefined);
   const baseFilter: Omit<Filter, 'matches' | 'isRange'> = filter ?? {
     ...UNCONSTRAINED,
@@ -69,25 +71,25 @@ export function requireAggregatedFields(query: Query, aggregations: readonly Agg
     arrayFilters: 0,
     operators: [],
   };
-  return { ...query, filter: { ...baseFilter, matches, isRange: false } };
+  return { ...query, filter: { ...baseFilter, matches: matchesDocument, isRange: false } };
 }
 
 /**
  * Orders the query like the real service's index, which has the aggregated fields before the name. A limit and an
  * offset apply in that order. Use it only for a query that does not order by name explicitly.
  */
-export function inIndexOrder(query: Query, aggregated: readonly FieldPath[]): Query {
+export function inIndexOrder(query: Query, aggregatedFields: readonly FieldPath[]): Query {
   const { orders, start, end, limit, offset } = query;
-  const cursorIncludesName = [start, end].some((cursor) => cursor?.values.length === orders.length);
-  if (cursorIncludesName || (offset === 0 && !Number.isFinite(limit))) return query;
+  const isNameInCursor = [start, end].some((cursor) => cursor?.values.length === orders.length);
+  if (isNameInCursor || (offset === 0 && !Number.isFinite(limit))) return query;
   const sign = orders.at(-1)?.sign ?? 1;
-  return { ...query, orders: orders.toSpliced(-1, 0, ...aggregated.map((path) => ({ path, sign }))) };
+  return { ...query, orders: orders.toSpliced(-1, 0, ...aggregatedFields.map((path) => ({ path, sign }))) };
 }
 
-function parseAggregation(wire: WireAggregation, alias: string): Aggregation {
-  switch (wire.operator) {
+function parseAggregation(wireAggregation: WireAggregation, alias: string): Aggregation {
+  switch (wireAggregation.operator) {
     case 'count': {
-      const upTo = parseUpTo(wire.count?.upTo?.value);
+      const upTo = parseUpTo(wireAggregation.count?.upTo?.value);
       return {
         alias,
         field: undefined,
@@ -95,16 +97,16 @@ function parseAggregation(wire: WireAggregation, alias: string): Aggregation {
       };
     }
     case 'sum': {
-      const field = parseField(wire.sum, alias);
+      const field = parseField(wireAggregation.sum, alias);
       return { alias, field, of: (docs) => sum(numbersIn(docs, field)) };
     }
     case 'avg': {
-      const field = parseField(wire.avg, alias);
+      const field = parseField(wireAggregation.avg, alias);
       return { alias, field, of: (docs) => average(numbersIn(docs, field)) };
     }
     case undefined:
     default:
-      throw invalidArgument(`the aggregation ${wire.operator ?? '(not set)'} is not known`);
+      throw invalidArgument(`the aggregation ${wireAggregation.operator ?? '(not set)'} is not known`);
   }
 }
 
@@ -135,21 +137,21 @@ const numbersIn = (docs: readonly Doc[], path: FieldPath): readonly Value[] =>
  * result.
  */
 function splitNumbers(values: readonly Value[]): Readonly<{ integers: bigint; doubles: readonly number[] }> {
-  let integers = 0n;
+  let integerSum = 0n;
   const doubles: number[] = [];
   for (const value of values) {
-    if (value.valueType === 'integerValue') integers += BigInt(numberOf(value));
+    if (value.valueType === 'integerValue') integerSum += BigInt(numberOf(value));
     if (value.valueType === 'doubleValue') doubles.push(value.doubleValue);
   }
-  return { integers, doubles };
+  return { integers: integerSum, doubles };
 }
 
 /** Returns an integer if all values are integers and the sum fits in 64 bits, otherwise a double. */
 function sum(values: readonly Value[]): Value {
   const { integers, doubles } = splitNumbers(values);
   if (doubles.length > 0) return double(exactSum([...doubles, ...doublesOf(integers)]));
-  const fitsInt64 = integers >= MIN_INT64 && integers <= MAX_INT64;
-  return fitsInt64 ? integer(integers) : double(Number(integers));
+  const isInt64 = integers >= MIN_INT64 && integers <= MAX_INT64;
+  return isInt64 ? integer(integers) : double(Number(integers));
 }
 
 function average(values: readonly Value[]): Value {

@@ -43,7 +43,7 @@ type WatcherEntry = {
 };
 
 export function createChangeFeed(): ChangeFeed {
-  const entries = new Set<WatcherEntry>();
+  const watcherEntries = new Set<WatcherEntry>();
   const watchersByKey = new Map<string, Set<WatcherEntry>>();
   /** Watchers of more than one collection. Each is checked against every change. */
   const multiCollectionWatchers = new Set<WatcherEntry>();
@@ -51,23 +51,23 @@ export function createChangeFeed(): ChangeFeed {
   const pendingNotifications = new Set<() => void>();
   let isScheduled = false;
 
-  function schedule(): void {
+  function scheduleNotifications(): void {
     if (isScheduled) return;
     isScheduled = true;
     setImmediate(() => {
       isScheduled = false;
-      settle();
-      let notified = 0;
+      distributeChanges();
+      let notifiedCount = 0;
       for (const notify of pendingNotifications) {
-        if (++notified > MAX_NOTIFICATIONS_PER_TURN) break;
+        if (++notifiedCount > MAX_NOTIFICATIONS_PER_TURN) break;
         pendingNotifications.delete(notify);
         notify();
       }
-      if (pendingNotifications.size > 0) schedule();
+      if (pendingNotifications.size > 0) scheduleNotifications();
     });
   }
 
-  function settle(): void {
+  function distributeChanges(): void {
     const changedDocuments = pendingChanges;
     pendingChanges = new Map();
     for (const [fullName, changed] of changedDocuments) {
@@ -76,7 +76,7 @@ export function createChangeFeed(): ChangeFeed {
         pendingNotifications.add(entry.notify);
       }
     }
-    if (pendingNotifications.size > 0) schedule();
+    if (pendingNotifications.size > 0) scheduleNotifications();
   }
 
   function* watchersOf(name: DocumentName): Iterable<WatcherEntry> {
@@ -89,19 +89,19 @@ export function createChangeFeed(): ChangeFeed {
 
   return {
     changed(changes) {
-      if (entries.size === 0) return;
+      if (watcherEntries.size === 0) return;
       for (const { name, before } of changes) {
         if (!pendingChanges.has(name.full)) pendingChanges.set(name.full, { name, before });
       }
-      schedule();
+      scheduleNotifications();
     },
     cleared() {
       pendingChanges = new Map();
-      for (const entry of entries) {
+      for (const entry of watcherEntries) {
         entry.isEverythingChanged = true;
         pendingNotifications.add(entry.notify);
       }
-      if (pendingNotifications.size > 0) schedule();
+      if (pendingNotifications.size > 0) scheduleNotifications();
     },
     watch(watchTarget, notify) {
       const entry: WatcherEntry = {
@@ -111,7 +111,7 @@ export function createChangeFeed(): ChangeFeed {
         isEverythingChanged: false,
       };
       const watcherSets = watcherSetsFor(watchTarget, watchersByKey, multiCollectionWatchers);
-      entries.add(entry);
+      watcherEntries.add(entry);
       for (const watcherSet of watcherSets) watcherSet.add(entry);
       return {
         take() {
@@ -122,7 +122,7 @@ export function createChangeFeed(): ChangeFeed {
         },
         isTouched: () => entry.isEverythingChanged || entry.touched.size > 0,
         end() {
-          entries.delete(entry);
+          watcherEntries.delete(entry);
           multiCollectionWatchers.delete(entry);
           for (const key of keysOf(watchTarget)) {
             const watcherSet = watchersByKey.get(key);
@@ -132,8 +132,8 @@ export function createChangeFeed(): ChangeFeed {
         },
       };
     },
-    settle,
-    watched: () => entries.size,
+    settle: distributeChanges,
+    watched: () => watcherEntries.size,
   };
 }
 

@@ -40,12 +40,14 @@ export async function batchWrite(
   signal: AbortSignal,
 ) {
   const database = getDatabase(parseDatabase(request.database));
-  const names = request.writes.map(nameOf);
+  const names = request.writes.map(documentNameOf);
   const duplicateName = names.find((name, i) => name !== undefined && names.indexOf(name) !== i);
   if (duplicateName !== undefined) {
     throw invalidArgument(`a BatchWrite may write a document once only; it writes ${duplicateName} twice`);
   }
-  const outcomes = await Promise.all(request.writes.map((write) => writeOne(database, write, signal)));
+  const outcomes = await Promise.all(
+    request.writes.map((write) => commitSingleWrite(database, write, signal)),
+  );
   return {
     writeResults: outcomes.map(({ result }) => result),
     status: outcomes.map(({ code, message }) => ({ code, message })),
@@ -62,7 +64,7 @@ export function rollback(getDatabase: DatabaseLookup, request: RollbackRequest) 
   return {};
 }
 
-async function writeOne(database: Database, write: WireWrite, signal: AbortSignal) {
+async function commitSingleWrite(database: Database, write: WireWrite, signal: AbortSignal) {
   try {
     const [result] = writeResults(await database.commit([write], undefined, signal));
     return { result, code: status.OK, message: '' };
@@ -78,5 +80,5 @@ const writeResults = ({ results }: CommitResult) =>
     transformResults,
   }));
 
-const nameOf = (write: WireWrite): string | undefined =>
+const documentNameOf = (write: WireWrite): string | undefined =>
   write.update?.name ?? write.delete ?? write.transform?.document;

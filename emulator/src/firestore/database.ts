@@ -18,11 +18,11 @@ import type { Index } from './indexes.ts';
 import type { LockAttempt, LockOwner } from './lock-types.ts';
 import { lockTable } from './locks.ts';
 import type { Query } from './query.ts';
-import { changeAltersResult, overlap, type QueryRange, indexRangesOf } from './query-run.ts';
+import { changeAltersResult, rangesOverlap, type QueryRange, indexRangesOf } from './query-run.ts';
 import type { ReadOperation, ConsistencySelector } from './reading.ts';
 import { databaseTime, type Microseconds } from './time.ts';
 import { type Transaction, type TransactionOptions, transactions } from './transactions.ts';
-import { type Plan, parseWrite, planWrites, type WireWrite } from './writes.ts';
+import { type CommitPlan, parseWrite, planWrites, type WireWrite } from './writes.ts';
 
 type TimedReadResult<T> = Readonly<{
   result: T;
@@ -31,7 +31,7 @@ type TimedReadResult<T> = Readonly<{
   began: Buffer | undefined;
 }>;
 
-export type CommitResult = Readonly<{ commitTime: Microseconds; results: Plan['results'] }>;
+export type CommitResult = Readonly<{ commitTime: Microseconds; results: CommitPlan['results'] }>;
 
 export type DatabaseStats = Readonly<{
   documents: number;
@@ -91,14 +91,14 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
   const store = documents();
   const timestampSource = databaseTime(clock, after);
   const changeHistory = createHistory();
-  const locks = lockTable<QueryRange, Change>(clock, { overlap, alters: changeAltersResult });
+  const locks = lockTable<QueryRange, Change>(clock, { overlap: rangesOverlap, alters: changeAltersResult });
   const openTransactions = transactions(clock, locks, store, timestampSource, changeHistory);
   const feed = createChangeFeed();
   /** Queries that need the same index share one build, and therefore one time slice per event loop turn. */
-  const builds = new Map<Index, Promise<void>>();
+  const indexBuilds = new Map<Index, Promise<void>>();
   let clearCount = 0;
 
-  function* build(index: Index): Steps {
+  function* buildIndex(index: Index): Steps {
     const initialClearCount = clearCount;
     while (!index.build(1)) {
       yield;
@@ -109,9 +109,10 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
 
   function buildIndexes(query: Query): Promise<unknown> | undefined {
     const pendingBuilds = indexRangesOf(store, query).flatMap(({ index }) => {
-      if (index.build(builds.has(index) ? 1 : SYNC_BUILD_STEPS)) return [];
-      const buildPromise = builds.get(index) ?? runInTurns(build(index)).finally(() => builds.delete(index));
-      builds.set(index, buildPromise);
+      if (index.build(indexBuilds.has(index) ? 1 : SYNC_BUILD_STEPS)) return [];
+      const buildPromise =
+        indexBuilds.get(index) ?? runInTurns(buildIndex(index)).finally(() => indexBuilds.delete(index));
+      indexBuilds.set(index, buildPromise);
       return buildPromise;
     });
     return pendingBuilds.length === 0 ? undefined : Promise.all(pendingBuilds);
@@ -127,7 +128,7 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
       return Promise.resolve({ result: readOperation.look(snapshot.view).result, readTime: snapshot.time });
     }
     let readResult: ReturnType<typeof readOperation.look> | undefined;
-    const attempt: LockAttempt<QueryRange, Change, Readonly<{ result: T; readTime: Microseconds }>> = {
+    const lockAttempt: LockAttempt<QueryRange, Change, Readonly<{ result: T; readTime: Microseconds }>> = {
       ...(readOperation.range === undefined ? {} : { range: readOperation.range }),
       look() {
         readResult = readOperation.look(store);
@@ -138,7 +139,7 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
         return { result: readResult.result, readTime: timestampSource.read() };
       },
     };
-    return openTransactions.during(transaction, () => locks.request(owner, attempt, signal));
+    return openTransactions.during(transaction, () => locks.request(owner, lockAttempt, signal));
   }
 
   async function commitWithLockOwner(
@@ -146,16 +147,16 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
     writes: readonly WireWrite[],
     signal: AbortSignal | undefined,
   ): Promise<CommitResult> {
-    const parsed = writes.map((write) => parseWrite(write, name));
-    const names = [...new Set(parsed.map((write) => write.name.full))];
+    const parsedWrites = writes.map((write) => parseWrite(write, name));
+    const documentNames = [...new Set(parsedWrites.map((write) => write.name.full))];
     let commitTime: Microseconds = 0;
-    let plan: Plan = { changes: [], results: [] };
-    const attempt: LockAttempt<QueryRange, Change, CommitResult> = {
+    let plan: CommitPlan = { changes: [], results: [] };
+    const lockAttempt: LockAttempt<QueryRange, Change, CommitResult> = {
       isLast: true,
-      look: () => ({ documents: names }),
+      look: () => ({ documents: documentNames }),
       plan() {
         commitTime = timestampSource.commit();
-        plan = planWrites(store, parsed, commitTime, checkEntries);
+        plan = planWrites(store, parsedWrites, commitTime, checkEntries);
         return plan.changes;
       },
       run() {
@@ -166,10 +167,10 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
         return { commitTime, results: plan.results };
       },
     };
-    return await locks.request(lockOwner, attempt, signal);
+    return await locks.request(lockOwner, lockAttempt, signal);
   }
 
-  function clear(): void {
+  function clearDatabase(): void {
     clearCount += 1;
     openTransactions.endAll();
     store.clear();
@@ -238,7 +239,7 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
       }
     },
     buildIndexes,
-    building: () => builds.size,
+    building: () => indexBuilds.size,
     begin: (options) => openTransactions.begin(options).id,
     rollback: (id) => openTransactions.rollback(id),
     committed: store,
@@ -251,10 +252,10 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
       waitingRequests: locks.waiting(),
       replacedDocuments: store.replaced(),
     }),
-    clear,
+    clear: clearDatabase,
     end(error) {
       locks.rejectWaiting(error);
-      clear();
+      clearDatabase();
     },
     *restore(docs) {
       yield* forEach(docs, (doc) => store.apply([{ name: doc.name, before: undefined, after: doc }]));

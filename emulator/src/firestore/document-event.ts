@@ -8,7 +8,7 @@
  */
 import type { ServiceDefinition } from '@grpc/grpc-js';
 import protobuf from 'protobufjs';
-import { writeMicros } from '../saved-json.ts';
+import { formatEpochMicros } from '../saved-json.ts';
 import type { Doc } from './doc.ts';
 import { pathOf } from './names.ts';
 import { toWireDocument } from './requests.ts';
@@ -18,7 +18,7 @@ const CREATED_EVENT_TYPE = 'google.cloud.firestore.document.v1.created';
 const EVENT_DATA_SCHEMA_URL =
   'https://github.com/googleapis/google-cloudevents/blob/main/proto/google/events/cloud/firestore/v1/data.proto';
 /** Eventarc reports the database's location. Local databases have none, so a fixed value is used. */
-const LOCATION = 'us-central1';
+const DATABASE_LOCATION = 'us-central1';
 
 /** The protobuf tag of `value`, which is field 1 of DocumentEventData and is length-delimited. */
 const VALUE_TAG = 1 * 8 + 2;
@@ -34,10 +34,10 @@ export function createdEvent(definition: ServiceDefinition, doc: Doc, id: string
     type: CREATED_EVENT_TYPE,
     source: `//firestore.googleapis.com/projects/${project}/databases/${database}`,
     subject: `documents/${document}`,
-    time: writeMicros(doc.createTime),
+    time: formatEpochMicros(doc.createTime),
     dataschema: EVENT_DATA_SCHEMA_URL,
     project,
-    location: LOCATION,
+    location: DATABASE_LOCATION,
     database,
     namespace: '(default)',
     document,
@@ -45,7 +45,7 @@ export function createdEvent(definition: ServiceDefinition, doc: Doc, id: string
   return {
     headers: {
       ...Object.fromEntries(
-        Object.entries(attributes).map(([name, value]) => [`ce-${name}`, headerValue(value)]),
+        Object.entries(attributes).map(([name, value]) => [`ce-${name}`, encodeHeaderValue(value)]),
       ),
       'content-type': 'application/protobuf',
     },
@@ -64,7 +64,7 @@ function encodeEventData(definition: ServiceDefinition, doc: Doc): Buffer {
  * Percent-encodes a header value as the CloudEvents HTTP binding requires
  * (https://github.com/cloudevents/spec/blob/v1.0.2/cloudevents/bindings/http-protocol-binding.md#3132-http-header-values).
  */
-const headerValue = (text: string): string =>
+const encodeHeaderValue = (text: string): string =>
   text.replaceAll(/[^\x21\x23\x24\x26-\x7e]/gu, (character) =>
     [...Buffer.from(character)]
       .map((byte) => `%${byte.toString(16).toUpperCase().padStart(2, '0')}`)

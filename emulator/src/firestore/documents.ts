@@ -41,7 +41,7 @@ export type Documents = View &
 
 type Collection = Readonly<{ docs: LargeMap<string, Doc>; indexes: Indexes }>;
 /** The collections that share an ID, and their total number of documents. */
-type Group = { readonly members: Set<Collection>; readonly indexes: Indexes; size: number };
+type CollectionGroup = { readonly members: Set<Collection>; readonly indexes: Indexes; size: number };
 
 /** Returns the pseudo-path of a collection group. It starts with a slash, which a collection path never does. */
 export const groupPath = (collectionId: string): string => `/${collectionId}`;
@@ -52,7 +52,7 @@ const MIN_DOCS_TO_INDEX = 200;
 
 export function documents(): Documents {
   const collections = new Map<string, Collection>();
-  const groups = new Map<string, Group>();
+  const collectionGroups = new Map<string, CollectionGroup>();
   const oldVersions = versions();
 
   const applyChange = (change: Change): void => {
@@ -62,42 +62,42 @@ export function documents(): Documents {
       indexes: indexes(),
     };
     const path = groupPathOf(name);
-    const group = groups.get(path) ?? { members: new Set(), indexes: indexes(), size: 0 };
-    const size = collection.docs.size();
+    const collectionGroup = collectionGroups.get(path) ?? { members: new Set(), indexes: indexes(), size: 0 };
+    const previousSize = collection.docs.size();
     if (after === undefined) collection.docs.delete(name.full);
     else collection.docs.set(name.full, after);
-    group.size += collection.docs.size() - size;
+    collectionGroup.size += collection.docs.size() - previousSize;
     collection.indexes.change(change);
-    group.indexes.change(change);
+    collectionGroup.indexes.change(change);
     if (collection.docs.size() === 0) {
       collections.delete(name.collection);
-      group.members.delete(collection);
-      if (group.size === 0) groups.delete(path);
-    } else if (size === 0) {
+      collectionGroup.members.delete(collection);
+      if (collectionGroup.size === 0) collectionGroups.delete(path);
+    } else if (previousSize === 0) {
       collections.set(name.collection, collection);
-      group.members.add(collection);
-      groups.set(path, group);
+      collectionGroup.members.add(collection);
+      collectionGroups.set(path, collectionGroup);
     }
   };
-  const current: View = {
+  const currentView: View = {
     get: (name) => collections.get(name.collection)?.docs.get(name.full),
     collection: (path) =>
       collections.get(path)?.docs.values() ??
-      groups
+      collectionGroups
         .get(path)
         ?.members.values()
         .flatMap(({ docs }) => docs.values()) ??
       [],
     ordered(path, orders) {
-      const [collection, group] = [collections.get(path), groups.get(path)];
-      if ((collection?.docs.size() ?? group?.size ?? 0) < MIN_DOCS_TO_INDEX) return undefined;
-      return (collection ?? group)?.indexes.get(orders, current.collection(path));
+      const [collection, collectionGroup] = [collections.get(path), collectionGroups.get(path)];
+      if ((collection?.docs.size() ?? collectionGroup?.size ?? 0) < MIN_DOCS_TO_INDEX) return undefined;
+      return (collection ?? collectionGroup)?.indexes.get(orders, currentView.collection(path));
     },
     collections: () => collections.keys(),
   };
 
   return {
-    ...current,
+    ...currentView,
     apply(changes) {
       oldVersions.record(changes);
       for (const change of changes) applyChange(change);
@@ -105,18 +105,18 @@ export function documents(): Documents {
     snapshot(pastChanges = new Map()) {
       const snapshotVersions = oldVersions.open();
       return {
-        ...viewBefore(current, combineChanges(pastChanges, snapshotVersions)),
+        ...viewBefore(currentView, combineChanges(pastChanges, snapshotVersions)),
         close: snapshotVersions.close,
       };
     },
-    before: (pastChanges) => viewBefore(current, combineChanges(pastChanges, undefined)),
+    before: (pastChanges) => viewBefore(currentView, combineChanges(pastChanges, undefined)),
     all: () => Array.from(collections.values(), ({ docs }) => docs.toArray()),
-    count: () => groups.values().reduce((sum, { size }) => sum + size, 0),
+    count: () => collectionGroups.values().reduce((sum, { size }) => sum + size, 0),
     countIn: (path) => collections.get(path)?.docs.size() ?? 0,
     replaced: oldVersions.kept,
     clear() {
       collections.clear();
-      groups.clear();
+      collectionGroups.clear();
     },
   };
 }
@@ -139,7 +139,7 @@ const combineChanges = (
 });
 
 /** The current view with the changes undone. */
-function viewBefore(current: View, changesToUndo: ChangesToUndo): View {
+function viewBefore(currentView: View, changesToUndo: ChangesToUndo): View {
   const isUnchanged = (doc: Doc): boolean => changesToUndo.changeOf(doc.name.full) === undefined;
   const oldVersionsIn = (path: string): readonly Doc[] =>
     [...changesToUndo.changes()].flatMap(({ name, before }) =>
@@ -148,15 +148,15 @@ function viewBefore(current: View, changesToUndo: ChangesToUndo): View {
   return {
     get(name) {
       const change = changesToUndo.changeOf(name.full);
-      return change === undefined ? current.get(name) : change.before;
+      return change === undefined ? currentView.get(name) : change.before;
     },
     *collection(path) {
-      for (const doc of current.collection(path)) if (isUnchanged(doc)) yield doc;
+      for (const doc of currentView.collection(path)) if (isUnchanged(doc)) yield doc;
       yield* oldVersionsIn(path);
     },
     /** Merges the current index's unchanged entries with the old versions of the changed documents. */
     ordered(path, orders) {
-      const index = current.ordered(path, orders);
+      const index = currentView.ordered(path, orders);
       if (index === undefined) return undefined;
       return {
         build: index.build,
@@ -166,13 +166,17 @@ function viewBefore(current: View, changesToUndo: ChangesToUndo): View {
             .filter((entry) => !isBefore(entry))
             .sort((a, b) => compareEntries(a, b, orders))
             .values();
-          let next = oldEntries.next().value;
+          let nextOldEntry = oldEntries.next().value;
           for (const entry of index.from(isBefore)) {
-            for (; next && compareEntries(next, entry, orders) < 0; next = oldEntries.next().value)
-              yield next;
+            for (
+              ;
+              nextOldEntry && compareEntries(nextOldEntry, entry, orders) < 0;
+              nextOldEntry = oldEntries.next().value
+            )
+              yield nextOldEntry;
             if (isUnchanged(entry.doc)) yield entry;
           }
-          if (next) yield* [next, ...oldEntries];
+          if (nextOldEntry) yield* [nextOldEntry, ...oldEntries];
         },
       };
     },
@@ -180,9 +184,9 @@ function viewBefore(current: View, changesToUndo: ChangesToUndo): View {
       const paths = new Set(
         [...changesToUndo.changes()].flatMap(({ before }) => before?.name.collection ?? []),
       );
-      for (const path of current.collections()) {
+      for (const path of currentView.collections()) {
         // A collection that has only new documents did not exist at that time.
-        if (Iterator.from(current.collection(path)).some(isUnchanged)) paths.add(path);
+        if (Iterator.from(currentView.collection(path)).some(isUnchanged)) paths.add(path);
       }
       yield* paths;
     },

@@ -39,13 +39,13 @@ export function indexEntriesOf(orders: readonly Order[], doc: Doc): readonly Ent
 export function compareEntries(a: Entry, b: Entry, orders: readonly Order[]): number {
   for (let i = 0; i < orders.length; i++) {
     const sign = orders[i]?.sign ?? 1;
-    const x = a.keys[i];
-    const y = b.keys[i];
-    if (x === undefined || y === undefined) {
+    const leftKey = a.keys[i];
+    const rightKey = b.keys[i];
+    if (leftKey === undefined || rightKey === undefined) {
       return compareNames(a.doc.name, b.doc.name) * sign;
     }
-    const order = compareValues(x, y);
-    if (order !== 0) return order * sign;
+    const comparison = compareValues(leftKey, rightKey);
+    if (comparison !== 0) return comparison * sign;
   }
   return 0;
 }

@@ -32,16 +32,17 @@ export function doublesOf(integer: bigint): readonly number[] {
 function sumExactly(values: readonly number[]): number {
   const parts: number[] = [];
   for (const value of values) {
-    let high = value;
-    let count = 0;
+    let roundedSum = value;
+    let partCount = 0;
     for (const part of parts) {
-      const [large, small] = Math.abs(high) < Math.abs(part) ? [part, high] : [high, part];
-      high = large + small;
-      const low = small - (high - large);
-      if (low !== 0) parts[count++] = low;
+      const [largerTerm, smallerTerm] =
+        Math.abs(roundedSum) < Math.abs(part) ? [part, roundedSum] : [roundedSum, part];
+      roundedSum = largerTerm + smallerTerm;
+      const roundingError = smallerTerm - (roundedSum - largerTerm);
+      if (roundingError !== 0) parts[partCount++] = roundingError;
     }
-    parts.length = count;
-    parts.push(high);
+    parts.length = partCount;
+    parts.push(roundedSum);
   }
   return roundPartials(parts);
 }
@@ -51,21 +52,21 @@ function sumExactly(values: readonly number[]): number {
  */
 function roundPartials(parts: readonly number[]): number {
   let index = parts.length - 1;
-  let high = parts[index] ?? 0;
-  let low = 0;
-  while (index > 0 && low === 0) {
+  let roundedSum = parts[index] ?? 0;
+  let roundingError = 0;
+  while (index > 0 && roundingError === 0) {
     index -= 1;
-    const previousHigh = high;
+    const previousSum = roundedSum;
     const part = parts[index] ?? 0;
-    high = previousHigh + part;
-    low = part - (high - previousHigh);
+    roundedSum = previousSum + part;
+    roundingError = part - (roundedSum - previousSum);
   }
   // For a tie between two doubles, the sign of the next smaller part decides the direction.
   const nextSmallerPart = parts[index - 1] ?? 0;
-  if ((low < 0 && nextSmallerPart < 0) || (low > 0 && nextSmallerPart > 0)) {
-    const doubledLow = low * 2;
-    const alternative = high + doubledLow;
-    if (alternative - high === doubledLow) return alternative;
+  if ((roundingError < 0 && nextSmallerPart < 0) || (roundingError > 0 && nextSmallerPart > 0)) {
+    const doubledError = roundingError * 2;
+    const adjacentDouble = roundedSum + doubledError;
+    if (adjacentDouble - roundedSum === doubledError) return adjacentDouble;
   }
-  return high;
+  return roundedSum;
 }

@@ -24,32 +24,32 @@ export function explainMetrics(plans: readonly IndexPlan[], execution: Execution
   const usedIndexes = plans.flatMap(({ queryScope, indexes, vector }) => {
     const scope = queryScope === 'COLLECTION' ? 'Collection' : 'Collection Group';
     const properties = [
-      ...indexes.map(propertiesOf),
+      ...indexes.map(formatIndexProperties),
       ...(vector === undefined ? [] : [vectorProperties(vector)]),
     ];
     return properties.map((each) => ({ query_scope: scope, properties: each }));
   });
-  const distinct = new Map(usedIndexes.map((each) => [JSON.stringify(each), toStruct(each)]));
+  const distinctIndexes = new Map(usedIndexes.map((each) => [JSON.stringify(each), toStruct(each)]));
   return {
-    planSummary: { indexesUsed: [...distinct.values()] },
+    planSummary: { indexesUsed: [...distinctIndexes.values()] },
     executionStats: execution === undefined ? null : statsOf(execution),
   };
 }
 
 /** The real service bills at least one read, and one read per 1,000 index entries of an aggregation. */
 function statsOf({ resultsReturned, read, isAggregation, milliseconds }: ExecutionStats): object {
-  const [documents, entries] = isAggregation ? [0, read] : [read, 0];
+  const [documentCount, indexEntryCount] = isAggregation ? [0, read] : [read, 0];
   const nanoseconds = Math.round(milliseconds * 1e6);
   return {
     resultsReturned: String(resultsReturned),
     executionDuration: { seconds: String(Math.floor(nanoseconds / 1e9)), nanos: nanoseconds % 1e9 },
-    readOperations: String(Math.max(1, documents + Math.ceil(entries / 1_000))),
+    readOperations: String(Math.max(1, documentCount + Math.ceil(indexEntryCount / 1_000))),
     debugStats: toStruct({
-      documents_scanned: documents,
+      documents_scanned: documentCount,
       index_entries_scanned: read,
       billing_details: {
-        documents_billable: documents,
-        index_entries_billable: entries,
+        documents_billable: documentCount,
+        index_entries_billable: indexEntryCount,
         min_query_cost: read === 0 ? 1 : 0,
         small_ops: 0,
       },
@@ -57,16 +57,16 @@ function statsOf({ resultsReturned, read, isAggregation, milliseconds }: Executi
   };
 }
 
-const ORDERS = { ASCENDING: 'ASC', DESCENDING: 'DESC', CONTAINS: 'CONTAINS' } as const;
+const ORDER_LABELS = { ASCENDING: 'ASC', DESCENDING: 'DESC', CONTAINS: 'CONTAINS' } as const;
 
-const propertiesOf = ({ fields, nameOrder }: Index): string =>
+const formatIndexProperties = ({ fields, nameOrder }: Index): string =>
   `(${[...fields, { path: '__name__', kind: nameOrder }].map(formatIndexField).join(', ')})`;
 
 /** The real service's format for the vector field is undocumented. */
 const vectorProperties = ({ fields, path, dimension }: VectorIndex): string =>
   `(${[...fields.map(formatIndexField), `${path} VECTOR<${dimension}>`].join(', ')})`;
 
-const formatIndexField = ({ path, kind }: IndexField): string => `${path} ${ORDERS[kind]}`;
+const formatIndexField = ({ path, kind }: IndexField): string => `${path} ${ORDER_LABELS[kind]}`;
 
 /** The real service writes numbers as strings here. */
 const toStruct = (values: object): object => ({

@@ -27,14 +27,14 @@ export function parseFieldPath(text: string): FieldPath {
     if (match === null) throw invalidArgument(`"${text}" is not a field path: see position ${position}`);
     segments.push(match[1] === undefined ? match[0] : match[1].replace(/\\([^])/g, '$1'));
     position += match[0].length;
-    if (position === text.length) return checkLength(segments);
+    if (position === text.length) return checkPathLength(segments);
     if (text[position] !== '.')
       throw invalidArgument(`"${text}" is not a field path: see position ${position}`);
     position += 1;
   }
 }
 
-function checkLength(path: FieldPath): FieldPath {
+function checkPathLength(path: FieldPath): FieldPath {
   if (Buffer.byteLength(path.join('.')) <= MAX_PATH_BYTES) return path;
   throw invalidArgument(`a field path is longer than ${MAX_PATH_BYTES} bytes`);
 }
@@ -65,24 +65,24 @@ export function getField(fields: Fields, path: FieldPath): Value | undefined {
  * with a map.
  */
 export function setField(fields: Fields, path: FieldPath, value: Value | undefined): Fields {
-  const [first, ...rest] = path;
-  if (first === undefined) return fields;
-  const current = fields[first];
-  if (rest.length === 0) return withField(fields, first, value);
-  const inner = current?.valueType === 'mapValue' ? current.mapValue.fields : undefined;
-  if (inner === undefined && value === undefined) return fields;
-  const updatedFields = setField(inner ?? fieldsOf([]), rest, value);
-  return withField(fields, first, { valueType: 'mapValue', mapValue: { fields: updatedFields } });
+  const [firstSegment, ...remainingPath] = path;
+  if (firstSegment === undefined) return fields;
+  const currentValue = fields[firstSegment];
+  if (remainingPath.length === 0) return withField(fields, firstSegment, value);
+  const nestedFields = currentValue?.valueType === 'mapValue' ? currentValue.mapValue.fields : undefined;
+  if (nestedFields === undefined && value === undefined) return fields;
+  const updatedFields = setField(nestedFields ?? fieldsOf([]), remainingPath, value);
+  return withField(fields, firstSegment, { valueType: 'mapValue', mapValue: { fields: updatedFields } });
 }
 
 /** Returns only the fields in the mask. */
 export function projectFields(fields: Fields, mask: readonly FieldPath[]): Fields {
-  let projected = fieldsOf([]);
+  let projectedFields = fieldsOf([]);
   for (const path of mask) {
     const value = getField(fields, path);
-    if (value !== undefined) projected = setField(projected, path, value);
+    if (value !== undefined) projectedFields = setField(projectedFields, path, value);
   }
-  return projected;
+  return projectedFields;
 }
 
 function withField(fields: Fields, name: string, value: Value | undefined): Fields {

@@ -63,8 +63,8 @@ const MAX_ARRAY_FILTERS = 1;
 const DISJUNCTIVE_OPERATORS: ReadonlySet<string> = new Set(['OR', 'IN', 'ARRAY_CONTAINS_ANY']);
 
 /** Throws INVALID_ARGUMENT for an unknown or invalid filter. */
-export function parseFilter(wire: WireFilter): Filter {
-  const filter = parse(wire);
+export function parseFilter(wireFilter: WireFilter): Filter {
+  const filter = parseFilterNode(wireFilter);
   if (filter.alternatives > MAX_ALTERNATIVES) {
     throw invalidArgument(
       `the filter has ${filter.alternatives} alternatives in disjunctive normal form; at most ${MAX_ALTERNATIVES} are allowed`,
@@ -75,22 +75,22 @@ export function parseFilter(wire: WireFilter): Filter {
       `a query may have one of ${[...ARRAY_OPERATORS].join(', ')} in each disjunction; this one has ${filter.arrayFilters}`,
     );
   }
-  const negations = filter.operators.filter((op) => NEGATING_OPERATORS.has(op));
-  if (negations.length > 1) {
+  const negatingOperators = filter.operators.filter((op) => NEGATING_OPERATORS.has(op));
+  if (negatingOperators.length > 1) {
     throw invalidArgument(
-      `a query may have one of ${[...NEGATING_OPERATORS].join(', ')}; this one has ${negations.join(', ')}`,
+      `a query may have one of ${[...NEGATING_OPERATORS].join(', ')}; this one has ${negatingOperators.join(', ')}`,
     );
   }
   const disjunctiveOperator = filter.operators.find((op) => DISJUNCTIVE_OPERATORS.has(op));
-  if (negations[0] === 'NOT_IN' && disjunctiveOperator !== undefined) {
+  if (negatingOperators[0] === 'NOT_IN' && disjunctiveOperator !== undefined) {
     throw invalidArgument(`NOT_IN may not be combined with ${disjunctiveOperator}`);
   }
   return filter;
 }
 
-function parse(wire: WireFilter): Filter {
+function parseFilterNode(wire: WireFilter): Filter {
   if (wire.filterType === 'compositeFilter' && wire.compositeFilter !== undefined) {
-    return parseComposite(wire.compositeFilter.op, wire.compositeFilter.filters.map(parse));
+    return parseComposite(wire.compositeFilter.op, wire.compositeFilter.filters.map(parseFilterNode));
   }
   if (wire.filterType === 'fieldFilter' && wire.fieldFilter !== undefined) {
     const { field, op, value } = wire.fieldFilter;
@@ -110,9 +110,9 @@ function parseField(field: WireField | undefined): FieldPath {
   return parseFieldPath(field.fieldPath);
 }
 
-function checkOperand(wire: WireValue, op: string | number, path: FieldPath): Value {
+function checkOperand(wireValue: WireValue, op: string | number, path: FieldPath): Value {
   const errorContext = `the filter on ${formatFieldPath(path)}`;
-  const value = checkOperandShape(wire, errorContext);
+  const value = checkOperandShape(wireValue, errorContext);
   if (!isName(path)) return value;
   const isList = op === 'IN' || op === 'NOT_IN';
   const names = isList && value.valueType === 'arrayValue' ? value.arrayValue.values : [value];
@@ -123,9 +123,10 @@ function checkOperand(wire: WireValue, op: string | number, path: FieldPath): Va
 }
 
 /** A list operand may contain arrays, although a stored array may not. */
-function checkOperandShape(wire: WireValue, errorContext: string): Value {
-  if (wire?.valueType !== 'arrayValue' || !('arrayValue' in wire)) return checkValue(wire, errorContext);
-  const values = wire.arrayValue.values.map((value, i) => checkValue(value, `${errorContext}[${i}]`));
+function checkOperandShape(wireValue: WireValue, errorContext: string): Value {
+  if (wireValue?.valueType !== 'arrayValue' || !('arrayValue' in wireValue))
+    return checkValue(wireValue, errorContext);
+  const values = wireValue.arrayValue.values.map((value, i) => checkValue(value, `${errorContext}[${i}]`));
   return { valueType: 'arrayValue', arrayValue: { values } };
 }
 
@@ -174,13 +175,13 @@ const mergeConstraints = (parts: readonly Constraints[]): Constraints => ({
 
 function parseComposite(op: string | number, filters: readonly Filter[]): Filter {
   if (filters.length === 0) throw invalidArgument('a composite filter must have filters');
-  const [first] = filters;
-  if (first !== undefined && filters.length === 1 && (op === 'AND' || op === 'OR')) return first;
-  const common = { inequalities: filters.flatMap((filter) => filter.inequalities) };
+  const [firstFilter] = filters;
+  if (firstFilter !== undefined && filters.length === 1 && (op === 'AND' || op === 'OR')) return firstFilter;
+  const commonProperties = { inequalities: filters.flatMap((filter) => filter.inequalities) };
   const operators = filters.flatMap((filter) => filter.operators);
   if (op === 'AND') {
     return {
-      ...common,
+      ...commonProperties,
       matches: (doc) => filters.every((filter) => filter.matches(doc)),
       ...mergeConstraints(filters),
       branches: () =>
@@ -195,7 +196,7 @@ function parseComposite(op: string | number, filters: readonly Filter[]): Filter
   }
   if (op === 'OR') {
     return {
-      ...common,
+      ...commonProperties,
       matches: (doc) => filters.some((filter) => filter.matches(doc)),
       ...UNCONSTRAINED,
       branches: () => filters.flatMap((filter) => filter.branches()),

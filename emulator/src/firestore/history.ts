@@ -24,36 +24,40 @@ export type History = Readonly<{
 
 const RETENTION_MICROSECONDS = 3_600_000_000;
 /** This server's limit on the total size of old versions, measured by Firestore's document size rules. */
-const MAX_BYTES = 32 * 1024 * 1024;
+const MAX_HISTORY_BYTES = 32 * 1024 * 1024;
 const MAX_CHANGES = 10_000;
 
-type Version = Readonly<{ change: Change; time: Microseconds; bytes: number }>;
+type ReplacedVersion = Readonly<{ change: Change; time: Microseconds; bytes: number }>;
 
 const bytesOf = (doc: Doc | undefined): number =>
   doc === undefined ? 0 : documentSize(doc.name, doc.fields);
 
 export function createHistory(): History {
   /** Ordered oldest first. Entries before the index `firstIndex` have been dropped. */
-  let versions: Version[] = [];
+  let versions: ReplacedVersion[] = [];
   let firstIndex = 0;
-  let bytes = 0;
+  let historyBytes = 0;
   /** All changes later than this are kept. */
   let completeSince: Microseconds = 0;
 
-  function drop(version: Version): void {
+  function dropVersion(version: ReplacedVersion): void {
     firstIndex += 1;
-    bytes -= version.bytes;
+    historyBytes -= version.bytes;
     completeSince = version.time;
     if (firstIndex * 2 < versions.length) return;
     versions = versions.slice(firstIndex);
     firstIndex = 0;
   }
 
-  function prune(now: Microseconds): void {
-    for (let oldest = versions[firstIndex]; oldest !== undefined; oldest = versions[firstIndex]) {
-      const isOverLimit = bytes > MAX_BYTES || versions.length - firstIndex > MAX_CHANGES;
-      if (oldest.time >= now - RETENTION_MICROSECONDS && !isOverLimit) return;
-      drop(oldest);
+  function pruneHistory(now: Microseconds): void {
+    for (
+      let oldestVersion = versions[firstIndex];
+      oldestVersion !== undefined;
+      oldestVersion = versions[firstIndex]
+    ) {
+      const isOverLimit = historyBytes > MAX_HISTORY_BYTES || versions.length - firstIndex > MAX_CHANGES;
+      if (oldestVersion.time >= now - RETENTION_MICROSECONDS && !isOverLimit) return;
+      dropVersion(oldestVersion);
     }
   }
 
@@ -62,9 +66,9 @@ export function createHistory(): History {
       for (const change of changes) {
         const version = { change, time, bytes: bytesOf(change.before) };
         versions.push(version);
-        bytes += version.bytes;
+        historyBytes += version.bytes;
       }
-      prune(time);
+      pruneHistory(time);
     },
     since(time, now) {
       if (time > now) throw invalidArgument('read_time is in the future');
@@ -86,7 +90,7 @@ export function createHistory(): History {
     forget(time) {
       versions = [];
       firstIndex = 0;
-      bytes = 0;
+      historyBytes = 0;
       completeSince = Math.max(completeSince, time);
     },
   };

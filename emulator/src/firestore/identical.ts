@@ -24,8 +24,8 @@ function isIdentical(a: Value | undefined, b: Value | undefined): boolean {
       return b.valueType === a.valueType && Object.is(a.doubleValue, b.doubleValue);
     case 'timestampValue': {
       if (b.valueType !== a.valueType) return false;
-      const [x, y] = [a.timestampValue, b.timestampValue];
-      return x.seconds === y.seconds && x.nanos === y.nanos;
+      const [leftValue, rightValue] = [a.timestampValue, b.timestampValue];
+      return leftValue.seconds === rightValue.seconds && leftValue.nanos === rightValue.nanos;
     }
     case 'stringValue':
       return b.valueType === a.valueType && a.stringValue === b.stringValue;
@@ -35,13 +35,19 @@ function isIdentical(a: Value | undefined, b: Value | undefined): boolean {
       return b.valueType === a.valueType && a.referenceValue === b.referenceValue;
     case 'geoPointValue': {
       if (b.valueType !== a.valueType) return false;
-      const [x, y] = [a.geoPointValue, b.geoPointValue];
-      return Object.is(x.latitude, y.latitude) && Object.is(x.longitude, y.longitude);
+      const [leftValue, rightValue] = [a.geoPointValue, b.geoPointValue];
+      return (
+        Object.is(leftValue.latitude, rightValue.latitude) &&
+        Object.is(leftValue.longitude, rightValue.longitude)
+      );
     }
     case 'arrayValue': {
       if (b.valueType !== a.valueType) return false;
-      const [x, y] = [a.arrayValue.values, b.arrayValue.values];
-      return x.length === y.length && x.every((value, i) => isIdentical(value, y[i]));
+      const [leftValue, rightValue] = [a.arrayValue.values, b.arrayValue.values];
+      return (
+        leftValue.length === rightValue.length &&
+        leftValue.every((value, i) => isIdentical(value, rightValue[i]))
+      );
     }
     case 'mapValue':
       return b.valueType === a.valueType && areFieldsIdentical(a.mapValue.fields, b.mapValue.fields);

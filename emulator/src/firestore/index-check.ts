@@ -25,20 +25,20 @@ export type IndexOptions = Readonly<{
 }>;
 
 /**
- * Throws FAILED_PRECONDITION if the query is rejected. `aggregated` lists the summed or averaged fields. The returned
+ * Throws FAILED_PRECONDITION if the query is rejected. `aggregatedFields` lists the summed or averaged fields. The returned
  * function gives the real service's index plans for the query.
  */
 export type IndexCheck = (
   query: Query,
   where: WireFilter | null,
-  aggregated?: readonly FieldPath[],
+  aggregatedFields?: readonly FieldPath[],
 ) => () => readonly IndexPlan[];
 
 /** Returns the index check for a database name. */
 export type IndexChecks = (database: string) => IndexCheck;
 
 /** Limits the number of logged indexes, because queries with dynamic field names could need any number. */
-const MAX_LOGGED = 1_000;
+const MAX_LOGGED_INDEXES = 1_000;
 
 /** Throws a one-line error for an unknown mode. */
 export function indexChecks(
@@ -51,16 +51,16 @@ export function indexChecks(
   }
   const loggedDefinitions = new Set<string>();
   const warnOnce = (definition: string): void => {
-    if (loggedDefinitions.has(definition) || loggedDefinitions.size >= MAX_LOGGED) return;
+    if (loggedDefinitions.has(definition) || loggedDefinitions.size >= MAX_LOGGED_INDEXES) return;
     loggedDefinitions.add(definition);
     log(
       `firestore: a query needs an index that is not defined; add to firestore.indexes.json: ${definition}`,
     );
   };
   return (database) =>
-    (query, where, aggregated = []) => {
-      if (mode === 'off') return () => indexPlans(definitions, query, where, aggregated);
-      const plans = indexPlans(definitions, query, where, aggregated);
+    (query, where, aggregatedFields = []) => {
+      if (mode === 'off') return () => indexPlans(definitions, query, where, aggregatedFields);
+      const plans = indexPlans(definitions, query, where, aggregatedFields);
       for (const { missing, vector } of plans) {
         if (missing === undefined) continue;
         const definition = JSON.stringify(missing);
@@ -82,7 +82,7 @@ function missingVectorIndexError(
   { fields, path, dimension }: VectorIndex,
 ): StatusError {
   const [, project, , database] = name.split('/');
-  const configs = [
+  const fieldConfigs = [
     ...fields.map((field) =>
       field.kind === 'CONTAINS'
         ? `array-config=contains,field-path=${shellWord(field.path)}`
@@ -94,7 +94,7 @@ function missingVectorIndexError(
   const command = [
     `gcloud firestore indexes composite create --project=${project} --database=${database}`,
     `--collection-group=${shellWord(scope.collectionId)} --query-scope=${queryScope}`,
-    ...configs.map((config) => `--field-config=${config}`),
+    ...fieldConfigs.map((config) => `--field-config=${config}`),
   ].join(' ');
   return new StatusError(
     status.FAILED_PRECONDITION,

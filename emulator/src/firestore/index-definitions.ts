@@ -39,8 +39,8 @@ const AUTOMATIC_INDEXES: readonly FieldIndex[] = (['ASCENDING', 'DESCENDING', 'C
   }),
 );
 
-const SCOPES = ['COLLECTION', 'COLLECTION_GROUP'] as const;
-const ORDERS = ['ASCENDING', 'DESCENDING'] as const;
+const QUERY_SCOPES = ['COLLECTION', 'COLLECTION_GROUP'] as const;
+const SORT_ORDERS = ['ASCENDING', 'DESCENDING'] as const;
 const ANY_FIELD = '*';
 /** The maximum number of fields in a composite index (https://cloud.google.com/firestore/quotas). */
 const MAX_FIELDS = 100;
@@ -48,12 +48,12 @@ const MAX_FIELDS = 100;
 /** Throws a one-line error for definitions that the real service would reject. */
 export function parseDefinitions(definitions: unknown, rootLocation: string): IndexDefinitions {
   const file = expectObject(definitions, rootLocation, ['indexes', 'fieldOverrides']);
-  const composites = new Map<string, Index[]>();
-  const vectors = new Map<string, VectorIndex[]>();
+  const compositeIndexes = new Map<string, Index[]>();
+  const vectorIndexes = new Map<string, VectorIndex[]>();
   for (const [i, each] of expectArray(file['indexes'], `${rootLocation}.indexes`).entries()) {
     const { key, index } = parseComposite(each, `${rootLocation}.indexes[${i}]`);
-    if ('dimension' in index) vectors.set(key, [...(vectors.get(key) ?? []), index]);
-    else composites.set(key, [...(composites.get(key) ?? []), index]);
+    if ('dimension' in index) vectorIndexes.set(key, [...(vectorIndexes.get(key) ?? []), index]);
+    else compositeIndexes.set(key, [...(compositeIndexes.get(key) ?? []), index]);
   }
   const overrides = new Map<string, readonly FieldIndex[]>();
   const overriddenGroups = new Set<string>();
@@ -65,15 +65,18 @@ export function parseDefinitions(definitions: unknown, rootLocation: string): In
     overriddenGroups.add(collectionGroup);
   }
   return {
-    composites: (collectionGroup, queryScope) => composites.get(`${queryScope} ${collectionGroup}`) ?? [],
-    vectors: (collectionGroup, queryScope) => vectors.get(`${queryScope} ${collectionGroup}`) ?? [],
+    composites: (collectionGroup, queryScope) =>
+      compositeIndexes.get(`${queryScope} ${collectionGroup}`) ?? [],
+    vectors: (collectionGroup, queryScope) => vectorIndexes.get(`${queryScope} ${collectionGroup}`) ?? [],
     ofField(collectionGroup, path) {
       if (!overriddenGroups.has(collectionGroup)) return AUTOMATIC_INDEXES;
-      for (let length = path.length; length > 0; length--) {
-        const override = overrides.get(keyOf(collectionGroup, formatFieldPath(path.slice(0, length))));
+      for (let prefixLength = path.length; prefixLength > 0; prefixLength--) {
+        const override = overrides.get(
+          overrideKey(collectionGroup, formatFieldPath(path.slice(0, prefixLength))),
+        );
         if (override !== undefined) return override;
       }
-      return overrides.get(keyOf(collectionGroup, ANY_FIELD)) ?? AUTOMATIC_INDEXES;
+      return overrides.get(overrideKey(collectionGroup, ANY_FIELD)) ?? AUTOMATIC_INDEXES;
     },
   };
 }
@@ -82,13 +85,13 @@ export function parseDefinitions(definitions: unknown, rootLocation: string): In
 export const impliedNameOrder = (fields: readonly IndexField[]): Order =>
   fields.at(-1)?.kind === 'DESCENDING' ? 'DESCENDING' : 'ASCENDING';
 
-const keyOf = (collectionGroup: string, path: string): string => `${collectionGroup}/${path}`;
+const overrideKey = (collectionGroup: string, path: string): string => `${collectionGroup}/${path}`;
 
 function parseComposite(
   value: unknown,
   location: string,
 ): Readonly<{ key: string; index: Index | VectorIndex }> {
-  const raw = expectObject(value, location, [
+  const rawDefinition = expectObject(value, location, [
     'collectionGroup',
     'queryScope',
     'fields',
@@ -97,12 +100,12 @@ function parseComposite(
     'multikey',
     'unique',
   ]);
-  expectOneOf(raw['apiScope'] ?? 'ANY_API', ['ANY_API'], `${location}.apiScope`);
-  expectOneOf(raw['density'] ?? 'SPARSE_ALL', ['SPARSE_ALL'], `${location}.density`);
-  expectOneOf(raw['multikey'] ?? false, [false], `${location}.multikey`);
-  expectOneOf(raw['unique'] ?? false, [false], `${location}.unique`);
-  const key = `${expectOneOf(raw['queryScope'], SCOPES, `${location}.queryScope`)} ${expectName(raw['collectionGroup'], `${location}.collectionGroup`)}`;
-  const fields = expectArray(raw['fields'], `${location}.fields`).map((each, i) =>
+  expectOneOf(rawDefinition['apiScope'] ?? 'ANY_API', ['ANY_API'], `${location}.apiScope`);
+  expectOneOf(rawDefinition['density'] ?? 'SPARSE_ALL', ['SPARSE_ALL'], `${location}.density`);
+  expectOneOf(rawDefinition['multikey'] ?? false, [false], `${location}.multikey`);
+  expectOneOf(rawDefinition['unique'] ?? false, [false], `${location}.unique`);
+  const key = `${expectOneOf(rawDefinition['queryScope'], QUERY_SCOPES, `${location}.queryScope`)} ${expectName(rawDefinition['collectionGroup'], `${location}.collectionGroup`)}`;
+  const fields = expectArray(rawDefinition['fields'], `${location}.fields`).map((each, i) =>
     parseField(each, `${location}.fields[${i}]`),
   );
   if (fields.length === 0) throw new Error(`${location}.fields is empty`);
@@ -117,33 +120,42 @@ function parseComposite(
   const namePosition = nonVectorFields.findIndex(({ path }) => path === NAME_FIELD);
   if (namePosition === -1)
     return { key, index: { fields: nonVectorFields, nameOrder: impliedNameOrder(nonVectorFields) } };
-  const [last] = nonVectorFields.slice(namePosition);
-  if (namePosition < nonVectorFields.length - 1 || last === undefined || last.kind === 'CONTAINS') {
+  const [lastField] = nonVectorFields.slice(namePosition);
+  if (namePosition < nonVectorFields.length - 1 || lastField === undefined || lastField.kind === 'CONTAINS') {
     throw new Error(`${location}.fields[${namePosition}] is __name__, which may only be ordered, and last`);
   }
-  return { key, index: { fields: nonVectorFields.slice(0, -1), nameOrder: last.kind } };
+  return { key, index: { fields: nonVectorFields.slice(0, -1), nameOrder: lastField.kind } };
 }
 
 /** Drops `__name__`, because the real service inserts it before the vector field if it is omitted. */
 function vectorIndex(fields: readonly (IndexField | VectorField)[], location: string): VectorIndex {
-  const last = fields.at(-1);
+  const lastField = fields.at(-1);
   const filterFields = fields.slice(0, -1).flatMap((field) => ('dimension' in field ? [] : [field]));
-  if (last === undefined || !('dimension' in last) || filterFields.length < fields.length - 1) {
+  if (lastField === undefined || !('dimension' in lastField) || filterFields.length < fields.length - 1) {
     throw new Error(`${location}.fields has a vectorConfig that is not in its last field`);
   }
-  return { fields: filterFields.filter(({ path }) => path !== NAME_FIELD), ...last };
+  return { fields: filterFields.filter(({ path }) => path !== NAME_FIELD), ...lastField };
 }
 
 type VectorField = Readonly<{ path: string; dimension: number }>;
 
 function parseField(value: unknown, location: string): IndexField | VectorField {
-  const raw = expectObject(value, location, ['fieldPath', 'order', 'mode', 'arrayConfig', 'vectorConfig']);
-  const path = formatFieldPath(pathOf(raw['fieldPath'], `${location}.fieldPath`));
-  const configKeys = Object.keys(raw).filter((name) => name !== 'fieldPath');
+  const rawDefinition = expectObject(value, location, [
+    'fieldPath',
+    'order',
+    'mode',
+    'arrayConfig',
+    'vectorConfig',
+  ]);
+  const path = formatFieldPath(expectFieldPath(rawDefinition['fieldPath'], `${location}.fieldPath`));
+  const configKeys = Object.keys(rawDefinition).filter((name) => name !== 'fieldPath');
   if (configKeys.length !== 1)
     throw new Error(`${location} must have one of order, arrayConfig, vectorConfig`);
-  if (raw['vectorConfig'] === undefined) return { path, kind: kindOf(raw, location) };
-  const config = expectObject(raw['vectorConfig'], `${location}.vectorConfig`, ['dimension', 'flat']);
+  if (rawDefinition['vectorConfig'] === undefined) return { path, kind: kindOf(rawDefinition, location) };
+  const config = expectObject(rawDefinition['vectorConfig'], `${location}.vectorConfig`, [
+    'dimension',
+    'flat',
+  ]);
   const dimension = Number(config['dimension']);
   if (!Number.isInteger(dimension) || dimension < 1 || dimension > MAX_VECTOR_DIMENSIONS) {
     const dimensionText = JSON.stringify(config['dimension']) ?? '(not set)';
@@ -158,44 +170,50 @@ function parseOverride(
   value: unknown,
   location: string,
 ): Readonly<{ collectionGroup: string; key: string; indexes: readonly FieldIndex[] }> {
-  const raw = expectObject(value, location, ['collectionGroup', 'fieldPath', 'indexes', 'ttl']);
-  expectOneOf(raw['ttl'] ?? false, [true, false], `${location}.ttl`);
-  const path = raw['fieldPath'];
-  const name = path === ANY_FIELD ? ANY_FIELD : formatFieldPath(pathOf(path, `${location}.fieldPath`));
-  const collectionGroup = expectName(raw['collectionGroup'], `${location}.collectionGroup`);
-  const key = keyOf(collectionGroup, name);
+  const rawDefinition = expectObject(value, location, ['collectionGroup', 'fieldPath', 'indexes', 'ttl']);
+  expectOneOf(rawDefinition['ttl'] ?? false, [true, false], `${location}.ttl`);
+  const path = rawDefinition['fieldPath'];
+  const name =
+    path === ANY_FIELD ? ANY_FIELD : formatFieldPath(expectFieldPath(path, `${location}.fieldPath`));
+  const collectionGroup = expectName(rawDefinition['collectionGroup'], `${location}.collectionGroup`);
+  const key = overrideKey(collectionGroup, name);
   // A TTL policy without `indexes` keeps the automatic indexes.
-  if (raw['indexes'] === undefined && raw['ttl'] !== undefined)
+  if (rawDefinition['indexes'] === undefined && rawDefinition['ttl'] !== undefined)
     return { collectionGroup, key, indexes: AUTOMATIC_INDEXES };
-  const indexes = expectArray(raw['indexes'], `${location}.indexes`).map((each, i): FieldIndex => {
+  const indexes = expectArray(rawDefinition['indexes'], `${location}.indexes`).map((each, i): FieldIndex => {
     const indexLocation = `${location}.indexes[${i}]`;
     const index = expectObject(each, indexLocation, ['order', 'arrayConfig', 'queryScope']);
     return {
-      queryScope: expectOneOf(index['queryScope'] ?? 'COLLECTION', SCOPES, `${indexLocation}.queryScope`),
+      queryScope: expectOneOf(
+        index['queryScope'] ?? 'COLLECTION',
+        QUERY_SCOPES,
+        `${indexLocation}.queryScope`,
+      ),
       kind: kindOf(index, indexLocation),
     };
   });
-  const unique = new Map(indexes.map((index) => [`${index.queryScope} ${index.kind}`, index]));
-  return { collectionGroup, key, indexes: [...unique.values()] };
+  const uniqueIndexes = new Map(indexes.map((index) => [`${index.queryScope} ${index.kind}`, index]));
+  return { collectionGroup, key, indexes: [...uniqueIndexes.values()] };
 }
 
-function kindOf(raw: Readonly<Record<string, unknown>>, location: string): IndexKind {
-  if (raw['arrayConfig'] !== undefined)
-    return expectOneOf(raw['arrayConfig'], ['CONTAINS'] as const, `${location}.arrayConfig`);
-  if (raw['mode'] !== undefined) return expectOneOf(raw['mode'], ORDERS, `${location}.mode`);
-  return expectOneOf(raw['order'], ORDERS, `${location}.order`);
+function kindOf(rawDefinition: Readonly<Record<string, unknown>>, location: string): IndexKind {
+  if (rawDefinition['arrayConfig'] !== undefined)
+    return expectOneOf(rawDefinition['arrayConfig'], ['CONTAINS'] as const, `${location}.arrayConfig`);
+  if (rawDefinition['mode'] !== undefined)
+    return expectOneOf(rawDefinition['mode'], SORT_ORDERS, `${location}.mode`);
+  return expectOneOf(rawDefinition['order'], SORT_ORDERS, `${location}.order`);
 }
 
 function expectObject(
   value: unknown,
   location: string,
-  names: readonly string[],
+  allowedKeys: readonly string[],
 ): Readonly<Record<string, unknown>> {
   if (typeof value !== 'object' || value === null || Array.isArray(value))
     throw new Error(`${location} is not an object`);
-  const unknownKey = Object.keys(value).find((name) => !names.includes(name));
+  const unknownKey = Object.keys(value).find((name) => !allowedKeys.includes(name));
   if (unknownKey !== undefined)
-    throw new Error(`${location}.${unknownKey} is an unknown field. Expected: ${names.join(', ')}.`);
+    throw new Error(`${location}.${unknownKey} is an unknown field. Expected: ${allowedKeys.join(', ')}.`);
   return value as Readonly<Record<string, unknown>>;
 }
 
@@ -210,7 +228,7 @@ function expectName(value: unknown, location: string): string {
   return value;
 }
 
-function pathOf(value: unknown, location: string): FieldPath {
+function expectFieldPath(value: unknown, location: string): FieldPath {
   const text = expectName(value, location);
   try {
     const path = parseFieldPath(text);

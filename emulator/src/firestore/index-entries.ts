@@ -33,10 +33,10 @@ const MAX_ENTRIES_PER_FIELD = 4;
 const MAX_ENTRIES_PER_ELEMENT = 2;
 /** The maximum number of UTF-8 bytes per UTF-16 code unit. */
 const MAX_UTF8_BYTES = 3;
-const SCOPES: readonly QueryScope[] = ['COLLECTION', 'COLLECTION_GROUP'];
+const QUERY_SCOPES: readonly QueryScope[] = ['COLLECTION', 'COLLECTION_GROUP'];
 
 export const hasComposites = (definitions: IndexDefinitions, name: DocumentName): boolean =>
-  SCOPES.some((scope) => definitions.composites(collectionIdOf(name), scope).length > 0);
+  QUERY_SCOPES.some((scope) => definitions.composites(collectionIdOf(name), scope).length > 0);
 
 /** Returns an upper bound for `indexUsage`, computed only from the numbers of fields and elements. */
 export function indexUsageAtMost(
@@ -47,11 +47,15 @@ export function indexUsageAtMost(
 ): IndexUsage {
   const maxValueBytes = Math.min(MAX_INDEXED_BYTES, documentBytes);
   const { count, longestPath, longestArray } = fieldBoundsOf(fields, 0);
-  const indexes = SCOPES.flatMap((scope) => definitions.composites(collectionIdOf(name), scope));
+  const indexes = QUERY_SCOPES.flatMap((scope) => definitions.composites(collectionIdOf(name), scope));
   const maxIndexFields = indexes.reduce((maxFields, index) => Math.max(maxFields, index.fields.length), 1);
-  const entries = count + indexes.length * Math.max(1, longestArray);
-  const bytes = 2 * nameSize(pathOf(name)) + 48 + longestPath + maxIndexFields * maxValueBytes;
-  return { count: entries, bytes: entries * bytes, largest: { bytes, fields: [] } };
+  const maxEntries = count + indexes.length * Math.max(1, longestArray);
+  const maxEntryBytes = 2 * nameSize(pathOf(name)) + 48 + longestPath + maxIndexFields * maxValueBytes;
+  return {
+    count: maxEntries,
+    bytes: maxEntries * maxEntryBytes,
+    largest: { bytes: maxEntryBytes, fields: [] },
+  };
 }
 
 /**
@@ -64,19 +68,19 @@ export function indexUsage(
   fields: Fields,
   elementsOf: (values: readonly Value[]) => readonly Value[],
 ): IndexUsage {
-  const group = collectionIdOf(name);
+  const collectionGroup = collectionIdOf(name);
   const nameBytes = nameSize(pathOf(name));
   // A document of a root collection has no parent.
   const parentEnd = name.collection.lastIndexOf('/');
   const nameAndParentBytes =
     nameBytes + (parentEnd === -1 ? 0 : nameSize(name.collection.slice(0, parentEnd)));
-  let count = 0;
-  let bytes = 0;
-  let largest: IndexUsage['largest'] = { bytes: 0, fields: [] };
-  const add = (size: number, paths: readonly string[]): void => {
-    count += 1;
-    bytes += size;
-    if (size > largest.bytes) largest = { bytes: size, fields: paths };
+  let entryCount = 0;
+  let totalBytes = 0;
+  let largestEntry: IndexUsage['largest'] = { bytes: 0, fields: [] };
+  const addEntry = (size: number, paths: readonly string[]): void => {
+    entryCount += 1;
+    totalBytes += size;
+    if (size > largestEntry.bytes) largestEntry = { bytes: size, fields: paths };
   };
 
   const addSingleFieldEntries = (nestedFields: Fields, parent: FieldPath, parentBytes: number): void => {
@@ -85,12 +89,12 @@ export function indexUsage(
       // The extra byte is the preceding period or, for the first segment, a string's one byte of overhead.
       const pathBytes = parentBytes + Buffer.byteLength(key) + 1;
       const fieldPaths = [path.join('.')];
-      for (const { queryScope, kind } of definitions.ofField(group, path)) {
+      for (const { queryScope, kind } of definitions.ofField(collectionGroup, path)) {
         const overhead = (queryScope === 'COLLECTION' ? nameAndParentBytes + 32 : nameBytes + 48) + pathBytes;
-        if (kind !== 'CONTAINS') add(overhead + indexedSize(value), fieldPaths);
+        if (kind !== 'CONTAINS') addEntry(overhead + indexedSize(value), fieldPaths);
         else if (value.valueType === 'arrayValue') {
           for (const each of elementsOf(value.arrayValue.values))
-            add(overhead + indexedSize(each), fieldPaths);
+            addEntry(overhead + indexedSize(each), fieldPaths);
         }
       }
       if (isMap(value)) addSingleFieldEntries(value.mapValue.fields, path, pathBytes);
@@ -109,23 +113,24 @@ export function indexUsage(
       else if (value.valueType === 'arrayValue') elements = value.arrayValue.values;
       else return;
     }
-    if (elements === undefined) add(orderedBytes, fieldPaths);
-    else for (const each of elementsOf(elements)) add(orderedBytes + indexedSize(each), fieldPaths);
+    if (elements === undefined) addEntry(orderedBytes, fieldPaths);
+    else for (const each of elementsOf(elements)) addEntry(orderedBytes + indexedSize(each), fieldPaths);
   };
 
   addSingleFieldEntries(fields, [], 0);
-  for (const index of definitions.composites(group, 'COLLECTION'))
+  for (const index of definitions.composites(collectionGroup, 'COLLECTION'))
     addComposite(index, nameAndParentBytes + 32);
-  for (const index of definitions.composites(group, 'COLLECTION_GROUP')) addComposite(index, nameBytes + 32);
-  return { count, bytes, largest };
+  for (const index of definitions.composites(collectionGroup, 'COLLECTION_GROUP'))
+    addComposite(index, nameBytes + 32);
+  return { count: entryCount, bytes: totalBytes, largest: largestEntry };
 }
 
 /** Removes duplicates, because equal elements of an array share one index entry. */
 export function distinctElements(values: readonly Value[]): readonly Value[] {
-  const sorted = [...values].sort(compareValues);
-  return sorted.filter((value, i) => {
-    const previous = sorted[i - 1];
-    return previous === undefined || compareValues(previous, value) !== 0;
+  const sortedValues = [...values].sort(compareValues);
+  return sortedValues.filter((value, i) => {
+    const previousValue = sortedValues[i - 1];
+    return previousValue === undefined || compareValues(previousValue, value) !== 0;
   });
 }
 
@@ -139,25 +144,25 @@ type FieldBounds = Readonly<{ count: number; longestPath: number; longestArray: 
 
 /** Returns upper bounds for the single-field entry count, the path size in bytes and the array length. */
 function fieldBoundsOf(fields: Fields, parentBytes: number): FieldBounds {
-  let count = 0;
+  let entryCount = 0;
   let longestPath = 0;
   let longestArray = 0;
   for (const key in fields) {
     const value = fields[key];
     if (value === undefined) continue;
     const pathBytes = parentBytes + MAX_UTF8_BYTES * key.length + 1;
-    count += MAX_ENTRIES_PER_FIELD;
+    entryCount += MAX_ENTRIES_PER_FIELD;
     longestPath = Math.max(longestPath, pathBytes);
     if (value.valueType === 'arrayValue') {
       const { length } = value.arrayValue.values;
-      count += MAX_ENTRIES_PER_ELEMENT * length;
+      entryCount += MAX_ENTRIES_PER_ELEMENT * length;
       longestArray = Math.max(longestArray, length);
     } else if (value.valueType === 'mapValue') {
-      const inner = fieldBoundsOf(value.mapValue.fields, pathBytes);
-      count += inner.count;
-      longestPath = Math.max(longestPath, inner.longestPath);
-      longestArray = Math.max(longestArray, inner.longestArray);
+      const nestedBounds = fieldBoundsOf(value.mapValue.fields, pathBytes);
+      entryCount += nestedBounds.count;
+      longestPath = Math.max(longestPath, nestedBounds.longestPath);
+      longestArray = Math.max(longestArray, nestedBounds.longestArray);
     }
   }
-  return { count, longestPath, longestArray };
+  return { count: entryCount, longestPath, longestArray };
 }

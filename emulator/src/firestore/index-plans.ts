@@ -42,25 +42,27 @@ export function indexPlans(
   definitions: IndexDefinitions,
   query: Query,
   where: WireFilter | null,
-  aggregated: readonly FieldPath[],
+  aggregatedPaths: readonly FieldPath[],
 ): readonly IndexPlan[] {
   const { collectionId, allDescendants } = query.scope;
   if (collectionId === '') return [];
   const queryScope: QueryScope = allDescendants ? 'COLLECTION_GROUP' : 'COLLECTION';
   if (query.nearest !== undefined) return vectorPlans(definitions, query, query.nearest, where);
-  return shapesOf(query, where, aggregated).map((shape) => {
+  return shapesOf(query, where, aggregatedPaths).map((shape) => {
     const fieldIndexes = fieldsOf(shape).map(
       (path) => [path, definitions.ofField(collectionId, parseFieldPath(path))] as const,
     );
     const singleFieldIndexes = fieldIndexes.flatMap(([path, indexes]) =>
-      indexes.filter((each) => each.queryScope === queryScope).map(({ kind }) => indexOf([{ path, kind }])),
+      indexes
+        .filter((each) => each.queryScope === queryScope)
+        .map(({ kind }) => createIndex([{ path, kind }])),
     );
     const servingIndexes = findServingIndexes(shape, [
       ...definitions.composites(collectionId, queryScope),
       ...singleFieldIndexes,
     ]);
     if (servingIndexes !== undefined) return { queryScope, indexes: servingIndexes, missing: undefined };
-    const requiredIndex = indexFor(shape);
+    const requiredIndex = requiredIndexFor(shape);
     return {
       queryScope,
       indexes: [requiredIndex],
@@ -84,7 +86,7 @@ function vectorPlans(
   const vectorField = { path: formatFieldPath(path), dimension: vector.length };
   return shapesOf(query, where, []).map((shape) => {
     const filterFields = new Set(fieldsOf(shape).filter((each) => each !== NAME_FIELD));
-    const found = definitions
+    const matchingIndex = definitions
       .vectors(collectionGroup, queryScope)
       .find(
         (each) =>
@@ -93,24 +95,28 @@ function vectorPlans(
           each.fields.length === filterFields.size &&
           each.fields.every((field) => filterFields.has(field.path)),
       );
-    if (found !== undefined) return { queryScope, indexes: [], vector: found, missing: undefined };
-    const fields = indexFor(shape).fields.filter((field) => field.path !== NAME_FIELD);
+    if (matchingIndex !== undefined)
+      return { queryScope, indexes: [], vector: matchingIndex, missing: undefined };
+    const fields = requiredIndexFor(shape).fields.filter((field) => field.path !== NAME_FIELD);
     const fieldDefinitions = [
       ...fields.map((field) => ({ fieldPath: field.path, ...toFieldConfig(field.kind) })),
       { fieldPath: vectorField.path, vectorConfig: { dimension: vectorField.dimension, flat: {} } },
     ];
-    const missing = {
+    const missingIndex = {
       indexes: [{ collectionGroup, queryScope, fields: fieldDefinitions }],
       fieldOverrides: [],
     };
-    return { queryScope, indexes: [], vector: { fields, ...vectorField }, missing };
+    return { queryScope, indexes: [], vector: { fields, ...vectorField }, missing: missingIndex };
   });
 }
 
-const indexOf = (fields: readonly IndexField[]): Index => ({ fields, nameOrder: impliedNameOrder(fields) });
+const createIndex = (fields: readonly IndexField[]): Index => ({
+  fields,
+  nameOrder: impliedNameOrder(fields),
+});
 
 /** The built-in index of every collection: by document name, ascending. */
-const DOCUMENT_NAME_INDEX = indexOf([]);
+const DOCUMENT_NAME_INDEX = createIndex([]);
 
 function findServingIndexes(shape: QueryShape, indexes: readonly Index[]): readonly Index[] | undefined {
   const { equal, contains, nameOrder } = shape;
@@ -118,16 +124,16 @@ function findServingIndexes(shape: QueryShape, indexes: readonly Index[]): reado
   if (equal.has(NAME_FIELD)) return [DOCUMENT_NAME_INDEX];
   if (fieldsOf(shape).length === 0 && nameOrder === 'ASCENDING') return [DOCUMENT_NAME_INDEX];
   const equalityKeys = [...[...equal].map((path) => ` ${path}`), ...[...contains].map((path) => `∋ ${path}`)];
-  const usable = indexes.flatMap((index) => {
-    const prefix = prefixFor(shape, index);
+  const usableIndexes = indexes.flatMap((index) => {
+    const prefix = equalityPrefixOf(shape, index);
     const coveredKeys = prefix?.map(({ path, kind }) => `${kind === 'CONTAINS' ? '∋' : ''} ${path}`);
     return coveredKeys === undefined ? [] : [{ index, serves: new Set(coveredKeys) }];
   });
-  const coveringIndex = usable.find(({ serves }) => equalityKeys.every((each) => serves.has(each)));
+  const coveringIndex = usableIndexes.find(({ serves }) => equalityKeys.every((each) => serves.has(each)));
   if (coveringIndex !== undefined) return [coveringIndex.index];
   const mergedIndexes: Index[] = [];
   const uncoveredKeys = new Set(equalityKeys);
-  for (const { index, serves } of usable) {
+  for (const { index, serves } of usableIndexes) {
     if (![...serves].some((each) => uncoveredKeys.has(each))) continue;
     mergedIndexes.push(index);
     for (const each of serves) uncoveredKeys.delete(each);
@@ -136,30 +142,35 @@ function findServingIndexes(shape: QueryShape, indexes: readonly Index[]): reado
 }
 
 /** Returns the index's leading equality fields, or undefined if the remaining fields do not match the query's order. */
-function prefixFor(shape: QueryShape, { fields, nameOrder }: Index): readonly IndexField[] | undefined {
+function equalityPrefixOf(
+  shape: QueryShape,
+  { fields, nameOrder }: Index,
+): readonly IndexField[] | undefined {
   const { equal, contains, sorted, aggregated } = shape;
-  const length = fields.length - sorted.length - aggregated.length;
-  if (length < 0) return undefined;
-  const prefix = fields.slice(0, length);
-  const rest = fields.slice(length);
-  const aggregationFields = rest.slice(sorted.length).filter(({ kind }) => kind !== 'CONTAINS');
-  const matchesQuery =
+  const prefixLength = fields.length - sorted.length - aggregated.length;
+  if (prefixLength < 0) return undefined;
+  const prefix = fields.slice(0, prefixLength);
+  const trailingFields = fields.slice(prefixLength);
+  const aggregationFields = trailingFields.slice(sorted.length).filter(({ kind }) => kind !== 'CONTAINS');
+  const isMatchingIndex =
     prefix.every(({ path, kind }) => (kind === 'CONTAINS' ? contains : equal).has(path)) &&
-    sorted.every(({ path, kind }, i) => rest[i]?.path === path && rest[i].kind === kind) &&
+    sorted.every(
+      ({ path, kind }, i) => trailingFields[i]?.path === path && trailingFields[i].kind === kind,
+    ) &&
     aggregated.every((path) => aggregationFields.some((field) => field.path === path)) &&
     // An aggregation does not depend on the order of the documents.
     (aggregated.length > 0 || nameOrder === shape.nameOrder);
-  return matchesQuery ? prefix : undefined;
+  return isMatchingIndex ? prefix : undefined;
 }
 
 /** Returns the single index that would serve the query shape. */
-function indexFor({ equal, contains, sorted, aggregated, nameOrder }: QueryShape): Index {
-  const ascending = (path: string): IndexField => ({ path, kind: 'ASCENDING' });
+function requiredIndexFor({ equal, contains, sorted, aggregated, nameOrder }: QueryShape): Index {
+  const ascendingField = (path: string): IndexField => ({ path, kind: 'ASCENDING' });
   const equalities = [
-    ...[...equal].map(ascending),
+    ...[...equal].map(ascendingField),
     ...[...contains].map((path): IndexField => ({ path, kind: 'CONTAINS' })),
   ].sort((a, b) => (a.path < b.path ? -1 : 1));
-  const fields = [...equalities, ...sorted, ...aggregated.map(ascending)];
+  const fields = [...equalities, ...sorted, ...aggregated.map(ascendingField)];
   return { fields, nameOrder: aggregated.length > 0 ? impliedNameOrder(fields) : nameOrder };
 }
 
@@ -181,8 +192,11 @@ function missing(
     (isNameOrderImplied || hasEqualityFilter)
   ) {
     const kind = hasEqualityFilter ? nameOrder : field.kind;
-    const all = [...firstFieldIndexes[1], { queryScope, kind }];
-    const indexes = all.map((each) => ({ ...toFieldConfig(each.kind), queryScope: each.queryScope }));
+    const allFieldIndexes = [...firstFieldIndexes[1], { queryScope, kind }];
+    const indexes = allFieldIndexes.map((each) => ({
+      ...toFieldConfig(each.kind),
+      queryScope: each.queryScope,
+    }));
     return { indexes: [], fieldOverrides: [{ collectionGroup, fieldPath: field.path, indexes }] };
   }
   const fieldsWithName = isNameOrderImplied ? fields : [...fields, { path: NAME_FIELD, kind: nameOrder }];

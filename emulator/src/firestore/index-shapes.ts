@@ -32,9 +32,13 @@ export const fieldsOf = ({ equal, contains, sorted, aggregated }: QueryShape): r
   ...new Set([...equal, ...contains, ...sorted.map(({ path }) => path), ...aggregated]),
 ];
 
-function shapeOf(conjunction: Conjunction, { orders }: Query, aggregated: readonly FieldPath[]): QueryShape {
+function shapeOf(
+  conjunction: Conjunction,
+  { orders }: Query,
+  aggregatedPaths: readonly FieldPath[],
+): QueryShape {
   const { equal } = conjunction;
-  const sorted = orders
+  const sortFields = orders
     // Ordering by a field that has an equality filter has no effect.
     .filter(({ path }) => !isName(path) && !equal.has(formatFieldPath(path)))
     .map(
@@ -43,17 +47,19 @@ function shapeOf(conjunction: Conjunction, { orders }: Query, aggregated: readon
         kind: sign === 1 ? 'ASCENDING' : 'DESCENDING',
       }),
     );
-  const indexedPaths = new Set([...equal, ...sorted.map(({ path }) => path)]);
-  const aggregatedOnly = new Set(aggregated.map(formatFieldPath).filter((path) => !indexedPaths.has(path)));
+  const indexedPaths = new Set([...equal, ...sortFields.map(({ path }) => path)]);
+  const aggregateOnlyPaths = new Set(
+    aggregatedPaths.map(formatFieldPath).filter((path) => !indexedPaths.has(path)),
+  );
   const nameOrder = orders.at(-1)?.sign === -1 ? 'DESCENDING' : 'ASCENDING';
-  return { ...conjunction, sorted, nameOrder, aggregated: [...aggregatedOnly] };
+  return { ...conjunction, sorted: sortFields, nameOrder, aggregated: [...aggregateOnlyPaths] };
 }
 
 function conjunctionsOf(where: WireFilter | null): readonly Conjunction[] {
   if (where?.compositeFilter) {
     const parts = where.compositeFilter.filters.map(conjunctionsOf);
     return where.compositeFilter.op === 'OR'
-      ? distinct(parts.flat())
+      ? distinctConjunctions(parts.flat())
       : parts.reduce(crossProduct, [EMPTY_CONJUNCTION]);
   }
   const filter = where?.fieldFilter ?? where?.unaryFilter;
@@ -69,7 +75,7 @@ const EQUALITY_OPERATORS: ReadonlySet<string> = new Set(['EQUAL', 'IN', 'IS_NULL
 const ARRAY_OPERATORS: ReadonlySet<string> = new Set(['ARRAY_CONTAINS', 'ARRAY_CONTAINS_ANY']);
 
 const crossProduct = (left: readonly Conjunction[], right: readonly Conjunction[]): readonly Conjunction[] =>
-  distinct(
+  distinctConjunctions(
     left.flatMap((a) =>
       right.map((b) => ({
         equal: new Set([...a.equal, ...b.equal]),
@@ -78,7 +84,7 @@ const crossProduct = (left: readonly Conjunction[], right: readonly Conjunction[
     ),
   );
 
-function distinct(conjunctions: readonly Conjunction[]): readonly Conjunction[] {
+function distinctConjunctions(conjunctions: readonly Conjunction[]): readonly Conjunction[] {
   const keyOf = ({ equal, contains }: Conjunction): string =>
     JSON.stringify([[...equal].sort(), [...contains].sort()]);
   return [...new Map(conjunctions.map((each) => [keyOf(each), each])).values()];

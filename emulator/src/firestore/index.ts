@@ -110,7 +110,7 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
   const { port = 0, clock = systemClock(), log = () => undefined, ttl = [], indexes = {}, faults } = options;
   const { triggers = () => [], remoteTargets = false } = options;
   checkTriggers(triggers());
-  const policies = parsePolicies(ttl);
+  const ttlPolicies = parsePolicies(ttl);
   const definitions = parseDefinitions(indexes.definitions ?? {}, 'indexes.definitions');
   const indexChecksByDatabase = indexChecks(indexes.mode, definitions, log);
   const checkEntries = indexEntryCheck(definitions);
@@ -122,15 +122,15 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
    */
   const latestTimes = new Map<string, Microseconds>();
   const createDatabase = (name: string): Database =>
-    expiringDatabase(name, clock, policies, log, {
+    expiringDatabase(name, clock, ttlPolicies, log, {
       after: latestTimes.get(name) ?? 0,
       checkEntries,
       onWritten: triggerDispatcher.committed,
     });
   const getDatabase = (name: string): Database => {
-    const found = databases.get(name) ?? createDatabase(name);
-    databases.set(name, found);
-    return found;
+    const database = databases.get(name) ?? createDatabase(name);
+    databases.set(name, database);
+    return database;
   };
   const triggerDispatcher = firestoreTriggers({
     clock,
@@ -165,19 +165,22 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
     },
     ...(faults && { intercept: rpcFaults(faults, 'firestore') }),
   });
-  const clear = (): void => {
+  const clearDatabases = (): void => {
     for (const each of databases.values()) each.clear();
   };
   const state = {
     capture: () => captureFirestore(databases),
     *prepare(saved: unknown): Steps<() => void> {
-      const restored = yield* mapSteps(yield* parseFirestore(saved), function* ({ name, docs, latestTime }) {
-        const filled = createDatabase(name);
-        return { name, latestTime, filled, open: yield* filled.restore(docs) };
-      });
+      const restoredDatabases = yield* mapSteps(
+        yield* parseFirestore(saved),
+        function* ({ name, docs, latestTime }) {
+          const restoredDatabase = createDatabase(name);
+          return { name, latestTime, filled: restoredDatabase, open: yield* restoredDatabase.restore(docs) };
+        },
+      );
       return () => {
         shutDownDatabases();
-        for (const { name, latestTime, filled, open } of restored) {
+        for (const { name, latestTime, filled, open } of restoredDatabases) {
           databases.set(name, filled);
           open(Math.max(latestTime, latestTimes.get(name) ?? 0));
         }
@@ -186,7 +189,7 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
   };
   function shutDownDatabases(): void {
     const error = new StatusError(status.UNAVAILABLE, 'The server begins anew with another state.');
-    for (const end of streams) end(error);
+    for (const endStream of streams) endStream(error);
     for (const [name, each] of databases) {
       each.end(error);
       latestTimes.set(name, each.latest());
@@ -211,31 +214,32 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
           triggerDispatcher.inFlight() + callAdmission.waiting(),
         ),
     look: createFirestoreInspector(databases),
-    clear,
+    clear: clearDatabases,
     async close() {
       restartableState.detach();
       // Clear first so that waiting calls cannot block shutdown. Clear again afterwards so that calls that arrived in
       // between leave no timers.
-      clear();
+      clearDatabases();
       await server.close();
       await callAdmission.enter();
       transactionTracker.close();
-      clear();
+      clearDatabases();
       triggerDispatcher.clear();
     },
   };
 }
 
-function sumStats(all: readonly Database[]): FirestoreStats {
-  const stats = all.map((each) => each.stats());
-  const total = (key: keyof DatabaseStats): number => stats.reduce((count, each) => count + each[key], 0);
+function sumStats(allDatabases: readonly Database[]): FirestoreStats {
+  const stats = allDatabases.map((each) => each.stats());
+  const sumCounter = (key: keyof DatabaseStats): number =>
+    stats.reduce((count, each) => count + each[key], 0);
   return {
-    databases: all.length,
-    listeners: all.reduce((count, { feed }) => count + feed.watched(), 0),
-    documents: total('documents'),
-    openTransactions: total('openTransactions'),
-    heldLocks: total('heldLocks'),
-    waitingRequests: total('waitingRequests'),
-    replacedDocuments: total('replacedDocuments'),
+    databases: allDatabases.length,
+    listeners: allDatabases.reduce((count, { feed }) => count + feed.watched(), 0),
+    documents: sumCounter('documents'),
+    openTransactions: sumCounter('openTransactions'),
+    heldLocks: sumCounter('heldLocks'),
+    waitingRequests: sumCounter('waitingRequests'),
+    replacedDocuments: sumCounter('replacedDocuments'),
   };
 }

@@ -38,8 +38,8 @@ export function indexes(): Indexes {
       const index = indexesByKey.get(key) ?? createIndex(orders, docs);
       indexesByKey.delete(key);
       indexesByKey.set(key, index);
-      const [oldest] = indexesByKey.keys();
-      if (indexesByKey.size > MAX_INDEXES && oldest !== undefined) indexesByKey.delete(oldest);
+      const [oldestKey] = indexesByKey.keys();
+      if (indexesByKey.size > MAX_INDEXES && oldestKey !== undefined) indexesByKey.delete(oldestKey);
       return index;
     },
     change(change) {
@@ -63,28 +63,28 @@ function createIndex(orders: readonly Order[], docs: Iterable<Doc>): Index & Pic
   let buildSteps: Steps | undefined = populateIndex();
 
   function* populateIndex(): Steps {
-    const all: Entry[] = [];
+    const unsortedEntries: Entry[] = [];
     yield* forEach(docs, (doc) => {
       if (!deferredChanges.has(doc.name.full))
-        for (const entry of indexEntriesOf(orders, doc)) all.push(entry);
+        for (const entry of indexEntriesOf(orders, doc)) unsortedEntries.push(entry);
     });
-    yield* forEach(yield* sort(all, (a, b) => compareEntries(a, b, orders)), entries.append);
+    yield* forEach(yield* sort(unsortedEntries, (a, b) => compareEntries(a, b, orders)), entries.append);
     // From here on, changes are applied immediately, so that constant writes cannot keep the build from finishing.
     isSorted = true;
-    yield* forEach(deferredChanges.values(), apply);
+    yield* forEach(deferredChanges.values(), applyChange);
   }
-  function apply({ name, before, after }: Change): void {
+  function applyChange({ name, before, after }: Change): void {
     deferredChanges.delete(name.full);
     if (before) for (const entry of indexEntriesOf(orders, before)) entries.remove(entry);
     if (after) for (const entry of indexEntriesOf(orders, after)) entries.insert(entry);
   }
-  function change(latest: Change): void {
-    const earlier = deferredChanges.get(latest.name.full);
-    const combinedChange = earlier ? { ...latest, before: earlier.before } : latest;
-    if (isSorted) apply(combinedChange);
+  function change(latestChange: Change): void {
+    const earlierChange = deferredChanges.get(latestChange.name.full);
+    const combinedChange = earlierChange ? { ...latestChange, before: earlierChange.before } : latestChange;
+    if (isSorted) applyChange(combinedChange);
     else deferredChanges.set(combinedChange.name.full, combinedChange);
   }
-  function build(steps: number): boolean {
+  function advanceBuild(steps: number): boolean {
     for (let stepCount = 0; buildSteps !== undefined && stepCount < steps; stepCount += 1) {
       if (buildSteps.next().done) buildSteps = undefined;
     }
@@ -92,9 +92,9 @@ function createIndex(orders: readonly Order[], docs: Iterable<Doc>): Index & Pic
   }
   return {
     change,
-    build,
+    build: advanceBuild,
     from(isBefore) {
-      build(Number.POSITIVE_INFINITY);
+      advanceBuild(Number.POSITIVE_INFINITY);
       return entries.from(isBefore);
     },
   };

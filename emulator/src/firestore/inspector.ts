@@ -30,10 +30,10 @@ export type DocumentLook = Readonly<{
 export type FirestoreLook = Readonly<{
   collections(): readonly CollectionLook[];
   /**
-   * Returns up to `limit` documents whose IDs sort after `after`, in ID order. Returns an empty list if the collection
+   * Returns up to `limit` documents whose IDs sort after `afterId`, in ID order. Returns an empty list if the collection
    * does not exist.
    */
-  documents(database: string, path: string, limit: number, after?: string): readonly DocumentLook[];
+  documents(database: string, path: string, limit: number, afterId?: string): readonly DocumentLook[];
   document(database: string, path: string, id: string): DocumentLook | undefined;
 }>;
 
@@ -46,10 +46,10 @@ export function createFirestoreInspector(databases: ReadonlyMap<string, Database
           .map((path) => ({ database, path, documents: committed.countIn(path) }))
           .toSorted((a, b) => (a.path < b.path ? -1 : 1));
       }),
-    documents(database, path, limit, after = '') {
+    documents(database, path, limit, afterId = '') {
       const docs = databases.get(database)?.committed.collection(path) ?? [];
       return takeFirstSorted(
-        after === '' ? docs : documentsAfter(docs, after),
+        afterId === '' ? docs : documentsAfter(docs, afterId),
         limit,
         (left, right) => idOf(left.name) < idOf(right.name),
       ).map(toPlainDocument);
@@ -69,8 +69,8 @@ const toPlainDocument = (doc: Doc): DocumentLook => ({
   updatedMs: doc.updateTime / 1_000,
 });
 
-function* documentsAfter(docs: Iterable<Doc>, after: string): Iterable<Doc> {
-  for (const doc of docs) if (idOf(doc.name) > after) yield doc;
+function* documentsAfter(docs: Iterable<Doc>, afterId: string): Iterable<Doc> {
+  for (const doc of docs) if (idOf(doc.name) > afterId) yield doc;
 }
 
 const toPlainFields = (fields: Fields): Readonly<Record<string, unknown>> =>

@@ -16,7 +16,7 @@ import { parseQuery, type Query, rejectVectorSearch } from './query.ts';
 import { changeAltersResult, type QueryRange, rangeOf, runQuery } from './query-run.ts';
 import type { WireTarget } from './requests.ts';
 
-export type Update = Readonly<
+export type TargetUpdate = Readonly<
   | { kind: 'changed'; doc: Doc; select: readonly FieldPath[] | undefined }
   /** The document was deleted or never existed. */
   | { kind: 'deleted'; name: string }
@@ -31,25 +31,32 @@ export type Target = Readonly<{
    * Returns the updates to send to the client. If `changedDocuments` is undefined, as on the first call, any document may have
    * changed.
    */
-  refresh(view: View, changedDocuments: ReadonlyMap<string, ChangedDocument> | undefined): readonly Update[];
+  refresh(
+    view: View,
+    changedDocuments: ReadonlyMap<string, ChangedDocument> | undefined,
+  ): readonly TargetUpdate[];
 }>;
 
 /** Throws INVALID_ARGUMENT, or UNIMPLEMENTED for a query that this server does not run. */
-export function parseTarget(wire: WireTarget, database: string, check: IndexCheck = () => () => []): Target {
-  if (wire.targetType === 'documents' && wire.documents !== undefined) {
-    const names = [...new Set(wire.documents.documents)];
+export function parseTarget(
+  wireTarget: WireTarget,
+  database: string,
+  checkIndexes: IndexCheck = () => () => [],
+): Target {
+  if (wireTarget.targetType === 'documents' && wireTarget.documents !== undefined) {
+    const names = [...new Set(wireTarget.documents.documents)];
     if (names.length === 0) throw invalidArgument('a target of documents must name one');
     return documentsTarget(names.map((name) => parseDocument(name, database)));
   }
-  if (wire.targetType === 'query' && wire.query !== undefined) {
-    const { structuredQuery, parent } = wire.query;
+  if (wireTarget.targetType === 'query' && wireTarget.query !== undefined) {
+    const { structuredQuery, parent } = wireTarget.query;
     if (!structuredQuery) throw invalidArgument('a target with a query needs a structured_query');
     const query = parseQuery(structuredQuery, parent, database);
     rejectVectorSearch(query, 'Listen');
-    check(query, structuredQuery.where);
+    checkIndexes(query, structuredQuery.where);
     return queryTarget(query);
   }
-  throw invalidArgument(`the target type ${wire.targetType ?? '(not set)'} is not known`);
+  throw invalidArgument(`the target type ${wireTarget.targetType ?? '(not set)'} is not known`);
 }
 
 function documentsTarget(names: readonly DocumentName[]): Target {
@@ -57,7 +64,7 @@ function documentsTarget(names: readonly DocumentName[]): Target {
   return {
     interest: { documents: new Set(names.map(({ full }) => full)) },
     refresh(view, changedDocuments) {
-      const updates: Update[] = [];
+      const updates: TargetUpdate[] = [];
       for (const name of names) {
         if (changedDocuments?.has(name.full) === false) continue;
         const doc = view.get(name);
@@ -87,11 +94,11 @@ function queryTarget(query: Query): Target {
     name: DocumentName,
     doc: Doc | undefined,
     isInResult: boolean,
-    updates: Update[],
+    updates: TargetUpdate[],
   ): void {
-    const before = sentDocs.get(name.full);
+    const sentDoc = sentDocs.get(name.full);
     if (isInResult && doc !== undefined) {
-      if (before === doc) return;
+      if (sentDoc === doc) return;
       sentDocs.set(name.full, doc);
       updates.push({ kind: 'changed', doc, select });
     } else if (sentDocs.delete(name.full)) {
@@ -99,15 +106,15 @@ function queryTarget(query: Query): Target {
     }
   }
 
-  function run(view: View): readonly Update[] {
-    const found = runQuery(view, query);
-    range = found.range;
-    const names = new Set(found.docs.map(({ name }) => name.full));
-    const updates: Update[] = [];
+  function rerunQuery(view: View): readonly TargetUpdate[] {
+    const queryResult = runQuery(view, query);
+    range = queryResult.range;
+    const names = new Set(queryResult.docs.map(({ name }) => name.full));
+    const updates: TargetUpdate[] = [];
     for (const { name } of sentDocs.values()) {
       if (!names.has(name.full)) updateDocument(name, view.get(name), false, updates);
     }
-    for (const doc of found.docs) updateDocument(doc.name, doc, true, updates);
+    for (const doc of queryResult.docs) updateDocument(doc.name, doc, true, updates);
     return updates;
   }
 
@@ -115,15 +122,15 @@ function queryTarget(query: Query): Target {
     interest: { scope: query.scope },
     query,
     refresh(view, changedDocuments) {
-      if (changedDocuments === undefined || range === undefined) return run(view);
+      if (changedDocuments === undefined || range === undefined) return rerunQuery(view);
       if (hasLimitOrOffset) {
         const lastRange = range;
         const isAltered = [...changedDocuments.values()].some(({ name, before }) =>
           changeAltersResult({ name, before, after: view.get(name) }, lastRange),
         );
-        return isAltered ? run(view) : [];
+        return isAltered ? rerunQuery(view) : [];
       }
-      const updates: Update[] = [];
+      const updates: TargetUpdate[] = [];
       for (const { name } of changedDocuments.values()) {
         const doc = view.get(name);
         updateDocument(name, doc, doc !== undefined && fullRange.covers(doc), updates);

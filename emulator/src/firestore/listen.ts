@@ -10,20 +10,20 @@ import { invalidArgument, StatusError } from '../edge/status.ts';
 import type { Watcher } from './change-feed.ts';
 import type { Database } from './database.ts';
 import type { IndexChecks } from './index-check.ts';
-import { parseTarget, type Target, type Update } from './listen-targets.ts';
+import { parseTarget, type Target, type TargetUpdate } from './listen-targets.ts';
 import { parseDatabase } from './names.ts';
 import { type ListenRequest, toWireDocument, type WireTarget } from './requests.ts';
 import { type Microseconds, toWire } from './time.ts';
 
 type ActiveTarget = Readonly<{ target: Target; watched: Watcher }>;
-type Send = (response: object) => void;
+type SendResponse = (response: object) => void;
 
 /** One callback per open stream, which ends that stream with an error. */
 export type OpenStreams = Set<(error: unknown) => void>;
 
 export function listen(
-  databases: (name: string) => Database,
-  checks: IndexChecks,
+  getDatabase: (name: string) => Database,
+  indexChecks: IndexChecks,
   toStatus: (error: unknown, method: string) => StatusError,
   streams: OpenStreams,
 ): handleBidiStreamingCall<ListenRequest, object> {
@@ -31,55 +31,61 @@ export function listen(
     let isBackpressured = false;
     let targets: Targets | undefined;
     let hasEnded = false;
-    const end = (): void => {
+    const endStream = (): void => {
       hasEnded = true;
-      streams.delete(fail);
+      streams.delete(failWithError);
       targets?.close();
     };
-    const fail = (error: unknown): void => {
+    const failWithError = (error: unknown): void => {
       if (hasEnded) return;
-      end();
+      endStream();
       // Send headers first. Without them, the client treats the error as a broken connection instead of a response.
       call.sendMetadata(new Metadata());
       call.emit('error', toStatus(error, call.getPath()));
     };
-    const send: Send = (response) => {
+    const sendResponse: SendResponse = (response) => {
       if (!hasEnded && !call.write(response)) isBackpressured = true;
     };
-    const refresh = (): void => {
+    const refreshTargets = (): void => {
       try {
         if (!hasEnded && !isBackpressured) targets?.refresh();
       } catch (error) {
-        fail(error);
+        failWithError(error);
       }
     };
     let requestQueue = Promise.resolve();
     /**
      * Handles requests in order, because a new target may wait for its index and later requests must not overtake it.
      */
-    const enqueue = (handle: () => void | Promise<void>): void => {
-      requestQueue = requestQueue.then(() => (hasEnded ? undefined : handle())).catch(fail);
+    const enqueueRequest = (handleRequest: () => void | Promise<void>): void => {
+      requestQueue = requestQueue.then(() => (hasEnded ? undefined : handleRequest())).catch(failWithError);
     };
     call.on('drain', () => {
       isBackpressured = false;
-      refresh();
+      refreshTargets();
     });
     call.on('data', (request: ListenRequest) =>
-      enqueue(() => {
-        targets ??= createTargets(parseDatabase(request.database), databases, checks, send, refresh);
+      enqueueRequest(() => {
+        targets ??= createTargets(
+          parseDatabase(request.database),
+          getDatabase,
+          indexChecks,
+          sendResponse,
+          refreshTargets,
+        );
         return targets.handle(request);
       }),
     );
     call.on('end', () =>
-      enqueue(() => {
-        end();
+      enqueueRequest(() => {
+        endStream();
         call.end();
       }),
     );
-    call.on('cancelled', end);
-    call.on('close', end);
-    call.on('error', end);
-    streams.add(fail);
+    call.on('cancelled', endStream);
+    call.on('close', endStream);
+    call.on('error', endStream);
+    streams.add(failWithError);
   };
 }
 
@@ -87,12 +93,12 @@ type Targets = Readonly<{ handle(request: ListenRequest): Promise<void>; refresh
 
 function createTargets(
   name: string,
-  databases: (name: string) => Database,
-  checks: IndexChecks,
-  send: Send,
+  getDatabase: (name: string) => Database,
+  indexChecks: IndexChecks,
+  sendResponse: SendResponse,
   notify: () => void,
 ): Targets {
-  const database = databases(name);
+  const database = getDatabase(name);
   const targets = new Map<number, ActiveTarget>();
   let serverAssignsTargetIds = false;
   let isClosed = false;
@@ -104,7 +110,7 @@ function createTargets(
     for (const [id, { target, watched }] of targets) {
       if (!watched.isTouched()) continue;
       const updates = target.refresh(view, watched.take());
-      for (const update of updates) send(toResponse(update, id, readTime));
+      for (const update of updates) sendResponse(toResponse(update, id, readTime));
       hasUpdates ||= updates.length > 0;
     }
     return hasUpdates;
@@ -113,52 +119,57 @@ function createTargets(
   /** An empty `targetIds` means all targets: the stream has reached a consistent snapshot. */
   function sendSnapshot(type: string, targetIds: readonly number[], readTime: Microseconds): void {
     const resumeToken = Buffer.from(String(readTime));
-    send({ targetChange: { targetChangeType: type, targetIds, readTime: toWire(readTime), resumeToken } });
+    sendResponse({
+      targetChange: { targetChangeType: type, targetIds, readTime: toWire(readTime), resumeToken },
+    });
   }
 
-  async function add(wire: WireTarget): Promise<void> {
-    if (wire.targetId < 0 || targets.has(wire.targetId)) {
-      throw invalidArgument(`target_id ${wire.targetId} is not a new positive number on this stream`);
+  async function addListenTarget(wireTarget: WireTarget): Promise<void> {
+    if (wireTarget.targetId < 0 || targets.has(wireTarget.targetId)) {
+      throw invalidArgument(`target_id ${wireTarget.targetId} is not a new positive number on this stream`);
     }
-    const id = wire.targetId === 0 ? nextId(targets) : wire.targetId;
+    const id = wireTarget.targetId === 0 ? nextTargetId(targets) : wireTarget.targetId;
     try {
-      if (serverAssignsTargetIds && wire.targetId !== 0) {
+      if (serverAssignsTargetIds && wireTarget.targetId !== 0) {
         throw invalidArgument('after a target with target_id 0 all targets must have target_id 0');
       }
-      serverAssignsTargetIds ||= wire.targetId === 0;
-      const target = parseTarget(wire, name, checks(name));
+      serverAssignsTargetIds ||= wireTarget.targetId === 0;
+      const target = parseTarget(wireTarget, name, indexChecks(name));
       if (target.query) await database.buildIndexes(target.query);
-      if (!isClosed) startTarget(id, target, wire);
+      if (!isClosed) startTarget(id, target, wireTarget);
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
-      remove(id, { code: error.code, message: error.message, details: [] });
+      removeListenTarget(id, { code: error.code, message: error.message, details: [] });
     }
   }
 
   function startTarget(id: number, target: Target, { resumeType, once }: WireTarget): void {
-    send({ targetChange: { targetChangeType: 'ADD', targetIds: [id] } });
-    if (resumeType !== undefined) send({ targetChange: { targetChangeType: 'RESET', targetIds: [id] } });
+    sendResponse({ targetChange: { targetChangeType: 'ADD', targetIds: [id] } });
+    if (resumeType !== undefined)
+      sendResponse({ targetChange: { targetChangeType: 'RESET', targetIds: [id] } });
     database.feed.settle();
     const { view, readTime } = database.current();
-    for (const update of target.refresh(view, undefined)) send(toResponse(update, id, readTime));
+    for (const update of target.refresh(view, undefined)) sendResponse(toResponse(update, id, readTime));
     sendUpdates(readTime);
     sendSnapshot('CURRENT', [id], readTime);
     sendSnapshot('NO_CHANGE', [], readTime);
-    if (once) remove(id);
+    if (once) removeListenTarget(id);
     else targets.set(id, { target, watched: database.feed.watch(target.interest, notify) });
   }
 
-  function remove(id: number, cause: object | null = null): void {
+  function removeListenTarget(id: number, cause: object | null = null): void {
     targets.get(id)?.watched.end();
     targets.delete(id);
-    send({ targetChange: { targetChangeType: 'REMOVE', targetIds: [id], cause } });
+    sendResponse({ targetChange: { targetChangeType: 'REMOVE', targetIds: [id], cause } });
   }
 
   return {
-    async handle({ database: asked, targetChange, addTarget, removeTarget }) {
-      if (asked !== name) throw invalidArgument(`this stream listens to ${name}, not to ${asked}`);
-      if (targetChange === 'addTarget' && addTarget !== undefined) await add(addTarget);
-      else if (targetChange === 'removeTarget' && removeTarget !== undefined) remove(removeTarget);
+    async handle({ database: requestedDatabase, targetChange, addTarget, removeTarget }) {
+      if (requestedDatabase !== name)
+        throw invalidArgument(`this stream listens to ${name}, not to ${requestedDatabase}`);
+      if (targetChange === 'addTarget' && addTarget !== undefined) await addListenTarget(addTarget);
+      else if (targetChange === 'removeTarget' && removeTarget !== undefined)
+        removeListenTarget(removeTarget);
       else throw invalidArgument(`the target change ${targetChange ?? '(not set)'} is not known`);
     },
     refresh() {
@@ -174,13 +185,13 @@ function createTargets(
   };
 }
 
-function nextId(targets: ReadonlyMap<number, unknown>): number {
+function nextTargetId(targets: ReadonlyMap<number, unknown>): number {
   let id = 1;
   while (targets.has(id)) id += 1;
   return id;
 }
 
-function toResponse(update: Update, id: number, time: Microseconds): object {
+function toResponse(update: TargetUpdate, id: number, time: Microseconds): object {
   const readTime = toWire(time);
   switch (update.kind) {
     case 'changed':

@@ -45,8 +45,8 @@ const EMPTY_QUERY: WireQuery = {
 };
 
 export const listDocuments =
-  (checks: IndexChecks) =>
-  async (databases: GetDatabase, request: ListDocumentsRequest, signal: AbortSignal) => {
+  (indexChecks: IndexChecks) =>
+  async (getDatabase: GetDatabase, request: ListDocumentsRequest, signal: AbortSignal) => {
     const mask = parseMask(request.mask);
     const size = parsePageSize(request, MAX_DOCUMENTS_PER_PAGE);
     const page = { size, after: parseToken(request) };
@@ -55,8 +55,8 @@ export const listDocuments =
     }
     const readOperation = request.showMissing
       ? readWithMissing(request, page)
-      : readPage(request, page, checks);
-    const database = databases(databaseOf(request.parent));
+      : readPage(request, page, indexChecks);
+    const database = getDatabase(databaseOf(request.parent));
     const { result } = await database.read(parseSelector(request), readOperation, signal);
     return {
       documents: result.rows.map(({ name, doc }) =>
@@ -68,7 +68,7 @@ export const listDocuments =
     };
   };
 
-export async function listCollectionIds(databases: GetDatabase, request: ListCollectionIdsRequest) {
+export async function listCollectionIds(getDatabase: GetDatabase, request: ListCollectionIdsRequest) {
   const size = parsePageSize(request, MAX_COLLECTIONS_PER_PAGE);
   const lastPosition = parseToken(request);
   const database = databaseOf(request.parent);
@@ -79,26 +79,26 @@ export async function listCollectionIds(databases: GetDatabase, request: ListCol
     const ids = new Set(descendantPaths.map((path) => path.slice(prefix.length).split('/', 1)[0] ?? ''));
     return { documents: [], result: [...ids].sort(compareStrings) };
   };
-  const { result } = await databases(database).read(parseSelector(request), { look: readCollectionIds });
-  const rest = result.filter(
+  const { result } = await getDatabase(database).read(parseSelector(request), { look: readCollectionIds });
+  const remainingIds = result.filter(
     (id) => typeof lastPosition !== 'string' || compareStrings(id, lastPosition) > 0,
   );
-  const collectionIds = rest.slice(0, size);
+  const collectionIds = remainingIds.slice(0, size);
   return {
     collectionIds,
-    nextPageToken: rest.length > size ? toToken(request, collectionIds.at(-1)) : '',
+    nextPageToken: remainingIds.length > size ? toToken(request, collectionIds.at(-1)) : '',
   };
 }
 
 type PageRequest = Readonly<{ size: number; after: unknown }>;
-type Row = Readonly<{ name: string; doc: Doc | undefined }>;
-type PageResult = Readonly<{ rows: readonly Row[]; next: unknown }>;
+type DocumentRow = Readonly<{ name: string; doc: Doc | undefined }>;
+type PageResult = Readonly<{ rows: readonly DocumentRow[]; next: unknown }>;
 
 /** Reads a page of existing documents by running a query with a cursor and a limit. */
 function readPage(
   request: ListDocumentsRequest,
   { size, after }: PageRequest,
-  checks: IndexChecks,
+  indexChecks: IndexChecks,
 ): ReadOperation<PageResult> {
   const startAt = Array.isArray(after) ? { values: after as WireValue[], before: false } : null;
   const query = parseQuery(
@@ -113,15 +113,15 @@ function readPage(
     request.parent,
     databaseOf(request.parent),
   );
-  checks(databaseOf(request.parent))(query, null);
+  indexChecks(databaseOf(request.parent))(query, null);
   return readQuery(query, ({ docs }) => {
     const page = docs.slice(0, size);
-    const last = docs.length > size ? page.at(-1) : undefined;
-    const next = last && [
-      ...(indexEntryOf(query.orders, last)?.keys ?? []),
-      { valueType: 'referenceValue', referenceValue: last.name.full },
+    const lastDoc = docs.length > size ? page.at(-1) : undefined;
+    const nextCursor = lastDoc && [
+      ...(indexEntryOf(query.orders, lastDoc)?.keys ?? []),
+      { valueType: 'referenceValue', referenceValue: lastDoc.name.full },
     ];
-    return { rows: page.map((doc) => ({ name: doc.name.full, doc })), next };
+    return { rows: page.map((doc) => ({ name: doc.name.full, doc })), next: nextCursor };
   });
 }
 
@@ -143,25 +143,32 @@ function readWithMissing(
     parent,
     database,
   );
-  const root = `${database}/documents/`;
+  const documentsRoot = `${database}/documents/`;
   return {
     range: rangeOf(descendantsQuery),
     look(view) {
-      const rows = rowsBelow(view, scope.parent, collectionId, root);
-      const sorted = [...rows.values()].sort((a, b) => comparePaths(a.name, b.name));
-      const rest = sorted.filter(({ name }) => typeof after !== 'string' || comparePaths(name, after) > 0);
-      const page = rest.slice(0, size);
+      const rows = rowsBelow(view, scope.parent, collectionId, documentsRoot);
+      const sortedRows = [...rows.values()].sort((a, b) => comparePaths(a.name, b.name));
+      const remainingRows = sortedRows.filter(
+        ({ name }) => typeof after !== 'string' || comparePaths(name, after) > 0,
+      );
+      const page = remainingRows.slice(0, size);
       return {
         documents: page.map(({ name }) => name),
         range: rangeOf(descendantsQuery),
-        result: { rows: page, next: rest.length > size ? page.at(-1)?.name : undefined },
+        result: { rows: page, next: remainingRows.length > size ? page.at(-1)?.name : undefined },
       };
     },
   };
 }
 
-function rowsBelow(view: View, parent: string, collectionId: string, root: string): ReadonlyMap<string, Row> {
-  const rows = new Map<string, Row>();
+function rowsBelow(
+  view: View,
+  parent: string,
+  collectionId: string,
+  documentsRoot: string,
+): ReadonlyMap<string, DocumentRow> {
+  const rows = new Map<string, DocumentRow>();
   const depth = parent === '' ? 0 : parent.split('/').length;
   const prefix = parent === '' ? '' : `${parent}/`;
   for (const path of view.collections()) {
@@ -171,7 +178,7 @@ function rowsBelow(view: View, parent: string, collectionId: string, root: strin
       for (const doc of view.collection(path)) rows.set(doc.name.full, { name: doc.name.full, doc });
       continue;
     }
-    const name = root + segments.slice(0, depth + 2).join('/');
+    const name = documentsRoot + segments.slice(0, depth + 2).join('/');
     if (!rows.has(name)) rows.set(name, { name, doc: undefined });
   }
   return rows;

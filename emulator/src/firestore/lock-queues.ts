@@ -21,34 +21,34 @@ export type DocumentQueues = Readonly<{
 }>;
 
 /** Both lists are in arrival order. `changes` holds the requests in `all` that need an exclusive lock. */
-type Queue = Readonly<{ all: LockRequest[]; changes: LockRequest[] }>;
+type RequestQueue = Readonly<{ all: LockRequest[]; changes: LockRequest[] }>;
 
 export function documentQueues(): DocumentQueues {
-  const holders = new Map<string, Set<LockOwner>>();
-  let queues = new Map<string, Queue>();
+  const holdersByDocument = new Map<string, Set<LockOwner>>();
+  let queues = new Map<string, RequestQueue>();
   let lockCount = 0;
 
   const leaveQueue = (request: LockRequest, document: string): void => {
     const queue = queues.get(document);
     if (queue === undefined) return;
-    remove(queue.all, request);
-    if (request.isChange) remove(queue.changes, request);
+    removeRequest(queue.all, request);
+    if (request.isChange) removeRequest(queue.changes, request);
     if (queue.all.length === 0) queues.delete(document);
   };
   const joinQueue = (request: LockRequest, document: string): void => {
     const queue = queues.get(document) ?? { all: [], changes: [] };
     queues.set(document, queue);
-    insert(queue.all, request);
-    if (request.isChange) insert(queue.changes, request);
+    insertRequest(queue.all, request);
+    if (request.isChange) insertRequest(queue.changes, request);
   };
 
   return {
     move(request, documents) {
       if (documents === request.documents) return;
       const newDocuments = new Set(documents);
-      const current = new Set(request.documents);
-      for (const document of current) if (!newDocuments.has(document)) leaveQueue(request, document);
-      for (const document of newDocuments) if (!current.has(document)) joinQueue(request, document);
+      const currentDocuments = new Set(request.documents);
+      for (const document of currentDocuments) if (!newDocuments.has(document)) leaveQueue(request, document);
+      for (const document of newDocuments) if (!currentDocuments.has(document)) joinQueue(request, document);
       request.documents = documents;
       // Replaces the Map when it is empty. V8 keeps a Map's old internal hash tables linked together, so a long-lived
       // Map would retain every request until a full garbage collection.
@@ -57,7 +57,7 @@ export function documentQueues(): DocumentQueues {
     block(request) {
       const waitsForRequester = createWaitsForCheck(request.owner);
       for (const document of request.documents) {
-        for (const holder of holders.get(document) ?? []) {
+        for (const holder of holdersByDocument.get(document) ?? []) {
           if (holder === request.owner || holder === request.owner.predecessor) continue;
           if (request.isChange || holder.isExclusive) request.holders.add(holder);
         }
@@ -72,22 +72,22 @@ export function documentQueues(): DocumentQueues {
     },
     hold(owner, documents) {
       for (const document of documents) {
-        const documentHolders = holders.get(document) ?? new Set();
-        holders.set(document, documentHolders);
+        const documentHolders = holdersByDocument.get(document) ?? new Set();
+        holdersByDocument.set(document, documentHolders);
         if (!documentHolders.has(owner)) lockCount += 1;
         documentHolders.add(owner);
         owner.documents.add(document);
         const { all = [], changes = [] } = queues.get(document) ?? {};
-        for (const other of owner.isExclusive ? all : changes) {
-          if (other.owner !== owner) other.holders.add(owner);
+        for (const waitingRequest of owner.isExclusive ? all : changes) {
+          if (waitingRequest.owner !== owner) waitingRequest.holders.add(owner);
         }
       }
     },
     free(owner) {
       for (const document of owner.documents) {
-        const documentHolders = holders.get(document);
+        const documentHolders = holdersByDocument.get(document);
         if (documentHolders?.delete(owner) === true) lockCount -= 1;
-        if (documentHolders?.size === 0) holders.delete(document);
+        if (documentHolders?.size === 0) holdersByDocument.delete(document);
       }
       owner.documents.clear();
     },
@@ -119,11 +119,11 @@ function lowerBound(queue: readonly LockRequest[], arrivalNumber: number): numbe
   return low;
 }
 
-function insert(queue: LockRequest[], request: LockRequest): void {
+function insertRequest(queue: LockRequest[], request: LockRequest): void {
   queue.splice(lowerBound(queue, request.number), 0, request);
 }
 
-function remove(queue: LockRequest[], request: LockRequest): void {
+function removeRequest(queue: LockRequest[], request: LockRequest): void {
   const index = lowerBound(queue, request.number);
   if (queue[index] === request) queue.splice(index, 1);
 }

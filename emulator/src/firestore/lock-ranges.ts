@@ -23,7 +23,7 @@ export type RangeLocks<R, C> = Readonly<{
 
 export function rangeLocks<R, C>(
   rules: LockRules<R, C>,
-  waiting: ReadonlySet<WaitingRequest<R, C>>,
+  waitingRequests: ReadonlySet<WaitingRequest<R, C>>,
 ): RangeLocks<R, C> {
   const rangesByOwner = new Map<LockOwner, R[]>();
   const wouldAlter = ({ changes }: WaitingRequest<R, C>, range: R): boolean =>
@@ -34,9 +34,10 @@ export function rangeLocks<R, C>(
       const { range } = attempt;
       if (range === undefined) return;
       const waitsForRequester = createWaitsForCheck(owner);
-      for (const other of waiting) {
-        if (other.number >= number || other.owner === owner || !wouldAlter(other, range)) continue;
-        if (!waitsForRequester(other.owner)) ahead.add(other.owner);
+      for (const otherRequest of waitingRequests) {
+        if (otherRequest.number >= number || otherRequest.owner === owner || !wouldAlter(otherRequest, range))
+          continue;
+        if (!waitsForRequester(otherRequest.owner)) ahead.add(otherRequest.owner);
       }
     },
     blockChanges(request) {
@@ -48,8 +49,8 @@ export function rangeLocks<R, C>(
     },
     hold(owner, range) {
       rangesByOwner.set(owner, [...(rangesByOwner.get(owner) ?? []), range]);
-      for (const other of waiting) {
-        if (other.owner !== owner && wouldAlter(other, range)) other.holders.add(owner);
+      for (const otherRequest of waitingRequests) {
+        if (otherRequest.owner !== owner && wouldAlter(otherRequest, range)) otherRequest.holders.add(owner);
       }
     },
     free: (owner) => rangesByOwner.delete(owner),

@@ -54,9 +54,9 @@ export type Locks<R, C> = Readonly<{
 export const LOCK_WAIT_MS = 30_000;
 
 export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, C> {
-  const waiting = new Set<WaitingRequest<R, C>>();
+  const waitingRequests = new Set<WaitingRequest<R, C>>();
   const queues = documentQueues();
-  const ranges = rangeLocks(rules, waiting);
+  const rangeLockTable = rangeLocks(rules, waitingRequests);
   /**
    * `changedOwners` holds the owners whose locks or waiting requests changed since the last retry pass. `endedOwners`
    * holds the owners that have ended.
@@ -71,53 +71,53 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
     request.holders = new Set();
     request.ahead = new Set();
     try {
-      ranges.block(request);
+      rangeLockTable.block(request);
       // Looking up a query's documents is expensive, so it only happens when the query's range is available.
-      const found = isBlocked(request) ? undefined : request.attempt.look();
-      queues.move(request, found?.documents ?? []);
+      const lockTargets = isBlocked(request) ? undefined : request.attempt.look();
+      queues.move(request, lockTargets?.documents ?? []);
       queues.block(request);
-      if (found === undefined || isBlocked(request)) return false;
+      if (lockTargets === undefined || isBlocked(request)) return false;
       if (request.attempt.plan !== undefined) {
         request.changes = request.attempt.plan();
-        ranges.blockChanges(request);
+        rangeLockTable.blockChanges(request);
         if (isBlocked(request)) return false;
       }
-      grant(request, found.range);
+      grantLocks(request, lockTargets.range);
     } catch (error) {
-      settle(request, () => request.reject(error));
+      settleRequest(request, () => request.reject(error));
     }
     return true;
   }
 
-  function grant(request: WaitingRequest<R, C>, range: R | undefined): void {
+  function grantLocks(request: WaitingRequest<R, C>, range: R | undefined): void {
     const { owner } = request;
     if (request.attempt.isLast !== true) {
       owner.hasHeld = true;
       queues.hold(owner, request.documents);
-      if (range !== undefined) ranges.hold(owner, range);
+      if (range !== undefined) rangeLockTable.hold(owner, range);
       if (owner.requests.size > 0) changedOwners.add(owner);
     }
     const value = request.attempt.run();
-    settle(request, () => request.resolve(value));
-    if (request.attempt.isLast === true) release(owner);
+    settleRequest(request, () => request.resolve(value));
+    if (request.attempt.isLast === true) releaseOwner(owner);
   }
 
-  function settle(request: WaitingRequest<R, C>, respond: () => void): void {
+  function settleRequest(request: WaitingRequest<R, C>, respond: () => void): void {
     if (request.settled) return;
     request.settled = true;
     request.forget();
     queues.move(request, []);
-    if (waiting.delete(request)) changedOwners.add(request.owner);
+    if (waitingRequests.delete(request)) changedOwners.add(request.owner);
     request.owner.requests.delete(request);
     respond();
   }
 
-  function release(owner: LockOwner, error: Error = abortedError('the transaction has ended')): void {
-    for (const request of waiting) {
-      if (request.owner === owner) settle(request, () => request.reject(error));
+  function releaseOwner(owner: LockOwner, error: Error = abortedError('the transaction has ended')): void {
+    for (const request of waitingRequests) {
+      if (request.owner === owner) settleRequest(request, () => request.reject(error));
     }
     queues.free(owner);
-    ranges.free(owner);
+    rangeLockTable.free(owner);
     endedOwners.add(owner);
     retryAffectedRequests();
   }
@@ -133,7 +133,7 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
         endedOwners.clear();
         // `waiting` is in arrival order. Requests that are still blocked are skipped, because checking them is
         // expensive.
-        for (const request of [...waiting].filter((each) => needsRetry(each, changedSet, endedSet))) {
+        for (const request of [...waitingRequests].filter((each) => needsRetry(each, changedSet, endedSet))) {
           if (!request.settled && !attempt(request)) resolveDeadlock(request);
         }
       }
@@ -144,28 +144,28 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
 
   function resolveDeadlock(request: WaitingRequest<R, C>): void {
     breakCycle(request, {
-      retry(other) {
-        const otherRequest = [...waiting].find((each) => each === other);
+      retry(blockedRequest) {
+        const otherRequest = [...waitingRequests].find((each) => each === blockedRequest);
         if (otherRequest !== undefined && !attempt(otherRequest)) changedOwners.add(otherRequest.owner);
       },
-      abort: (owner) => abort(owner, 'the transaction was chosen to end a deadlock'),
+      abort: (owner) => abortOwner(owner, 'the transaction was chosen to end a deadlock'),
     });
   }
 
-  function abort(owner: LockOwner, reason: string): void {
+  function abortOwner(owner: LockOwner, reason: string): void {
     const error = abortedError(`Too much contention on these documents. Please try again: ${reason}`);
     owner.onAbort(error);
-    release(owner, error);
+    releaseOwner(owner, error);
   }
 
   /** Fails the waiting request if it times out or the client cancels the call. */
   function startWaitTimeout(request: WaitingRequest<R, C>, signal: AbortSignal | undefined): Cancel {
     const cancelWait = (): void => {
-      settle(request, () => request.reject(cancelledError()));
+      settleRequest(request, () => request.reject(cancelledError()));
       retryAffectedRequests();
     };
     const cancelTimer = clock.after(LOCK_WAIT_MS, () =>
-      abort(request.owner, `a lock was not free for ${LOCK_WAIT_MS} ms`),
+      abortOwner(request.owner, `a lock was not free for ${LOCK_WAIT_MS} ms`),
     );
     signal?.addEventListener('abort', cancelWait);
     return () => {
@@ -202,7 +202,7 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
           forget: () => undefined,
         };
         if (!attempt(request)) {
-          waiting.add(request);
+          waitingRequests.add(request);
           owner.requests.add(request);
           request.forget = startWaitTimeout(request, signal);
           resolveDeadlock(request);
@@ -210,12 +210,12 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
         retryAffectedRequests();
       });
     },
-    release,
+    release: releaseOwner,
     rejectWaiting(error) {
-      for (const request of waiting) settle(request, () => request.reject(error));
+      for (const request of waitingRequests) settleRequest(request, () => request.reject(error));
     },
     held: () => queues.held(),
-    waiting: () => waiting.size,
+    waiting: () => waitingRequests.size,
   };
 }
 
@@ -234,10 +234,10 @@ function needsRetry(
 ): boolean {
   const { owner, holders, ahead } = request;
   let [hasHolderEnded, hasOwnerAheadEnded] = [false, false];
-  for (const each of endedSet) {
-    hasHolderEnded = holders.delete(each) || hasHolderEnded;
+  for (const endedOwner of endedSet) {
+    hasHolderEnded = holders.delete(endedOwner) || hasHolderEnded;
     // If an owner ahead has ended, another owner may now be the nearest ahead in the queue.
-    hasOwnerAheadEnded = ahead.delete(each) || hasOwnerAheadEnded;
+    hasOwnerAheadEnded = ahead.delete(endedOwner) || hasOwnerAheadEnded;
   }
   if (hasOwnerAheadEnded || changedSet.has(owner) || intersects(ahead, changedSet)) return true;
   return hasHolderEnded && !isBlocked(request);

@@ -21,14 +21,16 @@ const MAX_NAME_BYTES = 6 * 1024;
 const MAX_DEPTH = 100;
 
 /** Matches the IDs of documents imported from Datastore: a 64-bit integer in canonical form. */
-const NUMERIC_ID = /^__id(0|-?[1-9]\d{0,18})__$/;
-const [MIN_NUMBER, MAX_NUMBER] = [-(2n ** 63n), 2n ** 63n - 1n];
+const NUMERIC_ID_PATTERN = /^__id(0|-?[1-9]\d{0,18})__$/;
+const [MIN_NUMERIC_ID, MAX_NUMERIC_ID] = [-(2n ** 63n), 2n ** 63n - 1n];
 
 /** Returns the integer in an ID such as `__id7__`, or undefined for any other ID. */
 export function numericId(id: string): bigint | undefined {
-  const digits = id.startsWith('__id') ? NUMERIC_ID.exec(id)?.[1] : undefined;
-  const number = digits === undefined ? undefined : BigInt(digits);
-  return number !== undefined && number >= MIN_NUMBER && number <= MAX_NUMBER ? number : undefined;
+  const digits = id.startsWith('__id') ? NUMERIC_ID_PATTERN.exec(id)?.[1] : undefined;
+  const idNumber = digits === undefined ? undefined : BigInt(digits);
+  return idNumber !== undefined && idNumber >= MIN_NUMERIC_ID && idNumber <= MAX_NUMERIC_ID
+    ? idNumber
+    : undefined;
 }
 
 export const isReserved = (id: string): boolean => /^__.*__$/s.test(id);
@@ -46,12 +48,14 @@ export function databaseOf(name: string): string {
   return parseDatabase(name.split('/', 4).join('/'));
 }
 
-export function parseDocument(full: string, database: string): DocumentName {
-  const segments = parsePath(full, database);
+export function parseDocument(fullName: string, database: string): DocumentName {
+  const segments = parsePath(fullName, database);
   if (segments.length === 0 || segments.length % 2 !== 0) {
-    throw invalidArgument(`"${full}" is not a document: want an even number of segments after /documents/`);
+    throw invalidArgument(
+      `"${fullName}" is not a document: want an even number of segments after /documents/`,
+    );
   }
-  return { full, collection: segments.slice(0, -1).join('/') };
+  return { full: fullName, collection: segments.slice(0, -1).join('/') };
 }
 
 const lastSegment = (path: string): string => path.slice(path.lastIndexOf('/') + 1);
@@ -64,10 +68,10 @@ export const pathOf = (name: DocumentName): string => `${name.collection}/${idOf
 /**
  * Parses the parent of a collection into path segments. The parent is a document or the root, which has no segments.
  */
-export function parseParent(full: string, database: string): readonly string[] {
-  const segments = full === `${database}/documents` ? [] : parsePath(full, database);
+export function parseParent(fullName: string, database: string): readonly string[] {
+  const segments = fullName === `${database}/documents` ? [] : parsePath(fullName, database);
   if (segments.length % 2 !== 0) {
-    throw invalidArgument(`"${full}" is not a parent: want the root or the name of a document`);
+    throw invalidArgument(`"${fullName}" is not a parent: want the root or the name of a document`);
   }
   return segments;
 }
@@ -77,26 +81,27 @@ export function checkCollectionId(id: string): void {
   checkId(id, id);
 }
 
-function parsePath(full: string, database: string): readonly string[] {
-  const root = `${database}/documents/`;
-  if (!full.startsWith(root)) throw invalidArgument(`"${full}" is not below "${root}"`);
-  if (Buffer.byteLength(full) > MAX_NAME_BYTES) {
-    throw invalidArgument(`the name "${full.slice(0, 80)}…" is longer than ${MAX_NAME_BYTES} bytes`);
+function parsePath(fullName: string, database: string): readonly string[] {
+  const documentsRoot = `${database}/documents/`;
+  if (!fullName.startsWith(documentsRoot))
+    throw invalidArgument(`"${fullName}" is not below "${documentsRoot}"`);
+  if (Buffer.byteLength(fullName) > MAX_NAME_BYTES) {
+    throw invalidArgument(`the name "${fullName.slice(0, 80)}…" is longer than ${MAX_NAME_BYTES} bytes`);
   }
-  const segments = full.slice(root.length).split('/');
+  const segments = fullName.slice(documentsRoot.length).split('/');
   if (segments.length > 2 * MAX_DEPTH) {
-    throw invalidArgument(`"${full.slice(0, 80)}…" has more than ${MAX_DEPTH} levels of collections`);
+    throw invalidArgument(`"${fullName.slice(0, 80)}…" has more than ${MAX_DEPTH} levels of collections`);
   }
-  segments.forEach((segment, index) => checkId(segment, full, index % 2 === 1));
+  segments.forEach((segment, index) => checkId(segment, fullName, index % 2 === 1));
   return segments;
 }
 
-function checkId(id: string, full: string, isDocumentId = false): void {
-  if (id === '') throw invalidArgument(`"${full}" has an empty segment`);
-  if (id === '.' || id === '..') throw invalidArgument(`"${full}": an ID may not be "${id}"`);
+function checkId(id: string, fullName: string, isDocumentId = false): void {
+  if (id === '') throw invalidArgument(`"${fullName}" has an empty segment`);
+  if (id === '.' || id === '..') throw invalidArgument(`"${fullName}": an ID may not be "${id}"`);
   if (isReserved(id) && !(isDocumentId && numericId(id) !== undefined))
-    throw invalidArgument(`"${full}": the ID "${id}" matches the reserved pattern __.*__`);
+    throw invalidArgument(`"${fullName}": the ID "${id}" matches the reserved pattern __.*__`);
   if (id.length * 3 > MAX_ID_BYTES && Buffer.byteLength(id) > MAX_ID_BYTES) {
-    throw invalidArgument(`"${full.slice(0, 80)}…": an ID is longer than ${MAX_ID_BYTES} bytes`);
+    throw invalidArgument(`"${fullName.slice(0, 80)}…": an ID is longer than ${MAX_ID_BYTES} bytes`);
   }
 }

@@ -19,14 +19,14 @@ export type WireNearest = Readonly<{
 export type VectorSearch = Readonly<{
   path: FieldPath;
   vector: readonly number[];
-  measure: Measure;
+  measure: DistanceMeasure;
   limit: number;
   threshold: number | undefined;
   /** The field of each returned document that receives the distance. */
   resultField: FieldPath | undefined;
 }>;
 
-type Measure = keyof typeof DISTANCE_MEASURES;
+type DistanceMeasure = keyof typeof DISTANCE_MEASURES;
 
 /** The maximum number of neighbours per query, from the documentation linked above. */
 const MAX_NEIGHBOURS = 1_000;
@@ -36,35 +36,35 @@ const DISTANCE_MEASURES = {
     Math.hypot(...a.map((each, i) => each - (b[i] ?? 0))),
   /** 1 minus the cosine of the angle, from 0 to 2. NaN for a zero vector. */
   COSINE: (a: readonly number[], b: readonly number[]) =>
-    1 - dot(a, b) / (Math.hypot(...a) * Math.hypot(...b)),
-  DOT_PRODUCT: dot,
+    1 - dotProduct(a, b) / (Math.hypot(...a) * Math.hypot(...b)),
+  DOT_PRODUCT: dotProduct,
 } as const;
 
 /** Throws INVALID_ARGUMENT for options that the service rejects. */
-export function parseNearest(wire: WireNearest): VectorSearch {
-  if (wire.vectorField === null) throw invalidArgument('find_nearest must name its vector_field');
-  const vector = vectorOf(checkValue(wire.queryVector, 'find_nearest.query_vector'));
+export function parseNearest(wireNearest: WireNearest): VectorSearch {
+  if (wireNearest.vectorField === null) throw invalidArgument('find_nearest must name its vector_field');
+  const vector = vectorOf(checkValue(wireNearest.queryVector, 'find_nearest.query_vector'));
   if (vector === undefined) throw invalidArgument('find_nearest.query_vector must be a vector');
-  const limit = wire.limit?.value ?? 0;
+  const limit = wireNearest.limit?.value ?? 0;
   if (limit < 1 || limit > MAX_NEIGHBOURS) {
     throw invalidArgument(`find_nearest.limit is ${limit}; it must be from 1 to ${MAX_NEIGHBOURS}`);
   }
   return {
-    path: parseFieldPath(wire.vectorField.fieldPath),
+    path: parseFieldPath(wireNearest.vectorField.fieldPath),
     vector: vector.map(numberOf),
-    measure: parseMeasure(wire.distanceMeasure),
+    measure: parseMeasure(wireNearest.distanceMeasure),
     limit,
-    threshold: wire.distanceThreshold?.value,
-    resultField: parseResultField(wire.distanceResultField ?? ''),
+    threshold: wireNearest.distanceThreshold?.value,
+    resultField: parseResultField(wireNearest.distanceResultField ?? ''),
   };
 }
 
 /** Returns the documents nearest first, with their distances if requested. Ties keep their input order. */
-export function findNearest(docs: readonly Doc[], nearest: VectorSearch): readonly Doc[] {
-  const { path, vector, limit, threshold, resultField } = nearest;
-  const measureDistance = DISTANCE_MEASURES[nearest.measure];
+export function findNearest(docs: readonly Doc[], vectorSearch: VectorSearch): readonly Doc[] {
+  const { path, vector, limit, threshold, resultField } = vectorSearch;
+  const measureDistance = DISTANCE_MEASURES[vectorSearch.measure];
   // A larger dot product means more similar vectors, so its order is reversed.
-  const sign = nearest.measure === 'DOT_PRODUCT' ? -1 : 1;
+  const sign = vectorSearch.measure === 'DOT_PRODUCT' ? -1 : 1;
   const candidates: Readonly<{ doc: Doc; at: number }>[] = [];
   for (const doc of docs) {
     const value = fieldOf(doc, path);
@@ -83,10 +83,10 @@ export function findNearest(docs: readonly Doc[], nearest: VectorSearch): readon
   });
 }
 
-function parseMeasure(measure: string | number): Measure {
-  if (Object.hasOwn(DISTANCE_MEASURES, measure)) return measure as Measure;
-  const accepted = Object.keys(DISTANCE_MEASURES).join(', ');
-  throw invalidArgument(`find_nearest.distance_measure is ${measure}. Expected: ${accepted}.`);
+function parseMeasure(measure: string | number): DistanceMeasure {
+  if (Object.hasOwn(DISTANCE_MEASURES, measure)) return measure as DistanceMeasure;
+  const acceptedMeasures = Object.keys(DISTANCE_MEASURES).join(', ');
+  throw invalidArgument(`find_nearest.distance_measure is ${measure}. Expected: ${acceptedMeasures}.`);
 }
 
 function parseResultField(text: string): FieldPath | undefined {
@@ -97,7 +97,7 @@ function parseResultField(text: string): FieldPath | undefined {
   return path;
 }
 
-function dot(a: readonly number[], b: readonly number[]): number {
+function dotProduct(a: readonly number[], b: readonly number[]): number {
   let sum = 0;
   for (const [i, each] of a.entries()) sum += each * (b[i] ?? 0);
   return sum;

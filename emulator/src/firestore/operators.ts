@@ -14,7 +14,7 @@ export type FieldPredicate = Readonly<{
 }>;
 
 /** The maximum number of values in a NOT_IN filter (google.firestore.v1.StructuredQuery.FieldFilter.Operator). */
-const MAX_NOT_IN = 10;
+const MAX_NOT_IN_VALUES = 10;
 
 const isNull = (value: Value): boolean => value.valueType === 'nullValue';
 const isNaNValue = (value: Value): boolean =>
@@ -23,21 +23,21 @@ const isNaNValue = (value: Value): boolean =>
 /** Throws INVALID_ARGUMENT if the operator is unknown or the operand is invalid for it. */
 export function parseOperator(operator: string | number, operand: Value, location: string): FieldPredicate {
   const toPredicate = (
-    holds: FieldPredicate['holds'],
+    matchesValue: FieldPredicate['holds'],
     isInequality = false,
     alternatives = 1,
   ): FieldPredicate => ({
     operator: String(operator),
-    holds,
+    holds: matchesValue,
     isInequality,
     alternatives,
   });
-  const rank = rankOf(operand);
+  const operandRank = rankOf(operand);
   const rangePredicate = (acceptsOrder: (order: number) => boolean): FieldPredicate =>
     // NaN sorts before all numbers but matches no numeric range.
     toPredicate(
       (value) =>
-        rankOf(value) === rank &&
+        rankOf(value) === operandRank &&
         !isNaNValue(value) &&
         isMatchable(operand) &&
         acceptsOrder(compareValues(value, operand)),
@@ -59,30 +59,30 @@ export function parseOperator(operator: string | number, operand: Value, locatio
     case 'NOT_EQUAL':
       return toPredicate((value) => !isNull(operand) && !isNull(value) && !isEqual(value), true);
     case 'IN': {
-      const list = listOf(operand, operator, location);
-      const matchableValues = list.filter(isMatchable);
-      return toPredicate((value) => isOneOf(value, matchableValues), false, list.length);
+      const operandValues = requireOperandList(operand, operator, location);
+      const matchableValues = operandValues.filter(isMatchable);
+      return toPredicate((value) => isOneOf(value, matchableValues), false, operandValues.length);
     }
     case 'NOT_IN': {
-      const list = listOf(operand, operator, location);
-      if (list.length > MAX_NOT_IN) {
+      const operandValues = requireOperandList(operand, operator, location);
+      if (operandValues.length > MAX_NOT_IN_VALUES) {
         throw invalidArgument(
-          `NOT_IN on ${location} has ${list.length} values; at most ${MAX_NOT_IN} are allowed`,
+          `NOT_IN on ${location} has ${operandValues.length} values; at most ${MAX_NOT_IN_VALUES} are allowed`,
         );
       }
-      const hasNull = list.some(isNull);
-      const matchableValues = list.filter(isMatchable);
+      const hasNull = operandValues.some(isNull);
+      const matchableValues = operandValues.filter(isMatchable);
       return toPredicate((value) => !hasNull && !isNull(value) && !isOneOf(value, matchableValues), true);
     }
     case 'ARRAY_CONTAINS':
       return toPredicate((value) => elementsOf(value).some(isEqual));
     case 'ARRAY_CONTAINS_ANY': {
-      const list = listOf(operand, operator, location);
-      const matchableValues = list.filter(isMatchable);
+      const operandValues = requireOperandList(operand, operator, location);
+      const matchableValues = operandValues.filter(isMatchable);
       return toPredicate(
         (value) => elementsOf(value).some((element) => isOneOf(element, matchableValues)),
         false,
-        list.length,
+        operandValues.length,
       );
     }
     default:
@@ -91,9 +91,9 @@ export function parseOperator(operator: string | number, operand: Value, locatio
 }
 
 export function parseUnaryOperator(operator: string | number, location: string): FieldPredicate {
-  const toPredicate = (holds: FieldPredicate['holds'], isInequality: boolean): FieldPredicate => ({
+  const toPredicate = (matchesValue: FieldPredicate['holds'], isInequality: boolean): FieldPredicate => ({
     operator: String(operator),
-    holds,
+    holds: matchesValue,
     isInequality,
     alternatives: 1,
   });
@@ -117,13 +117,13 @@ export function parseUnaryOperator(operator: string | number, location: string):
  */
 const isMatchable = (value: Value): boolean => !isNull(value) && !isNaNValue(value);
 
-const isOneOf = (value: Value, list: readonly Value[]): boolean =>
-  list.some((candidate) => equalValues(candidate, value));
+const isOneOf = (value: Value, operandValues: readonly Value[]): boolean =>
+  operandValues.some((candidate) => equalValues(candidate, value));
 
 const elementsOf = (value: Value): readonly Value[] =>
   value.valueType === 'arrayValue' ? value.arrayValue.values : [];
 
-function listOf(operand: Value, operator: string, location: string): readonly Value[] {
+function requireOperandList(operand: Value, operator: string, location: string): readonly Value[] {
   const values = elementsOf(operand);
   if (values.length === 0)
     throw invalidArgument(`${operator} on ${location} needs a list of at least one value`);

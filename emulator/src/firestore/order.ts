@@ -38,8 +38,8 @@ export function compareValues(a: Value, b: Value): number {
   if (a.valueType === 'integerValue' && b.valueType === 'integerValue') {
     return compareNumbers(numberOf(a), numberOf(b));
   }
-  const rank = rankOf(a) - rankOf(b);
-  if (rank !== 0) return rank;
+  const rankDifference = rankOf(a) - rankOf(b);
+  if (rankDifference !== 0) return rankDifference;
   switch (a.valueType) {
     case 'nullValue':
       return 0;
@@ -72,12 +72,12 @@ export const equalValues = (a: Value, b: Value): boolean => compareValues(a, b) 
 export function compareStrings(a: string, b: string): number {
   const length = Math.min(a.length, b.length);
   for (let i = 0; i < length; i++) {
-    const x = a.charCodeAt(i);
-    const y = b.charCodeAt(i);
-    if (x === y) continue;
-    const xSurrogate = x >= 0xd800 && x <= 0xdfff;
-    const ySurrogate = y >= 0xd800 && y <= 0xdfff;
-    return xSurrogate === ySurrogate ? x - y : xSurrogate ? 1 : -1;
+    const leftCode = a.charCodeAt(i);
+    const rightCode = b.charCodeAt(i);
+    if (leftCode === rightCode) continue;
+    const isLeftSurrogate = leftCode >= 0xd800 && leftCode <= 0xdfff;
+    const isRightSurrogate = rightCode >= 0xd800 && rightCode <= 0xdfff;
+    return isLeftSurrogate === isRightSurrogate ? leftCode - rightCode : isLeftSurrogate ? 1 : -1;
   }
   return a.length - b.length;
 }
@@ -105,9 +105,9 @@ export function numberOf(value: Value): number | bigint {
 }
 
 export function compareNumbers(a: number | bigint, b: number | bigint): number {
-  const aNaN = Number.isNaN(a);
-  const bNaN = Number.isNaN(b);
-  if (aNaN || bNaN) return Number(bNaN) - Number(aNaN);
+  const isLeftNaN = Number.isNaN(a);
+  const isRightNaN = Number.isNaN(b);
+  if (isLeftNaN || isRightNaN) return Number(isRightNaN) - Number(isLeftNaN);
   // A bigint and a number compare exactly in JavaScript.
   return a < b ? -1 : a > b ? 1 : 0;
 }
@@ -119,11 +119,11 @@ function segmentAt(path: string, start: number): string {
 
 function compareIds(a: string, b: string): number {
   if (a === b) return 0;
-  const x = numericId(a);
-  const y = numericId(b);
-  if (x === undefined && y === undefined) return compareStrings(a, b);
-  if (x === undefined || y === undefined) return x === undefined ? 1 : -1;
-  return x < y ? -1 : x > y ? 1 : 0;
+  const leftNumber = numericId(a);
+  const rightNumber = numericId(b);
+  if (leftNumber === undefined && rightNumber === undefined) return compareStrings(a, b);
+  if (leftNumber === undefined || rightNumber === undefined) return leftNumber === undefined ? 1 : -1;
+  return leftNumber < rightNumber ? -1 : leftNumber > rightNumber ? 1 : 0;
 }
 
 function compareTimes(a: WireTimestamp, b: WireTimestamp): number {
@@ -135,19 +135,20 @@ function compareGeoPoints(a: GeoPoint, b: GeoPoint): number {
 }
 
 function compareArrays(a: readonly Value[], b: readonly Value[]): number {
-  for (const [i, x] of a.entries()) {
-    const y = b[i];
-    if (y === undefined) return 1;
-    const order = compareValues(x, y);
-    if (order !== 0) return order;
+  for (const [i, leftElement] of a.entries()) {
+    const rightElement = b[i];
+    if (rightElement === undefined) return 1;
+    const comparison = compareValues(leftElement, rightElement);
+    if (comparison !== 0) return comparison;
   }
   return a.length - b.length;
 }
 
 function compareMaps(a: Value, b: Value): number {
-  const x = vectorOf(a);
-  const y = vectorOf(b);
-  if (x !== undefined && y !== undefined) return x.length - y.length || compareArrays(x, y);
+  const leftVector = vectorOf(a);
+  const rightVector = vectorOf(b);
+  if (leftVector !== undefined && rightVector !== undefined)
+    return leftVector.length - rightVector.length || compareArrays(leftVector, rightVector);
   if (a.valueType !== 'mapValue' || b.valueType !== 'mapValue') return 0;
   return compareFields(a.mapValue.fields, b.mapValue.fields);
 }
@@ -156,12 +157,12 @@ function compareFields(a: Fields, b: Fields): number {
   const names = Object.keys(a).sort(compareStrings);
   const otherNames = Object.keys(b).sort(compareStrings);
   for (const [i, name] of names.entries()) {
-    const other = otherNames[i];
-    const x = a[name];
-    const y = other === undefined ? undefined : b[other];
-    if (other === undefined || x === undefined || y === undefined) return 1;
-    const order = compareStrings(name, other) || compareValues(x, y);
-    if (order !== 0) return order;
+    const otherName = otherNames[i];
+    const leftValue = a[name];
+    const rightValue = otherName === undefined ? undefined : b[otherName];
+    if (otherName === undefined || leftValue === undefined || rightValue === undefined) return 1;
+    const comparison = compareStrings(name, otherName) || compareValues(leftValue, rightValue);
+    if (comparison !== 0) return comparison;
   }
   return names.length - otherNames.length;
 }

@@ -15,7 +15,7 @@ import { type PartitionQueryRequest, parseSelector } from './requests.ts';
 const MAX_PARTITIONS = 1_000;
 
 export async function partitionQuery(
-  databases: (name: string) => Database,
+  getDatabase: (name: string) => Database,
   request: PartitionQueryRequest,
   signal: AbortSignal,
 ) {
@@ -23,8 +23,9 @@ export async function partitionQuery(
   if (request.parent !== `${database}/documents`) {
     throw invalidArgument(`the parent of PartitionQuery must be "${database}/documents"`);
   }
-  const count = Number(request.partitionCount);
-  if (count <= 0) throw invalidArgument(`partition_count is ${request.partitionCount}; it must be positive`);
+  const maxSplitPoints = Number(request.partitionCount);
+  if (maxSplitPoints <= 0)
+    throw invalidArgument(`partition_count is ${request.partitionCount}; it must be positive`);
   if (!request.structuredQuery) throw invalidArgument('PartitionQuery needs a structured_query');
   const query = parseQuery(request.structuredQuery, request.parent, database);
   rejectVectorSearch(query, 'PartitionQuery');
@@ -32,8 +33,8 @@ export async function partitionQuery(
   const pageSize = parsePageSize(request, MAX_PARTITIONS);
   const startIndex = Number(parseToken(request) ?? 0);
   const readOperation = readQuery(query, ({ docs }) => docs.map(({ name }) => name.full));
-  const { result } = await databases(database).read(parseSelector(request), readOperation, signal);
-  const splitPoints = findSplitPoints(result, count);
+  const { result } = await getDatabase(database).read(parseSelector(request), readOperation, signal);
+  const splitPoints = findSplitPoints(result, maxSplitPoints);
   return {
     partitions: splitPoints.slice(startIndex, startIndex + pageSize).map((referenceValue) => ({
       values: [{ valueType: 'referenceValue', referenceValue }],
@@ -45,11 +46,12 @@ export async function partitionQuery(
 
 function checkPartitionable({ scope, filter, orders, start, end, offset, limit }: Query): void {
   const [order] = orders;
-  const isByName = orders.length === 1 && order !== undefined && isName(order.path) && order.sign === 1;
+  const isOrderedByName =
+    orders.length === 1 && order !== undefined && isName(order.path) && order.sign === 1;
   const isUnfiltered = filter === undefined && start === undefined && end === undefined;
   if (
     scope.allDescendants &&
-    isByName &&
+    isOrderedByName &&
     isUnfiltered &&
     offset === 0 &&
     limit === Number.POSITIVE_INFINITY
@@ -65,8 +67,8 @@ function checkPartitionable({ scope, filter, orders, start, end, offset, limit }
  * Returns the first document name of every partition except the first. Returns fewer names if there are too few
  * documents.
  */
-function findSplitPoints(names: readonly string[], count: number): readonly string[] {
-  const partitionCount = Math.min(count + 1, names.length);
+function findSplitPoints(names: readonly string[], maxSplitPoints: number): readonly string[] {
+  const partitionCount = Math.min(maxSplitPoints + 1, names.length);
   const splitPoints: string[] = [];
   for (let i = 1; i < partitionCount; i++)
     splitPoints.push(names[Math.floor((i * names.length) / partitionCount)] ?? '');

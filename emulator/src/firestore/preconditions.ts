@@ -23,13 +23,17 @@ export type Precondition =
  */
 const MAX_FUTURE_MICROSECONDS: Microseconds = 60_000_000;
 
-export function parsePrecondition(wire: WirePrecondition): Precondition | undefined {
-  if (wire === null || wire.conditionType === undefined) return undefined;
-  if (wire.conditionType === 'exists') return { kind: 'exists', exists: wire.exists === true };
-  if (wire.conditionType === 'updateTime' && wire.updateTime !== undefined) {
-    return { kind: 'updateTime', updateTime: fromWire(wire.updateTime, 'current_document.update_time') };
+export function parsePrecondition(wirePrecondition: WirePrecondition): Precondition | undefined {
+  if (wirePrecondition === null || wirePrecondition.conditionType === undefined) return undefined;
+  if (wirePrecondition.conditionType === 'exists')
+    return { kind: 'exists', exists: wirePrecondition.exists === true };
+  if (wirePrecondition.conditionType === 'updateTime' && wirePrecondition.updateTime !== undefined) {
+    return {
+      kind: 'updateTime',
+      updateTime: fromWire(wirePrecondition.updateTime, 'current_document.update_time'),
+    };
   }
-  throw invalidArgument(`the precondition ${wire.conditionType} is not known`);
+  throw invalidArgument(`the precondition ${wirePrecondition.conditionType} is not known`);
 }
 
 export function checkPrecondition(

@@ -24,17 +24,18 @@ import { toWire } from './time.ts';
 type GetDatabase = (name: string) => Database;
 
 export const runQueryMethod =
-  (checks: IndexChecks) => async (databases: GetDatabase, request: RunQueryRequest, signal: AbortSignal) => {
+  (indexChecks: IndexChecks) =>
+  async (getDatabase: GetDatabase, request: RunQueryRequest, signal: AbortSignal) => {
     const database = databaseOf(request.parent);
     if (request.structuredQuery === undefined) throw invalidArgument('RunQuery needs a structured_query');
     const query = parseQuery(request.structuredQuery, request.parent, database);
-    const getIndexPlans = checks(database)(query, request.structuredQuery.where);
+    const getIndexPlans = indexChecks(database)(query, request.structuredQuery.where);
     const { explainOptions } = request;
     if (explainOptions?.analyze === false)
       return [{ explainMetrics: explainMetrics(getIndexPlans(), undefined) }];
     const startedAt = performance.now();
     const readOperation = readQuery(query, ({ docs, skipped }) => ({ docs, skipped }));
-    const readResult = await databases(database).read(parseSelector(request), readOperation, signal);
+    const readResult = await getDatabase(database).read(parseSelector(request), readOperation, signal);
     const readTime = toWire(readResult.readTime);
     const { docs, skipped } = readResult.result;
     const documentResponses = docs.map((doc, i) => ({
@@ -48,19 +49,19 @@ export const runQueryMethod =
       readResult.began,
     );
     if (!explainOptions) return responses;
-    const milliseconds = performance.now() - startedAt;
+    const elapsedMs = performance.now() - startedAt;
     const executionStats = {
       resultsReturned: docs.length,
       read: docs.length + skipped,
       isAggregation: false,
-      milliseconds,
+      milliseconds: elapsedMs,
     };
     return [...responses, { readTime, explainMetrics: explainMetrics(getIndexPlans(), executionStats) }];
   };
 
 export const runAggregationQuery =
-  (checks: IndexChecks) =>
-  async (databases: GetDatabase, request: RunAggregationQueryRequest, signal: AbortSignal) => {
+  (indexChecks: IndexChecks) =>
+  async (getDatabase: GetDatabase, request: RunAggregationQueryRequest, signal: AbortSignal) => {
     const database = databaseOf(request.parent);
     const aggregationQuery = request.structuredAggregationQuery;
     if (!aggregationQuery?.structuredQuery) {
@@ -69,32 +70,41 @@ export const runAggregationQuery =
       );
     }
     const aggregations = parseAggregations(aggregationQuery.aggregations);
-    const parsed = parseQuery(aggregationQuery.structuredQuery, request.parent, database);
-    rejectVectorSearch(parsed, 'RunAggregationQuery');
-    const query = requireAggregatedFields(parsed, aggregations);
+    const parsedQuery = parseQuery(aggregationQuery.structuredQuery, request.parent, database);
+    rejectVectorSearch(parsedQuery, 'RunAggregationQuery');
+    const query = requireAggregatedFields(parsedQuery, aggregations);
     const aggregatedFields = aggregations.flatMap(({ field }) => (field === undefined ? [] : [field]));
-    const getIndexPlans = checks(database)(query, aggregationQuery.structuredQuery.where, aggregatedFields);
+    const getIndexPlans = indexChecks(database)(
+      query,
+      aggregationQuery.structuredQuery.where,
+      aggregatedFields,
+    );
     const { explainOptions } = request;
     if (explainOptions?.analyze === false)
       return [{ explainMetrics: explainMetrics(getIndexPlans(), undefined) }];
     const startedAt = performance.now();
-    const isByName = aggregationQuery.structuredQuery.orderBy.some(
+    const isOrderedByName = aggregationQuery.structuredQuery.orderBy.some(
       ({ field }) => field?.fieldPath === NAME_FIELD,
     );
     const readOperation = readQuery(
-      isByName ? query : inIndexOrder(query, aggregatedFields),
+      isOrderedByName ? query : inIndexOrder(query, aggregatedFields),
       ({ docs, skipped }) => ({
         aggregateFields: aggregate(aggregations, docs),
         entries: docs.length + skipped,
       }),
     );
-    const readResult = await databases(database).read(parseSelector(request), readOperation, signal);
+    const readResult = await getDatabase(database).read(parseSelector(request), readOperation, signal);
     const { aggregateFields, entries } = readResult.result;
     const readTime = toWire(readResult.readTime);
     const responses = withTransaction([{ result: { aggregateFields }, readTime }], {}, readResult.began);
     if (!explainOptions) return responses;
-    const milliseconds = performance.now() - startedAt;
-    const executionStats = { resultsReturned: 1, read: entries, isAggregation: true, milliseconds };
+    const elapsedMs = performance.now() - startedAt;
+    const executionStats = {
+      resultsReturned: 1,
+      read: entries,
+      isAggregation: true,
+      milliseconds: elapsedMs,
+    };
     return [...responses, { readTime, explainMetrics: explainMetrics(getIndexPlans(), executionStats) }];
   };
 
@@ -102,18 +112,18 @@ export const runAggregationQuery =
  * Creates a read that runs the query and locks its results. `resultOf` converts the query result into the value to
  * return.
  */
-export const readQuery = <T>(query: Query, resultOf: (found: QueryResult) => T): ReadOperation<T> => ({
+export const readQuery = <T>(query: Query, resultOf: (queryResult: QueryResult) => T): ReadOperation<T> => ({
   range: rangeOf(query),
   look(view) {
-    const found = runQuery(view, query);
+    const queryResult = runQuery(view, query);
     let names: readonly string[] | undefined;
     return {
       // Computed lazily, because only a transaction needs the names and a count query may match very many documents.
       get documents() {
-        return (names ??= found.docs.map(({ name }) => name.full));
+        return (names ??= queryResult.docs.map(({ name }) => name.full));
       },
-      range: found.range,
-      result: resultOf(found),
+      range: queryResult.range,
+      result: resultOf(queryResult),
     };
   },
 });

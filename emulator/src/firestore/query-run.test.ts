@@ -12,7 +12,7 @@ import { documents, type View } from './documents.ts';
 import { parseDocument } from './names.ts';
 import { readQuery } from './queries.ts';
 import { parseQuery, type WireQuery } from './query.ts';
-import { overlap, rangeOf, runQuery, indexRangesOf } from './query-run.ts';
+import { rangesOverlap, rangeOf, runQuery, indexRangesOf } from './query-run.ts';
 import { IDLE_TIMEOUT_MS } from './transactions.ts';
 import { arrayOf, fieldsOf, type Value } from './values.ts';
 
@@ -183,15 +183,21 @@ describe('a query that uses an index reads only the matching documents and gives
       filterType: 'compositeFilter',
       compositeFilter: { op: 'AND', filters: [two, field('n', 'GREATER_THAN', 0)] },
     };
-    assert.equal(overlap(range({ where: one }), range({ where: two })), false);
-    assert.equal(overlap(range({ where: one }), range({ where: both })), false);
-    assert.equal(overlap(range({ where: two }), range({ where: both })), true);
-    assert.equal(overlap(range({ where: one }), range({})), true);
+    assert.equal(rangesOverlap(range({ where: one }), range({ where: two })), false);
+    assert.equal(rangesOverlap(range({ where: one }), range({ where: both })), false);
+    assert.equal(rangesOverlap(range({ where: two }), range({ where: both })), true);
+    assert.equal(rangesOverlap(range({ where: one }), range({})), true);
     const elsewhere = [{ collectionId: 'other', allDescendants: false }];
-    assert.equal(overlap(range({}), range({ from: elsewhere })), false);
-    assert.equal(overlap(range({}), range({ from: [{ collectionId: 'c', allDescendants: true }] })), true);
+    assert.equal(rangesOverlap(range({}), range({ from: elsewhere })), false);
     assert.equal(
-      overlap(range({ from: elsewhere }), range({ from: [{ collectionId: '', allDescendants: true }] })),
+      rangesOverlap(range({}), range({ from: [{ collectionId: 'c', allDescendants: true }] })),
+      true,
+    );
+    assert.equal(
+      rangesOverlap(
+        range({ from: elsewhere }),
+        range({ from: [{ collectionId: '', allDescendants: true }] }),
+      ),
       true,
     );
   });

@@ -36,10 +36,14 @@ export type QueryRange = Readonly<{
 
 export function runQuery(view: View, query: Query): QueryResult {
   const maxEntries = query.offset + query.limit;
-  const found = indexRangesOf(view, query).map((indexRange) => readIndexRange(indexRange, query, maxEntries));
-  const entries = (found.length === 0 ? scanAndSort(view, query) : union(found, query)).slice(0, maxEntries);
-  const last = entries.length === maxEntries ? entries.at(-1) : undefined;
-  const reachedLimit = entries.length === maxEntries;
+  const entryLists = indexRangesOf(view, query).map((indexRange) =>
+    readIndexRange(indexRange, query, maxEntries),
+  );
+  const entries = (
+    entryLists.length === 0 ? scanAndSort(view, query) : mergeEntryLists(entryLists, query)
+  ).slice(0, maxEntries);
+  const lastEntry = entries.length === maxEntries ? entries.at(-1) : undefined;
+  const hasReachedLimit = entries.length === maxEntries;
   const docs = entries.slice(query.offset).map(({ doc }) => doc);
   return {
     docs: query.nearest === undefined ? docs : findNearest(docs, query.nearest),
@@ -49,7 +53,9 @@ export function runQuery(view: View, query: Query): QueryResult {
       covers(doc) {
         const entry = isInScope(doc, query.scope) ? entryOf(doc, query) : undefined;
         if (entry === undefined) return false;
-        return !reachedLimit || (last !== undefined && compareEntries(entry, last, query.orders) <= 0);
+        return (
+          !hasReachedLimit || (lastEntry !== undefined && compareEntries(entry, lastEntry, query.orders) <= 0)
+        );
       },
     },
   };
@@ -66,11 +72,11 @@ export const changeAltersResult = ({ before, after }: Change, range: QueryRange)
   (before !== undefined && range.covers(before)) || (after !== undefined && range.covers(after));
 
 /** Whether two queries could have a document in common, now or later. */
-export function overlap(a: QueryRange, b: QueryRange): boolean {
+export function rangesOverlap(a: QueryRange, b: QueryRange): boolean {
   if (!scopesOverlap(a.query.scope, b.query.scope)) return false;
   for (const [path, value] of a.query.filter?.equalities ?? []) {
-    const other = b.query.filter?.equalities.get(path);
-    if (other !== undefined && compareValues(value, other) !== 0) return false;
+    const otherValue = b.query.filter?.equalities.get(path);
+    if (otherValue !== undefined && compareValues(value, otherValue) !== 0) return false;
   }
   return true;
 }
@@ -191,13 +197,17 @@ function prefixOf({ equalities, element }: Constraints): readonly (readonly [Ord
 }
 
 /** Merges the lists in query order and removes duplicate documents. */
-function union(found: readonly (readonly Entry[])[], { orders }: Query): readonly Entry[] {
-  if (found.length === 1) return found[0] ?? [];
-  const all = found.flat().sort((a, b) => compareEntries(a, b, orders));
-  return all.filter(({ doc }, i) => doc !== all[i - 1]?.doc);
+function mergeEntryLists(entryLists: readonly (readonly Entry[])[], { orders }: Query): readonly Entry[] {
+  if (entryLists.length === 1) return entryLists[0] ?? [];
+  const sortedEntries = entryLists.flat().sort((a, b) => compareEntries(a, b, orders));
+  return sortedEntries.filter(({ doc }, i) => doc !== sortedEntries[i - 1]?.doc);
 }
 
-function readIndexRange({ index, equal, bounds }: IndexRange, query: Query, count: number): readonly Entry[] {
+function readIndexRange(
+  { index, equal, bounds }: IndexRange,
+  query: Query,
+  maxCount: number,
+): readonly Entry[] {
   const { filter, orders, start, end } = query;
   const [{ path, sign } = { path: [NAME_FIELD], sign: 1 }] = orders;
   const stripEqualityKeys = ({ doc, keys }: Entry): Entry => ({ doc, keys: keys.slice(equal.length) });
@@ -218,27 +228,32 @@ function readIndexRange({ index, equal, bounds }: IndexRange, query: Query, coun
     return cursor !== undefined && isAfter(stripEqualityKeys(entry), cursor, query) === (side === 1);
   };
   const isSingleFieldRange = filter?.isRange === true && bounds.length === filter.bounds.length;
-  const found: Entry[] = [];
+  const matchingEntries: Entry[] = [];
   for (const entry of index.from((each) => isOutside(each, -1))) {
-    if (found.length === count || isOutside(entry, 1)) break;
+    if (matchingEntries.length === maxCount || isOutside(entry, 1)) break;
     if (filter?.matches(entry.doc) === false) continue;
-    if (isSingleFieldRange && count > 1) return readAdjacentMatches(index, query, entry, count);
-    found.push(stripEqualityKeys(entry));
+    if (isSingleFieldRange && maxCount > 1) return readAdjacentMatches(index, query, entry, maxCount);
+    matchingEntries.push(stripEqualityKeys(entry));
   }
-  return found;
+  return matchingEntries;
 }
 
 /**
  * Reads the matches of a range filter on the index's first field. They are adjacent, so a binary search finds their end
  * without testing each document.
  */
-function readAdjacentMatches(index: Index, query: Query, first: Entry, count: number): readonly Entry[] {
-  const isBefore = (entry: Entry): boolean => compareEntries(entry, first, query.orders) < 0;
-  const [end] = index.from((entry) => isBefore(entry) || entryOf(entry.doc, query) !== undefined);
-  const found: Entry[] = [];
+function readAdjacentMatches(
+  index: Index,
+  query: Query,
+  firstMatch: Entry,
+  maxCount: number,
+): readonly Entry[] {
+  const isBefore = (entry: Entry): boolean => compareEntries(entry, firstMatch, query.orders) < 0;
+  const [endEntry] = index.from((entry) => isBefore(entry) || entryOf(entry.doc, query) !== undefined);
+  const matchingEntries: Entry[] = [];
   for (const entry of index.from(isBefore)) {
-    if (found.length === count || entry.doc === end?.doc) break;
-    found.push(entry);
+    if (matchingEntries.length === maxCount || entry.doc === endEntry?.doc) break;
+    matchingEntries.push(entry);
   }
-  return found;
+  return matchingEntries;
 }

@@ -50,22 +50,22 @@ export type Query = Readonly<{
 }>;
 
 /** Throws INVALID_ARGUMENT for an invalid query, and UNIMPLEMENTED for a query that this emulator does not support. */
-export function parseQuery(wire: WireQuery, parent: string, database: string): Query {
-  const filter = wire.where === null ? undefined : parseFilter(wire.where);
-  const orders = completeOrders(wire.orderBy.map(parseOrder), filter);
-  if (wire.offset < 0) throw invalidArgument(`offset is ${wire.offset}; it may not be negative`);
-  const limit = wire.limit?.value ?? Number.POSITIVE_INFINITY;
+export function parseQuery(wireQuery: WireQuery, parent: string, database: string): Query {
+  const filter = wireQuery.where === null ? undefined : parseFilter(wireQuery.where);
+  const orders = completeOrders(wireQuery.orderBy.map(parseOrder), filter);
+  if (wireQuery.offset < 0) throw invalidArgument(`offset is ${wireQuery.offset}; it may not be negative`);
+  const limit = wireQuery.limit?.value ?? Number.POSITIVE_INFINITY;
   if (limit < 0) throw invalidArgument(`limit is ${limit}; it may not be negative`);
   return {
-    scope: parseScope(wire, parent, database),
+    scope: parseScope(wireQuery, parent, database),
     filter,
     orders,
-    start: parseCursor(wire.startAt, orders, 'start_at'),
-    end: parseCursor(wire.endAt, orders, 'end_at'),
-    offset: wire.offset,
+    start: parseCursor(wireQuery.startAt, orders, 'start_at'),
+    end: parseCursor(wireQuery.endAt, orders, 'end_at'),
+    offset: wireQuery.offset,
     limit,
-    nearest: wire.findNearest ? parseNearest(wire.findNearest) : undefined,
-    select: parseSelect(wire.select),
+    nearest: wireQuery.findNearest ? parseNearest(wireQuery.findNearest) : undefined,
+    select: parseSelect(wireQuery.select),
   };
 }
 
@@ -74,11 +74,11 @@ export function rejectVectorSearch({ nearest }: Query, method: string): void {
   if (nearest !== undefined) throw invalidArgument(`${method} does not take find_nearest`);
 }
 
-function parseScope(wire: WireQuery, parent: string, database: string): Scope {
-  const [from] = wire.from;
-  if (from === undefined) throw unimplemented('a query without "from" is not implemented');
-  if (wire.from.length > 1) throw unimplemented('a query over several collections is not implemented');
-  const { collectionId, allDescendants } = from;
+function parseScope(wireQuery: WireQuery, parent: string, database: string): Scope {
+  const [collectionSelector] = wireQuery.from;
+  if (collectionSelector === undefined) throw unimplemented('a query without "from" is not implemented');
+  if (wireQuery.from.length > 1) throw unimplemented('a query over several collections is not implemented');
+  const { collectionId, allDescendants } = collectionSelector;
   if (collectionId !== '') checkCollectionId(collectionId);
   return { parent: parseParent(parent, database).join('/'), collectionId, allDescendants };
 }
@@ -100,33 +100,35 @@ function completeOrders(explicitOrders: readonly Order[], filter: Filter | undef
     const key = formatFieldPath(path);
     if (!explicitPaths.has(key) && !isName(path)) inequalityOrders.set(key, { path, sign });
   }
-  const implied = [...inequalityOrders].sort(([a], [b]) => compareStrings(a, b)).map(([, order]) => order);
+  const impliedOrders = [...inequalityOrders]
+    .sort(([a], [b]) => compareStrings(a, b))
+    .map(([, order]) => order);
   const nameOrder: readonly Order[] = explicitPaths.has(NAME_FIELD) ? [] : [{ path: [NAME_FIELD], sign }];
-  const orders = [...explicitOrders, ...implied, ...nameOrder];
+  const orders = [...explicitOrders, ...impliedOrders, ...nameOrder];
   if (orders.slice(0, -1).some(({ path }) => isName(path))) {
     throw invalidArgument('nothing may be ordered, or be under an inequality, after order_by __name__');
   }
   return orders;
 }
 
-function parseCursor(wire: WireCursor, orders: readonly Order[], location: string): Cursor | undefined {
-  if (wire === null) return undefined;
-  if (wire.values.length > orders.length) {
-    throw invalidArgument(`${location} has ${wire.values.length} values for ${orders.length} orders`);
+function parseCursor(wireCursor: WireCursor, orders: readonly Order[], location: string): Cursor | undefined {
+  if (wireCursor === null) return undefined;
+  if (wireCursor.values.length > orders.length) {
+    throw invalidArgument(`${location} has ${wireCursor.values.length} values for ${orders.length} orders`);
   }
-  const values = wire.values.map((value, i) => checkValue(value, `${location}[${i}]`));
+  const values = wireCursor.values.map((value, i) => checkValue(value, `${location}[${i}]`));
   for (const [i, value] of values.entries()) {
     const order = orders[i];
     if (order !== undefined && isName(order.path) && value.valueType !== 'referenceValue') {
       throw invalidArgument(`${location}: the position in __name__ must be a reference to a document`);
     }
   }
-  return { values, before: wire.before };
+  return { values, before: wireCursor.before };
 }
 
-function parseSelect(wire: WireQuery['select']): readonly FieldPath[] | undefined {
-  if (wire === null || wire.fields.length === 0) return undefined;
-  return wire.fields.map((field) => parseField(field, 'select'));
+function parseSelect(wireSelect: WireQuery['select']): readonly FieldPath[] | undefined {
+  if (wireSelect === null || wireSelect.fields.length === 0) return undefined;
+  return wireSelect.fields.map((field) => parseField(field, 'select'));
 }
 
 function parseField(field: WireField, location: string): FieldPath {

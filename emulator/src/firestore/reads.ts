@@ -17,43 +17,47 @@ import { toWire } from './time.ts';
 
 type GetDatabase = (name: string) => Database;
 
-export async function getDocument(databases: GetDatabase, request: GetDocumentRequest, signal: AbortSignal) {
+export async function getDocument(
+  getDatabase: GetDatabase,
+  request: GetDocumentRequest,
+  signal: AbortSignal,
+) {
   const database = databaseOf(request.name);
   const mask = parseMask(request.mask);
   const names = [parseDocument(request.name, database)];
-  const { result } = await databases(database).read(parseSelector(request), readDocuments(names), signal);
+  const { result } = await getDatabase(database).read(parseSelector(request), readDocuments(names), signal);
   const doc = result[0]?.doc;
   if (doc === undefined) throw notFound(`Document "${request.name}" not found.`);
   return toWireDocument(doc, mask);
 }
 
 export async function batchGetDocuments(
-  databases: GetDatabase,
+  getDatabase: GetDatabase,
   request: BatchGetRequest,
   signal: AbortSignal,
 ) {
   const database = parseDatabase(request.database);
   const mask = parseMask(request.mask);
   const names = [...new Set(request.documents)].map((name) => parseDocument(name, database));
-  const readResult = await databases(database).read(parseSelector(request), readDocuments(names), signal);
+  const readResult = await getDatabase(database).read(parseSelector(request), readDocuments(names), signal);
   const readTime = toWire(readResult.readTime);
   // The service guarantees no order but returns missing documents last, and the Python client's system tests rely on
   // that.
-  const missingLast = readResult.result.toSorted((a, b) => Number(!a.doc) - Number(!b.doc));
-  const responses = missingLast.map(({ name, doc }) =>
+  const orderedResults = readResult.result.toSorted((a, b) => Number(!a.doc) - Number(!b.doc));
+  const responses = orderedResults.map(({ name, doc }) =>
     doc === undefined ? { missing: name.full, readTime } : { found: toWireDocument(doc, mask), readTime },
   );
   return withTransaction(responses, { readTime }, readResult.began);
 }
 
-type FoundDocument = Readonly<{ name: DocumentName; doc: Doc | undefined }>;
+type DocumentLookup = Readonly<{ name: DocumentName; doc: Doc | undefined }>;
 
 function readDocuments(names: readonly DocumentName[]) {
   const documents = names.map(({ full }) => full);
   return {
     look: (view: { get(name: DocumentName): Doc | undefined }) => ({
       documents,
-      result: names.map((name): FoundDocument => ({ name, doc: view.get(name) })),
+      result: names.map((name): DocumentLookup => ({ name, doc: view.get(name) })),
     }),
   };
 }

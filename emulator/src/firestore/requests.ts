@@ -19,19 +19,19 @@ export type WireOptions = Readonly<{
   readWrite?: Readonly<{ retryTransaction: Uint8Array }>;
 }> | null;
 
-type Consistency = Readonly<{
+type ConsistencyFields = Readonly<{
   consistencySelector?: string;
   transaction?: Uint8Array;
   newTransaction?: WireOptions;
   readTime?: WireTimestamp;
 }>;
 
-export type GetDocumentRequest = Consistency & Readonly<{ name: string; mask: WireMask }>;
-export type BatchGetRequest = Consistency &
+export type GetDocumentRequest = ConsistencyFields & Readonly<{ name: string; mask: WireMask }>;
+export type BatchGetRequest = ConsistencyFields &
   Readonly<{ database: string; documents: readonly string[]; mask: WireMask }>;
-export type RunQueryRequest = Consistency &
+export type RunQueryRequest = ConsistencyFields &
   Readonly<{ parent: string; structuredQuery?: WireQuery; explainOptions?: WireExplain }>;
-export type RunAggregationQueryRequest = Consistency &
+export type RunAggregationQueryRequest = ConsistencyFields &
   Readonly<{
     parent: string;
     structuredAggregationQuery?: Readonly<{
@@ -48,8 +48,8 @@ export type CommitRequest = Readonly<{
 }>;
 export type BatchWriteRequest = Readonly<{ database: string; writes: readonly WireWrite[] }>;
 export type RollbackRequest = Readonly<{ database: string; transaction: Uint8Array }>;
-export type ListCollectionIdsRequest = Consistency & Readonly<{ parent: string }> & Page;
-export type ListDocumentsRequest = Consistency &
+export type ListCollectionIdsRequest = ConsistencyFields & Readonly<{ parent: string }> & PagingFields;
+export type ListDocumentsRequest = ConsistencyFields &
   Readonly<{
     parent: string;
     collectionId: string;
@@ -57,10 +57,10 @@ export type ListDocumentsRequest = Consistency &
     mask: WireMask;
     showMissing: boolean;
   }> &
-  Page;
-export type PartitionQueryRequest = Consistency &
+  PagingFields;
+export type PartitionQueryRequest = ConsistencyFields &
   Readonly<{ parent: string; structuredQuery?: WireQuery; partitionCount: string }> &
-  Page;
+  PagingFields;
 export type ListenRequest = Readonly<{
   database: string;
   targetChange?: string;
@@ -76,9 +76,9 @@ export type WireTarget = Readonly<{
   targetId: number;
   once: boolean;
 }>;
-export type Page = Readonly<{ pageSize: number; pageToken: string }>;
+export type PagingFields = Readonly<{ pageSize: number; pageToken: string }>;
 
-export function parseSelector(request: Consistency): ConsistencySelector {
+export function parseSelector(request: ConsistencyFields): ConsistencySelector {
   switch (request.consistencySelector) {
     case undefined:
       return { kind: 'strong' };
@@ -98,8 +98,12 @@ export function parseSelector(request: Consistency): ConsistencySelector {
 export function parseOptions(options: WireOptions): TransactionOptions {
   if (options === null || options.mode === undefined) return { mode: 'readWrite', retry: undefined };
   if (options.mode === 'readWrite') {
-    const retry = options.readWrite?.retryTransaction;
-    return { mode: 'readWrite', retry: retry === undefined || retry.length === 0 ? undefined : retry };
+    const retryTransactionId = options.readWrite?.retryTransaction;
+    return {
+      mode: 'readWrite',
+      retry:
+        retryTransactionId === undefined || retryTransactionId.length === 0 ? undefined : retryTransactionId,
+    };
   }
   if (options.mode !== 'readOnly') throw invalidArgument(`the transaction mode ${options.mode} is not known`);
   const readTime = options.readOnly?.readTime;

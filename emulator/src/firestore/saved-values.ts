@@ -22,7 +22,7 @@ import { arrayOf, checkFieldName, checkValue, type Fields, fieldsOf, type Value 
 /** Limits the recursion when reading. It is higher than the nesting depth that the store accepts. */
 const MAX_DEPTH = 500;
 /** The field that marks a vector. A vector is the only map that may contain a reserved field name. */
-const VECTOR_TYPE = '__type__';
+const VECTOR_MARKER_FIELD = '__type__';
 const [INT64_MIN, INT64_MAX] = [-(2n ** 63n), 2n ** 63n - 1n];
 
 export const saveFields = (fields: Fields): object =>
@@ -66,10 +66,10 @@ export const fields: Reader<Fields> = (value, location) => readFields(value, loc
 
 function readFields(value: unknown, location: string, depth: number): Fields {
   const rawFields = object(value, location);
-  const isVector = depth > 0 && Object.hasOwn(rawFields, VECTOR_TYPE);
+  const isVector = depth > 0 && Object.hasOwn(rawFields, VECTOR_MARKER_FIELD);
   return fieldsOf(
     Object.entries(rawFields).map(([name, each]) => {
-      if (!(isVector && name === VECTOR_TYPE))
+      if (!(isVector && name === VECTOR_MARKER_FIELD))
         checkAtLocation(location, () => checkFieldName(name, 'fields'));
       return [name, readValue(each, fieldLocation(location, name), depth + 1)];
     }),
@@ -80,14 +80,14 @@ function readValue(json: unknown, location: string, depth: number): Value {
   if (depth > MAX_DEPTH)
     throw new SavedError(`${location.slice(0, 100)}… is nested more than ${MAX_DEPTH} deep`);
   const [[kind, value] = ['', undefined], ...extraEntries] = Object.entries(object(json, location));
-  const read = Object.hasOwn(READERS, kind) ? READERS[kind] : undefined;
-  if (read === undefined || extraEntries.length > 0) {
-    throw invalidValueError(location, json, `an object with one of ${Object.keys(READERS).join(', ')}`);
+  const valueReader = Object.hasOwn(VALUE_READERS, kind) ? VALUE_READERS[kind] : undefined;
+  if (valueReader === undefined || extraEntries.length > 0) {
+    throw invalidValueError(location, json, `an object with one of ${Object.keys(VALUE_READERS).join(', ')}`);
   }
-  return read(value, fieldLocation(location, kind), depth);
+  return valueReader(value, fieldLocation(location, kind), depth);
 }
 
-const double: Reader<number> = (value, location) => {
+const readDouble: Reader<number> = (value, location) => {
   if (typeof value === 'number') return value;
   const specialValue = ['NaN', 'Infinity', '-Infinity', '-0'].find((name) => name === value);
   if (specialValue === undefined)
@@ -95,29 +95,33 @@ const double: Reader<number> = (value, location) => {
   return Number(specialValue);
 };
 
-const integer: Reader<string> = (value, location) => {
-  const parsed =
+const readInteger: Reader<string> = (value, location) => {
+  const parsedInteger =
     typeof value === 'string' && /^(?:0|-?[1-9]\d{0,18})$/.test(value) ? BigInt(value) : undefined;
-  if (parsed !== undefined && parsed >= INT64_MIN && parsed <= INT64_MAX) return String(parsed);
+  if (parsedInteger !== undefined && parsedInteger >= INT64_MIN && parsedInteger <= INT64_MAX)
+    return String(parsedInteger);
   throw invalidValueError(location, value, 'a string with a whole number of 64 bits');
 };
 
-const GEO_POINT = record({ latitude: double, longitude: double });
-const ARRAY = record({ values: list((value) => value) });
-const MAP = record({ fields: (value) => value });
+const GEO_POINT_SCHEMA = record({ latitude: readDouble, longitude: readDouble });
+const ARRAY_SCHEMA = record({ values: list((value) => value) });
+const MAP_SCHEMA = record({ fields: (value) => value });
 
 /**
  * One reader per value type. A value that the service does not allow in a document is rejected with the service's error
  * message.
  */
-const READERS: Readonly<Record<string, (value: unknown, location: string, depth: number) => Value>> = {
+const VALUE_READERS: Readonly<Record<string, (value: unknown, location: string, depth: number) => Value>> = {
   nullValue(value, location) {
     if (value !== null) throw invalidValueError(location, value, 'null');
     return { valueType: 'nullValue', nullValue: 'NULL_VALUE' };
   },
   booleanValue: (value, location) => ({ valueType: 'booleanValue', booleanValue: bool(value, location) }),
-  integerValue: (value, location) => ({ valueType: 'integerValue', integerValue: integer(value, location) }),
-  doubleValue: (value, location) => ({ valueType: 'doubleValue', doubleValue: double(value, location) }),
+  integerValue: (value, location) => ({
+    valueType: 'integerValue',
+    integerValue: readInteger(value, location),
+  }),
+  doubleValue: (value, location) => ({ valueType: 'doubleValue', doubleValue: readDouble(value, location) }),
   timestampValue: (value, location) =>
     validateValue({ valueType: 'timestampValue', timestampValue: time(value, location) }, location),
   stringValue: (value, location) => ({ valueType: 'stringValue', stringValue: text(value, location) }),
@@ -125,10 +129,10 @@ const READERS: Readonly<Record<string, (value: unknown, location: string, depth:
   referenceValue: (value, location) =>
     validateValue({ valueType: 'referenceValue', referenceValue: text(value, location) }, location),
   geoPointValue: (value, location) =>
-    validateValue({ valueType: 'geoPointValue', geoPointValue: GEO_POINT(value, location) }, location),
+    validateValue({ valueType: 'geoPointValue', geoPointValue: GEO_POINT_SCHEMA(value, location) }, location),
   arrayValue: (value, location, depth) =>
     arrayOf(
-      ARRAY(value, location).values.map((each, index) => {
+      ARRAY_SCHEMA(value, location).values.map((each, index) => {
         const element = readValue(each, `${location}.values[${index}]`, depth + 1);
         if (element.valueType !== 'arrayValue') return element;
         throw new SavedError(`${location}.values[${index}] is an array. Expected: any value but an array.`);
@@ -136,7 +140,7 @@ const READERS: Readonly<Record<string, (value: unknown, location: string, depth:
     ),
   mapValue: (value, location, depth) => ({
     valueType: 'mapValue',
-    mapValue: { fields: readFields(MAP(value, location).fields, `${location}.fields`, depth) },
+    mapValue: { fields: readFields(MAP_SCHEMA(value, location).fields, `${location}.fields`, depth) },
   }),
 };
 

@@ -24,7 +24,7 @@ import {
   invalidValueError,
   text,
   time,
-  writeMicros,
+  formatEpochMicros,
 } from '../saved-json.ts';
 import { mapSteps, type Steps } from '../steps.ts';
 import type { Database } from './database.ts';
@@ -74,30 +74,30 @@ function saveDatabase(name: string, database: Database): object {
     .all()
     .values()
     .flatMap((docs) => mapLazily(docs, saveDocument));
-  const latest = database.current().readTime;
-  return { name, documents, ...(latest > 0 && { latestTime: writeMicros(latest) }) };
+  const latestTimestamp = database.current().readTime;
+  return { name, documents, ...(latestTimestamp > 0 && { latestTime: formatEpochMicros(latestTimestamp) }) };
 }
 
-const saveDocument = ({ name, fields: held, createTime, updateTime }: Doc): object => ({
+const saveDocument = ({ name, fields: documentFields, createTime, updateTime }: Doc): object => ({
   name: name.full,
-  fields: saveFields(held),
-  createTime: writeMicros(createTime),
-  updateTime: writeMicros(updateTime),
+  fields: saveFields(documentFields),
+  createTime: formatEpochMicros(createTime),
+  updateTime: formatEpochMicros(updateTime),
 });
 
 /** Validates and parses a saved state. Throws a one-line error that gives the location of the invalid data. */
-export function parseFirestore(saved: unknown): Steps<readonly ParsedDatabase[]> {
-  const { databases } = SAVED_STATE_SCHEMA(saved, 'firestore');
+export function parseFirestore(savedState: unknown): Steps<readonly ParsedDatabase[]> {
+  const { databases } = SAVED_STATE_SCHEMA(savedState, 'firestore');
   assertUnique(databases, 'firestore.databases', '.name', ({ name }) => name);
   return mapSteps(databases, function* ({ name, documents, latestTime }, index) {
     checkAtLocation(`firestore.databases[${index}].name`, () => parseDatabase(name));
     const docs: Doc[] = [];
-    let latest = latestTime;
+    let latestTimestamp = latestTime;
     yield* documents((document, location) => {
       docs.push(toDoc(document, name, location));
-      latest = Math.max(latest, document.updateTime);
+      latestTimestamp = Math.max(latestTimestamp, document.updateTime);
     });
-    return { name, docs, latestTime: latest };
+    return { name, docs, latestTime: latestTimestamp };
   });
 }
 
@@ -106,7 +106,7 @@ function toDoc(document: ReturnType<typeof SAVED_DOCUMENT_SCHEMA>, database: str
   if (document.createTime > document.updateTime) {
     throw invalidValueError(
       `${location}.createTime`,
-      writeMicros(document.createTime),
+      formatEpochMicros(document.createTime),
       'a time not after updateTime',
     );
   }

@@ -34,24 +34,24 @@ type Method<Request, Answer> = (request: Request, signal: AbortSignal) => Promis
  * A shared instance, because every call aborts its signal when it ends, and creating an error each time would capture a
  * stack trace.
  */
-const CANCELLED = new StatusError(status.CANCELLED, 'the call was cancelled');
+const CANCELLED_ERROR = new StatusError(status.CANCELLED, 'the call was cancelled');
 
 export function firestoreService(
-  databases: (name: string) => Database,
-  checks: IndexChecks,
-  follow: AbandonedTransactionTracker,
+  getDatabase: (name: string) => Database,
+  indexChecks: IndexChecks,
+  transactionTracker: AbandonedTransactionTracker,
   log: (line: string) => void,
   streams: OpenStreams,
   callAdmission: CallAdmission,
 ): UntypedServiceImplementation {
-  const context: HandlerContext = { follow, log };
+  const context: HandlerContext = { follow: transactionTracker, log };
   const withAdmission =
     <Request, Answer>(
       method: (databases: (name: string) => Database, request: Request, signal: AbortSignal) => Answer,
     ) =>
     async (request: Request, signal: AbortSignal): Promise<Awaited<Answer>> => {
       await callAdmission.enter();
-      return await method(databases, request, signal);
+      return await method(getDatabase, request, signal);
     };
   return {
     getDocument: unaryHandler(withAdmission(getDocument), context),
@@ -59,12 +59,12 @@ export function firestoreService(
     updateDocument: unaryHandler(withAdmission(updateDocument), context),
     deleteDocument: unaryHandler(withAdmission(deleteDocument), context),
     batchGetDocuments: streamingHandler(withAdmission(batchGetDocuments), context),
-    runQuery: streamingHandler(withAdmission(runQueryMethod(checks)), context),
-    runAggregationQuery: streamingHandler(withAdmission(runAggregationQuery(checks)), context),
-    listDocuments: unaryHandler(withAdmission(listDocuments(checks)), context),
+    runQuery: streamingHandler(withAdmission(runQueryMethod(indexChecks)), context),
+    runAggregationQuery: streamingHandler(withAdmission(runAggregationQuery(indexChecks)), context),
+    listDocuments: unaryHandler(withAdmission(listDocuments(indexChecks)), context),
     partitionQuery: unaryHandler(withAdmission(partitionQuery), context),
     listCollectionIds: unaryHandler(withAdmission(listCollectionIds), context),
-    listen: listen(databases, checks, (error, method) => toStatus(error, method, log), streams),
+    listen: listen(getDatabase, indexChecks, (error, method) => toStatus(error, method, log), streams),
     beginTransaction: unaryHandler(withAdmission(beginTransaction), context),
     rollback: unaryHandler(withAdmission(rollback), context),
     commit: unaryHandler(withAdmission(commit), context),
@@ -84,7 +84,7 @@ function unaryHandler<Request extends object, Answer>(
   { follow, log }: HandlerContext,
 ): handleUnaryCall<Request, Answer> {
   return unary(log, (request, call) =>
-    follow.during(describeCall(call), async () => method(request, cancellationOf(call))),
+    follow.during(describeCall(call), async () => method(request, abortSignalOf(call))),
   );
 }
 
@@ -95,7 +95,7 @@ function streamingHandler<Request, Answer>(
   return (call) => {
     const respond = async (): Promise<void> => {
       try {
-        const signal = cancellationOf(call);
+        const signal = abortSignalOf(call);
         const responses = await follow.during(describeCall(call), async () => method(call.request, signal));
         for (const message of responses) call.write(message);
         call.end();
@@ -118,11 +118,11 @@ const describeCall = (call: AnyCall): TrackedCall => ({
 
 type AnyCall = Readonly<{ request: unknown; getPeer(): string; getPath(): string }>;
 
-function cancellationOf<Request, Answer>(
+function abortSignalOf<Request, Answer>(
   call: ServerUnaryCall<Request, Answer> | ServerWritableStream<Request, Answer>,
 ): AbortSignal {
   const controller = new AbortController();
-  if (call.cancelled) controller.abort(CANCELLED);
-  else call.once('cancelled', () => controller.abort(CANCELLED));
+  if (call.cancelled) controller.abort(CANCELLED_ERROR);
+  else call.once('cancelled', () => controller.abort(CANCELLED_ERROR));
   return controller.signal;
 }

@@ -58,8 +58,10 @@ export function valueSize(value: Value, fieldName: string): number {
     case 'arrayValue':
       return value.arrayValue.values.reduce((sum, element) => sum + valueSize(element, fieldName), 0);
     case 'mapValue': {
-      const numbers = vectorOf(value);
-      return numbers === undefined ? fieldsSize(value.mapValue.fields) + 32 : numbers.length * 8;
+      const vectorElements = vectorOf(value);
+      return vectorElements === undefined
+        ? fieldsSize(value.mapValue.fields) + 32
+        : vectorElements.length * 8;
     }
   }
 }

@@ -33,14 +33,17 @@ export function sortedEntries(orders: readonly Order[], maxRunLength = MAX_RUN_L
 
   const sortsBefore =
     (entry: Entry) =>
-    (other: Entry): boolean =>
-      compareEntries(other, entry, orders) < 0;
+    (otherEntry: Entry): boolean =>
+      compareEntries(otherEntry, entry, orders) < 0;
 
   /** Returns the entry's position in the run, and the number of equal entries at that position (0 or 1). */
   function locateInRun(run: readonly Entry[], entry: Entry): [at: number, count: number] {
     const position = firstNotBefore(run, sortsBefore(entry));
-    const existing = run[position];
-    return [position, existing !== undefined && compareEntries(existing, entry, orders) === 0 ? 1 : 0];
+    const existingEntry = run[position];
+    return [
+      position,
+      existingEntry !== undefined && compareEntries(existingEntry, entry, orders) === 0 ? 1 : 0,
+    ];
   }
 
   /**
@@ -49,8 +52,8 @@ export function sortedEntries(orders: readonly Order[], maxRunLength = MAX_RUN_L
    */
   const findRunIndex = (isBefore: (entry: Entry) => boolean): number =>
     firstNotBefore(runs, (run) => {
-      const last = run.at(-1);
-      return last !== undefined && isBefore(last);
+      const lastEntry = run.at(-1);
+      return lastEntry !== undefined && isBefore(lastEntry);
     });
 
   return {

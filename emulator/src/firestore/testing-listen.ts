@@ -31,39 +31,41 @@ export function rawListen(address: string, database: string): RawListen {
     method.requestSerialize,
     method.responseDeserialize as (bytes: Buffer) => Answer,
   );
-  const answers: Answer[] = [];
+  const responses: Answer[] = [];
   let consumedCount = 0;
   let notifyWaiter = (): void => undefined;
   call.on('data', (response: Answer) => {
-    answers.push(response);
+    responses.push(response);
     notifyWaiter();
   });
   const nextResponse = (): Promise<void> =>
     new Promise((resolve) => {
       notifyWaiter = resolve;
     });
-  const ended = new Promise<ServiceError | undefined>((resolve) => {
+  const streamEnded = new Promise<ServiceError | undefined>((resolve) => {
     call.on('error', (error: ServiceError) => resolve(error));
     call.on('end', () => resolve(undefined));
   });
   return {
     send: (request) => void call.write({ database, ...request }),
-    answers,
+    answers: responses,
     async snapshot() {
       for (;;) {
-        const end = answers.findIndex((response, i) => i >= consumedCount && isSnapshot(response));
-        if (end !== -1) {
-          const snapshotResponses = answers.slice(consumedCount, end + 1);
-          consumedCount = end + 1;
+        const snapshotEndIndex = responses.findIndex(
+          (response, i) => i >= consumedCount && isSnapshot(response),
+        );
+        if (snapshotEndIndex !== -1) {
+          const snapshotResponses = responses.slice(consumedCount, snapshotEndIndex + 1);
+          consumedCount = snapshotEndIndex + 1;
           return snapshotResponses;
         }
         await nextResponse();
       }
     },
     async until(text) {
-      while (!answers.some((response) => summarizeResponse(response) === text)) await nextResponse();
+      while (!responses.some((response) => summarizeResponse(response) === text)) await nextResponse();
     },
-    ended,
+    ended: streamEnded,
     pause: () => void call.pause(),
     resume: () => void call.resume(),
     end: () => call.end(),

@@ -18,22 +18,22 @@ export function toWire(time: Microseconds): WireTimestamp {
 }
 
 /** Throws INVALID_ARGUMENT for a time that is out of range or finer than a microsecond. */
-export function fromWire(wire: WireTimestamp, location: string): Microseconds {
-  const { seconds, nanos } = truncateToMicroseconds(wire, location);
-  if (nanos !== wire.nanos)
-    throw invalidArgument(`${location}: ${wire.nanos} ns is finer than a microsecond`);
+export function fromWire(wireTimestamp: WireTimestamp, location: string): Microseconds {
+  const { seconds, nanos } = truncateToMicroseconds(wireTimestamp, location);
+  if (nanos !== wireTimestamp.nanos)
+    throw invalidArgument(`${location}: ${wireTimestamp.nanos} ns is finer than a microsecond`);
   return Number(seconds) * 1_000_000 + nanos / 1_000;
 }
 
-export function truncateToMicroseconds(wire: WireTimestamp, location: string): WireTimestamp {
-  const seconds = Number(wire.seconds);
+export function truncateToMicroseconds(wireTimestamp: WireTimestamp, location: string): WireTimestamp {
+  const seconds = Number(wireTimestamp.seconds);
   if (seconds < EARLIEST_SECONDS || seconds > LATEST_SECONDS) {
-    throw invalidArgument(`${location}: ${wire.seconds} s is not within the years 1 to 9999`);
+    throw invalidArgument(`${location}: ${wireTimestamp.seconds} s is not within the years 1 to 9999`);
   }
-  if (wire.nanos < 0 || wire.nanos > 999_999_999) {
-    throw invalidArgument(`${location}: ${wire.nanos} ns is not within 0 to 999999999`);
+  if (wireTimestamp.nanos < 0 || wireTimestamp.nanos > 999_999_999) {
+    throw invalidArgument(`${location}: ${wireTimestamp.nanos} ns is not within 0 to 999999999`);
   }
-  return { seconds: wire.seconds, nanos: wire.nanos - (wire.nanos % 1_000) };
+  return { seconds: wireTimestamp.seconds, nanos: wireTimestamp.nanos - (wireTimestamp.nanos % 1_000) };
 }
 
 export type DatabaseTime = Readonly<{
@@ -47,22 +47,22 @@ export type DatabaseTime = Readonly<{
   skipTo(time: Microseconds): void;
 }>;
 
-/** Creates a database's time source. All commit times are later than `after`. */
-export function databaseTime(clock: Clock, after: Microseconds): DatabaseTime {
-  let lastIssued = after;
+/** Creates a database's time source. All commit times are later than `startTime`. */
+export function databaseTime(clock: Clock, startTime: Microseconds): DatabaseTime {
+  let lastIssuedTime = startTime;
   const now = (): Microseconds => Math.floor(clock.now() * 1_000);
   return {
     read() {
-      lastIssued = Math.max(now(), lastIssued);
-      return lastIssued;
+      lastIssuedTime = Math.max(now(), lastIssuedTime);
+      return lastIssuedTime;
     },
     commit() {
-      lastIssued = Math.max(now(), lastIssued + 1);
-      return lastIssued;
+      lastIssuedTime = Math.max(now(), lastIssuedTime + 1);
+      return lastIssuedTime;
     },
-    latest: () => lastIssued,
+    latest: () => lastIssuedTime,
     skipTo(time) {
-      lastIssued = Math.max(time, lastIssued);
+      lastIssuedTime = Math.max(time, lastIssuedTime);
     },
   };
 }

@@ -60,7 +60,7 @@ export const MAX_LIFETIME_MS = 270_000;
 const ID_BYTES = 20;
 const NONCE_BYTES = 8;
 
-type Entry = {
+type TransactionEntry = {
   readonly transaction: Transaction;
   /** The key of the earlier transaction that this transaction retries. */
   readonly predecessor: string | undefined;
@@ -79,12 +79,12 @@ export function transactions(
   clock: Clock,
   locks: Locks<QueryRange, Change>,
   documents: Documents,
-  time: DatabaseTime,
+  timestampSource: DatabaseTime,
   versionHistory: History,
 ): Transactions {
   // Prefixes every transaction ID of this database instance. IDs from another instance are treated as expired.
   const nonce = randomBytes(NONCE_BYTES);
-  const entries = new Map<string, Entry>();
+  const entries = new Map<string, TransactionEntry>();
   let lastSequenceNumber = 0;
 
   const keyOf = (id: Uint8Array): string => Buffer.from(id).toString('base64');
@@ -98,24 +98,24 @@ export function transactions(
   }
 
   /** A retry keeps the age of its predecessor, so that it eventually wins conflicts. */
-  function inheritedAge(retry: Uint8Array): number | undefined {
-    const id = Buffer.from(retry);
+  function inheritedAge(retriedId: Uint8Array): number | undefined {
+    const id = Buffer.from(retriedId);
     if (id.length !== ID_BYTES)
       throw invalidArgument('retry_transaction is not a transaction of this server');
     return id.subarray(0, NONCE_BYTES).equals(nonce) ? id.readUIntBE(NONCE_BYTES, 6) : undefined;
   }
 
   function snapshotAt(readTime: Microseconds | undefined): NonNullable<Transaction['snapshot']> {
-    const now = time.read();
+    const now = timestampSource.read();
     if (readTime === undefined) return { view: documents.snapshot(), time: now };
     return { view: documents.snapshot(versionHistory.since(readTime, now)), time: readTime };
   }
 
-  function begin(options: TransactionOptions): Transaction {
+  function beginTransaction(options: TransactionOptions): Transaction {
     const snapshot = options.mode === 'readOnly' ? snapshotAt(options.readTime) : undefined;
     lastSequenceNumber += 1;
-    const retry = options.mode === 'readWrite' ? options.retry : undefined;
-    const age = (retry === undefined ? undefined : inheritedAge(retry)) ?? lastSequenceNumber;
+    const retriedId = options.mode === 'readWrite' ? options.retry : undefined;
+    const age = (retriedId === undefined ? undefined : inheritedAge(retriedId)) ?? lastSequenceNumber;
     const id = createId(age, lastSequenceNumber);
     const key = keyOf(id);
     const owner = locks.owner(
@@ -124,13 +124,13 @@ export function transactions(
         const entry = entries.get(key);
         if (entry !== undefined) entry.failure = error;
       },
-      retry === undefined ? undefined : { predecessor: entries.get(keyOf(retry))?.transaction.owner },
+      retriedId === undefined ? undefined : { predecessor: entries.get(keyOf(retriedId))?.transaction.owner },
     );
     const transaction: Transaction = { id, owner, snapshot };
     const now = clock.now();
     const entry = {
       transaction,
-      predecessor: retry === undefined ? undefined : keyOf(retry),
+      predecessor: retriedId === undefined ? undefined : keyOf(retriedId),
       startedAt: now,
       usedAt: now,
       calls: 0,
@@ -142,28 +142,28 @@ export function transactions(
     return transaction;
   }
 
-  const expiryTimeOf = ({ calls, startedAt, usedAt }: Entry): number =>
+  const expiryTimeOf = ({ calls, startedAt, usedAt }: TransactionEntry): number =>
     Math.min(startedAt + MAX_LIFETIME_MS, calls > 0 ? Number.POSITIVE_INFINITY : usedAt + IDLE_TIMEOUT_MS);
 
   /**
    * Sets the transaction's single expiry timer. If the transaction was used in the meantime, the timer is set again
    * when it fires.
    */
-  function scheduleExpiry(entry: Entry): void {
+  function scheduleExpiry(entry: TransactionEntry): void {
     entry.cancel = clock.after(Math.min(expiryTimeOf(entry) - clock.now(), IDLE_TIMEOUT_MS), () => {
-      if (clock.now() >= expiryTimeOf(entry)) end(entry.transaction, expiredError());
+      if (clock.now() >= expiryTimeOf(entry)) endTransaction(entry.transaction, expiredError());
       else scheduleExpiry(entry);
     });
   }
 
-  function get(id: Uint8Array): Transaction {
+  function getTransaction(id: Uint8Array): Transaction {
     const entry = entries.get(keyOf(id));
     if (entry === undefined) throw expiredError();
     if (entry.failure !== undefined) throw entry.failure;
     return entry.transaction;
   }
 
-  function end(transaction: Transaction, error: Error = expiredError()): void {
+  function endTransaction(transaction: Transaction, error: Error = expiredError()): void {
     const key = keyOf(transaction.id);
     entries.get(key)?.cancel();
     entries.delete(key);
@@ -172,8 +172,8 @@ export function transactions(
   }
 
   return {
-    begin,
-    get,
+    begin: beginTransaction,
+    get: getTransaction,
     async during(transaction, call) {
       const entry = entries.get(keyOf(transaction.id));
       if (entry === undefined) throw expiredError();
@@ -197,11 +197,11 @@ export function transactions(
       predecessorEntry.failure = supersededError();
       locks.release(predecessorEntry.transaction.owner, predecessorEntry.failure);
     },
-    end,
+    end: endTransaction,
     rollback(id) {
       const entry = entries.get(keyOf(id));
       if (entry === undefined) throw expiredError();
-      end(entry.transaction);
+      endTransaction(entry.transaction);
     },
     nextAge() {
       lastSequenceNumber += 1;
@@ -209,7 +209,7 @@ export function transactions(
     },
     open: () => [...entries.values()].filter(({ failure }) => failure === undefined).length,
     endAll() {
-      for (const { transaction } of entries.values()) end(transaction);
+      for (const { transaction } of entries.values()) endTransaction(transaction);
     },
   };
 }

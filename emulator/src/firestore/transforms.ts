@@ -30,7 +30,7 @@ export type WireTransform = Readonly<{
 export type Transform = Readonly<{
   path: FieldPath;
   /** `result` is the value to report in the write's response, if it differs from the new value. */
-  apply(current: Value | undefined, now: WireTimestamp): Readonly<{ value: Value; result?: Value }>;
+  apply(currentValue: Value | undefined, now: WireTimestamp): Readonly<{ value: Value; result?: Value }>;
 }>;
 
 const MAX_INT64 = 2n ** 63n - 1n;
@@ -40,8 +40,8 @@ const MIN_INT64 = -(2n ** 63n);
  * Parses the transforms of one write. Throws INVALID_ARGUMENT for an unknown transform or an operand of the wrong type.
  * Like Google's emulator, it also rejects transforms of both a field and one of its nested fields.
  */
-export function parseTransforms(wire: readonly WireTransform[]): readonly Transform[] {
-  const transforms = wire.map(parseTransform);
+export function parseTransforms(wireTransforms: readonly WireTransform[]): readonly Transform[] {
+  const transforms = wireTransforms.map(parseTransform);
   const paths = new Set(transforms.map(({ path }) => formatFieldPath(path)));
   for (const { path } of transforms) {
     const ancestorPath = path
@@ -53,10 +53,10 @@ export function parseTransforms(wire: readonly WireTransform[]): readonly Transf
   return transforms;
 }
 
-function parseTransform(wire: WireTransform): Transform {
-  const path = parseFieldPath(wire.fieldPath);
-  for (const segment of path) checkFieldName(segment, wire.fieldPath);
-  return { path, apply: parseOperation(wire, path) };
+function parseTransform(wireTransform: WireTransform): Transform {
+  const path = parseFieldPath(wireTransform.fieldPath);
+  for (const segment of path) checkFieldName(segment, wireTransform.fieldPath);
+  return { path, apply: parseOperation(wireTransform, path) };
 }
 
 /** Applies the transforms in order. Returns the new fields and one result per transform. */
@@ -74,39 +74,48 @@ export function applyTransforms(
   return { fields: updatedFields, results };
 }
 
-function parseOperation(wire: WireTransform, path: FieldPath): Transform['apply'] {
+function parseOperation(wireTransform: WireTransform, path: FieldPath): Transform['apply'] {
   const location = formatFieldPath(path);
-  switch (wire.transformType) {
+  switch (wireTransform.transformType) {
     case 'setToServerValue':
-      if (wire.setToServerValue !== 'REQUEST_TIME') {
-        throw invalidArgument(`${location}: the server value ${wire.setToServerValue} is not known`);
+      if (wireTransform.setToServerValue !== 'REQUEST_TIME') {
+        throw invalidArgument(`${location}: the server value ${wireTransform.setToServerValue} is not known`);
       }
       return (_, now) => ({ value: { valueType: 'timestampValue', timestampValue: now } });
     case 'increment': {
-      const operand = checkNumber(wire.increment, location);
-      return (current) => ({ value: isNumber(current) ? add(current, operand) : operand });
+      const operand = checkNumber(wireTransform.increment, location);
+      return (currentValue) => ({
+        value: isNumber(currentValue) ? addNumbers(currentValue, operand) : operand,
+      });
     }
     case 'maximum':
     case 'minimum': {
-      const sign = wire.transformType === 'maximum' ? 1 : -1;
-      const operand = checkNumber(wire[wire.transformType], location);
-      return (current) => ({ value: isNumber(current) ? maxOrMin(current, operand, sign) : operand });
+      const sign = wireTransform.transformType === 'maximum' ? 1 : -1;
+      const operand = checkNumber(wireTransform[wireTransform.transformType], location);
+      return (currentValue) => ({
+        value: isNumber(currentValue) ? maxOrMin(currentValue, operand, sign) : operand,
+      });
     }
     case 'appendMissingElements': {
-      const elements = checkElements(wire.appendMissingElements, location, path.length);
-      return (current) => ({ value: appendMissingElements(elementsOf(current), elements), result: NULL });
+      const elements = checkElements(wireTransform.appendMissingElements, location, path.length);
+      return (currentValue) => ({
+        value: appendMissingElements(elementsOf(currentValue), elements),
+        result: NULL,
+      });
     }
     case 'removeAllFromArray': {
-      const elements = checkElements(wire.removeAllFromArray, location, path.length);
+      const elements = checkElements(wireTransform.removeAllFromArray, location, path.length);
       const isRemoved = (value: Value): boolean => elements.some((element) => equalValues(element, value));
-      return (current) => ({
-        value: arrayOf(elementsOf(current).filter((value) => !isRemoved(value))),
+      return (currentValue) => ({
+        value: arrayOf(elementsOf(currentValue).filter((value) => !isRemoved(value))),
         result: NULL,
       });
     }
     case undefined:
     default:
-      throw invalidArgument(`${location}: the transform ${wire.transformType ?? '(not set)'} is not known`);
+      throw invalidArgument(
+        `${location}: the transform ${wireTransform.transformType ?? '(not set)'} is not known`,
+      );
   }
 }
 
@@ -131,8 +140,8 @@ function checkElements(
 const elementsOf = (value: Value | undefined): readonly Value[] =>
   value?.valueType === 'arrayValue' ? value.arrayValue.values : [];
 
-function appendMissingElements(current: readonly Value[], elements: readonly Value[]): Value {
-  const values = [...current];
+function appendMissingElements(currentValue: readonly Value[], elements: readonly Value[]): Value {
+  const values = [...currentValue];
   for (const element of elements) {
     if (!values.some((value) => equalValues(value, element))) values.push(element);
   }
@@ -140,13 +149,13 @@ function appendMissingElements(current: readonly Value[], elements: readonly Val
 }
 
 /** Integer sums saturate at the 64-bit limits. If either value is a double, the sum is a double. */
-function add(current: Value, operand: Value): Value {
-  if (current.valueType === 'integerValue' && operand.valueType === 'integerValue') {
-    const sum = BigInt(current.integerValue) + BigInt(operand.integerValue);
-    const bounded = sum > MAX_INT64 ? MAX_INT64 : sum < MIN_INT64 ? MIN_INT64 : sum;
-    return { valueType: 'integerValue', integerValue: String(bounded) };
+function addNumbers(currentValue: Value, operand: Value): Value {
+  if (currentValue.valueType === 'integerValue' && operand.valueType === 'integerValue') {
+    const sum = BigInt(currentValue.integerValue) + BigInt(operand.integerValue);
+    const clampedSum = sum > MAX_INT64 ? MAX_INT64 : sum < MIN_INT64 ? MIN_INT64 : sum;
+    return { valueType: 'integerValue', integerValue: String(clampedSum) };
   }
-  const doubleValue = Number(numberOf(current)) + Number(numberOf(operand));
+  const doubleValue = Number(numberOf(currentValue)) + Number(numberOf(operand));
   return { valueType: 'doubleValue', doubleValue };
 }
 
@@ -154,10 +163,10 @@ function add(current: Value, operand: Value): Value {
  * Returns the maximum (`sign` is 1) or minimum (`sign` is -1). A tie keeps the stored value, and NaN wins in both
  * cases.
  */
-function maxOrMin(current: Value, operand: Value, sign: 1 | -1): Value {
-  const x = numberOf(current);
-  const y = numberOf(operand);
-  if (Number.isNaN(x)) return current;
-  if (Number.isNaN(y)) return operand;
-  return compareNumbers(y, x) * sign > 0 ? operand : current;
+function maxOrMin(currentValue: Value, operand: Value, sign: 1 | -1): Value {
+  const currentNumber = numberOf(currentValue);
+  const operandNumber = numberOf(operand);
+  if (Number.isNaN(currentNumber)) return currentValue;
+  if (Number.isNaN(operandNumber)) return operand;
+  return compareNumbers(operandNumber, currentNumber) * sign > 0 ? operand : currentValue;
 }

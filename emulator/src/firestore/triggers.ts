@@ -105,25 +105,25 @@ export function firestoreTriggers(ports: TriggerPorts): Triggers {
   function scheduleDelivery(delivery: Delivery): void {
     const immediate = setImmediate(() => {
       scheduledSends.delete(immediate);
-      attempt(delivery, 1);
+      attemptDelivery(delivery, 1);
     });
     scheduledSends.add(immediate);
   }
 
-  function attempt(delivery: Delivery, attemptNumber: number): void {
+  function attemptDelivery(delivery: Delivery, attemptNumber: number): void {
     const { event, trigger, place } = delivery;
     activeDeliveries.add(delivery);
-    const send = (answered: (outcome: DeliveryResult) => void) => {
-      sender.send({ url: trigger.url, method: 'POST', ...event, deadlineMs: DEADLINE_MS }, answered);
+    const sendEvent = (onResult: (outcome: DeliveryResult) => void) => {
+      sender.send({ url: trigger.url, method: 'POST', ...event, deadlineMs: DEADLINE_MS }, onResult);
       // A request in flight cannot be cancelled individually. Only closing the sender ends it.
       return () => undefined;
     };
-    faultInjector.send(place, send, (result) => {
+    faultInjector.send(place, sendEvent, (result) => {
       // `clear` dropped the delivery while it was in flight.
       if (!activeDeliveries.delete(delivery)) return;
       if (result.kind === 'lost' || (result.kind === 'response' && SUCCESS_STATUSES.has(result.status)))
         return;
-      scheduleRetry(delivery, attemptNumber, reasonOf(result));
+      scheduleRetry(delivery, attemptNumber, describeFailure(result));
     });
   }
 
@@ -133,11 +133,11 @@ export function firestoreTriggers(ports: TriggerPorts): Triggers {
     const failureMessage = `the event of ${event.headers['ce-subject']} for ${trigger.url} failed: ${reason}`;
     if (clock.now() + backoffMs > untilMs) return log(`${failureMessage}; it is given up after a day`);
     log(`${failureMessage}; it is sent again in ${backoffMs / 1_000} s`);
-    const cancel = clock.after(backoffMs, () => {
-      retryTimers.delete(cancel);
-      attempt(delivery, attemptNumber + 1);
+    const cancelRetry = clock.after(backoffMs, () => {
+      retryTimers.delete(cancelRetry);
+      attemptDelivery(delivery, attemptNumber + 1);
     });
-    retryTimers.add(cancel);
+    retryTimers.add(cancelRetry);
   }
 
   return {
@@ -146,20 +146,20 @@ export function firestoreTriggers(ports: TriggerPorts): Triggers {
       if (currentTriggers.length === 0) return;
       for (const { name, before, after } of changes) {
         if (before !== undefined || after === undefined) continue;
-        const [project = '', database = ''] = databaseOf(name.full);
-        const place = `projects/${project}/databases/${database}/documents/${name.collection}`;
+        const [project = '', database = ''] = projectAndDatabaseOf(name.full);
+        const collectionName = `projects/${project}/databases/${database}/documents/${name.collection}`;
         for (const trigger of currentTriggers) {
           if (trigger.collection !== name.collection || (trigger.database ?? '(default)') !== database)
             continue;
           const event = createdEvent(definition, after, randomUUID());
-          scheduleDelivery({ event, trigger, place, untilMs: clock.now() + RETRY_WINDOW_MS });
+          scheduleDelivery({ event, trigger, place: collectionName, untilMs: clock.now() + RETRY_WINDOW_MS });
         }
       }
     },
     inFlight: () => scheduledSends.size + activeDeliveries.size + faultInjector.beyond(),
     clear() {
       for (const immediate of scheduledSends) clearImmediate(immediate);
-      for (const cancel of retryTimers) cancel();
+      for (const cancelRetry of retryTimers) cancelRetry();
       scheduledSends.clear();
       retryTimers.clear();
       activeDeliveries.clear();
@@ -169,12 +169,12 @@ export function firestoreTriggers(ports: TriggerPorts): Triggers {
   };
 }
 
-function databaseOf(documentName: string): readonly string[] {
+function projectAndDatabaseOf(documentName: string): readonly string[] {
   const [, project = '', , database = ''] = documentName.split('/', 4);
   return [project, database];
 }
 
-function reasonOf(result: AttemptOutcome): string {
+function describeFailure(result: AttemptOutcome): string {
   if (result.kind === 'response') return `status ${result.status}`;
   return result.kind === 'timeout' ? `no answer within ${DEADLINE_MS / 1_000} s` : result.error;
 }

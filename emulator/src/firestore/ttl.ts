@@ -17,22 +17,22 @@ import { toWire } from './time.ts';
 
 export type TtlPolicy = Readonly<{ collectionGroup: string; field: string }>;
 
-type Policies = ReadonlyMap<string, FieldPath>;
+type TtlFieldsByGroup = ReadonlyMap<string, FieldPath>;
 
 /** The real service is slower: "typically within 24 hours" (https://firebase.google.com/docs/firestore/ttl). */
 const SWEEP_INTERVAL_MS = 3_600_000;
 
 /** Throws if a name or field path is invalid, or if a collection group has more than one TTL field. */
-export function parsePolicies(policies: readonly TtlPolicy[]): Policies {
-  const parsed = new Map<string, FieldPath>();
+export function parsePolicies(policies: readonly TtlPolicy[]): TtlFieldsByGroup {
+  const fieldsByGroup = new Map<string, FieldPath>();
   for (const { collectionGroup, field } of policies) {
-    if (parsed.has(collectionGroup)) {
+    if (fieldsByGroup.has(collectionGroup)) {
       throw new Error(`ttl: the collection group "${collectionGroup}" has more than one field`);
     }
     checkCollectionId(collectionGroup);
-    parsed.set(collectionGroup, parseFieldPath(field));
+    fieldsByGroup.set(collectionGroup, parseFieldPath(field));
   }
-  return parsed;
+  return fieldsByGroup;
 }
 
 /**
@@ -41,13 +41,13 @@ export function parsePolicies(policies: readonly TtlPolicy[]): Policies {
 export function expiringDatabase(
   name: string,
   clock: Clock,
-  policies: Policies,
+  policies: TtlFieldsByGroup,
   log: (line: string) => void,
   options: DatabaseOptions = {},
 ): Database {
   if (policies.size === 0) return database(name, clock, options);
   const expiringDocuments = largeMap<string, Readonly<{ doc: Doc; atMs: number }>>();
-  let sweep: Readonly<{ atMs: number; cancel: Cancel }> | undefined;
+  let scheduledSweep: Readonly<{ atMs: number; cancel: Cancel }> | undefined;
 
   const trackChanges = (changes: readonly Change[]): void => {
     for (const change of changes) trackExpiry(change);
@@ -74,19 +74,20 @@ export function expiringDatabase(
     const atMs =
       Math.max(Math.ceil(dueMs / SWEEP_INTERVAL_MS), Math.floor(clock.now() / SWEEP_INTERVAL_MS) + 1) *
       SWEEP_INTERVAL_MS;
-    if (sweep !== undefined && sweep.atMs <= atMs) return;
+    if (scheduledSweep !== undefined && scheduledSweep.atMs <= atMs) return;
     cancelSweep();
-    sweep = { atMs, cancel: clock.after(atMs - clock.now(), runSweep) };
+    scheduledSweep = { atMs, cancel: clock.after(atMs - clock.now(), runSweep) };
   }
 
   function cancelSweep(): void {
-    sweep?.cancel();
-    sweep = undefined;
+    scheduledSweep?.cancel();
+    scheduledSweep = undefined;
   }
 
   function runSweep(): void {
-    sweep = undefined;
-    for (const { doc, atMs } of expiringDocuments.values()) if (atMs <= clock.now()) void remove(doc);
+    scheduledSweep = undefined;
+    for (const { doc, atMs } of expiringDocuments.values())
+      if (atMs <= clock.now()) void deleteExpiredDocument(doc);
     for (const { atMs } of expiringDocuments.values()) scheduleSweep(atMs);
   }
 
@@ -95,7 +96,7 @@ export function expiringDatabase(
     cancelSweep();
   }
 
-  async function remove({ name: { full }, updateTime }: Doc): Promise<void> {
+  async function deleteExpiredDocument({ name: { full }, updateTime }: Doc): Promise<void> {
     const unchangedPrecondition = { conditionType: 'updateTime', updateTime: toWire(updateTime) };
     const deletion = {
       operation: 'delete',
@@ -149,7 +150,7 @@ const EXPECTED_ERROR_CODES: ReadonlySet<number> = new Set([
   status.ABORTED,
 ]);
 
-function expiryOf(doc: Doc, policies: Policies): number | undefined {
+function expiryOf(doc: Doc, policies: TtlFieldsByGroup): number | undefined {
   const field = policies.get(collectionIdOf(doc.name));
   const value = field && getField(doc.fields, field);
   if (value?.valueType !== 'timestampValue') return undefined;

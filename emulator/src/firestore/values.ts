@@ -57,12 +57,12 @@ export function checkFields(
   location: string,
   depth = 0,
 ): Fields {
-  const checked: [string, Value][] = [];
+  const validatedEntries: [string, Value][] = [];
   for (const [name, value] of Object.entries(fields)) {
     checkFieldName(name, location);
-    checked.push([name, checkValue(value, `${location}.${name}`, depth + 1)]);
+    validatedEntries.push([name, checkValue(value, `${location}.${name}`, depth + 1)]);
   }
-  return fieldsOf(checked);
+  return fieldsOf(validatedEntries);
 }
 
 export function checkFieldName(name: string, location: string): void {
@@ -76,43 +76,45 @@ export function checkFieldName(name: string, location: string): void {
 }
 
 /** Validates one value and truncates timestamps to microseconds, as the service does. Throws INVALID_ARGUMENT. */
-export function checkValue(wire: WireValue, location: string, depth = 0): Value {
-  if (!hasKnownType(wire)) {
-    throw invalidArgument(`${location}: a value of type ${wire?.valueType ?? '(not set)'} is not accepted`);
+export function checkValue(wireValue: WireValue, location: string, depth = 0): Value {
+  if (!hasKnownType(wireValue)) {
+    throw invalidArgument(
+      `${location}: a value of type ${wireValue?.valueType ?? '(not set)'} is not accepted`,
+    );
   }
-  const isNested = wire.valueType === 'mapValue' || wire.valueType === 'arrayValue';
+  const isNested = wireValue.valueType === 'mapValue' || wireValue.valueType === 'arrayValue';
   if (isNested && depth > MAX_DEPTH) {
     throw invalidArgument(`${location}: maps and arrays nest deeper than ${MAX_DEPTH} levels`);
   }
-  switch (wire.valueType) {
+  switch (wireValue.valueType) {
     case 'timestampValue':
       return {
         valueType: 'timestampValue',
-        timestampValue: truncateToMicroseconds(wire.timestampValue, location),
+        timestampValue: truncateToMicroseconds(wireValue.timestampValue, location),
       };
     case 'geoPointValue':
-      return checkGeoPoint(wire.geoPointValue, location);
+      return checkGeoPoint(wireValue.geoPointValue, location);
     case 'referenceValue':
-      if (/^projects\/[^/]+\/databases\/[^/]+\/documents(\/[^/]+\/[^/]+)+$/.test(wire.referenceValue))
-        return wire;
-      throw invalidArgument(`${location}: "${wire.referenceValue}" is not the name of a document`);
+      if (/^projects\/[^/]+\/databases\/[^/]+\/documents(\/[^/]+\/[^/]+)+$/.test(wireValue.referenceValue))
+        return wireValue;
+      throw invalidArgument(`${location}: "${wireValue.referenceValue}" is not the name of a document`);
     case 'arrayValue':
       return arrayOf(
-        wire.arrayValue.values.map((value, i) => checkElement(value, `${location}[${i}]`, depth + 1)),
+        wireValue.arrayValue.values.map((value, i) => checkElement(value, `${location}[${i}]`, depth + 1)),
       );
     case 'mapValue':
-      return checkMap(wire.mapValue.fields, location, depth);
+      return checkMap(wireValue.mapValue.fields, location, depth);
     // The most common types are copied to save memory, because the decoder's objects reserve space for two more
     // properties.
     case 'integerValue':
-      return { valueType: 'integerValue', integerValue: wire.integerValue };
+      return { valueType: 'integerValue', integerValue: wireValue.integerValue };
     case 'stringValue':
-      return { valueType: 'stringValue', stringValue: wire.stringValue };
+      return { valueType: 'stringValue', stringValue: wireValue.stringValue };
     case 'nullValue':
     case 'booleanValue':
     case 'doubleValue':
     case 'bytesValue':
-      return wire;
+      return wireValue;
   }
 }
 
@@ -120,10 +122,10 @@ export function checkValue(wire: WireValue, location: string, depth = 0): Value 
 export function vectorOf(value: Value): readonly Value[] | undefined {
   if (value.valueType !== 'mapValue') return undefined;
   const { fields } = value.mapValue;
-  const type = fields['__type__'];
-  if (type?.valueType !== 'stringValue' || type.stringValue !== '__vector__') return undefined;
-  const numbers = fields['value'];
-  return numbers?.valueType === 'arrayValue' ? numbers.arrayValue.values : undefined;
+  const typeMarker = fields['__type__'];
+  if (typeMarker?.valueType !== 'stringValue' || typeMarker.stringValue !== '__vector__') return undefined;
+  const vectorElements = fields['value'];
+  return vectorElements?.valueType === 'arrayValue' ? vectorElements.arrayValue.values : undefined;
 }
 
 const VALUE_TYPES: ReadonlySet<string> = new Set<Value['valueType']>([
@@ -140,15 +142,15 @@ const VALUE_TYPES: ReadonlySet<string> = new Set<Value['valueType']>([
   'mapValue',
 ]);
 
-function hasKnownType(wire: WireValue): wire is Value {
-  return typeof wire?.valueType === 'string' && VALUE_TYPES.has(wire.valueType);
+function hasKnownType(wireValue: WireValue): wireValue is Value {
+  return typeof wireValue?.valueType === 'string' && VALUE_TYPES.has(wireValue.valueType);
 }
 
-function checkElement(wire: WireValue, location: string, depth: number): Value {
-  if (wire?.valueType === 'arrayValue') {
+function checkElement(wireValue: WireValue, location: string, depth: number): Value {
+  if (wireValue?.valueType === 'arrayValue') {
     throw invalidArgument(`${location}: an array may not directly contain another array`);
   }
-  return checkValue(wire, location, depth);
+  return checkValue(wireValue, location, depth);
 }
 
 function checkGeoPoint(point: GeoPoint, location: string): Value {
@@ -166,17 +168,17 @@ function checkMap(fields: Readonly<Record<string, WireValue>>, location: string,
   if (!Object.hasOwn(fields, '__type__')) {
     return { valueType: 'mapValue', mapValue: { fields: checkFields(fields, location, depth) } };
   }
-  const checked = fieldsOf(
+  const validatedFields = fieldsOf(
     Object.entries(fields).map(([name, value]) => [name, checkValue(value, location)]),
   );
-  const map: Value = { valueType: 'mapValue', mapValue: { fields: checked } };
-  const numbers = vectorOf(map);
+  const map: Value = { valueType: 'mapValue', mapValue: { fields: validatedFields } };
+  const vectorElements = vectorOf(map);
   const isValidVector =
-    numbers !== undefined &&
-    Object.keys(checked).length === 2 &&
-    numbers.length > 0 &&
-    numbers.length <= MAX_VECTOR_DIMENSIONS &&
-    numbers.every((value) => value.valueType === 'doubleValue');
+    vectorElements !== undefined &&
+    Object.keys(validatedFields).length === 2 &&
+    vectorElements.length > 0 &&
+    vectorElements.length <= MAX_VECTOR_DIMENSIONS &&
+    vectorElements.every((value) => value.valueType === 'doubleValue');
   if (!isValidVector) {
     throw invalidArgument(
       `${location}: a map with __type__ must be a vector of 1 to ${MAX_VECTOR_DIMENSIONS} doubles`,

@@ -27,55 +27,55 @@ export type OpenSnapshot = Readonly<{
 type Version = Readonly<{ number: number; change: Change }>;
 
 export function versions(): Versions {
-  const open = new Map<object, number>();
-  const byName = new Map<string, Version[]>();
+  const openSnapshots = new Map<object, number>();
+  const versionsByName = new Map<string, Version[]>();
   /** Oldest first. */
   let versionLog: Version[] = [];
   let commitNumber = 0;
 
   const firstChangeSince = (name: string, snapshotNumber: number): Change | undefined =>
-    byName.get(name)?.find((version) => version.number > snapshotNumber)?.change;
+    versionsByName.get(name)?.find((version) => version.number > snapshotNumber)?.change;
 
-  function prune(): void {
+  function pruneVersions(): void {
     // Snapshots are opened in the order of their numbers, so the first is the oldest.
-    const [oldest = Number.POSITIVE_INFINITY] = open.values();
-    const firstNeededIndex = versionLog.findIndex((version) => version.number > oldest);
+    const [oldestSnapshotNumber = Number.POSITIVE_INFINITY] = openSnapshots.values();
+    const firstNeededIndex = versionLog.findIndex((version) => version.number > oldestSnapshotNumber);
     const dropCount = firstNeededIndex === -1 ? versionLog.length : firstNeededIndex;
     for (const { change } of versionLog.slice(0, dropCount)) {
       const name = change.name.full;
-      const remainingVersions = byName.get(name)?.slice(1) ?? [];
-      if (remainingVersions.length === 0) byName.delete(name);
-      else byName.set(name, remainingVersions);
+      const remainingVersions = versionsByName.get(name)?.slice(1) ?? [];
+      if (remainingVersions.length === 0) versionsByName.delete(name);
+      else versionsByName.set(name, remainingVersions);
     }
     versionLog = versionLog.slice(dropCount);
   }
 
   return {
     open() {
-      const token = {};
+      const snapshotToken = {};
       const snapshotNumber = commitNumber;
-      open.set(token, snapshotNumber);
+      openSnapshots.set(snapshotToken, snapshotNumber);
       return {
         changeOf: (name) => firstChangeSince(name, snapshotNumber),
         *changes() {
-          for (const name of byName.keys()) {
+          for (const name of versionsByName.keys()) {
             const change = firstChangeSince(name, snapshotNumber);
             if (change !== undefined) yield change;
           }
         },
         close() {
-          const [first] = open.keys();
-          if (open.delete(token) && first === token) prune();
+          const [oldestToken] = openSnapshots.keys();
+          if (openSnapshots.delete(snapshotToken) && oldestToken === snapshotToken) pruneVersions();
         },
       };
     },
     record(changes) {
       commitNumber += 1;
-      if (open.size === 0) return;
+      if (openSnapshots.size === 0) return;
       for (const change of changes) {
         const version = { number: commitNumber, change };
-        const documentVersions = byName.get(change.name.full);
-        if (documentVersions === undefined) byName.set(change.name.full, [version]);
+        const documentVersions = versionsByName.get(change.name.full);
+        if (documentVersions === undefined) versionsByName.set(change.name.full, [version]);
         else documentVersions.push(version);
         versionLog.push(version);
       }

@@ -21,25 +21,29 @@ export function createWaitsForCheck(to: LockOwner): (from: LockOwner) => boolean
   if (!to.hasHeld && to.requests.size <= 1) return () => false;
   const reachesTarget = new Map<LockOwner, boolean>([[to, true]]);
   return (from) => {
-    const cached = reachesTarget.get(from);
-    if (cached !== undefined) return cached;
-    const cameFrom = new Map<LockOwner, LockOwner | undefined>([[from, undefined]]);
+    const cachedResult = reachesTarget.get(from);
+    if (cachedResult !== undefined) return cachedResult;
+    const predecessors = new Map<LockOwner, LockOwner | undefined>([[from, undefined]]);
     let lastOnPath: LockOwner | undefined;
     const queue: LockOwner[] = [from];
-    for (let next = queue.pop(); next !== undefined && lastOnPath === undefined; next = queue.pop()) {
-      for (const { to: other } of edgesFrom(next)) {
-        if (reachesTarget.get(other) === true) {
-          lastOnPath = next;
+    for (
+      let nextOwner = queue.pop();
+      nextOwner !== undefined && lastOnPath === undefined;
+      nextOwner = queue.pop()
+    ) {
+      for (const { to: blockingOwner } of edgesFrom(nextOwner)) {
+        if (reachesTarget.get(blockingOwner) === true) {
+          lastOnPath = nextOwner;
           break;
         }
-        if (reachesTarget.has(other) || cameFrom.has(other)) continue;
-        cameFrom.set(other, next);
-        queue.push(other);
+        if (reachesTarget.has(blockingOwner) || predecessors.has(blockingOwner)) continue;
+        predecessors.set(blockingOwner, nextOwner);
+        queue.push(blockingOwner);
       }
     }
     // Cache the result. If no path was found, no visited owner waits for `to`. Otherwise, every owner on the path does.
-    if (lastOnPath === undefined) for (const owner of cameFrom.keys()) reachesTarget.set(owner, false);
-    for (let owner = lastOnPath; owner !== undefined; owner = cameFrom.get(owner))
+    if (lastOnPath === undefined) for (const owner of predecessors.keys()) reachesTarget.set(owner, false);
+    for (let owner = lastOnPath; owner !== undefined; owner = predecessors.get(owner))
       reachesTarget.set(owner, true);
     return lastOnPath !== undefined;
   };
@@ -47,13 +51,15 @@ export function createWaitsForCheck(to: LockOwner): (from: LockOwner) => boolean
 
 /** Resolves every cycle that goes through the request's owner. */
 export function breakCycle(request: LockRequest, actions: DeadlockActions): void {
-  const retried = new Set<LockRequest>();
+  const retriedRequests = new Set<LockRequest>();
   while (!request.settled) {
     const cycle = cycleThrough(request.owner);
     if (cycle === undefined) return;
-    const queueOnlyRequest = cycle.find(({ edge, to }) => !edge.holders.has(to) && !retried.has(edge))?.edge;
+    const queueOnlyRequest = cycle.find(
+      ({ edge, to }) => !edge.holders.has(to) && !retriedRequests.has(edge),
+    )?.edge;
     if (queueOnlyRequest !== undefined) {
-      retried.add(queueOnlyRequest);
+      retriedRequests.add(queueOnlyRequest);
       actions.retry(queueOnlyRequest);
     } else {
       actions.abort(cycle.map(({ edge }) => edge.owner).reduce((a, b) => (b.age > a.age ? b : a)));
@@ -64,9 +70,9 @@ export function breakCycle(request: LockRequest, actions: DeadlockActions): void
 type WaitEdge = Readonly<{ edge: LockRequest; to: LockOwner }>;
 
 function cycleThrough(owner: LockOwner): readonly WaitEdge[] | undefined {
-  for (const step of edgesFrom(owner)) {
-    const rest = step.to === owner ? [] : pathBetween(step.to, owner);
-    if (rest !== undefined) return [step, ...rest];
+  for (const waitEdge of edgesFrom(owner)) {
+    const remainingPath = waitEdge.to === owner ? [] : pathBetween(waitEdge.to, owner);
+    if (remainingPath !== undefined) return [waitEdge, ...remainingPath];
   }
   return undefined;
 }
@@ -77,11 +83,11 @@ function pathBetween(from: LockOwner, to: LockOwner): readonly WaitEdge[] | unde
   const incomingEdges = new Map<LockOwner, WaitEdge>();
   const queue: LockOwner[] = [from];
   for (const node of queue) {
-    for (const step of edgesFrom(node)) {
-      if (step.to === from || incomingEdges.has(step.to)) continue;
-      incomingEdges.set(step.to, step);
-      if (step.to === to) return tracePath(incomingEdges, from, to);
-      queue.push(step.to);
+    for (const waitEdge of edgesFrom(node)) {
+      if (waitEdge.to === from || incomingEdges.has(waitEdge.to)) continue;
+      incomingEdges.set(waitEdge.to, waitEdge);
+      if (waitEdge.to === to) return tracePath(incomingEdges, from, to);
+      queue.push(waitEdge.to);
     }
   }
   return undefined;
@@ -94,10 +100,10 @@ function tracePath(
 ): readonly WaitEdge[] {
   const path: WaitEdge[] = [];
   for (let node = to; node !== from; ) {
-    const step = incomingEdges.get(node);
-    if (step === undefined) break;
-    path.unshift(step);
-    node = step.edge.owner;
+    const waitEdge = incomingEdges.get(node);
+    if (waitEdge === undefined) break;
+    path.unshift(waitEdge);
+    node = waitEdge.edge.owner;
   }
   return path;
 }

@@ -40,7 +40,7 @@ export type Write = Readonly<{
   transforms: readonly Transform[];
 }>;
 
-export type Plan = Readonly<{
+export type CommitPlan = Readonly<{
   changes: readonly Change[];
   /** One result per write. The update time is undefined after a delete. */
   results: readonly Readonly<{
@@ -57,29 +57,35 @@ export type Plan = Readonly<{
  */
 const MAX_TRANSFORMS = 500;
 
-export function parseWrite(wire: WireWrite, database: string): Write {
-  const precondition = parsePrecondition(wire.currentDocument);
-  const transforms = parseTransforms(wire.updateTransforms);
-  if (wire.operation !== 'update' && (transforms.length > 0 || wire.updateMask !== null)) {
+export function parseWrite(wireWrite: WireWrite, database: string): Write {
+  const precondition = parsePrecondition(wireWrite.currentDocument);
+  const transforms = parseTransforms(wireWrite.updateTransforms);
+  if (wireWrite.operation !== 'update' && (transforms.length > 0 || wireWrite.updateMask !== null)) {
     throw invalidArgument('update_mask and update_transforms go with an update only');
   }
-  if (wire.operation === 'update' && wire.update !== undefined) {
-    const name = parseDocument(wire.update.name, database);
-    const fields = checkFields(wire.update.fields, 'fields');
-    const mask = wire.updateMask?.fieldPaths.map(parseMaskPath);
-    const edit = mask === undefined ? () => fields : (current: Fields) => applyMask(current, fields, mask);
-    return { name, precondition, edit, transforms };
+  if (wireWrite.operation === 'update' && wireWrite.update !== undefined) {
+    const name = parseDocument(wireWrite.update.name, database);
+    const fields = checkFields(wireWrite.update.fields, 'fields');
+    const mask = wireWrite.updateMask?.fieldPaths.map(parseMaskPath);
+    const editFields =
+      mask === undefined ? () => fields : (current: Fields) => applyMask(current, fields, mask);
+    return { name, precondition, edit: editFields, transforms };
   }
-  if (wire.operation === 'delete' && wire.delete !== undefined) {
-    return { name: parseDocument(wire.delete, database), precondition, edit: () => undefined, transforms };
+  if (wireWrite.operation === 'delete' && wireWrite.delete !== undefined) {
+    return {
+      name: parseDocument(wireWrite.delete, database),
+      precondition,
+      edit: () => undefined,
+      transforms,
+    };
   }
-  if (wire.operation === 'transform' && wire.transform !== undefined) {
-    const { document, fieldTransforms } = wire.transform;
+  if (wireWrite.operation === 'transform' && wireWrite.transform !== undefined) {
+    const { document, fieldTransforms } = wireWrite.transform;
     if (fieldTransforms.length === 0) throw invalidArgument('a transform must have field_transforms');
     const name = parseDocument(document, database);
     return { name, precondition, edit: (fields) => fields, transforms: parseTransforms(fieldTransforms) };
   }
-  throw invalidArgument(`the write operation ${wire.operation ?? '(not set)'} is not known`);
+  throw invalidArgument(`the write operation ${wireWrite.operation ?? '(not set)'} is not known`);
 }
 
 /** Computes the effect of applying the writes to the view in order. Throws the error of the first write that fails. */
@@ -88,17 +94,17 @@ export function planWrites(
   writes: readonly Write[],
   now: Microseconds,
   checkEntries: IndexEntryCheck,
-): Plan {
+): CommitPlan {
   const changes = new Map<string, Change>();
   const transformCounts = new Map<string, number>();
   const partialResults = writes.map((write) => {
     const { name } = write;
     const earlierChange = changes.get(name.full);
     const before = earlierChange === undefined ? view.get(name) : earlierChange.before;
-    const current = earlierChange === undefined ? before : earlierChange.after;
-    checkPrecondition(write.precondition, current, name.full, now);
+    const currentDoc = earlierChange === undefined ? before : earlierChange.after;
+    checkPrecondition(write.precondition, currentDoc, name.full, now);
     countTransforms(transformCounts, write);
-    const { after, transformResults } = applyWrite(write, current, now, checkEntries);
+    const { after, transformResults } = applyWrite(write, currentDoc, now, checkEntries);
     changes.set(name.full, { name, before, after });
     return { name, deleted: after === undefined, transformResults };
   });
@@ -115,15 +121,15 @@ export function planWrites(
 
 function applyWrite(
   write: Write,
-  current: Doc | undefined,
+  currentDoc: Doc | undefined,
   now: Microseconds,
   checkEntries: IndexEntryCheck,
 ) {
-  const edited = write.edit(current?.fields ?? fieldsOf([]));
-  if (edited === undefined) return { after: undefined, transformResults: [] };
-  const { fields, results } = applyTransforms(edited, write.transforms, toWire(now));
+  const editedFields = write.edit(currentDoc?.fields ?? fieldsOf([]));
+  if (editedFields === undefined) return { after: undefined, transformResults: [] };
+  const { fields, results } = applyTransforms(editedFields, write.transforms, toWire(now));
   checkEntries(write.name, fields, checkDocumentSize(write.name, fields));
-  const createTime = current?.createTime ?? now;
+  const createTime = currentDoc?.createTime ?? now;
   const after: Doc = { name: write.name, fields, createTime, updateTime: now };
   return { after, transformResults: results };
 }
@@ -131,12 +137,12 @@ function applyWrite(
 /** A write that changes nothing keeps the document's update time (google.firestore.v1.WriteResult). */
 function withoutEmptyUpdate(change: Change): Change {
   const { before, after } = change;
-  const unchanged =
+  const isUnchanged =
     before !== undefined &&
     after !== undefined &&
     before.createTime === after.createTime &&
     areFieldsIdentical(before.fields, after.fields);
-  return unchanged ? { ...change, after: before } : change;
+  return isUnchanged ? { ...change, after: before } : change;
 }
 
 function parseMaskPath(text: string): FieldPath {
@@ -145,8 +151,11 @@ function parseMaskPath(text: string): FieldPath {
   return path;
 }
 
-function applyMask(current: Fields, fields: Fields, mask: readonly FieldPath[]): Fields {
-  return mask.reduce((changed, path) => setField(changed, path, getField(fields, path)), current);
+function applyMask(currentFields: Fields, fields: Fields, mask: readonly FieldPath[]): Fields {
+  return mask.reduce(
+    (updatedFields, path) => setField(updatedFields, path, getField(fields, path)),
+    currentFields,
+  );
 }
 
 function countTransforms(counts: Map<string, number>, write: Write): void {

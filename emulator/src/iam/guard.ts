@@ -38,9 +38,9 @@ export function createPermissionCheck({
     if (member === undefined) return undefined;
     for (const { permission, path } of needs[method] ?? []) {
       const name = owner(valueAt(request, path), permission);
-      const holder = name === '' ? undefined : tryFindHolder(() => resource(name).holder);
+      const policyHolder = name === '' ? undefined : tryFindHolder(() => resource(name).holder);
       // If the resource does not exist, the method itself reports that.
-      if (holder !== undefined && !isPermitted(policies.get(holder), member, permission)) {
+      if (policyHolder !== undefined && !isPermitted(policies.get(policyHolder), member, permission)) {
         return refusal(permission, name);
       }
     }
@@ -48,9 +48,9 @@ export function createPermissionCheck({
   };
 }
 
-function tryFindHolder(find: () => object): object | undefined {
+function tryFindHolder(findHolder: () => object): object | undefined {
   try {
-    return find();
+    return findHolder();
   } catch {
     return undefined;
   }
@@ -58,52 +58,54 @@ function tryFindHolder(find: () => object): object | undefined {
 
 function valueAt(request: unknown, path: string): string {
   let value: unknown = request;
-  for (const step of path.split('.')) {
-    value = typeof value === 'object' && value !== null ? Reflect.get(value, step) : undefined;
+  for (const segment of path.split('.')) {
+    value = typeof value === 'object' && value !== null ? Reflect.get(value, segment) : undefined;
   }
   return typeof value === 'string' ? value : '';
 }
 
 /**
- * Returns an interceptor that checks permissions before each handler. `inner` is another interceptor to combine it
+ * Returns an interceptor that checks permissions before each handler. `innerInterceptor` is another interceptor to combine it
  * with.
  */
-export function guardCalls(check: PermissionCheck, inner?: Intercept): Intercept {
-  return (name, definition, handler, cut) => {
-    const guarded = definition.requestStream
-      ? guardStream(check, name, handler)
-      : guardUnary(check, name, handler);
-    return inner === undefined ? guarded : inner(name, definition, guarded, cut);
+export function guardCalls(checkPermission: PermissionCheck, innerInterceptor?: Intercept): Intercept {
+  return (name, definition, handler, dropConnection) => {
+    const guardedHandler = definition.requestStream
+      ? guardStream(checkPermission, name, handler)
+      : guardUnary(checkPermission, name, handler);
+    return innerInterceptor === undefined
+      ? guardedHandler
+      : innerInterceptor(name, definition, guardedHandler, dropConnection);
   };
 }
 
 type UnaryHandler = (call: ServerUnaryCall<unknown, unknown>, callback: sendUnaryData<unknown>) => void;
 
 function guardUnary(
-  check: PermissionCheck,
+  checkPermission: PermissionCheck,
   name: string,
   untypedHandler: UntypedHandleCall,
 ): UntypedHandleCall {
   const handler = untypedHandler as UnaryHandler;
   return (call: ServerUnaryCall<unknown, unknown>, callback: sendUnaryData<unknown>): void => {
-    const denial = check(name, call.request);
-    if (denial === undefined) handler(call, callback);
-    else callback(denial);
+    const permissionError = checkPermission(name, call.request);
+    if (permissionError === undefined) handler(call, callback);
+    else callback(permissionError);
   };
 }
 
 /** A stream is authorized by its first request, which names the resource. */
 function guardStream(
-  check: PermissionCheck,
+  checkPermission: PermissionCheck,
   name: string,
   untypedHandler: UntypedHandleCall,
 ): UntypedHandleCall {
   const handler = untypedHandler as (call: ServerDuplexStream<unknown, unknown>) => void;
   return (call: ServerDuplexStream<unknown, unknown>): void => {
     onFirstRequest(call, (request, proceed) => {
-      const denial = check(name, request);
-      if (denial === undefined) proceed(() => handler(call));
-      else failStream(call, denial);
+      const permissionError = checkPermission(name, request);
+      if (permissionError === undefined) proceed(() => handler(call));
+      else failStream(call, permissionError);
     });
   };
 }

@@ -21,9 +21,9 @@ export type IamPorts = Readonly<{
 }>;
 
 type ResourceRequest = Readonly<{ resource: string }>;
-type SetRequest = ResourceRequest &
+type SetPolicyRequest = ResourceRequest &
   Readonly<{ policy: PolicyInput | null; updateMask: Readonly<{ paths: readonly string[] }> | null }>;
-type TestRequest = ResourceRequest & Readonly<{ permissions: readonly string[] }>;
+type TestPermissionsRequest = ResourceRequest & Readonly<{ permissions: readonly string[] }>;
 
 /** The fields that an update mask may name. An empty mask means all of them. */
 const UPDATABLE_FIELDS: readonly string[] = ['bindings', 'etag', 'version'];
@@ -32,7 +32,7 @@ export function iamMethods({ policies, resource, caller }: IamPorts) {
   return {
     getIamPolicy: ({ resource: name }: ResourceRequest): Policy => policies.get(resource(name).holder),
 
-    setIamPolicy: ({ resource: name, policy, updateMask }: SetRequest): Policy => {
+    setIamPolicy: ({ resource: name, policy, updateMask }: SetPolicyRequest): Policy => {
       const { holder } = resource(name);
       const unknownField = updateMask?.paths.find((path) => !UPDATABLE_FIELDS.includes(path));
       if (unknownField !== undefined)
@@ -50,10 +50,10 @@ export function iamMethods({ policies, resource, caller }: IamPorts) {
     testIamPermissions: ({
       resource: name,
       permissions,
-    }: TestRequest): { permissions: readonly string[] } => {
-      const found = findResource(() => resource(name));
-      if (found === undefined) return { permissions: [] };
-      const validPermissions: readonly string[] = PERMISSIONS[found.collection];
+    }: TestPermissionsRequest): { permissions: readonly string[] } => {
+      const foundResource = findResource(() => resource(name));
+      if (foundResource === undefined) return { permissions: [] };
+      const validPermissions: readonly string[] = PERMISSIONS[foundResource.collection];
       for (const permission of permissions) {
         if (!validPermissions.includes(permission)) {
           throw invalidArgument(`Permission ${permission} is not valid for this resource.`);
@@ -61,7 +61,7 @@ export function iamMethods({ policies, resource, caller }: IamPorts) {
       }
       const member = caller();
       if (member === undefined) return { permissions };
-      const policy = policies.get(found.holder);
+      const policy = policies.get(foundResource.holder);
       return { permissions: permissions.filter((each) => isPermitted(policy, member, each)) };
     },
   };

@@ -34,15 +34,15 @@ export function createPolicies(now: () => number): Policies {
     etag.writeBigUInt64BE((7n << 56n) | lastMicros);
     return etag;
   };
-  const get = (resource: object): Policy => policyByResource.get(resource) ?? EMPTY_POLICY;
+  const getPolicy = (resource: object): Policy => policyByResource.get(resource) ?? EMPTY_POLICY;
   return {
-    get,
+    get: getPolicy,
     find: (resource) => policyByResource.get(resource),
     set(resource, input) {
       const bindings = validateBindings(input);
-      const { etag } = get(resource);
-      const expected = input.etag ?? Buffer.alloc(0);
-      if (expected.length > 0 && !etag.equals(expected)) throw etagMismatchError(expected, etag);
+      const { etag } = getPolicy(resource);
+      const expectedEtag = input.etag ?? Buffer.alloc(0);
+      if (expectedEtag.length > 0 && !etag.equals(expectedEtag)) throw etagMismatchError(expectedEtag, etag);
       const policy = { version: versionOf(bindings), bindings, etag: freshEtag() };
       policyByResource.set(resource, policy);
       return policy;
@@ -52,8 +52,8 @@ export function createPolicies(now: () => number): Policies {
 }
 
 /** Uses the service's wording: https://github.com/pulumi/pulumi-google-native/issues/862 */
-const etagMismatchError = (expected: Buffer, etag: Buffer): StatusError =>
+const etagMismatchError = (expectedEtag: Buffer, etag: Buffer): StatusError =>
   new StatusError(
     status.ABORTED,
-    `There were concurrent policy changes. Please retry the whole read-modify-write with exponential backoff. The request's ETag '${expected.toString('base64')}' did not match the current policy's ETag '${etag.toString('base64')}'.`,
+    `There were concurrent policy changes. Please retry the whole read-modify-write with exponential backoff. The request's ETag '${expectedEtag.toString('base64')}' did not match the current policy's ETag '${etag.toString('base64')}'.`,
   );

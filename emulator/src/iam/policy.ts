@@ -32,7 +32,7 @@ export type PolicyInput = Readonly<{
 
 /** The maximum number of members across all bindings, counting repeats (google/iam/v1/policy.proto). */
 const MAX_MEMBERS = 1_500;
-const VERSIONS: readonly number[] = [0, 1, 3];
+const POLICY_VERSIONS: readonly number[] = [0, 1, 3];
 const MEMBER_PATTERN =
   /^(?:allUsers|allAuthenticatedUsers|(?:user|serviceAccount|group):[^@\s]+@[^@\s]+|serviceAccount:[^@\s]+\.svc\.id\.goog\[[^/\s]+\/[^/\s]+\]|domain:[^@\s]+|deleted:\S+|principal(?:Set)?:\/\/\S+|project(?:Owner|Editor|Viewer):\S+)$/;
 
@@ -43,16 +43,18 @@ const MEMBER_PATTERN =
 export function validateBindings(input: PolicyInput): readonly Binding[] {
   const { version = 0, bindings = [], auditConfigs = [] } = input;
   if (auditConfigs.length > 0) throw unimplemented('policy.audit_configs is not implemented by this server');
-  if (!VERSIONS.includes(version))
+  if (!POLICY_VERSIONS.includes(version))
     throw invalidArgument(`Invalid policy version: ${version}. It must be 0, 1 or 3.`);
   for (const binding of bindings) checkBinding(binding, version);
-  const members = bindings.reduce((sum, each) => sum + each.members.length, 0);
-  if (members > MAX_MEMBERS) {
-    throw invalidArgument(`The policy has ${members} members, but the maximum allowed is ${MAX_MEMBERS}.`);
+  const memberCount = bindings.reduce((sum, each) => sum + each.members.length, 0);
+  if (memberCount > MAX_MEMBERS) {
+    throw invalidArgument(
+      `The policy has ${memberCount} members, but the maximum allowed is ${MAX_MEMBERS}.`,
+    );
   }
-  return bindings.map(({ role, members: all, condition }) => ({
+  return bindings.map(({ role, members: bindingMembers, condition }) => ({
     role,
-    members: [...all],
+    members: [...bindingMembers],
     condition: condition ?? null,
   }));
 }

@@ -45,7 +45,7 @@ const withoutIamPolicyPermissions = (names: readonly string[]): readonly string[
 const readOnlyPermissions = (names: readonly string[]): readonly string[] =>
   names.filter((name) => /\.(?:get|list|listRevisions|validate|fullView)$/.test(name));
 
-const ROLES: Readonly<Record<string, readonly string[]>> = {
+const PERMISSIONS_BY_ROLE: Readonly<Record<string, readonly string[]>> = {
   'roles/owner': ALL_PERMISSIONS,
   'roles/editor': withoutIamPolicyPermissions(ALL_PERMISSIONS),
   'roles/viewer': readOnlyPermissions(ALL_PERMISSIONS),
@@ -67,13 +67,13 @@ const ROLES: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Returns an empty list for an unknown role. */
-export const permissionsOf = (role: string): readonly string[] => ROLES[role] ?? [];
+export const permissionsOf = (role: string): readonly string[] => PERMISSIONS_BY_ROLE[role] ?? [];
 
-const CUSTOM_ROLE = /^(?:projects|organizations)\/[^/\s]+\/roles\/[\w.]+$/;
+const CUSTOM_ROLE_PATTERN = /^(?:projects|organizations)\/[^/\s]+\/roles\/[\w.]+$/;
 const EMULATED_SERVICE_ROLE = /^roles\/(?:pubsub|cloudtasks)\./;
 
 /** Whether the role can be used in a binding. For roles of other services, only the name format is checked. */
 export function isRole(role: string): boolean {
-  if (Object.hasOwn(ROLES, role) || CUSTOM_ROLE.test(role)) return true;
+  if (Object.hasOwn(PERMISSIONS_BY_ROLE, role) || CUSTOM_ROLE_PATTERN.test(role)) return true;
   return /^roles\/[a-zA-Z][\w.]*$/.test(role) && !EMULATED_SERVICE_ROLE.test(role);
 }

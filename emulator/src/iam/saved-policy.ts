@@ -23,23 +23,34 @@ export const savePolicy = (policy: Policy | undefined): object | undefined =>
     etag: policy.etag.toString('base64'),
   };
 
-const CONDITION = record({
+const CONDITION_SCHEMA = record({
   expression: text,
   title: optional(text, ''),
   description: optional(text, ''),
   location: optional(text, ''),
 });
-const BINDING = record({ role: text, members: list(text), condition: optional(CONDITION, null) });
+const BINDING_SCHEMA = record({
+  role: text,
+  members: list(text),
+  condition: optional(CONDITION_SCHEMA, null),
+});
 
 /** Parses the optional policy field of a saved resource. */
-export const POLICY = optional(
-  record({ version: optional(integerBetween(0, 3), 0), bindings: optional(list(BINDING), []), etag: bytes }),
+export const POLICY_SCHEMA = optional(
+  record({
+    version: optional(integerBetween(0, 3), 0),
+    bindings: optional(list(BINDING_SCHEMA), []),
+    etag: bytes,
+  }),
   undefined,
 );
 
 /** Validates a saved policy. Throws a one-line error that gives the location. */
-export function readPolicy(saved: ReturnType<typeof POLICY>, location: string): Policy | undefined {
-  if (saved === undefined) return undefined;
-  const bindings = checkAtLocation(`${location}.iamPolicy`, () => validateBindings(saved));
-  return { version: versionOf(bindings), bindings, etag: saved.etag };
+export function readPolicy(
+  savedPolicy: ReturnType<typeof POLICY_SCHEMA>,
+  location: string,
+): Policy | undefined {
+  if (savedPolicy === undefined) return undefined;
+  const bindings = checkAtLocation(`${location}.iamPolicy`, () => validateBindings(savedPolicy));
+  return { version: versionOf(bindings), bindings, etag: savedPolicy.etag };
 }

@@ -41,17 +41,17 @@ export function findOfficial<S extends OfficialService = OfficialService>({
   services = ['pubsub', 'firestore'] as unknown as readonly S[],
   env = process.env,
 }: FindOptions<S> = {}): FoundOfficial<S> | MissingOfficial {
-  let root: { path: string | undefined } | undefined;
-  const cachedSdkRoot = (): string | undefined => (root ??= { path: sdkRoot(env) }).path;
+  let sdkRootCache: { path: string | undefined } | undefined;
+  const cachedSdkRoot = (): string | undefined => (sdkRootCache ??= { path: sdkRoot(env) }).path;
   const searchResults = services.map((service) => ({ service, jar: findJar(service, env, cachedSdkRoot) }));
 
   const problems = searchResults.flatMap(({ jar }) => ('wrong' in jar ? [jar.wrong] : []));
-  const notInstalled = searchResults.filter(({ jar }) => !('wrong' in jar) && jar.path === undefined);
-  if (notInstalled.length > 0) {
-    const titles = notInstalled.map(({ service }) => SERVICE_DISPLAY_NAMES[service]).join(' and ');
-    const components = notInstalled.map(({ service }) => GCLOUD_COMPONENTS[service]).join(' ');
+  const missingEmulators = searchResults.filter(({ jar }) => !('wrong' in jar) && jar.path === undefined);
+  if (missingEmulators.length > 0) {
+    const displayNames = missingEmulators.map(({ service }) => SERVICE_DISPLAY_NAMES[service]).join(' and ');
+    const components = missingEmulators.map(({ service }) => GCLOUD_COMPONENTS[service]).join(' ');
     problems.push(
-      `Google's ${titles} emulator${notInstalled.length > 1 ? 's are' : ' is'} not installed: ` +
+      `Google's ${displayNames} emulator${missingEmulators.length > 1 ? 's are' : ' is'} not installed: ` +
         `${cachedSdkRoot() === undefined ? 'install the Google Cloud CLI, then ' : ''}gcloud components install ${components}`,
     );
   }

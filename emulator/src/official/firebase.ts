@@ -22,10 +22,10 @@ const DELAY_SECONDS = 2;
 void test('a Firebase function gets messages that the toolkit has delayed, ordered and de-duplicated', async (t) => {
   if (!existsSync(FIREBASE_CLI_PATH))
     return t.skip('firebase-tools is not installed: npm ci --prefix emulator/firebase');
-  const official = findOfficial();
-  if (!official.ok) return t.skip(official.missing);
+  const officialEmulators = findOfficial();
+  if (!officialEmulators.ok) return t.skip(officialEmulators.missing);
   process.env['METADATA_SERVER_DETECTION'] = 'none';
-  const firebaseOutput = await startFirebase(t, official, FIREBASE_CLI_PATH, PROJECT_FOLDER);
+  const firebaseOutput = await startFirebase(t, officialEmulators, FIREBASE_CLI_PATH, PROJECT_FOLDER);
   process.env['PUBSUB_EMULATOR_HOST'] = '127.0.0.1:8690';
   process.env['FIRESTORE_EMULATOR_HOST'] = '127.0.0.1:8691';
   const toolkit = run(t, ['--toolkit', '--external', '--json', '--port-base', '0']);
@@ -37,12 +37,12 @@ void test('a Firebase function gets messages that the toolkit has delayed, order
     pubsub.topic('pipeline-in').publishMessage({ data: Buffer.from(text), attributes });
   // Google's emulator assigns message IDs in publish order.
   const waitForArrivals = async (count: number) => {
-    const read = async () => (await firestore.collection('arrivals').get()).docs;
+    const readArrivals = async () => (await firestore.collection('arrivals').get()).docs;
     await until(
-      async () => (await read()).length >= count,
+      async () => (await readArrivals()).length >= count,
       () => `${count} messages have arrived\n${firebaseOutput()}\n${toolkit.err()}`,
     );
-    return (await read()).toSorted((a, b) => Number(a.id) - Number(b.id));
+    return (await readArrivals()).toSorted((a, b) => Number(a.id) - Number(b.id));
   };
 
   await publish('once', { dedupId: 'order-1' });
@@ -54,10 +54,10 @@ void test('a Firebase function gets messages that the toolkit has delayed, order
   const dueMs = Date.now() + DELAY_SECONDS * 1_000;
   await publish('later', { deliverAt: new Date(dueMs).toISOString() });
 
-  const arrived = await waitForArrivals(4);
+  const arrivals = await waitForArrivals(4);
   assert.deepEqual(
-    arrived.map((each) => each.get('text')),
+    arrivals.map((each) => each.get('text')),
     ['once', 'first', 'second', 'later'],
   );
-  assert.ok((arrived[3]?.createTime.toMillis() ?? 0) >= dueMs, 'the delayed message is not early');
+  assert.ok((arrivals[3]?.createTime.toMillis() ?? 0) >= dueMs, 'the delayed message is not early');
 });

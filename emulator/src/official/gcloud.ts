@@ -10,17 +10,17 @@ import { delimiter, dirname, join } from 'node:path';
 export function sdkRoot(env: NodeJS.ProcessEnv): string | undefined {
   const configuredRoot = env['CLOUDSDK_ROOT_DIR'];
   if (configuredRoot !== undefined && configuredRoot !== '') return configuredRoot;
-  const gcloud = (env['PATH'] ?? '')
+  const gcloudPath = (env['PATH'] ?? '')
     .split(delimiter)
     .map((folder) => join(folder, process.platform === 'win32' ? 'gcloud.cmd' : 'gcloud'))
     .find((file) => existsSync(file));
-  if (gcloud === undefined) return undefined;
-  const root = dirname(dirname(realpathSync(gcloud)));
-  return existsSync(join(root, 'platform')) ? root : queryGcloudSdkRoot(gcloud, env);
+  if (gcloudPath === undefined) return undefined;
+  const inferredRoot = dirname(dirname(realpathSync(gcloudPath)));
+  return existsSync(join(inferredRoot, 'platform')) ? inferredRoot : queryGcloudSdkRoot(gcloudPath, env);
 }
 
-function queryGcloudSdkRoot(gcloud: string, env: NodeJS.ProcessEnv): string | undefined {
-  const { status, stdout } = spawnSync(gcloud, ['info', '--format=value(installation.sdk_root)'], {
+function queryGcloudSdkRoot(gcloudPath: string, env: NodeJS.ProcessEnv): string | undefined {
+  const { status, stdout } = spawnSync(gcloudPath, ['info', '--format=value(installation.sdk_root)'], {
     env,
     encoding: 'utf8',
     stdio: ['ignore', 'pipe', 'ignore'],

@@ -27,8 +27,8 @@ export function startOrphanGuard(pid: number): Guard {
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,
   });
-  const gone = new Promise<void>((resolve) => {
+  const guardExited = new Promise<void>((resolve) => {
     shell.once('exit', () => resolve()).once('error', () => resolve());
   });
-  return { pid: shell.pid, gone, dismiss: () => void shell.kill('SIGKILL') };
+  return { pid: shell.pid, gone: guardExited, dismiss: () => void shell.kill('SIGKILL') };
 }

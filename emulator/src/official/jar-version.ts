@@ -6,15 +6,15 @@ import { basename, join, sep } from 'node:path';
 export function jarVersion(jar: string, component: string): string | undefined {
   const versionInName = /-v?(\d+(?:\.\d+)+)(?:-all)?\.jar$/.exec(basename(jar))?.[1];
   if (versionInName !== undefined) return versionInName;
-  const [root] = jar.split(`${sep}platform${sep}`, 1);
-  if (root === undefined || root === jar) return undefined;
+  const [sdkRoot] = jar.split(`${sep}platform${sep}`, 1);
+  if (sdkRoot === undefined || sdkRoot === jar) return undefined;
   try {
-    const snapshot = JSON.parse(
-      readFileSync(join(root, '.install', `${component}.snapshot.json`), 'utf8'),
+    const componentSnapshot = JSON.parse(
+      readFileSync(join(sdkRoot, '.install', `${component}.snapshot.json`), 'utf8'),
     ) as {
       components: readonly { id: string; version: { version_string: string } }[];
     };
-    return snapshot.components.find(({ id }) => id === component)?.version.version_string;
+    return componentSnapshot.components.find(({ id }) => id === component)?.version.version_string;
   } catch {
     // The folder is not gcloud's, or the metadata format has changed. An unknown version must not prevent startup.
     return undefined;

@@ -8,7 +8,7 @@ import { basename, dirname, join } from 'node:path';
 
 export type OfficialService = 'pubsub' | 'firestore';
 
-type Jar = Readonly<{
+type JarSpec = Readonly<{
   /**
    * The environment variable that firebase-tools reads. It names a launcher script for Pub/Sub and a jar for Firestore.
    */
@@ -18,7 +18,7 @@ type Jar = Readonly<{
   sdkFolder: string;
 }>;
 
-const JARS: Readonly<Record<OfficialService, Jar>> = {
+const JAR_SPECS: Readonly<Record<OfficialService, JarSpec>> = {
   pubsub: {
     variable: 'PUBSUB_EMULATOR_BINARY_PATH',
     name: /^cloud-pubsub-emulator-.*\.jar$/,
@@ -43,7 +43,7 @@ export function findJar(
   env: NodeJS.ProcessEnv,
   sdkRoot: () => string | undefined,
 ): JarSearch {
-  const { variable, name, sdkFolder } = JARS[service];
+  const { variable, name, sdkFolder } = JAR_SPECS[service];
   const configuredPath = env[variable];
   if (configuredPath !== undefined && configuredPath !== '') {
     const path = resolveJar(configuredPath, name);
@@ -51,11 +51,12 @@ export function findJar(
       ? { wrong: `${variable} does not point to the emulator's jar: ${configuredPath}` }
       : { path };
   }
-  const cached = findInFirebaseCache(env, name);
-  if (cached !== undefined) return { path: cached };
-  const root = sdkRoot();
-  const installed = root === undefined ? undefined : newestJarIn(join(root, 'platform', sdkFolder), name);
-  return installed === undefined ? {} : { path: installed };
+  const cachedJar = findInFirebaseCache(env, name);
+  if (cachedJar !== undefined) return { path: cachedJar };
+  const sdkRootPath = sdkRoot();
+  const installedJar =
+    sdkRootPath === undefined ? undefined : newestJarIn(join(sdkRootPath, 'platform', sdkFolder), name);
+  return installedJar === undefined ? {} : { path: installedJar };
 }
 
 /** Resolves a path to a jar or a launcher script. A script's jar is in the same folder or in `../lib`. */
@@ -75,10 +76,12 @@ function resolveJar(path: string, name: RegExp): string | undefined {
  * version.
  */
 function findInFirebaseCache(env: NodeJS.ProcessEnv, name: RegExp): string | undefined {
-  const cache = env['FIREBASE_EMULATORS_PATH'] || join(homedir(), '.cache', 'firebase', 'emulators');
-  const folders = listFolder(cache).filter((entry) => /^pubsub-emulator-[\d.]+$/.test(entry));
-  const libraries = folders.map((folder) => join(cache, folder, 'pubsub-emulator', 'lib'));
-  return pickHighestVersion([cache, ...libraries].flatMap((folder) => listMatchingFiles(folder, name)));
+  const cacheFolder = env['FIREBASE_EMULATORS_PATH'] || join(homedir(), '.cache', 'firebase', 'emulators');
+  const folders = listFolder(cacheFolder).filter((entry) => /^pubsub-emulator-[\d.]+$/.test(entry));
+  const libFolders = folders.map((folder) => join(cacheFolder, folder, 'pubsub-emulator', 'lib'));
+  return pickHighestVersion(
+    [cacheFolder, ...libFolders].flatMap((folder) => listMatchingFiles(folder, name)),
+  );
 }
 
 function newestJarIn(folder: string, name: RegExp): string | undefined {

@@ -13,9 +13,10 @@ const MIN_JAVA_VERSION = 11;
 
 /** Returns a one-line error message if no suitable Java is found. */
 export function findJava(env: NodeJS.ProcessEnv): Java | string {
-  const home = env['JAVA_HOME'];
-  const javaInHome = home === undefined || home === '' ? undefined : join(home, 'bin', executable('java'));
-  if (javaInHome !== undefined && !existsSync(javaInHome)) return `JAVA_HOME has no bin/java: ${home}`;
+  const javaHome = env['JAVA_HOME'];
+  const javaInHome =
+    javaHome === undefined || javaHome === '' ? undefined : join(javaHome, 'bin', executableName('java'));
+  if (javaInHome !== undefined && !existsSync(javaInHome)) return `JAVA_HOME has no bin/java: ${javaHome}`;
   const command = javaInHome ?? 'java';
   const { error, stderr } = spawnSync(command, ['-version'], {
     env,
@@ -38,7 +39,7 @@ export function findJava(env: NodeJS.ProcessEnv): Java | string {
 }
 
 /** Returns a command's file name, which needs the .exe extension on Windows. */
-function executable(name: string): string {
+function executableName(name: string): string {
   return process.platform === 'win32' ? `${name}.exe` : name;
 }
 

@@ -21,8 +21,8 @@ export type LaunchOptions = Readonly<{
   log: (line: string) => void;
   /** The startup timeout, in real time. */
   limitMs?: number;
-  /** Schedules `over` for the timeout and returns a function that cancels it. Default: `setTimeout`. */
-  timer?: (milliseconds: number, over: () => void) => () => void;
+  /** Schedules `onTimeout` for the timeout and returns a function that cancels it. Default: `setTimeout`. */
+  timer?: (milliseconds: number, onTimeout: () => void) => () => void;
   /** Whether the Linux kernel kills the emulator when this process exits. Default: true if supported. */
   kernel?: boolean;
 }>;
@@ -48,7 +48,7 @@ export class PortInUseError extends Error {
 /** Ten times the cold start time on a slow, loaded two-core machine, rounded up. */
 const STARTUP_TIMEOUT_MS = 180_000;
 const SIGKILL_DELAY_MS = 3_000;
-const POLL_MS = 10;
+const POLL_INTERVAL_MS = 10;
 const MAX_RECENT_LINES = 20;
 const PORT_IN_USE_PATTERN = /BindException|Address already in use/;
 const JAVA_TOO_OLD_PATTERN = /UnsupportedClassVersionError/;
@@ -59,13 +59,15 @@ export async function launch(options: LaunchOptions): Promise<LaunchedProcess> {
   const { limitMs = STARTUP_TIMEOUT_MS, timer = startTimeout } = options;
   const { child, guard } = spawnTied(command, args, options.kernel);
   const readyLogged = Promise.withResolvers<void>();
-  const failure = Promise.withResolvers<never>();
+  const startupFailure = Promise.withResolvers<never>();
   // Prevents an unhandled rejection after startup, when nothing awaits this promise.
-  failure.promise.catch(() => undefined);
+  startupFailure.promise.catch(() => undefined);
   let recentLines: readonly string[] = [];
   let state: 'starting' | 'running' | 'ended' = 'starting';
-  const fail = (problem: string): void =>
-    failure.reject(new Error(`${title} ${problem}: ${recentLines.slice(-6).join(' | ') || 'no output'}`));
+  const failStartup = (problem: string): void =>
+    startupFailure.reject(
+      new Error(`${title} ${problem}: ${recentLines.slice(-6).join(' | ') || 'no output'}`),
+    );
 
   const handleLine = (line: string): void => {
     if (line.trim() === '') return;
@@ -73,20 +75,20 @@ export async function launch(options: LaunchOptions): Promise<LaunchedProcess> {
     log(line);
     if (state !== 'starting') return;
     if (readyLine.test(line)) readyLogged.resolve();
-    if (PORT_IN_USE_PATTERN.test(line)) failure.reject(new PortInUseError(title, port));
-    if (JAVA_TOO_OLD_PATTERN.test(line)) fail('needs a newer Java');
+    if (PORT_IN_USE_PATTERN.test(line)) startupFailure.reject(new PortInUseError(title, port));
+    if (JAVA_TOO_OLD_PATTERN.test(line)) failStartup('needs a newer Java');
   };
   for (const input of [child.stdout, child.stderr]) createInterface({ input }).on('line', handleLine);
 
-  const exited = new Promise<void>((resolve) => {
+  const childExited = new Promise<void>((resolve) => {
     child.once('error', (error) => {
-      failure.reject(new Error(`${title} cannot be started with ${command}: ${error.message}`));
+      startupFailure.reject(new Error(`${title} cannot be started with ${command}: ${error.message}`));
       resolve();
     });
     // Use `close` instead of `exit`, because `close` fires after the last output has been read.
     child.once('close', (code, signal) => {
       const exitReason = signal ?? `exit code ${code}`;
-      fail(`exited before it was ready (${exitReason})`);
+      failStartup(`exited before it was ready (${exitReason})`);
       if (state === 'running') log(`${title} exited unexpectedly (${exitReason})`);
       state = 'ended';
       resolve();
@@ -96,13 +98,15 @@ export async function launch(options: LaunchOptions): Promise<LaunchedProcess> {
     state = 'ended';
     child.kill(signal);
     const killTimer = setTimeout(() => child.kill('SIGKILL'), SIGKILL_DELAY_MS);
-    await Promise.all([exited, guard?.gone]);
+    await Promise.all([childExited, guard?.gone]);
     clearTimeout(killTimer);
   };
-  const cancelTimeout = timer(limitMs, () => fail(`was not ready within ${limitMs / 1_000} s`));
+  const cancelTimeout = timer(limitMs, () => failStartup(`was not ready within ${limitMs / 1_000} s`));
   try {
-    const ready = readyLogged.promise.then(() => waitUntilResponding(answers, () => state === 'ended'));
-    await Promise.race([ready, failure.promise]);
+    const emulatorReady = readyLogged.promise.then(() =>
+      waitUntilResponding(answers, () => state === 'ended'),
+    );
+    await Promise.race([emulatorReady, startupFailure.promise]);
   } catch (error) {
     await stopProcess('SIGKILL');
     throw error;
@@ -122,5 +126,5 @@ async function waitUntilResponding(
   isResponding: () => Promise<boolean>,
   hasEnded: () => boolean,
 ): Promise<void> {
-  while (!hasEnded() && !(await isResponding())) await wait(POLL_MS);
+  while (!hasEnded() && !(await isResponding())) await wait(POLL_INTERVAL_MS);
 }

@@ -28,7 +28,7 @@ export function spawnTied(
   useParentDeathSignal = supportsParentDeathSignal(),
 ): TiedProcess {
   const commandLine = [command, ...args];
-  const [file = command, ...rest] = useParentDeathSignal
+  const [executable = command, ...spawnArgs] = useParentDeathSignal
     ? [
         'setpriv',
         '--pdeathsig',
@@ -41,7 +41,7 @@ export function spawnTied(
         ...commandLine,
       ]
     : commandLine;
-  const child = spawn(file, rest, {
+  const child = spawn(executable, spawnArgs, {
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: process.platform !== 'win32',
   });

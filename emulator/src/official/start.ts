@@ -35,7 +35,7 @@ export type OfficialFirestore = RunningOfficial &
     reset(projectId: string, databaseId?: string): Promise<void>;
   }>;
 
-const FIRESTORE_MAIN = 'com.google.cloud.datastore.emulator.firestore.CloudFirestore';
+const FIRESTORE_MAIN_CLASS = 'com.google.cloud.datastore.emulator.firestore.CloudFirestore';
 /**
  * Another process can take a free port before Java binds it. Startup is retried only if the port was chosen
  * automatically.
@@ -45,7 +45,7 @@ const MAX_START_ATTEMPTS = 3;
 /** Rejects if a requirement is missing, the port is in use, or the emulator is not ready within three minutes. */
 export async function startOfficialPubsub(options: OfficialOptions<'pubsub'> = {}): Promise<OfficialPubsub> {
   const { java, jars } = requireInstalled(options.found ?? findOfficial({ services: ['pubsub'] }));
-  const running = await startOnPort(options.port, ([port = 0]) =>
+  const emulator = await startOnPort(options.port, ([port = 0]) =>
     launch({
       title: "Google's Pub/Sub emulator",
       command: java,
@@ -56,7 +56,7 @@ export async function startOfficialPubsub(options: OfficialOptions<'pubsub'> = {
       log: options.log ?? ignore,
     }),
   );
-  return { ...running, reset: () => sendRequest('POST', `http://${running.address}/reset`) };
+  return { ...emulator, reset: () => sendRequest('POST', `http://${emulator.address}/reset`) };
 }
 
 /** Works like `startOfficialPubsub`. The emulator always opens a second port for its web console. */
@@ -64,7 +64,7 @@ export async function startOfficialFirestore(
   options: OfficialOptions<'firestore'> = {},
 ): Promise<OfficialFirestore> {
   const { java, jars } = requireInstalled(options.found ?? findOfficial({ services: ['firestore'] }));
-  const running = await startOnPort(options.port, ([port = 0, websocketPort]) =>
+  const emulator = await startOnPort(options.port, ([port = 0, websocketPort]) =>
     launch({
       title: "Google's Firestore emulator",
       command: java,
@@ -74,7 +74,7 @@ export async function startOfficialFirestore(
         '-Duser.language=en',
         '-cp',
         jars.firestore,
-        FIRESTORE_MAIN,
+        FIRESTORE_MAIN_CLASS,
         '--host=127.0.0.1',
         `--port=${port}`,
         `--websocket_port=${websocketPort}`,
@@ -86,9 +86,9 @@ export async function startOfficialFirestore(
     }),
   );
   const documentsUrl = (projectId: string, databaseId: string): string =>
-    `http://${running.address}/emulator/v1/projects/${projectId}/databases/${databaseId}/documents`;
+    `http://${emulator.address}/emulator/v1/projects/${projectId}/databases/${databaseId}/documents`;
   return {
-    ...running,
+    ...emulator,
     reset: (projectId, databaseId = '(default)') =>
       sendRequest('DELETE', documentsUrl(projectId, databaseId)),
   };
@@ -104,22 +104,22 @@ const PROBE_DATABASE = 'projects/p/databases/(default)';
 const ignore = (): void => undefined;
 
 function requireInstalled<S extends OfficialService>(
-  found: FoundOfficial<S> | MissingOfficial,
+  searchResult: FoundOfficial<S> | MissingOfficial,
 ): FoundOfficial<S> {
-  if (!found.ok) throw new Error(found.missing);
-  return found;
+  if (!searchResult.ok) throw new Error(searchResult.missing);
+  return searchResult;
 }
 
 async function startOnPort(
   requestedPort: number | undefined,
-  start: (ports: readonly number[]) => Promise<LaunchedProcess>,
+  launchEmulator: (ports: readonly number[]) => Promise<LaunchedProcess>,
 ): Promise<RunningOfficial> {
   for (let attempt = 1; ; attempt++) {
     const [freePort = 0, secondPort = 0] = await freePorts(2);
     const port = requestedPort ?? freePort;
     try {
-      const launched = await start([port, secondPort]);
-      return { address: `127.0.0.1:${port}`, port, ...launched };
+      const launchedProcess = await launchEmulator([port, secondPort]);
+      return { address: `127.0.0.1:${port}`, port, ...launchedProcess };
     } catch (error) {
       if (!(error instanceof PortInUseError) || requestedPort !== undefined || attempt === MAX_START_ATTEMPTS)
         throw error;
@@ -131,27 +131,27 @@ async function startOnPort(
  * Checks whether the server responds, with any status of its own, to a request whose first field is a resource name.
  */
 async function isResponding(port: number, path: string, resource: string): Promise<boolean> {
-  const bytes = Buffer.from(resource);
-  const probe = createGrpcClient(port, {
+  const resourceBytes = Buffer.from(resource);
+  const probeClient = createGrpcClient(port, {
     probe: {
       path,
       requestStream: false,
       responseStream: false,
       // Protobuf: tag 1, length, bytes.
-      requestSerialize: () => Buffer.concat([Buffer.from([0x0a, bytes.length]), bytes]),
+      requestSerialize: () => Buffer.concat([Buffer.from([0x0a, resourceBytes.length]), resourceBytes]),
       requestDeserialize: (reply: Buffer) => reply,
       responseSerialize: (reply: Buffer) => reply,
       responseDeserialize: (reply: Buffer) => reply,
     },
   });
   try {
-    await probe.call('probe', {});
+    await probeClient.call('probe', {});
     return true;
   } catch (error) {
     const { code } = error as { code?: unknown };
     return code !== UNAVAILABLE && code !== DEADLINE_EXCEEDED;
   } finally {
-    probe.close();
+    probeClient.close();
   }
 }
 

@@ -6,33 +6,33 @@ import { connect } from 'node:net';
 
 export type PostgresAddress = Readonly<{ host: string; port: number; user: string; database: string }>;
 
-const PROTOCOL_3 = 196_608;
-const TERMINATE = Buffer.from([0x58, 0, 0, 0, 4]);
+const PROTOCOL_VERSION_3 = 196_608;
+const TERMINATE_MESSAGE = Buffer.from([0x58, 0, 0, 0, 4]);
 const TIMEOUT_MS = 10_000;
 
 /** Never rejects. Returns false if the server asks for a password. */
 export function acceptsQueries({ host, port, user, database }: PostgresAddress): Promise<boolean> {
-  const parameters = Buffer.from(`user\0${user}\0database\0${database}\0\0`);
+  const startupParameters = Buffer.from(`user\0${user}\0database\0${database}\0\0`);
   const header = Buffer.alloc(8);
-  header.writeInt32BE(header.length + parameters.length, 0);
-  header.writeInt32BE(PROTOCOL_3, 4);
+  header.writeInt32BE(header.length + startupParameters.length, 0);
+  header.writeInt32BE(PROTOCOL_VERSION_3, 4);
   return new Promise((resolve) => {
     const socket = connect({ host, port, timeout: TIMEOUT_MS });
-    let received = Buffer.alloc(0);
-    const end = (isReady: boolean): void => {
-      if (isReady) socket.end(TERMINATE);
+    let receivedBytes = Buffer.alloc(0);
+    const finishProbe = (isReady: boolean): void => {
+      if (isReady) socket.end(TERMINATE_MESSAGE);
       else socket.destroy();
       resolve(isReady);
     };
-    socket.on('connect', () => socket.write(Buffer.concat([header, parameters])));
+    socket.on('connect', () => socket.write(Buffer.concat([header, startupParameters])));
     socket.on('data', (data: Buffer) => {
-      received = Buffer.concat([received, data]);
-      const types = messageTypesIn(received);
-      if (types.includes('Z')) end(true);
-      else if (types.includes('E')) end(false);
+      receivedBytes = Buffer.concat([receivedBytes, data]);
+      const messageTypes = messageTypesIn(receivedBytes);
+      if (messageTypes.includes('Z')) finishProbe(true);
+      else if (messageTypes.includes('E')) finishProbe(false);
     });
-    socket.on('timeout', () => end(false));
-    socket.on('error', () => end(false));
+    socket.on('timeout', () => finishProbe(false));
+    socket.on('error', () => finishProbe(false));
     socket.on('close', () => resolve(false));
   });
 }
@@ -42,12 +42,12 @@ export function acceptsQueries({ host, port, user, database }: PostgresAddress):
  * includes itself.
  */
 function messageTypesIn(bytes: Buffer): string {
-  let types = '';
+  let messageTypes = '';
   for (let offset = 0; offset + 5 <= bytes.length; ) {
     const next = offset + 1 + bytes.readInt32BE(offset + 1);
     if (next <= offset || next > bytes.length) break;
-    types += String.fromCharCode(bytes[offset] ?? 0);
+    messageTypes += String.fromCharCode(bytes[offset] ?? 0);
     offset = next;
   }
-  return types;
+  return messageTypes;
 }

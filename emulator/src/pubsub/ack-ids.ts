@@ -11,26 +11,26 @@ const ACK_ID_PATTERN = /^[0-9a-z]{6,16}-[0-9a-z]{1,11}-[0-9a-z]{1,11}$/;
 /** The service's size limit for an Acknowledge or ModifyAckDeadline request. */
 const MAX_IDS_BYTES = 524_288;
 
-export function createAckIdGenerator(runId: string, subscription: number): () => string {
-  const prefix = `${runId}-${subscription.toString(36)}-`;
-  let count = 0;
-  return () => prefix + (count++).toString(36);
+export function createAckIdGenerator(runId: string, subscriptionNumber: number): () => string {
+  const prefix = `${runId}-${subscriptionNumber.toString(36)}-`;
+  let deliveryCount = 0;
+  return () => prefix + (deliveryCount++).toString(36);
 }
 
 /**
  * Throws INVALID_ARGUMENT if the list is empty, is too large or contains a malformed ID. On an exactly-once
  * subscription, a malformed ID does not throw here, so that the rest of the request is applied.
  */
-export function assertAckIds(ids: readonly string[], exactlyOnce: boolean): void {
+export function assertAckIds(ids: readonly string[], isExactlyOnce: boolean): void {
   if (ids.length === 0) throw invalidArgument('No ack ids specified.');
-  let bytes = 0;
+  let totalBytes = 0;
   for (const id of ids) {
-    if (!exactlyOnce && !ACK_ID_PATTERN.test(id)) {
+    if (!isExactlyOnce && !ACK_ID_PATTERN.test(id)) {
       throw invalidArgument(`You have passed an invalid ack ID to the service (ack_id=${id.slice(0, 128)}).`);
     }
-    bytes += id.length;
+    totalBytes += id.length;
   }
-  if (bytes > MAX_IDS_BYTES) {
+  if (totalBytes > MAX_IDS_BYTES) {
     throw invalidArgument(`Request payload size exceeds the limit: ${MAX_IDS_BYTES} bytes.`);
   }
 }

@@ -54,37 +54,40 @@ export function createActiveSubscription(
       ports.clock.after(milliseconds, () => void (lives(activeSubscription) && callback())),
   };
   const mutableState: Pick<ActiveSubscription, 'current' | 'push'> = { current: config, push: undefined };
-  const current = (): Subscription => mutableState.current;
+  const currentConfig = (): Subscription => mutableState.current;
   // A seek can reach any message that the topic retains, so use the longer of the two retention periods.
   const retentionMs = (): number => {
-    const { messageRetentionDuration, topic } = current();
+    const { messageRetentionDuration, topic } = currentConfig();
     const subscriptionRetentionMs =
       messageRetentionDuration === null ? Infinity : durationMs(messageRetentionDuration);
     return Math.max(subscriptionRetentionMs, topicRetentionMs(topic));
   };
   const delivery = createDelivery(
     clock,
-    current,
-    createBacklogFactory(faults, now, current),
+    currentConfig,
+    createBacklogFactory(faults, now, currentConfig),
     nextAckId,
-    forwardToDeadLetterTopic(current, topics, publish, log),
+    forwardToDeadLetterTopic(currentConfig, topics, publish, log),
     retentionMs,
-    ({ message, publishTimeMs, bytes, failures }, how, by) => {
-      const subscription = current().name;
-      recent.add({ subscription, message, publishTimeMs, endedMs: now(), how, by, failures }, bytes);
+    ({ message, publishTimeMs, bytes, failures }, endReason, consumerKind) => {
+      const subscription = currentConfig().name;
+      recent.add(
+        { subscription, message, publishTimeMs, endedMs: now(), how: endReason, by: consumerKind, failures },
+        bytes,
+      );
     },
   );
   const countPushesInFlight = (): number => mutableState.push?.inFlight() ?? 0;
-  const matches = parseFilter(config.filter);
-  const open: ActiveSubscription['open'] = new Map();
+  const matchesFilter = parseFilter(config.filter);
+  const openCalls: ActiveSubscription['open'] = new Map();
   const activeSubscription = Object.assign(mutableState, {
     clock,
-    config: current,
+    config: currentConfig,
     delivery,
-    expiration: expiration(now, current, () => open.size > 0),
-    matches,
+    expiration: expiration(now, currentConfig, () => openCalls.size > 0),
+    matches: matchesFilter,
     pushing: countPushesInFlight,
-    open,
+    open: openCalls,
   });
   return activeSubscription;
 }

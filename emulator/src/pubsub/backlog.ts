@@ -69,49 +69,49 @@ export type ConsumerCapacity = Readonly<{
 export type RedeliveryTime = Readonly<{ at: number; among: Deadlines }>;
 
 export type Backlog = Readonly<{
-  add(stored: StoredMessage): Entry;
+  add(storedMessage: StoredMessage): Entry;
   hasReady(): boolean;
   /** Takes as many messages as fit, in order. Messages for which `isStale` returns true are dropped. */
   take(capacity: ConsumerCapacity, isStale: (entry: Entry) => boolean): Entry[];
   /** Marks the message as finished, because it was acknowledged or forwarded. */
   done(entry: Entry): void;
   /**
-   * Returns the message to the backlog. It becomes deliverable at `until`, or immediately without it. Returns the later
+   * Returns the message to the backlog. It becomes deliverable at `redeliveryTime`, or immediately without it. Returns the later
    * messages of its ordering key that were put back with it.
    */
-  putBack(entry: Entry, until?: RedeliveryTime): readonly Entry[];
+  putBack(entry: Entry, redeliveryTime?: RedeliveryTime): readonly Entry[];
   /** Counts all waiting messages, whether they are ready, blocked by their ordering key or backing off. */
   size(): number;
 }>;
 
-export function createBacklog(ordered: boolean): Backlog {
+export function createBacklog(isOrdered: boolean): Backlog {
   const readyQueue = linkedQueue<Entry | OrderingKeyQueue>();
   const queuesByOrderingKey = new Map<string, OrderingKeyQueue>();
-  let serial = 0;
-  let size = 0;
+  let nextSerial = 0;
+  let waitingCount = 0;
 
   const getOrCreateKeyQueue = (key: string): OrderingKeyQueue | undefined => {
-    if (!ordered || key === '') return undefined;
+    if (!isOrdered || key === '') return undefined;
     const existingQueue = queuesByOrderingKey.get(key);
     if (existingQueue !== undefined) return existingQueue;
-    const line: OrderingKeyQueue = {
+    const keyQueue: OrderingKeyQueue = {
       key,
       waiting: linkedQueue(),
       outstanding: new Set(),
       queued: false,
-      backoff: { alarm: createAlarm(() => requeueOrDelete(line)), setIn: undefined },
+      backoff: { alarm: createAlarm(() => requeueOrDelete(keyQueue)), setIn: undefined },
     };
-    queuesByOrderingKey.set(key, line);
-    return line;
+    queuesByOrderingKey.set(key, keyQueue);
+    return keyQueue;
   };
   /** Marks an ordering key's queue as ready if it can be delivered, or deletes the queue if it is empty. */
-  const requeueOrDelete = (line: OrderingKeyQueue): void => {
-    if (line.outstanding.size > 0 || line.queued || line.backoff.alarm.index >= 0) return;
-    if (line.waiting.size() === 0) {
-      queuesByOrderingKey.delete(line.key);
+  const requeueOrDelete = (keyQueue: OrderingKeyQueue): void => {
+    if (keyQueue.outstanding.size > 0 || keyQueue.queued || keyQueue.backoff.alarm.index >= 0) return;
+    if (keyQueue.waiting.size() === 0) {
+      queuesByOrderingKey.delete(keyQueue.key);
     } else {
-      line.queued = true;
-      readyQueue.push(line);
+      keyQueue.queued = true;
+      readyQueue.push(keyQueue);
     }
   };
   const scheduleBackoff = (backoff: Backoff, { at, among }: RedeliveryTime): void => {
@@ -120,91 +120,96 @@ export function createBacklog(ordered: boolean): Backlog {
     backoff.setIn = among;
     among.set(backoff.alarm, at);
   };
-  const fits = (entry: Entry, taken: readonly Entry[], bytes: number, capacity: ConsumerCapacity): boolean =>
-    taken.length < capacity.messages &&
-    (bytes + entry.bytes <= capacity.bytes || (taken.length === 0 && capacity.oversize));
+  const fitsCapacity = (
+    entry: Entry,
+    takenEntries: readonly Entry[],
+    takenBytes: number,
+    capacity: ConsumerCapacity,
+  ): boolean =>
+    takenEntries.length < capacity.messages &&
+    (takenBytes + entry.bytes <= capacity.bytes || (takenEntries.length === 0 && capacity.oversize));
 
   return {
     add({ message, publishTimeMs, bytes }) {
-      const line = getOrCreateKeyQueue(message.orderingKey);
+      const keyQueue = getOrCreateKeyQueue(message.orderingKey);
       const entry: Entry = {
         message,
         publishTimeMs,
         bytes,
-        serial: serial++,
-        line,
+        serial: nextSerial++,
+        line: keyQueue,
         failures: 0,
         countedFailures: 0,
         backoff: undefined,
       };
-      size += 1;
-      if (line === undefined) {
+      waitingCount += 1;
+      if (keyQueue === undefined) {
         readyQueue.push(entry);
       } else {
-        line.waiting.push(entry);
-        requeueOrDelete(line);
+        keyQueue.waiting.push(entry);
+        requeueOrDelete(keyQueue);
       }
       return entry;
     },
     hasReady: () => readyQueue.size() > 0,
     take(capacity, isStale) {
-      const taken: Entry[] = [];
-      let bytes = 0;
+      const takenEntries: Entry[] = [];
+      let takenBytes = 0;
       const takeOne = (entry: Entry): void => {
-        size -= 1;
+        waitingCount -= 1;
         if (isStale(entry)) return;
         entry.line?.outstanding.add(entry);
-        taken.push(entry);
-        bytes += entry.bytes;
+        takenEntries.push(entry);
+        takenBytes += entry.bytes;
       };
       for (
         let next = readyQueue.peek();
-        next !== undefined && taken.length < capacity.turn;
+        next !== undefined && takenEntries.length < capacity.turn;
         next = readyQueue.peek()
       ) {
-        const first = 'waiting' in next ? next.waiting.peek() : next;
-        if (first !== undefined && !fits(first, taken, bytes, capacity)) break;
+        const firstEntry = 'waiting' in next ? next.waiting.peek() : next;
+        if (firstEntry !== undefined && !fitsCapacity(firstEntry, takenEntries, takenBytes, capacity)) break;
         readyQueue.shift();
         if (!('waiting' in next)) {
           takeOne(next);
           continue;
         }
         next.queued = false;
-        for (let entry = first; entry !== undefined; entry = next.waiting.peek()) {
-          if (!fits(entry, taken, bytes, capacity)) break;
+        for (let entry = firstEntry; entry !== undefined; entry = next.waiting.peek()) {
+          if (!fitsCapacity(entry, takenEntries, takenBytes, capacity)) break;
           next.waiting.shift();
           takeOne(entry);
           if (capacity.oneOfAKey && next.outstanding.size > 0) break;
         }
         requeueOrDelete(next);
       }
-      return taken;
+      return takenEntries;
     },
     done(entry) {
       entry.line?.outstanding.delete(entry);
       if (entry.line !== undefined) requeueOrDelete(entry.line);
     },
-    putBack(entry, until) {
+    putBack(entry, redeliveryTime) {
       const { line } = entry;
       if (line === undefined) {
-        size += 1;
-        if (until === undefined) readyQueue.push(entry);
+        waitingCount += 1;
+        if (redeliveryTime === undefined) readyQueue.push(entry);
         else {
           entry.backoff ??= { alarm: createAlarm(() => readyQueue.push(entry)), setIn: undefined };
-          scheduleBackoff(entry.backoff, until);
+          scheduleBackoff(entry.backoff, redeliveryTime);
         }
         return [];
       }
-      const laterEntries = [...line.outstanding].filter((other) => other.serial > entry.serial);
-      for (const other of [entry, ...laterEntries].toReversed()) {
-        line.outstanding.delete(other);
-        line.waiting.pushFront(other);
-        size += 1;
+      const laterEntries = [...line.outstanding].filter((otherEntry) => otherEntry.serial > entry.serial);
+      for (const otherEntry of [entry, ...laterEntries].toReversed()) {
+        line.outstanding.delete(otherEntry);
+        line.waiting.pushFront(otherEntry);
+        waitingCount += 1;
       }
-      if (until !== undefined) scheduleBackoff(line.backoff, until);
+      if (redeliveryTime !== undefined) scheduleBackoff(line.backoff, redeliveryTime);
       requeueOrDelete(line);
       return laterEntries;
     },
-    size: () => size,
+    size: () => waitingCount,
   };
 }

@@ -3,7 +3,7 @@
  * https://cloud.google.com/pubsub/docs/handling-failures
  */
 import type { Entry } from './backlog.ts';
-import { idOf, projectOf } from './names.ts';
+import { resourceIdOf, projectOf } from './names.ts';
 import type { PubsubMessage, Subscription } from './wire.ts';
 
 const SOURCE_ATTRIBUTE_PREFIX = 'CloudPubSubDeadLetterSource';
@@ -21,12 +21,12 @@ export function forwardToDeadLetterTopic(
   return (entry) => {
     if (entry.isCopy) return false;
     const { name, deadLetterPolicy } = config();
-    const target = deadLetterPolicy?.deadLetterTopic ?? '';
-    if (!topics.has(target)) {
-      log(`dead-letter topic ${target} does not exist: ${name} keeps the message`);
+    const targetTopic = deadLetterPolicy?.deadLetterTopic ?? '';
+    if (!topics.has(targetTopic)) {
+      log(`dead-letter topic ${targetTopic} does not exist: ${name} keeps the message`);
       return false;
     }
-    publish(target, [toDeadLetterMessage(entry, name)]).deliver();
+    publish(targetTopic, [toDeadLetterMessage(entry, name)]).deliver();
     return true;
   };
 }
@@ -44,7 +44,7 @@ function toDeadLetterMessage(
     attributes: {
       ...message.attributes,
       [`${SOURCE_ATTRIBUTE_PREFIX}DeliveryCount`]: String(countedFailures),
-      [`${SOURCE_ATTRIBUTE_PREFIX}Subscription`]: idOf(subscription),
+      [`${SOURCE_ATTRIBUTE_PREFIX}Subscription`]: resourceIdOf(subscription),
       [`${SOURCE_ATTRIBUTE_PREFIX}SubscriptionProject`]: projectOf(subscription),
       // The service writes an explicit offset instead of Z: 2022-08-12T15:56:29.732+00:00.
       [`${SOURCE_ATTRIBUTE_PREFIX}TopicPublishTime`]: new Date(publishTimeMs)

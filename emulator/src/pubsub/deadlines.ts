@@ -18,15 +18,20 @@ export type Alarm = {
   readonly due: () => void;
 };
 
-const UNSET = -1;
-const FIRING = -2;
+const UNSET_INDEX = -1;
+const FIRING_INDEX = -2;
 
-export const createAlarm = (due: () => void): Alarm => ({ at: 0, index: UNSET, serial: 0, due });
+export const createAlarm = (onDue: () => void): Alarm => ({
+  at: 0,
+  index: UNSET_INDEX,
+  serial: 0,
+  due: onDue,
+});
 
 export type Deadlines = Readonly<{
   /** Sets the alarm, or reschedules it if it is already set. */
-  set(item: Alarm, atMs: number): void;
-  remove(item: Alarm): void;
+  set(alarm: Alarm, atMs: number): void;
+  remove(alarm: Alarm): void;
   /** Returns the number of alarms that are set. */
   size(): number;
   /** Removes all alarms and stops the timer. */
@@ -37,49 +42,52 @@ export type Deadlines = Readonly<{
 export function createDeadlines(clock: Clock, afterDue: () => void): Deadlines {
   const heap: Alarm[] = [];
   let activeTimer: { at: number; cancel: Cancel } | undefined;
-  let closed = false;
-  let serial = 0;
+  let isClosed = false;
+  let nextSerial = 0;
 
   const isEarlier = (a: Alarm, b: Alarm): boolean => a.at < b.at || (a.at === b.at && a.serial < b.serial);
 
-  const storeAt = (item: Alarm, index: number): void => {
-    heap[index] = item;
-    item.index = index;
+  const storeAt = (alarm: Alarm, index: number): void => {
+    heap[index] = alarm;
+    alarm.index = index;
   };
-  const siftUp = (item: Alarm, from: number): void => {
-    let index = from;
+  const siftUp = (alarm: Alarm, startIndex: number): void => {
+    let index = startIndex;
     while (index > 0) {
-      const parent = (index - 1) >> 1;
-      const parentAlarm = heap[parent];
-      if (parentAlarm === undefined || isEarlier(parentAlarm, item)) break;
+      const parentIndex = (index - 1) >> 1;
+      const parentAlarm = heap[parentIndex];
+      if (parentAlarm === undefined || isEarlier(parentAlarm, alarm)) break;
       storeAt(parentAlarm, index);
-      index = parent;
+      index = parentIndex;
     }
-    storeAt(item, index);
+    storeAt(alarm, index);
   };
-  const siftDown = (item: Alarm, from: number): void => {
-    let index = from;
+  const siftDown = (alarm: Alarm, startIndex: number): void => {
+    let index = startIndex;
     for (;;) {
-      const left = 2 * index + 1;
-      const a = heap[left];
-      const b = heap[left + 1];
-      const earlierChild = a !== undefined && b !== undefined && isEarlier(b, a) ? b : a;
-      if (earlierChild === undefined || isEarlier(item, earlierChild)) break;
+      const leftIndex = 2 * index + 1;
+      const leftChild = heap[leftIndex];
+      const rightChild = heap[leftIndex + 1];
+      const earlierChild =
+        leftChild !== undefined && rightChild !== undefined && isEarlier(rightChild, leftChild)
+          ? rightChild
+          : leftChild;
+      if (earlierChild === undefined || isEarlier(alarm, earlierChild)) break;
       const next = earlierChild.index;
       storeAt(earlierChild, index);
       index = next;
     }
-    storeAt(item, index);
+    storeAt(alarm, index);
   };
-  const remove = (item: Alarm): void => {
-    const { index } = item;
-    item.index = UNSET;
+  const remove = (alarm: Alarm): void => {
+    const { index } = alarm;
+    alarm.index = UNSET_INDEX;
     if (index < 0) return;
-    const last = heap.pop();
-    if (last !== undefined && last !== item) {
-      last.index = index;
-      siftUp(last, index);
-      siftDown(last, last.index);
+    const lastAlarm = heap.pop();
+    if (lastAlarm !== undefined && lastAlarm !== alarm) {
+      lastAlarm.index = index;
+      siftUp(lastAlarm, index);
+      siftDown(lastAlarm, lastAlarm.index);
     }
     // If other alarms remain, the timer is left to fire early. That is cheaper than rescheduling it on every ack.
     if (heap.length === 0) stopTimer();
@@ -89,48 +97,55 @@ export function createDeadlines(clock: Clock, afterDue: () => void): Deadlines {
     activeTimer = undefined;
   };
   const startTimer = (): void => {
-    const first = heap[0];
-    if (first === undefined || closed) return;
-    if (activeTimer !== undefined && activeTimer.at <= first.at) return;
+    const earliestAlarm = heap[0];
+    if (earliestAlarm === undefined || isClosed) return;
+    if (activeTimer !== undefined && activeTimer.at <= earliestAlarm.at) return;
     stopTimer();
-    activeTimer = { at: first.at, cancel: clock.after(Math.max(first.at - clock.now(), 0), fire) };
+    activeTimer = {
+      at: earliestAlarm.at,
+      cancel: clock.after(Math.max(earliestAlarm.at - clock.now(), 0), fireDueAlarms),
+    };
   };
-  const fire = (): void => {
+  const fireDueAlarms = (): void => {
     activeTimer = undefined;
     // Read the time only once, so that an alarm that reschedules itself cannot keep the loop running.
     const now = clock.now();
-    const due: Alarm[] = [];
-    for (let first = heap[0]; first !== undefined && first.at <= now; first = heap[0]) {
-      remove(first);
-      first.index = FIRING;
-      due.push(first);
+    const dueAlarms: Alarm[] = [];
+    for (
+      let earliestAlarm = heap[0];
+      earliestAlarm !== undefined && earliestAlarm.at <= now;
+      earliestAlarm = heap[0]
+    ) {
+      remove(earliestAlarm);
+      earliestAlarm.index = FIRING_INDEX;
+      dueAlarms.push(earliestAlarm);
     }
-    for (const item of due) {
+    for (const alarm of dueAlarms) {
       // An earlier alarm in this batch may have removed or rescheduled this alarm.
-      if (item.index !== FIRING || closed) continue;
-      item.index = UNSET;
-      item.due();
+      if (alarm.index !== FIRING_INDEX || isClosed) continue;
+      alarm.index = UNSET_INDEX;
+      alarm.due();
     }
     startTimer();
-    if (due.length > 0) afterDue();
+    if (dueAlarms.length > 0) afterDue();
   };
 
   return {
-    set(item, atMs) {
-      if (closed) return;
-      remove(item);
-      item.at = atMs;
-      item.serial = serial++;
-      heap.push(item);
-      siftUp(item, heap.length - 1);
+    set(alarm, atMs) {
+      if (isClosed) return;
+      remove(alarm);
+      alarm.at = atMs;
+      alarm.serial = nextSerial++;
+      heap.push(alarm);
+      siftUp(alarm, heap.length - 1);
       startTimer();
     },
     remove,
     size: () => heap.length,
     close() {
-      closed = true;
+      isClosed = true;
       stopTimer();
-      for (const item of heap) item.index = UNSET;
+      for (const alarm of heap) alarm.index = UNSET_INDEX;
       heap.length = 0;
     },
   };

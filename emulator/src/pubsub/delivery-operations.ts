@@ -7,7 +7,7 @@ import type { StoredMessage } from './stored-messages.ts';
 
 export type Delivery = Readonly<{
   /** Adds a published message. Consumers that have already joined do not get it until `admit` is called. */
-  enqueue(stored: StoredMessage): void;
+  enqueue(storedMessage: StoredMessage): void;
   /** Makes the enqueued messages available and dispatches them. */
   admit(): void;
   /**
@@ -29,7 +29,7 @@ export type Delivery = Readonly<{
    * IDs does not matter: a nack that revokes later messages of its ordering key does not invalidate their IDs in the
    * same call.
    */
-  modifyAckDeadlines(seconds: ReadonlyMap<string, number>): readonly string[];
+  modifyAckDeadlines(secondsByAckId: ReadonlyMap<string, number>): readonly string[];
   /** Takes the messages back as if they had never been delivered. */
   takeBack(leases: readonly Lease[]): void;
   /** Returns all waiting and outstanding messages that are still within the retention period. */

@@ -33,7 +33,7 @@ export function createDelivery(
   newBacklog: BacklogFactory,
   nextAckId: () => string,
   /** Publishes to the dead-letter topic. Returns false if that topic does not exist. */
-  toDeadLetters: (entry: Entry) => boolean,
+  publishDeadLetter: (entry: Entry) => boolean,
   retentionMs: () => number,
   /** Called when a message is acknowledged or dead-lettered, with the kind of consumer that had it last. */
   onEnded: (entry: Entry, endReason: Ended['how'], consumerKind: Consumer['kind']) => void = () => undefined,
@@ -41,14 +41,16 @@ export function createDelivery(
   const leases = new Map<string, Lease>();
   const leaseByEntry = new Map<Entry, Lease>();
   const consumers: Consumer[] = [];
-  const unacked = largeMap<Entry, Entry>();
+  const unackedEntries = largeMap<Entry, Entry>();
   /**
    * A lower bound on all publish times. While it is within the retention period, a save does not need to check each
    * message.
    */
-  let oldestMs = Number.POSITIVE_INFINITY;
+  let oldestPublishMs = Number.POSITIVE_INFINITY;
   let pendingMessages: StoredMessage[] = [];
-  const acked = createRetainedMessages(clock.now, () => (config().retainAckedMessages ? retentionMs() : 0));
+  const ackedMessages = createRetainedMessages(clock.now, () =>
+    config().retainAckedMessages ? retentionMs() : 0,
+  );
   const realClock = clock.moves?.real ?? clock;
   let deadlines: Deadlines;
   /** The delays after nacks. They use real time, because the clients that close their streams run in real time. */
@@ -68,23 +70,23 @@ export function createDelivery(
     afterWait: () => dispatch(),
   });
   let consumerIndex = 0;
-  let dispatching = false;
+  let isDispatching = false;
   let needsAnotherPass = false;
   const isStale = ({ publishTimeMs }: StoredMessage): boolean => clock.now() - publishTimeMs > retentionMs();
-  const dropIfStale = (entry: Entry): boolean => isStale(entry) && unacked.delete(entry);
-  const add = (stored: StoredMessage): Entry => {
-    const entry = backlog.add(stored);
-    unacked.set(entry, entry);
-    oldestMs = Math.min(oldestMs, entry.publishTimeMs);
+  const dropIfStale = (entry: Entry): boolean => isStale(entry) && unackedEntries.delete(entry);
+  const addToBacklog = (storedMessage: StoredMessage): Entry => {
+    const entry = backlog.add(storedMessage);
+    unackedEntries.set(entry, entry);
+    oldestPublishMs = Math.min(oldestPublishMs, entry.publishTimeMs);
     return entry;
   };
   const admitPending = (): void => {
-    for (const stored of pendingMessages.splice(0)) add(stored);
+    for (const stored of pendingMessages.splice(0)) addToBacklog(stored);
   };
   const finishMessage = (entry: Entry): void => {
-    unacked.delete(entry);
+    unackedEntries.delete(entry);
     const { message, publishTimeMs, bytes } = entry;
-    if (!entry.isCopy) acked.add({ message, publishTimeMs, bytes });
+    if (!entry.isCopy) ackedMessages.add({ message, publishTimeMs, bytes });
     backlog.done(entry);
   };
   const createLease = (entry: Entry, consumer: Consumer): Lease => {
@@ -111,22 +113,22 @@ export function createDelivery(
     leaseByEntry.delete(activeLease.entry);
     activeLease.consumer.released(activeLease, end);
   };
-  const putBack = (entry: Entry, until?: RedeliveryTime): void => {
-    for (const later of backlog.putBack(entry, until)) {
-      const revoked = leaseByEntry.get(later);
-      if (revoked !== undefined) releaseLease(revoked, 'revoked');
+  const putBack = (entry: Entry, redeliveryTime?: RedeliveryTime): void => {
+    for (const laterEntry of backlog.putBack(entry, redeliveryTime)) {
+      const revokedLease = leaseByEntry.get(laterEntry);
+      if (revokedLease !== undefined) releaseLease(revokedLease, 'revoked');
     }
   };
-  const backoff = (failures: number): RedeliveryTime | undefined => {
-    const ms = backoffMs(config(), failures);
-    return ms > 0 ? { at: clock.now() + ms, among: deadlines } : undefined;
+  const redeliveryTimeAfter = (failures: number): RedeliveryTime | undefined => {
+    const delayMs = backoffMs(config(), failures);
+    return delayMs > 0 ? { at: clock.now() + delayMs, among: deadlines } : undefined;
   };
   /** If `countsAsAttempt` is true, the failure counts as a delivery attempt and increases the backoff. */
   const failLease = (activeLease: Lease, countsAsAttempt: boolean): void => {
     const { entry } = activeLease;
     releaseLease(activeLease, 'failed');
-    if (!countsAsAttempt) putBack(entry, backoff(entry.failures + 1));
-    else if (!countFailure(activeLease)) putBack(entry, backoff(entry.failures));
+    if (!countsAsAttempt) putBack(entry, redeliveryTimeAfter(entry.failures + 1));
+    else if (!countFailure(activeLease)) putBack(entry, redeliveryTimeAfter(entry.failures));
   };
   /** Counts a failure. Returns true if the message used up its attempts and went to the dead-letter topic. */
   const countFailure = ({ entry, consumer }: Lease): boolean => {
@@ -134,56 +136,64 @@ export function createDelivery(
     entry.failures += 1;
     if (deadLetterPolicy === null) return false;
     entry.countedFailures += 1;
-    if (entry.countedFailures < deadLetterPolicy.maxDeliveryAttempts || !toDeadLetters(entry)) return false;
+    if (entry.countedFailures < deadLetterPolicy.maxDeliveryAttempts || !publishDeadLetter(entry))
+      return false;
     finishMessage(entry);
     onEnded(entry, 'dead-lettered', consumer.kind);
     return true;
   };
   const nack = (nackedLeases: readonly Lease[]): void => {
-    const sorted = nackedLeases.toSorted((a, b) => a.entry.serial - b.entry.serial);
+    const sortedLeases = nackedLeases.toSorted((a, b) => a.entry.serial - b.entry.serial);
     for (const activeLease of nackedLeases) releaseLease(activeLease, 'failed');
-    const entriesToRequeue = sorted
+    const entriesToRequeue = sortedLeases
       .filter((activeLease) => !countFailure(activeLease))
       .map(({ entry }) => entry);
     // Put the messages back in reverse order, so that each key keeps its order and the backoff of its first message
     // applies.
     for (const entry of entriesToRequeue.toReversed()) {
-      putBack(entry, backoff(entry.failures) ?? { at: realClock.now() + NACK_DELAY_MS, among: nackDelays });
+      putBack(
+        entry,
+        redeliveryTimeAfter(entry.failures) ?? { at: realClock.now() + NACK_DELAY_MS, among: nackDelays },
+      );
     }
   };
   /** Resolves all IDs before any lease is changed. Duplicate IDs count once. */
   const findLeases = (
     ids: Iterable<string>,
   ): Readonly<{ found: readonly Lease[]; invalid: readonly string[] }> => {
-    const found: Lease[] = [];
-    const invalid: string[] = [];
+    const validLeases: Lease[] = [];
+    const invalidIds: string[] = [];
     for (const id of new Set(ids)) {
       const activeLease = leases.get(id);
-      if (activeLease === undefined) invalid.push(id);
-      else found.push(activeLease);
+      if (activeLease === undefined) invalidIds.push(id);
+      else validLeases.push(activeLease);
     }
-    return { found, invalid };
+    return { found: validLeases, invalid: invalidIds };
   };
   const describeEntry = (entry: Entry): Waiting => {
     const { message, publishTimeMs, failures, line } = entry;
     const activeLease = leaseByEntry.get(entry);
-    const { alarm: wait, setIn } = (line ?? entry).backoff ?? {};
+    const { alarm: backoffAlarm, setIn } = (line ?? entry).backoff ?? {};
     const isFirst = line === undefined || (line.outstanding.size === 0 && line.waiting.peek() === entry);
     const commonFields = { message, publishTimeMs, failures };
     if (activeLease !== undefined)
       return { ...commonFields, state: 'in flight', untilMs: activeLease.deadline.at };
     if (!isFirst) return { ...commonFields, state: 'behind its key' };
-    if (wait === undefined || wait.index < 0) return { ...commonFields, state: 'ready' };
+    if (backoffAlarm === undefined || backoffAlarm.index < 0) return { ...commonFields, state: 'ready' };
     // The delay after a nack is in real time, so it has no `untilMs` on the stack's clock.
-    return { ...commonFields, state: 'backing off', ...(setIn !== nackDelays && { untilMs: wait.at }) };
+    return {
+      ...commonFields,
+      state: 'backing off',
+      ...(setIn !== nackDelays && { untilMs: backoffAlarm.at }),
+    };
   };
   const dispatch = (): void => {
     // Delivering may publish a dead letter and re-enter this function. In that case, the loop below runs once more.
-    if (dispatching) {
+    if (isDispatching) {
       needsAnotherPass = true;
       return;
     }
-    dispatching = true;
+    isDispatching = true;
     try {
       do {
         needsAnotherPass = false;
@@ -200,7 +210,7 @@ export function createDelivery(
         }
       } while (needsAnotherPass);
     } finally {
-      dispatching = false;
+      isDispatching = false;
     }
   };
 
@@ -240,25 +250,25 @@ export function createDelivery(
         line?.outstanding.values().some((other) => other.serial < serial && !requestedEntries.has(other));
       return found.filter(hasEarlierOutstanding).map(({ ackId }) => ackId);
     },
-    modifyAckDeadlines(seconds) {
-      const { found, invalid } = findLeases(seconds.keys());
-      const nacks: Lease[] = [];
+    modifyAckDeadlines(secondsByAckId) {
+      const { found, invalid } = findLeases(secondsByAckId.keys());
+      const leasesToNack: Lease[] = [];
       for (const activeLease of found) {
-        const extension = seconds.get(activeLease.ackId) ?? 0;
-        if (extension === 0) {
+        const extensionSeconds = secondsByAckId.get(activeLease.ackId) ?? 0;
+        if (extensionSeconds === 0) {
           leaseGrace.answered(activeLease);
-          nacks.push(activeLease);
+          leasesToNack.push(activeLease);
         } else {
           leaseGrace.extended(activeLease);
-          deadlines.set(activeLease.deadline, clock.now() + extension * 1000);
+          deadlines.set(activeLease.deadline, clock.now() + extensionSeconds * 1000);
         }
       }
-      nack(nacks);
+      nack(leasesToNack);
       dispatch();
       return invalid;
     },
-    takeBack(taken) {
-      for (const activeLease of taken.toReversed()) {
+    takeBack(takenLeases) {
+      for (const activeLease of takenLeases.toReversed()) {
         if (leases.get(activeLease.ackId) !== activeLease) continue;
         releaseLease(activeLease, 'revoked');
         putBack(activeLease.entry);
@@ -268,38 +278,38 @@ export function createDelivery(
     unacked() {
       admitPending();
       const [now, retentionPeriodMs] = [clock.now(), retentionMs()];
-      const all = unacked.toArray();
-      return now - oldestMs <= retentionPeriodMs
-        ? all
-        : all.filter(({ publishTimeMs }) => now - publishTimeMs <= retentionPeriodMs);
+      const allEntries = unackedEntries.toArray();
+      return now - oldestPublishMs <= retentionPeriodMs
+        ? allEntries
+        : allEntries.filter(({ publishTimeMs }) => now - publishTimeMs <= retentionPeriodMs);
     },
     look(limit) {
-      const found: Waiting[] = [];
-      for (const entry of unacked.values()) {
-        if (found.length >= limit) return found;
-        if (!isStale(entry)) found.push(describeEntry(entry));
+      const waitingMessages: Waiting[] = [];
+      for (const entry of unackedEntries.values()) {
+        if (waitingMessages.length >= limit) return waitingMessages;
+        if (!isStale(entry)) waitingMessages.push(describeEntry(entry));
       }
-      for (const { message, publishTimeMs } of pendingMessages.slice(0, limit - found.length)) {
-        found.push({ message, publishTimeMs, state: 'ready', failures: 0 });
+      for (const { message, publishTimeMs } of pendingMessages.slice(0, limit - waitingMessages.length)) {
+        waitingMessages.push({ message, publishTimeMs, state: 'ready', failures: 0 });
       }
-      return found;
+      return waitingMessages;
     },
-    acked: acked.all,
+    acked: ackedMessages.all,
     restart(messages, retainedAckedMessages) {
       for (const activeLease of leases.values()) releaseLease(activeLease, 'revoked');
       deadlines.close();
       nackDelays.close();
       resetBacklog();
       pendingMessages = [];
-      unacked.clear();
-      acked.replace(new Set(retainedAckedMessages));
-      for (const stored of messages) add(stored);
+      unackedEntries.clear();
+      ackedMessages.replace(new Set(retainedAckedMessages));
+      for (const stored of messages) addToBacklog(stored);
       dispatch();
     },
     restore(messages, retainedAckedMessages) {
-      acked.replace(retainedAckedMessages);
+      ackedMessages.replace(retainedAckedMessages);
       return forEach(messages, ({ stored, failures, countedFailures }) =>
-        Object.assign(add(stored), { failures, countedFailures }),
+        Object.assign(addToBacklog(stored), { failures, countedFailures }),
       );
     },
     outstanding: () => leases.size,

@@ -13,10 +13,10 @@ export type DropsAck = (method: 'Acknowledge' | 'ModifyAckDeadline', subscriptio
 /** Returns the subscription with this name, or undefined if it does not exist. */
 type FindSubscription = (name: string) => SubscriptionState | undefined;
 
-export function skipDropAck(find: FindSubscription): GetSkipReason {
+export function skipDropAck(findSubscription: FindSubscription): GetSkipReason {
   return ({ type }, subscription) => {
     if (type !== 'drop-ack') return undefined;
-    const state = find(subscription);
+    const state = findSubscription(subscription);
     if (state === undefined) return 'there is no such subscription';
     return state.config().enableExactlyOnceDelivery
       ? 'exactly-once delivery confirms what it has done'
@@ -28,13 +28,13 @@ export function skipDropAck(find: FindSubscription): GetSkipReason {
  * For acks and deadline changes sent on a stream. They count as calls of the unary method, but only `drop-ack` rules
  * apply to them.
  */
-export function dropsAck(faults: Faults | undefined, find: FindSubscription): DropsAck {
+export function dropsAck(faults: Faults | undefined, findSubscription: FindSubscription): DropsAck {
   if (faults === undefined) return () => false;
-  const skipFor = skipDropAck(find);
+  const getSkipReason = skipDropAck(findSubscription);
   return (method, subscription) =>
     faults.concern('pubsub', method) &&
     faults.decide('pubsub', method, subscription, {
       only: 'drop-ack',
-      skip: (action) => skipFor(action, subscription),
+      skip: (action) => getSkipReason(action, subscription),
     }) !== undefined;
 }

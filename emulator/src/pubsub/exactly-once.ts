@@ -27,9 +27,9 @@ export type RejectedAckIds = Omit<Confirmation, 'ackIds'>;
  * with a transient error and keeps its lease, so the client retries it.
  */
 export function acknowledgeInOrder(delivery: Delivery, ackIds: readonly string[]): RejectedAckIds {
-  const unordered = new Set(delivery.unordered(ackIds));
-  const invalidAckIds = delivery.acknowledge(ackIds.filter((id) => !unordered.has(id)));
-  return { invalidAckIds, unorderedAckIds: [...unordered] };
+  const unorderedIds = new Set(delivery.unordered(ackIds));
+  const invalidAckIds = delivery.acknowledge(ackIds.filter((id) => !unorderedIds.has(id)));
+  return { invalidAckIds, unorderedAckIds: [...unorderedIds] };
 }
 
 /** Throws INVALID_ARGUMENT with error details if any ack ID was rejected. */
@@ -39,9 +39,9 @@ export function assertAllValid({ invalidAckIds, unorderedAckIds = [] }: Rejected
     ...invalidAckIds.map((id) => [id, INVALID_ACK_ID_REASON] as const),
   ];
   if (failures.length === 0) return;
-  let bytes = 0;
+  let detailBytes = 0;
   const listedFailures = failures.filter(
-    ([id]) => (bytes += Buffer.byteLength(id) + ENTRY_OVERHEAD_BYTES) <= MAX_DETAIL_BYTES,
+    ([id]) => (detailBytes += Buffer.byteLength(id) + ENTRY_OVERHEAD_BYTES) <= MAX_DETAIL_BYTES,
   );
   throw new DetailedError(status.INVALID_ARGUMENT, INVALID_ACK_IDS_MESSAGE, {
     type: 'ErrorInfo',

@@ -43,77 +43,82 @@ function withDeliveryFaults(
   now: () => number,
   config: () => Subscription,
 ): Backlog {
-  const held = new Set<HeldBackMessage>();
+  const heldMessages = new Set<HeldBackMessage>();
   /** Messages whose fault has been applied. They are delivered before any other message. */
   const dueEntries: Entry[] = [];
   /**
    * Delayed messages that were put back into their ordering key's queue. The fault rules are not applied to them again.
    */
-  const alreadyDelayed = new WeakSet<Entry>();
+  const delayedEntries = new WeakSet<Entry>();
 
-  function hold(entry: Entry, left: number, ms: number): void {
-    const heldMessage: HeldBackMessage = { entry, left, alarm: createAlarm(() => release(heldMessage)) };
-    held.add(heldMessage);
+  function holdMessage(entry: Entry, deliveriesLeft: number, ms: number): void {
+    const heldMessage: HeldBackMessage = {
+      entry,
+      left: deliveriesLeft,
+      alarm: createAlarm(() => releaseMessage(heldMessage)),
+    };
+    heldMessages.add(heldMessage);
     deadlines.set(heldMessage.alarm, now() + ms);
   }
-  function release(heldMessage: HeldBackMessage): void {
-    held.delete(heldMessage);
+  function releaseMessage(heldMessage: HeldBackMessage): void {
+    heldMessages.delete(heldMessage);
     deadlines.remove(heldMessage.alarm);
     dueEntries.push(heldMessage.entry);
   }
   function countDelivery(): void {
-    for (const heldMessage of held) {
+    for (const heldMessage of heldMessages) {
       heldMessage.left -= 1;
-      if (heldMessage.left <= 0) release(heldMessage);
+      if (heldMessage.left <= 0) releaseMessage(heldMessage);
     }
   }
   function chooseFault(entry: Entry): Action | undefined {
-    if (alreadyDelayed.delete(entry)) return undefined;
+    if (delayedEntries.delete(entry)) return undefined;
     const { name, enableExactlyOnceDelivery } = config();
-    const skip = ({ type }: Action): string | undefined => {
+    const getSkipReason = ({ type }: Action): string | undefined => {
       if (type === 'reorder' && entry.line !== undefined) return ORDERED_SKIP_REASON;
       return type === 'duplicate' && enableExactlyOnceDelivery ? EXACTLY_ONCE_SKIP_REASON : undefined;
     };
-    return faults.decide('pubsub', 'deliver', name, { skip })?.action;
+    return faults.decide('pubsub', 'deliver', name, { skip: getSkipReason })?.action;
   }
-  function delay(entry: Entry, ms: number): void {
-    if (entry.line === undefined) return hold(entry, Number.POSITIVE_INFINITY, ms);
-    alreadyDelayed.add(entry);
+  function delayMessage(entry: Entry, ms: number): void {
+    if (entry.line === undefined) return holdMessage(entry, Number.POSITIVE_INFINITY, ms);
+    delayedEntries.add(entry);
     backlog.putBack(entry, { at: now() + ms, among: deadlines });
   }
 
   /** Takes one message at a time, because a fault on one message changes which message comes next. */
   function take(capacity: ConsumerCapacity, isStale: (entry: Entry) => boolean): Entry[] {
-    const taken: Entry[] = [];
-    let bytes = 0;
+    const takenEntries: Entry[] = [];
+    let takenBytes = 0;
     const remainingCapacity = (): ConsumerCapacity => ({
       ...capacity,
-      messages: Math.min(capacity.messages - taken.length, 1),
-      bytes: capacity.bytes - bytes,
-      oversize: capacity.oversize && taken.length === 0,
+      messages: Math.min(capacity.messages - takenEntries.length, 1),
+      bytes: capacity.bytes - takenBytes,
+      oversize: capacity.oversize && takenEntries.length === 0,
       turn: 1,
     });
     const addToBatch = (entry: Entry): void => {
-      taken.push(entry);
-      bytes += entry.bytes;
+      takenEntries.push(entry);
+      takenBytes += entry.bytes;
     };
     /** Returns false if the next due message does not fit. */
-    const takeDue = (): boolean => {
-      for (let first = dueEntries[0]; first !== undefined; first = dueEntries[0]) {
-        const remaining = remainingCapacity();
-        if (remaining.messages < 1 || (first.bytes > remaining.bytes && !remaining.oversize)) return false;
+    const takeDueEntries = (): boolean => {
+      for (let dueEntry = dueEntries[0]; dueEntry !== undefined; dueEntry = dueEntries[0]) {
+        const freeCapacity = remainingCapacity();
+        if (freeCapacity.messages < 1 || (dueEntry.bytes > freeCapacity.bytes && !freeCapacity.oversize))
+          return false;
         dueEntries.shift();
-        if (!isStale(first)) addToBatch(first);
+        if (!isStale(dueEntry)) addToBatch(dueEntry);
       }
       return true;
     };
-    while (takeDue() && taken.length < Math.min(capacity.messages, capacity.turn)) {
+    while (takeDueEntries() && takenEntries.length < Math.min(capacity.messages, capacity.turn)) {
       const [entry] = backlog.take(remainingCapacity(), isStale);
       if (entry === undefined) break;
       const action = chooseFault(entry);
-      if (action?.type === 'delay') delay(entry, action.ms);
+      if (action?.type === 'delay') delayMessage(entry, action.ms);
       else if (action?.type === 'reorder') {
-        hold(entry, action.window, action.atMostMs ?? DEFAULT_MAX_REORDER_WAIT_MS);
+        holdMessage(entry, action.window, action.atMostMs ?? DEFAULT_MAX_REORDER_WAIT_MS);
       } else {
         addToBatch(entry);
         countDelivery();
@@ -121,22 +126,22 @@ function withDeliveryFaults(
         if (action?.type === 'duplicate') dueEntries.unshift(copyOf(entry));
       }
     }
-    return taken;
+    return takenEntries;
   }
 
   return {
     add: backlog.add,
     hasReady: () => dueEntries.length > 0 || backlog.hasReady(),
     take(capacity, isStale) {
-      const idle = dueEntries.length === 0 && held.size === 0;
-      return idle && !faults.concern('pubsub', 'deliver', config().name)
+      const hasNoPendingFaults = dueEntries.length === 0 && heldMessages.size === 0;
+      return hasNoPendingFaults && !faults.concern('pubsub', 'deliver', config().name)
         ? backlog.take(capacity, isStale)
         : take(capacity, isStale);
     },
     // A duplicate is in no ordering key's queue, so `done` has no effect for it.
     done: backlog.done,
     putBack: (entry, until) => (entry.isCopy ? [] : backlog.putBack(entry, until)),
-    size: () => backlog.size() + held.size + dueEntries.length,
+    size: () => backlog.size() + heldMessages.size + dueEntries.length,
   };
 }
 

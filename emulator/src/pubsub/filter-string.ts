@@ -45,10 +45,14 @@ export function readString(
       continue;
     }
     CODE_POINT_ESCAPE.lastIndex = position + 1;
-    const [escapeText = '', x, u, U, octal] = CODE_POINT_ESCAPE.exec(source) ?? [];
-    const code = octal === undefined ? Number.parseInt(x ?? u ?? U ?? '', 16) : Number.parseInt(octal, 8);
-    if (Number.isNaN(code) || code > MAX_CODE_POINT) return fail('an escape sequence', position);
-    value += String.fromCodePoint(code);
+    const [escapeText = '', hex2Digits, hex4Digits, hex8Digits, octalDigits] =
+      CODE_POINT_ESCAPE.exec(source) ?? [];
+    const codePoint =
+      octalDigits === undefined
+        ? Number.parseInt(hex2Digits ?? hex4Digits ?? hex8Digits ?? '', 16)
+        : Number.parseInt(octalDigits, 8);
+    if (Number.isNaN(codePoint) || codePoint > MAX_CODE_POINT) return fail('an escape sequence', position);
+    value += String.fromCodePoint(codePoint);
     position += 1 + escapeText.length;
   }
 }

@@ -16,9 +16,9 @@ import { readString } from './filter-string.ts';
 type Attributes = Readonly<Record<string, string>>;
 export type Filter = (attributes: Attributes) => boolean;
 
-const MAX_BYTES = 256;
-const SPACE = /\s*/y;
-const WORD = /[A-Za-z0-9_-]+/y;
+const MAX_FILTER_BYTES = 256;
+const SPACE_PATTERN = /\s*/y;
+const WORD_PATTERN = /[A-Za-z0-9_-]+/y;
 
 /**
  * Compiles a filter. An empty filter matches every message. Throws INVALID_ARGUMENT if the filter is too long or has a
@@ -27,30 +27,30 @@ const WORD = /[A-Za-z0-9_-]+/y;
 export function parseFilter(source: string): Filter {
   if (source === '') return () => true;
   const size = Buffer.byteLength(source);
-  if (size > MAX_BYTES) {
+  if (size > MAX_FILTER_BYTES) {
     throw invalidArgument(
-      `Invalid filter given: it has ${size} bytes, and the maximum is ${MAX_BYTES} (filter=${source.slice(0, 64)}…).`,
+      `Invalid filter given: it has ${size} bytes, and the maximum is ${MAX_FILTER_BYTES} (filter=${source.slice(0, 64)}…).`,
     );
   }
-  return parse(source);
+  return parseSource(source);
 }
 
-function parse(source: string): Filter {
+function parseSource(source: string): Filter {
   let position = 0;
 
-  const fail = (expected: string, errorPosition = position): never => {
-    const found =
+  const throwSyntaxError = (expected: string, errorPosition = position): never => {
+    const foundText =
       errorPosition < source.length ? `'${source.slice(errorPosition, errorPosition + 12)}'` : 'the end';
     throw invalidArgument(
-      `Invalid filter given (filter=${source}): ${expected} expected at character ${errorPosition + 1}, found ${found}.`,
+      `Invalid filter given (filter=${source}): ${expected} expected at character ${errorPosition + 1}, found ${foundText}.`,
     );
   };
-  const match = (pattern: RegExp): string => {
+  const peekMatch = (pattern: RegExp): string => {
     pattern.lastIndex = position;
     return pattern.exec(source)?.[0] ?? '';
   };
   const skipSpace = (): void => {
-    position += match(SPACE).length;
+    position += peekMatch(SPACE_PATTERN).length;
   };
   const consume = (symbol: string): boolean => {
     skipSpace();
@@ -60,30 +60,30 @@ function parse(source: string): Filter {
   };
   const consumeWord = (word: string): boolean => {
     skipSpace();
-    if (match(WORD) !== word) return false;
+    if (peekMatch(WORD_PATTERN) !== word) return false;
     position += word.length;
     return true;
   };
   const expectSymbol = (symbol: string): void => {
-    if (!consume(symbol)) fail(`'${symbol}'`);
+    if (!consume(symbol)) throwSyntaxError(`'${symbol}'`);
   };
   const parseString = (): string => {
     skipSpace();
-    if (source[position] !== '"') fail('a string in double quotes');
-    const { value, end } = readString(source, position, fail);
+    if (source[position] !== '"') throwSyntaxError('a string in double quotes');
+    const { value, end } = readString(source, position, throwSyntaxError);
     position = end;
     return value;
   };
   const parseKey = (): string => {
     skipSpace();
     if (source[position] === '"') return parseString();
-    const word = match(WORD);
-    if (word === '') fail('an attribute key');
+    const word = peekMatch(WORD_PATTERN);
+    if (word === '') throwSyntaxError('an attribute key');
     position += word.length;
     return word;
   };
   const parseAttribute = (): string => {
-    if (!consumeWord('attributes')) fail("'attributes'");
+    if (!consumeWord('attributes')) throwSyntaxError("'attributes'");
     expectSymbol('.');
     return parseKey();
   };
@@ -94,39 +94,40 @@ function parse(source: string): Filter {
       expectSymbol(',');
       const prefix = parseString();
       expectSymbol(')');
-      return (attributes) => valueOf(attributes, name)?.startsWith(prefix) ?? false;
+      return (attributes) => attributeValue(attributes, name)?.startsWith(prefix) ?? false;
     }
-    if (!consumeWord('attributes')) fail("'attributes', 'hasPrefix', 'NOT' or '('");
+    if (!consumeWord('attributes')) throwSyntaxError("'attributes', 'hasPrefix', 'NOT' or '('");
     if (consume(':')) {
       const name = parseKey();
       return (attributes) => Object.hasOwn(attributes, name);
     }
-    if (!consume('.')) fail("'.' or ':'");
+    if (!consume('.')) throwSyntaxError("'.' or ':'");
     const name = parseKey();
-    const equal = consume('=');
-    if (!equal && !consume('!=')) fail("'=' or '!='");
+    const isEquality = consume('=');
+    if (!isEquality && !consume('!=')) throwSyntaxError("'=' or '!='");
     const value = parseString();
-    return (attributes) => (valueOf(attributes, name) === value) === equal;
+    return (attributes) => (attributeValue(attributes, name) === value) === isEquality;
   };
   const parseTerm = (): Filter => {
-    const negated = consumeWord('NOT') || consume('-');
-    let inner: Filter;
+    const isNegated = consumeWord('NOT') || consume('-');
+    let innerFilter: Filter;
     if (consume('(')) {
-      inner = parseExpression();
+      innerFilter = parseExpression();
       expectSymbol(')');
     } else {
-      inner = parseCondition();
+      innerFilter = parseCondition();
     }
-    return negated ? (attributes) => !inner(attributes) : inner;
+    return isNegated ? (attributes) => !innerFilter(attributes) : innerFilter;
   };
   const parseExpression = (): Filter => {
     const terms = [parseTerm()];
     const operator = consumeWord('AND') ? 'AND' : consumeWord('OR') ? 'OR' : undefined;
-    if (operator === undefined) return terms[0] ?? fail('an expression');
+    if (operator === undefined) return terms[0] ?? throwSyntaxError('an expression');
     do terms.push(parseTerm());
     while (consumeWord(operator));
     const start = position;
-    if (consumeWord('AND') || consumeWord('OR')) fail('parentheses around what AND and OR combine', start);
+    if (consumeWord('AND') || consumeWord('OR'))
+      throwSyntaxError('parentheses around what AND and OR combine', start);
     return operator === 'AND'
       ? (attributes) => terms.every((matches) => matches(attributes))
       : (attributes) => terms.some((matches) => matches(attributes));
@@ -134,9 +135,9 @@ function parse(source: string): Filter {
 
   const filter = parseExpression();
   skipSpace();
-  if (position < source.length) fail("'AND', 'OR' or the end");
+  if (position < source.length) throwSyntaxError("'AND', 'OR' or the end");
   return filter;
 }
 
-const valueOf = (attributes: Attributes, key: string): string | undefined =>
+const attributeValue = (attributes: Attributes, key: string): string | undefined =>
   Object.hasOwn(attributes, key) ? attributes[key] : undefined;

@@ -80,16 +80,16 @@ export type RunningPubsub = RunningServer &
      * reconnect, and pushes in flight are dropped. If the data is invalid, throws a one-line error that gives the
      * location, and changes nothing.
      */
-    load(saved: unknown): void;
+    load(savedState: unknown): void;
     /**
      * An incremental `load`. The generator builds the state in steps and throws the same errors. It returns a function
      * that installs the state.
      */
-    prepare(saved: unknown): Generator<void, () => void, void>;
+    prepare(savedState: unknown): Generator<void, () => void, void>;
   }>;
 
 /** Several times the number of event loop turns that @grpc/grpc-js needs to write the trailers of ending calls. */
-const CLOSING_TURNS = 20;
+const SHUTDOWN_EVENT_LOOP_TURNS = 20;
 
 /**
  * Starts a standalone Pub/Sub emulator. If the port is in use, throws an error that names it.
@@ -116,7 +116,7 @@ export async function startPubsub({
   const { policies, resource } = registry;
   const iam: IamPorts = { policies, resource, caller: caller ?? (() => undefined) };
   const faultInterceptor = faults && rpcFaults(faults, 'pubsub', skipDropAck(registry.find));
-  const intercept =
+  const interceptor =
     caller === undefined
       ? faultInterceptor
       : guardCalls(pubsubPermissionCheck(registry, iam), faultInterceptor);
@@ -129,7 +129,7 @@ export async function startPubsub({
       [iamPolicy, policyMethods(iam, log)],
     ],
     {
-      ...(intercept && { intercept }),
+      ...(interceptor && { intercept: interceptor }),
       async emulatorPaths(method, path) {
         if (method !== 'POST' || path !== '/reset') return undefined;
         runAtOnce(preparePubsub(registry, {}))();
@@ -137,22 +137,23 @@ export async function startPubsub({
       },
     },
   );
-  const state = {
+  const persistence = {
     capture: () => capturePubsub(registry),
-    prepare: (saved: unknown) => preparePubsub(registry, saved),
+    prepare: (savedState: unknown) => preparePubsub(registry, savedState),
   };
-  const restarts = makeRestartable(faults, 'pubsub', clock, server, state, log);
-  const inFlight = (): number => {
+  const restartable = makeRestartable(faults, 'pubsub', clock, server, persistence, log);
+  const countInFlight = (): number => {
     let count = 0;
     for (const { pushing, delivery } of registry.states()) count += pushing() + delivery.awaited();
     return count;
   };
-  let closing: Promise<void> | undefined;
+  let closePromise: Promise<void> | undefined;
   const close = async (): Promise<void> => {
-    restarts.detach();
+    restartable.detach();
     // Clients reconnect on UNAVAILABLE. Sending the statuses takes a few event loop turns.
     registry.clear(new StatusError(status.UNAVAILABLE, 'The server is shutting down.'));
-    for (let turn = 0; turn < CLOSING_TURNS; turn += 1) await new Promise((resolve) => setImmediate(resolve));
+    for (let turn = 0; turn < SHUTDOWN_EVENT_LOOP_TURNS; turn += 1)
+      await new Promise((resolve) => setImmediate(resolve));
     await server.close();
   };
   return {
@@ -160,26 +161,26 @@ export async function startPubsub({
     port: server.port,
     rest: server.rest,
     unimplemented: server.unimplemented,
-    save: restarts.save,
-    capture: restarts.capture,
-    load: restarts.load,
-    prepare: restarts.prepare,
-    inFlight,
-    underWay: inFlight,
+    save: restartable.save,
+    capture: restartable.capture,
+    load: restartable.load,
+    prepare: restartable.prepare,
+    inFlight: countInFlight,
+    underWay: countInFlight,
     look: createPubsubInspector(registry),
     stats() {
-      const states = [...registry.states()];
+      const subscriptionStates = [...registry.states()];
       return {
         topics: [...registry.topicNames()].length,
-        subscriptions: states.length,
-        outstanding: states.reduce((sum, { delivery }) => sum + delivery.outstanding(), 0),
-        pushing: states.reduce((sum, { pushing }) => sum + pushing(), 0),
-        backlog: states.reduce((sum, { delivery }) => sum + delivery.backlog(), 0),
+        subscriptions: subscriptionStates.length,
+        outstanding: subscriptionStates.reduce((sum, { delivery }) => sum + delivery.outstanding(), 0),
+        pushing: subscriptionStates.reduce((sum, { pushing }) => sum + pushing(), 0),
+        backlog: subscriptionStates.reduce((sum, { delivery }) => sum + delivery.backlog(), 0),
       };
     },
     close() {
-      closing ??= close();
-      return closing;
+      closePromise ??= close();
+      return closePromise;
     },
   };
 }

@@ -49,8 +49,8 @@ const SOURCE_SPECS: Readonly<Record<IngestionSource, SourceSpec>> = {
     denied: 'CONFLUENT_CLOUD_PERMISSION_DENIED',
   },
 };
-const SOURCES = Object.keys(SOURCE_SPECS) as readonly IngestionSource[];
-const FORMATS = ['textFormat', 'avroFormat', 'pubsubAvroFormat'] as const;
+const SOURCE_NAMES = Object.keys(SOURCE_SPECS) as readonly IngestionSource[];
+const STORAGE_FORMATS = ['textFormat', 'avroFormat', 'pubsubAvroFormat'] as const;
 
 /**
  * Validates the settings. Throws INVALID_ARGUMENT, with the wording of Google's emulator, if the source is missing or
@@ -58,14 +58,14 @@ const FORMATS = ['textFormat', 'avroFormat', 'pubsubAvroFormat'] as const;
  */
 export function parseIngestion(settings: Ingestion | null): Ingestion | null {
   if (settings === null) return null;
-  const source = SOURCES.find((name) => settings[name]);
+  const source = SOURCE_NAMES.find((name) => settings[name]);
   const fields = source && settings[source];
   if (!source || !fields) throw invalidArgument('No ingestion source provided');
   const { title, required, denied } = SOURCE_SPECS[source];
-  const missing = required.filter((field) => !fields[field]);
-  if (missing.length > 0) {
+  const missingFields = required.filter((field) => !fields[field]);
+  if (missingFields.length > 0) {
     throw invalidArgument(
-      `Missing required fields for ${title} ingestion settings: ${missing.map(snakeCase).join(', ')}`,
+      `Missing required fields for ${title} ingestion settings: ${missingFields.map(snakeCase).join(', ')}`,
     );
   }
   const requiredValues = Object.fromEntries(required.map((field) => [field, fields[field]]));
@@ -83,7 +83,7 @@ function parseCloudStorage(settings: RawSettings): object {
   const { bucket, matchGlob, minimumObjectCreateTime } = settings;
   // "Without any prefix like gs://": google/pubsub/v1/pubsub.proto
   if (String(bucket).includes('/')) throw invalidArgument(`Invalid bucket name: ${String(bucket)}`);
-  const format = FORMATS.find((name) => settings[name]) ?? 'textFormat';
+  const format = STORAGE_FORMATS.find((name) => settings[name]) ?? 'textFormat';
   return {
     [format]: format === 'textFormat' ? parseTextFormat(settings['textFormat']) : {},
     ...(matchGlob ? { matchGlob } : {}),

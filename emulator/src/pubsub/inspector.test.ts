@@ -4,7 +4,7 @@ import { manualClock } from '../manual-clock.ts';
 import { createDelivery } from './delivery.ts';
 import type { Consumer, Lease } from './lease.ts';
 import { createBacklogFactory } from './fault-injecting-backlog.ts';
-import { type Ended, recent } from './recent-deliveries.ts';
+import { type Ended, createRecentDeliveries } from './recent-deliveries.ts';
 import type { Subscription } from './wire.ts';
 
 const config = {
@@ -103,7 +103,7 @@ test("inspecting a subscription's messages does not affect later deliveries", ()
 });
 
 test('the recent deliveries list is newest first and limited by count and total size', () => {
-  const kept = recent();
+  const kept = createRecentDeliveries();
   const ended = (messageId: string): Ended => ({
     subscription: 's',
     message: { data: Buffer.alloc(0), attributes: {}, messageId, publishTime: null, orderingKey: '' },

@@ -15,12 +15,12 @@ export function assertLabels(labels: Readonly<Record<string, string>>): void {
     throw invalidArgument(`A resource can have ${MAX_LABELS} labels, not ${entries.length}.`);
   }
   for (const [key, value] of entries) {
-    if (!KEY_PATTERN.test(key) || tooLong(key)) {
+    if (!KEY_PATTERN.test(key) || isTooLong(key)) {
       throw invalidArgument(
         `Invalid label key "${key}": 1 to ${MAX_LENGTH} lowercase letters, digits, _ and -, a letter first.`,
       );
     }
-    if (!VALUE_PATTERN.test(value) || tooLong(value)) {
+    if (!VALUE_PATTERN.test(value) || isTooLong(value)) {
       throw invalidArgument(
         `Invalid value "${value}" of the label ${key}: up to ${MAX_LENGTH} lowercase letters, digits, _ and -.`,
       );
@@ -28,4 +28,4 @@ export function assertLabels(labels: Readonly<Record<string, string>>): void {
   }
 }
 
-const tooLong = (text: string): boolean => Array.from(text).length > MAX_LENGTH;
+const isTooLong = (text: string): boolean => Array.from(text).length > MAX_LENGTH;

@@ -52,7 +52,7 @@ const UNARY_PULL_GRACE_MS = 150;
 /** The maximum grace period, even if the client keeps responding to other messages. */
 const MAX_GRACE_MS = 10_000;
 /** The tolerance for comparing two floating-point durations. */
-const ROUNDING_MS = 1;
+const ROUNDING_TOLERANCE_MS = 1;
 
 export function createLeaseGrace(clock: Clock, ports: LeaseGracePorts): LeaseGrace {
   const { moves } = clock;
@@ -73,7 +73,7 @@ export function createLeaseGrace(clock: Clock, ports: LeaseGracePorts): LeaseGra
   };
   /** Whether more clock time than real time has passed since the lease was granted or extended. */
   const wasShortenedByMove = ({ since }: Lease): boolean =>
-    clock.now() - since.clockMs > realClock.now() - since.realMs + ROUNDING_MS;
+    clock.now() - since.clockMs > realClock.now() - since.realMs + ROUNDING_TOLERANCE_MS;
 
   function waitForAckOrExpire(lease: Lease, startMs: number): void {
     const { consumer, since } = lease;
@@ -82,17 +82,17 @@ export function createLeaseGrace(clock: Clock, ports: LeaseGracePorts): LeaseGra
     const move = moves?.current();
     const hasTimedOut = move !== undefined && timedOutInMove.get(consumer) === move;
     if (remainingMs > 0 && !hasTimedOut) {
-      const recheck = (): void => {
+      const recheckLease = (): void => {
         waitForAckOrExpire(lease, startMs);
         if (!graceTimers.has(lease)) ports.afterWait();
       };
-      graceTimers.set(lease, realClock.after(remainingMs, recheck));
+      graceTimers.set(lease, realClock.after(remainingMs, recheckLease));
       return;
     }
-    const waited = graceTimers.delete(lease);
+    const wasInGracePeriod = graceTimers.delete(lease);
     if (move !== undefined) {
       expiredInMove.set(lease.entry, move);
-      if (waited) timedOutInMove.set(consumer, move);
+      if (wasInGracePeriod) timedOutInMove.set(consumer, move);
     }
     ports.expire(lease, wasPulledBeforeMove(lease));
   }

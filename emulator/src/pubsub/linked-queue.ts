@@ -31,12 +31,12 @@ export function linkedQueue<T>(): LinkedQueue<T> {
       size += 1;
     },
     shift() {
-      const first = front;
-      if (first === undefined) return undefined;
-      front = first.next;
+      const firstLink = front;
+      if (firstLink === undefined) return undefined;
+      front = firstLink.next;
       if (front === undefined) tail = undefined;
       size -= 1;
-      return first.value;
+      return firstLink.value;
     },
     peek: () => front?.value,
     size: () => size,

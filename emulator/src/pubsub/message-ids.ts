@@ -17,13 +17,13 @@ export type MessageIds = Readonly<{
 }>;
 
 export function messageIds(clock: Clock): MessageIds {
-  const second = BigInt(Math.floor(clock.now() / 1000));
-  let next = second * 1_000_000_000n + BigInt(randomInt(1_000_000_000));
+  const startSeconds = BigInt(Math.floor(clock.now() / 1000));
+  let nextId = startSeconds * 1_000_000_000n + BigInt(randomInt(1_000_000_000));
   return {
-    next: () => String(next++),
-    upcoming: () => String(next),
+    next: () => String(nextId++),
+    upcoming: () => String(nextId),
     startAt(id) {
-      if (BigInt(id) > next) next = BigInt(id);
+      if (BigInt(id) > nextId) nextId = BigInt(id);
     },
   };
 }

@@ -17,16 +17,16 @@ export type Collection = 'topics' | 'subscriptions' | 'snapshots' | 'schemas';
 
 /** Throws INVALID_ARGUMENT unless `name` is a valid name in the collection, such as `projects/P/topics/T`. */
 export function assertName(collection: Collection, name: string): void {
-  const [projects, project, kind, id, ...rest] = name.split('/');
+  const [rootSegment, project, collectionSegment, id, ...extraSegments] = name.split('/');
   const isValid =
-    projects === 'projects' &&
+    rootSegment === 'projects' &&
     project !== undefined &&
     project !== '' &&
-    kind === collection &&
+    collectionSegment === collection &&
     id !== undefined &&
     ID_PATTERN.test(id) &&
     !id.startsWith('goog') &&
-    rest.length === 0;
+    extraSegments.length === 0;
   if (!isValid) {
     throw invalidArgument(
       `Invalid resource name given (name=${name}). Refer to https://cloud.google.com/pubsub/docs/pubsub-basics#resource_names for more information.`,
@@ -48,12 +48,12 @@ export const generatedName = (collection: Collection, project: string): string =
   `projects/${project}/${collection}/generated-${randomBytes(8).toString('hex')}`;
 
 /** The last part of a resource name, which is what the real service's errors show. */
-export const idOf = (name: string): string => name.slice(name.lastIndexOf('/') + 1);
+export const resourceIdOf = (name: string): string => name.slice(name.lastIndexOf('/') + 1);
 
 export const projectOf = (name: string): string => name.split('/')[1] ?? '';
 
 export const resourceNotFound = (name: string): StatusError =>
-  notFound(`Resource not found (resource=${idOf(name)}).`);
+  notFound(`Resource not found (resource=${resourceIdOf(name)}).`);
 
 /** Always throws: INVALID_ARGUMENT if the name is malformed, and NOT_FOUND otherwise. */
 export function throwMissingResource(collection: Collection, name: string): never {
@@ -62,4 +62,7 @@ export function throwMissingResource(collection: Collection, name: string): neve
 }
 
 export const alreadyExists = (name: string): StatusError =>
-  new StatusError(status.ALREADY_EXISTS, `Resource already exists in the project (resource=${idOf(name)}).`);
+  new StatusError(
+    status.ALREADY_EXISTS,
+    `Resource already exists in the project (resource=${resourceIdOf(name)}).`,
+  );

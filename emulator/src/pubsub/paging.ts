@@ -11,14 +11,17 @@ export type Page = Readonly<{ names: readonly string[]; nextPageToken: string }>
 /** Throws INVALID_ARGUMENT for a negative page size or an invalid page token. */
 export function paginate(allNames: Iterable<string>, { pageSize, pageToken }: Paging): Page {
   if (pageSize < 0) throw invalidArgument(`page_size must not be negative: ${pageSize}`);
-  const after = pageToken === '' ? '' : decodePageToken(pageToken);
-  const rest = [...allNames].filter((name) => name > after).toSorted();
+  const lastNameOfPreviousPage = pageToken === '' ? '' : decodePageToken(pageToken);
+  const remainingNames = [...allNames].filter((name) => name > lastNameOfPreviousPage).toSorted();
   const size = pageSize === 0 ? DEFAULT_PAGE_SIZE : Math.min(pageSize, MAX_PAGE_SIZE);
-  const names = rest.slice(0, size);
-  const last = names.at(-1);
+  const pageNames = remainingNames.slice(0, size);
+  const lastName = pageNames.at(-1);
   return {
-    names,
-    nextPageToken: rest.length > size && last !== undefined ? Buffer.from(last).toString('base64url') : '',
+    names: pageNames,
+    nextPageToken:
+      remainingNames.length > size && lastName !== undefined
+        ? Buffer.from(lastName).toString('base64url')
+        : '',
   };
 }
 

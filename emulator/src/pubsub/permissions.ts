@@ -11,7 +11,7 @@ import type { IamPorts } from '../iam/methods.ts';
 import type { Registry } from './registry.ts';
 
 const SUBSCRIPTION_FIELD = 'subscription';
-const CONSUME = [requirePermission('pubsub.subscriptions.consume', SUBSCRIPTION_FIELD)];
+const CONSUME_REQUIREMENTS = [requirePermission('pubsub.subscriptions.consume', SUBSCRIPTION_FIELD)];
 const DETACH_PERMISSION = 'pubsub.topics.detachSubscription';
 const ATTACH_SCHEMA_PERMISSION = 'pubsub.schemas.attach';
 
@@ -34,12 +34,12 @@ const REQUIRED_PERMISSIONS: MethodRequirements = {
   // https://cloud.google.com/pubsub/docs/detach-subscriptions
   DetachSubscription: [requirePermission(DETACH_PERMISSION, SUBSCRIPTION_FIELD)],
   ModifyPushConfig: [requirePermission('pubsub.subscriptions.update', SUBSCRIPTION_FIELD)],
-  ModifyAckDeadline: CONSUME,
-  Acknowledge: CONSUME,
-  Pull: CONSUME,
-  StreamingPull: CONSUME,
-  CreateSnapshot: CONSUME,
-  Seek: [...CONSUME, requirePermission('pubsub.snapshots.seek', 'snapshot')],
+  ModifyAckDeadline: CONSUME_REQUIREMENTS,
+  Acknowledge: CONSUME_REQUIREMENTS,
+  Pull: CONSUME_REQUIREMENTS,
+  StreamingPull: CONSUME_REQUIREMENTS,
+  CreateSnapshot: CONSUME_REQUIREMENTS,
+  Seek: [...CONSUME_REQUIREMENTS, requirePermission('pubsub.snapshots.seek', 'snapshot')],
   GetSnapshot: [requirePermission('pubsub.snapshots.get', 'snapshot')],
   UpdateSnapshot: [requirePermission('pubsub.snapshots.update', 'snapshot.name')],
   DeleteSnapshot: [requirePermission('pubsub.snapshots.delete', 'snapshot')],
@@ -56,19 +56,19 @@ const REQUIRED_PERMISSIONS: MethodRequirements = {
  * Returns the resource whose policy applies. For a schema revision that is the schema, and for a detach it is the
  * subscription's topic.
  */
-function policyOwner(registry: Pick<Registry, 'find'>, name: string, permission: string): string {
+function policyResourceOf(registry: Pick<Registry, 'find'>, name: string, permission: string): string {
   if (permission === DETACH_PERMISSION) return registry.find(name)?.config().topic ?? '';
   return name.split('@')[0] ?? '';
 }
 
 /** Uses the service's wording: https://github.com/googleapis/nodejs-pubsub/issues/1180 */
-const notAuthorized = (): StatusError =>
+const notAuthorizedError = (): StatusError =>
   new StatusError(status.PERMISSION_DENIED, 'User not authorized to perform this action.');
 
 export const pubsubPermissionCheck = (registry: Pick<Registry, 'find'>, iam: IamPorts): PermissionCheck =>
   createPermissionCheck({
     ...iam,
     needs: REQUIRED_PERMISSIONS,
-    owner: (name, permission) => policyOwner(registry, name, permission),
-    refusal: notAuthorized,
+    owner: (name, permission) => policyResourceOf(registry, name, permission),
+    refusal: notAuthorizedError,
   });

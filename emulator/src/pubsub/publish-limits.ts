@@ -56,18 +56,18 @@ function assertMessage({ data, attributes, orderingKey }: PubsubMessage): void {
   if (entries.length > MAX_ATTRIBUTES) throw tooLargeError('attribute_count', entries.length, MAX_ATTRIBUTES);
   for (const [key, value] of entries) {
     if (key === '') throw invalidArgument('An attribute key in the request is empty.');
-    assertBytes(`The key of the attribute "${truncateKey(key)}" in the request`, key, MAX_KEY_BYTES);
-    assertBytes(`The value of the attribute "${truncateKey(key)}" in the request`, value, MAX_VALUE_BYTES);
+    assertMaxBytes(`The key of the attribute "${truncateKey(key)}" in the request`, key, MAX_KEY_BYTES);
+    assertMaxBytes(`The value of the attribute "${truncateKey(key)}" in the request`, value, MAX_VALUE_BYTES);
     if (key.toLowerCase().startsWith('goog') && key !== CLIENT_TRACE_ATTRIBUTE) {
       throw invalidArgument(
         `The attribute key "${key}" in the request is reserved: keys must not begin with "goog".`,
       );
     }
   }
-  assertBytes('The ordering key in the request', orderingKey, MAX_ORDERING_KEY_BYTES);
+  assertMaxBytes('The ordering key in the request', orderingKey, MAX_ORDERING_KEY_BYTES);
 }
 
-function assertBytes(subject: string, text: string, limit: number): void {
+function assertMaxBytes(subject: string, text: string, limit: number): void {
   const size = Buffer.byteLength(text);
   if (size > limit) {
     throw invalidArgument(

@@ -32,15 +32,15 @@ export function publisherMethods(
       log,
       ({ topic, updateMask }: { topic: Topic | null; updateMask: FieldMask | null }) => {
         if (topic === null) throw invalidArgument('The UpdateTopicRequest names no topic.');
-        const current = registry.topic(topic.name);
-        const changed = applyTopicUpdate(current, topic, updateMask);
-        if (changed.schemaSettings !== current.schemaSettings) {
-          assertSchemaExists(registry.schemas, changed.schemaSettings);
+        const currentTopic = registry.topic(topic.name);
+        const updatedTopic = applyTopicUpdate(currentTopic, topic, updateMask);
+        if (updatedTopic.schemaSettings !== currentTopic.schemaSettings) {
+          assertSchemaExists(registry.schemas, updatedTopic.schemaSettings);
         }
-        if (changed.ingestionDataSourceSettings !== current.ingestionDataSourceSettings) {
-          logIngestion(changed, log);
+        if (updatedTopic.ingestionDataSourceSettings !== currentTopic.ingestionDataSourceSettings) {
+          logIngestion(updatedTopic, log);
         }
-        return registry.replaceTopic(changed);
+        return registry.replaceTopic(updatedTopic);
       },
     ),
     DeleteTopic: unary(log, ({ topic }: TopicRequest) => {
@@ -49,8 +49,8 @@ export function publisherMethods(
     }),
     ListTopics: unary(log, (request: Paging & { project: string }) => {
       const prefix = projectPrefix(request.project, 'topics');
-      const matching = [...registry.topicNames()].filter((name) => name.startsWith(prefix));
-      const { names, nextPageToken } = paginate(matching, request);
+      const matchingResources = [...registry.topicNames()].filter((name) => name.startsWith(prefix));
+      const { names, nextPageToken } = paginate(matchingResources, request);
       return { topics: names.map((name) => registry.topic(name)), nextPageToken };
     }),
     ListTopicSubscriptions: unary(log, (request: Paging & TopicRequest) => {
@@ -59,9 +59,9 @@ export function publisherMethods(
     }),
     ListTopicSnapshots: unary(log, (request: Paging & TopicRequest) => {
       registry.topic(request.topic);
-      const matching = registry.snapshots.list().filter(({ topic }) => topic === request.topic);
+      const matchingResources = registry.snapshots.list().filter(({ topic }) => topic === request.topic);
       const { names, nextPageToken } = paginate(
-        matching.map(({ name }) => name),
+        matchingResources.map(({ name }) => name),
         request,
       );
       return { snapshots: names, nextPageToken };

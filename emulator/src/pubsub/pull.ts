@@ -39,7 +39,7 @@ export function pull(registry: Registry, clock: Clock, call: PullCall): Promise<
   if (maxMessages <= 0) throw invalidArgument(`max_messages must be positive: ${maxMessages}`);
   return new Promise((resolve, reject) => {
     let isFinished = false;
-    const finish = (): void => {
+    const finishPull = (): void => {
       isFinished = true;
       stopWaiting();
       removeCall(state, consumer);
@@ -58,7 +58,7 @@ export function pull(registry: Registry, clock: Clock, call: PullCall): Promise<
               turn: MAX_MESSAGES,
             },
       deliver(leases) {
-        finish();
+        finishPull();
         if (call.cancelled()) state.delivery.takeBack(leases);
         resolve({ receivedMessages: leases.map(toReceivedMessage) });
       },
@@ -66,20 +66,20 @@ export function pull(registry: Registry, clock: Clock, call: PullCall): Promise<
     };
     // The wait uses real time, so that it ends even if the clock is frozen.
     const stopWaiting = (clock.moves?.real ?? clock).after(LONG_POLL_MS, () => {
-      finish();
+      finishPull();
       resolve({ receivedMessages: [] });
     });
     state.open.set(consumer, (error) => {
-      finish();
+      finishPull();
       reject(error);
     });
     call.onCancelled(() => {
-      if (!isFinished) finish();
+      if (!isFinished) finishPull();
       resolve({ receivedMessages: [] });
     });
     state.delivery.join(consumer);
     if (returnImmediately && !isFinished) {
-      finish();
+      finishPull();
       resolve({ receivedMessages: [] });
     }
   });

@@ -7,7 +7,7 @@
  */
 import type { Cancel, Clock } from '../clock.ts';
 
-const WINDOW_MS = 1_000;
+const NACK_WINDOW_MS = 1_000;
 const FIRST_PAUSE_MS = 500;
 const MAX_PAUSE_MS = 60_000;
 /** This many nacks within the window reach the longest pause. */
@@ -18,24 +18,24 @@ export type PushBackoff = Readonly<{ recordNack(): void; isPaused(): boolean; ca
 /** `resume` is called when a pause ends. */
 export function createPushBackoff(clock: Clock, resume: () => void): PushBackoff {
   let nackTimes: readonly number[] = [];
-  let pause: Readonly<{ endMs: number; cancel: Cancel }> | undefined;
+  let activePause: Readonly<{ endMs: number; cancel: Cancel }> | undefined;
   return {
     recordNack() {
       const now = clock.now();
-      nackTimes = [...nackTimes.filter((time) => time > now - WINDOW_MS), now].slice(-MAX_COUNTED_NACKS);
+      nackTimes = [...nackTimes.filter((time) => time > now - NACK_WINDOW_MS), now].slice(-MAX_COUNTED_NACKS);
       const pauseMs = Math.min(FIRST_PAUSE_MS * 3 ** (nackTimes.length - 1), MAX_PAUSE_MS);
-      if (pause !== undefined && pause.endMs >= now + pauseMs) return;
-      pause?.cancel();
+      if (activePause !== undefined && activePause.endMs >= now + pauseMs) return;
+      activePause?.cancel();
       const cancel = clock.after(pauseMs, () => {
-        pause = undefined;
+        activePause = undefined;
         resume();
       });
-      pause = { endMs: now + pauseMs, cancel };
+      activePause = { endMs: now + pauseMs, cancel };
     },
-    isPaused: () => pause !== undefined,
+    isPaused: () => activePause !== undefined,
     cancel() {
-      pause?.cancel();
-      pause = undefined;
+      activePause?.cancel();
+      activePause = undefined;
     },
   };
 }

@@ -37,10 +37,10 @@ export function parsePushConfig(
   }
   const { pushEndpoint, noWrapper } = request;
   const attributes = { [VERSION_ATTRIBUTE]: version, ...request.attributes };
-  const target = { pushEndpoint, attributes, oidcToken: request.oidcToken ?? null };
+  const endpointConfig = { pushEndpoint, attributes, oidcToken: request.oidcToken ?? null };
   return noWrapper
-    ? { ...target, noWrapper: { writeMetadata: noWrapper.writeMetadata } }
-    : { ...target, pubsubWrapper: request.pubsubWrapper ?? null };
+    ? { ...endpointConfig, noWrapper: { writeMetadata: noWrapper.writeMetadata } }
+    : { ...endpointConfig, pubsubWrapper: request.pubsubWrapper ?? null };
 }
 
 /** Returns the subscription's configured envelope version. */

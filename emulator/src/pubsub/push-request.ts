@@ -72,13 +72,13 @@ function toUnwrappedRequest(
   const addHeader = (description: string, name: string, value: string): void => {
     const problem =
       findHeaderProblem(name, value) ?? (headers.has(name.toLowerCase()) ? CASE_CONFLICT_REASON : undefined);
-    if (problem === undefined) headers.set(name.toLowerCase(), utf8Bytes(value));
+    if (problem === undefined) headers.set(name.toLowerCase(), encodeHeaderValue(value));
     else omissions.push(`${description} is not among its headers: ${problem}`);
   };
   if (writeMetadata) {
     for (const [name, value] of Object.entries(attributes)) {
       const description = `the attribute ${JSON.stringify(name)}`;
-      if (METADATA_HEADER.test(name))
+      if (METADATA_HEADER_PATTERN.test(name))
         omissions.push(`${description} is not among its headers: Pub/Sub’s own has that name`);
       else addHeader(description, name, value);
     }
@@ -98,12 +98,12 @@ const withStandardHeaders = (body: Buffer, headers: Record<string, string>): Rec
   'user-agent': headers['user-agent'] ?? 'CloudPubSub-Google',
 });
 
-const METADATA_HEADER = /^x-goog-pubsub-(?:message-id|publish-time|subscription-name|ordering-key)$/i;
+const METADATA_HEADER_PATTERN = /^x-goog-pubsub-(?:message-id|publish-time|subscription-name|ordering-key)$/i;
 const CASE_CONFLICT_REASON =
   'another attribute has the name in another case, which headers do not distinguish';
 
 /** Node writes each header character as one byte, so pass it the UTF-8 bytes as a Latin-1 string. */
-const utf8Bytes = (value: string): string => Buffer.from(value, 'utf8').toString('latin1');
+const encodeHeaderValue = (value: string): string => Buffer.from(value, 'utf8').toString('latin1');
 
 /**
  * Returns the reason why the name and value cannot be sent unchanged as a header (RFC 9110, section 5), or undefined if
@@ -119,7 +119,7 @@ function findHeaderProblem(name: string, value: string): string | undefined {
   // Header parsers trim whitespace, so two different values would arrive as the same value.
   if (/^[ \t]|[ \t]$/.test(value)) return 'its value begins or ends with a space or a tab';
   try {
-    validateHeaderValue(name, utf8Bytes(value));
+    validateHeaderValue(name, encodeHeaderValue(value));
   } catch {
     return 'its value has a control character';
   }

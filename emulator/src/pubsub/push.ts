@@ -59,8 +59,8 @@ export function startPush(ports: PushPorts, subscription: () => Subscription, co
   const url = new URL(config.pushEndpoint);
   const targetError = remoteTargets ? undefined : checkRemoteTarget(url);
   const agent = sendingAgents(remoteTargets)[url.protocol === 'https:' ? 'https:' : 'http:'];
-  const inFlight = new Map<Lease, Abort>();
-  const requests = createOutgoingFaults<PushResult>({
+  const inFlightRequests = new Map<Lease, Abort>();
+  const faultInjector = createOutgoingFaults<PushResult>({
     faults,
     clock,
     service: 'pubsub',
@@ -72,97 +72,99 @@ export function startPush(ports: PushPorts, subscription: () => Subscription, co
   const backoff = ports.pushBackoff ? createPushBackoff(clock, () => delivery.dispatch()) : undefined;
   let concurrencyLimit = MAX_IN_FLIGHT;
   let failuresInARow = 0;
-  let cancelDownTimer: Cancel | undefined;
-  let stopped = false;
+  let cancelOutageRetryTimer: Cancel | undefined;
+  let isStopped = false;
 
   const recordSuccess = (): void => {
     pushed();
     failuresInARow = 0;
     concurrencyLimit = Math.min(concurrencyLimit + 8, MAX_IN_FLIGHT);
-    cancelDownTimer?.();
-    cancelDownTimer = undefined;
+    cancelOutageRetryTimer?.();
+    cancelOutageRetryTimer = undefined;
   };
   const recordFailure = (lease: Lease, reason: string): void => {
     log(`push of ${lease.entry.message.messageId} to ${config.pushEndpoint} failed: ${reason}`);
     failuresInARow += 1;
-    if (!stopped) backoff?.recordNack();
+    if (!isStopped) backoff?.recordNack();
     concurrencyLimit = Math.max(1, Math.floor(concurrencyLimit * 0.75));
-    if (failuresInARow < FAILURES_UNTIL_DOWN || stopped) return;
-    cancelDownTimer ??= clock.after(DOWN_RETRY_INTERVAL_MS, () => {
-      cancelDownTimer = undefined;
+    if (failuresInARow < FAILURES_UNTIL_DOWN || isStopped) return;
+    cancelOutageRetryTimer ??= clock.after(DOWN_RETRY_INTERVAL_MS, () => {
+      cancelOutageRetryTimer = undefined;
       delivery.dispatch();
     });
   };
-  const send = (lease: Lease): void => {
-    const settle = ({ success, why }: PushResult): void => {
-      if (!inFlight.has(lease)) return;
+  const pushMessage = (lease: Lease): void => {
+    const settlePush = ({ success, why }: PushResult): void => {
+      if (!inFlightRequests.has(lease)) return;
       // Remove the request before settling the message, because settling delivers the next message.
-      inFlight.delete(lease);
+      inFlightRequests.delete(lease);
       if (success) recordSuccess();
       else recordFailure(lease, why);
       if (success) delivery.acknowledge([lease.ackId]);
       else delivery.modifyAckDeadlines(new Map([[lease.ackId, 0]]));
-      closeWhenDone();
+      destroyAgentIfDrained();
     };
     const { body, headers, left } = pushRequest(lease, config, subscription().name);
     const { message, failures } = lease.entry;
     if (failures === 0) for (const omission of left) log(`push of ${message.messageId}: ${omission}`);
     // Add the token last, so that no message attribute can replace it.
     const request = { body, headers: { ...headers, ...authHeaders() } };
-    const abortRequest = requests.send(
+    const abortRequest = faultInjector.send(
       subscription().name,
       (done) =>
         targetError === undefined ? post(url, agent, request, done) : failWithoutSending(targetError, done),
-      settle,
+      settlePush,
     );
-    inFlight.set(lease, abortRequest);
+    inFlightRequests.set(lease, abortRequest);
   };
-  const closeWhenDone = (): void => {
-    if (stopped && inFlight.size === 0) agent.destroy();
+  const destroyAgentIfDrained = (): void => {
+    if (isStopped && inFlightRequests.size === 0) agent.destroy();
   };
 
   const consumer: Consumer = {
     kind: 'push',
     ackDeadlineSeconds: () => subscription().ackDeadlineSeconds,
     room: () =>
-      cancelDownTimer === undefined && backoff?.isPaused() !== true && inFlight.size < concurrencyLimit
+      cancelOutageRetryTimer === undefined &&
+      backoff?.isPaused() !== true &&
+      inFlightRequests.size < concurrencyLimit
         ? {
-            messages: concurrencyLimit - inFlight.size,
+            messages: concurrencyLimit - inFlightRequests.size,
             bytes: Infinity,
             oversize: true,
             oneOfAKey: true,
             turn: Infinity,
           }
         : undefined,
-    deliver: (leases) => leases.forEach(send),
+    deliver: (leases) => leases.forEach(pushMessage),
     released(lease, end) {
-      const abort = inFlight.get(lease);
+      const abort = inFlightRequests.get(lease);
       if (abort === undefined) return;
-      inFlight.delete(lease);
+      inFlightRequests.delete(lease);
       abort();
       if (end === 'failed') recordFailure(lease, `no answer within ${subscription().ackDeadlineSeconds} s`);
-      closeWhenDone();
+      destroyAgentIfDrained();
     },
   };
   const stop = (): void => {
-    stopped = true;
+    isStopped = true;
     backoff?.cancel();
-    cancelDownTimer?.();
-    cancelDownTimer = undefined;
+    cancelOutageRetryTimer?.();
+    cancelOutageRetryTimer = undefined;
     delivery.leave(consumer);
-    closeWhenDone();
+    destroyAgentIfDrained();
   };
   // Register the consumer last, because `join` starts delivering messages immediately.
   delivery.join(consumer);
   return {
-    inFlight: () => inFlight.size + requests.beyond(),
+    inFlight: () => inFlightRequests.size + faultInjector.beyond(),
     stop,
     abort() {
       stop();
-      const aborts = [...inFlight.values()];
-      inFlight.clear();
-      for (const abort of aborts) abort();
-      requests.close();
+      const abortCallbacks = [...inFlightRequests.values()];
+      inFlightRequests.clear();
+      for (const abort of abortCallbacks) abort();
+      faultInjector.close();
       agent.destroy();
     },
   };

@@ -31,16 +31,16 @@ export type RecentDeliveries = Readonly<{
 const MAX_DELIVERIES = 200;
 const MAX_BYTES = 4_000_000;
 
-export function recent(): RecentDeliveries {
+export function createRecentDeliveries(): RecentDeliveries {
   let entries: { readonly ended: Ended; readonly bytes: number }[] = [];
   let totalBytes = 0;
   const totalsBySubscription = new Map<string, DeliveryTotals>();
-  const totals = (subscription: string): DeliveryTotals =>
+  const getTotals = (subscription: string): DeliveryTotals =>
     totalsBySubscription.get(subscription) ?? { acks: 0, failures: 0 };
   return {
-    totals,
+    totals: getTotals,
     add(ended, bytes) {
-      const { acks, failures } = totals(ended.subscription);
+      const { acks, failures } = getTotals(ended.subscription);
       totalsBySubscription.set(ended.subscription, {
         acks: acks + Number(ended.how === 'acknowledged'),
         failures: failures + ended.failures,

@@ -18,7 +18,7 @@ import {
 } from './active-subscription.ts';
 import { messageIds, type MessageIds } from './message-ids.ts';
 import { alreadyExists, DELETED_TOPIC, throwMissingResource, resourceNotFound } from './names.ts';
-import { recent as recentDeliveries, type RecentDeliveries } from './recent-deliveries.ts';
+import { createRecentDeliveries as recentDeliveries, type RecentDeliveries } from './recent-deliveries.ts';
 import { createSchemas, type Schema, type Schemas } from './schemas/schemas.ts';
 import { DELETED_REVISION, DELETED_SCHEMA } from './schemas/topic-schema.ts';
 import { createSnapshots, type Snapshots } from './snapshots.ts';
@@ -42,7 +42,7 @@ export type Registry = Readonly<{
   /** Whether pushes can carry OIDC tokens. */
   signs: boolean;
   /** `retained` holds the messages that the topic starts with, for example from a saved state. */
-  createTopic(topic: Topic, retained?: Set<StoredMessage>): Topic;
+  createTopic(topic: Topic, retainedMessages?: Set<StoredMessage>): Topic;
   /** These lookups throw NOT_FOUND, or INVALID_ARGUMENT for a malformed name. */
   topic(name: string): Topic;
   replaceTopic(topic: Topic): Topic;
@@ -68,7 +68,7 @@ export type Registry = Readonly<{
   messageIds: MessageIds;
   createSubscription(config: Subscription): Subscription;
   /** Builds a subscription from saved state. Returns a function that adds it to the registry. */
-  prepareSubscription(saved: SavedSubscription): Steps<() => void>;
+  prepareSubscription(savedSubscription: SavedSubscription): Steps<() => void>;
   replaceSubscription(config: Subscription): Subscription;
   policies: Policies;
   /**
@@ -104,7 +104,7 @@ type TopicState = {
   readonly log: RetainedMessages;
 };
 
-type Settings = Pick<ActiveSubscriptionPorts, 'clock'> &
+type RegistrySettings = Pick<ActiveSubscriptionPorts, 'clock'> &
   Partial<Pick<ActiveSubscriptionPorts, 'log' | 'identity' | 'faults' | 'remoteTargets' | 'pushBackoff'>>;
 
 export function createRegistry({
@@ -114,18 +114,18 @@ export function createRegistry({
   faults,
   remoteTargets = false,
   pushBackoff = false,
-}: Settings): Registry {
+}: RegistrySettings): Registry {
   const topics = new Map<string, TopicState>();
   const snapshots = createSnapshots(clock.now);
   const schemas = createSchemas(clock.now);
   const subscriptions = new Map<string, ActiveSubscription>();
-  const ids = messageIds(clock);
+  const messageIdGenerator = messageIds(clock);
   const recent = recentDeliveries();
   const runId = randomBytes(4).toString('hex');
-  let serial = 0;
+  let subscriptionCount = 0;
 
   const topicState = (name: string): TopicState => topics.get(name) ?? throwMissingResource('topics', name);
-  const remove = (state: ActiveSubscription): void => {
+  const removeSubscription = (state: ActiveSubscription): void => {
     const { name, topic } = state.current;
     topics.get(topic)?.subscriptions.delete(state);
     subscriptions.delete(name);
@@ -134,19 +134,19 @@ export function createRegistry({
   const checkNotExpired = (state: ActiveSubscription): boolean => {
     // A subscription that was already removed cannot expire again.
     if (!state.expiration.isOver() || subscriptions.get(state.current.name) !== state) return true;
-    remove(state);
+    removeSubscription(state);
     log(`${state.current.name} has expired: it was not used for the time of its expiration policy`);
     return false;
   };
   function* activeSubscriptions(): Iterable<ActiveSubscription> {
     for (const state of subscriptions.values()) if (checkNotExpired(state)) yield state;
   }
-  const find = (name: string): ActiveSubscription | undefined => {
+  const findSubscription = (name: string): ActiveSubscription | undefined => {
     const state = subscriptions.get(name);
     return state !== undefined && checkNotExpired(state) ? state : undefined;
   };
   const getSubscription = (name: string): ActiveSubscription =>
-    find(name) ?? throwMissingResource('subscriptions', name);
+    findSubscription(name) ?? throwMissingResource('subscriptions', name);
   const topicRetention = (name: string): Duration | null =>
     topics.get(name)?.topic.messageRetentionDuration ?? null;
   const topicRetentionMs = (name: string): number => {
@@ -155,20 +155,20 @@ export function createRegistry({
   };
   const publish = (name: string, messages: readonly PubsubMessage[]): PublishResult => {
     const { subscriptions: targets, log } = topicState(name);
-    const stored = toStoredMessages(messages, clock.now(), ids.next);
-    for (const storedMessage of stored) log.add(storedMessage);
-    snapshots.published(name, stored);
-    const living = [...targets].filter(checkNotExpired);
-    for (const { delivery, matches } of living) {
-      for (const storedMessage of stored) {
+    const storedMessages = toStoredMessages(messages, clock.now(), messageIdGenerator.next);
+    for (const storedMessage of storedMessages) log.add(storedMessage);
+    snapshots.published(name, storedMessages);
+    const unexpiredSubscriptions = [...targets].filter(checkNotExpired);
+    for (const { delivery, matches } of unexpiredSubscriptions) {
+      for (const storedMessage of storedMessages) {
         // A message that does not match the filter counts as acknowledged and never enters the backlog.
         if (matches(storedMessage.message.attributes)) delivery.enqueue(storedMessage);
       }
     }
     return {
-      messageIds: stored.map(({ message }) => message.messageId),
+      messageIds: storedMessages.map(({ message }) => message.messageId),
       deliver: () => {
-        for (const { delivery } of living) delivery.admit();
+        for (const { delivery } of unexpiredSubscriptions) delivery.admit();
       },
     };
   };
@@ -185,16 +185,16 @@ export function createRegistry({
     lives: checkNotExpired,
     recent,
   };
-  const activate = (config: Subscription): ActiveSubscription =>
-    createActiveSubscription(ports, config, createAckIdGenerator(runId, serial++));
+  const activateSubscription = (config: Subscription): ActiveSubscription =>
+    createActiveSubscription(ports, config, createAckIdGenerator(runId, subscriptionCount++));
 
   return {
     signs: identity !== undefined,
-    createTopic(topic, retainedBefore = new Set()) {
+    createTopic(topic, initialRetainedMessages = new Set()) {
       if (topics.has(topic.name)) throw alreadyExists(topic.name);
       const log = createRetainedMessages(clock.now, () => topicRetentionMs(topic.name));
       topics.set(topic.name, { topic, subscriptions: new Set(), log });
-      log.replace(retainedBefore);
+      log.replace(initialRetainedMessages);
       return topic;
     },
     topic: (name) => topicState(name).topic,
@@ -210,8 +210,8 @@ export function createRegistry({
       snapshots.topicDeleted(name);
     },
     subscription: getSubscription,
-    find,
-    deleteSubscription: (name) => remove(getSubscription(name)),
+    find: findSubscription,
+    deleteSubscription: (name) => removeSubscription(getSubscription(name)),
     detachSubscription(name) {
       const state = getSubscription(name);
       topics.get(state.current.topic)?.subscriptions.delete(state);
@@ -248,21 +248,21 @@ export function createRegistry({
       }
       return removedRevision;
     },
-    messageIds: ids,
+    messageIds: messageIdGenerator,
     topicSubscriptions: (name) =>
       [...topicState(name).subscriptions].filter(checkNotExpired).map(({ current }) => current.name),
     publish,
     createSubscription(config) {
-      const target = topicState(config.topic);
-      if (find(config.name) !== undefined) throw alreadyExists(config.name);
-      const state = activate(config);
+      const targetTopic = topicState(config.topic);
+      if (findSubscription(config.name) !== undefined) throw alreadyExists(config.name);
+      const state = activateSubscription(config);
       subscriptions.set(config.name, state);
-      target.subscriptions.add(state);
+      targetTopic.subscriptions.add(state);
       syncPushConsumer(ports, state);
       return config;
     },
     *prepareSubscription({ config, unacked, acked, idleMs }) {
-      const state = activate(config);
+      const state = activateSubscription(config);
       yield* state.delivery.restore(unacked, acked);
       return () => {
         state.expiration.restore(idleMs);
@@ -274,12 +274,12 @@ export function createRegistry({
     },
     replaceSubscription(config) {
       const state = getSubscription(config.name);
-      const pushChanged = state.current.pushConfig !== config.pushConfig;
+      const hasPushChanged = state.current.pushConfig !== config.pushConfig;
       // Record the activity under the old policy, because a shorter new ttl might make the subscription expire at once.
       state.expiration.used();
       state.current = config;
       if (config.pushConfig !== null) endCalls(state, notPullableError());
-      if (pushChanged) syncPushConsumer(ports, state);
+      if (hasPushChanged) syncPushConsumer(ports, state);
       return config;
     },
     policies: createPolicies(clock.now),
@@ -298,7 +298,7 @@ export function createRegistry({
     },
     exists: (name) =>
       topics.has(name) ||
-      find(name) !== undefined ||
+      findSubscription(name) !== undefined ||
       schemas.find(name) !== undefined ||
       snapshots.list().some((snapshot) => snapshot.name === name),
     topicNames: () => topics.keys(),

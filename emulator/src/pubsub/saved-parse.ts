@@ -46,8 +46,8 @@ export type ParsedPubsub = Readonly<{
 const PLACEHOLDER_TOPIC = 'projects/p/topics/deleted';
 
 /** `canSignTokens` is true if this server can sign push tokens. */
-export function* parsePubsub(saved: unknown, canSignTokens: boolean): Steps<ParsedPubsub> {
-  const state = stateReader()(saved, 'pubsub');
+export function* parsePubsub(savedState: unknown, canSignTokens: boolean): Steps<ParsedPubsub> {
+  const state = stateReader()(savedState, 'pubsub');
   for (const kind of ['topics', 'subscriptions', 'schemas', 'snapshots'] as const) {
     assertUnique<{ name: string }>(state[kind], `pubsub.${kind}`, '.name', ({ name }) => name);
   }
@@ -64,16 +64,16 @@ export function* parsePubsub(saved: unknown, canSignTokens: boolean): Steps<Pars
   });
 
   const topicNames = new Set(state.topics.map(({ name }) => name));
-  const find = (messageId: string, location: string): StoredMessage => {
-    const stored = messages.get(messageId);
-    if (stored === undefined)
+  const findMessage = (messageId: string, location: string): StoredMessage => {
+    const storedMessage = messages.get(messageId);
+    if (storedMessage === undefined)
       throw invalidValueError(location, messageId, 'the ID of one of pubsub.messages');
-    return stored;
+    return storedMessage;
   };
-  function* findAll(ids: LongList<string>): Steps<Set<StoredMessage>> {
-    const found = new Set<StoredMessage>();
-    yield* ids((id, location) => found.add(find(id, location)));
-    return found;
+  function* findMessages(ids: LongList<string>): Steps<Set<StoredMessage>> {
+    const foundMessages = new Set<StoredMessage>();
+    yield* ids((id, location) => foundMessages.add(findMessage(id, location)));
+    return foundMessages;
   }
   const assertTopic = (topic: string, location: string): void => {
     if (topic === DELETED_TOPIC || topicNames.has(topic)) return;
@@ -87,7 +87,7 @@ export function* parsePubsub(saved: unknown, canSignTokens: boolean): Steps<Pars
     assertSavedSchemaExists(topic.schemaSettings, (name) => revisions.get(name), location);
     return {
       topic: checkAtLocation(location, () => newTopic(topic)),
-      retained: yield* findAll(retained),
+      retained: yield* findMessages(retained),
     };
   });
   const subscriptions = yield* mapSteps(state.subscriptions, function* (subscription, index) {
@@ -96,14 +96,18 @@ export function* parsePubsub(saved: unknown, canSignTokens: boolean): Steps<Pars
     // A detached subscription may name a topic that has since been deleted.
     if (!savedResource.detached) assertTopic(savedResource.topic, location);
     const config = parseSubscription(savedResource, location, canSignTokens);
-    const unacked: UnackedMessage[] = [];
+    const unackedMessages: UnackedMessage[] = [];
     yield* unacknowledged(({ messageId, failures, countedFailures }, entryLocation) =>
-      unacked.push({ stored: find(messageId, `${entryLocation}.messageId`), failures, countedFailures }),
+      unackedMessages.push({
+        stored: findMessage(messageId, `${entryLocation}.messageId`),
+        failures,
+        countedFailures,
+      }),
     );
     return {
       config,
-      unacked,
-      acked: yield* findAll(acknowledged),
+      unacked: unackedMessages,
+      acked: yield* findMessages(acknowledged),
       idleMs: parseIdleMs(idle, config, location),
     };
   });
@@ -116,7 +120,7 @@ export function* parsePubsub(saved: unknown, canSignTokens: boolean): Steps<Pars
       assertName('snapshots', snapshot.name);
       assertLabels(snapshot.labels);
     });
-    return { snapshot, messages: yield* findAll(savedResource.messages) };
+    return { snapshot, messages: yield* findMessages(savedResource.messages) };
   });
   const policies = (['topics', 'subscriptions', 'schemas', 'snapshots'] as const).flatMap((kind) =>
     state[kind].flatMap(({ name, iamPolicy }, index) => {

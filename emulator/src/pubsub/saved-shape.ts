@@ -2,7 +2,7 @@
  * The fields and types of a saved Pub/Sub state. saved.ts describes their meaning, and saved-parse.ts checks the rules
  * that involve several fields.
  */
-import { POLICY } from '../iam/saved-policy.ts';
+import { POLICY_SCHEMA } from '../iam/saved-policy.ts';
 import { pubsubType } from '../edge/protos.ts';
 import {
   bytes,
@@ -14,7 +14,7 @@ import {
   type Reader,
   record,
   invalidValueError,
-  shapeOf,
+  fieldReadersOf,
   strings,
   text,
   time,
@@ -27,20 +27,20 @@ const readMessageId: Reader<string> = (value, location) => {
   throw invalidValueError(location, value, 'a string of 1 to 19 digits');
 };
 const readMessageIds = longList(readMessageId);
-const labels = optional(strings, {});
-const count = optional(integerBetween(0, Number.MAX_SAFE_INTEGER), 0);
+const readStringMap = optional(strings, {});
+const readCount = optional(integerBetween(0, Number.MAX_SAFE_INTEGER), 0);
 
 const topicReader = () =>
   record({
-    ...shapeOf<Topic>(pubsubType('Topic')),
+    ...fieldReadersOf<Topic>(pubsubType('Topic')),
     name: text,
     retained: readMessageIds,
-    iamPolicy: POLICY,
+    iamPolicy: POLICY_SCHEMA,
   });
 
-const SCHEMA = record({
+const readSavedSchema = record({
   name: text,
-  iamPolicy: POLICY,
+  iamPolicy: POLICY_SCHEMA,
   revisions: list(
     record({
       revisionId: text,
@@ -53,32 +53,32 @@ const SCHEMA = record({
 
 const subscriptionReader = () =>
   record({
-    ...shapeOf<Subscription>(pubsubType('Subscription')),
+    ...fieldReadersOf<Subscription>(pubsubType('Subscription')),
     name: text,
     topic: text,
     unacknowledged: longList(
-      record({ messageId: readMessageId, failures: count, countedFailures: count }),
+      record({ messageId: readMessageId, failures: readCount, countedFailures: readCount }),
       'messageId',
     ),
     acknowledged: readMessageIds,
     idle: optional(duration, null),
-    iamPolicy: POLICY,
+    iamPolicy: POLICY_SCHEMA,
   });
 
-const SNAPSHOT = record({
+const readSavedSnapshot = record({
   name: text,
   topic: text,
-  labels,
+  labels: readStringMap,
   expireTime: time,
   messages: readMessageIds,
-  iamPolicy: POLICY,
+  iamPolicy: POLICY_SCHEMA,
 });
 
-const MESSAGE = record({
+const readSavedMessage = record({
   messageId: readMessageId,
   publishTime: time,
   data: optional(bytes, Buffer.alloc(0)),
-  attributes: labels,
+  attributes: readStringMap,
   orderingKey: optional(text, ''),
 });
 
@@ -87,8 +87,8 @@ export const stateReader = () =>
   record({
     topics: optional(list(topicReader()), []),
     subscriptions: optional(list(subscriptionReader()), []),
-    schemas: optional(list(SCHEMA), []),
-    snapshots: optional(list(SNAPSHOT), []),
-    messages: longList(MESSAGE, 'messageId'),
+    schemas: optional(list(readSavedSchema), []),
+    snapshots: optional(list(readSavedSnapshot), []),
+    messages: longList(readSavedMessage, 'messageId'),
     nextMessageId: optional(readMessageId, '1'),
   });

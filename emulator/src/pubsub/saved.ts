@@ -26,7 +26,7 @@ import { status } from '@grpc/grpc-js';
 import { toJson } from '../edge/proto-json.ts';
 import { pubsubType } from '../edge/protos.ts';
 import { StatusError } from '../edge/status.ts';
-import { mapLazily, omitEmptyFields, writeDuration, writeMs, writeTimestamp } from '../saved-json.ts';
+import { mapLazily, omitEmptyFields, writeDuration, formatEpochMs, writeTimestamp } from '../saved-json.ts';
 import { savePolicy } from '../iam/saved-policy.ts';
 import { mapSteps, type Steps } from '../steps.ts';
 import { largeMap } from '../large-map.ts';
@@ -37,23 +37,26 @@ import type { StoredMessage } from './stored-messages.ts';
 import { milliseconds, timestampMs } from './wire.ts';
 
 export function capturePubsub(registry: Registry): object {
-  const lists: (readonly StoredMessage[])[] = [];
-  const idsOf = (storedMessages: readonly StoredMessage[]): Iterable<unknown> => {
-    lists.push(storedMessages);
+  const referencedMessageLists: (readonly StoredMessage[])[] = [];
+  const collectMessageIds = (storedMessages: readonly StoredMessage[]): Iterable<unknown> => {
+    referencedMessageLists.push(storedMessages);
     return mapLazily(storedMessages, ({ message }) => message.messageId);
   };
   const policyOf = (name: string): object | undefined =>
     savePolicy(registry.policies.find(registry.resource(name).holder));
   const topics = [...registry.topicNames()].map((name) => ({
     ...saveSettings('Topic', registry.topic(name)),
-    ...omitEmptyFields({ retained: idsOf(registry.retained(name)), iamPolicy: policyOf(name) }),
+    ...omitEmptyFields({ retained: collectMessageIds(registry.retained(name)), iamPolicy: policyOf(name) }),
   }));
   const subscriptions = [...registry.states()].map(({ config, delivery, expiration }) => {
-    const unacked = delivery.unacked();
-    lists.push(unacked);
+    const unackedEntries = delivery.unacked();
+    referencedMessageLists.push(unackedEntries);
     return {
       ...saveSettings('Subscription', config()),
-      ...omitEmptyFields({ unacknowledged: saveUnacked(unacked), acknowledged: idsOf(delivery.acked()) }),
+      ...omitEmptyFields({
+        unacknowledged: saveUnacked(unackedEntries),
+        acknowledged: collectMessageIds(delivery.acked()),
+      }),
       ...omitEmptyFields({ idle: formatIdleTime(expiration.idleMs()), iamPolicy: policyOf(config().name) }),
     };
   });
@@ -70,9 +73,9 @@ export function capturePubsub(registry: Registry): object {
       name,
       topic,
       labels: nullIfEmpty(labels),
-      expireTime: writeMs(timestampMs(expireTime)),
+      expireTime: formatEpochMs(timestampMs(expireTime)),
       // Copy the list, because a later publish appends to it.
-      messages: idsOf([...registry.snapshots.messages(name)]),
+      messages: collectMessageIds([...registry.snapshots.messages(name)]),
       iamPolicy: policyOf(name),
     }),
   );
@@ -81,7 +84,7 @@ export function capturePubsub(registry: Registry): object {
     subscriptions,
     schemas,
     snapshots,
-    messages: saveMessages(lists),
+    messages: saveMessages(referencedMessageLists),
     nextMessageId: registry.messageIds.upcoming(),
   };
 }
@@ -93,10 +96,10 @@ export function capturePubsub(registry: Registry): object {
  * The replacement acts like a restart. Open calls fail with UNAVAILABLE, pushes in flight are dropped without being
  * settled, and the loaded push subscriptions start pushing.
  */
-export function* preparePubsub(registry: Registry, saved: unknown): Steps<() => void> {
-  const parsed = yield* parsePubsub(saved, registry.signs);
-  const subscriptions = yield* mapSteps(parsed.subscriptions, registry.prepareSubscription);
-  return () => replacePubsub(registry, parsed, subscriptions);
+export function* preparePubsub(registry: Registry, savedState: unknown): Steps<() => void> {
+  const parsedState = yield* parsePubsub(savedState, registry.signs);
+  const subscriptions = yield* mapSteps(parsedState.subscriptions, registry.prepareSubscription);
+  return () => replacePubsub(registry, parsedState, subscriptions);
 }
 
 function replacePubsub(
@@ -109,7 +112,7 @@ function replacePubsub(
   for (const { name, revisions } of schemas) registry.schemas.restore(name, revisions);
   for (const { topic, retained } of topics) registry.createTopic(topic, retained);
   for (const { snapshot, messages } of snapshots) registry.snapshots.restore(snapshot, messages);
-  for (const add of subscriptions) add();
+  for (const addSubscription of subscriptions) addSubscription();
   for (const { name, policy } of policies) {
     // A snapshot may have expired since the state was saved.
     if (registry.exists(name)) registry.policies.restore(registry.resource(name).holder, policy);
@@ -132,10 +135,12 @@ function saveUnacked(entries: readonly Entry[]): Iterable<unknown> {
 }
 
 /** Yields each message once, even if several lists contain it. */
-function* saveMessages(lists: readonly (readonly StoredMessage[])[]): Generator<object | undefined> {
-  const seen = largeMap<string, true>();
-  for (const stored of lists.values().flatMap((list) => list)) {
-    yield seen.set(stored.message.messageId, true) ? saveMessage(stored) : undefined;
+function* saveMessages(
+  referencedMessageLists: readonly (readonly StoredMessage[])[],
+): Generator<object | undefined> {
+  const seenIds = largeMap<string, true>();
+  for (const storedMessage of referencedMessageLists.values().flatMap((list) => list)) {
+    yield seenIds.set(storedMessage.message.messageId, true) ? saveMessage(storedMessage) : undefined;
   }
 }
 
@@ -143,7 +148,7 @@ function saveMessage({ message, publishTimeMs }: StoredMessage): object {
   const { messageId, data, attributes, orderingKey } = message;
   return omitEmptyFields({
     messageId,
-    publishTime: writeMs(publishTimeMs),
+    publishTime: formatEpochMs(publishTimeMs),
     data: data.toString('base64'),
     attributes: nullIfEmpty(attributes),
     orderingKey,

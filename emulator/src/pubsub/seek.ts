@@ -43,11 +43,13 @@ export function seek(registry: Registry, { subscription, time, snapshot }: SeekR
       'The topic of the snapshot is not the topic of the subscription.',
     );
   }
-  const wanted = registry.snapshots.messages(snapshot).filter(({ message }) => matches(message.attributes));
-  const ids = new Set(wanted.map(({ message }) => message.messageId));
+  const snapshotMessages = registry.snapshots
+    .messages(snapshot)
+    .filter(({ message }) => matches(message.attributes));
+  const snapshotMessageIds = new Set(snapshotMessages.map(({ message }) => message.messageId));
   expiration.used();
   delivery.restart(
-    mergeInPublishOrder(wanted),
-    subscriptionMessages.filter(({ message }) => !ids.has(message.messageId)),
+    mergeInPublishOrder(snapshotMessages),
+    subscriptionMessages.filter(({ message }) => !snapshotMessageIds.has(message.messageId)),
   );
 }

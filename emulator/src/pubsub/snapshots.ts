@@ -28,7 +28,7 @@ export type Snapshots = Readonly<{
   replace(snapshot: Snapshot): Snapshot;
   remove(name: string): void;
   list(): readonly Snapshot[];
-  published(topic: string, stored: readonly StoredMessage[]): void;
+  published(topic: string, storedMessages: readonly StoredMessage[]): void;
   topicDeleted(topic: string): void;
   /** Adds a snapshot from saved state. */
   restore(snapshot: Snapshot, messages: Iterable<StoredMessage>): void;
@@ -44,12 +44,16 @@ export function createSnapshots(now: () => number): Snapshots {
     for (const [name, { endMs }] of snapshotsByName) if (endMs <= now()) snapshotsByName.delete(name);
     return snapshotsByName;
   };
-  const find = (name: string) => unexpiredSnapshots().get(name) ?? throwMissingResource('snapshots', name);
+  const getSnapshotEntry = (name: string) =>
+    unexpiredSnapshots().get(name) ?? throwMissingResource('snapshots', name);
   return {
     create(name, topic, labels, backlog) {
       if (unexpiredSnapshots().has(name)) throw alreadyExists(name);
-      const oldest = backlog.reduce((min, { publishTimeMs }) => Math.min(min, publishTimeMs), now());
-      const endMs = oldest + LIFETIME_MS;
+      const oldestPublishTimeMs = backlog.reduce(
+        (min, { publishTimeMs }) => Math.min(min, publishTimeMs),
+        now(),
+      );
+      const endMs = oldestPublishTimeMs + LIFETIME_MS;
       if (endMs - now() < MIN_LIFETIME_MS) {
         throw new StatusError(
           status.FAILED_PRECONDITION,
@@ -60,22 +64,22 @@ export function createSnapshots(now: () => number): Snapshots {
       snapshotsByName.set(name, { snapshot, endMs, messages: [...backlog] });
       return snapshot;
     },
-    get: (name) => find(name).snapshot,
-    messages: (name) => find(name).messages,
-    holder: find,
+    get: (name) => getSnapshotEntry(name).snapshot,
+    messages: (name) => getSnapshotEntry(name).messages,
+    holder: getSnapshotEntry,
     replace(snapshot) {
-      find(snapshot.name).snapshot = snapshot;
+      getSnapshotEntry(snapshot.name).snapshot = snapshot;
       return snapshot;
     },
     remove(name) {
-      find(name);
+      getSnapshotEntry(name);
       snapshotsByName.delete(name);
     },
     list: () => [...unexpiredSnapshots().values()].map(({ snapshot }) => snapshot),
-    published(topic, stored) {
+    published(topic, storedMessages) {
       if (snapshotsByName.size === 0) return;
       for (const { snapshot, messages } of unexpiredSnapshots().values()) {
-        if (snapshot.topic === topic) messages.push(...stored);
+        if (snapshot.topic === topic) messages.push(...storedMessages);
       }
     },
     topicDeleted(topic) {

@@ -6,7 +6,7 @@ import { invalidArgument } from '../edge/status.ts';
 import type { StoragePolicy } from './wire.ts';
 
 /** Matches region names such as `europe-west1` and `northamerica-northeast2`. */
-const REGION = /^[a-z]+-[a-z]+\d+$/;
+const REGION_PATTERN = /^[a-z]+-[a-z]+\d+$/;
 const KMS_KEY_PATTERN = /^projects\/[^/]+\/locations\/[^/]+\/keyRings\/[^/]+\/cryptoKeys\/[^/]+$/;
 
 /**
@@ -19,7 +19,7 @@ export function parseStoragePolicy(policy: StoragePolicy | null): StoragePolicy 
   if (regions.length === 0) {
     throw invalidArgument('Invalid message_storage_policy: allowed_persistence_regions must not be empty.');
   }
-  const invalidRegion = regions.find((region) => !REGION.test(region));
+  const invalidRegion = regions.find((region) => !REGION_PATTERN.test(region));
   if (invalidRegion !== undefined) {
     throw invalidArgument(`Invalid message_storage_policy: ${invalidRegion} is not a Google Cloud region.`);
   }

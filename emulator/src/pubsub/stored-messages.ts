@@ -13,21 +13,22 @@ export function toStoredMessages(
   const publishTime = timestamp(publishTimeMs);
   return messages.map(({ data, attributes, orderingKey }) => {
     // Copy the data, because it is a view into the request's buffer and would keep the whole request in memory.
-    const copy = Buffer.from(data);
-    const message = { data: copy, attributes, messageId: nextMessageId(), publishTime, orderingKey };
+    const dataCopy = Buffer.from(data);
+    const message = { data: dataCopy, attributes, messageId: nextMessageId(), publishTime, orderingKey };
     return { message, publishTimeMs, bytes: messageBytes(message) };
   });
 }
 
 /** Merges the lists in publish order, which is ID order, and removes duplicates. */
 export function mergeInPublishOrder(...lists: readonly Iterable<StoredMessage>[]): readonly StoredMessage[] {
-  const all = new Map<string, StoredMessage>();
+  const messagesById = new Map<string, StoredMessage>();
   for (const list of lists) {
-    for (const stored of list) {
-      if (!all.has(stored.message.messageId)) all.set(stored.message.messageId, stored);
+    for (const storedMessage of list) {
+      if (!messagesById.has(storedMessage.message.messageId))
+        messagesById.set(storedMessage.message.messageId, storedMessage);
     }
   }
-  return [...all.values()].toSorted((a, b) => compareIds(a.message.messageId, b.message.messageId));
+  return [...messagesById.values()].toSorted((a, b) => compareIds(a.message.messageId, b.message.messageId));
 }
 
 const compareIds = (a: string, b: string): number => a.length - b.length || (a < b ? -1 : 1);
@@ -49,9 +50,9 @@ export function createRetainedMessages(now: () => number, retentionMs: () => num
       if (retentionMs() === 0) return retainedSet.clear();
       retainedSet.add(stored);
       // The set is roughly in publish order. A message that is out of order is dropped slightly later.
-      for (const first of retainedSet) {
-        if (!isExpired(first)) break;
-        retainedSet.delete(first);
+      for (const oldestMessage of retainedSet) {
+        if (!isExpired(oldestMessage)) break;
+        retainedSet.delete(oldestMessage);
       }
     },
     all() {

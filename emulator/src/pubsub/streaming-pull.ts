@@ -22,17 +22,17 @@ export type StreamingPullCall = ServerDuplexStream<StreamingPullRequest, Streami
 /** The number of messages that a stream gets per turn, so that several clients share a large backlog. */
 const MESSAGES_PER_TURN = 100;
 
-type Stream = Readonly<{ next: (request: StreamingPullRequest) => void; leave: () => void }>;
+type PullStream = Readonly<{ next: (request: StreamingPullRequest) => void; leave: () => void }>;
 
 export function streamingPull(registry: Registry, call: StreamingPullCall, dropsAck: DropsAck): void {
-  let stream: Stream | undefined;
+  let stream: PullStream | undefined;
   let hasEnded = false;
-  const leave = (): void => {
+  const leaveSubscription = (): void => {
     hasEnded = true;
     stream?.leave();
   };
   const abort = (error: Error): void => {
-    leave();
+    leaveSubscription();
     // @grpc/grpc-js sends the emitted error's status to the client.
     call.emit('error', error);
   };
@@ -47,12 +47,12 @@ export function streamingPull(registry: Registry, call: StreamingPullCall, drops
   });
   call.on('end', () => {
     if (hasEnded) return;
-    leave();
+    leaveSubscription();
     call.end();
   });
-  call.on('cancelled', leave);
+  call.on('cancelled', leaveSubscription);
   // A connection reset also arrives here. The delivered messages are redelivered after their deadlines.
-  call.on('error', leave);
+  call.on('error', leaveSubscription);
 }
 
 function openStream(
@@ -61,24 +61,24 @@ function openStream(
   firstRequest: StreamingPullRequest,
   abort: (error: Error) => void,
   dropsAck: DropsAck,
-): Stream {
+): PullStream {
   const state = registry.subscription(firstRequest.subscription);
   assertPullable(state.config());
   assertStreamDeadline(firstRequest.streamAckDeadlineSeconds);
   let ackDeadlineSeconds = firstRequest.streamAckDeadlineSeconds;
   const maxMessages = parseLimit(firstRequest.maxOutstandingMessages);
   const maxBytes = parseLimit(firstRequest.maxOutstandingBytes);
-  const keepsAlive = Number(firstRequest.protocolVersion) >= 1;
+  const respondsToKeepAlive = Number(firstRequest.protocolVersion) >= 1;
   let outstandingMessages = 0;
   let outstandingBytes = 0;
-  let congested = false;
-  const unsent = new Set<readonly Lease[]>();
+  let isCongested = false;
+  const unsentBatches = new Set<readonly Lease[]>();
 
   const consumer: Consumer = {
     kind: 'stream',
     ackDeadlineSeconds: () => ackDeadlineSeconds,
     room: () =>
-      congested ||
+      isCongested ||
       outstandingMessages >= maxMessages ||
       (outstandingMessages > 0 && outstandingBytes >= maxBytes)
         ? undefined
@@ -98,10 +98,10 @@ function openStream(
       }
       // The properties can change while the stream is open, and clients use the last values that they received.
       const subscriptionProperties = subscriptionPropertiesOf(state.config());
-      unsent.add(leases);
-      congested = !call.write(
+      unsentBatches.add(leases);
+      isCongested = !call.write(
         { receivedMessages: leases.map(toReceivedMessage), subscriptionProperties },
-        () => unsent.delete(leases),
+        () => unsentBatches.delete(leases),
       );
     },
     released({ entry }) {
@@ -110,17 +110,17 @@ function openStream(
     },
   };
   call.on('drain', () => {
-    congested = false;
+    isCongested = false;
     state.delivery.dispatch();
   });
   // An earlier `cancelled` listener has already removed this consumer, so the unsent messages go to another consumer.
-  call.once('cancelled', () => state.delivery.takeBack([...unsent].flat()));
-  const confirm = (response: StreamingPullResponse): void => {
+  call.once('cancelled', () => state.delivery.takeBack([...unsentBatches].flat()));
+  const sendConfirmation = (response: StreamingPullResponse): void => {
     call.write(response);
   };
   call.write({ subscriptionProperties: subscriptionPropertiesOf(state.config()) });
   // Apply the first request's acks before the stream is registered as open, because invalid acks reject the request.
-  applyAcksAndDeadlines(state, firstRequest, confirm, dropsAck);
+  applyAcksAndDeadlines(state, firstRequest, sendConfirmation, dropsAck);
   state.open.set(consumer, abort);
   state.delivery.join(consumer);
   return {
@@ -136,9 +136,9 @@ function openStream(
         assertStreamDeadline(request.streamAckDeadlineSeconds);
         ackDeadlineSeconds = request.streamAckDeadlineSeconds;
       }
-      applyAcksAndDeadlines(state, request, confirm, dropsAck);
+      applyAcksAndDeadlines(state, request, sendConfirmation, dropsAck);
       // Clients with protocol version 1 treat a stream as dead if it does not respond to their keep-alive requests.
-      if (keepsAlive) call.write({});
+      if (respondsToKeepAlive) call.write({});
     },
     leave(): void {
       removeCall(state, consumer);
@@ -156,7 +156,7 @@ const subscriptionPropertiesOf = (
 function applyAcksAndDeadlines(
   { delivery, config }: SubscriptionState,
   request: StreamingPullRequest,
-  confirm: (response: StreamingPullResponse) => void,
+  sendConfirmation: (response: StreamingPullResponse) => void,
   dropsAck: DropsAck,
 ): void {
   const { enableExactlyOnceDelivery: exactlyOnce, name } = config();
@@ -169,7 +169,9 @@ function applyAcksAndDeadlines(
   modifyDeadlineSeconds.forEach(assertDeadline);
   if (ackIds.length > 0 && !dropsAck('Acknowledge', name)) {
     if (exactlyOnce)
-      confirm({ acknowledgeConfirmation: toConfirmation(ackIds, acknowledgeInOrder(delivery, ackIds)) });
+      sendConfirmation({
+        acknowledgeConfirmation: toConfirmation(ackIds, acknowledgeInOrder(delivery, ackIds)),
+      });
     else delivery.acknowledge(ackIds);
   }
   if (modifyDeadlineAckIds.length > 0 && dropsAck('ModifyAckDeadline', name)) return;
@@ -178,12 +180,14 @@ function applyAcksAndDeadlines(
     new Map(modifyDeadlineAckIds.map((id, index) => [id, modifyDeadlineSeconds[index] ?? 0])),
   );
   if (exactlyOnce)
-    confirm({ modifyAckDeadlineConfirmation: toConfirmation(modifyDeadlineAckIds, { invalidAckIds }) });
+    sendConfirmation({
+      modifyAckDeadlineConfirmation: toConfirmation(modifyDeadlineAckIds, { invalidAckIds }),
+    });
 }
 
-function toConfirmation(requestedIds: readonly string[], rejected: RejectedAckIds): Confirmation {
-  const failed = new Set(Object.values(rejected).flat());
-  return { ackIds: requestedIds.filter((id) => !failed.has(id)), ...rejected };
+function toConfirmation(requestedIds: readonly string[], rejectedIds: RejectedAckIds): Confirmation {
+  const failedIds = new Set(Object.values(rejectedIds).flat());
+  return { ackIds: requestedIds.filter((id) => !failedIds.has(id)), ...rejectedIds };
 }
 
 /** A value of 0 or less means no limit. */

@@ -57,11 +57,13 @@ export function subscriberMethods(
     UpdateSubscription: unary(log, ({ subscription, updateMask }: UpdateSubscriptionRequest) => {
       if (subscription === null)
         throw invalidArgument('The UpdateSubscriptionRequest names no subscription.');
-      const current = registry.subscription(subscription.name).config();
-      const changed = applySubscriptionUpdate(current, subscription, updateMask, registry.signs);
+      const currentConfig = registry.subscription(subscription.name).config();
+      const updatedConfig = applySubscriptionUpdate(currentConfig, subscription, updateMask, registry.signs);
       return toResponse(
         registry.replaceSubscription(
-          changed.deadLetterPolicy === current.deadLetterPolicy ? changed : requireDeadLetterTopic(changed),
+          updatedConfig.deadLetterPolicy === currentConfig.deadLetterPolicy
+            ? updatedConfig
+            : requireDeadLetterTopic(updatedConfig),
         ),
       );
     }),
@@ -81,14 +83,14 @@ export function subscriberMethods(
       };
     }),
     ModifyPushConfig: unary(log, (request: SubscriptionRequest & { pushConfig: PushConfig | null }) => {
-      const current = registry.subscription(request.subscription).config();
-      const version = envelopeVersion(current.pushConfig);
-      const changed = {
-        ...current,
+      const currentConfig = registry.subscription(request.subscription).config();
+      const version = envelopeVersion(currentConfig.pushConfig);
+      const updatedConfig = {
+        ...currentConfig,
         pushConfig: parsePushConfig(request.pushConfig, registry.signs, version),
       };
-      assertPullIfExactlyOnce(changed);
-      registry.replaceSubscription(changed);
+      assertPullIfExactlyOnce(updatedConfig);
+      registry.replaceSubscription(updatedConfig);
       return {};
     }),
     Acknowledge: unary(log, ({ subscription, ackIds }: AckIdsRequest) => {
@@ -108,8 +110,8 @@ export function subscriberMethods(
         assertAckIds(ackIds, enableExactlyOnceDelivery);
         assertDeadline(ackDeadlineSeconds);
         expiration.used();
-        const invalid = delivery.modifyAckDeadlines(new Map(ackIds.map((id) => [id, ackDeadlineSeconds])));
-        if (enableExactlyOnceDelivery) assertAllValid({ invalidAckIds: invalid });
+        const invalidIds = delivery.modifyAckDeadlines(new Map(ackIds.map((id) => [id, ackDeadlineSeconds])));
+        if (enableExactlyOnceDelivery) assertAllValid({ invalidAckIds: invalidIds });
         return {};
       },
     ),

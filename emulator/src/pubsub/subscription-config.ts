@@ -43,7 +43,7 @@ const ACK_DEADLINE_SECONDS = { default: 10, min: 10, max: 600 };
 const RETENTION_SECONDS = { default: 604_800, min: 600, max: 2_678_400 };
 const EXPIRATION_SECONDS = { default: 2_678_400, min: 86_400 };
 const BACKOFF_SECONDS = { minimum: 10, maximum: 600, max: 600 };
-const ATTEMPTS = { default: 5, min: 5, max: 100 };
+const DELIVERY_ATTEMPT_LIMITS = { default: 5, min: 5, max: 100 };
 
 /**
  * Validates a new subscription and applies the defaults. Throws INVALID_ARGUMENT for a value outside the limits and
@@ -55,7 +55,7 @@ export function newSubscription(request: Subscription, canSignTokens: boolean): 
   assertName('subscriptions', name);
   rejectUnsupportedFields('subscription', request, UNSUPPORTED_FIELDS);
   assertLabels(request.labels);
-  const validated: Subscription = {
+  const validatedConfig: Subscription = {
     name,
     topic: request.topic,
     pushConfig: parsePushConfig(request.pushConfig, canSignTokens),
@@ -72,9 +72,9 @@ export function newSubscription(request: Subscription, canSignTokens: boolean): 
     detached: false,
     state: 'ACTIVE',
   };
-  assertPullIfExactlyOnce(validated);
-  assertTtlCoversRetention(validated);
-  return validated;
+  assertPullIfExactlyOnce(validatedConfig);
+  assertTtlCoversRetention(validatedConfig);
+  return validatedConfig;
 }
 
 /**
@@ -82,20 +82,20 @@ export function newSubscription(request: Subscription, canSignTokens: boolean): 
  * INVALID_ARGUMENT for an immutable field.
  */
 export function applySubscriptionUpdate(
-  current: Subscription,
+  currentConfig: Subscription,
   request: Subscription,
   mask: FieldMask | null,
   canSignTokens: boolean,
 ): Subscription {
   const fields = maskedFields(mask, 'UpdateSubscriptionRequest');
-  const updatable: readonly string[] = UPDATABLE_FIELDS;
+  const updatableFields: readonly string[] = UPDATABLE_FIELDS;
   rejectUnsupportedFields(
     'subscription',
     request,
     UNSUPPORTED_FIELDS.filter((field) => fields.includes(field)),
   );
   for (const field of fields) {
-    if (!updatable.includes(field) && !UNSUPPORTED_FIELDS.includes(field)) {
+    if (!updatableFields.includes(field) && !UNSUPPORTED_FIELDS.includes(field)) {
       throw invalidArgument(
         `Invalid update_mask provided in the UpdateSubscriptionRequest: '${snakeCase(field)}' cannot be updated.`,
       );
@@ -104,15 +104,15 @@ export function applySubscriptionUpdate(
   const updates = Object.fromEntries(Object.entries(request).filter(([field]) => fields.includes(field)));
   // Validate the changes as if this were a new subscription. Use a placeholder topic, because the real topic may have
   // been deleted.
-  const validated = newSubscription(
-    { ...current, ...updates, topic: 'projects/p/topics/unchanged', detached: false },
+  const validatedConfig = newSubscription(
+    { ...currentConfig, ...updates, topic: 'projects/p/topics/unchanged', detached: false },
     canSignTokens,
   );
-  const changes = UPDATABLE_FIELDS.filter((field) => fields.includes(field)).map((field) => [
+  const changedEntries = UPDATABLE_FIELDS.filter((field) => fields.includes(field)).map((field) => [
     field,
-    validated[field],
+    validatedConfig[field],
   ]);
-  return { ...current, ...Object.fromEntries(changes) };
+  return { ...currentConfig, ...Object.fromEntries(changedEntries) };
 }
 
 /**
@@ -177,8 +177,14 @@ function parseExpirationPolicy(value: Subscription['expirationPolicy']): Subscri
 function parseDeadLetterPolicy(value: DeadLetterPolicy | null): DeadLetterPolicy | null {
   if (value === null) return null;
   assertName('topics', value.deadLetterTopic);
-  const attempts = value.maxDeliveryAttempts === 0 ? ATTEMPTS.default : value.maxDeliveryAttempts;
-  assertWithin('dead_letter_policy.max_delivery_attempts', attempts, ATTEMPTS.min, ATTEMPTS.max);
+  const attempts =
+    value.maxDeliveryAttempts === 0 ? DELIVERY_ATTEMPT_LIMITS.default : value.maxDeliveryAttempts;
+  assertWithin(
+    'dead_letter_policy.max_delivery_attempts',
+    attempts,
+    DELIVERY_ATTEMPT_LIMITS.min,
+    DELIVERY_ATTEMPT_LIMITS.max,
+  );
   return { deadLetterTopic: value.deadLetterTopic, maxDeliveryAttempts: attempts };
 }
 

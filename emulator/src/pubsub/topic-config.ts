@@ -33,7 +33,7 @@ export function newTopic(request: Topic): Topic {
     schemaSettings: parseSchemaSettings(request.schemaSettings ?? null),
     messageStoragePolicy: parseStoragePolicy(request.messageStoragePolicy ?? null),
     kmsKeyName: parseKmsKeyName(request.kmsKeyName ?? ''),
-    ...withIngestion(request.ingestionDataSourceSettings ?? null),
+    ...ingestionFields(request.ingestionDataSourceSettings ?? null),
   };
 }
 
@@ -41,48 +41,50 @@ export function newTopic(request: Topic): Topic {
  * Returns the topic with the masked fields replaced. The mask may name subfields of `schema_settings`. Throws
  * INVALID_ARGUMENT for an invalid value or an immutable field.
  */
-export function applyTopicUpdate(current: Topic, request: Topic, mask: FieldMask | null): Topic {
-  let changed = current;
+export function applyTopicUpdate(currentTopic: Topic, request: Topic, mask: FieldMask | null): Topic {
+  let updatedTopic = currentTopic;
   for (const field of maskedFields(mask, 'UpdateTopicRequest', [SCHEMA_FIELD])) {
-    const settings = updateSchemaSettings(changed, request, field);
+    const settings = updateSchemaSettings(updatedTopic, request, field);
     if (field === 'labels') {
       assertLabels(request.labels);
-      changed = { ...changed, labels: request.labels };
+      updatedTopic = { ...updatedTopic, labels: request.labels };
     } else if (field === 'messageRetentionDuration') {
       assertRetention(request.messageRetentionDuration);
-      changed = { ...changed, messageRetentionDuration: request.messageRetentionDuration };
+      updatedTopic = { ...updatedTopic, messageRetentionDuration: request.messageRetentionDuration };
     } else if (field === 'messageStoragePolicy') {
-      changed = {
-        ...changed,
+      updatedTopic = {
+        ...updatedTopic,
         messageStoragePolicy: parseStoragePolicy(request.messageStoragePolicy ?? null),
       };
     } else if (field === 'ingestionDataSourceSettings') {
-      changed = { ...changed, ...withIngestion(request.ingestionDataSourceSettings ?? null) };
+      updatedTopic = { ...updatedTopic, ...ingestionFields(request.ingestionDataSourceSettings ?? null) };
     } else if (settings !== undefined) {
-      changed = { ...changed, schemaSettings: settings };
+      updatedTopic = { ...updatedTopic, schemaSettings: settings };
     } else {
       throw invalidArgument(
         `Invalid update_mask provided in the UpdateTopicRequest: '${snakeCase(field)}' cannot be updated.`,
       );
     }
   }
-  return changed;
+  return updatedTopic;
 }
 
 /** Returns the validated ingestion settings and the topic state that results from them. */
-function withIngestion(requested: Ingestion | null): Pick<Topic, 'ingestionDataSourceSettings' | 'state'> {
-  const ingestionDataSourceSettings = parseIngestion(requested);
+function ingestionFields(
+  requestedSettings: Ingestion | null,
+): Pick<Topic, 'ingestionDataSourceSettings' | 'state'> {
+  const ingestionDataSourceSettings = parseIngestion(requestedSettings);
   const state = ingestionDataSourceSettings === null ? 'ACTIVE' : 'INGESTION_RESOURCE_ERROR';
   return { ingestionDataSourceSettings, state };
 }
 
 /** Returns the updated schema settings, or undefined if `field` is not a schema settings field. */
-function updateSchemaSettings(current: Topic, request: Topic, field: string): Topic['schemaSettings'] {
+function updateSchemaSettings(currentTopic: Topic, request: Topic, field: string): Topic['schemaSettings'] {
   const [topLevelField, subfield] = field.split('.');
   if (topLevelField !== SCHEMA_FIELD) return undefined;
   return subfield === undefined
     ? parseSchemaSettings(request.schemaSettings ?? null)
-    : updateSettingsField(current.schemaSettings, request.schemaSettings, subfield);
+    : updateSettingsField(currentTopic.schemaSettings, request.schemaSettings, subfield);
 }
 
 function assertRetention(value: Duration | null): void {

@@ -36,8 +36,8 @@ export function maskedFields(
   }
   return mask.paths.map((path) => {
     const field = camelCase(path);
-    const [outer = '', ...inner] = field.split('.');
-    if (path === '*' || (inner.length > 0 && !nestableFields.includes(outer))) {
+    const [topLevelField = '', ...subfields] = field.split('.');
+    if (path === '*' || (subfields.length > 0 && !nestableFields.includes(topLevelField))) {
       throw invalidArgument(`Invalid update_mask path ${path} in the ${requestName}: name a whole field.`);
     }
     return field;

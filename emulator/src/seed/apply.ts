@@ -15,16 +15,16 @@ export async function applySeed(
   addresses: Readonly<Partial<Record<Service, string>>>,
 ): Promise<void> {
   for (const [rpc, rpcSteps] of Map.groupBy(steps, (step) => step.rpc)) {
-    const [first] = rpcSteps;
-    if (first === undefined) continue;
-    const address = addresses[first.service];
+    const [firstStep] = rpcSteps;
+    if (firstStep === undefined) continue;
+    const address = addresses[firstStep.service];
     if (address === undefined) {
       throw new SeedError(
-        first.at,
-        `${SERVICE_TITLES[first.service]} is not running. Add it to the stack's services.`,
+        firstStep.at,
+        `${SERVICE_TITLES[firstStep.service]} is not running. Add it to the stack's services.`,
       );
     }
-    const client = createGrpcClient(address, definitionOf(first.service));
+    const client = createGrpcClient(address, definitionOf(firstStep.service));
     try {
       await Promise.all(
         rpcSteps.map(({ at, request }) =>

@@ -20,15 +20,15 @@ export function toCommitRequest({ name, options }: NamedItem, project: string, l
     ? name
     : `projects/${project}/databases/(default)/documents/${name}`;
   const database = fullName.split('/').slice(0, 4).join('/');
-  return { database, writes: [{ update: { name: fullName, fields: fieldsOf(options, location) } }] };
+  return { database, writes: [{ update: { name: fullName, fields: toFirestoreFields(options, location) } }] };
 }
 
-const fieldsOf = (fields: object, location: string): object =>
+const toFirestoreFields = (fields: object, location: string): object =>
   Object.fromEntries(
-    Object.entries(fields).map(([name, value]) => [name, valueOf(value, `${location}.${name}`)]),
+    Object.entries(fields).map(([name, value]) => [name, toFirestoreValue(value, `${location}.${name}`)]),
   );
 
-function valueOf(value: unknown, location: string): object {
+function toFirestoreValue(value: unknown, location: string): object {
   if (value === null || value === undefined) return { nullValue: 'NULL_VALUE' };
   if (typeof value === 'boolean') return { booleanValue: value };
   if (typeof value === 'string') return { stringValue: value };
@@ -36,18 +36,20 @@ function valueOf(value: unknown, location: string): object {
     return Number.isSafeInteger(value) ? { integerValue: String(value) } : { doubleValue: value };
   }
   if (Array.isArray(value)) {
-    return { arrayValue: { values: value.map((item, index) => valueOf(item, `${location}.${index}`)) } };
+    return {
+      arrayValue: { values: value.map((item, index) => toFirestoreValue(item, `${location}.${index}`)) },
+    };
   }
   if (typeof value !== 'object') throw new SeedError(location, `Firestore cannot store a ${typeof value}.`);
   const [firstEntry, ...otherEntries] = Object.entries(value);
   if (firstEntry !== undefined && otherEntries.length === 0 && TYPED_VALUE_FIELDS.includes(firstEntry[0]))
     return toTypedValue(firstEntry[0], firstEntry[1], location);
-  return { mapValue: { fields: fieldsOf(value, location) } };
+  return { mapValue: { fields: toFirestoreFields(value, location) } };
 }
 
 function toTypedValue(type: string, value: unknown, location: string): object {
-  const parsed = parseTypedValue(type, value);
-  if (parsed !== undefined) return { [type]: parsed };
+  const parsedValue = parseTypedValue(type, value);
+  if (parsedValue !== undefined) return { [type]: parsedValue };
   throw new SeedError(location, `${JSON.stringify(value)} is not a valid ${type}.`);
 }
 

@@ -2,10 +2,10 @@
  * Converts a seed's `expirationPeriod` to Google's `expirationPolicy`. The value is `never` or a duration, as in
  * gcloud's `--expiration-period`. The server checks the minimum.
  */
-import { type Options, type Path, type Locate, SeedError } from './seed-parts.ts';
+import { type Options, type Path, type FormatLocation, SeedError } from './seed-parts.ts';
 
 const UNIT_SECONDS = { s: 1, m: 60, h: 3_600, d: 86_400 } as const;
-type Unit = keyof typeof UNIT_SECONDS;
+type DurationUnit = keyof typeof UNIT_SECONDS;
 
 /**
  * Returns the options with the period replaced by a policy. Throws SeedError if the period is invalid or a policy is
@@ -14,7 +14,7 @@ type Unit = keyof typeof UNIT_SECONDS;
 export function withExpirationPolicy(
   { expirationPeriod, ...options }: Options,
   path: Path,
-  locate: Locate,
+  locate: FormatLocation,
 ): Options {
   // Null means that the field is absent, as in all of Google's JSON.
   if (expirationPeriod === undefined || expirationPeriod === null) return options;
@@ -28,12 +28,12 @@ export function withExpirationPolicy(
   const text = typeof expirationPeriod === 'string' ? expirationPeriod : '';
   const [, count, unit] = /^(\d{1,9})([smhd])$/.exec(text) ?? [];
   if (count === undefined) {
-    const expected = 'never, or a duration such as 45d (an integer followed by s, m, h or d)';
+    const expectedFormat = 'never, or a duration such as 45d (an integer followed by s, m, h or d)';
     const quotedPeriod = JSON.stringify(expirationPeriod);
     throw new SeedError(
       locate([...path, 'expirationPeriod']),
-      `${quotedPeriod} is not a valid period. Expected: ${expected}.`,
+      `${quotedPeriod} is not a valid period. Expected: ${expectedFormat}.`,
     );
   }
-  return { ...options, expirationPolicy: { ttl: `${Number(count) * UNIT_SECONDS[unit as Unit]}s` } };
+  return { ...options, expirationPolicy: { ttl: `${Number(count) * UNIT_SECONDS[unit as DurationUnit]}s` } };
 }

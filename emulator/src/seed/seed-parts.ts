@@ -2,7 +2,7 @@
 
 export type Path = readonly (string | number)[];
 /** Returns a location for the user: the file, line and path. */
-export type Locate = (path: Path) => string;
+export type FormatLocation = (path: Path) => string;
 
 /** An invalid seed. The message starts with the location of the mistake. */
 export class SeedError extends Error {
@@ -13,7 +13,7 @@ export class SeedError extends Error {
 }
 
 export const locateIn =
-  (name: string): Locate =>
+  (name: string): FormatLocation =>
   (path) =>
     path.length === 0 ? name : `${name}: ${path.join('.')}`;
 
@@ -24,7 +24,7 @@ export type NamedItem = Readonly<{ name: string; options: Options; path: Path }>
 export function readObject(
   value: unknown,
   path: Path,
-  locate: Locate,
+  locate: FormatLocation,
   allowedKeys?: readonly string[],
 ): Options {
   if (!isObject(value)) throw new SeedError(locate(path), `${previewValue(value)} is not an object.`);
@@ -35,7 +35,7 @@ export function readObject(
   return value;
 }
 
-export function readOptionalString(value: unknown, path: Path, locate: Locate): string | undefined {
+export function readOptionalString(value: unknown, path: Path, locate: FormatLocation): string | undefined {
   if (value === undefined || value === null) return undefined;
   if (typeof value === 'string' && value !== '') return value;
   throw new SeedError(locate(path), `${previewValue(value)} is not a string.`);
@@ -45,7 +45,7 @@ export function readOptionalString(value: unknown, path: Path, locate: Locate): 
  * Reads named items from a list, `[a, { name: b, … }, { c: … }]`, or from an object, `{ a: …, b: … }`. An item's
  * options may be omitted or null.
  */
-export function readNamedItems(value: unknown, path: Path, locate: Locate): readonly NamedItem[] {
+export function readNamedItems(value: unknown, path: Path, locate: FormatLocation): readonly NamedItem[] {
   if (value === undefined || value === null) return [];
   if (Array.isArray(value)) return value.map((item, index) => readListItem(item, [...path, index], locate));
   if (!isObject(value)) {
@@ -61,7 +61,7 @@ export function readNamedItems(value: unknown, path: Path, locate: Locate): read
   }));
 }
 
-function readListItem(item: unknown, path: Path, locate: Locate): NamedItem {
+function readListItem(item: unknown, path: Path, locate: FormatLocation): NamedItem {
   if (typeof item === 'string' && item !== '') return { name: item, options: {}, path };
   if (isObject(item)) {
     const { name, ...options } = item;

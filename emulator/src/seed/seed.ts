@@ -12,7 +12,7 @@ import { parseDefinitions } from '../firestore/index-definitions.ts';
 import { checkTriggers, type Trigger } from '../firestore/triggers.ts';
 import type { TtlPolicy } from '../firestore/ttl.ts';
 import { fromJson } from '../edge/proto-json.ts';
-import { DEFAULT_PROJECT, projectOf, type Service } from '../stack/services.ts';
+import { DEFAULT_PROJECT, validateProjectId, type Service } from '../stack/services.ts';
 import { toCommitRequest } from './documents.ts';
 import { withExpirationPolicy } from './expiration-period.ts';
 import {
@@ -22,7 +22,7 @@ import {
   type Options,
   readOptionalString,
   type Path,
-  type Locate,
+  type FormatLocation,
   locateIn,
   SeedError,
 } from './seed-parts.ts';
@@ -78,13 +78,13 @@ const DOCUMENTS_PATH = ['firestore', 'documents'];
 const FIRESTORE_KEYS = ['documents', 'ttl', 'triggers', 'indexes', 'fieldOverrides'];
 
 /** Creates a seed from a plain object. Throws an error that names the path of a mistake. */
-export function seedFrom(description: SeedDescription, locate: Locate = locateIn('seed')): Seed {
-  const root = readObject(description, [], locate, ROOT_KEYS);
-  const project = readProject(root, locate);
-  const location = readOptionalString(root['location'], ['location'], locate) ?? 'us-central1';
+export function seedFrom(description: SeedDescription, locate: FormatLocation = locateIn('seed')): Seed {
+  const seedRoot = readObject(description, [], locate, ROOT_KEYS);
+  const project = readProject(seedRoot, locate);
+  const location = readOptionalString(seedRoot['location'], ['location'], locate) ?? 'us-central1';
   const toFullName = (kind: string, name: string): string =>
     name.startsWith('projects/') ? name : `projects/${project}/${kind}/${name}`;
-  const firestore = readObject(root['firestore'] ?? {}, ['firestore'], locate, FIRESTORE_KEYS);
+  const firestore = readObject(seedRoot['firestore'] ?? {}, ['firestore'], locate, FIRESTORE_KEYS);
 
   const parseRequest = (type: protobuf.Type, json: object, path: Path): object => {
     try {
@@ -94,7 +94,7 @@ export function seedFrom(description: SeedDescription, locate: Locate = locateIn
     }
   };
   const toSubscriptionStep = ({ name, options, path }: NamedItem, parentTopic?: string): SeedStep => {
-    const { topic, deadLetterPolicy, ...rest } = withExpirationPolicy(options, path, locate);
+    const { topic, deadLetterPolicy, ...otherOptions } = withExpirationPolicy(options, path, locate);
     if (parentTopic !== undefined && topic !== undefined) {
       throw new SeedError(locate(path), 'A subscription that is nested in a topic cannot set topic.');
     }
@@ -102,18 +102,18 @@ export function seedFrom(description: SeedDescription, locate: Locate = locateIn
     if (topicName === undefined)
       throw new SeedError(locate(path), 'topic is missing. Expected: the name of a topic.');
     const json = {
-      ...rest,
+      ...otherOptions,
       name: toFullName('subscriptions', name),
       topic: toFullName('topics', topicName),
       ...(deadLetterPolicy !== undefined && {
-        deadLetterPolicy: withFullTopic(deadLetterPolicy, toFullName),
+        deadLetterPolicy: withFullDeadLetterTopic(deadLetterPolicy, toFullName),
       }),
     };
     const parsedRequest = parseRequest(pubsubType('Subscription'), json, path);
     return { at: locate(path), service: 'pubsub', rpc: 'CreateSubscription', request: parsedRequest };
   };
 
-  const topics = readNamedItems(root['topics'], ['topics'], locate);
+  const topics = readNamedItems(seedRoot['topics'], ['topics'], locate);
   const steps: SeedStep[] = topics.map(({ name, options, path }) => {
     const { subscriptions: _, ...topic } = options;
     const parsedRequest = parseRequest(
@@ -128,10 +128,10 @@ export function seedFrom(description: SeedDescription, locate: Locate = locateIn
     steps.push(...nestedSubscriptions.map((each) => toSubscriptionStep(each, name)));
   }
   steps.push(
-    ...readNamedItems(root['subscriptions'], ['subscriptions'], locate).map((each) =>
+    ...readNamedItems(seedRoot['subscriptions'], ['subscriptions'], locate).map((each) =>
       toSubscriptionStep(each),
     ),
-    ...readNamedItems(root['queues'], ['queues'], locate).map(({ name, options, path }): SeedStep => {
+    ...readNamedItems(seedRoot['queues'], ['queues'], locate).map(({ name, options, path }): SeedStep => {
       const queue = { ...options, name: toFullName(`locations/${location}/queues`, name) };
       const parent = queue.name.replace(/\/queues\/[^/]*$/, '');
       const parsedRequest = parseRequest(tasksType('CreateQueueRequest'), { parent, queue }, path);
@@ -148,30 +148,33 @@ export function seedFrom(description: SeedDescription, locate: Locate = locateIn
   );
   return {
     project,
-    ttl: ttlOf(firestore['ttl'], locate),
-    triggers: triggersOf(firestore['triggers'], locate),
-    indexes: indexesOf(firestore, locate),
+    ttl: readTtlPolicies(firestore['ttl'], locate),
+    triggers: readTriggers(firestore['triggers'], locate),
+    indexes: readIndexes(firestore, locate),
     steps,
     in: (otherProject) => seedFrom({ ...description, project: otherProject }, locate),
   };
 }
 
-function readProject({ project }: Options, locate: Locate): string {
+function readProject({ project }: Options, locate: FormatLocation): string {
   const projectId = readOptionalString(project, ['project'], locate) ?? DEFAULT_PROJECT;
   try {
-    return projectOf(projectId, 'it');
+    return validateProjectId(projectId, 'it');
   } catch (error) {
     throw new SeedError(locate(['project']), error instanceof Error ? error.message : String(error));
   }
 }
 
-function withFullTopic(policy: unknown, toFullName: (kind: string, name: string) => string): unknown {
+function withFullDeadLetterTopic(
+  policy: unknown,
+  toFullName: (kind: string, name: string) => string,
+): unknown {
   if (typeof policy !== 'object' || policy === null || !('deadLetterTopic' in policy)) return policy;
   const { deadLetterTopic: topic } = policy;
   return typeof topic === 'string' ? { ...policy, deadLetterTopic: toFullName('topics', topic) } : policy;
 }
 
-function indexesOf({ indexes, fieldOverrides }: Options, locate: Locate): object | undefined {
+function readIndexes({ indexes, fieldOverrides }: Options, locate: FormatLocation): object | undefined {
   if (indexes === undefined && fieldOverrides === undefined) return undefined;
   const definitions = { indexes: indexes ?? [], fieldOverrides: fieldOverrides ?? [] };
   try {
@@ -183,7 +186,7 @@ function indexesOf({ indexes, fieldOverrides }: Options, locate: Locate): object
   return definitions;
 }
 
-function triggersOf(value: unknown, locate: Locate): readonly Trigger[] {
+function readTriggers(value: unknown, locate: FormatLocation): readonly Trigger[] {
   return Object.entries(readObject(value ?? {}, ['firestore', 'triggers'], locate)).map(
     ([collection, url]) => {
       const path = ['firestore', 'triggers', collection];
@@ -198,7 +201,7 @@ function triggersOf(value: unknown, locate: Locate): readonly Trigger[] {
   );
 }
 
-function ttlOf(value: unknown, locate: Locate): readonly TtlPolicy[] {
+function readTtlPolicies(value: unknown, locate: FormatLocation): readonly TtlPolicy[] {
   return Object.entries(readObject(value ?? {}, ['firestore', 'ttl'], locate)).map(
     ([collectionGroup, field]) => {
       const path = ['firestore', 'ttl', collectionGroup];

@@ -1,6 +1,6 @@
 /** Adapts a saved state to the stack that loads it. */
 import { isObject } from '../edge/proto-json.ts';
-import { DESK_PATH, NEVER_EXPIRES, pushEndpoint } from './provision.ts';
+import { DESK_DEAD_LETTERS_PATH, NO_EXPIRATION_POLICY, pushEndpoint } from './provision.ts';
 import type { SavedStack } from './saved-stack.ts';
 import { type FunctionUrls, type LocalTopology, subscriptionName } from './topology.ts';
 
@@ -9,42 +9,44 @@ import { type FunctionUrls, type LocalTopology, subscriptionName } from './topol
  * The topology's subscriptions never expire, even if they were saved with an expiration policy.
  */
 export function adoptState(
-  saved: SavedStack,
+  savedState: SavedStack,
   topology: LocalTopology,
   urls: FunctionUrls,
-  control: string,
+  controlUrl: string,
 ): SavedStack {
-  const { pubsub } = saved;
-  if (pubsub === undefined) return saved;
+  const { pubsub } = savedState;
+  if (pubsub === undefined) return savedState;
   const subscriptions: unknown = Reflect.get(pubsub, 'subscriptions');
   // Leave any other value to the server, which rejects it and reports the location.
-  if (!Array.isArray(subscriptions)) return saved;
+  if (!Array.isArray(subscriptions)) return savedState;
 
   const newEndpoints = new Map(
-    Object.entries(saved.functions ?? {}).flatMap(([name, savedUrl]) => {
+    Object.entries(savedState.functions ?? {}).flatMap(([name, savedUrl]) => {
       const url = urls[name];
       return url === undefined ? [] : [[pushEndpoint(savedUrl), pushEndpoint(url)] as const];
     }),
   );
-  const repoint = (endpoint: string): string => {
+  const rewriteEndpoint = (endpoint: string): string => {
     const url = URL.parse(endpoint);
-    return url?.pathname === DESK_PATH
-      ? `${control}${DESK_PATH}${url.search}`
+    return url?.pathname === DESK_DEAD_LETTERS_PATH
+      ? `${controlUrl}${DESK_DEAD_LETTERS_PATH}${url.search}`
       : (newEndpoints.get(endpoint) ?? endpoint);
   };
   const topologySubscriptions = new Set(
     topology.subscriptions.map(({ name }) => subscriptionName(topology.project, name)),
   );
-  const adaptSubscription = (each: unknown): unknown => {
-    if (!isObject(each)) return each;
-    const { name, pushConfig } = each;
+  const adaptSubscription = (subscription: unknown): unknown => {
+    if (!isObject(subscription)) return subscription;
+    const { name, pushConfig } = subscription;
     const endpoint = isObject(pushConfig) ? pushConfig['pushEndpoint'] : undefined;
     return {
-      ...each,
-      ...(topologySubscriptions.has(String(name)) && NEVER_EXPIRES),
+      ...subscription,
+      ...(topologySubscriptions.has(String(name)) && NO_EXPIRATION_POLICY),
       ...(isObject(pushConfig) &&
-        typeof endpoint === 'string' && { pushConfig: { ...pushConfig, pushEndpoint: repoint(endpoint) } }),
+        typeof endpoint === 'string' && {
+          pushConfig: { ...pushConfig, pushEndpoint: rewriteEndpoint(endpoint) },
+        }),
     };
   };
-  return { ...saved, pubsub: { ...pubsub, subscriptions: subscriptions.map(adaptSubscription) } };
+  return { ...savedState, pubsub: { ...pubsub, subscriptions: subscriptions.map(adaptSubscription) } };
 }

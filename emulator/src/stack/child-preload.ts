@@ -11,7 +11,7 @@ import { type IncomingMessage, Server as HttpServer, type ServerResponse } from 
 import { enableCompileCache, flushCompileCache, registerHooks } from 'node:module';
 import { Server } from 'node:net';
 import { rejectIfCrossSite } from '../web-guard.ts';
-import { dateAt, programClock, readStackTime } from './program-clock.ts';
+import { createDateConstructor, programClock, readStackTime } from './program-clock.ts';
 
 /**
  * The compile cache is flushed this long after listening, when all modules are loaded. A flush at exit would not happen
@@ -23,18 +23,18 @@ enableCompileCache();
 
 /** How often this process reports to the stack that it is still loading. */
 const REPORT_INTERVAL_MS = 200;
-let reportedMs = 0;
+let lastProgressReportMs = 0;
 const loadingHooks = registerHooks({
   resolve(specifier, context, next) {
-    if (performance.now() - reportedMs > REPORT_INTERVAL_MS) {
-      reportedMs = performance.now();
+    if (performance.now() - lastProgressReportMs > REPORT_INTERVAL_MS) {
+      lastProgressReportMs = performance.now();
       process.send?.('loading');
     }
     return next(specifier, context);
   },
 });
 
-const listen = Reflect.get(Server.prototype, 'listen') as (...args: unknown[]) => unknown;
+const originalListen = Reflect.get(Server.prototype, 'listen') as (...args: unknown[]) => unknown;
 
 Reflect.set(Server.prototype, 'listen', function onLoopback(this: Server, ...args: unknown[]): unknown {
   const [port, host] = args;
@@ -46,36 +46,36 @@ Reflect.set(Server.prototype, 'listen', function onLoopback(this: Server, ...arg
   if (this instanceof HttpServer) this.keepAliveTimeout = 0;
   const loopbackArgs =
     isPort && typeof host !== 'string' ? [Number(port), '127.0.0.1', ...args.slice(1)] : args;
-  return Reflect.apply(listen, this, loopbackArgs);
+  return Reflect.apply(originalListen, this, loopbackArgs);
 });
 
 // Reject requests from web pages, which could otherwise deliver messages or start sweeps. These ports are as exposed as
 // the control API.
-const emit = Reflect.get(HttpServer.prototype, 'emit') as (...args: unknown[]) => boolean;
+const originalEmit = Reflect.get(HttpServer.prototype, 'emit') as (...args: unknown[]) => boolean;
 
 Reflect.set(
   HttpServer.prototype,
   'emit',
   function onlyOurs(this: HttpServer, event: unknown, ...args: unknown[]): boolean {
     const isRequest = event === 'request' || event === 'checkContinue' || event === 'checkExpectation';
-    if (!isRequest) return Reflect.apply(emit, this, [event, ...args]);
+    if (!isRequest) return Reflect.apply(originalEmit, this, [event, ...args]);
     const [request, response] = args as [IncomingMessage, ServerResponse];
     if (rejectIfCrossSite(request, response)) return true;
-    void handleAfterClockSync(request, response, () => Reflect.apply(emit, this, [event, ...args]));
+    void handleAfterClockSync(request, response, () => Reflect.apply(originalEmit, this, [event, ...args]));
     return true;
   },
 );
 
-const { LOCAL_STACK_CONTROL: control } = process.env;
+const { LOCAL_STACK_CONTROL: controlUrl } = process.env;
 const machineNow = Date.now;
 const clock =
-  control === undefined
+  controlUrl === undefined
     ? undefined
     : programClock(
-        () => readStackTime(control),
+        () => readStackTime(controlUrl),
         () => performance.now(),
       );
-if (clock !== undefined) globalThis.Date = dateAt(() => clock.now() ?? machineNow());
+if (clock !== undefined) globalThis.Date = createDateConstructor(() => clock.now() ?? machineNow());
 
 /**
  * Runs the handler after syncing with the stack's clock. If the sync fails, responds with 503 so that the sender
@@ -103,12 +103,12 @@ const openResponses = new Set<ServerResponse>();
 
 subscribe('http.server.request.start', (message) => {
   const { response } = message as Readonly<{ response: ServerResponse }>;
-  const end = Reflect.get(response, 'end') as (...args: unknown[]) => unknown;
+  const originalEnd = Reflect.get(response, 'end') as (...args: unknown[]) => unknown;
   openResponses.add(response);
   // Wrap `end` instead of listening for an event, because the event does not fire if the sender has disconnected.
   Reflect.set(response, 'end', (...args: unknown[]): unknown => {
     openResponses.delete(response);
-    return Reflect.apply(end, response, args);
+    return Reflect.apply(originalEnd, response, args);
   });
 });
 

@@ -51,11 +51,14 @@ export const PROGRAM_PRELOAD = fileURLToPath(
  * V8 sizes the young generation by the machine's memory. A limit of 16 MB keeps garbage collection pauses as short as
  * on a deployed instance.
  */
-const FLAGS = [...PROGRAM_FLAGS, '--max-semi-space-size=16', '--import', PROGRAM_PRELOAD];
-const LIMITS: Required<ChildOptions>['limits'] = { silenceMs: 60_000, totalMs: 600_000 };
-const CLOCK: Required<ChildOptions>['clock'] = { now: () => performance.now(), pause: (ms) => wait(ms) };
+const CHILD_NODE_FLAGS = [...PROGRAM_FLAGS, '--max-semi-space-size=16', '--import', PROGRAM_PRELOAD];
+const DEFAULT_STARTUP_LIMITS: Required<ChildOptions>['limits'] = { silenceMs: 60_000, totalMs: 600_000 };
+const MONOTONIC_CLOCK: Required<ChildOptions>['clock'] = {
+  now: () => performance.now(),
+  pause: (ms) => wait(ms),
+};
 const POLL_INTERVAL_MS = 25;
-const GRACE_MS = 3_000;
+const SIGKILL_DELAY_MS = 3_000;
 const RESTART_DELAY_MS = 500;
 /**
  * The maximum number of relaunches of a child that SIGINT kills during startup. A Ctrl-C meant for the stack can reach
@@ -75,31 +78,31 @@ export function createChild({
   env,
   port,
   log,
-  limits = LIMITS,
-  clock = CLOCK,
+  limits = DEFAULT_STARTUP_LIMITS,
+  clock = MONOTONIC_CLOCK,
 }: ChildOptions): Child {
-  let running: ChildProcess | undefined;
+  let runningProcess: ChildProcess | undefined;
   /** Resolves when all output of the most recently started process has been read. */
   let outputClosed: Promise<unknown> = Promise.resolve();
   let shouldRestart = false;
-  let lines: string[] = [];
+  let recentLines: string[] = [];
   /** A progress counter: the number of loading reports and output lines. */
   let progressCount = 0;
 
-  const launch = (): ChildProcess => {
-    const inherited = INHERITED_VARIABLES.flatMap((key) =>
+  const spawnChild = (): ChildProcess => {
+    const inheritedVariables = INHERITED_VARIABLES.flatMap((key) =>
       process.env[key] === undefined ? [] : [[key, process.env[key]]],
     );
-    const childProcess = spawn(process.execPath, [...FLAGS, ...args], {
-      env: { ...Object.fromEntries(inherited), ...env },
+    const childProcess = spawn(process.execPath, [...CHILD_NODE_FLAGS, ...args], {
+      env: { ...Object.fromEntries(inheritedVariables), ...env },
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       // Keep Ctrl-C from reaching the child. The stack stops its children itself, and would otherwise see them exit
       // unexpectedly.
       detached: true,
     });
-    lines = [];
+    recentLines = [];
     const recordLine = (line: string): void => {
-      lines = [...lines.slice(-19), line];
+      recentLines = [...recentLines.slice(-19), line];
       progressCount += 1;
       log(`[${name}] ${line}`);
     };
@@ -109,42 +112,42 @@ export function createChild({
     for (const stream of [childProcess.stdout, childProcess.stderr]) readLines(stream, recordLine);
     outputClosed = new Promise((resolve) => childProcess.once('close', resolve));
     childProcess.once('exit', (code, signal) => {
-      if (running === childProcess) running = undefined;
+      if (runningProcess === childProcess) runningProcess = undefined;
       if (!shouldRestart) return;
       log(`[${name}] exited unexpectedly (${signal ?? `exit code ${code}`}) and is restarting`);
       setTimeout(() => {
-        if (shouldRestart && running === undefined) running = launch();
+        if (shouldRestart && runningProcess === undefined) runningProcess = spawnChild();
       }, RESTART_DELAY_MS);
     });
     return childProcess;
   };
-  const end = async (signal: NodeJS.Signals): Promise<void> => {
+  const stopProcess = async (signal: NodeJS.Signals): Promise<void> => {
     shouldRestart = false;
-    const stoppingProcess = running;
+    const stoppingProcess = runningProcess;
     if (
       stoppingProcess === undefined ||
       stoppingProcess.exitCode !== null ||
       stoppingProcess.signalCode !== null
     )
       return;
-    const exited = new Promise((resolve) => stoppingProcess.once('exit', resolve));
+    const processExited = new Promise((resolve) => stoppingProcess.once('exit', resolve));
     stoppingProcess.kill(signal);
-    const timeoutTimer = setTimeout(() => stoppingProcess.kill('SIGKILL'), GRACE_MS);
-    await exited;
+    const timeoutTimer = setTimeout(() => stoppingProcess.kill('SIGKILL'), SIGKILL_DELAY_MS);
+    await processExited;
     clearTimeout(timeoutTimer);
   };
 
   return {
     async start() {
-      let childProcess = running ?? launch();
-      running = childProcess;
+      let childProcess = runningProcess ?? spawnChild();
+      runningProcess = childProcess;
       let relaunches = 0;
       let [lastProgressCount, stalledMs, totalMs] = [progressCount, 0, 0];
-      for (let last = clock.now(); stalledMs < limits.silenceMs && totalMs < limits.totalMs; ) {
+      for (let lastPollMs = clock.now(); stalledMs < limits.silenceMs && totalMs < limits.totalMs; ) {
         if (childProcess.signalCode === 'SIGINT' && relaunches < MAX_RELAUNCHES) {
           relaunches += 1;
-          childProcess = launch();
-          running = childProcess;
+          childProcess = spawnChild();
+          runningProcess = childProcess;
         }
         if (childProcess.exitCode !== null || childProcess.signalCode !== null) {
           await Promise.race([outputClosed, wait(OUTPUT_DRAIN_TIMEOUT_MS, undefined, { ref: false })]);
@@ -152,7 +155,7 @@ export function createChild({
             childProcess.signalCode === null
               ? `exit code ${childProcess.exitCode}`
               : `ended by ${childProcess.signalCode}`;
-          throw new Error(`${name} did not start (${exitReason}): ${lastOutput(lines)}`);
+          throw new Error(`${name} did not start (${exitReason}): ${lastOutput(recentLines)}`);
         }
         if (await isPortListening(port)) {
           shouldRestart = true;
@@ -161,51 +164,52 @@ export function createChild({
         await clock.pause(POLL_INTERVAL_MS);
         const now = clock.now();
         // Cap the elapsed time, so that a suspended machine does not count against the child.
-        const passedMs = Math.min(now - last, 10 * POLL_INTERVAL_MS);
-        last = now;
-        totalMs += passedMs;
-        stalledMs = progressCount === lastProgressCount ? stalledMs + passedMs : 0;
+        const elapsedMs = Math.min(now - lastPollMs, 10 * POLL_INTERVAL_MS);
+        lastPollMs = now;
+        totalMs += elapsedMs;
+        stalledMs = progressCount === lastProgressCount ? stalledMs + elapsedMs : 0;
         lastProgressCount = progressCount;
       }
-      await end('SIGKILL');
+      await stopProcess('SIGKILL');
       const timeoutReason =
         stalledMs < limits.silenceMs
           ? ` within ${limits.totalMs / 1_000} s`
           : `: it reported nothing for ${limits.silenceMs / 1_000} s`;
-      throw new Error(`${name} did not listen on port ${port}${timeoutReason}: ${lastOutput(lines)}`);
+      throw new Error(`${name} did not listen on port ${port}${timeoutReason}: ${lastOutput(recentLines)}`);
     },
-    kill: () => end('SIGKILL'),
-    stop: () => end('SIGTERM'),
-    isIdle: async () => running === undefined || (await inFlight(running)) === 0,
+    kill: () => stopProcess('SIGKILL'),
+    stop: () => stopProcess('SIGTERM'),
+    isIdle: async () => runningProcess === undefined || (await queryInFlightCount(runningProcess)) === 0,
   };
 }
 
 /** Asks the process for its number of unfinished requests, which child-preload.ts counts. */
-function inFlight(target: ChildProcess): Promise<number> {
+function queryInFlightCount(target: ChildProcess): Promise<number> {
   return new Promise((resolve) => {
-    const finish = (count: number): void => {
+    const resolveCount = (count: number): void => {
       clearTimeout(timeoutTimer);
       target.off('message', onMessage).off('exit', onExit);
       resolve(count);
     };
     const onMessage = (message: unknown): void => {
-      if (typeof message === 'number') finish(message);
+      if (typeof message === 'number') resolveCount(message);
     };
-    const onExit = (): void => finish(0);
-    const timeoutTimer = setTimeout(() => finish(Number.NaN), RESPONSE_TIMEOUT_MS);
+    const onExit = (): void => resolveCount(0);
+    const timeoutTimer = setTimeout(() => resolveCount(Number.NaN), RESPONSE_TIMEOUT_MS);
     target.on('message', onMessage).once('exit', onExit);
     // Sending fails if the process has just exited. The exit listener resolves the promise in that case.
     target.send('inFlight', () => undefined);
   });
 }
 
-const lastOutput = (lines: readonly string[]): string => lines.slice(-6).join(' | ') || 'no output';
+const lastOutput = (recentLines: readonly string[]): string =>
+  recentLines.slice(-6).join(' | ') || 'no output';
 
 function readLines(stream: NodeJS.ReadableStream | null, onLine: (line: string) => void): void {
-  let rest = '';
+  let partialLine = '';
   stream?.setEncoding('utf8').on('data', (chunk: string) => {
-    const parts = (rest + chunk).split('\n');
-    rest = parts.pop() ?? '';
+    const parts = (partialLine + chunk).split('\n');
+    partialLine = parts.pop() ?? '';
     for (const part of parts) if (part.trim() !== '') onLine(part);
   });
 }

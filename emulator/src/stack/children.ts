@@ -5,7 +5,7 @@ import { type Child, createChild } from './child.ts';
 import { shouldShowLine } from './log-line.ts';
 import { type FunctionUrls, type LocalTopology, urlOfFunction } from './topology.ts';
 
-type Variables = Record<string, string>;
+type EnvironmentVariables = Record<string, string>;
 type Republisher = NonNullable<Topology['republisher']>;
 
 export type ChildSettings = Readonly<{
@@ -18,7 +18,7 @@ export type ChildSettings = Readonly<{
   outcomes: boolean;
 }>;
 
-const FUNCTION_PREFIX = /^\[functions\] (?=\[[a-z0-9-]+\] )/;
+const HOST_LOG_PREFIX = /^\[functions\] (?=\[[a-z0-9-]+\] )/;
 
 const portOf = (url: string): number => Number(new URL(url).port);
 
@@ -41,7 +41,7 @@ export function functionChild(derivedFunction: DerivedFunction, settings: ChildS
 }
 
 /** All functions in one process (functions/src/host.ts). The topology must have a function. */
-export function hostChild(settings: ChildSettings): Child {
+export function createFunctionHostChild(settings: ChildSettings): Child {
   const { functions } = settings.topology;
   const ports = functions.map(({ name }) => portOf(urlOfFunction(name, settings.urls.functions)));
   const environments = functions.map((each) => [each.name, functionVariables(each, settings)]);
@@ -49,7 +49,7 @@ export function hostChild(settings: ChildSettings): Child {
   return createChild({
     name: 'functions',
     port: ports.at(-1) ?? 0,
-    log: (line) => log(line.replace(FUNCTION_PREFIX, '')),
+    log: (line) => log(line.replace(HOST_LOG_PREFIX, '')),
     args: [
       programPath('functionHost'),
       ...functions.flatMap(({ name }, index) => [`--target=${name}`, `--port=${ports[index]}`]),
@@ -76,7 +76,7 @@ export function republisherChild(republisher: Republisher, settings: ChildSettin
  * The functions log message outcomes at debug level, so showing outcomes needs that level. `filteredLog` drops the
  * other debug lines.
  */
-const processVariables = ({ outcomes }: ChildSettings): Variables => ({
+const processVariables = ({ outcomes }: ChildSettings): EnvironmentVariables => ({
   NODE_ENV: 'production',
   ...(outcomes && { LOG_LEVEL: 'debug' }),
 });
@@ -88,7 +88,10 @@ function filteredLog({ topology, log }: ChildSettings): ChildSettings['log'] {
   };
 }
 
-export function functionVariables(derivedFunction: DerivedFunction, settings: ChildSettings): Variables {
+export function functionVariables(
+  derivedFunction: DerivedFunction,
+  settings: ChildSettings,
+): EnvironmentVariables {
   const { name, kind, module, variables } = derivedFunction;
   return {
     ...variables,
@@ -102,7 +105,10 @@ export function functionVariables(derivedFunction: DerivedFunction, settings: Ch
   };
 }
 
-export const republisherVariables = (republisher: Republisher, settings: ChildSettings): Variables => ({
+export const republisherVariables = (
+  republisher: Republisher,
+  settings: ChildSettings,
+): EnvironmentVariables => ({
   ...republisher.variables,
   PORT: String(portOf(settings.urls.republisher)),
   // App Engine sets these, and its headers are then trusted. GAE_INSTANCE and K_SERVICE stay unset: a process with
@@ -113,7 +119,7 @@ export const republisherVariables = (republisher: Republisher, settings: ChildSe
   ...emulatorVariables(settings),
 });
 
-const emulatorVariables = ({ topology, addresses }: ChildSettings): Variables => ({
+const emulatorVariables = ({ topology, addresses }: ChildSettings): EnvironmentVariables => ({
   GOOGLE_CLOUD_PROJECT: topology.project,
   PUBSUB_EMULATOR_HOST: addresses.pubsub,
   FIRESTORE_EMULATOR_HOST: addresses.firestore,

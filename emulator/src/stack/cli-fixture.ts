@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { assertFree } from '../edge/grpc-server.ts';
-import { reserve } from '../free-ports.ts';
+import { reservePort } from '../free-ports.ts';
 import { until } from '../until.ts';
 import { isPortListening } from './child.ts';
 
@@ -59,7 +59,7 @@ const BASES = 800;
 export async function freeBase(): Promise<number> {
   for (let attempt = 0; attempt < BASES; attempt += 1) {
     const base = FIRST_BASE + 10 * Math.floor(Math.random() * BASES);
-    if ((await reserve(base)) === undefined) continue;
+    if ((await reservePort(base)) === undefined) continue;
     const ports = Array.from({ length: 10 }, (_, index) => base + index);
     const free = await Promise.allSettled(ports.map(assertFree));
     if (free.every(({ status }) => status === 'fulfilled')) return base;

@@ -7,7 +7,7 @@ import type { StackClock } from './stack-clock.ts';
 const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 /** Eleven years, which exceeds the toolkit's longest delay. */
 const MAX_DURATION_MS = 11 * 366 * UNIT_MS.d;
-const DEFAULT_LIMIT = '1h';
+const DEFAULT_RUN_UNTIL_IDLE_LIMIT = '1h';
 
 /** Handles a clock request. Returns undefined for any other path. */
 export async function handleClockRequest(
@@ -16,9 +16,9 @@ export async function handleClockRequest(
   path: string,
   body: Buffer,
 ): Promise<RestResponse | undefined> {
-  const action = /^\/clock(?:\/([a-z-]+))?$/.exec(path);
-  if (action === null) return undefined;
-  const [, name] = action;
+  const routeMatch = /^\/clock(?:\/([a-z-]+))?$/.exec(path);
+  if (routeMatch === null) return undefined;
+  const [, name] = routeMatch;
   const expectedMethod = name === undefined ? 'GET' : 'POST';
   if (method !== expectedMethod)
     return errorResponse(405, `${path} does not support ${method}. Expected: ${expectedMethod}.`);
@@ -33,12 +33,14 @@ export async function handleClockRequest(
         clock.resume();
         return timeResponse(clock);
       case 'advance': {
-        const fired = await clock.advance(readDurationField(body, 'by'));
-        return timeResponse(clock, { fired });
+        const firedCount = await clock.advance(readDurationField(body, 'by'));
+        return timeResponse(clock, { fired: firedCount });
       }
       case 'run-until-idle': {
-        const fired = await clock.runUntilIdle(readDurationField(body, 'limit', DEFAULT_LIMIT));
-        return timeResponse(clock, { fired });
+        const firedCount = await clock.runUntilIdle(
+          readDurationField(body, 'limit', DEFAULT_RUN_UNTIL_IDLE_LIMIT),
+        );
+        return timeResponse(clock, { fired: firedCount });
       }
       default:
         return errorResponse(
@@ -61,8 +63,8 @@ function parseDuration(text: unknown, name: string): number {
   const match = typeof text === 'string' ? /^(\d{1,12})(ms|s|m|h|d)$/.exec(text) : null;
   const milliseconds = match === null ? NaN : Number(match[1]) * UNIT_MS[match[2] as keyof typeof UNIT_MS];
   if (milliseconds <= MAX_DURATION_MS) return milliseconds;
-  const expected = 'a duration such as "10m" (an integer followed by ms, s, m, h or d), up to 11 years';
-  throw new DurationError(`${name} is ${JSON.stringify(text)}. Expected: ${expected}.`);
+  const expectedFormat = 'a duration such as "10m" (an integer followed by ms, s, m, h or d), up to 11 years';
+  throw new DurationError(`${name} is ${JSON.stringify(text)}. Expected: ${expectedFormat}.`);
 }
 
 function readDurationField(body: Buffer, name: string, defaultValue?: string): number {

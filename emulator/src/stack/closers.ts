@@ -7,14 +7,14 @@ type Closable = Readonly<{ close(): Promise<void> }>;
 export type Closers = Readonly<{
   add(close: () => Promise<void>): void;
   /** Waits for the resource to start, registers it for closing and returns it. */
-  started<Part extends Closable>(part: Promise<Part>): Promise<Part>;
+  started<Part extends Closable>(startingResource: Promise<Part>): Promise<Part>;
   /** Closes every resource, then rejects with the first error if there was any. */
   close(): Promise<void>;
 }>;
 
 export function closers(): Closers {
   const closeFunctions: (() => Promise<void>)[] = [];
-  let closing: Promise<void> | undefined;
+  let closePromise: Promise<void> | undefined;
   const closeAll = async (): Promise<void> => {
     const errors: unknown[] = [];
     for (let next = closeFunctions.pop(); next !== undefined; next = closeFunctions.pop()) {
@@ -24,14 +24,14 @@ export function closers(): Closers {
   };
   return {
     add: (close) => void closeFunctions.push(close),
-    async started(part) {
-      const resource = await part;
+    async started(startingResource) {
+      const resource = await startingResource;
       closeFunctions.push(() => resource.close());
       return resource;
     },
     close() {
-      closing ??= closeAll();
-      return closing;
+      closePromise ??= closeAll();
+      return closePromise;
     },
   };
 }

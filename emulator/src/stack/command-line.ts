@@ -1,15 +1,15 @@
 /** Parses the command line. Each error names the option, or the location in a file. */
 import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { HELP, TOOLKIT_HELP } from './help.ts';
+import { STACK_HELP, TOOLKIT_HELP } from './help.ts';
 import { resolveUserPath, readFaults, readIndexes, readSeed, readState } from './input-files.ts';
-import { asOption, optionalField, OptionError } from './option.ts';
+import { withOptionError, optionalField, OptionError } from './option.ts';
 import {
   DEFAULT_PORT_BASE,
   LISTENERS,
   type PortOptions,
-  portsOf,
-  projectOf,
+  resolvePorts,
+  validateProjectId,
   SERVICES,
   type Service,
 } from './services.ts';
@@ -41,13 +41,13 @@ type Environment = Readonly<Record<string, string | undefined>>;
 /** Parses the arguments and reads the files that they name. Throws an OptionError for invalid input. */
 export function readCommandLine(args: readonly string[], environment: Environment): CommandLine {
   const separatorIndex = args.indexOf('--');
-  const values = parse(separatorIndex < 0 ? args : args.slice(0, separatorIndex));
+  const values = parseOptions(separatorIndex < 0 ? args : args.slice(0, separatorIndex));
   const command = separatorIndex < 0 ? [] : args.slice(separatorIndex + 1);
   if (separatorIndex >= 0 && command.length === 0) throw new OptionError('A command must follow "--".');
   if (separatorIndex >= 0 && values['print-env'])
     throw new OptionError('--print-env cannot be combined with a command.');
-  const common = {
-    help: values.toolkit ? TOOLKIT_HELP : HELP,
+  const commonSettings = {
+    help: values.toolkit ? TOOLKIT_HELP : STACK_HELP,
     json: values.json,
     jsonLog: values['json-log'],
     quiet: values.quiet,
@@ -59,10 +59,10 @@ export function readCommandLine(args: readonly string[], environment: Environmen
   };
   if (values.help || values.version) {
     const text = values.help ? 'help' : 'version';
-    return { ...common, text, start: { kind: 'stack', options: {} } };
+    return { ...commonSettings, text, start: { kind: 'stack', options: {} } };
   }
   return {
-    ...common,
+    ...commonSettings,
     ...(values['print-env'] && { text: 'environment' as const }),
     start: values.toolkit
       ? { kind: 'toolkit', options: toolkitOptions(values, environment) }
@@ -70,9 +70,9 @@ export function readCommandLine(args: readonly string[], environment: Environmen
   };
 }
 
-type Values = ReturnType<typeof parse>;
+type Values = ReturnType<typeof parseOptions>;
 
-function parse(args: readonly string[]) {
+function parseOptions(args: readonly string[]) {
   const text = { type: 'string' } as const;
   const flag = { type: 'boolean', default: false } as const;
   try {
@@ -130,15 +130,15 @@ function stackOptions(values: Values, environment: Environment): StackOptions {
   const flag = (['outbox-trigger', 'jobs', 'isolate'] as const).find((name) => values[name]);
   if (flag !== undefined) throw new OptionError(`--${flag} works only with npm start.`);
   if (values.seed !== undefined) rejectOptions(values, ['load'], 'cannot be combined with --seed');
-  const { services: list, project } = values;
-  const services = list === undefined ? undefined : servicesOf(list);
+  const { services: serviceList, project } = values;
+  const services = serviceList === undefined ? undefined : parseServices(serviceList);
   return {
     ...sharedOptions(values, environment, LISTENERS.length),
-    ...optionalField('caller', callerOf(values.caller)),
+    ...optionalField('caller', validateCaller(values.caller)),
     ...optionalField('services', services),
     ...optionalField(
       'project',
-      project === undefined ? undefined : asOption(() => projectOf(project, '--project')),
+      project === undefined ? undefined : withOptionError(() => validateProjectId(project, '--project')),
     ),
     ...optionalField('seed', values.seed === undefined ? undefined : readSeed(values.seed)),
   };
@@ -203,41 +203,41 @@ function sharedOptions(values: Values, environment: Environment, portCount: numb
       `--outbox-trigger cannot be combined with ${official ? '--official' : '--external'}.`,
     );
   }
-  const mode = INDEX_MODES.find((candidate) => candidate === indexes);
-  if (indexes !== undefined && mode === undefined) {
+  const indexMode = INDEX_MODES.find((candidate) => candidate === indexes);
+  if (indexes !== undefined && indexMode === undefined) {
     throw new OptionError(`--indexes is ${JSON.stringify(indexes)}. Expected: ${INDEX_MODES.join(', ')}.`);
   }
   const definitions = values['index-file'] === undefined ? undefined : readIndexes(values['index-file']);
-  const base = portOf('port-base', values['port-base'], 65_536 - portCount) ?? DEFAULT_PORT_BASE;
+  const parsedPortBase = parsePort('port-base', values['port-base'], 65_536 - portCount) ?? DEFAULT_PORT_BASE;
   const ports: PortOptions = Object.fromEntries(
     LISTENERS.flatMap((name) => {
-      const port = portOf(`${name}-port`, values[`${name}-port`], 65_535);
+      const port = parsePort(`${name}-port`, values[`${name}-port`], 65_535);
       return port === undefined ? [] : [[name, port] as const];
     }),
   );
-  const portBase = base === 0 ? undefined : base;
-  asOption(() => portsOf(ports, portBase));
+  const portBase = parsedPortBase === 0 ? undefined : parsedPortBase;
+  withOptionError(() => resolvePorts(ports, portBase));
   return {
     ...optionalField('portBase', portBase),
     ports,
     official,
     remoteTargets: values['remote-targets'],
     pushBackoff: values['push-backoff'],
-    ...(external && { external: externalOf(environment) }),
-    indexes: { ...optionalField('mode', mode), ...optionalField('definitions', definitions) },
+    ...(external && { external: readExternalHosts(environment) }),
+    indexes: { ...optionalField('mode', indexMode), ...optionalField('definitions', definitions) },
     ...optionalField('state', values.load === undefined ? undefined : readState(values.load)),
     ...optionalField('faults', values.faults === undefined ? undefined : readFaults(values.faults)),
   };
 }
 
-function callerOf(caller: string | undefined): string | undefined {
-  if (caller !== undefined) asOption(() => assertCaller(caller));
+function validateCaller(caller: string | undefined): string | undefined {
+  if (caller !== undefined) withOptionError(() => assertCaller(caller));
   return caller;
 }
 
 const INDEX_MODES = ['warn', 'enforce', 'off'] as const;
 
-function externalOf(environment: Environment): NonNullable<StackOptions['external']> {
+function readExternalHosts(environment: Environment): NonNullable<StackOptions['external']> {
   const { PUBSUB_EMULATOR_HOST: pubsub, FIRESTORE_EMULATOR_HOST: firestore } = environment;
   if (!pubsub && !firestore) {
     throw new OptionError(
@@ -247,17 +247,17 @@ function externalOf(environment: Environment): NonNullable<StackOptions['externa
   return { ...(pubsub && { pubsub }), ...(firestore && { firestore }) };
 }
 
-function servicesOf(list: string): readonly Service[] {
-  return list.split(',').map((name) => {
+function parseServices(serviceList: string): readonly Service[] {
+  return serviceList.split(',').map((name) => {
     const service = SERVICES.find((candidate) => candidate === name);
     if (service !== undefined) return service;
     throw new OptionError(
-      `--services is ${JSON.stringify(list)}. Expected: ${SERVICES.join(',')} or some of them.`,
+      `--services is ${JSON.stringify(serviceList)}. Expected: ${SERVICES.join(',')} or some of them.`,
     );
   });
 }
 
-function portOf(name: string, text: string | undefined, maxPort: number): number | undefined {
+function parsePort(name: string, text: string | undefined, maxPort: number): number | undefined {
   if (text === undefined) return undefined;
   const port = Number(text);
   if (/^\d{1,5}$/.test(text) && (port === 0 || port >= 1_024) && port <= maxPort) return port;

@@ -32,14 +32,14 @@ export function createControlRoutes({
   notServed,
   jwks,
   closers,
-  ...state
+  ...statePorts
 }: ControlRoutePorts): readonly [readonly RestHandler[], Readonly<Record<string, () => unknown>>] {
   const restProxies = SERVICES.flatMap((name) =>
     servers[name] ? createRestGateway(servers[name].address, definitionOf(name)) : [],
   );
   for (const { close } of restProxies) closers.add(async () => close());
   const handlers: readonly RestHandler[] = [
-    stateApi(state),
+    stateApi(statePorts),
     (method, path, _, body) => handleClockRequest(clock, method, path, body),
     async (method, path, _, body) => rejectUnsupportedFaults(servers, method, path, body),
     async (method, path, query, body) => handleFaultRequest(faults, method, path, query, body),

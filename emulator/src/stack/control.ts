@@ -12,7 +12,7 @@ import type { RestResponse } from '../edge/rest-error.ts';
 import { rejectIfCrossSite } from '../web-guard.ts';
 import type { Pages } from './desk.ts';
 
-export type Control = Readonly<{ url: string; close(): Promise<void> }>;
+export type ControlServer = Readonly<{ url: string; close(): Promise<void> }>;
 
 /** Parsing a state takes several times its size on the heap, and Node's default heap limit is 4 GB. */
 const MAX_STATE_BYTES = 1024 * 1024 * 1024;
@@ -30,17 +30,17 @@ export async function startControl(
   handlers: readonly RestHandler[],
   getRoutes: Readonly<Record<string, () => unknown>>,
   pages?: Pages,
-): Promise<Control> {
+): Promise<ControlServer> {
   const allGetRoutes: Readonly<Record<string, () => unknown>> = {
     '/healthz': () => ({ status: 'ok' }),
     ...getRoutes,
   };
-  const route = async (request: IncomingMessage): Promise<RestResponse> => {
+  const routeRequest = async (request: IncomingMessage): Promise<RestResponse> => {
     const method = request.method ?? 'GET';
     const [path = '/', query = ''] = (request.url ?? '/').split(/\?(.*)/, 2);
-    const limit = path === '/load' ? MAX_STATE_BYTES : MAX_BODY_BYTES;
-    const body = await readBody(request, limit);
-    if (body === undefined) return errorResponse(413, `The body is larger than ${limit} bytes.`);
+    const maxBodyBytes = path === '/load' ? MAX_STATE_BYTES : MAX_BODY_BYTES;
+    const body = await readBody(request, maxBodyBytes);
+    if (body === undefined) return errorResponse(413, `The body is larger than ${maxBodyBytes} bytes.`);
     for (const handle of handlers) {
       const result = await handle(method, path, query, body);
       if (result !== undefined) return result;
@@ -54,7 +54,7 @@ export async function startControl(
     if (rejectIfCrossSite(request, response)) return;
     const [path = '/'] = (request.url ?? '/').split('?', 1);
     if (pages?.has(path)) return void servePage(pages, request, response);
-    route(request)
+    routeRequest(request)
       .catch((error: unknown) => errorResponse(500, error instanceof Error ? error.message : String(error)))
       .then(async ({ status, body }) => {
         response.writeHead(status, { 'content-type': 'application/json' });

@@ -25,7 +25,7 @@ export type DeploymentPorts = Readonly<{
 }>;
 
 /** One reader per resource kind. A reader returns undefined if no resource has that name. */
-type Readers = Readonly<Record<string, (name: string) => object | undefined>>;
+type ResourceReaders = Readonly<Record<string, (name: string) => object | undefined>>;
 
 export function deploymentApi(ports: DeploymentPorts): RestHandler {
   const { description, sweeps, republisher } = ports;
@@ -61,8 +61,10 @@ export function deploymentApi(ports: DeploymentPorts): RestHandler {
     const [, kind] = /^\/deployment\/(.+)$/.exec(path) ?? [];
     if (kind === undefined) return undefined;
     if (method === 'POST' && kind === 'failures') {
-      const expected = 'Expected: JSON with the strings consumer, messageId, code and error.';
-      return failures.add(request) ? { status: 200, body: { done: kind } } : errorResponse(400, expected);
+      const expectedFormat = 'Expected: JSON with the strings consumer, messageId, code and error.';
+      return failures.add(request)
+        ? { status: 200, body: { done: kind } }
+        : errorResponse(400, expectedFormat);
     }
     if (method === 'POST') {
       if (!actions.has(kind))
@@ -91,7 +93,7 @@ function subscriptionsOf(
 const errorResponse = (status: number, message: string) => ({ status, body: { error: { message } } });
 
 /** Returns the Pub/Sub readers, or none if Pub/Sub runs on Google's emulator. */
-function pubsubReaders({ looks: { pubsub }, samples }: DeploymentPorts): Readers {
+function pubsubReaders({ looks: { pubsub }, samples }: DeploymentPorts): ResourceReaders {
   if (pubsub === undefined) return {};
   const topicOf = (name: string) => pubsub.topics().find(({ config }) => config.name === name);
   return {
@@ -111,7 +113,7 @@ function pubsubReaders({ looks: { pubsub }, samples }: DeploymentPorts): Readers
   };
 }
 
-function programReaders({ description, looks: { tasks }, sweeps, now }: DeploymentPorts): Readers {
+function programReaders({ description, looks: { tasks }, sweeps, now }: DeploymentPorts): ResourceReaders {
   const createTime = new Date().toISOString();
   return {
     queue(name) {
@@ -135,10 +137,13 @@ function programReaders({ description, looks: { tasks }, sweeps, now }: Deployme
       };
     },
     async service(name) {
-      const found = description.functions.find(({ service }) => service === name);
-      if (found === undefined) return undefined;
-      const env = Object.entries(found.environment).map(([variable, value]) => ({ name: variable, value }));
-      const terminalCondition = (await isPortListening(Number(new URL(found.url).port)))
+      const matchingFunction = description.functions.find(({ service }) => service === name);
+      if (matchingFunction === undefined) return undefined;
+      const env = Object.entries(matchingFunction.environment).map(([variable, value]) => ({
+        name: variable,
+        value,
+      }));
+      const terminalCondition = (await isPortListening(Number(new URL(matchingFunction.url).port)))
         ? { state: 'CONDITION_SUCCEEDED' }
         : { state: 'CONDITION_FAILED', message: 'Its process is not listening.' };
       return { createTime, terminalCondition, template: { containers: [{ env }] } };

@@ -30,18 +30,20 @@ function describeFunction(derivedFunction: DerivedFunction, settings: ChildSetti
     POSTGRES_URL: _postgres,
     ...environment
   } = functionVariables(derivedFunction, settings);
-  const push = subscriptions.find((subscription) => subscription.name === derivedFunction.subscription);
+  const pushSubscription = subscriptions.find(
+    (subscription) => subscription.name === derivedFunction.subscription,
+  );
   return {
     kind,
     environment,
     sourceTopic: derivedFunction.from,
     ...(returnTopic !== undefined && { returnTopic }),
-    ...(push?.deadLetter && {
+    ...(pushSubscription?.deadLetter && {
       deadLetterSubscription: subscriptions.find(({ topic }) => topic === deadLetterTopic)?.name,
     }),
     url: urlOfFunction(name, settings.urls.functions),
     service: `${location}/services/${name}`,
-    ...(push && { subscription: describeSubscription(push) }),
+    ...(pushSubscription && { subscription: describeSubscription(pushSubscription) }),
     ...(derivedFunction.swept && {
       sweep: { every: `${SWEEP_INTERVAL_MS / 1_000}s`, job: `${location}/jobs/${name}` },
     }),

@@ -32,12 +32,12 @@ export type Pages = Readonly<{
   answer(request: IncomingMessage, body: Buffer, response: ServerResponse): Promise<void>;
 }>;
 
-/** `load` is called on the first request, and is only called again if it failed. */
-export function deskPages(load: () => Promise<OpenDesk>, ports: DeskPorts): Pages {
+/** `loadDesk` is called on the first request, and is only called again if it failed. */
+export function deskPages(loadDesk: () => Promise<OpenDesk>, ports: DeskPorts): Pages {
   let deskPromise: Promise<Desk> | undefined;
   const getDesk = (): Promise<Desk> => {
-    deskPromise ??= load().then(
-      (open) => open(ports),
+    deskPromise ??= loadDesk().then(
+      (openDesk) => openDesk(ports),
       (error: unknown) => {
         deskPromise = undefined;
         throw error;
@@ -48,14 +48,14 @@ export function deskPages(load: () => Promise<OpenDesk>, ports: DeskPorts): Page
   return {
     has: (path) => path === '/' || path === '/desk' || path.startsWith('/desk/'),
     async answer(request, body, response) {
-      const deskResponse = await (await getDesk())(requestOf(request, body));
+      const deskResponse = await (await getDesk())(toFetchRequest(request, body));
       const bytes = Buffer.from(await deskResponse.arrayBuffer());
       response.writeHead(deskResponse.status, Object.fromEntries(deskResponse.headers)).end(bytes);
     },
   };
 }
 
-function requestOf({ method = 'GET', url = '/', headers }: IncomingMessage, body: Buffer): Request {
+function toFetchRequest({ method = 'GET', url = '/', headers }: IncomingMessage, body: Buffer): Request {
   const headerEntries = Object.entries(headers).flatMap(([name, value]) =>
     typeof value === 'string' ? [[name, value] as const] : [],
   );

@@ -46,11 +46,11 @@ const temporaryPathOf = (file: string): string => `${file}.${process.pid}.tmp`;
 
 /** Throws an error that names the file if `writeFileAtomically` could not write it. Leaves the file unchanged. */
 export function assertWritable(file: string): void {
-  const temporary = temporaryPathOf(file);
+  const temporaryPath = temporaryPathOf(file);
   try {
     if (statSync(file, { throwIfNoEntry: false })?.isDirectory() === true) throw new Error('it is a folder');
-    closeSync(openSync(temporary, 'w'));
-    rmSync(temporary);
+    closeSync(openSync(temporaryPath, 'w'));
+    rmSync(temporaryPath);
   } catch (error) {
     throw new Error(`${file} cannot be written: ${(error as Error).message}`, { cause: error });
   }
@@ -58,18 +58,18 @@ export function assertWritable(file: string): void {
 
 /** Writes a file atomically. Throws an error that names the file. */
 export function writeFileAtomically(file: string, text: string | Iterable<string>): void {
-  const temporary = temporaryPathOf(file);
+  const temporaryPath = temporaryPathOf(file);
   try {
-    const descriptor = openSync(temporary, 'w');
+    const descriptor = openSync(temporaryPath, 'w');
     try {
       for (const chunk of typeof text === 'string' ? [text] : text) writeFileSync(descriptor, chunk);
       fsyncSync(descriptor);
     } finally {
       closeSync(descriptor);
     }
-    renameSync(temporary, file);
+    renameSync(temporaryPath, file);
   } catch (error) {
-    rmSync(temporary, { force: true });
+    rmSync(temporaryPath, { force: true });
     throw new Error(`${file} cannot be written: ${(error as Error).message}`, { cause: error });
   }
 }

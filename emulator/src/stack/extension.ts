@@ -13,7 +13,7 @@ export type Extension = Readonly<{
   /** Added to the saved state. */
   saved: object;
   /** Adapts a saved state to this stack before it is loaded. */
-  adopt(saved: SavedStack): SavedStack;
+  adopt(savedState: SavedStack): SavedStack;
   /** If set, the reason why the state cannot be saved, loaded or reset. */
   unsavable?: string;
   /** Variables that Desk needs but that must not appear in the deployment description. */

@@ -16,7 +16,7 @@ export type StartedStack = Readonly<{
 
 type StopReason = Readonly<{ signal?: NodeJS.Signals | undefined; problem?: string | undefined }>;
 
-const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 const EXIT_INTERRUPTED = 130;
 /**
  * A signal within this time of the first is not a second Ctrl-C. npm forwards a Ctrl-C that the terminal has already
@@ -25,32 +25,32 @@ const EXIT_INTERRUPTED = 130;
 const DUPLICATE_SIGNAL_WINDOW_MS = 500;
 
 /**
- * Resolves to the command's exit code, or to 0 without a command. Rejects if `start` rejects. A signal during the start,
+ * Resolves to the command's exit code, or to 0 without a command. Rejects if `startStack` rejects. A signal during the start,
  * or a second signal, exits the process at once.
  */
 export async function runInForeground(
-  start: () => Promise<StartedStack>,
+  startStack: () => Promise<StartedStack>,
   command: readonly string[],
 ): Promise<number> {
   const stopRequest = Promise.withResolvers<StopReason>();
   let isReady = false;
   let stoppingSinceMs: number | undefined;
-  const interrupt = (signal?: NodeJS.Signals): void => {
+  const handleInterrupt = (signal?: NodeJS.Signals): void => {
     if (!isReady) process.exit(EXIT_INTERRUPTED);
     stoppingSinceMs ??= performance.now();
     if (performance.now() - stoppingSinceMs > DUPLICATE_SIGNAL_WINDOW_MS) process.exit(EXIT_INTERRUPTED);
     stopRequest.resolve({ signal });
   };
-  for (const signal of SIGNALS) process.on(signal, interrupt);
-  onOrphaned(interrupt);
+  for (const signal of STOP_SIGNALS) process.on(signal, handleInterrupt);
+  onOrphaned(handleInterrupt);
 
-  const started = await start();
+  const startedStack = await startStack();
   isReady = true;
   let userCommand: UserCommand | undefined;
   if (command.length > 0) {
-    userCommand = runUserCommand(command, started.environment, (code, problem) => {
+    userCommand = runUserCommand(command, startedStack.environment, (code, problem) => {
       if (stoppingSinceMs === undefined && problem === undefined && code !== EXIT_INTERRUPTED)
-        started.onCommandExit?.(code);
+        startedStack.onCommandExit?.(code);
       stopRequest.resolve({ problem });
     });
   }
@@ -59,13 +59,16 @@ export async function runInForeground(
   stoppingSinceMs ??= performance.now();
   // On Ctrl-C in a terminal, the command has already received SIGINT, so it needs no further signal.
   const code = (await userCommand?.end(signal === 'SIGINT' && process.stdin.isTTY)) ?? 0;
-  const problems = [...(problem === undefined ? [] : [problem]), ...(await attemptAll(started.shutdown))];
+  const problems = [
+    ...(problem === undefined ? [] : [problem]),
+    ...(await runShutdownSteps(startedStack.shutdown)),
+  ];
   for (const each of problems) process.stderr.write(`error: ${each}\n`);
   return problems.length > 0 ? code || 1 : code;
 }
 
 /** Runs every step, even if some fail, and returns the error messages. */
-async function attemptAll(steps: StartedStack['shutdown']): Promise<readonly string[]> {
+async function runShutdownSteps(steps: StartedStack['shutdown']): Promise<readonly string[]> {
   const problems: string[] = [];
   for (const step of steps) {
     try {

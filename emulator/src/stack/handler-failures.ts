@@ -21,31 +21,31 @@ export function handlerFailures(pubsub: PubsubLook | undefined): HandlerFailures
   const failures = new Map<string, Failure>();
   return {
     add(body) {
-      const { consumer, messageId, code, error } = fieldsOf(body);
+      const { consumer, messageId, code, error } = parseFailureReport(body);
       if (typeof consumer !== 'string' || typeof messageId !== 'string') return false;
       if (typeof code !== 'string' || typeof error !== 'string') return false;
       const key = keyOf(consumer, messageId);
       failures.delete(key);
       failures.set(key, { code: code.slice(0, MAX_TEXT_LENGTH), error: error.slice(0, MAX_TEXT_LENGTH) });
-      const [oldest] = failures.keys();
-      if (failures.size > MAX_MESSAGES && oldest !== undefined) failures.delete(oldest);
+      const [oldestKey] = failures.keys();
+      if (failures.size > MAX_MESSAGES && oldestKey !== undefined) failures.delete(oldestKey);
       return true;
     },
     of: (consumer, subscriptions) =>
       subscriptions
         .flatMap((name) => pubsub?.waiting(name, MAX_MESSAGES) ?? [])
-        .flatMap(({ message: { messageId, attributes }, failures: count }) => {
+        .flatMap(({ message: { messageId, attributes }, failures: failureCount }) => {
           const failure = failures.get(keyOf(consumer, messageId));
           // A reset reuses message IDs, so an entry applies only to a message that was nacked.
-          if (failure === undefined || count === 0) return [];
-          return [{ messageId, dedupId: attributes['dedupId'], failures: count, ...failure }];
+          if (failure === undefined || failureCount === 0) return [];
+          return [{ messageId, dedupId: attributes['dedupId'], failures: failureCount, ...failure }];
         }),
   };
 }
 
 const keyOf = (consumer: string, messageId: string): string => JSON.stringify([consumer, messageId]);
 
-function fieldsOf(body: Buffer): Readonly<Record<string, unknown>> {
+function parseFailureReport(body: Buffer): Readonly<Record<string, unknown>> {
   try {
     return Object(decodeJson(body.toString(), 'the failure', String)) as Record<string, unknown>;
   } catch {

@@ -3,7 +3,7 @@ import { environmentOf, exportLines } from './environment.ts';
 import { DEFAULT_PORT_BASE } from './services.ts';
 import type { StackAddresses } from './stack-types.ts';
 import type { ToolkitAddresses } from './toolkit.ts';
-import { DEAD_LETTERS } from './toolkit-topology.ts';
+import { DEAD_LETTER_TOPIC } from './toolkit-topology.ts';
 
 const COMMON_OPTIONS_HELP = `
   --port-base N          Use consecutive ports from N (default ${DEFAULT_PORT_BASE}), or free ports if N is 0.
@@ -27,7 +27,7 @@ const COMMON_OPTIONS_HELP = `
 
   -- COMMAND …           Run COMMAND against the stack, then stop and return its exit code.`;
 
-export const HELP = `pubsub-guarantees-emulator: Pub/Sub, Firestore and Cloud Tasks on 127.0.0.1, until Ctrl-C.
+export const STACK_HELP = `pubsub-guarantees-emulator: Pub/Sub, Firestore and Cloud Tasks on 127.0.0.1, until Ctrl-C.
 
   --services LIST        Choose from pubsub, firestore and tasks (default: all three).
   --project NAME         Set the project (default: the seed's project, or demo-project).
@@ -44,7 +44,7 @@ export const TOOLKIT_HELP = `Starts Pub/Sub, Firestore, Cloud Tasks, the five fu
   --isolate              Run each function in its own Functions Framework process.
   --jobs                 Also start a temporary Postgres with the job tables. Postgres must be installed.${COMMON_OPTIONS_HELP}`;
 
-export function summary(addresses: StackAddresses | ToolkitAddresses): string {
+export function readySummary(addresses: StackAddresses | ToolkitAddresses): string {
   return [
     'ready',
     '',
@@ -60,13 +60,13 @@ export function summary(addresses: StackAddresses | ToolkitAddresses): string {
 }
 
 const describePrograms = ({
-  functions: { saga, ...forwarding },
+  functions: { saga, ...forwardingFunctions },
   republisher,
 }: ToolkitAddresses): readonly string[] => [
-  ...Object.entries(forwarding).map(
+  ...Object.entries(forwardingFunctions).map(
     ([name, url]) => `  ${name.padEnd(9)} ${name}-in → ${url} → ${name}-out (${name}-out-sub)`,
   ),
   `  ${'saga'.padEnd(9)} saga → ${saga} → the step topics`,
-  `  dead letters: ${DEAD_LETTERS} (${DEAD_LETTERS}-sub)`,
+  `  dead letters: ${DEAD_LETTER_TOPIC} (${DEAD_LETTER_TOPIC}-sub)`,
   `  republisher ${republisher}`,
 ];

@@ -22,14 +22,14 @@ import { parseSeed } from '../seed/seed-file.ts';
 import { runAtOnce } from '../steps.ts';
 import { OptionError } from './option.ts';
 
-export const readSeed = (file: string): Seed => asOption(() => parseSeed(readFileText(file), file));
+export const readSeed = (file: string): Seed => withOptionError(() => parseSeed(readFileText(file), file));
 
 /** Nobody edits a larger state by hand, so it is read as plain JSON, which needs far less memory. */
 const MAX_EDITED_STATE_BYTES = 1_048_576;
 
 /** Reads a saved state. */
 export const readState = (file: string): unknown =>
-  asOption(() => {
+  withOptionError(() => {
     // A parsed state takes at least its own size on the heap, and one read returns less than 2 GiB.
     const maxBytes = Math.min(getHeapStatistics().heap_size_limit, 2 ** 31 - 2);
     const bytes = toUtf8(readBytes(resolveUserPath(file), { name: file, maxBytes }), file);
@@ -46,7 +46,7 @@ export const readState = (file: string): unknown =>
 
 /** Reads a firestore.indexes.json. */
 export const readIndexes = (file: string): object =>
-  asOption(() =>
+  withOptionError(() =>
     validateDocument(parseJsonDocument(readFileText(file), file), file, (value) =>
       parseDefinitions(value, 'firestore'),
     ),
@@ -54,7 +54,7 @@ export const readIndexes = (file: string): object =>
 
 /** Reads a fault plan in YAML or JSON. */
 export const readFaults = (file: string): unknown =>
-  asOption(() =>
+  withOptionError(() =>
     validateDocument(parseYamlOrJson(readFileText(file), file), file, (plan) => createFaults().set(plan)),
   );
 
@@ -69,13 +69,13 @@ function requireValue({ value }: Document, file: string): unknown {
 }
 
 /**
- * Validates the document's value. Errors from `check` start with a path such as `rules[0].service`, and this function
+ * Validates the document's value. Errors from `validate` start with a path such as `rules[0].service`, and this function
  * adds the line number.
  */
-function validateDocument(document: Document, file: string, check: (value: unknown) => unknown): unknown {
+function validateDocument(document: Document, file: string, validate: (value: unknown) => unknown): unknown {
   const value = requireValue(document, file);
   try {
-    check(value);
+    validate(value);
     return value;
   } catch (error) {
     const problem = messageOf(error).replace(/^firestore\./, '');
@@ -83,9 +83,9 @@ function validateDocument(document: Document, file: string, check: (value: unkno
   }
 }
 
-function asOption<T>(read: () => T): T {
+function withOptionError<T>(readInput: () => T): T {
   try {
-    return read();
+    return readInput();
   } catch (error) {
     throw new OptionError(messageOf(error));
   }

@@ -14,11 +14,11 @@ const MAX_LINES = 1_000;
 
 export function createLogBuffer(now: () => number): LogBuffer {
   let entries: { readonly sequence: number; readonly timeMs: number; readonly line: string }[] = [];
-  let sequence = 0;
+  let lastSequence = 0;
   return {
     add(line) {
-      sequence += 1;
-      entries.push({ sequence, timeMs: now(), line });
+      lastSequence += 1;
+      entries.push({ sequence: lastSequence, timeMs: now(), line });
       if (entries.length >= 2 * MAX_LINES) entries = entries.slice(-MAX_LINES);
     },
     // Parse the lines lazily, because most of them are never viewed.

@@ -43,9 +43,9 @@ export function shouldShowLine(line: string): boolean {
 /** Never throws. The text has no control characters, and at most 2,000 characters. */
 export function readLogLine(line: string): LogLine {
   const source = SOURCE_PREFIX.exec(line)?.[1] ?? 'stack';
-  const rest = line.replace(SOURCE_PREFIX, '');
-  const entry = rest.startsWith('{') ? tryParseObject(rest) : undefined;
-  if (entry === undefined) return { source, severity: 'info', text: sanitize(rest) };
+  const lineWithoutSource = line.replace(SOURCE_PREFIX, '');
+  const entry = lineWithoutSource.startsWith('{') ? tryParseObject(lineWithoutSource) : undefined;
+  if (entry === undefined) return { source, severity: 'info', text: sanitize(lineWithoutSource) };
   const { severity, message, reason, messageId } = entry;
   const outcome =
     severity === 'DEBUG' && typeof reason === 'string' ? OUTCOME_DESCRIPTIONS[reason] : undefined;
@@ -59,12 +59,12 @@ export function readLogLine(line: string): LogLine {
         !OMITTED_FIELDS.has(name) && !name.includes('/') && (name !== 'reason' || outcome === undefined),
     )
     .map(([name, value]) => `${name}=${formatValue(value)}`);
-  const stack =
+  const firstStackTraceLine =
     typeof entry['stack_trace'] === 'string' ? [entry['stack_trace'].split('\n', 1)[0] ?? ''] : [];
   return {
     source,
     severity: severityOf(severity),
-    text: sanitize([summaryParts.join(', '), ...fields, ...stack].join('  ')),
+    text: sanitize([summaryParts.join(', '), ...fields, ...firstStackTraceLine].join('  ')),
   };
 }
 
@@ -95,8 +95,8 @@ function severityOf(severity: unknown): Severity {
 const UNSAFE_CHARACTERS = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
 
 function sanitize(text: string): string {
-  const truncated = text.length > MAX_TEXT_LENGTH ? `${text.slice(0, MAX_TEXT_LENGTH)} …` : text;
-  return truncated.replaceAll(
+  const truncatedText = text.length > MAX_TEXT_LENGTH ? `${text.slice(0, MAX_TEXT_LENGTH)} …` : text;
+  return truncatedText.replaceAll(
     UNSAFE_CHARACTERS,
     (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );

@@ -9,7 +9,7 @@ import { movableClock } from '../movable-clock.ts';
 import { waitUntilIdle } from '../wait-until-idle.ts';
 import type { RestResponse } from '../edge/rest-error.ts';
 import { applySeed } from '../seed/apply.ts';
-import { closers as closersOf } from './closers.ts';
+import { closers as createClosers } from './closers.ts';
 import type { RestHandler } from '../edge/rest.ts';
 import { startControl } from './control.ts';
 import { createControlRoutes } from './control-routes.ts';
@@ -21,7 +21,7 @@ import { createStateManager } from './state-manager.ts';
 import { createLogBuffer } from './log-buffer.ts';
 import { createUnservedPaths } from './unserved-paths.ts';
 import { startServers } from './servers.ts';
-import { DEFAULT_PROJECT, portsOf } from './services.ts';
+import { DEFAULT_PROJECT, resolvePorts } from './services.ts';
 import { StateError } from './saved-stack.ts';
 import type { Stack } from './stack-types.ts';
 import { realTimeOnly, stackClock } from './stack-clock.ts';
@@ -41,7 +41,7 @@ export async function openStack(options: StackOptions, extension?: Extension): P
   const services = chosenServices(options);
   const { caller, state, official = false, external = {}, portBase } = options;
   const seed = options.project === undefined ? options.seed : options.seed?.in(options.project);
-  const ports = portsOf(options.ports, portBase);
+  const ports = resolvePorts(options.ports, portBase);
   let now: () => number = Date.now;
   const logBuffer = createLogBuffer(() => now());
   const log = (line: string): void => {
@@ -55,21 +55,21 @@ export async function openStack(options: StackOptions, extension?: Extension): P
   const triggers = [...(options.triggers ?? []), ...(seed?.triggers ?? [])];
   checkTriggers(triggers);
   const project = options.project ?? seed?.project ?? DEFAULT_PROJECT;
-  const closers = closersOf();
+  const closers = createClosers();
   const { close } = closers;
   try {
     let isReady = false;
     let runningExtension = NO_EXTENSION;
-    let inFlight = (): number => 0;
-    const movable = movableClock(() => waitUntilIdle(() => inFlight()));
-    now = movable.now;
-    closers.add(async () => movable.close());
-    const signer = createTokenSigner(movable);
+    let countInFlight = (): number => 0;
+    const sharedClock = movableClock(() => waitUntilIdle(() => countInFlight()));
+    now = sharedClock.now;
+    closers.add(async () => sharedClock.close());
+    const signer = createTokenSigner(sharedClock);
     const servers = await startServers(
       {
         services,
         ports,
-        clock: movable,
+        clock: sharedClock,
         identity: signer,
         faults,
         log,
@@ -89,21 +89,21 @@ export async function openStack(options: StackOptions, extension?: Extension): P
       },
       closers,
     );
-    inFlight = () =>
+    countInFlight = () =>
       Object.values(servers).reduce(
         (sum, { own }) => sum + (own?.inFlight() ?? 0),
         runningExtension.inFlight(),
       );
     const hasExternalServer = Object.values(servers).some(({ own }) => own === undefined);
     const clock = hasExternalServer
-      ? realTimeOnly(movable, 'Google’s emulators use real time')
-      : stackClock(movable, () => runningExtension.afterMove());
+      ? realTimeOnly(sharedClock, 'Google’s emulators use real time')
+      : stackClock(sharedClock, () => runningExtension.afterMove());
     const stateManager = createStateManager({
       servers,
-      movable,
+      movable: sharedClock,
       faults,
       extension,
-      inFlight,
+      inFlight: countInFlight,
       isIdle: () => runningExtension.isIdle(),
       log,
     });
@@ -113,7 +113,13 @@ export async function openStack(options: StackOptions, extension?: Extension): P
       faults: stackFaults(faults, servers),
       ...stateManager,
       state: () =>
-        stateOf({ addresses: () => addresses, clock: movable, servers, notServed: unservedPaths, faults }),
+        stateOf({
+          addresses: () => addresses,
+          clock: sharedClock,
+          servers,
+          notServed: unservedPaths,
+          faults,
+        }),
     };
     let addresses = {
       ...Object.fromEntries(Object.entries(servers).map(([name, { address }]) => [name, address])),
@@ -127,7 +133,7 @@ export async function openStack(options: StackOptions, extension?: Extension): P
       jwks: signer.jwks,
       closers,
     });
-    const post = async (path: string, body: object): Promise<RestResponse> => {
+    const postToControlApi = async (path: string, body: object): Promise<RestResponse> => {
       const bytes = Buffer.from(JSON.stringify(body));
       for (const handle of handlers) {
         const result = await handle('POST', path, '', bytes);
@@ -145,16 +151,16 @@ export async function openStack(options: StackOptions, extension?: Extension): P
         write: log,
         environment: () => ({ ...environmentOf(addresses), ...extension.secrets }),
         onClose: closers.add,
-        post,
+        post: postToControlApi,
       });
     const extensionHandler: RestHandler = (...request) => runningExtension.handle(...request);
-    const control = await closers.started(
+    const controlServer = await closers.started(
       startControl(ports.control, [extensionHandler, ...handlers], getRoutes, pages),
     );
-    addresses = { ...addresses, control: control.url };
+    addresses = { ...addresses, control: controlServer.url };
     if (extension !== undefined) {
       runningExtension = await extension.start(addresses, closers, log, { looks: inspectors, now });
-      stateManager.atRest();
+      stateManager.recordEmptyState();
     }
     if (seed !== undefined) await applySeed(seed, addresses);
     if (state !== undefined) {

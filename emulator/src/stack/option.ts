@@ -6,10 +6,10 @@ export class OptionError extends Error {
   }
 }
 
-/** Runs `check` and rethrows its error as an OptionError. */
-export function asOption<Value>(check: () => Value): Value {
+/** Runs `validate` and rethrows its error as an OptionError. */
+export function withOptionError<Value>(validate: () => Value): Value {
   try {
-    return check();
+    return validate();
   } catch (error) {
     throw new OptionError(error instanceof Error ? error.message : String(error));
   }

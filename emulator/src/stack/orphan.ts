@@ -8,9 +8,9 @@ const POLL_INTERVAL_MS = 250;
 /** Calls `stop` once when npm's shell is gone. Does nothing in a program that npm did not start. */
 export function onOrphaned(stop: () => void): void {
   if (process.env['npm_lifecycle_event'] === undefined) return;
-  const parent = process.ppid;
+  const parentPid = process.ppid;
   const timer = setInterval(() => {
-    if (process.ppid === parent) return;
+    if (process.ppid === parentPid) return;
     clearInterval(timer);
     stop();
   }, POLL_INTERVAL_MS);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
-import { dateAt, programClock, readStackTime, type ReadTime } from './program-clock.ts';
+import { createDateConstructor, programClock, readStackTime, type ReadTime } from './program-clock.ts';
 
 /** A monotonic clock that the test advances. */
 function monotonicClock() {
@@ -82,7 +82,7 @@ test('readStackTime reads the control API and rejects an invalid response with t
 });
 
 test('dateAt uses the stack’s time for the current date and leaves explicit dates unchanged', () => {
-  const StackDate = dateAt(() => 86_400_000);
+  const StackDate = createDateConstructor(() => 86_400_000);
   assert.deepEqual([StackDate.now(), new StackDate().getTime()], [86_400_000, 86_400_000]);
   assert.match(StackDate(), /1970/);
   assert.equal(new StackDate(5).getTime(), 5);

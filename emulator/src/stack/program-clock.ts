@@ -13,8 +13,8 @@ export type ProgramClock = Readonly<{
 
 export type ReadTime = () => Promise<Readonly<{ nowMs: number; frozen: boolean }>>;
 
-/** `monotonic` returns this process's milliseconds since an arbitrary start. */
-export function programClock(read: ReadTime, monotonic: () => number): ProgramClock {
+/** `monotonicNow` returns this process's milliseconds since an arbitrary start. */
+export function programClock(readTime: ReadTime, monotonicNow: () => number): ProgramClock {
   let lastReading: Readonly<{ nowMs: number; frozen: boolean; at: number }> | undefined;
   let activeReading: Promise<void> | undefined;
   /**
@@ -23,13 +23,13 @@ export function programClock(read: ReadTime, monotonic: () => number): ProgramCl
    */
   let queuedReading: Promise<void> | undefined;
 
-  async function readNow(): Promise<void> {
-    const { nowMs, frozen } = await read();
-    lastReading = { nowMs, frozen, at: monotonic() };
+  async function refreshReading(): Promise<void> {
+    const { nowMs, frozen } = await readTime();
+    lastReading = { nowMs, frozen, at: monotonicNow() };
   }
-  function start(): Promise<void> {
+  function startReading(): Promise<void> {
     queuedReading = undefined;
-    activeReading = readNow().finally(() => {
+    activeReading = refreshReading().finally(() => {
       activeReading = undefined;
     });
     return activeReading;
@@ -40,13 +40,13 @@ export function programClock(read: ReadTime, monotonic: () => number): ProgramCl
       if (lastReading === undefined) return undefined;
       // Round down, because the monotonic clock returns fractional milliseconds.
       return Math.floor(
-        lastReading.frozen ? lastReading.nowMs : lastReading.nowMs + (monotonic() - lastReading.at),
+        lastReading.frozen ? lastReading.nowMs : lastReading.nowMs + (monotonicNow() - lastReading.at),
       );
     },
     sync() {
       if (queuedReading !== undefined) return queuedReading;
-      if (activeReading === undefined) return start();
-      queuedReading = activeReading.then(start, start);
+      if (activeReading === undefined) return startReading();
+      queuedReading = activeReading.then(startReading, startReading);
       return queuedReading;
     },
   };
@@ -77,7 +77,7 @@ export async function readStackTime(
 /**
  * Returns a `Date` constructor that takes the current time from `now`. Dates with explicit arguments are unaffected.
  */
-export function dateAt(now: () => number, realDate: DateConstructor = Date): DateConstructor {
+export function createDateConstructor(now: () => number, realDate: DateConstructor = Date): DateConstructor {
   return new Proxy(realDate, {
     construct: (target, args: unknown[], newTarget) =>
       Reflect.construct(target, args.length === 0 ? [now()] : args, newTarget) as Date,

@@ -2,7 +2,7 @@
  * Starts everything that a topology needs in addition to the servers: its resources, functions, republisher and sweeps.
  */
 import type { Child } from './child.ts';
-import { type ChildSettings, functionChild, hostChild, republisherChild } from './children.ts';
+import { type ChildSettings, functionChild, createFunctionHostChild, republisherChild } from './children.ts';
 import type { Closers } from './closers.ts';
 import { deploymentApi } from './deployment-api.ts';
 import { describeToolkit } from './description.ts';
@@ -40,9 +40,13 @@ export async function startPrograms(
   const { topology, urls, addresses, log } = settings;
   const provisionResources = (): Promise<void> =>
     provision({ topology, addresses, functions: urls.functions });
-  const functions = functionChildren(settings);
+  const childByFunction = functionChildren(settings);
   const childrenOf = (names: readonly string[]): readonly Child[] => [
-    ...new Set(names.length === 0 ? functions.values() : names.flatMap((name) => functions.get(name) ?? [])),
+    ...new Set(
+      names.length === 0
+        ? childByFunction.values()
+        : names.flatMap((name) => childByFunction.get(name) ?? []),
+    ),
   ];
   const republisher = topology.republisher && republisherChild(topology.republisher, settings);
   const children = [...childrenOf([]), ...(republisher ? [republisher] : [])];
@@ -50,11 +54,11 @@ export async function startPrograms(
   await Promise.all([...children.map((child) => child.start()), provisionResources()]);
   const sweptNames =
     settings.swept ?? topology.functions.filter((each) => each.swept).map(({ name }) => name);
-  const sweeps = startSweeping(
+  const sweepScheduler = startSweeping(
     new Map(sweptNames.map((name) => [name, urlOfFunction(name, urls.functions)])),
     log,
   );
-  closers.add(() => sweeps.close());
+  closers.add(() => sweepScheduler.close());
   const sourceSubscriptions = topology.functions.map((each) =>
     subscriptionName(topology.project, each.subscription),
   );
@@ -70,14 +74,14 @@ export async function startPrograms(
         description: describeToolkit(settings),
         looks,
         now,
-        sweeps,
+        sweeps: sweepScheduler,
         republisher,
         samples,
       }),
-      inFlight: () => sweeps.running(),
+      inFlight: () => sweepScheduler.running(),
       // Sweep after the clock is advanced, so that streams whose retry became due are retried before a test checks
       // them.
-      afterMove: () => sweeps.once(),
+      afterMove: () => sweepScheduler.once(),
       // Provision again, because the loaded state may come from a stack without this topology.
       afterLoad: provisionResources,
       isIdle: async () => !(await Promise.all(children.map((child) => child.isIdle()))).includes(false),
@@ -87,11 +91,11 @@ export async function startPrograms(
 
 /** Returns the process of each function, by name. */
 function functionChildren(settings: ProgramSettings): ReadonlyMap<string, Child> {
-  let host: Child | undefined;
+  let hostProcess: Child | undefined;
   return new Map(
     settings.topology.functions.map((each) => [
       each.name,
-      settings.isolate ? functionChild(each, settings) : (host ??= hostChild(settings)),
+      settings.isolate ? functionChild(each, settings) : (hostProcess ??= createFunctionHostChild(settings)),
     ]),
   );
 }

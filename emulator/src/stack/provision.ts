@@ -21,10 +21,10 @@ export type ProvisionPorts = Readonly<{
 }>;
 
 /** Moving the clock by weeks must not delete unused subscriptions. Deployed subscriptions have the same policy. */
-export const NEVER_EXPIRES = { expirationPolicy: {} };
+export const NO_EXPIRATION_POLICY = { expirationPolicy: {} };
 
 /** Desk receives dead letters at this path of the control address. */
-export const DESK_PATH = '/desk/dead-letters';
+export const DESK_DEAD_LETTERS_PATH = '/desk/dead-letters';
 
 /** Returns the push endpoint of a function. */
 export const pushEndpoint = (functionUrl: string): string => `${functionUrl}/`;
@@ -34,8 +34,8 @@ export async function provision(ports: ProvisionPorts): Promise<void> {
   const { project, region, queues } = topology;
   const { publisher, subscriber } = pubsubServiceDefinitions();
   await withClient(addresses.pubsub, publisher, async (call) => {
-    const names = topology.topics.map(({ name }) => topicName(project, name));
-    await Promise.all(names.map((name) => createIfMissing(call('CreateTopic', { name }))));
+    const topicNames = topology.topics.map(({ name }) => topicName(project, name));
+    await Promise.all(topicNames.map((name) => createIfMissing(call('CreateTopic', { name }))));
   });
   await withClient(addresses.pubsub, subscriber, async (call) => {
     const create = async (request: ReturnType<typeof subscriptionRequest>): Promise<void> => {
@@ -67,7 +67,7 @@ function subscriptionRequests({ topology, addresses, functions }: ProvisionPorts
     ),
     ...deskSubscriptions.map((each) => {
       const query = each.consumer === undefined ? '' : `?consumer=${each.consumer}`;
-      return subscriptionRequest(project, each, `${addresses.control}${DESK_PATH}${query}`);
+      return subscriptionRequest(project, each, `${addresses.control}${DESK_DEAD_LETTERS_PATH}${query}`);
     }),
   ];
 }
@@ -77,7 +77,7 @@ function subscriptionRequest(project: string, subscription: LocalSubscription, e
   return {
     name: subscriptionName(project, subscription.name),
     topic: topicName(project, subscription.topic),
-    ...NEVER_EXPIRES,
+    ...NO_EXPIRATION_POLICY,
     ...(endpoint !== undefined && { pushConfig: { pushEndpoint: endpoint } }),
     ackDeadlineSeconds: subscription.ackDeadlineSeconds,
     messageRetentionDuration: toDuration(subscription.retentionSeconds),
@@ -118,11 +118,11 @@ async function createIfMissing(call: Promise<unknown>): Promise<boolean> {
 async function withClient(
   address: string,
   definition: ServiceDefinition,
-  use: (call: GrpcClient['call']) => Promise<unknown>,
+  useClient: (call: GrpcClient['call']) => Promise<unknown>,
 ): Promise<void> {
   const client = createGrpcClient(address, definition);
   try {
-    await use(client.call);
+    await useClient(client.call);
   } finally {
     client.close();
   }

@@ -2,7 +2,7 @@
 import { isPortListening } from './child.ts';
 
 /** Throws within two seconds if the URL is missing, invalid or unreachable. The error names the URL and the problem. */
-export async function assertRedis(redisUrl: string | undefined): Promise<void> {
+export async function assertRedisReachable(redisUrl: string | undefined): Promise<void> {
   if (redisUrl === undefined)
     throw new Error('--store redis needs --redis-url. Expected: redis://host:port.');
   const url = URL.canParse(redisUrl) ? new URL(redisUrl) : undefined;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { movableClock } from '../movable-clock.ts';
-import { type StatefulServer, parseSaved, prepareAll, captureAll } from './saved-stack.ts';
+import { type StatefulServer, parseSavedStack, prepareServers, captureServers } from './saved-stack.ts';
 
 /** A fake server that accepts any state without a `bad` field. */
 function holder(name: string): StatefulServer & { held: object; changes: number } {
@@ -27,16 +27,16 @@ const clockOf = () => movableClock(async () => undefined);
 test("a load replaces every service's state and moves the clock forward to the saved time", async () => {
   const [pubsub, tasks, clock] = [holder('pubsub'), holder('tasks'), clockOf()];
   const holders = { pubsub, tasks };
-  const empty = captureAll(holders, clock.now());
+  const empty = captureServers(holders, clock.now());
   const now = clock.now() + 86_400_000;
   pubsub.held = tasks.held = { is: 'changed' };
-  const saved = parseSaved({ version: 1, now, pubsub: { is: 'loaded' } }, holders);
-  const apply = await prepareAll(holders, clock, { ...empty, ...saved });
+  const saved = parseSavedStack({ version: 1, now, pubsub: { is: 'loaded' } }, holders);
+  const apply = await prepareServers(holders, clock, { ...empty, ...saved });
   assert.equal(pubsub.changes, 0);
   await apply();
   assert.deepEqual([pubsub.held, tasks.held], [{ is: 'loaded' }, { is: 'tasks at first' }]);
   assert.ok(clock.now() >= now);
-  await (await prepareAll(holders, clock, empty))();
+  await (await prepareServers(holders, clock, empty))();
   assert.deepEqual([pubsub.held, tasks.held], [empty.pubsub, empty.tasks]);
   assert.ok(clock.now() >= now, 'never back');
   clock.close();
@@ -45,7 +45,7 @@ test("a load replaces every service's state and moves the clock forward to the s
 test('loading a saved state changes no service if one service rejects its data', async () => {
   const [pubsub, firestore, clock] = [holder('pubsub'), holder('firestore'), clockOf()];
   const holders = { pubsub, firestore };
-  const before = captureAll(holders, 0);
+  const before = captureServers(holders, 0);
   const saved = {
     version: 1,
     now: clock.now() + 86_400_000,
@@ -53,10 +53,10 @@ test('loading a saved state changes no service if one service rejects its data',
     firestore: { bad: true },
   } as const;
   await assert.rejects(
-    prepareAll(holders, clock, saved),
+    prepareServers(holders, clock, saved),
     /^Error: firestore: bad is true\. Expected: false\.$/,
   );
-  assert.deepEqual(captureAll(holders, 0), before);
+  assert.deepEqual(captureServers(holders, 0), before);
   assert.equal(pubsub.changes, 0, 'not even for a moment');
   assert.ok(clock.now() < saved.now);
   clock.close();
@@ -87,6 +87,6 @@ const REFUSED: readonly (readonly [saved: unknown, says: RegExp])[] = [
 
 for (const [saved, says] of REFUSED) {
   test(`parseSaved rejects ${JSON.stringify(saved)} with a one-line error`, () => {
-    assert.throws(() => parseSaved(saved, { pubsub: holder('pubsub') }), { message: says });
+    assert.throws(() => parseSavedStack(saved, { pubsub: holder('pubsub') }), { message: says });
   });
 }

@@ -35,20 +35,22 @@ export type StatefulServers = Readonly<Partial<Record<Service, StatefulServer>>>
 export const MAX_CLOCK_MS = Date.UTC(9999, 0, 1);
 
 /** Captures the state of all servers. Long lists are iterators. */
-export function captureAll(servers: StatefulServers, now: number): SavedStack {
-  const parts = SERVICES.flatMap((name) => {
+export function captureServers(servers: StatefulServers, now: number): SavedStack {
+  const serverStates = SERVICES.flatMap((name) => {
     const server = servers[name];
     return server === undefined ? [] : [[name, server.capture()] as const];
   });
-  return { version: 1, now, ...Object.fromEntries(parts) };
+  return { version: 1, now, ...Object.fromEntries(serverStates) };
 }
 
 /** Validates the top level of a saved state. Throws a one-line error that names the invalid field. */
-export function parseSaved(saved: unknown, servers: StatefulServers): SavedStack {
-  if (typeof saved !== 'object' || saved === null || Array.isArray(saved)) {
-    throw new Error(`The saved state is ${previewValue(saved)}. Expected: an object returned by save().`);
+export function parseSavedStack(savedState: unknown, servers: StatefulServers): SavedStack {
+  if (typeof savedState !== 'object' || savedState === null || Array.isArray(savedState)) {
+    throw new Error(
+      `The saved state is ${previewValue(savedState)}. Expected: an object returned by save().`,
+    );
   }
-  const { version, now, ...parts } = saved as Readonly<Record<string, unknown>>;
+  const { version, now, ...parts } = savedState as Readonly<Record<string, unknown>>;
   if (version !== 1) throw new Error(`version is ${previewValue(version)}. Expected: 1.`);
   if (typeof now !== 'number' || !(now >= 0 && now <= MAX_CLOCK_MS)) {
     throw new Error(
@@ -76,7 +78,7 @@ export function parseSaved(saved: unknown, servers: StatefulServers): SavedStack
       );
     }
   }
-  return saved as SavedStack;
+  return savedState as SavedStack;
 }
 
 /**
@@ -84,15 +86,15 @@ export function parseSaved(saved: unknown, servers: StatefulServers): SavedStack
  * and nothing changes. Returns a function that installs all parts in one event loop turn, and moves the clock to the
  * saved time if that is in the future.
  */
-export async function prepareAll(
+export async function prepareServers(
   servers: StatefulServers,
   clock: MovableClock,
-  saved: SavedStack,
+  savedState: SavedStack,
 ): Promise<() => Promise<void>> {
-  const parts = await runInTurns(
+  const installers = await runInTurns(
     mapSteps(SERVICES, function* (name) {
       try {
-        return servers[name] && (yield* servers[name].prepare(saved[name]));
+        return servers[name] && (yield* servers[name].prepare(savedState[name]));
       } catch (error) {
         const text = error instanceof Error ? error.message : String(error);
         throw new Error(text.startsWith(name) ? text : `${name}: ${text}`, { cause: error });
@@ -100,8 +102,8 @@ export async function prepareAll(
     }),
   );
   return () =>
-    clock.startAt(saved.now, () => {
-      for (const apply of parts) apply?.();
+    clock.startAt(savedState.now, () => {
+      for (const installState of installers) installState?.();
     });
 }
 

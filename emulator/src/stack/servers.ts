@@ -71,13 +71,13 @@ export async function startServers(settings: ServerSettings, closers: Closers): 
       .map(assertFree),
   );
   // Wait for all servers even if one fails, so that they can all be closed.
-  const started = await Promise.allSettled(
+  const startResults = await Promise.allSettled(
     selectedServices.map(
       async (service) => [service, await startService(service, settings, closers)] as const,
     ),
   );
   return Object.fromEntries(
-    started.map((each) => {
+    startResults.map((each) => {
       if (each.status === 'rejected') throw each.reason;
       return each.value;
     }),

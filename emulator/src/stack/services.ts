@@ -10,7 +10,7 @@ export const DEFAULT_PROJECT = 'demo-project';
  * Returns the name if it is a valid project ID: letters, digits and hyphens, plus the dots and colons of legacy IDs.
  * Otherwise throws an error that starts with `location`.
  */
-export function projectOf(name: string, location: string): string {
+export function validateProjectId(name: string, location: string): string {
   if (/^[a-z0-9][a-z0-9.:-]*$/i.test(name)) return name;
   throw new Error(
     `${location} is ${JSON.stringify(name)}. Expected: letters, digits, hyphens, dots and colons.`,
@@ -31,13 +31,13 @@ export type Ports = Readonly<Record<Listener, number>>;
 export const DEFAULT_PORT_BASE = 8700;
 
 /**
- * Resolves each listener's port: from `overrides`, else from `base`, else any free port. Throws an error that names an
+ * Resolves each listener's port: from `overrides`, else from `portBase`, else any free port. Throws an error that names an
  * invalid or duplicate port.
  */
-export function portsOf(overrides: PortOptions = {}, base?: number): Ports {
+export function resolvePorts(overrides: PortOptions = {}, portBase?: number): Ports {
   const listenerByPort = new Map<number, string>();
   const entries = LISTENERS.map((name, index) => {
-    const port = overrides[name] ?? (base === undefined ? 0 : base + index);
+    const port = overrides[name] ?? (portBase === undefined ? 0 : portBase + index);
     if (!Number.isInteger(port) || port < 0 || port > 65_535) {
       throw new Error(`The ${name} port is ${port}. Expected: an integer from 0 (any free port) to 65535.`);
     }

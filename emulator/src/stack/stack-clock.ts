@@ -23,9 +23,9 @@ export type StackClock = Readonly<{
 /** `afterMove` is awaited at the end of each move. */
 export function stackClock(clock: MovableClock, afterMove: () => Promise<void>): StackClock {
   const finishMove = async (move: Promise<number>): Promise<number> => {
-    const fired = await move;
+    const firedCount = await move;
     await afterMove();
-    return fired;
+    return firedCount;
   };
   return {
     now: clock.now,

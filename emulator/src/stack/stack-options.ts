@@ -2,7 +2,7 @@
 import type { FirestoreOptions, Trigger } from '../firestore/index.ts';
 import type { Seed } from '../seed/seed.ts';
 import type { ReplaceableService } from './servers.ts';
-import { type PortOptions, projectOf, type Service, SERVICES } from './services.ts';
+import { type PortOptions, validateProjectId, type Service, SERVICES } from './services.ts';
 
 export type StackOptions<S extends Service = Service> = Readonly<{
   /** The services to start. Default: all three. */
@@ -74,7 +74,7 @@ export function chosenServices({
       `services is ${JSON.stringify(services)}. Expected: one or more of ${SERVICES.join(', ')}.`,
     );
   }
-  if (project !== undefined) projectOf(project, 'project');
+  if (project !== undefined) validateProjectId(project, 'project');
   if (seed !== undefined && state !== undefined) {
     throw new Error(
       'seed and state cannot be combined, because a saved state has its own topics and queues.',

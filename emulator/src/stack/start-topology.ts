@@ -47,7 +47,7 @@ export async function startTopology(
   const urls = await chooseUrls(topology, options.portBase);
   const { database, prefix } = topology.app.firestore;
   let programs: Programs | undefined;
-  let control = '';
+  let controlUrl = '';
   const stack = await openStack(
     {
       ...stackOptions,
@@ -64,10 +64,10 @@ export async function startTopology(
       saved: { functions: urls.functions },
       desk: loadDesk,
       secrets: { FIRESTORE_DATABASE: database, COLLECTION_PREFIX: prefix, ...outside?.secrets },
-      adopt: (saved) => adoptState(saved, topology, urls.functions, control),
+      adopt: (saved) => adoptState(saved, topology, urls.functions, controlUrl),
       ...(outside && { unsavable: outside.unsavable }),
       async start(addresses, closers, log, view) {
-        control = addresses.control;
+        controlUrl = addresses.control;
         programs = await startPrograms(
           { topology, urls, addresses, log, outcomes, isolate, swept },
           closers,
@@ -86,22 +86,24 @@ export async function startTopology(
 }
 
 async function loadDesk(): Promise<OpenDesk> {
-  const loaded = (await import(pathToFileURL(programPath('desk')).href)) as Readonly<{ localDesk: OpenDesk }>;
-  return loaded.localDesk;
+  const deskModule = (await import(pathToFileURL(programPath('desk')).href)) as Readonly<{
+    localDesk: OpenDesk;
+  }>;
+  return deskModule.localDesk;
 }
 
 /** The programs take the ports after those of the servers. Without a base, they take any free ports. */
 async function chooseUrls(
   { functions }: LocalTopology,
-  base: number | undefined,
+  portBase: number | undefined,
 ): Promise<ChildSettings['urls']> {
-  const length = 1 + functions.length;
+  const programCount = 1 + functions.length;
   const ports =
-    base === undefined
-      ? await freePorts(length)
-      : Array.from({ length }, (_, index) => base + LISTENERS.length + index);
+    portBase === undefined
+      ? await freePorts(programCount)
+      : Array.from({ length: programCount }, (_, index) => portBase + LISTENERS.length + index);
   // Check the ports one at a time, so that the error names the lowest busy port.
-  if (base !== undefined) for (const port of ports) await assertFree(port);
+  if (portBase !== undefined) for (const port of ports) await assertFree(port);
   const urlAt = (index: number): string => `http://127.0.0.1:${ports[index]}`;
   return {
     republisher: urlAt(0),

@@ -11,7 +11,7 @@ import type { Stack } from './stack-types.ts';
 
 export type StatePorts = Pick<Stack, 'state' | 'saveAsText' | 'load' | 'reset'>;
 
-const METHODS: Readonly<Record<string, 'GET' | 'POST'>> = {
+const HTTP_METHOD_BY_PATH: Readonly<Record<string, 'GET' | 'POST'>> = {
   '/state': 'GET',
   '/reset': 'POST',
   '/save': 'GET',
@@ -22,9 +22,9 @@ const METHODS: Readonly<Record<string, 'GET' | 'POST'>> = {
 export function stateApi(stack: StatePorts): RestHandler {
   let requestQueue: Promise<RestResponse | undefined> = Promise.resolve(undefined);
   return (method, path, _, body) => {
-    const handle = () => handleStateRequest(stack, method, path, body);
-    if (METHODS[path] !== 'POST') return handle();
-    requestQueue = requestQueue.then(handle);
+    const handleRequest = () => handleStateRequest(stack, method, path, body);
+    if (HTTP_METHOD_BY_PATH[path] !== 'POST') return handleRequest();
+    requestQueue = requestQueue.then(handleRequest);
     return requestQueue;
   };
 }
@@ -36,7 +36,7 @@ async function handleStateRequest(
   path: string,
   body: Buffer,
 ): Promise<RestResponse | undefined> {
-  const expectedMethod = Object.hasOwn(METHODS, path) ? METHODS[path] : undefined;
+  const expectedMethod = Object.hasOwn(HTTP_METHOD_BY_PATH, path) ? HTTP_METHOD_BY_PATH[path] : undefined;
   if (expectedMethod === undefined) return undefined;
   if (method !== expectedMethod)
     return errorResponse(405, `${path} does not support ${method}. Expected: ${expectedMethod}.`);
@@ -66,9 +66,9 @@ async function* yieldBetweenChunks(chunks: Iterable<string>): AsyncGenerator<str
 }
 
 async function parseBody(body: Buffer): Promise<unknown> {
-  const utf8 = toUtf8(body, 'the body');
+  const utf8Body = toUtf8(body, 'the body');
   try {
-    return await runInTurns(parseLargeJson(utf8));
+    return await runInTurns(parseLargeJson(utf8Body));
   } catch (error) {
     throw new Error(`The body is not valid JSON: ${error instanceof Error ? error.message : String(error)}`);
   }

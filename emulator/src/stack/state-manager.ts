@@ -7,7 +7,13 @@ import type { Faults } from '../faults/index.ts';
 import { jsonPieces, toPlain } from '../large-json.ts';
 import type { MovableClock } from '../movable-clock.ts';
 import type { Extension } from './extension.ts';
-import { captureAll, type StatefulServers, parseSaved, prepareAll, type SavedStack } from './saved-stack.ts';
+import {
+  captureServers,
+  type StatefulServers,
+  parseSavedStack,
+  prepareServers,
+  type SavedStack,
+} from './saved-stack.ts';
 import type { Servers } from './servers.ts';
 import { SERVICES, SERVICE_TITLES, UnsupportedError } from './services.ts';
 import type { Stack } from './stack-types.ts';
@@ -18,7 +24,7 @@ export type StateManager = Pick<Stack, 'save' | 'saveAsText' | 'load' | 'reset'>
      * Records the current state, which has no messages yet, as the empty state. Before a load or reset, the servers are
      * set to this state until the programs finish their requests.
      */
-    atRest(): void;
+    recordEmptyState(): void;
     /** Records the current state as the state that a reset restores. */
     ready(): void;
   }>;
@@ -42,7 +48,7 @@ const POLL_INTERVAL_MS = 5;
 
 export function createStateManager(ports: StateManagerPorts): StateManager {
   const { servers, movable, faults, extension, inFlight, isIdle, log } = ports;
-  const entries = Object.entries(servers);
+  const serverEntries = Object.entries(servers);
   const externalService = SERVICES.find(
     (name) => servers[name] !== undefined && servers[name].own === undefined,
   );
@@ -50,11 +56,16 @@ export function createStateManager(ports: StateManagerPorts): StateManager {
     externalService === undefined
       ? extension?.unsavable
       : `${SERVICE_TITLES[externalService]} runs on an external emulator`;
-  const holders: StatefulServers = Object.fromEntries(entries.map(([name, { own }]) => [name, own]));
-  const capture = (): SavedStack => ({ ...captureAll(holders, movable.now()), ...extension?.saved });
-  const snapshot = (): SavedStack => toPlain(capture());
+  const statefulServers: StatefulServers = Object.fromEntries(
+    serverEntries.map(([name, { own }]) => [name, own]),
+  );
+  const captureState = (): SavedStack => ({
+    ...captureServers(statefulServers, movable.now()),
+    ...extension?.saved,
+  });
+  const snapshot = (): SavedStack => toPlain(captureState());
   let savedEmptyState = unsupportedReason === undefined ? snapshot() : undefined;
-  let baseline: SavedStack | undefined;
+  let stateAfterReset: SavedStack | undefined;
 
   const assertSupported = (operation: string): SavedStack => {
     if (savedEmptyState !== undefined) return savedEmptyState;
@@ -65,12 +76,12 @@ export function createStateManager(ports: StateManagerPorts): StateManager {
 
   /** Repeatedly clears the servers' state until the programs have no request in progress. */
   async function drain(emptyState: SavedStack): Promise<void> {
-    const end = performance.now() + DRAIN_TIMEOUT_MS;
+    const drainDeadlineMs = performance.now() + DRAIN_TIMEOUT_MS;
     do {
-      const clear = await prepareAll(holders, movable, emptyState);
-      await clear();
+      const installEmptyState = await prepareServers(statefulServers, movable, emptyState);
+      await installEmptyState();
       await wait(POLL_INTERVAL_MS);
-    } while (!(await isDrained()) && performance.now() < end);
+    } while (!(await isDrained()) && performance.now() < drainDeadlineMs);
     if (!(await isIdle()))
       log('The state was replaced while a program was still handling an earlier request.');
   }
@@ -80,14 +91,14 @@ export function createStateManager(ports: StateManagerPorts): StateManager {
    * Replacements run one at a time, so that a long load cannot undo a later reset. A service that is missing from
    * `saved` gets its state from `emptyState`.
    */
-  function replace(saved: SavedStack, emptyState: SavedStack): Promise<void> {
-    const replaced = replacementQueue.then(async () => {
-      const apply = await prepareAll(holders, movable, { ...emptyState, ...saved });
+  function replaceState(savedState: SavedStack, emptyState: SavedStack): Promise<void> {
+    const replacement = replacementQueue.then(async () => {
+      const installState = await prepareServers(statefulServers, movable, { ...emptyState, ...savedState });
       if (!(await isDrained())) await drain(emptyState);
-      await apply();
+      await installState();
     });
-    replacementQueue = replaced.catch(() => undefined);
-    return replaced;
+    replacementQueue = replacement.catch(() => undefined);
+    return replacement;
   }
 
   return {
@@ -97,27 +108,27 @@ export function createStateManager(ports: StateManagerPorts): StateManager {
     },
     saveAsText() {
       assertSupported('save');
-      return jsonPieces(capture());
+      return jsonPieces(captureState());
     },
-    async load(saved) {
+    async load(savedState) {
       const emptyState = assertSupported('load');
-      const parsed = parseSaved(saved, holders);
-      const adapted = extension?.adopt(parsed) ?? parsed;
-      await replace(adapted, emptyState);
+      const parsedState = parseSavedStack(savedState, statefulServers);
+      const adaptedState = extension?.adopt(parsedState) ?? parsedState;
+      await replaceState(adaptedState, emptyState);
     },
     async reset() {
       const emptyState = assertSupported('reset');
       faults.clear();
-      await replace(baseline ?? emptyState, emptyState);
+      await replaceState(stateAfterReset ?? emptyState, emptyState);
       // End outages after the replacement, so that the services come back with the new state.
       await faults.up();
       movable.resume();
     },
-    atRest() {
+    recordEmptyState() {
       if (savedEmptyState !== undefined) savedEmptyState = snapshot();
     },
     ready() {
-      if (savedEmptyState !== undefined) baseline = snapshot();
+      if (savedEmptyState !== undefined) stateAfterReset = snapshot();
     },
   };
 }

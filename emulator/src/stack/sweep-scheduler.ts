@@ -18,50 +18,50 @@ export type SweepScheduler = Readonly<{
 /** Sweeping every function runs hundreds of queries, so a shorter interval would keep an idle stack's CPU busy. */
 export const SWEEP_INTERVAL_MS = 5_000;
 
-/** `functions` maps the name of each function to sweep to its base URL. */
+/** `functionUrls` maps the name of each function to sweep to its base URL. */
 export function startSweeping(
-  functions: ReadonlyMap<string, string>,
+  functionUrls: ReadonlyMap<string, string>,
   log: (line: string) => void,
 ): SweepScheduler {
-  const stop = new AbortController();
-  const running = new Set<string>();
+  const stopController = new AbortController();
+  const runningSweeps = new Set<string>();
   const lastSweeps = new Map<string, ReturnType<SweepScheduler['last']>>();
   let isPaused = false;
-  const sweep = async ([name, url]: readonly [string, string]): Promise<void> => {
-    running.add(name);
+  const sweepFunction = async ([name, url]: readonly [string, string]): Promise<void> => {
+    runningSweeps.add(name);
     let hasFailed = true;
     try {
       const response = await fetch(`${url}/sweep`, {
         method: 'POST',
-        signal: stop.signal,
+        signal: stopController.signal,
       });
       const body = await response.text();
       hasFailed = !response.ok;
       if (hasFailed) log(`[sweep] ${name} returned ${response.status}: ${body.slice(0, 200)}`);
     } catch (error) {
-      if (!stop.signal.aborted) log(`[sweep] ${name} could not be reached: ${String(error)}`);
+      if (!stopController.signal.aborted) log(`[sweep] ${name} could not be reached: ${String(error)}`);
     } finally {
-      running.delete(name);
+      runningSweeps.delete(name);
       lastSweeps.set(name, { at: performance.now(), hasFailed });
     }
   };
   const sweepAll = async (): Promise<void> => {
     if (isPaused) return;
-    await Promise.all([...functions].filter(([name]) => !running.has(name)).map(sweep));
+    await Promise.all([...functionUrls].filter(([name]) => !runningSweeps.has(name)).map(sweepFunction));
   };
   // Use real time, or moving the clock by a month would run half a million sweeps.
   const timer = setInterval(() => void sweepAll(), SWEEP_INTERVAL_MS);
   return {
-    running: () => running.size,
+    running: () => runningSweeps.size,
     once: sweepAll,
     last: (name) => lastSweeps.get(name),
     isPaused: () => isPaused,
-    setPaused(paused) {
-      isPaused = paused;
+    setPaused(shouldPause) {
+      isPaused = shouldPause;
     },
     async close() {
       clearInterval(timer);
-      stop.abort();
+      stopController.abort();
     },
   };
 }

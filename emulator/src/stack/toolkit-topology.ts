@@ -3,19 +3,24 @@
  * differ from a project's: one shared dead-letter topic, fast retries without a limit, and a subscription on each output.
  */
 import { assetPath } from '../assets.ts';
-import { type DerivedFunction, deriveTopology, loadConfig, type Naming } from '../config-loader/index.ts';
+import {
+  type DerivedFunction,
+  deriveTopology,
+  loadConfig,
+  type ResourceNaming,
+} from '../config-loader/index.ts';
 import type { LocalSubscription, LocalTopology } from './topology.ts';
 
-export const DEAD_LETTERS = 'dead-letters';
+export const DEAD_LETTER_TOPIC = 'dead-letters';
 
-const subscriptionOn = (topic: string): string => `${topic}-sub`;
+const subscriptionNameFor = (topic: string): string => `${topic}-sub`;
 
-const NAMING: Naming = {
+const RESOURCE_NAMING: ResourceNaming = {
   delayQueue: 'delay-queue',
   wakeQueue: 'wake-queue',
-  pushSubscription: (_, topic) => subscriptionOn(topic),
-  deadLetterTopic: () => DEAD_LETTERS,
-  deadLetterSubscription: subscriptionOn,
+  pushSubscription: (_, topic) => subscriptionNameFor(topic),
+  deadLetterTopic: () => DEAD_LETTER_TOPIC,
+  deadLetterSubscription: subscriptionNameFor,
 };
 
 const FAST_RETRY = { minimumBackoffSeconds: 0.2, maximumBackoffSeconds: 5 };
@@ -37,29 +42,29 @@ export type ToolkitProfile = Readonly<{
 export function toolkitTopology(profile: ToolkitProfile): LocalTopology {
   const { keepDeadLetters, hasRetryPolicy } = profile;
   const config = loadConfig(assetPath('toolkitConfig'));
-  const derived = deriveTopology({ ...config, desk: keepDeadLetters }, NAMING);
-  const functions = derived.functions.map((each) => localFunction(each, profile));
+  const derivedTopology = deriveTopology({ ...config, desk: keepDeadLetters }, RESOURCE_NAMING);
+  const functions = derivedTopology.functions.map((each) => localFunction(each, profile));
   const retry = hasRetryPolicy ? { retry: FAST_RETRY } : {};
   const deskSubscription = {
-    ...pullSubscription(DEAD_LETTERS, false),
-    name: `${DEAD_LETTERS}-desk`,
+    ...pullSubscription(DEAD_LETTER_TOPIC, false),
+    name: `${DEAD_LETTER_TOPIC}-desk`,
     ackDeadlineSeconds: 90,
   };
   const subscriptions = [
-    ...derived.subscriptions
+    ...derivedTopology.subscriptions
       .filter(({ pushTo }) => pushTo !== undefined)
-      .map(({ deadLetter: _policy, retry: _retry, ...push }) => ({
-        ...push,
-        name: subscriptionOn(push.topic),
+      .map(({ deadLetter: _policy, retry: _retry, ...pushSubscription }) => ({
+        ...pushSubscription,
+        name: subscriptionNameFor(pushSubscription.topic),
         ...retry,
       })),
     ...functions.flatMap(({ targets }) => targets).map((topic) => pullSubscription(topic, true)),
-    pullSubscription(DEAD_LETTERS, false),
+    pullSubscription(DEAD_LETTER_TOPIC, false),
   ];
-  const { republisher } = derived;
+  const { republisher } = derivedTopology;
   return {
-    ...derived,
-    topics: derived.topics.filter(({ name }) => subscriptions.some(({ topic }) => topic === name)),
+    ...derivedTopology,
+    topics: derivedTopology.topics.filter(({ name }) => subscriptions.some(({ topic }) => topic === name)),
     subscriptions,
     deskSubscriptions: keepDeadLetters ? [{ ...deskSubscription, ...retry }] : [],
     functions,
@@ -82,14 +87,14 @@ function localFunction(
 
 /** Removes the time and memory limits of a deployed instance. */
 function withoutLimits(variables: DerivedFunction['variables']): DerivedFunction['variables'] {
-  const { FUNCTION_TIMEOUT: _time, MAX_BYTES_IN_FLIGHT: _memory, ...rest } = variables;
-  return rest;
+  const { FUNCTION_TIMEOUT: _time, MAX_BYTES_IN_FLIGHT: _memory, ...otherVariables } = variables;
+  return otherVariables;
 }
 
-const pullSubscription = (topic: string, ordered: boolean): LocalSubscription => ({
-  name: subscriptionOn(topic),
+const pullSubscription = (topic: string, isOrdered: boolean): LocalSubscription => ({
+  name: subscriptionNameFor(topic),
   topic,
   ackDeadlineSeconds: 30,
   retentionSeconds: RETENTION_SECONDS,
-  ordered,
+  ordered: isOrdered,
 });

@@ -4,7 +4,7 @@ import { programPath } from '../assets.ts';
 import type { FunctionKind } from '../config-loader/index.ts';
 import { type JobsDatabase, runMigrations, startDatabase } from '../postgres/jobs-database.ts';
 import type { FunctionControl } from './programs.ts';
-import { assertRedis } from './redis-check.ts';
+import { assertRedisReachable } from './redis-check.ts';
 import type { StackOptions } from './stack-options.ts';
 import type { Stack, StackAddresses } from './stack-types.ts';
 import { startTopology } from './start-topology.ts';
@@ -101,20 +101,20 @@ async function startWithStores(
     sagas = programPath('exampleSagas'),
     outboxTrigger = false,
     keepDeadLetters = false,
-    ...rest
+    ...topologyOptions
   } = optionsWithoutStore;
-  let claims: ExternalClaimStore | undefined;
-  if (store === 'redis') claims = await useRedisClaims(redisUrl);
-  if (store === 'postgres') claims = await usePostgresClaims(postgresUrl, options.log);
+  let claimStore: ExternalClaimStore | undefined;
+  if (store === 'redis') claimStore = await useRedisClaims(redisUrl);
+  if (store === 'postgres') claimStore = await usePostgresClaims(postgresUrl, options.log);
   const topology = toolkitTopology({
     sagas,
     keepDeadLetters,
     hasRetryPolicy: options.official !== true && options.external?.pubsub === undefined,
-    claimStore: { ...claims?.variables, ...claims?.secrets },
+    claimStore: { ...claimStore?.variables, ...claimStore?.secrets },
   });
-  const unsavableReason = claims?.where ?? (database && 'the jobs are in Postgres');
-  const running = await startTopology(topology, {
-    ...rest,
+  const unsavableReason = claimStore?.where ?? (database && 'the jobs are in Postgres');
+  const runningTopology = await startTopology(topology, {
+    ...topologyOptions,
     // Terraform's `outbox_trigger` creates the same trigger, which targets a function that runs the relay.
     functionTriggers: (urls) =>
       outboxTrigger ? [{ collection: OUTBOX_COLLECTION, url: `${urlOfFunction('saga', urls)}/outbox` }] : [],
@@ -122,11 +122,11 @@ async function startWithStores(
       outside: {
         unsavable: `${unsavableReason}`,
         addresses: database === undefined ? {} : { postgres: database.url },
-        secrets: claims?.secrets ?? {},
+        secrets: claimStore?.secrets ?? {},
       },
     }),
   });
-  return { ...running, addresses: running.addresses as ToolkitAddresses };
+  return { ...runningTopology, addresses: runningTopology.addresses as ToolkitAddresses };
 }
 
 /**
@@ -140,7 +140,7 @@ type ExternalClaimStore = Readonly<{
 }>;
 
 async function useRedisClaims(url: string | undefined): Promise<ExternalClaimStore> {
-  await assertRedis(url);
+  await assertRedisReachable(url);
   return {
     where: 'the claims are in Redis',
     variables: { DEDUP_STORE: 'redis', REDIS_PREFIX: `local-${randomUUID()}:` },

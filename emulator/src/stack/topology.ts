@@ -19,8 +19,8 @@ export type LocalTopology = Omit<Topology, 'subscriptions'> &
 /** The base URL of each function, by name. */
 export type FunctionUrls = Readonly<Record<string, string>>;
 
-export function urlOfFunction(name: string, functions: FunctionUrls): string {
-  const url = functions[name];
+export function urlOfFunction(name: string, functionUrls: FunctionUrls): string {
+  const url = functionUrls[name];
   if (url === undefined) throw new Error(`The stack has no function "${name}".`);
   return url;
 }
@@ -32,4 +32,4 @@ export const subscriptionName = (project: string, id: string): string =>
  * Returns the number of ports that a stack with this many functions uses. The servers come first, then the republisher,
  * then the functions. The republisher's port is reserved even if no function uses delays.
  */
-export const portCount = (functions: number): number => LISTENERS.length + 1 + functions;
+export const portCount = (functionCount: number): number => LISTENERS.length + 1 + functionCount;

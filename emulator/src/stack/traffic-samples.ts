@@ -24,36 +24,36 @@ const MAX_INSPECTED_MESSAGES = 1_000;
 
 export function startSampling(
   pubsub: PubsubLook | undefined,
-  names: readonly string[],
+  subscriptionNames: readonly string[],
   now: () => number,
 ): Samples {
   const samplesByName = new Map<string, readonly Sample[]>();
   const samplesIncludingNow = (name: string): readonly Sample[] => {
-    const summary = pubsub?.subscriptions().find(({ config }) => config.name === name);
-    if (pubsub === undefined || summary === undefined) return [];
-    const [atMs, previousSamples, waiting, totals] = [
+    const subscriptionSummary = pubsub?.subscriptions().find(({ config }) => config.name === name);
+    if (pubsub === undefined || subscriptionSummary === undefined) return [];
+    const [atMs, previousSamples, waitingMessages, totals] = [
       now(),
       samplesByName.get(name) ?? [],
       pubsub.waiting(name, MAX_INSPECTED_MESSAGES),
       pubsub.totals(name),
     ];
-    const failures = waiting.reduce((sum, each) => sum + each.failures, totals.failures);
-    const rate = (total: number, earlier = 0): number =>
-      Math.max(0, total - earlier) / SAMPLE_INTERVAL_SECONDS;
+    const failures = waitingMessages.reduce((sum, each) => sum + each.failures, totals.failures);
+    const ratePerSecond = (total: number, previousTotal = 0): number =>
+      Math.max(0, total - previousTotal) / SAMPLE_INTERVAL_SECONDS;
     const sample = {
       atMs,
       acks: totals.acks,
       failures,
-      backlog: summary.waiting + summary.inFlight,
-      oldest: (atMs - (waiting[0]?.publishTimeMs ?? atMs)) / 1_000,
-      acknowledged: rate(totals.acks, previousSamples.at(-1)?.acks),
-      retried: rate(failures, previousSamples.at(-1)?.failures),
+      backlog: subscriptionSummary.waiting + subscriptionSummary.inFlight,
+      oldest: (atMs - (waitingMessages[0]?.publishTimeMs ?? atMs)) / 1_000,
+      acknowledged: ratePerSecond(totals.acks, previousSamples.at(-1)?.acks),
+      retried: ratePerSecond(failures, previousSamples.at(-1)?.failures),
     };
     // Drop samples that are not older than this sample, because the clock may be frozen or reset.
     return [...previousSamples.filter((each) => each.atMs < atMs), sample].slice(-MAX_SAMPLES);
   };
   const timer = setInterval(() => {
-    for (const name of names) samplesByName.set(name, samplesIncludingNow(name));
+    for (const name of subscriptionNames) samplesByName.set(name, samplesIncludingNow(name));
   }, SAMPLE_INTERVAL_SECONDS * 1_000);
   return {
     of(name, series) {

@@ -41,7 +41,7 @@ export function createUnservedPaths(): UnservedPaths {
           body: { error: `Unknown path ${path}. This stack does not run ${SERVICE_TITLES[service]}.` },
         };
       }
-      counters[service].count(`${method} ${withoutNames(path)}`);
+      counters[service].count(`${method} ${maskResourceNames(path)}`);
       return restError(
         unimplemented(
           `${method} ${path} is not served here over REST. Expected: ${SUPPORTED_METHODS[service]}.`,
@@ -56,4 +56,4 @@ export function createUnservedPaths(): UnservedPaths {
  * Replaces every second path segment, which is a resource name, so that requests to the same route are counted
  * together.
  */
-const withoutNames = (path: string): string => path.replaceAll(/(\/(?!v\d)[^/:]+)\/[^/:]+/g, '$1/…');
+const maskResourceNames = (path: string): string => path.replaceAll(/(\/(?!v\d)[^/:]+)\/[^/:]+/g, '$1/…');

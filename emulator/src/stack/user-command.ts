@@ -7,13 +7,13 @@ import { constants } from 'node:os';
 
 export type UserCommand = Readonly<{
   /**
-   * Sends SIGTERM, unless `alreadySignalled` says that the command already got a signal, and SIGKILL after 30 s. Resolves to the
+   * Sends SIGTERM, unless `wasSignalled` says that the command already got a signal, and SIGKILL after 30 s. Resolves to the
    * command's exit code.
    */
-  end(alreadySignalled: boolean): Promise<number>;
+  end(wasSignalled: boolean): Promise<number>;
 }>;
 
-const GRACE_MS = 30_000;
+const SIGKILL_DELAY_MS = 30_000;
 /** The shell's exit code for a command that cannot be run, and its base code for a command that a signal killed. */
 const EXIT_NOT_RUNNABLE = 127;
 const EXIT_SIGNAL_BASE = 128;
@@ -27,7 +27,7 @@ export function runUserCommand(
   const childProcess = spawn(file, args, { stdio: 'inherit', env: { ...process.env, ...environment } });
   // A second Ctrl-C exits this process without waiting for the command.
   process.once('exit', () => childProcess.kill('SIGKILL'));
-  const exited = new Promise<number>((resolve) => {
+  const exitCodePromise = new Promise<number>((resolve) => {
     const reportExit = (code: number, problem?: string): void => {
       resolve(code);
       onEnd(code, problem);
@@ -40,10 +40,10 @@ export function runUserCommand(
     );
   });
   return {
-    async end(alreadySignalled) {
-      if (!alreadySignalled) childProcess.kill('SIGTERM');
-      const killTimer = setTimeout(() => childProcess.kill('SIGKILL'), GRACE_MS);
-      const code = await exited;
+    async end(wasSignalled) {
+      if (!wasSignalled) childProcess.kill('SIGTERM');
+      const killTimer = setTimeout(() => childProcess.kill('SIGKILL'), SIGKILL_DELAY_MS);
+      const code = await exitCodePromise;
       clearTimeout(killTimer);
       return code;
     },

@@ -8,11 +8,11 @@ import { orderedPipeline } from './ordered.ts';
 import type { Pipeline } from './pipeline.ts';
 
 export function combinedPipeline(config: Config, ports: Ports, policies: Stages): Pipeline {
-  const { sweeps, ...rest } = orderedPipeline(config, ports, {
+  const { sweeps, ...otherParts } = orderedPipeline(config, ports, {
     ...policies,
     retryLater: retryLaterStage(config, ports),
     later: delayStage(config, ports),
     once: dedupStage(config, ports),
   });
-  return { ...rest, sweeps: { ...sweeps, ...delaySweeps(ports) } };
+  return { ...otherParts, sweeps: { ...sweeps, ...delaySweeps(ports) } };
 }

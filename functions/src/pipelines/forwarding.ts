@@ -23,15 +23,20 @@ export const forwardingHandler = (config: Config, ports: Ports, stages: Stages):
 
 /** Reports delivery attributes that this function does not apply, because the publisher may expect it to. */
 export function attributeCheckStage(
-  { name, strictAttributes: strict }: Config,
+  { name, strictAttributes: isStrict }: Config,
   { clock }: Pick<Ports, 'clock'>,
 ): Middleware {
-  const applied: Record<Config['name'], readonly AppliedOption[]> = {
+  const appliedOptionsByKind: Record<Config['name'], readonly AppliedOption[]> = {
     dedup: [],
     delay: ['later'],
     fifo: ['inOrder'],
     pipeline: ['later', 'inOrder'],
     saga: ['later'],
   };
-  return checkAttributes({ clock, strict, applied: applied[name], expectsSequence: name === 'fifo' });
+  return checkAttributes({
+    clock,
+    strict: isStrict,
+    applied: appliedOptionsByKind[name],
+    expectsSequence: name === 'fifo',
+  });
 }

@@ -13,7 +13,7 @@ import type { Pipeline } from './pipeline.ts';
  * The event is committed and its commands are outbox rows, which the function's own relay publishes. A nack would add
  * nothing, and one participant's missing topic would slow down the push subscription of all sagas.
  */
-const leaveToRelay: Middleware = (next) => async (message, context) => {
+const ackIfUnpublished: Middleware = (next) => async (message, context) => {
   const outcome = await next(message, context);
   const error = outcome.kind === 'retry' ? outcome.error : undefined;
   return error instanceof TransientError && error.code === 'OUTBOX_UNPUBLISHED' ? ack() : outcome;
@@ -34,7 +34,7 @@ export function sagaPipeline(config: Config, ports: Ports): Pipeline {
     ...(onConflict !== 'process' && { onConflict }),
   })(orchestrator(store, definitions, { topic }));
   return {
-    handler: guarded(compose(inboxHandler, ports.outbox === undefined ? [] : [leaveToRelay]), {
+    handler: guarded(compose(inboxHandler, ports.outbox === undefined ? [] : [ackIfUnpublished]), {
       publisher,
       deadLetterTopic: config.deadLetterTopic,
       attributes: attributeCheckStage(config, ports),

@@ -1,6 +1,6 @@
 /** Translates the config model into the JSON Schema that editors and the loader validate a config file with. */
 import {
-  ENV,
+  ENV_SECTION,
   FILE_KEYS,
   type Format,
   FORMATS,
@@ -13,7 +13,7 @@ import {
 export const SCHEMA_FILE = new URL('../../../emulator/pubsub-guarantees.schema.json', import.meta.url);
 
 const { flag: _flag, ...SHARED_FORMATS } = FORMATS;
-const SHARED_KEYS = { ...POLICIES, env: ENV };
+const SHARED_KEYS = { ...POLICIES, env: ENV_SECTION };
 
 export function schemaText(): string {
   const schema = {

@@ -24,9 +24,9 @@ export class Background {
   readonly #clock: AppClock;
   readonly #log: Log;
   readonly #repeatingTaskKeys = new Set<string>();
-  readonly #running = new Map<Promise<void>, Task>();
+  readonly #runningTasks = new Map<Promise<void>, Task>();
   /** How many times in a row each repeating task has failed. */
-  readonly #failures = new WeakMap<Task, number>();
+  readonly #failureCounts = new WeakMap<Task, number>();
   readonly #scheduleController = new AbortController();
   readonly #runController = new AbortController();
 
@@ -42,13 +42,13 @@ export class Background {
     if (this.#repeatingTaskKeys.has(key)) return;
     this.#repeatingTaskKeys.add(key);
     const { signal } = this.#scheduleController;
-    const loop = async (): Promise<void> => {
+    const repeatUntilPaused = async (): Promise<void> => {
       while (!signal.aborted) {
-        const startedMs = await untraced(() => this.#run(task));
+        const startedMs = await untraced(() => this.#runTask(task));
         await this.#clock.sleepUntil(startedMs + SWEEP_INTERVAL_MS, signal);
       }
     };
-    this.#track(task, loop());
+    this.#track(task, repeatUntilPaused());
   }
 
   /** Runs the task once. It is lost if the process ends first, so a sweep must cover the same work. */
@@ -56,7 +56,7 @@ export class Background {
     const { signal } = this.#scheduleController;
     const waitAndRun = async (): Promise<void> => {
       await this.#clock.sleepUntil(atMs, signal);
-      if (!signal.aborted) await untraced(() => this.#run(task));
+      if (!signal.aborted) await untraced(() => this.#runTask(task));
     };
     this.#track(task, waitAndRun());
   }
@@ -69,7 +69,7 @@ export class Background {
   /** After `pause`, resolves when the consumer's running tasks have ended. */
   async finished(consumer: string): Promise<void> {
     await Promise.all(
-      [...this.#running].flatMap(([work, task]) => (task.consumer === consumer ? [work] : [])),
+      [...this.#runningTasks].flatMap(([work, task]) => (task.consumer === consumer ? [work] : [])),
     );
   }
 
@@ -77,32 +77,32 @@ export class Background {
   async stop(): Promise<void> {
     this.pause();
     this.#runController.abort();
-    await Promise.all(this.#running.keys());
+    await Promise.all(this.#runningTasks.keys());
   }
 
   #track(task: Task, work: Promise<void>): void {
-    const tracked = work.finally(() => this.#running.delete(tracked));
-    this.#running.set(tracked, task);
+    const trackedWork = work.finally(() => this.#runningTasks.delete(trackedWork));
+    this.#runningTasks.set(trackedWork, task);
   }
 
   /** Returns the wall time at which the run started. Never rejects. */
-  async #run(task: Task): Promise<number> {
+  async #runTask(task: Task): Promise<number> {
     const { name, consumer, timeoutMs = SWEEP_INTERVAL_MS } = task;
     const [clock, log] = [this.#clock, this.#log];
-    const run = new AbortController();
-    const cancelTimeout = clock.after(timeoutMs, () => run.abort());
-    const removeListener = onAbort(this.#runController.signal, () => run.abort());
-    const { signal } = run;
+    const abortController = new AbortController();
+    const cancelTimeout = clock.after(timeoutMs, () => abortController.abort());
+    const removeListener = onAbort(this.#runController.signal, () => abortController.abort());
+    const { signal } = abortController;
     let startedMs = clock.now();
     try {
       await clock.sync();
       startedMs = clock.now();
       await task.run(contextFor(clock, { consumer, log, signal, deadline: clock.monotonic() + timeoutMs }));
-      this.#failures.delete(task);
+      this.#failureCounts.delete(task);
     } catch (error) {
       const fields = { consumer, code: codeOf(error), error: textOf(error) };
-      const failures = (this.#failures.get(task) ?? 0) + 1;
-      this.#failures.set(task, failures);
+      const failures = (this.#failureCounts.get(task) ?? 0) + 1;
+      this.#failureCounts.set(task, failures);
       const text = `The ${name} failed. The next sweep retries.`;
       if (!this.#runController.signal.aborted) {
         if (failures < STALLED_AFTER_FAILURES) log.warn(text, fields);

@@ -16,26 +16,26 @@ const UNBLOCK_HINT =
 const HIDDEN_FIELDS = new Set(['outcome', 'stack_trace', 'traceId', 'spanId', 'traceSampled']);
 
 export function devLog(source: string, now: () => number): Log {
-  function write(text: string, fields: LogFields = {}): void {
+  function writeLine(text: string, fields: LogFields = {}): void {
     if (DEPRECATED_EVENTS.has(fields['event'])) return;
-    const pairs = Object.entries(fields)
+    const fieldPairs = Object.entries(fields)
       .filter(([name, value]) => value !== undefined && !HIDDEN_FIELDS.has(name))
       .map(([name, value]) => `${name}=${value}`);
     const time = `${new Date(now()).toISOString().slice(0, 19)}Z`;
-    const line = [time, `${source.padEnd(11)} ${text}`, ...pairs].join('  ');
-    const stack = fields['stack_trace']?.toString().split('\n') ?? [];
-    if (fields['event'] === 'order_blocked') stack.push(UNBLOCK_HINT);
+    const line = [time, `${source.padEnd(11)} ${text}`, ...fieldPairs].join('  ');
+    const stackLines = fields['stack_trace']?.toString().split('\n') ?? [];
+    if (fields['event'] === 'order_blocked') stackLines.push(UNBLOCK_HINT);
     // oxlint-disable-next-line no-console -- unlike a write to the stream, it ignores a closed pipe
-    console.error([line, ...stack.map((frame) => `  ${frame}`)].map(escapeControls).join('\n'));
+    console.error([line, ...stackLines.map((frame) => `  ${frame}`)].map(escapeControls).join('\n'));
   }
   return {
     debug(_text, { reason, ...fields } = {}) {
       const outcome = ACK_REASON_TEXTS[String(reason)];
-      if (outcome !== undefined) write(outcome, fields);
+      if (outcome !== undefined) writeLine(outcome, fields);
     },
-    info: write,
-    warn: (text, fields) => write(`WARNING  ${text}`, fields),
-    error: (text, fields) => write(`ERROR  ${text}`, fields),
+    info: writeLine,
+    warn: (text, fields) => writeLine(`WARNING  ${text}`, fields),
+    error: (text, fields) => writeLine(`ERROR  ${text}`, fields),
   };
 }
 
@@ -46,7 +46,7 @@ const MAX_OPEN_REPORTS = 16;
 /** Wraps a subscriber's log, so that the local stack at `controlUrl` gets the error of each failed delivery for Desk. */
 export function withFailureReports(log: Log, consumer: string, controlUrl: string): Log {
   let openReports = 0;
-  function report({ outcome, messageId, code, error }: LogFields = {}): void {
+  function reportFailure({ outcome, messageId, code, error }: LogFields = {}): void {
     if (outcome === undefined || error === undefined || openReports >= MAX_OPEN_REPORTS) return;
     openReports += 1;
     void fetch(`${controlUrl}/deployment/failures`, {
@@ -62,7 +62,7 @@ export function withFailureReports(log: Log, consumer: string, controlUrl: strin
   }
   const logAndReport = (level: 'warn' | 'error') => (text: string, fields?: LogFields) => {
     log[level](text, fields);
-    report(fields);
+    reportFailure(fields);
   };
   return {
     ...(log.debug !== undefined && { debug: (text, fields) => log.debug?.(text, fields) }),

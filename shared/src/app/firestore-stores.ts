@@ -21,34 +21,34 @@ export type Stores = ReturnType<typeof firestoreStores>;
 export function firestoreStores(settings: Settings, providedClient: Firestore | undefined, clock: Clock) {
   const { project, database, prefix, deployed } = settings;
   let createdClient: Firestore | undefined;
-  const client = (): Firestore =>
+  const getClient = (): Firestore =>
     providedClient ??
     (createdClient ??= new Firestore({ projectId: project, databaseId: database, ...GRPC_KEEPALIVE }));
   const options = (name: string) => ({ collection: `${prefix}-${name}`, clock });
-  const outbox = () =>
-    firestoreOutbox(client(), {
+  const createOutbox = () =>
+    firestoreOutbox(getClient(), {
       rows: `${prefix}-outbox-rows`,
       streams: `${prefix}-outbox-streams`,
       counters: `${prefix}-counters`,
       clock,
     });
   return {
-    client,
-    outbox,
-    claims: () => firestoreClaims(client(), options('claims')),
-    latest: () => firestoreLatest(client(), options('claims')),
-    inbox: () => firestoreInbox(client(), { ...options('claims'), outbox: outbox() }),
-    streams: () => firestoreStreams(client(), options('order')),
-    ledger: () => firestoreLedger(client(), options('schedules')),
-    payloads: () => firestorePayloads(client(), options('payload')),
-    sagas: () => firestoreSagas(client(), options('sagas')),
-    stepRecords: () => firestoreStepRecords(client(), options('saga-steps')),
+    client: getClient,
+    outbox: createOutbox,
+    claims: () => firestoreClaims(getClient(), options('claims')),
+    latest: () => firestoreLatest(getClient(), options('claims')),
+    inbox: () => firestoreInbox(getClient(), { ...options('claims'), outbox: createOutbox() }),
+    streams: () => firestoreStreams(getClient(), options('order')),
+    ledger: () => firestoreLedger(getClient(), options('schedules')),
+    payloads: () => firestorePayloads(getClient(), options('payload')),
+    sagas: () => firestoreSagas(getClient(), options('sagas')),
+    stepRecords: () => firestoreStepRecords(getClient(), options('saga-steps')),
     /** Throws ConfigError if the republisher would not find the schedules and large messages stored here. */
     assertSharedWithRepublisher(subscriber: string): void {
       if (deployed === undefined) return;
       const actualNames = {
-        project: tryProjectOf(client()) ?? deployed.project,
-        database: client().databaseId,
+        project: tryProjectOf(getClient()) ?? deployed.project,
+        database: getClient().databaseId,
         prefix,
       };
       if (describeLocation(actualNames) === describeLocation(deployed)) return;

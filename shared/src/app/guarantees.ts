@@ -1,7 +1,7 @@
 /** One object for a program's subscribers, publishers and sagas. */
 import type { Duration } from '../core/duration.ts';
 import { optionError } from '../core/errors.ts';
-import { checkOptions, duration, log as aLog, port } from '../core/options.ts';
+import { checkOptions, duration, log as logCheck, port } from '../core/options.ts';
 import type { Log } from '../core/log.ts';
 import { propertyOf } from '../core/format-value.ts';
 import { checkedFirestore } from '../firestore/client-sdk.ts';
@@ -103,7 +103,7 @@ export function guarantees(options: GuaranteesOptions = {}): Guarantees {
   checkOptions<GuaranteesOptions>(options, {
     pubsub: port(['getClientConfig', 'subscription'], 'a Pub/Sub client, for example new PubSub()'),
     firestore: (_path, client) => void checkedFirestore(client as Firestore),
-    log: aLog,
+    log: logCheck,
     closeTimeout: duration,
     ...OVERRIDES_SHAPE,
   });
@@ -131,22 +131,22 @@ export function guarantees(options: GuaranteesOptions = {}): Guarantees {
       ),
     saga(definition, steps) {
       const versions = toVersions(definition);
-      const [current] = versions;
-      const orchestrator = findOrchestrator(settings, current.name);
+      const [currentVersion] = versions;
+      const orchestrator = findOrchestrator(settings, currentVersion.name);
       if (steps !== undefined) sagas.start(orchestrator, versions, steps);
-      return sagaClient(runtime, orchestrator, current);
+      return sagaClient(runtime, orchestrator, currentVersion);
     },
     close: () => runtime.close(),
   };
 }
 
-type Versions<Data> = readonly [Saga<Data>, ...SagaDefinition[]];
+type SagaVersions<Data> = readonly [Saga<Data>, ...SagaDefinition[]];
 
-function toVersions<Data>(definition: Saga<Data> | Versions<Data>): Versions<Data> {
+function toVersions<Data>(definition: Saga<Data> | SagaVersions<Data>): SagaVersions<Data> {
   const versions: readonly unknown[] = [definition].flat();
   const name = propertyOf(versions[0], 'name');
   const isVersion = (version: unknown): boolean =>
     Array.isArray(propertyOf(version, 'plan')) && propertyOf(version, 'name') === name;
-  if (versions.length > 0 && versions.every(isVersion)) return versions as Versions<Data>;
+  if (versions.length > 0 && versions.every(isVersion)) return versions as SagaVersions<Data>;
   throw optionError('definition', definition, 'a saga from defineSaga, or a list of versions of one saga');
 }

@@ -1,5 +1,5 @@
 /** Applies the rules and the warnings of the config model to a subscriber that is about to start. */
-import { COMBINATION_RULES, evaluate, consumerWarnings } from '../config/index.ts';
+import { COMBINATION_RULES, evaluateRules, consumerWarnings } from '../config/index.ts';
 import { invalidOption } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 import type { Subscriber } from './settings.ts';
@@ -11,7 +11,7 @@ const settingsOf = ({ policies }: Subscriber): Readonly<{ kind: string }> => ({
 
 /** Throws ConfigError for options that cannot work together. Each stage checks its own options. */
 export function checkCombinations(subscriber: Subscriber): void {
-  const [finding] = evaluate(COMBINATION_RULES, settingsOf(subscriber));
+  const [finding] = evaluateRules(COMBINATION_RULES, settingsOf(subscriber));
   if (finding === undefined) return;
   const path = `subscribers.${subscriber.name}.${finding.key}`;
   const option = { path, value: 'set', accepted: `no value, because it ${finding.reason}` };

@@ -36,9 +36,9 @@ export async function composeMessage<Body>(
     sequenceKey: acceptAnyValue,
     sequenceEpoch: acceptAnyValue,
   });
-  const { schema, ...parts } = options;
+  const { schema, ...messageParts } = options;
   const data = body === undefined || body instanceof Uint8Array ? body : jsonOf('body', body);
-  const message = outgoing(topic, { ...parts, data }, { clock });
+  const message = outgoing(topic, { ...messageParts, data }, { clock });
   // The schema's output is not sent, because the subscriber applies the same transformations.
   if (schema !== undefined) await validateBody(schema, message.data);
   return message;

@@ -31,7 +31,7 @@ export class Transport implements Publisher {
   readonly #options: TransportOptions;
   #ownPubsub: PubSub | undefined;
   #publisher: PubsubPublisher | undefined;
-  #tasks: ReturnType<typeof taskCreator> | undefined;
+  #tasksClient: ReturnType<typeof taskCreator> | undefined;
   #isClosed = false;
 
   constructor(options: TransportOptions) {
@@ -41,7 +41,7 @@ export class Transport implements Publisher {
   readonly publish: Publisher['publish'] = async (message) => {
     if (this.#isClosed) throw new TransientError('PUBLISHER_CLOSED', 'Cannot publish after close().');
     const { settings, clock, log } = this.#options;
-    this.#publisher ??= pubsubPublisher(this.#pubsub(), { clock, log });
+    this.#publisher ??= pubsubPublisher(this.#getPubsub(), { clock, log });
     // The caller's client may default to another project.
     const isShortTopicName = !message.topic.includes('/');
     const topic = isShortTopicName ? `projects/${settings.project}/topics/${message.topic}` : message.topic;
@@ -50,7 +50,7 @@ export class Transport implements Publisher {
 
   receive(name: string, handler: Handler, options: ReceiveOptions): Receiver {
     const { clock } = this.#options;
-    const subscription = this.#pubsub().subscription(name);
+    const subscription = this.#getPubsub().subscription(name);
     const receiver = receive(subscription, handler, { ...options, clock, drainOnSigterm: false });
     // Runs before the receiver, which distrusts a publish time that is more than a day ahead of its clock.
     subscription.prependListener('message', ({ publishTime }: { publishTime: Date }) =>
@@ -70,7 +70,7 @@ export class Transport implements Publisher {
       );
     }
     const { queues, republisher } = settings.delay;
-    const client = (this.#tasks ??= taskCreator({
+    const client = (this.#tasksClient ??= taskCreator({
       projectId: settings.project,
       emulatorHost: emulators.tasks,
     }));
@@ -90,10 +90,10 @@ export class Transport implements Publisher {
   async close(isRetrying: boolean): Promise<void> {
     this.#isClosed = true;
     await this.#publisher?.close();
-    await Promise.all([isRetrying ? undefined : this.#ownPubsub?.close(), this.#tasks?.close()]);
+    await Promise.all([isRetrying ? undefined : this.#ownPubsub?.close(), this.#tasksClient?.close()]);
   }
 
-  #pubsub(): PubSub {
+  #getPubsub(): PubSub {
     const { pubsub, settings, emulators } = this.#options;
     return (
       pubsub ??

@@ -62,13 +62,13 @@ export class Runtime {
   /** Includes handlers that are still running after their delivery was aborted. */
   readonly #runningHandlers = new Set<Promise<unknown>>();
   readonly #closeTimeoutMs: number;
-  readonly #closed = new AbortController();
+  readonly #closedController = new AbortController();
   readonly #removeSigtermHandler: () => void;
   /** On the monotonic clock. */
   #deadlineMs = -Infinity;
   #areReceiversClosed = false;
-  #draining: Promise<void> | undefined;
-  #closing: Promise<void> | undefined;
+  #drainPromise: Promise<void> | undefined;
+  #closePromise: Promise<void> | undefined;
 
   constructor(settings: Settings, environment: Environment, runtimeOptions: RuntimeOptions) {
     const { pubsub, firestore, log, closeTimeout = '30s' } = runtimeOptions;
@@ -98,14 +98,14 @@ export class Runtime {
 
   /** Aborted when `close` has drained the subscribers. */
   get closed(): AbortSignal {
-    return this.#closed.signal;
+    return this.#closedController.signal;
   }
 
   /** Starts all of the consumers. Throws ConfigError before it starts any if one is already running or invalid. */
   start(consumers: readonly Consumer[]): void {
     for (const { subscriber } of consumers) {
       checkCombinations(subscriber);
-      if (this.#draining !== undefined) {
+      if (this.#drainPromise !== undefined) {
         throw new ConfigError(
           'INVALID_OPTION',
           `Cannot start "${subscriber.name}" after close() or SIGTERM.`,
@@ -116,39 +116,40 @@ export class Runtime {
         throw new ConfigError('SUBSCRIPTION_IN_USE', text);
       }
     }
-    for (const consumer of consumers) this.#listen(consumer);
+    for (const consumer of consumers) this.#startConsumer(consumer);
   }
 
   /** Makes a shutdown wait for the call. */
   track<Result>(call: Promise<Result>): Promise<Result> {
-    return trackIn(this.#pendingCalls, call);
+    return trackPending(this.#pendingCalls, call);
   }
 
   close(): Promise<void> {
-    this.#closing ??= (async () => {
+    this.#closePromise ??= (async () => {
       // A program with its own SIGTERM listener may publish and close long after the drain.
       if (this.clock.monotonic() > this.#deadlineMs) this.#setDeadline();
       await this.#drain();
       await this.#waitUntil(this.#deadlineMs, this.#pendingCalls);
-      this.#closed.abort();
-      const clients = [this.transport.close(!this.#areReceiversClosed), this.stores.close()].map((closing) =>
-        closing.catch((error: unknown) =>
-          this.log.warn('Could not close a client.', { error: textOf(error) }),
-        ),
+      this.#closedController.abort();
+      const clientClosePromises = [this.transport.close(!this.#areReceiversClosed), this.stores.close()].map(
+        (clientClosed) =>
+          clientClosed.catch((error: unknown) =>
+            this.log.warn('Could not close a client.', { error: textOf(error) }),
+          ),
       );
-      if (!(await this.#waitUntil(this.clock.monotonic() + CLIENT_CLOSE_TIMEOUT_MS, clients)))
+      if (!(await this.#waitUntil(this.clock.monotonic() + CLIENT_CLOSE_TIMEOUT_MS, clientClosePromises)))
         this.log.warn('A client is still retrying a call, and closes when the call ends.');
       this.#removeSigtermHandler();
     })();
-    return this.#closing;
+    return this.#closePromise;
   }
 
-  #listen(consumer: Consumer): void {
+  #startConsumer(consumer: Consumer): void {
     const { name, subscription, returnSubscription } = consumer.subscriber;
     logWarnings(consumer.subscriber, this.log);
     const syncClock: Middleware = (next) => async (message, context) => {
       await this.clock.sync();
-      return trackIn(this.#runningHandlers, next(message, context));
+      return trackPending(this.#runningHandlers, next(message, context));
     };
     const handler = compose(consumer.handler, [syncClock]);
     // Claims, streams and schedules are scoped by the source, so a message that returns must have the same one.
@@ -166,23 +167,25 @@ export class Runtime {
   }
 
   #drain(): Promise<void> {
-    this.#draining ??= (async () => {
+    this.#drainPromise ??= (async () => {
       this.#setDeadline();
       const abortAtMs = this.#deadlineMs - SHUTDOWN_GRACE_MS;
       const orderedConsumers = [...this.#consumers.values()].filter(({ stop }) => stop !== undefined);
       const stopStreams = () => orderedConsumers.map(async ({ stop }) => stop?.());
       this.background.pause();
-      const receivers = this.#receivers.map((receiver) => receiver.close());
+      const receiverClosePromises = this.#receivers.map((receiver) => receiver.close());
       // The sweep of an ordered subscriber may be running the user's handler.
-      const sweeps = orderedConsumers.map(({ subscriber }) => this.background.finished(subscriber.name));
-      await this.#waitUntil(abortAtMs, [...receivers, ...stopStreams(), ...sweeps]);
+      const runningSweeps = orderedConsumers.map(({ subscriber }) =>
+        this.background.finished(subscriber.name),
+      );
+      await this.#waitUntil(abortAtMs, [...receiverClosePromises, ...stopStreams(), ...runningSweeps]);
 
-      const releasing = [this.background.stop(), ...stopStreams()];
+      const releasePromises = [this.background.stop(), ...stopStreams()];
       const releaseDeadlineMs = this.clock.monotonic() + RELEASE_TIMEOUT_MS;
-      this.#areReceiversClosed = await this.#waitUntil(releaseDeadlineMs, receivers);
-      await this.#waitUntil(releaseDeadlineMs, [...releasing, ...this.#runningHandlers]);
+      this.#areReceiversClosed = await this.#waitUntil(releaseDeadlineMs, receiverClosePromises);
+      await this.#waitUntil(releaseDeadlineMs, [...releasePromises, ...this.#runningHandlers]);
       const isDone = await this.#waitUntil(this.#deadlineMs, [
-        ...receivers,
+        ...receiverClosePromises,
         ...stopStreams(),
         ...this.#pendingCalls,
       ]);
@@ -192,7 +195,7 @@ export class Runtime {
         inFlight: this.#runningHandlers.size + this.#pendingCalls.size,
       });
     })();
-    return this.#draining;
+    return this.#drainPromise;
   }
 
   #setDeadline(): void {
@@ -202,13 +205,13 @@ export class Runtime {
   /** Returns whether all of the work settled in time. Never rejects. */
   #waitUntil(untilMs: number, work: Iterable<Promise<unknown>>): Promise<boolean> {
     const remainingMs = Math.max(0, untilMs - this.clock.monotonic());
-    const settle = () => Promise.allSettled(work).then(() => true);
-    return withTimeLimit(this.clock, remainingMs, settle, () => new Error('late')).catch(() => false);
+    const waitForAll = () => Promise.allSettled(work).then(() => true);
+    return withTimeLimit(this.clock, remainingMs, waitForAll, () => new Error('late')).catch(() => false);
   }
 }
 
-function trackIn<Result>(pending: Set<Promise<unknown>>, work: Promise<Result>): Promise<Result> {
-  const tracked = work.finally(() => pending.delete(tracked));
-  pending.add(tracked);
-  return tracked;
+function trackPending<Result>(pendingWork: Set<Promise<unknown>>, work: Promise<Result>): Promise<Result> {
+  const trackedWork = work.finally(() => pendingWork.delete(trackedWork));
+  pendingWork.add(trackedWork);
+  return trackedWork;
 }

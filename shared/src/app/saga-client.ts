@@ -37,13 +37,13 @@ export function sagaClient<Data>(
       checkOptions<typeof options>(options, { timeout: duration });
       const { timeout = '60s' } = options;
       const deadline = clock.monotonic() + toMilliseconds(timeout);
-      for (let reads = 1; !closed.aborted; reads += 1) {
+      for (let readCount = 1; !closed.aborted; readCount += 1) {
         const { instance } = await runtime.track(stores.sagas().read({ consumer: name, saga: name, id }));
         const view = instance && viewOf(instance);
         if (view?.isEnded === true) return view;
         const remainingMs = deadline - clock.monotonic();
         if (remainingMs <= 0) throw noResultError(name, `after ${timeout}. ${describeProgress(view)}`);
-        await sleep(clock, Math.min(exponentialBackoffMs(reads, POLL_BACKOFF), remainingMs), closed);
+        await sleep(clock, Math.min(exponentialBackoffMs(readCount, POLL_BACKOFF), remainingMs), closed);
       }
       throw noResultError(name, 'yet, and close() was called.');
     },

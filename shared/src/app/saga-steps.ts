@@ -37,17 +37,17 @@ export function checkStep(name: string, step: AppStep, definitions: readonly Ste
   if (isExternalStep(step) && (step.do !== undefined || step.undo !== undefined)) {
     throw describedOptionError(path, 'both transactional and external', 'do and undo, or call and refund');
   }
-  const names = isExternalStep(step)
+  const functionNames = isExternalStep(step)
     ? ({ do: 'call', undo: 'refund' } as const)
     : ({ do: 'do', undo: 'undo' } as const);
   for (const action of ['do', 'undo'] as const) {
     if (
-      step[names[action]] !== undefined ||
+      step[functionNames[action]] !== undefined ||
       definitions.every((definition) => definition[action] === undefined)
     )
       continue;
     throw describedOptionError(
-      `${path}.${names[action]}`,
+      `${path}.${functionNames[action]}`,
       'missing',
       `a function, because the saga defines "${action}" for it`,
     );
@@ -64,7 +64,7 @@ export function inTransaction(runtime: Runtime, handler: InboxHandler<Transactio
 
 export function stepHandler(runtime: Runtime, name: string, step: AppStep, replyTopic: string): Handler {
   const { stores, transport, settings } = runtime;
-  const records = stores.stepRecords();
+  const stepRecords = stores.stepRecords();
   const options = { replyTo: [replyTopic], projectId: settings.project };
   if (isExternalStep(step)) {
     const functions = {
@@ -79,7 +79,9 @@ export function stepHandler(runtime: Runtime, name: string, step: AppStep, reply
           toStepResult(undone(), await step.refund?.(body, context)),
       }),
     };
-    return publishing(transport)(outsideParticipant(records, { ...options, steps: { [name]: functions } }));
+    return publishing(transport)(
+      outsideParticipant(stepRecords, { ...options, steps: { [name]: functions } }),
+    );
   }
   const firestore = stores.client();
   const functions = {
@@ -92,17 +94,17 @@ export function stepHandler(runtime: Runtime, name: string, step: AppStep, reply
         toStepResult(undone(), await step.undo?.(body, { ...context, firestore })),
     }),
   };
-  return inTransaction(runtime, participant(records, { ...options, steps: { [name]: functions } }));
+  return inTransaction(runtime, participant(stepRecords, { ...options, steps: { [name]: functions } }));
 }
 
 /** Ignores any value that is not a step result, such as the transaction that `transaction.set` returns. */
 function toStepResult<Success extends Readonly<{ kind: string }>>(
-  success: Success,
+  successResult: Success,
   value: unknown,
 ): Success | Refused {
   const kind = propertyOf(value, 'kind');
   if (kind === 'refused' && typeof propertyOf(value, 'code') === 'string') return value as Refused;
-  return kind === success.kind && typeof propertyOf(value, 'reply') === 'string'
+  return kind === successResult.kind && typeof propertyOf(value, 'reply') === 'string'
     ? (value as Success)
-    : success;
+    : successResult;
 }

@@ -148,31 +148,31 @@ export function readSettings(
   overrides: Overrides,
   clientProject?: string,
 ): Settings {
-  const variable = readDeployedSettings(environment);
-  const explicitProject = overrides.projectId ?? variable?.project ?? clientProject;
+  const deployedSettings = readDeployedSettings(environment);
+  const explicitProject = overrides.projectId ?? deployedSettings?.project ?? clientProject;
   if (explicitProject === undefined && overrides.subscribers === undefined) {
     throw variableNotSetError();
   }
   const project = explicitProject ?? optional(environment, 'GOOGLE_CLOUD_PROJECT');
   if (project === undefined)
     throw describedOptionError('projectId', 'not set', 'this option, or GOOGLE_CLOUD_PROJECT');
-  const entries = new Map<string, SubscriberSettings>(Object.entries(variable?.subscribers ?? {}));
-  const replaced: string[] = [];
+  const entries = new Map<string, SubscriberSettings>(Object.entries(deployedSettings?.subscribers ?? {}));
+  const replacedNames: string[] = [];
   for (const [name, override] of Object.entries(overrides.subscribers ?? {})) {
     const replacesDeclaredEntry = override.deadLetterTopic !== undefined;
-    if (replacesDeclaredEntry && entries.has(name)) replaced.push(name);
+    if (replacesDeclaredEntry && entries.has(name)) replacedNames.push(name);
     entries.set(name, mergeEntry(name, replacesDeclaredEntry ? undefined : entries.get(name), override));
   }
   return {
     project,
-    database: variable?.firestore.database ?? '(default)',
-    prefix: overrides.prefix ?? variable?.firestore.prefix ?? DEFAULT_COLLECTION_PREFIX,
+    database: deployedSettings?.firestore.database ?? '(default)',
+    prefix: overrides.prefix ?? deployedSettings?.firestore.prefix ?? DEFAULT_COLLECTION_PREFIX,
     subscribers: new Map(
       [...entries].map(([name, entry]) => [name, resolveSubscriber(project, name, entry)]),
     ),
-    delay: overrides.delay ?? variable?.delay,
-    deployed: variable && { ...variable.firestore, project: variable.project },
-    replaced,
+    delay: overrides.delay ?? deployedSettings?.delay,
+    deployed: deployedSettings && { ...deployedSettings.firestore, project: deployedSettings.project },
+    replaced: replacedNames,
   };
 }
 
@@ -182,24 +182,24 @@ const withoutUndefined = (object: object = {}): object =>
 /** Throws ConfigError if neither entry has a `deadLetterTopic`. */
 function mergeEntry(
   name: string,
-  declared: SubscriberSettings | undefined,
+  declaredEntry: SubscriberSettings | undefined,
   override: SubscriberOverride,
 ): SubscriberSettings {
-  const merged: Record<string, unknown> = { ...declared, ...withoutUndefined(override) };
-  if (merged['deadLetterTopic'] === undefined) {
-    const accepted = `a topic, because ${SETTINGS_VARIABLE} does not declare this subscriber. ${DECLARE_SUBSCRIBER_HINT}`;
-    throw describedOptionError(`subscribers.${name}.deadLetterTopic`, 'missing', accepted);
+  const mergedEntry: Record<string, unknown> = { ...declaredEntry, ...withoutUndefined(override) };
+  if (mergedEntry['deadLetterTopic'] === undefined) {
+    const expectedValue = `a topic, because ${SETTINGS_VARIABLE} does not declare this subscriber. ${DECLARE_SUBSCRIBER_HINT}`;
+    throw describedOptionError(`subscribers.${name}.deadLetterTopic`, 'missing', expectedValue);
   }
   for (const policy of POLICY_NAMES) {
-    if (declared?.[policy] !== undefined)
-      merged[policy] = { ...declared[policy], ...withoutUndefined(override[policy]) };
+    if (declaredEntry?.[policy] !== undefined)
+      mergedEntry[policy] = { ...declaredEntry[policy], ...withoutUndefined(override[policy]) };
   }
-  return merged as SubscriberSettings;
+  return mergedEntry as SubscriberSettings;
 }
 
 function resolveSubscriber(project: string, name: string, entry: SubscriberSettings): Subscriber {
   const { once = false, inOrder = false } = entry;
-  const later = usesQueue(entry);
+  const usesDelayQueue = usesQueue(entry);
   const path = `subscribers.${name}`;
   const resolve = (kind: 'topics' | 'subscriptions', key: 'topic' | 'returnTopic' | 'returnSubscription') =>
     entry[key] && fullName(project, kind, `${path}.${key}`, entry[key]);
@@ -212,15 +212,18 @@ function resolveSubscriber(project: string, name: string, entry: SubscriberSetti
     returnSubscription: resolve('subscriptions', 'returnSubscription'),
     once,
     inOrder,
-    later,
+    later: usesDelayQueue,
     policies: entry,
     warnings: entry.warnings ?? [],
   };
   const { topic, returnTopic, returnSubscription } = subscriber;
-  if (later && (returnTopic === undefined || returnSubscription === undefined || returnTopic === topic)) {
-    const accepted = 'a returnTopic that only this subscriber reads, and its returnSubscription';
+  if (
+    usesDelayQueue &&
+    (returnTopic === undefined || returnSubscription === undefined || returnTopic === topic)
+  ) {
+    const expectedValue = 'a returnTopic that only this subscriber reads, and its returnSubscription';
     const option = entry.later ? 'later' : 'debounce';
-    throw describedOptionError(`${path}.${option}`, 'set without a private return topic', accepted);
+    throw describedOptionError(`${path}.${option}`, 'set without a private return topic', expectedValue);
   }
   return subscriber;
 }
@@ -232,13 +235,13 @@ export function findSubscriber({ subscribers, deployed }: Settings, name: string
   if (subscriber !== undefined) return subscriber;
   if (deployed === undefined && subscribers.size === 0) throw variableNotSetError();
   const names = [...subscribers.keys()];
-  const similar = nearest(name, names);
-  const hint = similar === undefined ? '' : ` Did you mean "${similar}"?`;
-  const declared = names.length === 0 ? 'there are none' : names.join(', ');
+  const similarName = nearest(name, names);
+  const hint = similarName === undefined ? '' : ` Did you mean "${similarName}"?`;
+  const declaredNames = names.length === 0 ? 'there are none' : names.join(', ');
   throw optionError(
     'subscriber',
     name,
-    `a declared subscriber (${declared}).${hint} ${DECLARE_SUBSCRIBER_HINT}`,
+    `a declared subscriber (${declaredNames}).${hint} ${DECLARE_SUBSCRIBER_HINT}`,
   );
 }
 

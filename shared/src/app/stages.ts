@@ -22,10 +22,13 @@ export const payloadSweep = ({ stores }: Runtime): Task => ({
   run: stores.payloads().sweep,
 });
 
-type Stages = Readonly<{ stages: Partial<Record<StageOption, Middleware>>; sweeps: readonly Task[] }>;
+type StagesAndSweeps = Readonly<{
+  stages: Partial<Record<StageOption, Middleware>>;
+  sweeps: readonly Task[];
+}>;
 
 /** Builds the stages that delay, retry, debounce, select, expire or compare versions, and their sweeps. */
-export function subscriberStages(runtime: Runtime, subscriber: Subscriber): Stages {
+export function subscriberStages(runtime: Runtime, subscriber: Subscriber): StagesAndSweeps {
   const { stores, transport, clock } = runtime;
   const { name, later, returnTopic = '', policies } = subscriber;
   if (later) stores.assertSharedWithRepublisher(name);
@@ -60,15 +63,15 @@ export function subscriberStages(runtime: Runtime, subscriber: Subscriber): Stag
 type Guarantee = 'once' | 'inOrder' | 'later';
 
 function requestedGuarantees(attributes: Attributes): readonly Guarantee[] {
-  const has = (name: string): boolean => attributes[name] !== undefined;
-  const requests: Record<Guarantee, boolean> = {
+  const hasAttribute = (name: string): boolean => attributes[name] !== undefined;
+  const isRequested: Record<Guarantee, boolean> = {
     // The toolkit adds a `dedupId` to every message that it forwards or reschedules.
-    once: has(ATTRIBUTE.dedupId) && !has(ATTRIBUTE.originPublishTime),
+    once: hasAttribute(ATTRIBUTE.dedupId) && !hasAttribute(ATTRIBUTE.originPublishTime),
     // A fencing token shows that an upstream function has already ordered the message.
-    inOrder: has(ATTRIBUTE.sequence) && !has(ATTRIBUTE.fencingToken),
-    later: asksForDelay(attributes) || has(ATTRIBUTE.deliverAt),
+    inOrder: hasAttribute(ATTRIBUTE.sequence) && !hasAttribute(ATTRIBUTE.fencingToken),
+    later: asksForDelay(attributes) || hasAttribute(ATTRIBUTE.deliverAt),
   };
-  return (['once', 'inOrder', 'later'] as const).filter((guarantee) => requests[guarantee]);
+  return (['once', 'inOrder', 'later'] as const).filter((guarantee) => isRequested[guarantee]);
 }
 
 /** A `sequence` either orders the message or has its own warning, and `latest` and `debounce` have their own order. */
@@ -87,9 +90,9 @@ function ignoresOrderingKey(
  * subscriber does not apply.
  */
 export function checkRequestedGuarantees({ clock }: Runtime, subscriber: Subscriber): Middleware {
-  const warned = new Set<Guarantee | 'orderingKey'>();
+  const reportedWarnings = new Set<Guarantee | 'orderingKey'>();
   const checkSpelling = checkAttributes({ clock, applied: ['later', 'inOrder'] });
-  const advice = (guarantee: Guarantee): string =>
+  const adviceFor = (guarantee: Guarantee): string =>
     guarantee === 'inOrder' && (subscriber.policies.debounce ?? subscriber.policies.latest)
       ? 'To let the highest number win, give `latest` the version "attribute:sequence".'
       : `Set "${guarantee}: true" for the subscriber "${subscriber.name}".`;
@@ -98,19 +101,19 @@ export function checkRequestedGuarantees({ clock }: Runtime, subscriber: Subscri
       const { attributes, id: messageId } = message;
       // The handler would treat a cancellation, or a replaced delivery, as a message to act on.
       if (!subscriber.later && (ATTRIBUTE.scheduleKey in attributes || ATTRIBUTE.cancel in attributes)) {
-        const text = `The message has scheduleKey or cancel, which require delayed delivery. ${advice('later')}`;
+        const text = `The message has scheduleKey or cancel, which require delayed delivery. ${adviceFor('later')}`;
         throw new PermanentError('SCHEDULE_KEY_UNSUPPORTED', text);
       }
       for (const guarantee of requestedGuarantees(attributes)) {
-        if (subscriber[guarantee] || warned.has(guarantee)) continue;
-        warned.add(guarantee);
-        const text = `A message asks for "${guarantee}" but is handled without it. ${advice(guarantee)}`;
+        if (subscriber[guarantee] || reportedWarnings.has(guarantee)) continue;
+        reportedWarnings.add(guarantee);
+        const text = `A message asks for "${guarantee}" but is handled without it. ${adviceFor(guarantee)}`;
         context.log.warn(text, { event: 'suspicious_attribute', messageId });
       }
-      if (!warned.has('orderingKey') && ignoresOrderingKey(subscriber, message)) {
-        warned.add('orderingKey');
+      if (!reportedWarnings.has('orderingKey') && ignoresOrderingKey(subscriber, message)) {
+        reportedWarnings.add('orderingKey');
         const text = `A message has an orderingKey, but the messages of one key can run at once and in any order. To order them, publish with sequenceKey and sequence.`;
-        context.log.warn(subscriber.inOrder ? text : `${text} ${advice('inOrder')}`, {
+        context.log.warn(subscriber.inOrder ? text : `${text} ${adviceFor('inOrder')}`, {
           event: 'suspicious_attribute',
           messageId,
         });

@@ -15,8 +15,8 @@ type StreamLimits = Readonly<{
 }>;
 
 export function streamLimits(clock: Clock, concurrency: number, timeoutMs: number): StreamLimits {
-  const waiting = new Set<(hasSlot: boolean) => void>();
-  let running = 0;
+  const slotWaiters = new Set<(hasSlot: boolean) => void>();
+  let runningCount = 0;
   let isStopped = false;
 
   /** Resolves with false if the wait ends without a slot. */
@@ -24,23 +24,23 @@ export function streamLimits(clock: Clock, concurrency: number, timeoutMs: numbe
     new Promise((resolve) => {
       if (isStopped || signal.aborted) return resolve(false);
       const endWait = (hasSlot: boolean): void => {
-        waiting.delete(endWait);
+        slotWaiters.delete(endWait);
         removeListener();
         resolve(hasSlot);
       };
       const removeListener = onAbort(signal, () => endWait(false));
-      waiting.add(endWait);
+      slotWaiters.add(endWait);
     });
 
   function freeSlot(): void {
-    const [first] = waiting;
-    if (first === undefined) running -= 1;
-    else first(true);
+    const [firstWaiter] = slotWaiters;
+    if (firstWaiter === undefined) runningCount -= 1;
+    else firstWaiter(true);
   }
 
   /** Waits for the handler even after its timeout, because the stream must not retry a message that is still running. */
   async function runInSlot(
-    handle: (context: Context) => Promise<Outcome>,
+    runHandler: (context: Context) => Promise<Outcome>,
     context: Context,
   ): Promise<Outcome> {
     const handlerController = new AbortController();
@@ -48,13 +48,15 @@ export function streamLimits(clock: Clock, concurrency: number, timeoutMs: numbe
     const removeSlotReleaseListener = onAbort(handlerController.signal, freeSlot);
     const removeListener = onAbort(context.signal, () => handlerController.abort(context.signal.reason));
     // This code uses no attempt, like every other timeout in a stream.
-    const timeOut = (): void =>
+    const abortOnTimeout = (): void =>
       handlerController.abort(
         new TransientError('TIMED_OUT', `The handler did not finish within ${timeoutMs} ms.`),
       );
     const deadline = Math.min(context.deadline, clock.monotonic() + timeoutMs);
-    const cancelTimeout = deadline < context.deadline ? clock.after(timeoutMs, timeOut) : undefined;
-    const outcome = await handle({ ...context, deadline, signal: handlerController.signal }).catch(outcomeOf);
+    const cancelTimeout = deadline < context.deadline ? clock.after(timeoutMs, abortOnTimeout) : undefined;
+    const outcome = await runHandler({ ...context, deadline, signal: handlerController.signal }).catch(
+      outcomeOf,
+    );
     cancelTimeout?.();
     removeListener();
     removeSlotReleaseListener();
@@ -68,7 +70,7 @@ export function streamLimits(clock: Clock, concurrency: number, timeoutMs: numbe
     middleware: (next) => async (message, context) => {
       // Delayed messages have a receiver and a limit of their own.
       if (context.isReturn) return next(message, context);
-      if (running < concurrency) running += 1;
+      if (runningCount < concurrency) runningCount += 1;
       else if (!(await waitForSlot(context.signal)))
         return retry(
           new TransientError(
@@ -83,7 +85,7 @@ export function streamLimits(clock: Clock, concurrency: number, timeoutMs: numbe
     },
     stop() {
       isStopped = true;
-      for (const endWait of waiting) endWait(false);
+      for (const endWait of slotWaiters) endWait(false);
     },
   };
 }

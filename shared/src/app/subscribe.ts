@@ -72,10 +72,10 @@ const MIN_STREAM_LEASE_MS = 60_000;
 export function subscriberConsumer<Body>(
   runtime: Runtime,
   subscriber: Subscriber,
-  handle: AppHandler<Body> | AppBatchHandler<Body>,
+  userHandler: AppHandler<Body> | AppBatchHandler<Body>,
   options: Partial<BatchSubscribeOptions<Body>>,
 ): Consumer {
-  callable('handler', handle);
+  callable('handler', userHandler);
   checkOptions<Partial<BatchSubscribeOptions<Body>>>(options, {
     schema: standardSchema,
     concurrency: integer(1),
@@ -98,18 +98,18 @@ export function subscriberConsumer<Body>(
     ...(subscriber.once && { once: dedup(stores.claims(), { clock }) }),
   };
   const baseHandler = batch
-    ? toBatchHandler(handle as AppBatchHandler<Body>, schema, { ...batch, clock })
-    : toHandler(handle as AppHandler<Body>, schema);
+    ? toBatchHandler(userHandler as AppBatchHandler<Body>, schema, { ...batch, clock })
+    : toHandler(userHandler as AppHandler<Body>, schema);
   if (!subscriber.inOrder) {
     const handler = guarded(withTraits(baseHandler, { ignoresOrder: true }), guardedOptions);
     return { subscriber, handler, sweeps, options: receiveOptions };
   }
 
   const timeoutMs = toMilliseconds(options.handlerTimeout ?? '60s');
-  const slots = streamLimits(clock, concurrency, timeoutMs);
+  const streamLimiter = streamLimits(clock, concurrency, timeoutMs);
   // A stream starts handlers during the first third of its lease.
   const leaseMs = Math.max(MIN_STREAM_LEASE_MS, Math.ceil(1.5 * timeoutMs));
-  const task = { consumer, timeoutMs: leaseMs };
+  const taskDefaults = { consumer, timeoutMs: leaseMs };
   const streams = orderedDelivery(stores.streams(), {
     clock,
     lease: `${leaseMs}ms`,
@@ -117,53 +117,57 @@ export function subscriberConsumer<Body>(
     payloads: stores.payloads(),
     deadLetters: deadLettering(publisher, deadLetterTopic),
     wake: (stream, atMs) =>
-      background.runAt(atMs, { ...task, name: 'stream retry', run: (context) => wake(stream, context) }),
+      background.runAt(atMs, {
+        ...taskDefaults,
+        name: 'stream retry',
+        run: (context) => wakeStream(stream, context),
+      }),
   });
-  const handler = guarded(compose(baseHandler, [slots.middleware]), {
+  const handler = guarded(compose(baseHandler, [streamLimiter.middleware]), {
     ...guardedOptions,
     inOrder: streams.middleware,
   });
-  const wake = streams.wake(handler.inner);
-  const streamSweep = { ...task, name: 'stream sweep', run: streams.sweep(handler.inner) };
+  const wakeStream = streams.wake(handler.inner);
+  const streamSweep = { ...taskDefaults, name: 'stream sweep', run: streams.sweep(handler.inner) };
   return {
     subscriber,
     handler,
     sweeps: [...sweeps, streamSweep, payloadSweep(runtime)],
     options: receiveOptions,
     stop() {
-      slots.stop();
+      streamLimiter.stop();
       return streams.stop();
     },
   };
 }
 
-function toHandler<Body>(handle: AppHandler<Body>, schema: BodySchema<Body> | undefined): Handler {
+function toHandler<Body>(userHandler: AppHandler<Body>, schema: BodySchema<Body> | undefined): Handler {
   return async (message, context) => {
     const { data } = message;
     const body = (schema && (await validateBody(schema, data))) as Body;
     const json = <Value>(): Value => parseBody(data) as Value;
-    return toOutcome(await handle({ ...message, body, json, text: () => decodeText(data) }, context));
+    return toOutcome(await userHandler({ ...message, body, json, text: () => decodeText(data) }, context));
   };
 }
 
 /** The schema runs first, so an invalid message never joins a batch. */
 function toBatchHandler<Body>(
-  handle: AppBatchHandler<Body>,
+  userHandler: AppBatchHandler<Body>,
   schema: BodySchema<Body> | undefined,
   options: BatchOptions,
 ): Handler {
-  const collect = batched<AppMessage<Body>>(
-    async (messages, context) => toOutcome(await handle(messages.map(deadLetterOnInvalidData), context)),
+  const batchCollector = batched<AppMessage<Body>>(
+    async (messages, context) => toOutcome(await userHandler(messages.map(deadLetterOnInvalidData), context)),
     options,
   );
-  return withTraits(toHandler(collect, schema), { isBatch: true });
+  return withTraits(toHandler(batchCollector, schema), { isBatch: true });
 }
 
 /** Without this, one unreadable message would fail every batch that it joins. */
 function deadLetterOnInvalidData<Body>(
   message: BatchMessage<AppMessage<Body>>,
 ): BatchMessage<AppMessage<Body>> {
-  const read = <Value>(parse: () => Value): Value => {
+  const parseOrDeadLetter = <Value>(parse: () => Value): Value => {
     try {
       return parse();
     } catch (error) {
@@ -171,7 +175,11 @@ function deadLetterOnInvalidData<Body>(
       throw error;
     }
   };
-  return { ...message, json: <Value>() => read(message.json<Value>), text: () => read(message.text) };
+  return {
+    ...message,
+    json: <Value>() => parseOrDeadLetter(message.json<Value>),
+    text: () => parseOrDeadLetter(message.text),
+  };
 }
 
 const toOutcome = (result: unknown): Outcome => (isIntendedOutcome(result) ? result : ack());
@@ -179,10 +187,10 @@ const toOutcome = (result: unknown): Outcome => (isIntendedOutcome(result) ? res
 /** A handler such as `(message) => save(message.json())` may return the user's own record with a `kind`. */
 function isIntendedOutcome(value: unknown): value is Outcome {
   if (!isOutcome(value)) return false;
-  const [requiredKey, ...optional] = value.kind === 'ack' ? ['reason', 'publish'] : ['error', 'after'];
+  const [requiredKey, ...optionalKeys] = value.kind === 'ack' ? ['reason', 'publish'] : ['error', 'after'];
   return (
     requiredKey in value &&
-    Object.keys(value).every((key) => ['kind', requiredKey, ...optional].includes(key))
+    Object.keys(value).every((key) => ['kind', requiredKey, ...optionalKeys].includes(key))
   );
 }
 

@@ -16,9 +16,9 @@ export type AppClock = StackClock &
 
 export function appClock(environment: Environment): AppClock {
   const realClock = systemClock();
-  const url = optional(environment, 'LOCAL_STACK_CONTROL');
+  const controlUrl = optional(environment, 'LOCAL_STACK_CONTROL');
   // Without an emulator this is production, where the time must not be adjustable.
-  if (url === undefined || optional(environment, 'PUBSUB_EMULATOR_HOST') === undefined) {
+  if (controlUrl === undefined || optional(environment, 'PUBSUB_EMULATOR_HOST') === undefined) {
     return {
       ...realClock,
       sync: () => Promise.resolve(),
@@ -26,13 +26,13 @@ export function appClock(environment: Environment): AppClock {
       sleepUntil: (atMs, signal) => sleep(realClock, atMs - realClock.now(), signal),
     };
   }
-  if (!isHttpUrl(url))
-    throw bad('LOCAL_STACK_CONTROL', url, 'the address of the local stack, http://host:port');
-  const stack = stackClock(url, realClock);
+  if (!isHttpUrl(controlUrl))
+    throw bad('LOCAL_STACK_CONTROL', controlUrl, 'the address of the local stack, http://host:port');
+  const localStackClock = stackClock(controlUrl, realClock);
   let latestPublishTimeMs = 0;
-  const now = (): number => Math.max(stack.now(), latestPublishTimeMs);
+  const now = (): number => Math.max(localStackClock.now(), latestPublishTimeMs);
   return {
-    ...stack,
+    ...localStackClock,
     now,
     observe(publishTime) {
       latestPublishTimeMs = Math.max(latestPublishTimeMs, publishTime.getTime());
@@ -42,7 +42,7 @@ export function appClock(environment: Environment): AppClock {
         await sleep(realClock, Math.min(atMs - now(), POLL_INTERVAL_MS), signal);
         if (signal.aborted) return;
         // The work that follows the wait reports an unreachable stack.
-        await stack.sync().catch(() => undefined);
+        await localStackClock.sync().catch(() => undefined);
       }
     },
   };

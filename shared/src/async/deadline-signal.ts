@@ -21,12 +21,12 @@ export type DeadlineSignal = Readonly<{
 }>;
 
 /**
- * The signal is also aborted when `parent` is. `createTimeoutError` creates the abort reason when the deadline passes or `hasExpired`
+ * The signal is also aborted when `parentSignal` is. `createTimeoutError` creates the abort reason when the deadline passes or `hasExpired`
  * returns true. `hasExpired` detects an expiry that the monotonic clock missed while the machine was suspended.
  */
 export function deadlineSignal(
   clock: Clock,
-  parent: AbortSignal | undefined,
+  parentSignal: AbortSignal | undefined,
   deadline: number,
   createTimeoutError: () => unknown,
   hasExpired: () => boolean = () => false,
@@ -36,7 +36,7 @@ export function deadlineSignal(
   let abortReason: unknown;
   let currentDeadline = deadline;
   let cancelTimer = (): void => {};
-  let closed = false;
+  let isClosed = false;
 
   const abort = (reason: unknown): void => {
     if (hasAborted) return;
@@ -47,13 +47,13 @@ export function deadlineSignal(
   };
   const checkAborted = (): boolean => {
     if (hasAborted) return true;
-    if (parent?.aborted) abort(parent.reason);
+    if (parentSignal?.aborted) abort(parentSignal.reason);
     else if (clock.monotonic() >= currentDeadline || hasExpired()) abort(createTimeoutError());
     return hasAborted;
   };
   const armTimer = (): void => {
     cancelTimer();
-    if (abortController === undefined || closed || !Number.isFinite(currentDeadline)) return;
+    if (abortController === undefined || isClosed || !Number.isFinite(currentDeadline)) return;
     cancelTimer = clock.after(currentDeadline - clock.monotonic(), () => {
       // A timer may fire a little early; then there is a little left to wait.
       if (!checkAborted()) armTimer();
@@ -61,9 +61,9 @@ export function deadlineSignal(
   };
   const onParentAbort = (): void => void checkAborted();
   const close = (): void => {
-    closed = true;
+    isClosed = true;
     cancelTimer();
-    if (abortController !== undefined) parent?.removeEventListener('abort', onParentAbort);
+    if (abortController !== undefined) parentSignal?.removeEventListener('abort', onParentAbort);
   };
   const createController = (): AbortController => {
     const controller = new AbortController();
@@ -82,7 +82,7 @@ export function deadlineSignal(
     });
     abortController = controller;
     if (hasAborted) controller.abort(abortReason);
-    else if (!closed) parent?.addEventListener('abort', onParentAbort, { once: true });
+    else if (!isClosed) parentSignal?.addEventListener('abort', onParentAbort, { once: true });
     if (!checkAborted()) armTimer();
     return controller;
   };

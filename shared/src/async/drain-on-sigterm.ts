@@ -19,8 +19,8 @@ const SIGNAL_EXIT_TIMEOUT_MS = 200;
 const EXIT_CODES = { SIGTERM: 143, SIGINT: 130 };
 
 /** They all share one listener for each signal, because Node warns about more than ten. */
-const registered = new Set<Drainable>();
-let drain: { endBy: Signal | undefined } | undefined;
+const drainables = new Set<Drainable>();
+let activeDrain: { endBy: Signal | undefined } | undefined;
 let listeners: Readonly<Record<Signal, () => void>> | undefined;
 
 /**
@@ -29,32 +29,32 @@ let listeners: Readonly<Record<Signal, () => void>> | undefined;
  */
 export function drainOnSigterm(close: () => Promise<void>, hurry?: () => void): () => void {
   const drainable = { close, hurry };
-  registered.add(drainable);
-  listen();
+  drainables.add(drainable);
+  installSignalListeners();
   return () => {
-    registered.delete(drainable);
-    if (registered.size === 0 && drain === undefined) stopListening();
+    drainables.delete(drainable);
+    if (drainables.size === 0 && activeDrain === undefined) stopListening();
   };
 }
 
 /** Returns a SIGINT listener that calls `listener` once for each Ctrl-C, even if npm forwards it. */
 export function oncePerInterrupt(listener: (isFirst: boolean) => void): () => void {
-  let previousMs: number | undefined;
+  let lastInterruptMs: number | undefined;
   return () => {
-    const isFirst = previousMs === undefined;
-    if (performance.now() - (previousMs ?? -Infinity) < DUPLICATE_SIGINT_WINDOW_MS) return;
-    previousMs = performance.now();
+    const isFirst = lastInterruptMs === undefined;
+    if (performance.now() - (lastInterruptMs ?? -Infinity) < DUPLICATE_SIGINT_WINDOW_MS) return;
+    lastInterruptMs = performance.now();
     listener(isFirst);
   };
 }
 
-function listen(): void {
+function installSignalListeners(): void {
   if (listeners !== undefined) return;
-  const interrupt = oncePerInterrupt(onSigint);
+  const handleInterrupt = oncePerInterrupt(onSigint);
   // A SIGINT that the program handles is not counted, because its listener may remove itself and raise the signal again.
   listeners = {
     SIGTERM: onSigterm,
-    SIGINT: () => (hasApplicationListener('SIGINT') ? undefined : interrupt()),
+    SIGINT: () => (hasApplicationListener('SIGINT') ? undefined : handleInterrupt()),
   };
   // Runs first, so that it can count the program's listeners, including those added with `once`.
   for (const [signal, listener] of Object.entries(listeners))
@@ -68,25 +68,25 @@ function stopListening(): void {
 
 function onSigterm(): void {
   // Platforms may send SIGTERM twice, so a second one does not end the process.
-  if (drain !== undefined) for (const { hurry } of registered) hurry?.();
+  if (activeDrain !== undefined) for (const { hurry } of drainables) hurry?.();
   else void drainAll(hasApplicationListener('SIGTERM') ? undefined : 'SIGTERM');
 }
 
 function onSigint(isFirst: boolean): void {
   if (!isFirst) exitWithSignal('SIGINT');
-  else if (drain === undefined) void drainAll('SIGINT');
-  else drain.endBy ??= 'SIGINT';
+  else if (activeDrain === undefined) void drainAll('SIGINT');
+  else activeDrain.endBy ??= 'SIGINT';
 }
 
-async function drainAll(endBy: Signal | undefined): Promise<void> {
-  const current = { endBy };
-  drain = current;
-  const closing = [...registered];
-  await Promise.all(closing.map(({ close }) => close()));
-  for (const closed of closing) registered.delete(closed);
-  drain = undefined;
-  if (current.endBy !== undefined) exitWithSignal(current.endBy);
-  else if (registered.size === 0) stopListening();
+async function drainAll(exitSignal: Signal | undefined): Promise<void> {
+  const drainState = { endBy: exitSignal };
+  activeDrain = drainState;
+  const drainablesToClose = [...drainables];
+  await Promise.all(drainablesToClose.map(({ close }) => close()));
+  for (const closedDrainable of drainablesToClose) drainables.delete(closedDrainable);
+  activeDrain = undefined;
+  if (drainState.endBy !== undefined) exitWithSignal(drainState.endBy);
+  else if (drainables.size === 0) stopListening();
 }
 
 /** Raises the signal again, so that the parent process sees it and the hooks of signal-exit run. */

@@ -31,7 +31,7 @@ export function keyedBatch<Item, Answer>({
   run,
   fitting = (items) => items.length,
 }: KeyedWork<Item, Answer>): (key: string, item: Item) => Promise<Answer> {
-  const waiting = new Map<string, Waiter<Item, Answer>[]>();
+  const waitersByKey = new Map<string, Waiter<Item, Answer>[]>();
 
   const drainQueue = async (key: string, queue: Waiter<Item, Answer>[]): Promise<void> => {
     while (queue.length > 0) {
@@ -56,16 +56,16 @@ export function keyedBatch<Item, Answer>({
         for (const { reject } of batch) reject(error);
       }
     }
-    waiting.delete(key);
+    waitersByKey.delete(key);
   };
 
   return (key, item) =>
     new Promise((resolve, reject) => {
       const waiter = { item, resolve, reject };
-      const queue = waiting.get(key);
+      const queue = waitersByKey.get(key);
       if (queue !== undefined) return void queue.push(waiter);
       const newQueue = [waiter];
-      waiting.set(key, newQueue);
+      waitersByKey.set(key, newQueue);
       void drainQueue(key, newQueue);
     });
 }

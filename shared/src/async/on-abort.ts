@@ -4,19 +4,19 @@
  */
 import type { Cancel } from '../core/clock.ts';
 
-const callbacksOf = new WeakMap<AbortSignal, Set<() => void>>();
+const callbacksBySignal = new WeakMap<AbortSignal, Set<() => void>>();
 
 /** As with a listener, a signal that is aborted already calls nothing. `callback` must not throw. */
 export function onAbort(signal: AbortSignal, callback: () => void): Cancel {
-  const callbacks = callbacksOf.get(signal) ?? new Set();
-  callbacksOf.set(signal, callbacks.add(callback));
-  if (callbacks.size === 1) signal.addEventListener('abort', callAll);
+  const callbacks = callbacksBySignal.get(signal) ?? new Set();
+  callbacksBySignal.set(signal, callbacks.add(callback));
+  if (callbacks.size === 1) signal.addEventListener('abort', runAbortCallbacks);
   return () => {
     callbacks.delete(callback);
-    if (callbacks.size === 0) signal.removeEventListener('abort', callAll);
+    if (callbacks.size === 0) signal.removeEventListener('abort', runAbortCallbacks);
   };
 }
 
-function callAll(this: AbortSignal): void {
-  for (const callback of callbacksOf.get(this) ?? []) callback();
+function runAbortCallbacks(this: AbortSignal): void {
+  for (const callback of callbacksBySignal.get(this) ?? []) callback();
 }

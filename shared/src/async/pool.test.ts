@@ -2,13 +2,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '../core/clock.ts';
 import { virtualClock } from '../testing/index.ts';
-import { forEachAtMost } from './pool.ts';
+import { forEachWithConcurrency } from './pool.ts';
 
 test('forEachAtMost starts items in order and respects the concurrency limit', async () => {
   const clock = virtualClock();
   let [active, most] = [0, 0];
   const begun: number[] = [];
-  const all = forEachAtMost(3, [0, 1, 2, 3, 4, 5, 6], async (item, index) => {
+  const all = forEachWithConcurrency(3, [0, 1, 2, 3, 4, 5, 6], async (item, index) => {
     begun.push(item);
     assert.equal(item, index);
     active += 1;
@@ -24,7 +24,7 @@ test('after a failure, forEachAtMost starts no more items and waits for the runn
   const clock = virtualClock();
   const begun: number[] = [];
   let settled = 0;
-  const failing = forEachAtMost(2, [0, 1, 2, 3], async (item) => {
+  const failing = forEachWithConcurrency(2, [0, 1, 2, 3], async (item) => {
     begun.push(item);
     await sleep(clock, item === 0 ? 10 : 50);
     settled += 1;
@@ -41,7 +41,7 @@ test('forEachAtMost rejects if the iterator throws', async () => {
   }
   const done: number[] = [];
   await assert.rejects(
-    forEachAtMost(4, items(), async (item) => done.push(item)),
+    forEachWithConcurrency(4, items(), async (item) => done.push(item)),
     /no page/,
   );
   assert.deepEqual(done, [1]);
@@ -49,12 +49,12 @@ test('forEachAtMost rejects if the iterator throws', async () => {
 
 test('forEachAtMost stops without an error when its stop condition becomes true', async () => {
   const done: number[] = [];
-  await forEachAtMost(
+  await forEachWithConcurrency(
     1,
     [1, 2, 3],
     async (item) => done.push(item),
     () => done.length === 2,
   );
   assert.deepEqual(done, [1, 2]);
-  await forEachAtMost(8, [], () => assert.fail('there is nothing'));
+  await forEachWithConcurrency(8, [], () => assert.fail('there is nothing'));
 });

@@ -1,11 +1,11 @@
 /** Runs asynchronous work with limited concurrency. */
 
 /**
- * Passes the items to `work` in order, at most `limit` at a time, until they run out or `shouldStop` returns true. After
+ * Passes the items to `work` in order, at most `concurrency` at a time, until they run out or `shouldStop` returns true. After
  * the first failure, no further item starts, and the promise rejects once the running items have settled.
  */
-export async function forEachAtMost<Item>(
-  limit: number,
+export async function forEachWithConcurrency<Item>(
+  concurrency: number,
   items: Iterable<Item> | AsyncIterable<Item>,
   work: (item: Item, index: number) => Promise<unknown>,
   shouldStop: () => boolean = () => false,
@@ -13,22 +13,22 @@ export async function forEachAtMost<Item>(
   const iterator = Symbol.asyncIterator in items ? items[Symbol.asyncIterator]() : items[Symbol.iterator]();
   let index = 0;
   let isAtEnd = false;
-  let failure: Readonly<{ error: unknown }> | undefined;
-  const worker = async (): Promise<void> => {
-    while (!isAtEnd && failure === undefined && !shouldStop()) {
+  let firstFailure: Readonly<{ error: unknown }> | undefined;
+  const processItems = async (): Promise<void> => {
+    while (!isAtEnd && firstFailure === undefined && !shouldStop()) {
       const next = await iterator.next();
       if (next.done === true) isAtEnd = true;
-      if (next.done === true || failure !== undefined) return;
+      if (next.done === true || firstFailure !== undefined) return;
       await work(next.value, index++);
     }
   };
   const runWorker = async (): Promise<void> => {
     try {
-      await worker();
+      await processItems();
     } catch (error) {
-      failure ??= { error };
+      firstFailure ??= { error };
     }
   };
-  await Promise.all(Array.from({ length: limit }, runWorker));
-  if (failure !== undefined) throw failure.error;
+  await Promise.all(Array.from({ length: concurrency }, runWorker));
+  if (firstFailure !== undefined) throw firstFailure.error;
 }

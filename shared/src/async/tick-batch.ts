@@ -8,23 +8,23 @@ export type PendingItem<Item, Answer> = Readonly<{
   answer(answer: Answer | Promise<Answer>): void;
 }>;
 
-/** `send` must resolve every item of the batch. If it throws, all items are rejected. */
+/** `sendBatch` must resolve every item of the batch. If it throws, all items are rejected. */
 export function tickBatch<Item, Answer>(
   scheduleFlush: (flush: () => void) => void,
-  send: (pendingItems: readonly PendingItem<Item, Answer>[]) => void,
+  sendBatch: (pendingItems: readonly PendingItem<Item, Answer>[]) => void,
 ): (item: Item) => Promise<Answer> {
-  let pending: PendingItem<Item, Answer>[] = [];
+  let queuedItems: PendingItem<Item, Answer>[] = [];
   const flush = (): void => {
-    const batch = pending;
-    pending = [];
+    const batch = queuedItems;
+    queuedItems = [];
     try {
-      send(batch);
+      sendBatch(batch);
     } catch (error) {
       for (const { answer } of batch) answer(Promise.reject(error));
     }
   };
   return (item) =>
     new Promise((answer) => {
-      if (pending.push({ item, answer }) === 1) scheduleFlush(flush);
+      if (queuedItems.push({ item, answer }) === 1) scheduleFlush(flush);
     });
 }

@@ -14,17 +14,17 @@ export function withTimeLimit<Value>(
   createTimeoutError: () => Error,
 ): Promise<Value> {
   return new Promise((resolve, reject) => {
-    const cancel = clock.after(milliseconds, () => reject(createTimeoutError()));
-    const run = async (): Promise<void> => {
+    const cancelTimeout = clock.after(milliseconds, () => reject(createTimeoutError()));
+    const runCall = async (): Promise<void> => {
       try {
         resolve(await call());
       } catch (error) {
         reject(error);
       } finally {
-        cancel();
+        cancelTimeout();
       }
     };
-    void run();
+    void runCall();
   });
 }
 
@@ -61,11 +61,11 @@ export async function withTimeoutSignal<Result>(
   work: (limitedSignal: AbortSignal) => Promise<Result>,
 ): Promise<Result> {
   const timeoutController = new AbortController();
-  const cancel = clock.after(milliseconds, () => timeoutController.abort());
+  const cancelTimeout = clock.after(milliseconds, () => timeoutController.abort());
   try {
     return await work(AbortSignal.any([signal, timeoutController.signal]));
   } finally {
-    cancel();
+    cancelTimeout();
   }
 }
 
@@ -77,9 +77,9 @@ export async function resultOrTimeout<Value>(
   result: Promise<Value>,
 ): Promise<Value | undefined> {
   const raceController = new AbortController();
-  const timeUp = sleep(clock, milliseconds, AbortSignal.any([raceController.signal, signal]));
+  const timeoutElapsed = sleep(clock, milliseconds, AbortSignal.any([raceController.signal, signal]));
   try {
-    return await Promise.race([result, timeUp.then(() => undefined)]);
+    return await Promise.race([result, timeoutElapsed.then(() => undefined)]);
   } finally {
     raceController.abort();
   }
@@ -88,12 +88,12 @@ export async function resultOrTimeout<Value>(
 /** Rejects with the signal's reason when it is aborted. If it is already aborted, `work` does not start. */
 export async function unlessAborted<Value>(signal: AbortSignal, work: () => Promise<Value>): Promise<Value> {
   signal.throwIfAborted();
-  const aborted = Promise.withResolvers<never>();
-  const abort = (): void => aborted.reject(signal.reason);
-  signal.addEventListener('abort', abort, { once: true });
+  const abortRejection = Promise.withResolvers<never>();
+  const rejectOnAbort = (): void => abortRejection.reject(signal.reason);
+  signal.addEventListener('abort', rejectOnAbort, { once: true });
   try {
-    return await Promise.race([work(), aborted.promise]);
+    return await Promise.race([work(), abortRejection.promise]);
   } finally {
-    signal.removeEventListener('abort', abort);
+    signal.removeEventListener('abort', rejectOnAbort);
   }
 }

@@ -10,7 +10,7 @@ import { type Clock, systemClock } from '../core/clock.ts';
 import { PermanentError, describedOptionError } from '../core/errors.ts';
 import type { Middleware } from '../core/handler.ts';
 import type { Attributes, Message } from '../core/message.ts';
-import { checkOptions, clock as aClock, flag, listOf, oneOf, required } from '../core/options.ts';
+import { checkOptions, clock as clockCheck, flag, listOf, oneOf, required } from '../core/options.ts';
 import { deadLetter } from '../core/outcome.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
 
@@ -41,7 +41,7 @@ type Finding = Readonly<{
 }>;
 
 const FEATURE_LABELS = { later: 'delayed delivery', inOrder: 'ordering' } as const;
-const MINUTE_MS = 60_000;
+const WARNING_INTERVAL_MS = 60_000;
 /** How many names are remembered for rate limiting. A publisher can send any number of different names. */
 const MAX_TRACKED_NAMES = 100;
 
@@ -55,7 +55,7 @@ const MAX_TRACKED_NAMES = 100;
  */
 export function checkAttributes(options: CheckAttributesOptions): Middleware {
   checkOptions<CheckAttributesOptions>(options, {
-    clock: aClock,
+    clock: clockCheck,
     applied: required(listOf(oneOf('later', 'inOrder'), 'an array of "later" and "inOrder"')),
     expectsSequence: flag,
     strict: flag,
@@ -72,11 +72,11 @@ export function checkAttributes(options: CheckAttributesOptions): Middleware {
 
   const shouldWarn = (name: string): boolean => {
     const now = clock.monotonic();
-    if (now - (lastWarnedAt.get(name) ?? -Infinity) < MINUTE_MS) return false;
+    if (now - (lastWarnedAt.get(name) ?? -Infinity) < WARNING_INTERVAL_MS) return false;
     lastWarnedAt.delete(name);
     lastWarnedAt.set(name, now);
-    const [oldest] = lastWarnedAt.keys();
-    if (lastWarnedAt.size > MAX_TRACKED_NAMES && oldest !== undefined) lastWarnedAt.delete(oldest);
+    const [oldestName] = lastWarnedAt.keys();
+    if (lastWarnedAt.size > MAX_TRACKED_NAMES && oldestName !== undefined) lastWarnedAt.delete(oldestName);
     return true;
   };
 
@@ -93,10 +93,13 @@ export function checkAttributes(options: CheckAttributesOptions): Middleware {
       const fields = { event: 'suspicious_attribute', attribute: truncateName(name), messageId: message.id };
       context.log.warn(`${text} The message is passed on.`, fields);
     }
-    const [first] = findings;
-    if (!strict || first === undefined) return next(message, context);
+    const [firstFinding] = findings;
+    if (!strict || firstFinding === undefined) return next(message, context);
     return deadLetter(
-      new PermanentError('ATTRIBUTE_REFUSED', `${first.text} STRICT_ATTRIBUTES rejects such messages.`),
+      new PermanentError(
+        'ATTRIBUTE_REFUSED',
+        `${firstFinding.text} STRICT_ATTRIBUTES rejects such messages.`,
+      ),
     );
   };
 }
@@ -111,10 +114,10 @@ function findingsIn({ attributes }: Message, options: CheckAttributesOptions): r
 
 function* findMisspelled(attributes: Attributes): Generator<Finding> {
   for (const name of Object.keys(attributes)) {
-    const meant = ATTRIBUTE_BY_NORMALIZED_NAME.get(normalizeName(name));
-    if (meant === undefined || meant === name) continue;
-    const text = `Attribute ${truncateName(name)} has no effect. Did you mean "${meant}"?`;
-    yield { kind: 'misspelled', meant, name, text };
+    const intendedName = ATTRIBUTE_BY_NORMALIZED_NAME.get(normalizeName(name));
+    if (intendedName === undefined || intendedName === name) continue;
+    const text = `Attribute ${truncateName(name)} has no effect. Did you mean "${intendedName}"?`;
+    yield { kind: 'misspelled', meant: intendedName, name, text };
   }
 }
 

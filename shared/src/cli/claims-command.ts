@@ -12,6 +12,6 @@ export const CLAIMS_COMMANDS: readonly Command[] = [
     isLenient: true,
     parameters: postgresParameters('claims'),
     read: readDatabase,
-    run: async (line) => (await import('./postgres-claims.ts')).tidyClaims(line),
+    run: async (request) => (await import('./postgres-claims.ts')).tidyClaims(request),
   }),
 ];

@@ -10,7 +10,12 @@ export async function closeAfter(
 ): Promise<CommandOutput> {
   const output = await work;
   // A client waits for its open calls when it closes. A silent server must not hold back the result.
-  const closed = close().then(() => true);
-  const isClosed = await resultOrTimeout(systemClock(), timeoutMs, new AbortController().signal, closed);
+  const closePromise = close().then(() => true);
+  const isClosed = await resultOrTimeout(
+    systemClock(),
+    timeoutMs,
+    new AbortController().signal,
+    closePromise,
+  );
   return isClosed ? output : { ...output, hasOpenClient: true };
 }

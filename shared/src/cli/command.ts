@@ -46,7 +46,7 @@ export const command = <Declared extends CommandParameters, Request>(
   declaration: Command<Declared, Request>,
 ): Command => declaration;
 
-type Group<Shared extends CommandParameters, Operation, Request> = Readonly<{
+type CommandGroupDeclaration<Shared extends CommandParameters, Operation, Request> = Readonly<{
   parameters: Shared;
   isLenient?: true;
   read(input: InputOf<Shared>, operation: Operation, environment: Environment): Request;
@@ -55,7 +55,9 @@ type Group<Shared extends CommandParameters, Operation, Request> = Readonly<{
 
 /** Returns a `command` function for commands that share parameters and `run`. Their own parameters take precedence. */
 export const commandGroup =
-  <Shared extends CommandParameters, Operation, Request>(group: Group<Shared, Operation, Request>) =>
+  <Shared extends CommandParameters, Operation, Request>(
+    group: CommandGroupDeclaration<Shared, Operation, Request>,
+  ) =>
   <Own extends CommandParameters>(declaration: Omit<Command<Own, Operation>, 'run'>): Command => ({
     ...group,
     ...declaration,

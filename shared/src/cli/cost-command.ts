@@ -6,11 +6,11 @@ import * as p from './parameters.ts';
 import { formatColumns, type CommandOutput } from './usage.ts';
 
 function decimalParameter(help: string, min: number, max: number) {
-  const parse = (text: string, label: string): number =>
+  const parseDecimal = (text: string, label: string): number =>
     /^\d{1,8}(\.\d{1,6})?$/.test(text) && Number(text) >= min && Number(text) <= max
       ? Number(text)
       : p.reject(label, text, `a number from ${min} to ${max}`);
-  return p.custom(help, parse, 'N');
+  return p.customParameter(help, parseDecimal, 'N');
 }
 
 function parseBytes(text: string, label: string): number {
@@ -28,7 +28,10 @@ export const COST_COMMAND: Command = command({
   isLenient: true,
   parameters: {
     rate: required(decimalParameter('average messages per second', 0.000_001, 10_000_000)),
-    size: withDefault(p.custom('bytes per message with attributes, such as 1kb or 2.5mb', parseBytes), 1_000),
+    size: withDefault(
+      p.customParameter('bytes per message with attributes, such as 1kb or 2.5mb', parseBytes),
+      1_000,
+    ),
     once: withDefault(choice('the deduplication store', ['off', 'firestore', 'redis']), 'firestore'),
     later: withDefault(choice('the delay mode', ['off', 'queue', 'ledger']), 'off'),
     order: flag('include ordered delivery'),
@@ -65,13 +68,18 @@ const COST_LINE_LABELS: Readonly<Record<string, string>> = {
   'requests, and the time of their instances': 'Requests and instance time',
 };
 
-export function reportCost(question: CostInputs): CommandOutput {
-  const lines = estimateCosts(question);
-  const total = lines.reduce((sum, { dollars = 0 }) => sum + dollars, 0);
+export function reportCost(costInputs: CostInputs): CommandOutput {
+  const lines = estimateCosts(costInputs);
+  const totalDollars = lines.reduce((sum, { dollars = 0 }) => sum + dollars, 0);
   const formatDollars = (value: number): string => `$${value.toFixed(2)}`;
-  const dollarsPerMillionMessages = total / ((question.rate * 30 * 86_400) / 1e6);
+  const dollarsPerMillionMessages = totalDollars / ((costInputs.rate * 30 * 86_400) / 1e6);
   return {
-    object: { question, lines, total, perMillionMessages: dollarsPerMillionMessages },
+    object: {
+      question: costInputs,
+      lines,
+      total: totalDollars,
+      perMillionMessages: dollarsPerMillionMessages,
+    },
     lines: [
       ...formatColumns([
         ...lines.map(({ what, amount, dollars }) => [
@@ -79,7 +87,7 @@ export function reportCost(question: CostInputs): CommandOutput {
           amount,
           dollars === undefined ? 'not priced' : formatDollars(dollars),
         ]),
-        ['Total, excluding items that are not priced', '', formatDollars(total)],
+        ['Total, excluding items that are not priced', '', formatDollars(totalDollars)],
       ]),
       `${formatDollars(dollarsPerMillionMessages)} per million messages`,
     ],

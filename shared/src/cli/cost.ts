@@ -54,22 +54,22 @@ type DocumentOperations = Readonly<{ reads: number; writes: number; deletes: num
 
 export function estimateCosts(inputs: CostInputs): readonly CostLine[] {
   const { rate, bytes, once, later, order, duplicates, region } = inputs;
-  const messages = rate * SECONDS_PER_MONTH;
-  const deliveries = messages * (1 + duplicates);
+  const monthlyMessages = rate * SECONDS_PER_MONTH;
+  const monthlyDeliveries = monthlyMessages * (1 + duplicates);
   // A delayed message passes through the source topic twice if it is also deduplicated or ordered.
   const sourceTopicPasses = later !== 'off' && (once !== 'off' || order) ? 2 : 1;
   const billedBytes = Math.max(bytes, MIN_BILLED_BYTES);
   const pubsubBytes =
-    deliveries * billedBytes * sourceTopicPasses + messages * billedBytes * sourceTopicPasses;
+    monthlyDeliveries * billedBytes * sourceTopicPasses + monthlyMessages * billedBytes * sourceTopicPasses;
 
   const firestoreLine = (
-    what: string,
+    itemName: string,
     count: number,
     { reads, writes, deletes }: DocumentOperations,
   ): CostLine => {
     const price = PRICES.firestore[region];
     return {
-      what,
+      what: itemName,
       amount: `${formatCount(count * reads)} reads, ${formatCount(count * writes)} writes, ${formatCount(count * deletes)} deletes`,
       dollars: count * (reads * price.read + writes * price.write + deletes * price.remove),
     };
@@ -82,37 +82,40 @@ export function estimateCosts(inputs: CostInputs): readonly CostLine[] {
     },
   ];
   if (once === 'firestore') {
-    lines.push(firestoreLine('once, in Firestore', messages, { reads: 0, writes: 2, deletes: 1 }));
+    lines.push(firestoreLine('once, in Firestore', monthlyMessages, { reads: 0, writes: 2, deletes: 1 }));
     if (duplicates > 0)
       lines.push(
-        firestoreLine('once, duplicates', messages * duplicates, { reads: 1, writes: 1, deletes: 0 }),
+        firestoreLine('once, duplicates', monthlyMessages * duplicates, { reads: 1, writes: 1, deletes: 0 }),
       );
   }
   if (once === 'redis') {
     lines.push({ what: 'once, in Redis: memory for 8 days', amount: formatGib(rate * 8 * 86_400 * 104) });
   }
   if (order)
-    lines.push(firestoreLine('in order, in its turn', messages, { reads: 0, writes: 2, deletes: 0 }));
+    lines.push(firestoreLine('in order, in its turn', monthlyMessages, { reads: 0, writes: 2, deletes: 0 }));
   if (later !== 'off') {
     const isLarge = bytes > MAX_TASK_BYTES;
-    const operations = messages * 2 * Math.ceil((isLarge ? 1_000 : bytes) / TASK_OPERATION_BYTES);
+    const taskOperations = monthlyMessages * 2 * Math.ceil((isLarge ? 1_000 : bytes) / TASK_OPERATION_BYTES);
     lines.push({
       what: 'later, tasks and their calls',
-      amount: `${formatCount(operations)} operations`,
-      dollars: operations * PRICES.task,
+      amount: `${formatCount(taskOperations)} operations`,
+      dollars: taskOperations * PRICES.task,
     });
     lines.push({
       what: 'later, published when due',
-      amount: formatGib(messages * billedBytes),
-      dollars: messages * billedBytes * PRICES.pubsubByte,
+      amount: formatGib(monthlyMessages * billedBytes),
+      dollars: monthlyMessages * billedBytes * PRICES.pubsubByte,
     });
-    if (isLarge) lines.push(firestoreLine('later, large messages', messages, payloadOperations(bytes)));
+    if (isLarge)
+      lines.push(firestoreLine('later, large messages', monthlyMessages, payloadOperations(bytes)));
     if (later === 'ledger') {
-      lines.push(firestoreLine('later, the schedule ledger', messages, { reads: 3, writes: 3, deletes: 1 }));
+      lines.push(
+        firestoreLine('later, the schedule ledger', monthlyMessages, { reads: 3, writes: 3, deletes: 1 }),
+      );
     }
   }
-  const requests = deliveries * sourceTopicPasses + (later === 'off' ? 0 : messages);
-  const logBytes = requests * LOG_LINE_BYTES;
+  const requestCount = monthlyDeliveries * sourceTopicPasses + (later === 'off' ? 0 : monthlyMessages);
+  const logBytes = requestCount * LOG_LINE_BYTES;
   lines.push({
     what: 'request logs of the functions and the republisher',
     amount: formatGib(logBytes),
@@ -120,16 +123,16 @@ export function estimateCosts(inputs: CostInputs): readonly CostLine[] {
   });
   lines.push({
     what: 'requests, and the time of their instances',
-    amount: `${formatCount(requests)} requests`,
+    amount: `${formatCount(requestCount)} requests`,
   });
   return lines;
 }
 
 /** Matches the counts measured for one chunk and for twelve. With several chunks, the first eight are written twice. */
 function payloadOperations(bytes: number): DocumentOperations {
-  const chunks = Math.ceil(bytes / CHUNK_BYTES);
-  const rewrittenChunks = chunks === 1 ? 0 : Math.min(8, chunks);
-  return { reads: chunks + 3, writes: 2 * chunks + 2 + rewrittenChunks, deletes: chunks + 1 };
+  const chunkCount = Math.ceil(bytes / CHUNK_BYTES);
+  const rewrittenChunks = chunkCount === 1 ? 0 : Math.min(8, chunkCount);
+  return { reads: chunkCount + 3, writes: 2 * chunkCount + 2 + rewrittenChunks, deletes: chunkCount + 1 };
 }
 
 const formatCount = (value: number): string => Math.round(value).toLocaleString('en-US');

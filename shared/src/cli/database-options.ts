@@ -4,10 +4,10 @@ import { type Environment, optional } from '../environment/index.ts';
 import { IDENTIFIER_RULE, isIdentifier } from '../postgres/names.ts';
 import { parsePostgresUrl, POSTGRES_URL_FORMS } from '../postgres/url.ts';
 import type { CommandParameter } from './command.ts';
-import { custom, reject } from './parameters.ts';
+import { customParameter, reject } from './parameters.ts';
 
 /** Without `url`, libpq's environment variables locate Postgres. */
-export type Database = Readonly<{ url?: string; schema: string }>;
+export type DatabaseLocation = Readonly<{ url?: string; schema: string }>;
 
 export const isMongodb = (url: string | undefined): url is string =>
   /^mongodb(?:\+srv)?:\/\//.test(url ?? '');
@@ -15,8 +15,8 @@ export const isMongodb = (url: string | undefined): url is string =>
 export const parseIdentifier = (text: string, label: string): string =>
   isIdentifier(text) ? text : reject(label, text, IDENTIFIER_RULE);
 
-export const schemaName = (help: string, defaultName: string): CommandParameter<string> =>
-  withDefault(custom(help, parseIdentifier, 'NAME'), defaultName);
+export const schemaParameter = (help: string, defaultName: string): CommandParameter<string> =>
+  withDefault(customParameter(help, parseIdentifier, 'NAME'), defaultName);
 
 export function checkPostgresUrl(text: string, label: string): string {
   if (parsePostgresUrl(text) !== undefined) return text;
@@ -26,7 +26,7 @@ export function checkPostgresUrl(text: string, label: string): string {
 export function readDatabase(
   { url, schema }: Readonly<{ url: string | undefined; schema: string }>,
   environment: Environment,
-): Database {
+): DatabaseLocation {
   if (url !== undefined) return { url, schema };
   if (optional(environment, 'PGHOST') !== undefined) return { schema };
   throw new Error('Missing --url. Pass postgresql://user@host:5432/database, or set DATABASE_URL or PGHOST.');

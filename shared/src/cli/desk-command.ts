@@ -35,7 +35,7 @@ const APPLY_PARAMETERS = {
 
 export const deskCommands = (
   readFile: ReadFile,
-  run: (line: DeskRequest) => Promise<number>,
+  run: (request: DeskRequest) => Promise<number>,
 ): readonly Command[] =>
   ACTIONS.map((action): Command<CommandParameters, DeskRequest> => {
     const actionParameters = Object.entries(action.parameters);
@@ -45,7 +45,7 @@ export const deskCommands = (
       example: exampleOf(action),
       parameters: {
         ...Object.fromEntries(
-          actionParameters.map(([name, parameter]) => [name, validateOnly(parameter, readFile)]),
+          actionParameters.map(([name, parameter]) => [name, toPassThroughParameter(parameter, readFile)]),
         ),
         ...(action.isDraft && APPLY_PARAMETERS),
         ...COMMON_PARAMETERS,
@@ -68,7 +68,7 @@ export const deskCommands = (
   }).toSorted((a, b) => a.name.localeCompare(b.name, 'en'));
 
 /** `perform` parses the input itself, so the command passes each value on as the HTTP API would receive it. */
-const validateOnly = (parameter: Parameter, readFile: ReadFile): Parameter => ({
+const toPassThroughParameter = (parameter: Parameter, readFile: ReadFile): Parameter => ({
   ...parameter,
   parse(label, rawValue) {
     // An unset shell variable must not widen a selection, as an empty form field does.
@@ -104,12 +104,12 @@ const EXAMPLE_VALUES: Readonly<Record<string, string>> = {
 };
 
 function exampleOf({ name: action, parameters, operand }: Action): string {
-  const samples = Object.entries(parameters).flatMap(([name, { isRequired, placeholder }]) => {
+  const exampleEntries = Object.entries(parameters).flatMap(([name, { isRequired, placeholder }]) => {
     const isNeeded = isRequired || placeholder !== undefined || name === operand || name === 'consumer';
-    const sample = EXAMPLE_VALUES[`${action} ${name}`] ?? (isNeeded ? EXAMPLE_VALUES[name] : undefined);
-    return sample === undefined ? [] : [[name, sample] as const];
+    const exampleValue = EXAMPLE_VALUES[`${action} ${name}`] ?? (isNeeded ? EXAMPLE_VALUES[name] : undefined);
+    return exampleValue === undefined ? [] : [[name, exampleValue] as const];
   });
-  return formatDeskCommand({ action, input: Object.fromEntries(samples) }).slice(
+  return formatDeskCommand({ action, input: Object.fromEntries(exampleEntries) }).slice(
     `npx pubsub-guarantees desk ${action} `.length,
   );
 }
@@ -125,9 +125,9 @@ export function formatDeskCommand({ action: command, input }: Call): string {
     const value = rawValue ?? (parameter.isRequired ? name.toUpperCase() : parameter.placeholder);
     if (value === undefined || (!parameter.isRequired && value === parameter.parse(name, undefined)))
       continue;
-    const texts = [value].flat().map(String);
-    if (!texts.every(fitsShellWord)) return `(no shell can pass this ${name}; use Desk in a browser)`;
-    const quotedValues = texts.map(shellWord);
+    const valueTexts = [value].flat().map(String);
+    if (!valueTexts.every(fitsShellWord)) return `(no shell can pass this ${name}; use Desk in a browser)`;
+    const quotedValues = valueTexts.map(shellWord);
     if (name === operand) operands.push(...quotedValues);
     else
       options.push(
@@ -135,6 +135,6 @@ export function formatDeskCommand({ action: command, input }: Call): string {
       );
   }
   const hasOperandWithHyphen = operands.some((word) => /^\$?'?-/.test(word));
-  const rest = hasOperandWithHyphen ? [...options, '--', ...operands] : [...operands, ...options];
-  return ['npx pubsub-guarantees desk', command, ...rest].join(' ');
+  const orderedArgs = hasOperandWithHyphen ? [...options, '--', ...operands] : [...operands, ...options];
+  return ['npx pubsub-guarantees desk', command, ...orderedArgs].join(' ');
 }

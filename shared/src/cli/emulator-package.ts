@@ -24,12 +24,15 @@ function readManifest(folder: string): Manifest {
  * Returns the folder of the emulator package. In a clone or a git install it is beside the library's folder. Otherwise
  * it is a dependency of the project, which is found from `cwd` or from the library.
  */
-export function findEmulatorPackage(library: string, cwd: string): string {
-  const { version } = readManifest(library);
-  const installCandidates = [cwd, library]
-    .flatMap((from) => createRequire(join(from, 'package.json')).resolve.paths(EMULATOR_PACKAGE_NAME) ?? [])
-    .map((modules) => join(modules, EMULATOR_PACKAGE_NAME));
-  const folder = [join(library, '../emulator'), ...installCandidates].find(
+export function findEmulatorPackage(libraryFolder: string, cwd: string): string {
+  const { version } = readManifest(libraryFolder);
+  const installCandidates = [cwd, libraryFolder]
+    .flatMap(
+      (baseFolder) =>
+        createRequire(join(baseFolder, 'package.json')).resolve.paths(EMULATOR_PACKAGE_NAME) ?? [],
+    )
+    .map((modulesFolder) => join(modulesFolder, EMULATOR_PACKAGE_NAME));
+  const folder = [join(libraryFolder, '../emulator'), ...installCandidates].find(
     (candidate) => readManifest(candidate).name === EMULATOR_PACKAGE_NAME,
   );
   const advice =
@@ -53,8 +56,10 @@ export function findEmulatorPackage(library: string, cwd: string): string {
 
 /** Returns the command's exit code. */
 export async function callEmulatorPackage<Name extends string>(name: Name, options: object): Promise<number> {
-  const entry = pathToFileURL(join(findEmulatorPackage(LIBRARY_FOLDER, process.cwd()), COMMANDS_ENTRY_FILE));
-  const commands = (await import(entry.href)) as Record<Name, (options: object) => Promise<number>>;
+  const entryUrl = pathToFileURL(
+    join(findEmulatorPackage(LIBRARY_FOLDER, process.cwd()), COMMANDS_ENTRY_FILE),
+  );
+  const commands = (await import(entryUrl.href)) as Record<Name, (options: object) => Promise<number>>;
   try {
     return await commands[name](options);
   } catch (cause) {

@@ -28,14 +28,14 @@ export const ERASE_COMMAND: Command = command({
       throw new Error('Pass either --dedup-id or --message-id, or --latest-key for newest wins.');
     const identity = dedupId ?? messageId ?? latestKey;
     if (!identity) throw new Error('The ID is empty.');
-    const source = (): string => {
+    const readSource = (): string => {
       if (subscription === undefined)
         throw new Error('Missing --subscription. Pass it or set SOURCE_SUBSCRIPTION.');
       return fullName(firestore.project, 'subscriptions', '--subscription', subscription);
     };
     const key =
       latestKey === undefined
-        ? hashOf(consumer, source(), dedupId === undefined ? 'messageId' : 'dedupId', identity)
+        ? hashOf(consumer, readSource(), dedupId === undefined ? 'messageId' : 'dedupId', identity)
         : latestRecordId(consumer, identity);
     return {
       ...firestore,
@@ -43,5 +43,5 @@ export const ERASE_COMMAND: Command = command({
       collection: p.checkCollection('--collection', input.collection ?? `${prefix}-claims`),
     };
   },
-  run: async (line) => (await import('./firestore-erase.ts')).runErase(line),
+  run: async (request) => (await import('./firestore-erase.ts')).runErase(request),
 });

@@ -21,7 +21,7 @@ import type { Command } from './command.ts';
 import { doctorAfterDeploy } from './deploy-doctor.ts';
 import { type DeskRequest, deskCommands } from './desk-command.ts';
 import { readDevEnvironment } from './pubsub-target.ts';
-import { type Output, runDesk } from './run-desk.ts';
+import { type TerminalOutput, runDesk } from './run-desk.ts';
 import { CommandLineError } from './usage.ts';
 
 const DEFAULT_DESCRIPTION_FILE = 'guarantees.json';
@@ -32,12 +32,12 @@ export const DESK_COMMANDS: readonly Command[] = deskCommands(readBytes, runInFi
  * Returns the exit code, and the caller exits the process. The clients stay open, because closing the Firestore client
  * during a retry throws an error that cannot be caught.
  */
-async function runInFirestore(line: DeskRequest): Promise<number> {
+async function runInFirestore(request: DeskRequest): Promise<number> {
   const name = `${userName()}@${hostname()}`;
   return runDesk(
-    await openDeskFromDescription(line.config),
+    await openDeskFromDescription(request.config),
     { name, how: 'command line', role: 'editor' },
-    line,
+    request,
     PROCESS_OUTPUT,
   );
 }
@@ -49,7 +49,7 @@ export async function runDeployDoctor(descriptionFile: string): Promise<number> 
   return doctorAfterDeploy(await openDeskFromDescription(descriptionFile), PROCESS_OUTPUT);
 }
 
-const PROCESS_OUTPUT: Output = {
+const PROCESS_OUTPUT: TerminalOutput = {
   isTerminal: process.stdout.isTTY,
   write: (content) => void process.stdout.write(content),
   progress: (text) => void process.stderr.write(`${text}\n`),
@@ -75,11 +75,11 @@ async function chooseEnvironment(file: string | undefined): Promise<Environment>
 }
 
 /** The clock of a local stack may have been moved, and drafts and records expire by it. */
-async function clockOf(localStack: string | undefined): Promise<Clock> {
-  if (localStack === undefined) return systemClock();
-  const response = await fetch(`${localStack}/clock`, { signal: AbortSignal.timeout(30_000) });
-  const aheadMs = ((await response.json()) as Readonly<{ nowMs: number }>).nowMs - Date.now();
-  return { ...systemClock(), now: () => Date.now() + aheadMs };
+async function clockOf(localStackUrl: string | undefined): Promise<Clock> {
+  if (localStackUrl === undefined) return systemClock();
+  const response = await fetch(`${localStackUrl}/clock`, { signal: AbortSignal.timeout(30_000) });
+  const clockOffsetMs = ((await response.json()) as Readonly<{ nowMs: number }>).nowMs - Date.now();
+  return { ...systemClock(), now: () => Date.now() + clockOffsetMs };
 }
 
 function userName(): string {

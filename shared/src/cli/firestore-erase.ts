@@ -24,9 +24,9 @@ export async function runErase({
   command,
 }: EraseRequest): Promise<CommandOutput> {
   const firestore = new Firestore({ projectId: project, databaseId: database });
-  const record = firestore.collection(collection).doc(command.key);
+  const recordRef = firestore.collection(collection).doc(command.key);
   const { call } = boundedCalls({ callTimeout: '30s' });
-  const snapshot = await call('read of a claim', () => record.get());
+  const snapshot = await call('read of a claim', () => recordRef.get());
   const name = `${collection}/${command.key}`;
   if (!snapshot.exists || snapshot.updateTime === undefined) {
     await firestore.terminate();
@@ -43,7 +43,7 @@ export async function runErase({
   }
   const doneAtText = doneAt instanceof Timestamp ? doneAt.toDate().toISOString() : 'an unknown time';
   const precondition = { lastUpdateTime: snapshot.updateTime };
-  if (!command.isDry) await call('removal of a claim', () => record.delete(precondition));
+  if (!command.isDry) await call('removal of a claim', () => recordRef.delete(precondition));
   await firestore.terminate();
   return {
     object: { record: name, found: true, erased: !command.isDry, doneAt: doneAtText },

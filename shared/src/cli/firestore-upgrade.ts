@@ -6,7 +6,7 @@ import { formatColumns, type CommandOutput } from './usage.ts';
 
 export type UpgradeRequest = Readonly<{ project: string; database: string; options: UpgradeOptions }>;
 
-const LABELS: Readonly<Record<DocumentKind, string>> = {
+const DOCUMENT_KIND_LABELS: Readonly<Record<DocumentKind, string>> = {
   schedules: 'schedules',
   outboxStreams: 'outbox streams',
   outboxRows: 'outbox rows',
@@ -27,7 +27,7 @@ export async function runUpgrade({ project, database, options }: UpgradeRequest)
   );
   return {
     object: report,
-    lines: [...sourceLines, ...formatCountsTable(report), '', ...problemLines(report), summary(report)],
+    lines: [...sourceLines, ...formatCountsTable(report), '', ...problemLines(report), summaryLine(report)],
     exitCode: report.problems.length > 0 ? 1 : 0,
   };
 }
@@ -39,23 +39,25 @@ function progressDisplay(output: NodeJS.WriteStream): Readonly<{
 }> {
   const intervalMs = output.isTTY ? 100 : 5_000;
   let lastUpdate: Readonly<{ kind: DocumentKind; atMs: number }> | undefined;
-  const clear = (): void => {
+  const clearLine = (): void => {
     if (output.isTTY) output.write('\r\u001b[K');
   };
   return {
-    clear,
+    clear: clearLine,
     update(kind, { upgraded, current, failed }) {
       const atMs = performance.now();
       if (lastUpdate?.kind === kind && atMs - lastUpdate.atMs < intervalMs) return;
       lastUpdate = { kind, atMs };
-      clear();
-      output.write(`${LABELS[kind]}: ${upgraded + current + failed} checked${output.isTTY ? '' : '\n'}`);
+      clearLine();
+      output.write(
+        `${DOCUMENT_KIND_LABELS[kind]}: ${upgraded + current + failed} checked${output.isTTY ? '' : '\n'}`,
+      );
     },
   };
 }
 
 function formatCountsTable({ dryRun, counts }: UpgradeReport): readonly string[] {
-  const rows = Object.entries(LABELS).map(([kind, label]) => {
+  const rows = Object.entries(DOCUMENT_KIND_LABELS).map(([kind, label]) => {
     const { upgraded, current, failed } = counts[kind as DocumentKind];
     // Held messages move with their stream, so only the streams can be current or fail.
     const values = kind === 'heldMessages' ? [upgraded] : [upgraded, current, failed];
@@ -71,7 +73,7 @@ function problemLines({ problems }: UpgradeReport): readonly string[] {
     : [...lines, `Only the first ${MAX_PROBLEMS} problems are listed.`];
 }
 
-function summary({ dryRun, counts, problems }: UpgradeReport): string {
+function summaryLine({ dryRun, counts, problems }: UpgradeReport): string {
   const prefix = dryRun ? 'Dry run: nothing was written. ' : '';
   if (problems.length > 0) return `${prefix}Resolve the problems above, then run the command again.`;
   if (Object.values(counts).every(({ upgraded, current }) => upgraded + current === 0)) {

@@ -1,22 +1,24 @@
 /** Renders the help for the program, a group or a command. */
 import { type Command, type CommandParameter, type CommandTable, labelOf } from './command.ts';
 
-const PROGRAM = 'pubsub-guarantees';
+const PROGRAM_NAME = 'pubsub-guarantees';
 const MAX_COLUMNS = 100;
 
 /** The entries that the help of a group lists. The empty group is the top level. */
-export const entriesInGroup = (table: CommandTable, group: readonly string[]): CommandTable =>
+export const entriesInGroup = (table: CommandTable, groupWords: readonly string[]): CommandTable =>
   table.filter(
     (entry) =>
       !('deprecation' in entry) &&
-      (group.length === 0 ? !entry.name.includes(' ') : entry.name.startsWith(`${group.join(' ')} `)),
+      (groupWords.length === 0
+        ? !entry.name.includes(' ')
+        : entry.name.startsWith(`${groupWords.join(' ')} `)),
   );
 
-export function groupHelp(table: CommandTable, group: readonly string[]): string {
-  const entries = entriesInGroup(table, group);
-  const firstCommand = (group.length === 0 ? table : entries).find((entry) => 'run' in entry);
+export function groupHelp(table: CommandTable, groupWords: readonly string[]): string {
+  const entries = entriesInGroup(table, groupWords);
+  const firstCommand = (groupWords.length === 0 ? table : entries).find((entry) => 'run' in entry);
   return joinParagraphs(
-    `Usage: ${[PROGRAM, ...group].join(' ')} <command> [options]\n` +
+    `Usage: ${[PROGRAM_NAME, ...groupWords].join(' ')} <command> [options]\n` +
       formatRows(entries.map(({ name, summary }) => [name, summary])),
     firstCommand && exampleOf(firstCommand),
     'Add --help to a command for its options. Commands use an emulator if its *_EMULATOR_HOST is set.\n' +
@@ -27,15 +29,15 @@ export function groupHelp(table: CommandTable, group: readonly string[]): string
 export function commandHelp(command: Command): string {
   const rows = Object.entries(command.parameters)
     .filter(([, { isHidden }]) => !isHidden)
-    .map(([name, parameter]): Row => {
+    .map(([name, parameter]): HelpRow => {
       const { kind, placeholder = kind === 'bytes' ? 'FILE' : 'VALUE' } = parameter;
       const takesValue = kind !== 'flag' && !command.operands?.includes(name);
       const label = `${labelOf(command, name)}${takesValue ? ` ${placeholder}` : ''}`;
       return [kind === 'list' ? `${label}...` : label, describeParameter(parameter)];
     });
   return joinParagraphs(
-    `Usage: ${PROGRAM} ${usageOf(command)} [options]`,
-    ...[command.summary, command.details, command.deprecation].map((text) => text && wrap(text, 0)),
+    `Usage: ${PROGRAM_NAME} ${usageOf(command)} [options]`,
+    ...[command.summary, command.details, command.deprecation].map((text) => text && wrapText(text, 0)),
     formatRows(rows),
     exampleOf(command),
   );
@@ -57,7 +59,7 @@ function describeParameter({ help, choices, variable, isRequired }: CommandParam
 
 /** A long example continues on a second line, in a form that a shell accepts. */
 function exampleOf({ name, example }: Command): string {
-  const line = `  ${PROGRAM} ${name} ${example}`.trimEnd();
+  const line = `  ${PROGRAM_NAME} ${name} ${example}`.trimEnd();
   const breakIndex = line.length > MAX_COLUMNS ? line.lastIndexOf(' --', MAX_COLUMNS - 2) : -1;
   return `Example:\n${breakIndex < 0 ? line : `${line.slice(0, breakIndex)} \\\n   ${line.slice(breakIndex)}`}`;
 }
@@ -65,14 +67,14 @@ function exampleOf({ name, example }: Command): string {
 const joinParagraphs = (...texts: readonly (string | undefined)[]): string =>
   texts.filter(Boolean).join('\n\n');
 
-type Row = readonly [label: string, text: string];
+type HelpRow = readonly [label: string, text: string];
 
-function formatRows(rows: readonly Row[]): string {
+function formatRows(rows: readonly HelpRow[]): string {
   const width = Math.max(...rows.map(([label]) => label.length));
-  return rows.map(([label, text]) => `  ${label.padEnd(width)}  ${wrap(text, width + 4)}`).join('\n');
+  return rows.map(([label, text]) => `  ${label.padEnd(width)}  ${wrapText(text, width + 4)}`).join('\n');
 }
 
-const wrap = (text: string, indent: number): string =>
+const wrapText = (text: string, indent: number): string =>
   (text.match(new RegExp(`\\S.{0,${MAX_COLUMNS - indent - 1}}(?= |$)|\\S+`, 'g')) ?? []).join(
     `\n${' '.repeat(indent)}`,
   );

@@ -19,7 +19,7 @@ export const INDEXES_COMMAND: Command = command({
       ? firestoreNames(environment).collectionPrefix
       : p.checkCollection('--prefix', prefix),
   async run(prefix) {
-    const object = indexDefinitions(prefix);
-    return { object, lines: JSON.stringify(object, null, 2).split('\n') };
+    const definitions = indexDefinitions(prefix);
+    return { object: definitions, lines: JSON.stringify(definitions, null, 2).split('\n') };
   },
 });

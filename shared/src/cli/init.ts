@@ -26,19 +26,19 @@ app.subscribe('billing', async (message) => {
 
 export function runInit(folder: string): CommandOutput {
   // Node runs .mts and .mjs files as ES modules whatever the project's package.json says.
-  const subscriber = process.features.typescript ? 'subscriber.mts' : 'subscriber.mjs';
+  const subscriberFile = process.features.typescript ? 'subscriber.mts' : 'subscriber.mjs';
   const files = {
     'pubsub-guarantees.yaml': `# yaml-language-server: $schema=${findSchema(folder)}\n${CONFIG_TEMPLATE}`,
-    [subscriber]: SUBSCRIBER_TEMPLATE,
+    [subscriberFile]: SUBSCRIBER_TEMPLATE,
   };
-  const report = Object.entries(files).map(([name, text]) =>
+  const reportLines = Object.entries(files).map(([name, text]) =>
     createFile(join(folder, name), text) ? `Created ${name}` : `Kept ${name}, which already exists`,
   );
   const lines = [
-    ...report,
+    ...reportLines,
     '',
     'Start the emulators and the subscriber:',
-    `  npx pubsub-guarantees dev -- node ${subscriber}`,
+    `  npx pubsub-guarantees dev -- node ${subscriberFile}`,
     'Then publish from a second terminal:',
     '  npx pubsub-guarantees publish orders hello --dedup-id order-1',
   ];
@@ -63,8 +63,8 @@ function createFile(path: string, text: string): boolean {
 function findSchema(folder: string): string {
   const packageFolders = ['pubsub-guarantees-emulator', 'pubsub-guarantees/emulator'];
   const schemaPath = (createRequire(join(folder, 'package.json')).resolve.paths('pubsub-guarantees') ?? [])
-    .flatMap((modules) =>
-      packageFolders.map((packageFolder) => join(modules, packageFolder, SCHEMA_FILE_NAME)),
+    .flatMap((modulesFolder) =>
+      packageFolders.map((packageFolder) => join(modulesFolder, packageFolder, SCHEMA_FILE_NAME)),
     )
     .find((path) => existsSync(path));
   if (schemaPath === undefined) return `./node_modules/${packageFolders[0]}/${SCHEMA_FILE_NAME}`;

@@ -12,28 +12,28 @@ export async function* readLines(
   input: AsyncIterable<Buffer>,
   maxBytes: number,
 ): AsyncGenerator<readonly Line[]> {
-  let number = 1;
-  let pieces: Buffer[] = [];
-  let length = 0;
+  let lineNumber = 1;
+  let linePieces: Buffer[] = [];
+  let lineLength = 0;
   const endLine = (): readonly Line[] => {
-    const rawLine = Buffer.concat(pieces);
+    const rawLine = Buffer.concat(linePieces);
     const line = rawLine.at(-1) === CR ? rawLine.subarray(0, -1) : rawLine;
-    const bytes = number === 1 ? stripByteOrderMark(line) : line;
-    [pieces, length] = [[], 0];
-    number += 1;
-    return bytes.length === 0 ? [] : [{ number: number - 1, bytes }];
+    const bytes = lineNumber === 1 ? stripByteOrderMark(line) : line;
+    [linePieces, lineLength] = [[], 0];
+    lineNumber += 1;
+    return bytes.length === 0 ? [] : [{ number: lineNumber - 1, bytes }];
   };
   for await (const chunk of input) {
     const lines: Line[] = [];
     for (let start = 0; start < chunk.length; ) {
       const end = chunk.indexOf(LF, start);
       const piece = chunk.subarray(start, end < 0 ? chunk.length : end);
-      length += piece.length;
-      if (length > maxBytes) {
+      lineLength += piece.length;
+      if (lineLength > maxBytes) {
         yield lines;
-        throw new CommandError(`Line ${number} is longer than the limit of ${maxBytes} bytes.`);
+        throw new CommandError(`Line ${lineNumber} is longer than the limit of ${maxBytes} bytes.`);
       }
-      pieces.push(piece);
+      linePieces.push(piece);
       if (end < 0) break;
       lines.push(...endLine());
       start = end + 1;
@@ -44,7 +44,7 @@ export async function* readLines(
 }
 
 function stripByteOrderMark(line: Buffer): Buffer {
-  const start = line.toString('hex', 0, 3);
-  if (/^(?:fffe|feff)/.test(start)) throw new CommandError('The input is UTF-16. Save it as UTF-8.');
-  return start === UTF8_BOM_HEX ? line.subarray(3) : line;
+  const leadingHex = line.toString('hex', 0, 3);
+  if (/^(?:fffe|feff)/.test(leadingHex)) throw new CommandError('The input is UTF-16. Save it as UTF-8.');
+  return leadingHex === UTF8_BOM_HEX ? line.subarray(3) : line;
 }

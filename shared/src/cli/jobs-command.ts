@@ -5,17 +5,17 @@ import { closeAfter } from './close-after.ts';
 import { type Command, commandGroup } from './command.ts';
 import {
   checkPostgresUrl,
-  type Database,
+  type DatabaseLocation,
   isMongodb,
   parseIdentifier,
   readDatabase,
-  schemaName,
+  schemaParameter,
 } from './database-options.ts';
-import { PRINT_SQL } from './migrate-commands.ts';
+import { PRINT_SQL_FLAG } from './migrate-commands.ts';
 import * as p from './parameters.ts';
 import type { AdditionalStoreName, Grants, JobsCommand } from './run-jobs.ts';
 
-function checkUrl(url: string, label: string): string {
+function checkDatabaseUrl(url: string, label: string): string {
   if (!isMongodb(url)) return checkPostgresUrl(url, label);
   // Without a name, the driver would use the database `test`.
   if (/^[^/]+\/\/[^/]+\/[^?]/.test(url)) return url;
@@ -32,18 +32,20 @@ function postgresOnlyOption(operation: JobsCommand): string | undefined {
 
 const URL_HELP = 'postgresql://user@host:5432/database or mongodb://user@host:27017/database';
 
-const command = commandGroup({
+const jobsSubcommand = commandGroup({
   isLenient: true,
   parameters: {
-    url: { ...p.custom(URL_HELP, checkUrl, 'URL'), variable: 'DATABASE_URL' },
-    schema: schemaName('the Postgres schema or MongoDB collection', 'jobs'),
+    url: { ...p.customParameter(URL_HELP, checkDatabaseUrl, 'URL'), variable: 'DATABASE_URL' },
+    schema: schemaParameter('the Postgres schema or MongoDB collection', 'jobs'),
     json: p.JSON_OUTPUT,
   },
   read(input, operation: JobsCommand, environment) {
-    const option = isMongodb(input.url) ? postgresOnlyOption(operation) : undefined;
-    if (option !== undefined) throw new Error(`${option} does not work with MongoDB.`);
+    const unsupportedOption = isMongodb(input.url) ? postgresOnlyOption(operation) : undefined;
+    if (unsupportedOption !== undefined) throw new Error(`${unsupportedOption} does not work with MongoDB.`);
     const onlyPrintsSql = operation.kind === 'migrate' && operation.print;
-    const database: Database = onlyPrintsSql ? { schema: input.schema } : readDatabase(input, environment);
+    const database: DatabaseLocation = onlyPrintsSql
+      ? { schema: input.schema }
+      : readDatabase(input, environment);
     return { ...database, command: operation };
   },
   async run({ command: operation, ...database }) {
@@ -62,7 +64,7 @@ const command = commandGroup({
 });
 
 const jobIdParameter = (help: string) =>
-  p.custom(help, (text, label) =>
+  p.customParameter(help, (text, label) =>
     isJobId(text) ? text : p.reject(label, text, 'a job ID from "jobs list"'),
   );
 
@@ -78,7 +80,7 @@ const parseAdditionalStores = (text: string, label: string): readonly Additional
     .split(',')
     .map(
       (name) =>
-        ADDITIONAL_STORE_NAMES.find((feature) => feature === name) ??
+        ADDITIONAL_STORE_NAMES.find((storeName) => storeName === name) ??
         p.reject(label, name, ADDITIONAL_STORE_NAMES.join(', ')),
     );
 
@@ -99,7 +101,7 @@ function parseGrants(texts: readonly string[]): Grants {
 }
 
 const singleJobCommand = (kind: 'show' | 'cancel', summary: string): Command =>
-  command({
+  jobsSubcommand({
     name: `jobs ${kind}`,
     summary,
     example: '17',
@@ -109,17 +111,17 @@ const singleJobCommand = (kind: 'show' | 'cancel', summary: string): Command =>
   });
 
 const deadJobsCommand = (kind: 'relaunch' | 'discard', summary: string): Command =>
-  command({
+  jobsSubcommand({
     name: `jobs ${kind}`,
     summary,
     example: '17 18',
-    parameters: { id: required(p.repeated(jobIdParameter('the IDs of dead jobs'))) },
+    parameters: { id: required(p.repeatableParameter(jobIdParameter('the IDs of dead jobs'))) },
     operands: ['id'],
     read: ({ id }) => ({ kind, ids: id }),
   });
 
 export const JOBS_COMMANDS: readonly Command[] = [
-  command({
+  jobsSubcommand({
     name: 'jobs list',
     summary: 'List unfinished jobs, newest first.',
     example: '--role export --state waiting',
@@ -131,7 +133,7 @@ export const JOBS_COMMANDS: readonly Command[] = [
   }),
   singleJobCommand('show', 'Show the payload, lease, last error and runs of a job.'),
   singleJobCommand('cancel', 'Cancel a job. Prints cancelled, requested (the job is running) or tooLate.'),
-  command({
+  jobsSubcommand({
     name: 'jobs dead',
     summary: 'List dead jobs with their errors, newest first.',
     example: '--role export',
@@ -140,7 +142,7 @@ export const JOBS_COMMANDS: readonly Command[] = [
   }),
   deadJobsCommand('relaunch', 'Run dead jobs again, with the same ID and key.'),
   deadJobsCommand('discard', 'Delete dead jobs permanently.'),
-  command({
+  jobsSubcommand({
     name: 'jobs health',
     summary: 'Check the backlog, pick-up time and snapshot age. Exits with code 1 on a problem.',
     example: '--backlog 500 --pick-up-p95 10s',
@@ -155,25 +157,27 @@ export const JOBS_COMMANDS: readonly Command[] = [
       accepted: p.omitUndefined({ backlog, backlogFor, pickUpP95, snapshotAge }),
     }),
   }),
-  command({
+  jobsSubcommand({
     name: 'jobs tidy',
     summary: 'Delete expired keys and log rows. Workers also do this every minute.',
     example: '--url postgresql://admin@localhost/shop',
     parameters: {},
     read: () => ({ kind: 'tidy' }),
   }),
-  command({
+  jobsSubcommand({
     name: 'jobs migrate',
     summary: 'Create the tables, or migrate them to this version.',
     example: '--also outbox,inbox --grant worker=export,mail',
     parameters: {
-      also: p.custom(
+      also: p.customParameter(
         'also migrate outbox, inbox or sagas, each in the schema of that name',
         parseAdditionalStores,
         'NAME,NAME',
       ),
-      grant: p.repeated(p.custom('let an account run these roles, or * for all', String, 'ACCOUNT=ROLES')),
-      print: PRINT_SQL,
+      grant: p.repeatableParameter(
+        p.customParameter('let an account run these roles, or * for all', String, 'ACCOUNT=ROLES'),
+      ),
+      print: PRINT_SQL_FLAG,
     },
     read: ({ also = [], grant, print }) => ({
       kind: 'migrate',
@@ -182,14 +186,14 @@ export const JOBS_COMMANDS: readonly Command[] = [
       ...(print && { print }),
     }),
   }),
-  command({
+  jobsSubcommand({
     name: 'jobs work',
     summary: 'Run a worker until SIGTERM or Ctrl-C.',
     example: './handlers.js --concurrency 4',
     parameters: {
       module: required(p.string('a module that exports "roles"')),
       concurrency: p.integer("how many jobs run at once (default: the module's setting, or 1)", 1),
-      directUrl: p.custom(
+      directUrl: p.customParameter(
         'a Postgres URL that bypasses any pooler, for wake-ups (default: poll every second)',
         checkPostgresUrl,
         'URL',

@@ -1,18 +1,18 @@
 /** The `migrate` commands of the stores that have one Postgres schema and plain grants. */
 import { flag } from '../desk/core/parameters.ts';
 import { type Command, command } from './command.ts';
-import { checkPostgresUrl, parseIdentifier, readDatabase, schemaName } from './database-options.ts';
+import { checkPostgresUrl, parseIdentifier, readDatabase, schemaParameter } from './database-options.ts';
 import * as p from './parameters.ts';
 import type { StoreName } from './postgres-migrate.ts';
 
-export const PRINT_SQL = flag('print the SQL for your own migration tool, without connecting');
+export const PRINT_SQL_FLAG = flag('print the SQL for your own migration tool, without connecting');
 
 export const postgresParameters = (store: StoreName) => ({
   url: {
-    ...p.custom('postgresql://user@host:5432/database', checkPostgresUrl, 'URL'),
+    ...p.customParameter('postgresql://user@host:5432/database', checkPostgresUrl, 'URL'),
     variable: 'DATABASE_URL',
   },
-  schema: schemaName('the Postgres schema', store),
+  schema: schemaParameter('the Postgres schema', store),
   json: p.JSON_OUTPUT,
 });
 
@@ -23,8 +23,10 @@ export const migrateCommand = (store: StoreName): Command =>
     example: '--url postgresql://admin@localhost/shop --grant worker',
     isLenient: true,
     parameters: {
-      grant: p.repeated(p.custom('let this account use the tables', parseIdentifier, 'ACCOUNT')),
-      print: PRINT_SQL,
+      grant: p.repeatableParameter(
+        p.customParameter('let this account use the tables', parseIdentifier, 'ACCOUNT'),
+      ),
+      print: PRINT_SQL_FLAG,
       ...postgresParameters(store),
     },
     read: (input, environment) => ({
@@ -32,5 +34,5 @@ export const migrateCommand = (store: StoreName): Command =>
       store,
       grants: input.grant,
     }),
-    run: async (line) => (await import('./postgres-migrate.ts')).runMigrate(line),
+    run: async (request) => (await import('./postgres-migrate.ts')).runMigrate(request),
   });

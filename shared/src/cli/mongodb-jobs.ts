@@ -3,13 +3,13 @@ import type { Db } from 'mongodb';
 import { ConfigError } from '../core/errors.ts';
 import { migrateMongodbJobs } from '../jobs/mongodb/index.ts';
 import { connect, openJobsForOperator } from '../jobs/mongodb/operator-access.ts';
-import type { Database } from './database-options.ts';
+import type { DatabaseLocation } from './database-options.ts';
 import type { JobsPorts } from './run-jobs.ts';
 
 export async function openJobs({
   url = '',
   schema: collection,
-}: Database): Promise<JobsPorts & Readonly<{ close(): Promise<void> }>> {
+}: DatabaseLocation): Promise<JobsPorts & Readonly<{ close(): Promise<void> }>> {
   const db = await openMongodb(url);
   return { ...openJobsForOperator(db, collection), migrate: () => migrateMongodbJobs(db, { collection }) };
 }

@@ -13,7 +13,7 @@ const DEPRECATED_STATE_NAMES: Readonly<Partial<Record<StreamStatus, string>>> = 
   due: 'ready',
 };
 
-export const oldState = ({ status }: StreamView): string => DEPRECATED_STATE_NAMES[status] ?? status;
+export const deprecatedStateOf = ({ status }: StreamView): string => DEPRECATED_STATE_NAMES[status] ?? status;
 
 /** Translates the value of `orders list --state` to the value of `streams list --state`. */
 export function parseDeprecatedState(state: string, label: string): ListedState {

@@ -7,15 +7,19 @@ import { OUTBOX_RELAY_COMMAND } from './outbox-relay-command.ts';
 import * as p from './parameters.ts';
 import type { OutboxCommand } from './run-outbox.ts';
 
-const command = commandGroup({
+const outboxSubcommand = commandGroup({
   isLenient: true,
   parameters: {
-    url: p.custom(
+    url: p.customParameter(
       'use the outbox in this Postgres database (default: $DATABASE_URL)',
       checkPostgresUrl,
       'URL',
     ),
-    schema: p.custom('use the outbox in this Postgres schema (default: outbox)', parseIdentifier, 'NAME'),
+    schema: p.customParameter(
+      'use the outbox in this Postgres schema (default: outbox)',
+      parseIdentifier,
+      'NAME',
+    ),
     collection: p.collection('outbox', 'the collection name before -rows and -streams'),
     counters: p.collection('counters', "the collection of the publishers' counters"),
     counterScope: p.string("the scope of the publishers' counters", 'COUNTER_SCOPE'),
@@ -48,12 +52,12 @@ const command = commandGroup({
   },
   async run(request) {
     if ('schema' in request) return (await import('./postgres-outbox.ts')).runInPostgres(request);
-    const { hasPostgres, ...line } = request;
+    const { hasPostgres, ...firestoreRequest } = request;
     if (hasPostgres)
       process.stderr.write(
         'Using the outbox in Firestore. For Postgres, pass --url "$DATABASE_URL" or --schema outbox.\n',
       );
-    return (await import('./firestore-outbox.ts')).runInFirestore(line);
+    return (await import('./firestore-outbox.ts')).runInFirestore(firestoreRequest);
   },
 });
 
@@ -62,7 +66,7 @@ const STREAM_PARAMETERS = {
   epoch: p.string('select the stream of an earlier counter, as "outbox list" shows it'),
 };
 
-const LIST_COMMAND = command({
+const LIST_COMMAND = outboxSubcommand({
   name: 'outbox list',
   summary: 'List the streams and rows that are blocked, failed or being retried.',
   example: '--page-size 20',
@@ -78,7 +82,7 @@ export const OUTBOX_COMMANDS: readonly Command[] = [
     name: 'outbox troubled',
     deprecation: '`outbox troubled` is deprecated; use `outbox list`',
   },
-  command({
+  outboxSubcommand({
     name: 'outbox resume',
     summary: 'Retry the row that blocks a stream.',
     example: 'order-42',
@@ -86,7 +90,7 @@ export const OUTBOX_COMMANDS: readonly Command[] = [
     operands: ['key'],
     read: ({ key, epoch }) => ({ kind: 'resume', key, ...p.omitUndefined({ epoch }) }),
   }),
-  command({
+  outboxSubcommand({
     name: 'outbox skip',
     summary: 'Skip the row that blocks a stream. Every consumer gets a gap.',
     example: 'order-42 7',
@@ -98,7 +102,7 @@ export const OUTBOX_COMMANDS: readonly Command[] = [
     operands: ['key', 'number'],
     read: ({ key, number, epoch }) => ({ kind: 'skip', key, number, ...p.omitUndefined({ epoch }) }),
   }),
-  command({
+  outboxSubcommand({
     name: 'outbox reopen',
     summary: 'Retry an unordered row that failed permanently.',
     example: 'Zk3vQ1x8TnB0aLw5yHc7RmE2uJd9sPo4gXi6VfK_t-A',

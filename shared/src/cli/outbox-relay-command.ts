@@ -2,7 +2,7 @@
 import { flag, required } from '../desk/core/parameters.ts';
 import { emulators, project } from '../environment/index.ts';
 import { command } from './command.ts';
-import { checkPostgresUrl, readDatabase, schemaName } from './database-options.ts';
+import { checkPostgresUrl, readDatabase, schemaParameter } from './database-options.ts';
 import * as p from './parameters.ts';
 import type { RelayRequest } from './run-relay.ts';
 
@@ -12,14 +12,14 @@ export const OUTBOX_RELAY_COMMAND = command({
   example: '--url postgresql://relay@localhost/shop --project shop --port 8080 --tail',
   parameters: {
     url: {
-      ...p.custom('postgresql://user@host:5432/database', checkPostgresUrl, 'URL'),
+      ...p.customParameter('postgresql://user@host:5432/database', checkPostgresUrl, 'URL'),
       variable: 'DATABASE_URL',
     },
-    schema: schemaName('the Postgres schema', 'outbox'),
+    schema: schemaParameter('the Postgres schema', 'outbox'),
     project: required(p.string('the project of topics that are named by ID', 'GOOGLE_CLOUD_PROJECT')),
     interval: p.duration('the polling interval (default: 5s)'),
     tail: flag('also tail the Postgres log, to publish right after each commit'),
-    directUrl: p.custom(
+    directUrl: p.customParameter(
       'a URL that bypasses any pooler, for --tail (default: --url)',
       checkPostgresUrl,
       'URL',

@@ -9,7 +9,7 @@ import type { CommandParameter } from './command.ts';
 type OptionalParameter<Value> = CommandParameter<Value | undefined>;
 
 /** An optional parameter. `convert` throws if the string is invalid. */
-export const custom = <Value>(
+export const customParameter = <Value>(
   help: string,
   convert: (text: string, label: string) => Value,
   placeholder = 'VALUE',
@@ -21,36 +21,44 @@ export const custom = <Value>(
 });
 
 /** An option that can be repeated, or all remaining operands. */
-export const repeated = <Value>(parameter: OptionalParameter<Value>): CommandParameter<readonly Value[]> => ({
+export const repeatableParameter = <Value>(
+  parameter: OptionalParameter<Value>,
+): CommandParameter<readonly Value[]> => ({
   ...parameter,
   kind: 'list',
   parse: (label, rawValue = []) =>
     (rawValue as string[]).map((text) => parameter.parse(label, text) as Value),
 });
 
-export const hidden = <Value>(parameter: CommandParameter<Value>): CommandParameter<Value> => ({
+export const hiddenParameter = <Value>(parameter: CommandParameter<Value>): CommandParameter<Value> => ({
   ...parameter,
   isHidden: true,
 });
 
 export const string = (help: string, variable?: string): OptionalParameter<string> => ({
-  ...custom(help, (text) => text),
+  ...customParameter(help, (text) => text),
   ...(variable !== undefined && { variable }),
 });
 
-export function reject(label: string, text: string, expected: string): never {
-  throw optionError(label, text, expected);
+export function reject(label: string, text: string, expectedValue: string): never {
+  throw optionError(label, text, expectedValue);
 }
 
 export function integer(
   help: string,
   min: number,
   max = Infinity,
-  digits = /^\d{1,9}$/,
+  digitsPattern = /^\d{1,9}$/,
 ): OptionalParameter<number> {
-  const expected = max === Infinity ? `an integer of ${min} or more` : `an integer from ${min} to ${max}`;
-  const isValid = (text: string): boolean => digits.test(text) && Number(text) >= min && Number(text) <= max;
-  return custom(help, (text, label) => (isValid(text) ? Number(text) : reject(label, text, expected)), 'N');
+  const expectedValue =
+    max === Infinity ? `an integer of ${min} or more` : `an integer from ${min} to ${max}`;
+  const isValid = (text: string): boolean =>
+    digitsPattern.test(text) && Number(text) >= min && Number(text) <= max;
+  return customParameter(
+    help,
+    (text, label) => (isValid(text) ? Number(text) : reject(label, text, expectedValue)),
+    'N',
+  );
 }
 
 function parseDuration(text: string, label: string): Duration {
@@ -59,7 +67,7 @@ function parseDuration(text: string, label: string): Duration {
 }
 
 export const duration = (help: string): OptionalParameter<Duration> =>
-  custom(help, parseDuration, 'DURATION');
+  customParameter(help, parseDuration, 'DURATION');
 
 export const checkCollection = (label: string, name: string): string =>
   /^[A-Za-z][A-Za-z0-9-]{0,120}$/.test(name) ? name : reject(label, name, 'letters, digits and hyphens');
@@ -68,7 +76,7 @@ export const collection = (suffix: string, help = 'the Firestore collection'): O
   string(`${help} (default: $COLLECTION_PREFIX-${suffix}, or pubsub-guarantees-${suffix})`);
 
 /** An option that a release accepted on a command that does not use it. */
-export const IGNORED_OPTION = hidden(string(''));
+export const IGNORED_OPTION = hiddenParameter(string(''));
 export const JSON_OUTPUT = flag('print the result as one JSON object');
 export const PAGE_SIZE = withDefault(integer('rows per page, 1 to 500', 1, 500, /^\d{1,3}$/), 100);
 export const PAGE_TOKEN = string('the token printed at the end of the previous page');
@@ -90,16 +98,16 @@ export function readFirestore(
 ): Readonly<{ project: string; database: string; prefix: string }> {
   if (input.project === undefined)
     throw new Error('Missing --project. Pass it, or set GOOGLE_CLOUD_PROJECT.');
-  const variable = readDeployedSettings(environment);
-  const defaults = variable?.project === input.project ? variable.firestore : undefined;
-  const merged = {
+  const deployedSettings = readDeployedSettings(environment);
+  const defaults = deployedSettings?.project === input.project ? deployedSettings.firestore : undefined;
+  const mergedEnvironment = {
     ...environment,
     GOOGLE_CLOUD_PROJECT: input.project,
     FIRESTORE_DATABASE: input.database ?? defaults?.database,
     ...(defaults && { COLLECTION_PREFIX: optional(environment, 'COLLECTION_PREFIX') ?? defaults.prefix }),
   };
-  const { database, collectionPrefix } = firestoreNames(merged);
-  return { project: project(merged), database, prefix: collectionPrefix };
+  const { database, collectionPrefix } = firestoreNames(mergedEnvironment);
+  return { project: project(mergedEnvironment), database, prefix: collectionPrefix };
 }
 
 /** Drops the properties that are undefined. */

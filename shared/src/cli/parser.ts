@@ -16,46 +16,46 @@ export function parseCommandLine(
   environment: Environment,
 ): Invocation | string {
   const commands = table.filter((entry) => 'run' in entry);
-  const find = (words: readonly string[]): Command | undefined =>
+  const findCommand = (words: readonly string[]): Command | undefined =>
     commands
-      .filter(({ name }) => startsWith(words, name))
+      .filter(({ name }) => startsWithName(words, name))
       .toSorted((a, b) => b.name.length - a.name.length)[0];
   // To find a name among options, the parser must know which options take a value.
   const lenientCommands = commands.filter(({ isLenient }) => isLenient);
   const lenientParse = tokenize(lenientCommands, moveRowIdsToOperands(args));
-  const command = find(args) ?? find(lenientParse.positionals);
+  const command = findCommand(args) ?? findCommand(lenientParse.positionals);
   if (command === undefined) {
-    const group = groupOf(table, lenientParse.positionals);
-    if (lenientParse.values['help'] === true) return groupHelp(table, group);
+    const groupWords = groupOf(table, lenientParse.positionals);
+    if (lenientParse.values['help'] === true) return groupHelp(table, groupWords);
     // Some commands have a --version option, whose error would mislead here.
     if (args.join(' ') === '--version')
       throw new CommandLineError('To see the version, run "npm ls pubsub-guarantees".');
     // The value of a misspelled option looks like a command name, and may contain a password.
-    if (!startsWith(args, lenientParse.positionals.slice(0, group.length + 1).join(' ')))
+    if (!startsWithName(args, lenientParse.positionals.slice(0, groupWords.length + 1).join(' ')))
       checkOptions(commands, lenientParse);
-    throw unknownCommand(table, group, lenientParse.positionals[group.length]);
+    throw unknownCommandError(table, groupWords, lenientParse.positionals[groupWords.length]);
   }
-  const parsed = tokenize([command], command.isLenient ? moveRowIdsToOperands(args) : args);
-  if (parsed.values['help'] === true) return commandHelp(command);
+  const parsedArgs = tokenize([command], command.isLenient ? moveRowIdsToOperands(args) : args);
+  if (parsedArgs.values['help'] === true) return commandHelp(command);
   try {
-    if (!command.isLenient && !startsWith(args, command.name))
+    if (!command.isLenient && !startsWithName(args, command.name))
       throw new Error(`Put the options after "${command.name}".`);
-    checkOptions([command], parsed);
-    const input = readInput(command, parsed, environment);
+    checkOptions([command], parsedArgs);
+    const input = readInput(command, parsedArgs, environment);
     return { command, request: command.read(input, environment), json: input['json'] === true };
   } catch (error) {
     throw new CommandLineError(`${describeUsageError(error)} See "${command.name} --help".`);
   }
 }
 
-const startsWith = (words: readonly string[], name: string): boolean =>
+const startsWithName = (words: readonly string[], name: string): boolean =>
   name.split(' ').every((word, index) => words[index] === word);
 
 /** An outbox row ID is 43 characters of URL-safe base64, so it can start with a hyphen. No option is that long. */
 function moveRowIdsToOperands(args: readonly string[]): readonly string[] {
-  const ids = args.filter((arg) => /^-[\w-]{42}$/.test(arg));
-  if (ids.length === 0 || args.includes('--')) return args;
-  return [...args.filter((arg) => !ids.includes(arg)), '--', ...ids];
+  const rowIds = args.filter((arg) => /^-[\w-]{42}$/.test(arg));
+  if (rowIds.length === 0 || args.includes('--')) return args;
+  return [...args.filter((arg) => !rowIds.includes(arg)), '--', ...rowIds];
 }
 
 function optionsOf(commands: readonly Command[]): ParseArgsOptionsConfig {
@@ -74,9 +74,9 @@ function optionsOf(commands: readonly Command[]): ParseArgsOptionsConfig {
 const tokenize = (commands: readonly Command[], args: readonly string[]) =>
   parseArgs({ args: [...args], options: optionsOf(commands), strict: false, tokens: true });
 
-type Parsed = ReturnType<typeof tokenize>;
+type ParsedArgs = ReturnType<typeof tokenize>;
 
-function checkOptions(commands: readonly Command[], { tokens }: Parsed): void {
+function checkOptions(commands: readonly Command[], { tokens }: ParsedArgs): void {
   const options = new Map(Object.entries(optionsOf(commands)));
   for (const token of tokens) {
     if (token.kind !== 'option') continue;
@@ -84,7 +84,7 @@ function checkOptions(commands: readonly Command[], { tokens }: Parsed): void {
     const type = options.get(name)?.type;
     if (type === undefined) {
       const knownNames = [...options.keys()].map((option) => `--${option}`);
-      throw new CommandLineError(`Unknown option "${rawName}".${suggest(name, knownNames)}`);
+      throw new CommandLineError(`Unknown option "${rawName}".${suggestionText(name, knownNames)}`);
     }
     if (type === 'boolean' && value !== undefined) throw new CommandLineError(`${rawName} takes no value.`);
     if (type === 'string' && (value === undefined || (!inlineValue && /^-./s.test(value))))
@@ -92,9 +92,13 @@ function checkOptions(commands: readonly Command[], { tokens }: Parsed): void {
   }
 }
 
-function readInput(command: Command, parsed: Parsed, environment: Environment): Record<string, unknown> {
+function readInput(
+  command: Command,
+  parsedArgs: ParsedArgs,
+  environment: Environment,
+): Record<string, unknown> {
   const { parameters, operands = [] } = command;
-  const operandValues = parsed.positionals.slice(command.name.split(' ').length);
+  const operandValues = parsedArgs.positionals.slice(command.name.split(' ').length);
   const takesList = operands.some((name) => parameters[name]?.kind === 'list');
   if (!takesList && operandValues.length > operands.length)
     throw new Error(`Too many arguments. Expected: ${usageOf(command)}.`);
@@ -108,7 +112,7 @@ function readInput(command: Command, parsed: Parsed, environment: Environment): 
         ? operandValues.slice(operandIndex)
         : operandValues[operandIndex];
     const rawValue =
-      (operandIndex < 0 ? parsed.values[toOptionName(name)] : operand) ??
+      (operandIndex < 0 ? parsedArgs.values[toOptionName(name)] : operand) ??
       (variable && optional(environment, variable));
     const label = labelOf(command, name);
     if (rawValue === undefined && isRequired)
@@ -120,26 +124,32 @@ function readInput(command: Command, parsed: Parsed, environment: Environment): 
 
 /** Returns the leading words that name a group, such as `desk plans`. */
 function groupOf(table: CommandTable, words: readonly string[]): readonly string[] {
-  const end = words.findIndex((_, index) => entriesInGroup(table, words.slice(0, index + 1)).length === 0);
-  return end < 0 ? words : words.slice(0, end);
+  const groupLength = words.findIndex(
+    (_, index) => entriesInGroup(table, words.slice(0, index + 1)).length === 0,
+  );
+  return groupLength < 0 ? words : words.slice(0, groupLength);
 }
 
-function unknownCommand(table: CommandTable, group: readonly string[], word?: string): CommandLineError {
+function unknownCommandError(
+  table: CommandTable,
+  groupWords: readonly string[],
+  word?: string,
+): CommandLineError {
   const names = [
-    ...new Set(entriesInGroup(table, group).map(({ name }) => name.split(' ')[group.length] ?? '')),
+    ...new Set(entriesInGroup(table, groupWords).map(({ name }) => name.split(' ')[groupWords.length] ?? '')),
   ];
-  const hint = word === 'help' ? ' Did you mean "--help"?' : suggest(word ?? '', names);
+  const hint = word === 'help' ? ' Did you mean "--help"?' : suggestionText(word ?? '', names);
   const problem =
     word === undefined
       ? 'Missing command.'
-      : `Unknown command ${JSON.stringify([...group, word].join(' '))}.${hint}`;
+      : `Unknown command ${JSON.stringify([...groupWords, word].join(' '))}.${hint}`;
   return new CommandLineError(`${problem} Commands: ${names.join(', ')}.`);
 }
 
-function suggest(word: string, knownNames: readonly string[]): string {
+function suggestionText(word: string, knownNames: readonly string[]): string {
   const namesWithoutDashes = knownNames.map((name) => name.replace(/^--/, ''));
-  const match = knownNames[namesWithoutDashes.indexOf(nearest(word, namesWithoutDashes) ?? '')];
-  return match === undefined ? '' : ` Did you mean "${match}"?`;
+  const nearestName = knownNames[namesWithoutDashes.indexOf(nearest(word, namesWithoutDashes) ?? '')];
+  return nearestName === undefined ? '' : ` Did you mean "${nearestName}"?`;
 }
 
 function describeUsageError(error: unknown): string {

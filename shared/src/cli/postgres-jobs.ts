@@ -8,7 +8,7 @@ import { postgresJobViews } from '../jobs/postgres/views.ts';
 import { migrateOutbox } from '../outbox/postgres/index.ts';
 import type { ListeningClient } from '../postgres/listen.ts';
 import { migrateSagas } from '../sagas/postgres/index.ts';
-import type { Database } from './database-options.ts';
+import type { DatabaseLocation } from './database-options.ts';
 import type { AdditionalStoreName, JobsPorts } from './run-jobs.ts';
 
 type Connection = Readonly<{
@@ -18,13 +18,13 @@ type Connection = Readonly<{
   close(): Promise<void>;
 }>;
 
-/** `connections` is the pool size. Rejects with ConfigError `CLIENT_MISSING` if `pg` is not installed. */
-export async function openDatabase({ url }: Database, connections: number): Promise<Connection> {
+/** `poolSize` is the pool size. Rejects with ConfigError `CLIENT_MISSING` if `pg` is not installed. */
+export async function openDatabase({ url }: DatabaseLocation, poolSize: number): Promise<Connection> {
   const { Client, Pool } = await loadPg();
   const name = 'pubsub-guarantees';
   const connectionOptions = (connectionString: string | undefined) =>
     connectionString === undefined ? {} : { connectionString };
-  const pool = new Pool({ application_name: name, max: connections, ...connectionOptions(url) });
+  const pool = new Pool({ application_name: name, max: poolSize, ...connectionOptions(url) });
   // The pool replaces a broken idle connection. Without this listener, the error would crash the process.
   pool.on('error', () => {});
   return {
@@ -35,16 +35,16 @@ export async function openDatabase({ url }: Database, connections: number): Prom
 }
 
 export async function openJobs(
-  database: Database,
+  database: DatabaseLocation,
 ): Promise<JobsPorts & Readonly<{ close(): Promise<void> }>> {
   const { schema } = database;
   const { pool, close } = await openDatabase(database, 2);
   return {
     queue: jobs(postgresJobs(pool, { schema })),
     views: postgresJobViews(pool, schema),
-    async migrate(grants, also) {
+    async migrate(grants, additionalStores) {
       await migrate(pool, { schema, grants });
-      for (const name of also) await MIGRATIONS[name](pool, { grants: Object.keys(grants) });
+      for (const name of additionalStores) await MIGRATIONS[name](pool, { grants: Object.keys(grants) });
     },
     close,
   };

@@ -7,16 +7,22 @@ import { migrationScript } from '../postgres/migration-script.ts';
 import { type MigrationPlan, migrateStore, storeMigrationPlan } from '../postgres/migrations.ts';
 import { SAGA_TABLES } from '../sagas/postgres/tables.ts';
 import { closeAfter } from './close-after.ts';
-import type { Database } from './database-options.ts';
+import type { DatabaseLocation } from './database-options.ts';
 import { openDatabase } from './postgres-jobs.ts';
 import type { AdditionalStoreName, Grants } from './run-jobs.ts';
 import type { CommandOutput } from './usage.ts';
 
-const TABLES = { claims: CLAIM_TABLES, inbox: INBOX_TABLES, outbox: OUTBOX_TABLES, sagas: SAGA_TABLES };
+const TABLES_BY_STORE = {
+  claims: CLAIM_TABLES,
+  inbox: INBOX_TABLES,
+  outbox: OUTBOX_TABLES,
+  sagas: SAGA_TABLES,
+};
 
-export type StoreName = keyof typeof TABLES;
+export type StoreName = keyof typeof TABLES_BY_STORE;
 
-type MigrateRequest = Database & Readonly<{ store: StoreName; grants: readonly string[]; print?: boolean }>;
+type MigrateRequest = DatabaseLocation &
+  Readonly<{ store: StoreName; grants: readonly string[]; print?: boolean }>;
 
 function printPlans(plans: readonly MigrationPlan[]): CommandOutput {
   const hasOutbox = plans.some(({ table }) => table === OUTBOX_TABLES.table);
@@ -27,10 +33,10 @@ function printPlans(plans: readonly MigrationPlan[]): CommandOutput {
 /** Rejects with ConfigError `CLIENT_MISSING` if it has to connect and `pg` is not installed. */
 export async function runMigrate(request: MigrateRequest): Promise<CommandOutput> {
   const { store, schema, grants } = request;
-  if (request.print) return printPlans([storeMigrationPlan(TABLES[store], schema, grants)]);
+  if (request.print) return printPlans([storeMigrationPlan(TABLES_BY_STORE[store], schema, grants)]);
   const { pool, close } = await openDatabase(request, 2);
   const migrate = async (): Promise<CommandOutput> => {
-    await migrateStore(pool, { schema, grants }, TABLES[store]);
+    await migrateStore(pool, { schema, grants }, TABLES_BY_STORE[store]);
     return {
       object: { migrated: true },
       lines: [`Schema "${schema}" is up to date.`, ...(store === 'outbox' ? [OUTBOX_MIGRATION_NOTICE] : [])],
@@ -42,9 +48,11 @@ export async function runMigrate(request: MigrateRequest): Promise<CommandOutput
 export const printJobsMigration = (
   schema: string,
   grants: Grants,
-  also: readonly AdditionalStoreName[],
+  additionalStores: readonly AdditionalStoreName[],
 ): CommandOutput =>
   printPlans([
     jobsMigrationPlan(schema, grants),
-    ...also.map((store) => storeMigrationPlan(TABLES[store], store, Object.keys(grants))),
+    ...additionalStores.map((store) =>
+      storeMigrationPlan(TABLES_BY_STORE[store], store, Object.keys(grants)),
+    ),
   ]);

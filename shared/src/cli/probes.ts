@@ -16,15 +16,15 @@ export async function serveProbes(
 ): Promise<number> {
   const routes = new Map<string, RequestListener>([['/health', (_request, response) => response.end('ok')]]);
   // Concurrent probes share one check, so they cannot exhaust the connection pool.
-  let check: Promise<unknown> | undefined;
+  let pendingReadyCheck: Promise<unknown> | undefined;
   routes.set('/ready', (_request, response) => {
-    check ??= checkReady().finally(() => (check = undefined));
-    check.then(
+    pendingReadyCheck ??= checkReady().finally(() => (pendingReadyCheck = undefined));
+    pendingReadyCheck.then(
       () => response.end('ok'),
       (error: unknown) => response.writeHead(503).end(codeOf(error)),
     );
   });
-  if (options.metrics) routes.set('/metrics', await exportMetrics());
+  if (options.metrics) routes.set('/metrics', await createMetricsListener());
   const server = createServer((request, response) => {
     const route = routes.get(request.url?.split('?')[0] ?? '');
     if (route === undefined) response.writeHead(404).end(`Paths: ${[...routes.keys()].join(', ')}`);
@@ -38,13 +38,13 @@ export async function serveProbes(
   return (server.address() as AddressInfo).port;
 }
 
-async function exportMetrics(): Promise<RequestListener> {
+async function createMetricsListener(): Promise<RequestListener> {
   const [{ PrometheusExporter }, { MeterProvider }] = await Promise.all([
     import('@opentelemetry/exporter-prometheus'),
     import('@opentelemetry/sdk-metrics'),
   ]).catch((cause: unknown) => {
-    const install = 'npm install @opentelemetry/exporter-prometheus @opentelemetry/sdk-metrics';
-    throw new ConfigError('CLIENT_MISSING', `--metrics needs two more packages (${install})`, {
+    const installCommand = 'npm install @opentelemetry/exporter-prometheus @opentelemetry/sdk-metrics';
+    throw new ConfigError('CLIENT_MISSING', `--metrics needs two more packages (${installCommand})`, {
       cause,
     });
   });

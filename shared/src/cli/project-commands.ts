@@ -3,13 +3,13 @@ import { choice, flag, required, withDefault } from '../desk/core/parameters.ts'
 import { type Command, command } from './command.ts';
 import * as p from './parameters.ts';
 
-const CONFIG_PARAMETER = p.custom(
+const CONFIG_PARAMETER = p.customParameter(
   'the config file (default: pubsub-guarantees.yaml)',
   (path) => path,
   'FILE',
 );
 
-const runInEmulator = (name: 'runDev' | 'runDeploy' | 'runPackage') => async (options: object) =>
+const emulatorPackageRunner = (name: 'runDev' | 'runDeploy' | 'runPackage') => async (options: object) =>
   (await import('./emulator-package.ts')).callEmulatorPackage(name, options);
 
 const runDoctor = async (descriptionFile: string): Promise<number> =>
@@ -34,12 +34,12 @@ export const DEV_COMMAND: Command = command({
   example: '-- node subscriber.mts',
   operands: ['command'],
   parameters: {
-    command: p.repeated(p.string('a program to run against the emulators; put "--" before it')),
+    command: p.repeatableParameter(p.string('a program to run against the emulators; put "--" before it')),
     config: CONFIG_PARAMETER,
     portBase: p.integer('the first port to listen on, or 0 for free ports (default: 8700)', 0, 65_535),
   },
   read: p.omitUndefined,
-  run: runInEmulator('runDev'),
+  run: emulatorPackageRunner('runDev'),
 });
 
 export const DEPLOY_COMMAND: Command = command({
@@ -51,15 +51,15 @@ export const DEPLOY_COMMAND: Command = command({
     with: withDefault(choice('the tool to deploy with', ['terraform', 'gcloud']), 'terraform'),
     dryRun: flag('show the plan without changing anything'),
     yes: flag('apply the plan without asking'),
-    retire: p.repeated(
-      p.custom(
+    retire: p.repeatableParameter(
+      p.customParameter(
         'accept the reported loss for a function or subscriber that you have drained',
         (name) => name,
         'NAME',
       ),
     ),
     destroy: flag('remove the deployment with its messages and records, after you type the project ID'),
-    checkPlan: p.custom(
+    checkPlan: p.customParameter(
       'only check the output of "terraform show -json" for lost messages',
       (path) => path,
       'FILE',
@@ -67,7 +67,7 @@ export const DEPLOY_COMMAND: Command = command({
     config: CONFIG_PARAMETER,
   },
   read: (input) => ({ ...p.omitUndefined(input), doctor: runDoctor }),
-  run: runInEmulator('runDeploy'),
+  run: emulatorPackageRunner('runDeploy'),
 });
 
 export const PACKAGE_COMMAND: Command = command({
@@ -75,12 +75,12 @@ export const PACKAGE_COMMAND: Command = command({
   summary: 'Write the zip files and Terraform modules for your own pipeline.',
   example: '--out infra',
   parameters: {
-    out: required(p.custom('the folder to write to', (path) => path, 'DIR')),
-    sagas: p.custom('a module with saga definitions to include', (path) => path, 'FILE'),
+    out: required(p.customParameter('the folder to write to', (path) => path, 'DIR')),
+    sagas: p.customParameter('a module with saga definitions to include', (path) => path, 'FILE'),
     postgres: flag('include the Postgres driver'),
     mongodb: flag('include the MongoDB driver'),
     config: CONFIG_PARAMETER,
   },
   read: p.omitUndefined,
-  run: runInEmulator('runPackage'),
+  run: emulatorPackageRunner('runPackage'),
 });

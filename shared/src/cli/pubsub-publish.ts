@@ -29,26 +29,26 @@ export async function runPublish(request: PublishRequest): Promise<CommandOutput
   return { object: {}, lines: [`Published ${publishedLabel} to ${label}.`], hasOpenClient: true };
 }
 
-const formatMessageCount = (messages: number): string =>
-  `${messages} ${messages === 1 ? 'message' : 'messages'}`;
+const formatMessageCount = (messageCount: number): string =>
+  `${messageCount} ${messageCount === 1 ? 'message' : 'messages'}`;
 
 const lineError = (line: Line | undefined, error: unknown): CommandError =>
   new CommandError(`Line ${line?.number}: ${textOf(error)}`);
 
 /** Returns the number of messages. It stops at the first batch with a failure, and the error says how far it got. */
-async function publishInput(publish: Publish, topic: string, parts: MessageParts): Promise<number> {
+async function publishInput(publish: Publish, topic: string, messageParts: MessageParts): Promise<number> {
   if (process.stdin.isTTY) process.stderr.write('Type one message per line. Press Ctrl-D to finish.\n');
   const input = readLines(process.stdin, LIMITS.messageBytes);
-  const { dedupId, scheduleKey, sequence } = parts.attributes ?? {};
+  const { dedupId, scheduleKey, sequence } = messageParts.attributes ?? {};
   const identifiesSingleMessage =
-    (parts.dedupId ?? parts.scheduleKey ?? dedupId ?? scheduleKey ?? sequence) !== undefined;
-  let count = 0;
+    (messageParts.dedupId ?? messageParts.scheduleKey ?? dedupId ?? scheduleKey ?? sequence) !== undefined;
+  let publishedCount = 0;
   const toMessage = (line: Line, index: number): OutgoingMessage => {
     try {
       return outgoing(topic, {
-        ...parts,
+        ...messageParts,
         data: line.bytes,
-        sequence: parts.sequence && parts.sequence + count + index,
+        sequence: messageParts.sequence && messageParts.sequence + publishedCount + index,
       });
     } catch (error) {
       throw lineError(line, error);
@@ -60,16 +60,19 @@ async function publishInput(publish: Publish, topic: string, parts: MessageParts
         const batch = lines.slice(offset, offset + MAX_BATCH_MESSAGES);
         // The whole batch is validated first, so that nothing after an invalid line is published.
         const results = await Promise.allSettled(batch.map(toMessage).map(publish));
-        count += results.filter(({ status }) => status === 'fulfilled').length;
+        publishedCount += results.filter(({ status }) => status === 'fulfilled').length;
         for (const [index, result] of results.entries())
           if (result.status === 'rejected') throw lineError(batch[index], result.reason);
       }
     }
   } catch (error) {
-    throw new CommandError(`${textOf(error)}\nStopped after publishing ${formatMessageCount(count)}.`);
+    throw new CommandError(
+      `${textOf(error)}\nStopped after publishing ${formatMessageCount(publishedCount)}.`,
+    );
   }
-  if (count === 0) throw new CommandError('Nothing to publish. Pass DATA, or pipe in one message per line.');
-  return count;
+  if (publishedCount === 0)
+    throw new CommandError('Nothing to publish. Pass DATA, or pipe in one message per line.');
+  return publishedCount;
 }
 
 /** Several lines under one key would replace each other or be dropped as duplicates. */

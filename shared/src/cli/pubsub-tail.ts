@@ -32,15 +32,15 @@ const CALL_OPTIONS = {
   },
 };
 
-const report = (text: string): void => void process.stderr.write(`${escapeForTerminal(text)}\n`);
+const printStatus = (text: string): void => void process.stderr.write(`${escapeForTerminal(text)}\n`);
 
 export async function runTail(request: TopicRequest & Readonly<{ json: boolean }>): Promise<number> {
   const { client, topic, label, notFound, hasStopped } = await openTarget(request);
   const config = (await client.getClientConfig()) as ConstructorParameters<typeof v1.SubscriberClient>[0];
   const subscriber = preventCredentialCrash(new v1.SubscriberClient(config));
   const subscription = `projects/${client.projectId}/subscriptions/tail-${randomUUID()}`;
-  const stop = stopSignal();
-  const stopped = once(stop, 'abort');
+  const abortSignal = stopSignal();
+  const stopRequested = once(abortSignal, 'abort');
   const settings = {
     name: subscription,
     topic,
@@ -54,9 +54,9 @@ export async function runTail(request: TopicRequest & Readonly<{ json: boolean }
       { cause },
     );
   });
-  report(`Printing new messages of ${label}. Press Ctrl-C to stop.`);
+  printStatus(`Printing new messages of ${label}. Press Ctrl-C to stop.`);
   try {
-    await Promise.race([stopped, printMessages(subscriber, subscription, request.json, stop)]);
+    await Promise.race([stopRequested, printMessages(subscriber, subscription, request.json, abortSignal)]);
   } catch (cause) {
     if (await hasStopped()) throw new CommandError('The local stack has stopped.');
     await deleteSubscription(subscriber, subscription);
@@ -71,7 +71,7 @@ async function deleteSubscription(subscriber: v1.SubscriberClient, subscription:
     await subscriber.deleteSubscription({ subscription }, CALL_OPTIONS);
   } catch (error) {
     if (statusOf(error) !== NOT_FOUND)
-      report(`warning: Could not delete ${subscription}. It expires after one day.`);
+      printStatus(`warning: Could not delete ${subscription}. It expires after one day.`);
   }
 }
 
@@ -88,16 +88,16 @@ async function printMessages(
   subscriber: v1.SubscriberClient,
   subscription: string,
   isJson: boolean,
-  stop: AbortSignal,
+  abortSignal: AbortSignal,
 ): Promise<void> {
-  while (!stop.aborted) {
-    const received = await pull(subscriber, subscription);
-    if (received.length === 0) continue;
-    const text = received
+  while (!abortSignal.aborted) {
+    const pulledMessages = await pull(subscriber, subscription);
+    if (pulledMessages.length === 0) continue;
+    const text = pulledMessages
       .map(({ message }) => `${escapeForTerminal(formatMessage(message ?? {}, isJson))}\n`)
       .join('');
     await subscriber.acknowledge(
-      { subscription, ackIds: received.map(({ ackId }) => ackId ?? '') },
+      { subscription, ackIds: pulledMessages.map(({ ackId }) => ackId ?? '') },
       CALL_OPTIONS,
     );
     // A slow reader holds back the next pull.
@@ -136,8 +136,8 @@ function formatMessage(message: protos.google.pubsub.v1.IPubsubMessage, isJson: 
       attributes,
       orderingKey: orderingKey || undefined,
     });
-  const pairs = Object.entries(attributes ?? {})
+  const attributePairs = Object.entries(attributes ?? {})
     .map(([key, value]) => `${key}=${value}`)
     .toSorted();
-  return [publishTime, body.data ?? `(base64) ${body.dataBase64}`, ...pairs].join('  ');
+  return [publishTime, body.data ?? `(base64) ${body.dataBase64}`, ...attributePairs].join('  ');
 }

@@ -19,7 +19,7 @@ export const NOT_FOUND = 5;
 
 export type TopicRequest = Readonly<{ topic: string; project: string | undefined }>;
 
-export type Target = Readonly<{
+export type TopicTarget = Readonly<{
   client: PubSub;
   /** The full name. */
   topic: string;
@@ -32,7 +32,7 @@ export type Target = Readonly<{
 }>;
 
 /** Throws CommandError if there is no project and no running stack. */
-export async function openTarget({ topic, project }: TopicRequest): Promise<Target> {
+export async function openTarget({ topic, project }: TopicRequest): Promise<TopicTarget> {
   const devEnvironment =
     project === undefined && !optional(process.env, HOST_VARIABLE) ? await readDevEnvironment() : undefined;
   const environment = devEnvironment ?? process.env;

@@ -10,37 +10,42 @@ import type { Block, Cell, Link } from '../desk/core/view.ts';
 import { formatDeskCommand, type DeskRequest } from './desk-command.ts';
 import { formatColumns, escapeForTerminal } from './usage.ts';
 
-export type Output = Readonly<{
+export type TerminalOutput = Readonly<{
   isTerminal: boolean;
   write(content: string | Uint8Array): void;
   progress(line: string): void;
 }>;
 
 /** Returns the exit code. */
-export async function runDesk(desk: Desk, actor: Actor, line: DeskRequest, output: Output): Promise<number> {
-  const { result, view, download, exitCode } = await performCommand(desk, actor, line, output);
-  if (download === undefined) print(output, line.json ? [JSON.stringify(result)] : linesOf(view));
-  else if (output.isTerminal) print(output, Buffer.from(download.bytes).toString().split(/\r?\n/));
+export async function runDesk(
+  desk: Desk,
+  actor: Actor,
+  request: DeskRequest,
+  output: TerminalOutput,
+): Promise<number> {
+  const { result, view, download, exitCode } = await performCommand(desk, actor, request, output);
+  if (download === undefined) printLines(output, request.json ? [JSON.stringify(result)] : linesOf(view));
+  else if (output.isTerminal) printLines(output, Buffer.from(download.bytes).toString().split(/\r?\n/));
   else output.write(download.bytes);
   return exitCode;
 }
 
-const print = (output: Pick<Output, 'write'>, lines: readonly string[]): void =>
+const printLines = (output: Pick<TerminalOutput, 'write'>, lines: readonly string[]): void =>
   output.write(`${lines.map(escapeForTerminal).join('\n')}\n`);
 
-export const printView = (output: Pick<Output, 'write'>, view: readonly Block[]): void =>
-  print(output, linesOf(view));
+export const printView = (output: Pick<TerminalOutput, 'write'>, view: readonly Block[]): void =>
+  printLines(output, linesOf(view));
 
 async function performCommand(
   desk: Desk,
   actor: Actor,
   { action, input, applyFor }: DeskRequest,
-  output: Output,
+  output: TerminalOutput,
 ): Promise<Performed> {
-  const performed = await perform(desk, actor, action.name, input);
+  const actionResult = await perform(desk, actor, action.name, input);
   if (applyFor === undefined && action.name !== 'plans apply' && action.name !== 'plans resume')
-    return performed;
-  const { id } = performed.result as PlanReport;
+    return actionResult;
+  const { id } = actionResult.result as PlanReport;
   if (applyFor !== undefined) await perform(desk, actor, 'plans apply', { id, reason: applyFor });
   const hasSucceeded = await followPlan(desk, id, output);
   return {
@@ -55,7 +60,7 @@ const PLAN_RUN_SLICE_MS = 10_000;
  * Runs the plan unless another process is running it, so the command needs no deployed Desk. Returns true if the plan
  * finishes without a failure. If the command is interrupted, the sweep continues the plan.
  */
-async function followPlan(desk: Desk, id: string, { progress }: Output): Promise<boolean> {
+async function followPlan(desk: Desk, id: string, { progress }: TerminalOutput): Promise<boolean> {
   const { clock, records } = desk;
   const { signal } = new AbortController();
   for (let lastLine = ''; ; ) {

@@ -31,7 +31,7 @@ export type JobsCommand =
 export type JobsPorts = Readonly<{
   queue: Pick<Jobs<never>, 'cancel' | 'dead' | 'relaunch' | 'discard' | 'health' | 'tidy'>;
   views: JobViews;
-  migrate(grants: Grants, also: readonly AdditionalStoreName[]): Promise<void>;
+  migrate(grants: Grants, additionalStores: readonly AdditionalStoreName[]): Promise<void>;
 }>;
 
 type OneShotCommand = Exclude<JobsCommand, Readonly<{ kind: 'work' }>>;
@@ -43,8 +43,11 @@ export async function runJobs(
 ): Promise<CommandOutput> {
   switch (command.kind) {
     case 'list': {
-      const list = await views.list(command.query);
-      return { object: list, lines: [...formatJobTable(list.jobs), ...nextPageLines(list.nextPageToken)] };
+      const jobPage = await views.list(command.query);
+      return {
+        object: jobPage,
+        lines: [...formatJobTable(jobPage.jobs), ...nextPageLines(jobPage.nextPageToken)],
+      };
     }
     case 'show': {
       const job = await views.show(command.id);
@@ -57,15 +60,18 @@ export async function runJobs(
     }
     case 'cancel': {
       const { id } = command;
-      const answer = await queue.cancel(id);
-      return { object: { id, answer }, lines: [`${answer}: ${CANCEL_RESULT_TEXTS[answer]}`] };
+      const cancelResult = await queue.cancel(id);
+      return {
+        object: { id, answer: cancelResult },
+        lines: [`${cancelResult}: ${CANCEL_RESULT_TEXTS[cancelResult]}`],
+      };
     }
     case 'dead': {
-      const { role, pageSize: limit, page: after } = command;
+      const { role, pageSize: limit, page: pageToken } = command;
       const page = await queue.dead({
         limit,
         ...(role !== undefined && { role }),
-        ...(after !== undefined && { after }),
+        ...(pageToken !== undefined && { after: pageToken }),
       });
       const jobs = page.items.map(({ createdMs, readyMs: _ready, diedMs, attempt, ...job }) => ({
         ...job,
@@ -82,12 +88,13 @@ export async function runJobs(
     case 'relaunch':
     case 'discard': {
       const { kind, ids } = command;
-      const count = await queue[kind](ids);
+      const affectedCount = await queue[kind](ids);
       const pastTense = kind === 'relaunch' ? 'relaunched' : 'discarded';
-      const remainderNote = count === ids.length ? '' : '; the other jobs are not dead or do not exist';
+      const remainderNote =
+        affectedCount === ids.length ? '' : '; the other jobs are not dead or do not exist';
       return {
-        object: { ids, [pastTense]: count },
-        lines: [`${pastTense} ${count} of ${ids.length}${remainderNote}`],
+        object: { ids, [pastTense]: affectedCount },
+        lines: [`${pastTense} ${affectedCount} of ${ids.length}${remainderNote}`],
       };
     }
     case 'health': {
@@ -95,9 +102,9 @@ export async function runJobs(
       return { object: health, lines: healthLines(health), exitCode: health.ok ? 0 : 1 };
     }
     case 'tidy': {
-      const tidied = await queue.tidy();
-      const line = `Deleted keys: ${tidied.keys}. Deleted log rows: ${tidied.logged}.`;
-      return { object: tidied, lines: [line] };
+      const tidyResult = await queue.tidy();
+      const line = `Deleted keys: ${tidyResult.keys}. Deleted log rows: ${tidyResult.logged}.`;
+      return { object: tidyResult, lines: [line] };
     }
     case 'migrate':
       await migrate(command.grants, command.also);
@@ -180,11 +187,11 @@ function detailLines(job: JobDetails): readonly string[] {
 
 function healthLines({ problems, vitals }: Health): readonly string[] {
   const { backlog, meanBacklog, coveredMs, pickUpP95Ms, dead, snapshot, unseen } = vitals;
-  const minutes = Math.round(coveredMs / 60_000);
+  const coveredMinutes = Math.round(coveredMs / 60_000);
   const rows: readonly (readonly [string, string])[] = [
     [
       'backlog',
-      `${backlog} now, ${meanBacklog === undefined ? 'no samples yet' : `${meanBacklog.toFixed(1)} on average over ${minutes} minutes`}`,
+      `${backlog} now, ${meanBacklog === undefined ? 'no samples yet' : `${meanBacklog.toFixed(1)} on average over ${coveredMinutes} minutes`}`,
     ],
     [
       'pick-up',

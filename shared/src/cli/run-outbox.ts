@@ -16,18 +16,18 @@ export async function runOutbox(store: RelayStore, command: OutboxCommand): Prom
     case 'list': {
       const failures = await store.listFailures(command.limit);
       const streams = failures.streams.map(({ ref, sent, blocked }) => ({ ...ref, sent, ...blocked }));
-      const retrying = await store.listRetrying?.(command.limit);
+      const retryingStreams = await store.listRetrying?.(command.limit);
       const retryingRows = await store.listRetryingRows?.(command.limit);
       const lines = [
         ...failureLines(failures),
-        ...retryingLines(retrying ?? []),
+        ...retryingLines(retryingStreams ?? []),
         ...retryingRowLines(retryingRows ?? []),
       ];
       return {
         object: {
           streams,
           rows: failures.rows,
-          ...(retrying && { retrying }),
+          ...(retryingStreams && { retrying: retryingStreams }),
           ...(retryingRows && { retryingRows }),
         },
         lines: lines.length > 0 ? lines : ['No blocked streams or failed rows.'],
@@ -35,28 +35,28 @@ export async function runOutbox(store: RelayStore, command: OutboxCommand): Prom
     }
     case 'resume': {
       const ref = await streamOf(store, command);
-      const resumed = await resume(store, ref);
-      const line = resumed
+      const wasResumed = await resume(store, ref);
+      const line = wasResumed
         ? 'resumed: the relay will retry the row on its next pass'
         : 'nothing to do: the stream is not blocked';
-      return { object: { ...ref, resumed }, lines: [line] };
+      return { object: { ...ref, resumed: wasResumed }, lines: [line] };
     }
     case 'skip': {
       const { number } = command;
       const ref = await streamOf(store, command);
-      const skipped = (await skip(store, ref, number)) !== undefined;
-      const line = skipped
+      const wasSkipped = (await skip(store, ref, number)) !== undefined;
+      const line = wasSkipped
         ? `skipped ${number}: the relay will continue with the following row on its next pass`
         : `nothing to do: the stream has passed ${number}, or the relay has not reached this stream yet`;
-      return { object: { ...ref, number, skipped }, lines: [line] };
+      return { object: { ...ref, number, skipped: wasSkipped }, lines: [line] };
     }
     case 'reopen': {
       const { row } = command;
-      const reopened = await store.reopen(row);
-      const line = reopened
+      const wasReopened = await store.reopen(row);
+      const line = wasReopened
         ? 'reopened: the relay will retry the row on its next pass'
         : 'nothing to do: there is no failed row with this ID';
-      return { object: { row, reopened }, lines: [line] };
+      return { object: { row, reopened: wasReopened }, lines: [line] };
     }
   }
 }
@@ -66,8 +66,8 @@ async function streamOf(
   { key, epoch }: Readonly<{ key: string; epoch?: string }>,
 ): Promise<StreamRef> {
   if (epoch !== undefined) return { key, epoch };
-  const ref = await store.streamOf(key);
-  if (ref !== undefined) return ref;
+  const streamRef = await store.streamOf(key);
+  if (streamRef !== undefined) return streamRef;
   throw new PermanentError(
     'STREAM_UNKNOWN',
     `The key ${escapeForTerminal(key)} has no counter. Check the key, or select its stream with --epoch.`,

@@ -9,13 +9,13 @@ import { postgresOutbox } from '../outbox/postgres/index.ts';
 import { postgresTail } from '../outbox/postgres/tail.ts';
 import { relay } from '../outbox/relay.ts';
 import { pubsubClient, pubsubPublisher } from '../publish/pubsub.ts';
-import type { Database } from './database-options.ts';
+import type { DatabaseLocation } from './database-options.ts';
 import { omitUndefined } from './parameters.ts';
 import { openDatabase } from './postgres-jobs.ts';
 import { serveProbes } from './probes.ts';
 
 export type RelayRequest = Readonly<{
-  database: Database;
+  database: DatabaseLocation;
   projectId: string;
   emulatorHost: string | undefined;
   interval: Duration | undefined;
@@ -42,9 +42,9 @@ export async function runRelay(request: RelayRequest): Promise<number> {
   const { pool, close } = await openDatabase(database, POOL_SIZE);
   const store = postgresOutbox(pool, { projectId, schema, log, ...omitUndefined({ retention, shards }) });
   const connection = request.directUrl ?? database.url;
-  const tail = request.tail ? postgresTail({ schema, ...omitUndefined({ connection }) }) : undefined;
+  const logTail = request.tail ? postgresTail({ schema, ...omitUndefined({ connection }) }) : undefined;
   const publisher = pubsubPublisher(pubsubClient({ projectId, emulatorHost }), { log });
-  const outboxRelay = relay(store, publisher, { log, ...omitUndefined({ interval, tail }) });
+  const outboxRelay = relay(store, publisher, { log, ...omitUndefined({ interval, tail: logTail }) });
   const checkStore = (): Promise<unknown> => store.countBlocked();
   // A wrong URL or a missing migration fails the start. Later failures are logged and retried.
   await checkStore().catch((cause: unknown) => {
@@ -55,16 +55,19 @@ export async function runRelay(request: RelayRequest): Promise<number> {
   const listeningPort =
     port === undefined ? undefined : await serveProbes({ port, host, metrics }, checkStore);
 
-  const [stop, forceStop] = [new AbortController(), new AbortController()];
-  const stopping = new Promise((resolve) => stop.signal.addEventListener('abort', resolve));
-  const onSignal = (): void => (stop.signal.aborted ? forceStop : stop).abort();
+  const [stopController, forceStopController] = [new AbortController(), new AbortController()];
+  const stopRequested = new Promise((resolve) => stopController.signal.addEventListener('abort', resolve));
+  const onSignal = (): void => (stopController.signal.aborted ? forceStopController : stopController).abort();
   process.on('SIGTERM', onSignal).on('SIGINT', oncePerInterrupt(onSignal));
   log.info('The relay has started.', { event: 'outbox_relay_started', schema, port: listeningPort });
-  const finished = outboxRelay.run(stop.signal).then(() => Promise.all([publisher.close(), close()]));
-  await Promise.race([stopping, finished]);
-  const stoppedInTime =
-    (await resultOrTimeout(systemClock(), STOP_TIMEOUT_MS, forceStop.signal, finished)) !== undefined;
-  if (stoppedInTime) log.info('The relay has stopped.');
+  const relayFinished = outboxRelay
+    .run(stopController.signal)
+    .then(() => Promise.all([publisher.close(), close()]));
+  await Promise.race([stopRequested, relayFinished]);
+  const hasStoppedInTime =
+    (await resultOrTimeout(systemClock(), STOP_TIMEOUT_MS, forceStopController.signal, relayFinished)) !==
+    undefined;
+  if (hasStoppedInTime) log.info('The relay has stopped.');
   else log.warn('The relay stopped with unfinished work. The next relay retries it when the leases expire.');
-  return stoppedInTime ? 0 : 1;
+  return hasStoppedInTime ? 0 : 1;
 }

@@ -5,22 +5,23 @@ import type { CallAnswer, SagaListOptions, Sagas } from '../sagas/sagas.ts';
 import { type SagaStepView, type SagaView, stepNote } from '../sagas/view.ts';
 import { formatColumns, type CommandOutput, escapeForTerminal } from './usage.ts';
 
-type Call = Readonly<{ saga: string; id: string; call?: string }>;
+type SagaCall = Readonly<{ saga: string; id: string; call?: string }>;
 
 export type SagasCommand =
   | Readonly<{ kind: 'list'; options: SagaListOptions }>
   | Readonly<{ kind: 'inspect'; saga: string; id: string }>
-  | (Call & Readonly<{ kind: 'cancel' | 'retry' }>)
-  | (Call &
+  | (SagaCall & Readonly<{ kind: 'cancel' | 'retry' }>)
+  | (SagaCall &
       Readonly<{ kind: 'settle'; step: string; outcome: SettledOutcome; reason: string; reply?: unknown }>);
 
 /** Rejects with `SAGA_INSTANCE_UNKNOWN` if the instance does not exist. */
 export async function runSagas(sagas: Sagas, command: SagasCommand): Promise<CommandOutput> {
   switch (command.kind) {
     case 'list': {
-      const list = await sagas.list(command.options);
-      const nextPageLines = list.nextPageToken === undefined ? [] : [`more: --page ${list.nextPageToken}`];
-      return { object: list, lines: [...formatSagaTable(list.sagas), ...nextPageLines] };
+      const sagaPage = await sagas.list(command.options);
+      const nextPageLines =
+        sagaPage.nextPageToken === undefined ? [] : [`more: --page ${sagaPage.nextPageToken}`];
+      return { object: sagaPage, lines: [...formatSagaTable(sagaPage.sagas), ...nextPageLines] };
     }
     case 'inspect': {
       const { saga, id } = command;

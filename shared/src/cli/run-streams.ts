@@ -2,7 +2,7 @@
 import { codeOf, PermanentError, textOf } from '../core/errors.ts';
 import type { StreamDetails, StreamOperations, StreamView } from '../order/admin.ts';
 import type { ListedState } from '../order/stream-store.ts';
-import { findSource, oldState } from './orders-command.ts';
+import { findSource, deprecatedStateOf } from './orders-command.ts';
 import { formatColumns, type CommandOutput, escapeForTerminal } from './usage.ts';
 
 export type StreamsCommand =
@@ -25,24 +25,25 @@ export async function runStreams(
 ): Promise<CommandOutput> {
   const needsSource = isOrders && scope === 'source' && requestedSource === '' && command.kind !== 'list';
   const source = needsSource ? await findSource(streams, consumer, command.key) : requestedSource;
-  const asJson = (stream: StreamView): object => (isOrders ? { ...stream, state: oldState(stream) } : stream);
+  const asJson = (stream: StreamView): object =>
+    isOrders ? { ...stream, state: deprecatedStateOf(stream) } : stream;
   switch (command.kind) {
     case 'list': {
       const { state, pageSize, page } = command;
       const pageToken = page === undefined ? {} : { pageToken: page };
-      const list = await streams.list(consumer, { state, pageSize, ...pageToken });
-      const unreadable = list.unreadable.map(({ key, source: from, error }) => ({
+      const streamPage = await streams.list(consumer, { state, pageSize, ...pageToken });
+      const unreadableStreams = streamPage.unreadable.map(({ key, source: streamSource, error }) => ({
         key,
-        source: from,
+        source: streamSource,
         code: codeOf(error),
         error: textOf(error),
       }));
       return {
-        object: { ...list, streams: list.streams.map(asJson), unreadable },
+        object: { ...streamPage, streams: streamPage.streams.map(asJson), unreadable: unreadableStreams },
         lines: [
-          ...formatStreamTable(list.streams, isOrders),
-          ...unreadable.map(({ key, error }) => `${escapeForTerminal(key)}  unreadable: ${error}`),
-          ...(list.nextPageToken === undefined ? [] : [`more: --page ${list.nextPageToken}`]),
+          ...formatStreamTable(streamPage.streams, isOrders),
+          ...unreadableStreams.map(({ key, error }) => `${escapeForTerminal(key)}  unreadable: ${error}`),
+          ...(streamPage.nextPageToken === undefined ? [] : [`more: --page ${streamPage.nextPageToken}`]),
         ],
       };
     }
@@ -56,23 +57,23 @@ export async function runStreams(
       }
       return {
         object: asJson(stream),
-        lines: detailLines(stream, isOrders ? oldState(stream) : stream.status),
+        lines: detailLines(stream, isOrders ? deprecatedStateOf(stream) : stream.status),
       };
     }
     case 'resume': {
-      const resumed = await streams.resume({ consumer, source, key: command.key });
-      const line = resumed
+      const wasResumed = await streams.resume({ consumer, source, key: command.key });
+      const line = wasResumed
         ? 'resumed: the next sweep will retry the message'
         : 'nothing to do: the stream is not blocked';
-      return { object: { key: command.key, resumed }, lines: [line] };
+      return { object: { key: command.key, resumed: wasResumed }, lines: [line] };
     }
     case 'skip': {
       const { key, number } = command;
-      const skipped = await streams.skip({ consumer, source, key }, number);
-      const line = skipped
+      const wasSkipped = await streams.skip({ consumer, source, key }, number);
+      const line = wasSkipped
         ? `skipped up to ${number}: the stream will continue at the next sweep`
         : `nothing to do: the stream has passed ${number}`;
-      return { object: { key, number, skipped }, lines: [line] };
+      return { object: { key, number, skipped: wasSkipped }, lines: [line] };
     }
   }
 }
@@ -82,7 +83,7 @@ function formatStreamTable(streams: readonly StreamView[], isOrders = false): re
   if (isOrders) {
     const rows = streams.map((stream) => [
       escapeForTerminal(stream.key),
-      oldState(stream),
+      deprecatedStateOf(stream),
       String(stream.last),
       String(stream.attempts),
       noteOf(stream),

@@ -6,17 +6,17 @@ import { type Command, commandGroup } from './command.ts';
 import * as p from './parameters.ts';
 import type { SagasCommand } from './run-sagas.ts';
 
-const topic = p.string("the orchestrator's topic", 'SAGA_TOPIC');
-const wait = withDefault(p.duration("how long to wait for the orchestrator's reply"), '30s');
+const topicParameter = p.string("the orchestrator's topic", 'SAGA_TOPIC');
+const waitParameter = withDefault(p.duration("how long to wait for the orchestrator's reply"), '30s');
 
-const command = commandGroup({
+const sagasSubcommand = commandGroup({
   isLenient: true,
   parameters: {
     consumer: required(p.string("the orchestrator's consumer name", 'CONSUMER')),
     collection: p.collection('sagas'),
     ...p.FIRESTORE_PARAMETERS,
-    topic: p.hidden(topic),
-    wait: p.hidden(wait),
+    topic: p.hiddenParameter(topicParameter),
+    wait: p.hiddenParameter(waitParameter),
   },
   read(input, operation: SagasCommand, environment) {
     const { prefix, ...firestore } = p.readFirestore(input, environment);
@@ -31,7 +31,7 @@ const command = commandGroup({
       }),
     };
   },
-  run: async (line) => (await import('./firestore-sagas.ts')).runInFirestore(line),
+  run: async (request) => (await import('./firestore-sagas.ts')).runInFirestore(request),
 });
 
 const INSTANCE_PARAMETERS = {
@@ -39,9 +39,9 @@ const INSTANCE_PARAMETERS = {
   id: required(p.string('the instance ID')),
 };
 const CALL_PARAMETERS = {
-  topic: required(topic),
+  topic: required(topicParameter),
   call: p.string('repeat the call with this name; it is applied once and returns the same result'),
-  wait,
+  wait: waitParameter,
 };
 
 function parseReply(text: string, label: string): unknown {
@@ -54,7 +54,7 @@ function parseReply(text: string, label: string): unknown {
 }
 
 export const SAGAS_COMMANDS: readonly Command[] = [
-  command({
+  sagasSubcommand({
     name: 'sagas list',
     summary: 'List the saga instances of an orchestrator.',
     example: '--consumer trips --state running --older-than 1h',
@@ -80,7 +80,7 @@ export const SAGAS_COMMANDS: readonly Command[] = [
       }),
     }),
   }),
-  command({
+  sagasSubcommand({
     name: 'sagas inspect',
     summary: 'Show the steps, problems and history of an instance.',
     example: 'trip trip-42 --consumer trips',
@@ -94,7 +94,7 @@ export const SAGAS_COMMANDS: readonly Command[] = [
       ['retry', 'Resend every open command of an instance.'],
     ] as const
   ).map(([kind, summary]) =>
-    command({
+    sagasSubcommand({
       name: `sagas ${kind}`,
       summary,
       example: 'trip trip-42 --consumer trips --topic trips',
@@ -103,7 +103,7 @@ export const SAGAS_COMMANDS: readonly Command[] = [
       read: ({ saga, id, call }) => ({ kind, saga, id, ...p.omitUndefined({ call }) }),
     }),
   ),
-  command({
+  sagasSubcommand({
     name: 'sagas settle',
     summary: 'Set the outcome of a step in a parked instance.',
     example: 'trip trip-42 hotel done --reason "booked by phone" --consumer trips --topic trips',
@@ -112,7 +112,7 @@ export const SAGAS_COMMANDS: readonly Command[] = [
       step: required(p.string('the step name')),
       outcome: required(choice('the outcome', ['done', 'refused', 'undone'])),
       reason: required(p.string('why you settle the step')),
-      reply: p.custom("the step's reply, if the outcome is done", parseReply, 'JSON'),
+      reply: p.customParameter("the step's reply, if the outcome is done", parseReply, 'JSON'),
       ...CALL_PARAMETERS,
     },
     operands: ['saga', 'id', 'step', 'outcome'],

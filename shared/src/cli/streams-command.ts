@@ -7,7 +7,7 @@ import * as p from './parameters.ts';
 import type { StreamsCommand } from './run-streams.ts';
 
 const key = required(p.string('the sequence key of the stream'));
-const source = p.string('the subscription, as "streams list" shows it (or set SOURCE_SUBSCRIPTION)');
+const sourceParameter = p.string('the subscription, as "streams list" shows it (or set SOURCE_SUBSCRIPTION)');
 const deadLetterTopic = p.string(
   'the topic for a skipped message that blocks its stream',
   'DEAD_LETTER_TOPIC',
@@ -15,19 +15,22 @@ const deadLetterTopic = p.string(
 const STATE_PARAMETER = withDefault(choice('filter by state', ['any', 'due', 'waiting', 'blocked']), 'any');
 const SCOPE_PARAMETER = withDefault(choice("the consumer's stream scope", ['source', 'consumer']), 'source');
 
-function declareCommands(group: 'streams' | 'orders'): readonly Command[] {
-  const isOrders = group === 'orders';
-  const oldState = withDefault(p.custom('any, waiting, halted or ready', parseDeprecatedState), 'any');
-  const command = commandGroup({
+function declareCommands(groupName: 'streams' | 'orders'): readonly Command[] {
+  const isOrders = groupName === 'orders';
+  const deprecatedStateParameter = withDefault(
+    p.customParameter('any, waiting, halted or ready', parseDeprecatedState),
+    'any',
+  );
+  const streamsSubcommand = commandGroup({
     isLenient: true,
     parameters: {
       consumer: required(p.string('the consumer that owns the streams', 'CONSUMER')),
       scope: { ...SCOPE_PARAMETER, variable: 'ORDER_SCOPE' },
       collection: p.collection('order'),
       ...p.FIRESTORE_PARAMETERS,
-      source: p.hidden(source),
-      deadLetterTopic: p.hidden(deadLetterTopic),
-      state: isOrders ? p.hidden(oldState) : p.IGNORED_OPTION,
+      source: p.hiddenParameter(sourceParameter),
+      deadLetterTopic: p.hiddenParameter(deadLetterTopic),
+      state: isOrders ? p.hiddenParameter(deprecatedStateParameter) : p.IGNORED_OPTION,
       page: p.IGNORED_OPTION,
       pageSize: p.IGNORED_OPTION,
     },
@@ -59,14 +62,18 @@ function declareCommands(group: 'streams' | 'orders'): readonly Command[] {
         }),
       };
     },
-    run: async (line) => (await import('./firestore-streams.ts')).runInFirestore(line),
+    run: async (request) => (await import('./firestore-streams.ts')).runInFirestore(request),
   });
   return [
-    command({
-      name: `${group} list`,
+    streamsSubcommand({
+      name: `${groupName} list`,
       summary: 'List the streams of a consumer.',
       example: '--consumer billing --state blocked',
-      parameters: { state: isOrders ? oldState : STATE_PARAMETER, page: p.PAGE_TOKEN, pageSize: p.PAGE_SIZE },
+      parameters: {
+        state: isOrders ? deprecatedStateParameter : STATE_PARAMETER,
+        page: p.PAGE_TOKEN,
+        pageSize: p.PAGE_SIZE,
+      },
       read: ({ state, page, pageSize }) => ({ kind: 'list', state, pageSize, ...p.omitUndefined({ page }) }),
     }),
     ...(
@@ -75,20 +82,20 @@ function declareCommands(group: 'streams' | 'orders'): readonly Command[] {
         ['resume', 'Retry the message that blocks a stream.'],
       ] as const
     ).map(([kind, summary]) =>
-      command({
-        name: `${group} ${kind}`,
+      streamsSubcommand({
+        name: `${groupName} ${kind}`,
         summary,
         example: 'order-42 --consumer billing --source projects/shop/subscriptions/billing',
-        parameters: { key, source },
+        parameters: { key, source: sourceParameter },
         operands: ['key'],
         read: (input) => ({ kind, key: input.key }),
       }),
     ),
-    command({
-      name: `${group} skip`,
+    streamsSubcommand({
+      name: `${groupName} skip`,
       summary: 'Skip missing messages up to NUMBER, or the message that blocks the stream.',
       example: 'order-42 7 --consumer billing --scope consumer',
-      parameters: { key, number: required(p.SEQUENCE_NUMBER), source, deadLetterTopic },
+      parameters: { key, number: required(p.SEQUENCE_NUMBER), source: sourceParameter, deadLetterTopic },
       operands: ['key', 'number'],
       read: (input) => ({ kind: 'skip', key: input.key, number: input.number }),
     }),

@@ -8,14 +8,14 @@ import { type Command, command } from './command.ts';
 import * as p from './parameters.ts';
 
 const TOPIC_PARAMETER = required(
-  p.custom("the topic's ID or full name", (topic, label) => {
+  p.customParameter("the topic's ID or full name", (topic, label) => {
     fullName('-', 'topics', label, topic);
     return topic;
   }),
 );
 
 /** It has no environment variable, so that a command never reaches a real project by accident. */
-const PROJECT_PARAMETER = p.custom(
+const PROJECT_PARAMETER = p.customParameter(
   'use this Google Cloud project instead of the running "dev" stack',
   (id, label) => (/^[^\s/]+$/.test(id) ? id : p.reject(label, id, 'a project ID')),
   'ID',
@@ -48,26 +48,34 @@ export const PUBLISH_COMMAND: Command = command({
     topic: TOPIC_PARAMETER,
     data: p.string('the text of the message; put "--" before a text that starts with "-"'),
     dedupId: p.string('your idempotency key: a repeat with the same key is dropped'),
-    delay: p.custom('deliver after this time, such as 90s, 5m or 3d', parseDelay, 'DURATION'),
-    deliverAt: p.custom('deliver at this time, such as 2030-01-31T08:00:00Z', (time) => time, 'TIME'),
+    delay: p.customParameter('deliver after this time, such as 90s, 5m or 3d', parseDelay, 'DURATION'),
+    deliverAt: p.customParameter(
+      'deliver at this time, such as 2030-01-31T08:00:00Z',
+      (time) => time,
+      'TIME',
+    ),
     scheduleKey: p.string('your key for a pending delivery: a later message replaces it'),
     cancel: flag('cancel the pending delivery of --schedule-key'),
     sequence: { ...p.SEQUENCE_NUMBER, help: 'the position in an ordered stream, from 1' },
     sequenceKey: p.string('the stream, such as a customer ID'),
-    attribute: p.repeated(p.custom('another attribute', (pair) => pair, 'KEY=VALUE')),
+    attribute: p.repeatableParameter(p.customParameter('another attribute', (pair) => pair, 'KEY=VALUE')),
     project: PROJECT_PARAMETER,
   },
   read({ topic, project, attribute, cancel, ...options }) {
-    const parts: MessageParts = {
+    const messageParts: MessageParts = {
       ...options,
       cancel: cancel || undefined,
       attributes: parseAttributes(attribute),
     };
-    if (parts.sequence !== undefined && parts.sequenceKey === undefined && !parts.attributes?.['sequenceKey'])
+    if (
+      messageParts.sequence !== undefined &&
+      messageParts.sequenceKey === undefined &&
+      !messageParts.attributes?.['sequenceKey']
+    )
       throw new Error('--sequence needs --sequence-key, which names the stream.');
     // Rejects invalid attributes before any input is read.
-    outgoing(topic, { ...parts, data: parts.data ?? '-' });
-    return { topic, project, parts };
+    outgoing(topic, { ...messageParts, data: messageParts.data ?? '-' });
+    return { topic, project, parts: messageParts };
   },
   run: async (request) => (await import('./pubsub-publish.ts')).runPublish(request),
 });

@@ -4,8 +4,8 @@ import { fullName } from '../environment/index.ts';
 import { type Command, command, toOptionName } from './command.ts';
 import * as p from './parameters.ts';
 
-const shardCountParameter = (owner: string, max: number) =>
-  p.integer(`the "shards" option of ${owner}, 1 to ${max} (default: 16)`, 1, max, /^[1-9]\d*$/);
+const shardCountParameter = (storeName: string, max: number) =>
+  p.integer(`the "shards" option of ${storeName}, 1 to ${max} (default: 16)`, 1, max, /^[1-9]\d*$/);
 
 export const UPGRADE_COMMAND: Command = command({
   name: 'upgrade',
@@ -16,7 +16,7 @@ export const UPGRADE_COMMAND: Command = command({
     'but you cannot undo it. Progress goes to standard error. Exits with code 1 if a document was not converted.',
   example: 'orders-fifo=orders-fifo-push --project shop --dry-run',
   parameters: {
-    pair: p.repeated(
+    pair: p.repeatableParameter(
       p.string(
         'CONSUMER=SUBSCRIPTION for each consumer that has ordered streams, or CONSUMER= if its streams span all ' +
           'subscriptions. A dry run without pairs lists those consumers.',
@@ -69,7 +69,7 @@ export const UPGRADE_COMMAND: Command = command({
     };
     return { ...firestore, options };
   },
-  run: async (line) => (await import('./firestore-upgrade.ts')).runUpgrade(line),
+  run: async (request) => (await import('./firestore-upgrade.ts')).runUpgrade(request),
 });
 
 function parseConsumerSources(

@@ -37,5 +37,5 @@ export type CommandOutput = Readonly<{
 }>;
 
 /** Escapes all of it, so that no command can forget a field. JSON keeps its value. */
-export const outputOf = ({ object, lines }: CommandOutput, isJson: boolean): string =>
+export const formatOutput = ({ object, lines }: CommandOutput, isJson: boolean): string =>
   (isJson ? [JSON.stringify(object)] : lines).map(escapeForTerminal).join('\n');

@@ -13,7 +13,7 @@ import { postgresJobs } from '../jobs/postgres/index.ts';
 import { worker } from '../jobs/worker.ts';
 import type { RoleOptions, WorkerOptions } from '../jobs/worker-options.ts';
 import { closeAfter } from './close-after.ts';
-import { type Database, isMongodb } from './database-options.ts';
+import { type DatabaseLocation, isMongodb } from './database-options.ts';
 import { openMongodb } from './mongodb-jobs.ts';
 import { openDatabase } from './postgres-jobs.ts';
 import type { JobsCommand } from './run-jobs.ts';
@@ -36,7 +36,10 @@ const EXTRA_POOL_CONNECTIONS = 3;
 const CLOSE_TIMEOUT_MS = 2_000;
 
 /** Resolves when the worker has stopped. Rejects with ConfigError before it claims any job. */
-export async function workJobs(databaseLocation: Database, command: WorkCommand): Promise<CommandOutput> {
+export async function workJobs(
+  databaseLocation: DatabaseLocation,
+  command: WorkCommand,
+): Promise<CommandOutput> {
   const { roles: exportedRoles, options = {}, outbox } = await loadWorkModule(command.module);
   const { concurrency = options.concurrency ?? 1, directUrl } = command;
   const runWorker = async <Tx>(
@@ -48,16 +51,16 @@ export async function workJobs(databaseLocation: Database, command: WorkCommand)
     await store.look();
     const roles = typeof exportedRoles === 'function' ? await exportedRoles(database) : exportedRoles;
     const jobWorker = worker(store, roles, { ...options, concurrency });
-    const names = Object.keys(roles);
+    const roleNames = Object.keys(roles);
     process.stderr.write(
-      `Running ${names.join(', ')} with concurrency ${concurrency}. Stop with Ctrl-C or SIGTERM.\n`,
+      `Running ${roleNames.join(', ')} with concurrency ${concurrency}. Stop with Ctrl-C or SIGTERM.\n`,
     );
-    const stopped = waitForStopSignal(() => jobWorker.stop()).then(() => ({
-      object: { roles: names, stopped: true },
+    const outputAfterStop = waitForStopSignal(() => jobWorker.stop()).then(() => ({
+      object: { roles: roleNames, stopped: true },
       lines: ['The worker has stopped. Its jobs have finished or were returned to the queue.'],
     }));
     // A handler that ignores its signal may still hold a connection, which the pool would wait for.
-    return closeAfter(stopped, close, CLOSE_TIMEOUT_MS);
+    return closeAfter(outputAfterStop, close, CLOSE_TIMEOUT_MS);
   };
   if (isMongodb(databaseLocation.url)) {
     const db = await openMongodb(databaseLocation.url);
@@ -96,23 +99,23 @@ function waitForStopSignal(stop: () => Promise<void>): Promise<void> {
 type Roles = Readonly<Record<string, RoleOptions<unknown>>>;
 
 /** Resolves a relative path against the current directory. */
-async function loadWorkModule(module: string): Promise<WorkModule & Required<Pick<WorkModule, 'roles'>>> {
-  let loaded: WorkModule;
+async function loadWorkModule(modulePath: string): Promise<WorkModule & Required<Pick<WorkModule, 'roles'>>> {
+  let importedModule: WorkModule;
   try {
-    loaded = (await import(pathToFileURL(resolve(module)).href)) as WorkModule;
+    importedModule = (await import(pathToFileURL(resolve(modulePath)).href)) as WorkModule;
   } catch (error) {
     throw describedOptionError(
       'MODULE',
-      `${JSON.stringify(module)}, which cannot be loaded: ${textOf(error)}`,
+      `${JSON.stringify(modulePath)}, which cannot be loaded: ${textOf(error)}`,
       EXPECTED_MODULE,
     );
   }
-  const { roles } = loaded;
+  const { roles } = importedModule;
   if (typeof roles !== 'function' && (typeof roles !== 'object' || roles === null))
     throw describedOptionError(
       'MODULE',
-      `${JSON.stringify(module)}, which exports no roles`,
+      `${JSON.stringify(modulePath)}, which exports no roles`,
       EXPECTED_MODULE,
     );
-  return { ...loaded, roles };
+  return { ...importedModule, roles };
 }

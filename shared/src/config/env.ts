@@ -188,7 +188,7 @@ export const ENV_KEYS = {
   NODE_OPTIONS: { description: 'Options for Node.js.', format: FORMATS.text },
 } as const satisfies Readonly<Record<string, Key>>;
 
-export const ENV = {
+export const ENV_SECTION = {
   description: 'Environment variables of the function. Anyone who can view the function can read them.',
   keys: ENV_KEYS,
   otherKeys: {

@@ -89,16 +89,16 @@ const isSameValue = (left: unknown, right: unknown): boolean =>
     ? left.length === right.length && left.every((member, index) => member === right[index])
     : left === right;
 
-export type Finding = Readonly<{ key: string; reason: string }>;
+export type RuleFinding = Readonly<{ key: string; reason: string }>;
 
 /** Returns the keys that break a rule. `consumer` is a function or a subscriber with its `kind`. */
-export const evaluate = (rules: readonly Rule[], consumer: Readonly<{ kind: string }>): Finding[] =>
+export const evaluateRules = (rules: readonly Rule[], consumer: Readonly<{ kind: string }>): RuleFinding[] =>
   rules.flatMap(({ keys, when, all = [], unless = [], reason }) => {
-    const test = (condition: Condition): boolean => isConditionMet(condition, consumer);
-    const applies = (when?.some(test) ?? true) && all.every(test) && !unless.some(test);
-    return applies ? keys.filter(test).map((key) => ({ key, reason })) : [];
+    const isMet = (condition: Condition): boolean => isConditionMet(condition, consumer);
+    const isApplicable = (when?.some(isMet) ?? true) && all.every(isMet) && !unless.some(isMet);
+    return isApplicable ? keys.filter(isMet).map((key) => ({ key, reason })) : [];
   });
 
 /** For example, "latest of billing cannot be combined with inOrder". */
-export const describeFinding = (name: string, { key, reason }: Finding): string =>
+export const describeFinding = (name: string, { key, reason }: RuleFinding): string =>
   `${key.replace(/^env\./, '')} of ${name} ${reason}`;

@@ -1,6 +1,13 @@
 /** The keys of pubsub-guarantees.yaml, as a type and as a table. */
-import { ENV } from './env.ts';
-import { FORMATS, FORWARDING_KINDS, FUNCTION_KINDS, type FunctionKind, type Key, type Table } from './key.ts';
+import { ENV_SECTION } from './env.ts';
+import {
+  FORMATS,
+  FORWARDING_KINDS,
+  FUNCTION_KINDS,
+  type FunctionKind,
+  type Key,
+  type KeyTable,
+} from './key.ts';
 import { POLICIES, type Policies, SUBSCRIBER_OPTIONS, type SubscriberOptions } from './subscriber.ts';
 
 export type FileSubscriber = SubscriberOptions & Readonly<{ topic: string }>;
@@ -31,14 +38,14 @@ export type ConfigFile = Readonly<{
   desk?: boolean;
 }>;
 
-export const SUBSCRIBER_KEYS: Table<FileSubscriber> = {
+export const SUBSCRIBER_KEYS: KeyTable<FileSubscriber> = {
   topic: { description: 'The topic that the subscriber reads.', format: FORMATS.topic, required: true },
   ...SUBSCRIBER_OPTIONS,
 };
 
 type RouteKeys = Record<'kind' | 'from' | 'to' | 'steps' | 'module', string>;
 
-export const FUNCTION_KEYS: Table<RouteKeys & FunctionOptions & FunctionEnv> = {
+export const FUNCTION_KEYS: KeyTable<RouteKeys & FunctionOptions & FunctionEnv> = {
   kind: {
     description:
       'dedup drops duplicates, delay delivers later, fifo restores order, pipeline does all three, and saga orchestrates sagas.',
@@ -90,7 +97,7 @@ export const FUNCTION_KEYS: Table<RouteKeys & FunctionOptions & FunctionEnv> = {
     },
     default: 20,
   },
-  env: ENV,
+  env: ENV_SECTION,
 };
 
 const patternFormat = (pattern: string, errorMessage: string): NonNullable<Key['format']> => ({
@@ -99,7 +106,7 @@ const patternFormat = (pattern: string, errorMessage: string): NonNullable<Key['
   errorMessage,
 });
 
-export const DATABASE_KEYS: Table<Database> = {
+export const DATABASE_KEYS: KeyTable<Database> = {
   name: {
     description: 'The database ID.',
     format: patternFormat(
@@ -123,7 +130,7 @@ export const DATABASE_KEYS: Table<Database> = {
   },
 };
 
-export const REPUBLISHER_KEYS: Table<Republisher> = {
+export const REPUBLISHER_KEYS: KeyTable<Republisher> = {
   service: {
     description: 'The App Engine service.',
     format: patternFormat(
@@ -147,7 +154,7 @@ export const REPUBLISHER_KEYS: Table<Republisher> = {
   },
 };
 
-export const FILE_KEYS: Table<ConfigFile> = {
+export const FILE_KEYS: KeyTable<ConfigFile> = {
   project: {
     description: 'The Google Cloud project. deploy requires it, and dev defaults to demo-project.',
     format: patternFormat(
@@ -169,7 +176,7 @@ export const FILE_KEYS: Table<ConfigFile> = {
         format: FORMATS.flag,
         default: false,
       },
-    } satisfies Table<Topic>,
+    } satisfies KeyTable<Topic>,
   },
   functions: { description: 'Ready-made functions, by name.', names: FORMATS.name, keys: FUNCTION_KEYS },
   subscribers: {
@@ -207,7 +214,7 @@ export const FILE_KEYS: Table<ConfigFile> = {
           ),
         },
       },
-    } satisfies Table<Alerts>,
+    } satisfies KeyTable<Alerts>,
   },
   desk: {
     description: 'Deploy the worker of Desk, the operator console. dev always runs Desk.',

@@ -48,18 +48,18 @@ export type Key = Readonly<{
 }>;
 
 /** One `Key` for each property of `Shape`. The compiler rejects a missing row, an extra row and a wrong `required`. */
-export type Table<Shape, Row = Key> = {
+export type KeyTable<Shape, Row = Key> = {
   readonly [Name in keyof Shape]-?: Row &
     (undefined extends Shape[Name] ? { required?: never } : { required: true });
 };
 
-const CONTROL_CHARACTER = '[\\x00-\\x1f]';
-const SELECTOR = '^(attribute:.+|body:(/([^~]|~[01])*)?)$';
+const CONTROL_CHARACTER_PATTERN = '[\\x00-\\x1f]';
+const SELECTOR_PATTERN = '^(attribute:.+|body:(/([^~]|~[01])*)?)$';
 
-const selector = {
+const selectorFormat = {
   type: 'string',
-  pattern: SELECTOR,
-  forbidden: CONTROL_CHARACTER,
+  pattern: SELECTOR_PATTERN,
+  forbidden: CONTROL_CHARACTER_PATTERN,
   errorMessage: 'Use one selector: attribute:NAME, or body: with a JSON Pointer such as body:/order/id',
 } as const;
 
@@ -92,25 +92,25 @@ export const FORMATS = {
   text: {
     type: ['string', 'number'],
     pattern: '^\\S(.*\\S)?$',
-    forbidden: CONTROL_CHARACTER,
+    forbidden: CONTROL_CHARACTER_PATTERN,
     errorMessage: 'Use one line of text in quotes, without control characters or outer spaces',
   },
-  selector,
+  selector: selectorFormat,
   key: {
     type: ['string', 'array'],
-    pattern: SELECTOR,
-    forbidden: CONTROL_CHARACTER,
+    pattern: SELECTOR_PATTERN,
+    forbidden: CONTROL_CHARACTER_PATTERN,
     minItems: 1,
-    items: selector,
+    items: selectorFormat,
     errorMessage: 'Use attribute:NAME, body: with a JSON Pointer such as body:/order/id, or a list of these',
   },
 } as const satisfies Readonly<Record<string, Format>>;
 
 /** Lists a table and the tables inside it, with paths such as `debounce` and `debounce.wait`. Parents come first. */
-export const flatten = (table: Readonly<Record<string, Key>>, prefix = ''): (readonly [string, Key])[] =>
+export const flattenKeys = (table: Readonly<Record<string, Key>>, prefix = ''): (readonly [string, Key])[] =>
   Object.entries(table).flatMap(([name, key]) => [
     [prefix + name, key] as const,
-    ...flatten(key.keys ?? {}, `${prefix}${name}.`),
+    ...flattenKeys(key.keys ?? {}, `${prefix}${name}.`),
   ]);
 
 /** Returns the defaults of a table's own keys. */

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
   conditionsOf,
-  evaluate,
+  evaluateRules,
   fileRules,
-  flatten,
+  flattenKeys,
   FUNCTION_KEYS,
   parseCondition,
   POLICIES,
@@ -22,7 +22,7 @@ const CONSUMER = {
 };
 
 const breaks = (rule: Partial<Rule>): boolean =>
-  evaluate([{ keys: ['once'], reason: '', ...rule }], CONSUMER).length > 0;
+  evaluateRules([{ keys: ['once'], reason: '', ...rule }], CONSUMER).length > 0;
 
 test('evaluate supports every condition operator, and a comparison with an absent key is false', () => {
   const expected = {
@@ -52,7 +52,7 @@ test('a rule applies if its key is set and its "when", "all" and "unless" condit
 });
 
 test('every path in a rule or a warning is a key of the config model', () => {
-  const known = [...flatten(SUBSCRIBER_KEYS), ...flatten(FUNCTION_KEYS)].map(([path]) => path);
+  const known = [...flattenKeys(SUBSCRIBER_KEYS), ...flattenKeys(FUNCTION_KEYS)].map(([path]) => path);
   const used = [...fileRules(), ...WARNINGS].flatMap((rule) => [
     ...rule.keys,
     ...conditionsOf(rule)
@@ -64,12 +64,12 @@ test('every path in a rule or a warning is a key of the config model', () => {
 });
 
 test("a policy key's environment variable is its path in upper snake case", () => {
-  for (const [path, { variable }] of flatten(POLICIES).filter(([name]) => name.includes('.')))
+  for (const [path, { variable }] of flattenKeys(POLICIES).filter(([name]) => name.includes('.')))
     assert.equal(variable, path.replaceAll(/\.|(?=[A-Z])/g, '_').toUpperCase());
 });
 
 test('the default of every enum key is its first value', () => {
-  const choices = flatten(FUNCTION_KEYS).filter(([, { format, required }]) => format?.enum && !required);
+  const choices = flattenKeys(FUNCTION_KEYS).filter(([, { format, required }]) => format?.enum && !required);
   assert.ok(choices.length > 10);
   for (const [path, key] of choices) assert.equal(key.default, key.format?.enum?.[0], path);
 });

@@ -1,5 +1,5 @@
 /** The settings that a function or subscriber must not have. Run `npm run generate` after a change. */
-import { ENV } from './env.ts';
+import { ENV_SECTION } from './env.ts';
 import type { Rule } from './evaluate.ts';
 import { FUNCTION_KINDS, type FunctionKind, type Key } from './key.ts';
 import { POLICIES } from './subscriber.ts';
@@ -184,11 +184,11 @@ const unsupportedKeys = (
   );
 
 const kindRules = (kind: FunctionKind): Rule[] =>
-  [...Map.groupBy(unsupportedKeys({ ...POLICIES, env: ENV }, kind), ({ only }) => only)].map(
-    ([only, keys]) => ({
+  [...Map.groupBy(unsupportedKeys({ ...POLICIES, env: ENV_SECTION }, kind), ({ only }) => only)].map(
+    ([allowedKinds, keys]) => ({
       keys: keys.map(({ path }) => path),
       when: [`kind=${kind}`],
-      reason: `does not apply to the kind ${kind}, only to ${only}. Remove it`,
+      reason: `does not apply to the kind ${kind}, only to ${allowedKinds}. Remove it`,
     }),
   );
 

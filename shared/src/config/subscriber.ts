@@ -2,7 +2,7 @@
  * The keys of a subscriber, as a type and as a table. Functions have the same policies. To add a key, add it to both and
  * run `npm run generate`.
  */
-import { type Format, FORMATS, FORWARDING_KINDS, type Key, ORDERING_KINDS, type Table } from './key.ts';
+import { type Format, FORMATS, FORWARDING_KINDS, type Key, ORDERING_KINDS, type KeyTable } from './key.ts';
 
 type Duration = `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`;
 
@@ -70,7 +70,7 @@ export type PolicyKey = Key & Readonly<{ variable: string; format: VariableForma
 
 type PolicyTable = {
   readonly [Name in PolicyName]-?: Pick<Key, 'description' | 'kinds'> &
-    Readonly<{ keys: Table<NonNullable<Policies[Name]>, PolicyKey> }>;
+    Readonly<{ keys: KeyTable<NonNullable<Policies[Name]>, PolicyKey> }>;
 };
 
 const TIMING_KINDS = ['delay', 'pipeline'] as const;
@@ -192,7 +192,7 @@ export const POLICY_NAMES = Object.keys(POLICIES) as readonly PolicyName[];
 export const policyKeys = (policy: PolicyName): [name: string, key: PolicyKey][] =>
   Object.entries<PolicyKey>(POLICIES[policy].keys);
 
-export const SUBSCRIBER_OPTIONS: Table<SubscriberOptions> = {
+export const SUBSCRIBER_OPTIONS: KeyTable<SubscriberOptions> = {
   once: { description: 'Drop duplicates.', format: FORMATS.flag, default: false },
   inOrder: {
     description: 'Deliver messages in the order of their sequence numbers.',
@@ -208,14 +208,18 @@ export const usesQueue = ({ later, debounce }: SubscriberOptions<unknown>): bool
   later === true || debounce !== undefined;
 
 /** A policy key that is set. `value` is the text of its variable. */
-type Setting = Readonly<{ keys: readonly [PolicyName, string]; variable: string; value: string }>;
+type PolicySetting = Readonly<{ keys: readonly [PolicyName, string]; variable: string; value: string }>;
 
-export const policySettings = (policies: Policies): Setting[] =>
+export const policySettings = (policies: Policies): PolicySetting[] =>
   POLICY_NAMES.flatMap((policy) =>
     policyKeys(policy).flatMap(([name, { variable }]) => {
       const value: unknown = Reflect.get(policies[policy] ?? {}, name);
       if (value === undefined) return [];
-      return { keys: [policy, name], variable, value: typeof value === 'string' ? value : toJson(value) };
+      return {
+        keys: [policy, name],
+        variable,
+        value: typeof value === 'string' ? value : toTerraformJson(value),
+      };
     }),
   );
 
@@ -223,7 +227,7 @@ export const policyVariables = (policies: Policies): Readonly<Record<string, str
   Object.fromEntries(policySettings(policies).map(({ variable, value }) => [variable, value]));
 
 /** Escapes the same characters as Terraform's `jsonencode`, so that every deployment route writes the same text. */
-const toJson = (value: unknown): string =>
+const toTerraformJson = (value: unknown): string =>
   JSON.stringify(value).replaceAll(
     /[<>&\u2028\u2029]/g,
     (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,

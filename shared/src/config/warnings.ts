@@ -4,7 +4,7 @@
  *
  * A path that starts with `upstream.` is a key of a function that publishes to the consumer's topic.
  */
-import { conditionsOf, describeFinding, evaluate, type Rule } from './evaluate.ts';
+import { conditionsOf, describeFinding, evaluateRules, type Rule } from './evaluate.ts';
 
 const TIMING_SELECTORS = ['select.delay', 'select.deliverAt', 'select.scheduleKey'];
 const UPSTREAM_TIMING_SELECTORS = TIMING_SELECTORS.map((path) => `upstream.${path}`);
@@ -86,7 +86,7 @@ type Warning = Readonly<{ key: string; text: string }>;
 
 /** Returns the warnings about the options of one function or subscriber. */
 export const consumerWarnings = (name: string, consumer: Consumer): Warning[] =>
-  evaluate(
+  evaluateRules(
     WARNINGS.filter((rule) => !hasUpstreamCondition(rule)),
     consumer,
   ).map((finding) => ({ key: finding.key, text: `${describeFinding(name, finding)}.` }));
@@ -102,10 +102,10 @@ export const chainWarnings = (
 ): Warning[] =>
   Object.keys(upstreams)
     .toSorted()
-    .flatMap((source) => {
-      const chain = { ...consumer, upstream: upstreams[source] };
-      return evaluate(WARNINGS.filter(hasUpstreamCondition), chain).map((finding) => ({
+    .flatMap((upstreamName) => {
+      const consumerWithUpstream = { ...consumer, upstream: upstreams[upstreamName] };
+      return evaluateRules(WARNINGS.filter(hasUpstreamCondition), consumerWithUpstream).map((finding) => ({
         key: finding.key,
-        text: `Behind ${source}, ${describeFinding(name, finding)}.`,
+        text: `Behind ${upstreamName}, ${describeFinding(name, finding)}.`,
       }));
     });

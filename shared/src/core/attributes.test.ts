@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { ATTRIBUTE, parseDeliveryOptions, type DeliveryOptions, without } from './attributes.ts';
+import { ATTRIBUTE, parseDeliveryOptions, type DeliveryOptions, omitAttributes } from './attributes.ts';
 
 const PUBLISHED = Date.UTC(2026, 0, 2);
 const deliveryOptions = (attributes: Record<string, string>, orderingKey?: string): DeliveryOptions =>
@@ -181,7 +181,7 @@ test('the error for a very long attribute value stays short', () => {
 
 test('without() keeps all other attributes, including __proto__', () => {
   const attributes = JSON.parse('{"__proto__":"x","delay":"60","a":"b"}') as Record<string, string>;
-  assert.deepEqual(Object.entries(without(attributes, [ATTRIBUTE.delay])), [
+  assert.deepEqual(Object.entries(omitAttributes(attributes, [ATTRIBUTE.delay])), [
     ['__proto__', 'x'],
     ['a', 'b'],
   ]);

@@ -113,18 +113,18 @@ export function parseDeliveryOptions(
   isObject('message.attributes', attributes);
   const dedupId = parseKey(attributes, ATTRIBUTE.dedupId);
   const scheduleKey = parseKey(attributes, ATTRIBUTE.scheduleKey);
-  const cancel = parseCancel(attributes);
+  const isCancellation = parseCancel(attributes);
   const deliverAtMs = parseDueTime(attributes, message.publishTime.getTime());
   const sequence = parseSequence(attributes, message.orderingKey);
   const hasDueTime =
     attributes[ATTRIBUTE.delay] !== undefined || attributes[ATTRIBUTE.deliverAt] !== undefined;
-  if (cancel && scheduleKey === undefined)
+  if (isCancellation && scheduleKey === undefined)
     throw invalidAttributeError(
       'cancel',
       'true',
       'a scheduleKey attribute that names the delivery to cancel',
     );
-  if (cancel && hasDueTime)
+  if (isCancellation && hasDueTime)
     throw invalidAttributeError('cancel', 'true', 'no delay or deliverAt attribute on a cancellation');
   if (sequence !== undefined && (hasDueTime || scheduleKey !== undefined)) {
     throw invalidAttributeError(
@@ -137,7 +137,7 @@ export function parseDeliveryOptions(
     ...(dedupId !== undefined && { dedupId }),
     ...(deliverAtMs !== undefined && { deliverAtMs }),
     ...(scheduleKey !== undefined && { scheduleKey }),
-    ...(cancel && { cancel }),
+    ...(isCancellation && { cancel: isCancellation }),
     ...(sequence !== undefined && { sequence }),
   };
 }
@@ -152,7 +152,7 @@ export function rejectSchedule({ scheduleKey }: DeliveryOptions): void {
 }
 
 /** `attributes` without the named ones. */
-export function without(attributes: Attributes, names: readonly string[]): Attributes {
+export function omitAttributes(attributes: Attributes, names: readonly string[]): Attributes {
   return Object.fromEntries(Object.entries(attributes).filter(([key]) => !names.includes(key)));
 }
 
@@ -193,8 +193,8 @@ function parseDueTime(attributes: Attributes, publishTimeMs: number): number | u
   if (delay !== undefined) {
     const delayMs = parseDelay(delay);
     if (delayMs === undefined) {
-      const accepted = `seconds from 0 to ${LONGEST_DELAY_SECONDS}, or an integer with a unit (ms, s, m, h or d) up to 3650d`;
-      throw invalidAttributeError(ATTRIBUTE.delay, delay, accepted);
+      const expectedValue = `seconds from 0 to ${LONGEST_DELAY_SECONDS}, or an integer with a unit (ms, s, m, h or d) up to 3650d`;
+      throw invalidAttributeError(ATTRIBUTE.delay, delay, expectedValue);
     }
     return delayMs === 0 ? undefined : publishTimeMs + delayMs;
   }
@@ -258,12 +258,12 @@ const HASHED_ATTRIBUTES: ReadonlySet<string> = new Set([
 ]);
 
 /** Shortens the value, because a dead letter's error text is limited. */
-function invalidAttributeError(name: string, value: string, accepted: string): PermanentError {
-  const truncated = value.length > 60 ? `${value.slice(0, 60)}…` : value;
+function invalidAttributeError(name: string, value: string, expectedValue: string): PermanentError {
+  const truncatedValue = value.length > 60 ? `${value.slice(0, 60)}…` : value;
   const displayedValue =
-    HASHED_ATTRIBUTES.has(name) && value !== '' ? identifierHash(value) : JSON.stringify(truncated);
+    HASHED_ATTRIBUTES.has(name) && value !== '' ? identifierHash(value) : JSON.stringify(truncatedValue);
   return new PermanentError(
     'INVALID_ATTRIBUTE',
-    `Attribute ${name} is ${displayedValue}. Expected: ${accepted}.`,
+    `Attribute ${name} is ${displayedValue}. Expected: ${expectedValue}.`,
   );
 }

@@ -16,10 +16,10 @@ export type Issue = Readonly<{
   path?: readonly (PropertyKey | Readonly<{ key: PropertyKey }>)[] | undefined;
 }>;
 
-type Path = readonly string[];
-type Validate<Body> = (value: unknown) => ValidationResult<Body> | Promise<ValidationResult<Body>>;
+type PropertyPath = readonly string[];
+type BodyValidator<Body> = (value: unknown) => ValidationResult<Body> | Promise<ValidationResult<Body>>;
 
-export const pathOf = ({ path = [] }: Issue): Path =>
+export const pathOf = ({ path = [] }: Issue): PropertyPath =>
   path.map((part) => String(typeof part === 'object' ? part.key : part));
 
 /**
@@ -28,20 +28,21 @@ export const pathOf = ({ path = [] }: Issue): Path =>
  * is called if that attempt succeeds.
  */
 export async function validateIntegers<Body>(
-  validate: Validate<Body>,
-  parsed: unknown,
+  validate: BodyValidator<Body>,
+  parsedJson: unknown,
   onRounded?: (issues: readonly Issue[]) => void,
 ): Promise<ValidationResult<Body>> {
-  if (!hasLeaf(parsed, (leaf) => isLargeNumber(leaf) || typeof leaf === 'bigint')) return validate(parsed);
+  if (!hasLeaf(parsedJson, (leaf) => isLargeNumber(leaf) || typeof leaf === 'bigint'))
+    return validate(parsedJson);
   // Each attempt gets a copy, because a schema may modify its input.
   const validateCopy = async (value: unknown): Promise<ValidationResult<Body>> =>
     validate(structuredClone(value));
-  let input = parsed;
+  let input = parsedJson;
   let result = await validateCopy(input);
 
-  if (hasLeaf(parsed, isLargeNumber)) {
+  if (hasLeaf(parsedJson, isLargeNumber)) {
     const output = result.issues === undefined ? result.value : undefined;
-    const exactInput = mapLeaves(parsed, (leaf, path) =>
+    const exactInput = mapLeaves(parsedJson, (leaf, path) =>
       isLargeNumber(leaf) && typeof path.reduce(propertyOf, output) !== 'number'
         ? BigInt(String(leaf))
         : leaf,
@@ -75,9 +76,10 @@ function convertRejectedBigints(
   issues: readonly Issue[],
   canConvert: (leaf: bigint) => boolean,
 ): unknown {
-  const rejected = new Set(issues.map((issue) => JSON.stringify(pathOf(issue))));
-  const isRejected = (path: Path): boolean =>
-    rejected.has('[]') || path.some((_key, index) => rejected.has(JSON.stringify(path.slice(0, index + 1))));
+  const rejectedPaths = new Set(issues.map((issue) => JSON.stringify(pathOf(issue))));
+  const isRejected = (path: PropertyPath): boolean =>
+    rejectedPaths.has('[]') ||
+    path.some((_key, index) => rejectedPaths.has(JSON.stringify(path.slice(0, index + 1))));
   return mapLeaves(value, (leaf, path) =>
     typeof leaf === 'bigint' && canConvert(leaf) && isRejected(path) ? Number(leaf) : leaf,
   );
@@ -90,8 +92,8 @@ const hasLeaf = (value: unknown, matches: (leaf: unknown) => boolean): boolean =
 
 function mapLeaves(
   value: unknown,
-  convert: (leaf: unknown, path: Path) => unknown,
-  path: Path = [],
+  convert: (leaf: unknown, path: PropertyPath) => unknown,
+  path: PropertyPath = [],
 ): unknown {
   if (typeof value !== 'object' || value === null) return convert(value, path);
   const entries = Object.entries(value).map(

@@ -82,17 +82,17 @@ export function systemClock(): Clock {
  */
 export function sleep(clock: Clock, milliseconds: number, signal?: AbortSignal): Promise<void> {
   if (typeof clock?.after !== 'function') {
-    const accepted = 'a clock, for example systemClock()';
-    return Promise.reject(describedOptionError('clock', 'a value without an "after" method', accepted));
+    const expectedText = 'a clock, for example systemClock()';
+    return Promise.reject(describedOptionError('clock', 'a value without an "after" method', expectedText));
   }
   return new Promise((resolve) => {
     if (signal?.aborted) return resolve();
-    const wake = (): void => {
-      cancel();
-      signal?.removeEventListener('abort', wake);
+    const endSleep = (): void => {
+      cancelTimer();
+      signal?.removeEventListener('abort', endSleep);
       resolve();
     };
-    const cancel = clock.after(milliseconds, wake);
-    signal?.addEventListener('abort', wake, { once: true });
+    const cancelTimer = clock.after(milliseconds, endSleep);
+    signal?.addEventListener('abort', endSleep, { once: true });
   });
 }

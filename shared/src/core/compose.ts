@@ -30,8 +30,8 @@ function assertHandler(handler: Handler): Handler {
   return handler;
 }
 
-const wrapLayer = (handler: Handler, ...inner: readonly Handler[]): Handler =>
-  inheritTraits(catchErrors(handler), handler, ...inner);
+const wrapLayer = (handler: Handler, ...innerHandlers: readonly Handler[]): Handler =>
+  inheritTraits(catchErrors(handler), handler, ...innerHandlers);
 
 function catchErrors(handler: Handler): Handler {
   return async (message, context) => {

@@ -32,8 +32,8 @@ export function parseDuration(duration: unknown): number | undefined {
 
 /** Uses the largest unit that gives a whole number: `8d`, not `691200s`. */
 export function formatDuration(milliseconds: number): string {
-  const [unit, length] = Object.entries(UNIT_MS).findLast(
-    ([, size]) => milliseconds >= size && milliseconds % size === 0,
+  const [unit, unitMs] = Object.entries(UNIT_MS).findLast(
+    ([, candidateMs]) => milliseconds >= candidateMs && milliseconds % candidateMs === 0,
   ) ?? ['ms', 1];
-  return `${milliseconds / length}${unit}`;
+  return `${milliseconds / unitMs}${unit}`;
 }

@@ -22,26 +22,26 @@ const CODE_PROPERTIES = ['code', 'status', 'statusCode'];
  */
 export const describeError = (error: unknown): string => describeWithCauses(error, new Set());
 
-function describeWithCauses(error: unknown, seen: Set<unknown>): string {
+function describeWithCauses(error: unknown, seenErrors: Set<unknown>): string {
   if (typeof error !== 'object' || error === null) return String(error);
-  seen.add(error);
+  seenErrors.add(error);
   const errorText = textWithoutCauses(error);
-  const inner = innerErrors(error)
-    .map((cause) => describeCause(cause, seen, errorText))
+  const causeTexts = innerErrors(error)
+    .map((cause) => describeCause(cause, seenErrors, errorText))
     .filter((text) => text !== '');
-  const causes = [...new Set(inner)].join('; ');
+  const causes = [...new Set(causeTexts)].join('; ');
   if (errorText !== '' && causes !== '') return `${withCauseSeparator(errorText)}${causes}`;
   return errorText || causes || fallbackText(error);
 }
 
 const withCauseSeparator = (text: string): string => (text.endsWith('.') ? `${text} Cause: ` : `${text}: `);
 
-function describeCause(cause: unknown, seen: Set<unknown>, outerText: string): string {
-  if (seen.has(cause) || seen.size >= MAX_ERRORS) return '';
+function describeCause(cause: unknown, seenErrors: Set<unknown>, outerText: string): string {
+  if (seenErrors.has(cause) || seenErrors.size >= MAX_ERRORS) return '';
   try {
     // A parser's message quotes the data, which must stay out of logs.
     if (cause instanceof SyntaxError && outerText !== '') return '';
-    const text = describeWithCauses(cause, seen);
+    const text = describeWithCauses(cause, seenErrors);
     if (outerText.includes(text)) return '';
     // A wrapper often quotes the message of its cause, but not the rest of the chain.
     const repeatedPrefix =
@@ -53,13 +53,13 @@ function describeCause(cause: unknown, seen: Set<unknown>, outerText: string): s
 }
 
 function innerErrors(error: object): readonly unknown[] {
-  const isPlain = !(error instanceof Error);
-  const members = isPlain || error instanceof AggregateError ? propertyOf(error, 'errors') : undefined;
+  const isPlainObject = !(error instanceof Error);
+  const members = isPlainObject || error instanceof AggregateError ? propertyOf(error, 'errors') : undefined;
   return [
     ...(Array.isArray(error) ? error.slice(0, MAX_ERRORS) : []),
     ...(Array.isArray(members) ? members.slice(0, MAX_ERRORS) : []),
     // API clients often throw the response body, as in { error: { message } }.
-    isPlain ? propertyOf(error, 'error') : undefined,
+    isPlainObject ? propertyOf(error, 'error') : undefined,
     propertyOf(error, 'cause'),
   ].filter((inner) => inner !== undefined && inner !== null);
 }
@@ -67,12 +67,12 @@ function innerErrors(error: object): readonly unknown[] {
 function textWithoutCauses(error: object): string {
   if (error instanceof Error && typeof error.message === 'string' && error.message !== '')
     return error.message;
-  const read = (names: readonly string[]): string[] =>
+  const readProperties = (names: readonly string[]): string[] =>
     names
       .map((name) => propertyOf(error, name))
       .filter((value) => (typeof value === 'string' && value !== '') || typeof value === 'number')
       .map(String);
-  return [...read(CODE_PROPERTIES), ...read(MESSAGE_PROPERTIES)].join(' ');
+  return [...readProperties(CODE_PROPERTIES), ...readProperties(MESSAGE_PROPERTIES)].join(' ');
 }
 
 function fallbackText(error: object): string {

@@ -159,9 +159,9 @@ export function stackOf(error: unknown): string | undefined {
 const MAX_STACK_CHARACTERS = 8_000;
 
 /** A value that cannot be converted to a string must not prevent its message from being dead-lettered. */
-function safeString(error: unknown, read: () => unknown): string {
+function safeString(error: unknown, readValue: () => unknown): string {
   try {
-    return String(read());
+    return String(readValue());
   } catch {
     return `unprintable ${typeof error}`;
   }

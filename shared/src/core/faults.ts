@@ -253,11 +253,14 @@ export function statusOf(error: unknown): number {
 /** The gRPC status that corresponds to an HTTP status or a network error, or NaN. */
 function httpStatusOf(error: unknown): number {
   const responseStatus = propertyOf(propertyOf(error, 'response'), 'status');
-  for (const candidate of [propertyOf(error, 'code'), propertyOf(error, 'status'), responseStatus]) {
-    if (NETWORK_ERROR_CODES.has(candidate)) return 14;
-    const number = typeof candidate === 'string' && /^\d{3}$/.test(candidate) ? Number(candidate) : candidate;
-    const mapped = typeof number === 'number' ? GRPC_STATUS_BY_HTTP[number] : undefined;
-    if (mapped !== undefined) return mapped;
+  for (const statusCandidate of [propertyOf(error, 'code'), propertyOf(error, 'status'), responseStatus]) {
+    if (NETWORK_ERROR_CODES.has(statusCandidate)) return 14;
+    const httpStatus =
+      typeof statusCandidate === 'string' && /^\d{3}$/.test(statusCandidate)
+        ? Number(statusCandidate)
+        : statusCandidate;
+    const grpcStatus = typeof httpStatus === 'number' ? GRPC_STATUS_BY_HTTP[httpStatus] : undefined;
+    if (grpcStatus !== undefined) return grpcStatus;
   }
   return NaN;
 }

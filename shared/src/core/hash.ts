@@ -6,7 +6,7 @@ import { createHash, hash } from 'node:crypto';
 import { optionError } from './errors.ts';
 
 /** Up to this size, concatenating the parts is faster than a streaming hash. */
-const ONE_SHOT_BYTES = 4_096;
+const MAX_ONE_SHOT_BYTES = 4_096;
 
 /** 43 characters of `A-Za-z0-9_-`: SHA-256 over the parts, in URL-safe base64. */
 export function hashOf(...parts: readonly (string | Uint8Array)[]): string {
@@ -33,14 +33,14 @@ export function identifierHash(identifier: string): string {
 
 function hashOfBytes(parts: readonly (string | Uint8Array)[]): string {
   const pieces: Uint8Array[] = [];
-  let length = 0;
+  let totalBytes = 0;
   for (const part of parts) {
     const bytes = typeof part === 'string' ? Buffer.from(part, 'utf8') : part;
     const lengthPrefix = Buffer.from(`${bytes.length}:`, 'latin1');
     pieces.push(lengthPrefix, bytes);
-    length += lengthPrefix.length + bytes.length;
+    totalBytes += lengthPrefix.length + bytes.length;
   }
-  if (length <= ONE_SHOT_BYTES) return hash('sha256', Buffer.concat(pieces, length), 'base64url');
+  if (totalBytes <= MAX_ONE_SHOT_BYTES) return hash('sha256', Buffer.concat(pieces, totalBytes), 'base64url');
   const hasher = createHash('sha256');
   for (const piece of pieces) hasher.update(piece);
   return hasher.digest('base64url');

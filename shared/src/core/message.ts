@@ -55,7 +55,7 @@ export const isReserved = (key: string): boolean => /^goog/i.test(key);
 
 /** The message's size including its ordering key. Use it to fill a request or to check for spare room. */
 export function messageBytes(message: Pick<OutgoingMessage, 'data' | 'attributes' | 'orderingKey'>): number {
-  return sizeOf(message) + byteLength(message.orderingKey ?? '');
+  return dataAndAttributeBytes(message) + byteLength(message.orderingKey ?? '');
 }
 
 /** Whether the message is within the limits on attribute count and total size. */
@@ -65,7 +65,7 @@ export const fitsLimits = (message: OutgoingMessage, maxBytes: number): boolean 
 /**
  * The size that counts toward the limit. The ordering key is excluded, or a full message could not be dead-lettered.
  */
-function sizeOf({ data, attributes }: Pick<OutgoingMessage, 'data' | 'attributes'>): number {
+function dataAndAttributeBytes({ data, attributes }: Pick<OutgoingMessage, 'data' | 'attributes'>): number {
   return Object.entries(attributes).reduce(
     (sum, [key, value]) => sum + byteLength(key) + byteLength(value),
     data.length,
@@ -134,7 +134,7 @@ export function checkOutgoing(message: OutgoingMessage, maxBytes: number = LIMIT
       `${LIMITS.orderingKeyBytes} bytes`,
     );
   }
-  const size = sizeOf(message);
+  const size = dataAndAttributeBytes(message);
   if (size > maxBytes)
     throw limitExceededError(`The data and attributes have ${size} bytes`, `${maxBytes} bytes`);
 }

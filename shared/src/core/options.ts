@@ -91,18 +91,18 @@ export const name: Check = (path, value) => {
     throw optionError(path, value, 'a non-empty string of well-formed Unicode');
 };
 export const fullTopic: Check = (path, value) => {
-  if (typeof value !== 'string' || !FULL_TOPIC.test(value))
+  if (typeof value !== 'string' || !FULL_TOPIC_PATTERN.test(value))
     throw optionError(path, value, 'projects/PROJECT/topics/TOPIC');
 };
-const FULL_TOPIC = /^projects\/[^/\s]+\/topics\/[^/\s]+$/;
+const FULL_TOPIC_PATTERN = /^projects\/[^/\s]+\/topics\/[^/\s]+$/;
 /** A host name, an IPv4 address, or an IPv6 address in brackets; then the port. */
 export const address: Check = (path, value) => void hostAndPort(path, value);
 export function hostAndPort(path: string, value: unknown): Readonly<{ host: string; port: number }> {
-  const [, host, port] = (typeof value === 'string' && HOST_AND_PORT.exec(value)) || [];
+  const [, host, port] = (typeof value === 'string' && HOST_PORT_PATTERN.exec(value)) || [];
   if (host !== undefined && Number(port) >= 1 && Number(port) <= 65_535) return { host, port: Number(port) };
   throw optionError(path, value, 'host:port, for example 127.0.0.1:8085 or [::1]:8085');
 }
-const HOST_AND_PORT = /^(\[[0-9A-Fa-f:.]{2,45}\]|[A-Za-z0-9][A-Za-z0-9._-]{0,252}):(\d{1,5})$/;
+const HOST_PORT_PATTERN = /^(\[[0-9A-Fa-f:.]{2,45}\]|[A-Za-z0-9][A-Za-z0-9._-]{0,252}):(\d{1,5})$/;
 export const flag: Check = (path, value) => {
   if (typeof value !== 'boolean') throw optionError(path, value, 'true or false');
 };
@@ -204,29 +204,45 @@ type DurationOption = Readonly<{ path: string; given: Duration | undefined; stan
  * Throws ConfigError if the first duration exceeds the second. `checkBelow` also rejects equal durations. The error
  * names the option that the caller set, or the first option if both are set.
  */
-export const checkAtMost = (small: DurationOption, large: DurationOption, explanation?: string): void =>
-  checkDurationOrder(small, large, false, explanation);
-export const checkBelow = (small: DurationOption, large: DurationOption, explanation?: string): void =>
-  checkDurationOrder(small, large, true, explanation);
+export const checkAtMost = (
+  shorterOption: DurationOption,
+  longerOption: DurationOption,
+  explanation?: string,
+): void => checkDurationOrder(shorterOption, longerOption, false, explanation);
+export const checkBelow = (
+  shorterOption: DurationOption,
+  longerOption: DurationOption,
+  explanation?: string,
+): void => checkDurationOrder(shorterOption, longerOption, true, explanation);
 
 function checkDurationOrder(
-  small: DurationOption,
-  large: DurationOption,
+  shorterOption: DurationOption,
+  longerOption: DurationOption,
   isStrict: boolean,
   explanation = '',
 ): void {
-  const [low, high] = [small.given ?? small.standard, large.given ?? large.standard];
-  const [lowMs, highMs] = [toMilliseconds(low, small.path), toMilliseconds(high, large.path)];
-  if (isStrict ? lowMs < highMs : lowMs <= highMs) return;
+  const [shorterDuration, longerDuration] = [
+    shorterOption.given ?? shorterOption.standard,
+    longerOption.given ?? longerOption.standard,
+  ];
+  const [shorterMs, longerMs] = [
+    toMilliseconds(shorterDuration, shorterOption.path),
+    toMilliseconds(longerDuration, longerOption.path),
+  ];
+  if (isStrict ? shorterMs < longerMs : shorterMs <= longerMs) return;
   const reason = explanation === '' ? '' : `, because ${explanation}`;
-  if (small.given === undefined && large.given !== undefined) {
+  if (shorterOption.given === undefined && longerOption.given !== undefined) {
     const comparison = isStrict ? 'more than' : 'at least';
-    throw optionError(large.path, high, `${comparison} ${small.path} ("${low}")${reason}`);
+    throw optionError(
+      longerOption.path,
+      longerDuration,
+      `${comparison} ${shorterOption.path} ("${shorterDuration}")${reason}`,
+    );
   }
   throw optionError(
-    small.path,
-    low,
-    `${isStrict ? 'less than' : 'at most'} ${large.path} ("${high}")${reason}`,
+    shorterOption.path,
+    shorterDuration,
+    `${isStrict ? 'less than' : 'at most'} ${longerOption.path} ("${longerDuration}")${reason}`,
   );
 }
 
@@ -234,11 +250,15 @@ function checkDurationOrder(
 export const port =
   (methods: readonly string[], example: string): Check =>
   (path, value) => {
-    const missing = methods.find((method) => typeof propertyOf(value, method) !== 'function');
-    if (missing === undefined) return;
+    const missingMethod = methods.find((method) => typeof propertyOf(value, method) !== 'function');
+    if (missingMethod === undefined) return;
     if (typeof value !== 'object' || value === null || value instanceof Promise)
       throw optionError(path, value, example);
-    throw describedOptionError(path, `${formatValue(value)}, which has no "${missing}" method`, example);
+    throw describedOptionError(
+      path,
+      `${formatValue(value)}, which has no "${missingMethod}" method`,
+      example,
+    );
   };
 
 export const clock = port(['now', 'monotonic', 'after'], 'a clock, for example systemClock()');

@@ -73,8 +73,8 @@ export const isOutcome = (value: unknown): value is Outcome =>
 /** The retry delay that an outcome asks for, in milliseconds. An invalid duration counts as 0. */
 export function requestedDelayMs(outcome: Exclude<Outcome, { kind: 'ack' }>): number {
   // An invalid duration must not prevent the failure from being stored.
-  const after = outcome.kind === 'retry' ? (parseDuration(outcome.after) ?? 0) : 0;
-  return Math.max(after, requestedDelayOfError(outcome.error));
+  const outcomeDelayMs = outcome.kind === 'retry' ? (parseDuration(outcome.after) ?? 0) : 0;
+  return Math.max(outcomeDelayMs, requestedDelayOfError(outcome.error));
 }
 
 /** The retry delay that an error asks for with `retryAfterMs`, rounded up to whole milliseconds. */

@@ -1,5 +1,5 @@
 /** The attribute `resentAs`, with which Desk says how a consumer must treat a message that it sends again. */
-import { ATTRIBUTE, without } from './attributes.ts';
+import { ATTRIBUTE, omitAttributes } from './attributes.ts';
 import type { Message } from './message.ts';
 
 /**
@@ -17,9 +17,9 @@ const hasSelectorFailed = ({ attributes }: Message): boolean =>
 export const isResentAs = (message: Message, request: ResendMode): boolean =>
   resendModesOf(message).includes(request) || (request === 'arrival' && hasSelectorFailed(message));
 
-function withResendModes(message: Message, requests: readonly string[]): Message {
-  const attributes = without(message.attributes, [ATTRIBUTE.resentAs]);
-  const resentAs = requests.length > 0 && { [ATTRIBUTE.resentAs]: [...new Set(requests)].join() };
+function withResendModes(message: Message, modes: readonly string[]): Message {
+  const attributes = omitAttributes(message.attributes, [ATTRIBUTE.resentAs]);
+  const resentAs = modes.length > 0 && { [ATTRIBUTE.resentAs]: [...new Set(modes)].join() };
   return { ...message, attributes: { ...attributes, ...resentAs } };
 }
 
@@ -28,7 +28,7 @@ export const resentAs = (message: Message, request: ResendMode): Message =>
 
 /** The request applies once. Otherwise the message would be delayed again each time it returns. */
 export function withoutArrivalRequest(message: Message): Message {
-  const attributes = without(message.attributes, [ATTRIBUTE.deadLetterReason]);
+  const attributes = omitAttributes(message.attributes, [ATTRIBUTE.deadLetterReason]);
   const otherModes = resendModesOf(message).filter((request) => request !== 'arrival');
   return withResendModes({ ...message, attributes }, otherModes);
 }

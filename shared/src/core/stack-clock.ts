@@ -2,7 +2,7 @@
 import type { Clock } from './clock.ts';
 import { TransientError } from './errors.ts';
 
-const TIMEOUT_MS = 5_000;
+const CLOCK_READ_TIMEOUT_MS = 5_000;
 
 export type StackClock = Clock &
   Readonly<{
@@ -14,7 +14,9 @@ type StackClockReading = Readonly<{ nowMs: number; frozen: boolean }>;
 
 async function readClock(controlUrl: string): Promise<StackClockReading> {
   try {
-    const response = await fetch(`${controlUrl}/clock`, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+    const response = await fetch(`${controlUrl}/clock`, {
+      signal: AbortSignal.timeout(CLOCK_READ_TIMEOUT_MS),
+    });
     const { nowMs, frozen } = (await response.json()) as Partial<StackClockReading>;
     if (response.ok && typeof nowMs === 'number' && typeof frozen === 'boolean') return { nowMs, frozen };
     throw new Error(`The response (status ${response.status}) has no time.`);

@@ -9,8 +9,8 @@ export const STALLED_AFTER_MS = 600_000;
 type WorkKind = 'stream' | 'schedule' | 'saga' | 'job' | 'sweep';
 
 /** The fields that turn a log line into a stall report. */
-export const stallFields = (work: WorkKind): LogFields => ({ event: 'work_stalled', work });
+export const stallFields = (workKind: WorkKind): LogFields => ({ event: 'work_stalled', work: workKind });
 
-export function reportStall(log: Log, work: WorkKind, text: string, fields: LogFields): void {
-  log.error(text, { ...stallFields(work), ...fields });
+export function reportStall(log: Log, workKind: WorkKind, text: string, fields: LogFields): void {
+  log.error(text, { ...stallFields(workKind), ...fields });
 }

@@ -5,9 +5,9 @@
  */
 import { PermanentError } from './errors.ts';
 import type { Attributes, Message } from './message.ts';
-import { bytes as areBytes } from './options.ts';
+import { bytes as checkBytes } from './options.ts';
 
-const VERSION = 1;
+const FORMAT_VERSION = 1;
 const PREFIX_BYTES = 5;
 
 type Header = Readonly<{
@@ -31,7 +31,7 @@ export function encodeMessage(message: Message): Buffer {
   };
   const json = Buffer.from(JSON.stringify(header), 'utf8');
   const prefix = Buffer.alloc(PREFIX_BYTES);
-  prefix.writeUInt8(VERSION, 0);
+  prefix.writeUInt8(FORMAT_VERSION, 0);
   prefix.writeUInt32BE(json.length, 1);
   return Buffer.concat([prefix, json, message.data]);
 }
@@ -44,22 +44,22 @@ export function encodeMessage(message: Message): Buffer {
  * const original = decodeMessage(message.data); // of a dead letter with `deadLetterEncoding`
  */
 export function decodeMessage(bytes: Uint8Array): Message {
-  areBytes('bytes', bytes);
+  checkBytes('bytes', bytes);
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  if (buffer.length < PREFIX_BYTES || buffer.readUInt8(0) !== VERSION) {
-    throw unreadableMessageError(`The stored message does not begin with format version ${VERSION}.`);
+  if (buffer.length < PREFIX_BYTES || buffer.readUInt8(0) !== FORMAT_VERSION) {
+    throw unreadableMessageError(`The stored message does not begin with format version ${FORMAT_VERSION}.`);
   }
-  const end = PREFIX_BYTES + buffer.readUInt32BE(1);
-  if (end > buffer.length) throw unreadableMessageError('The stored message is truncated.');
+  const headerEnd = PREFIX_BYTES + buffer.readUInt32BE(1);
+  if (headerEnd > buffer.length) throw unreadableMessageError('The stored message is truncated.');
   let header: unknown;
   try {
-    header = JSON.parse(buffer.toString('utf8', PREFIX_BYTES, end));
+    header = JSON.parse(buffer.toString('utf8', PREFIX_BYTES, headerEnd));
   } catch (cause) {
     throw unreadableMessageError("The stored message's header is not valid JSON.", cause);
   }
   if (!isHeader(header)) throw unreadableMessageError("The stored message's header lacks a required field.");
-  const { publishTimeMs, ...rest } = header;
-  return { ...rest, data: buffer.subarray(end), publishTime: new Date(publishTimeMs) };
+  const { publishTimeMs, ...headerFields } = header;
+  return { ...headerFields, data: buffer.subarray(headerEnd), publishTime: new Date(publishTimeMs) };
 }
 
 function isHeader(value: unknown): value is Header {

@@ -10,15 +10,22 @@ const RFC_3339_PATTERN =
 export function parseTimestamp(text: string): number | undefined {
   const match = RFC_3339_PATTERN.exec(text);
   if (match === null) return undefined;
-  const part = (index: number): number => Number(match[index] ?? 0);
-  const [year, month, day, hour, minute, second] = [part(1), part(2), part(3), part(4), part(5), part(6)];
-  const [offsetHour, offsetMinute] = [part(9), part(10)];
+  const capturedNumber = (index: number): number => Number(match[index] ?? 0);
+  const [year, month, day, hour, minute, second] = [
+    capturedNumber(1),
+    capturedNumber(2),
+    capturedNumber(3),
+    capturedNumber(4),
+    capturedNumber(5),
+    capturedNumber(6),
+  ];
+  const [offsetHour, offsetMinute] = [capturedNumber(9), capturedNumber(10)];
   // 60 is legal for a leap second (RFC 3339 section 5.6); it counts as the start of the next minute.
   if (hour > 23 || minute > 59 || second > 60 || offsetHour > 23 || offsetMinute > 59) return undefined;
   const date = new Date(0);
   date.setUTCFullYear(year, month - 1, day);
   if (date.getUTCMonth() !== month - 1 || date.getUTCDate() !== day) return undefined;
-  const fraction = Math.ceil(Number((match[7] ?? '').padEnd(9, '0')) / 1_000_000);
+  const fractionMs = Math.ceil(Number((match[7] ?? '').padEnd(9, '0')) / 1_000_000);
   const offsetMinutes = (offsetHour * 60 + offsetMinute) * (match[8] === '-' ? -1 : 1);
-  return date.getTime() + ((hour * 60 + minute - offsetMinutes) * 60 + second) * 1_000 + fraction;
+  return date.getTime() + ((hour * 60 + minute - offsetMinutes) * 60 + second) * 1_000 + fractionMs;
 }

@@ -39,22 +39,27 @@ type Traits = InheritedTraits &
     selectors?: readonly ((message: Message) => string)[];
   }>;
 
-const traits = new WeakMap<object, Traits>();
+const traitsByTarget = new WeakMap<object, Traits>();
 
-export const traitsOf = (target: object): Traits => traits.get(target) ?? {};
+export const traitsOf = (target: object): Traits => traitsByTarget.get(target) ?? {};
 
-export function withTraits<Target extends object>(target: Target, added: Traits): Target {
-  traits.set(target, { ...traitsOf(target), ...added });
+export function withTraits<Target extends object>(target: Target, addedTraits: Traits): Target {
+  traitsByTarget.set(target, { ...traitsOf(target), ...addedTraits });
   return target;
 }
 
 /** Gives `wrapper` the inherited traits of the handlers that it calls. The longest `minimumTime` applies. */
-export function inheritTraits(wrapper: Handler, ...wrapped: readonly Handler[]): Handler {
-  for (const handler of wrapped) {
-    const { withStartCheck: _withStartCheck, minimumTime: leastTime, ...otherTraits } = traitsOf(handler);
+export function inheritTraits(wrapper: Handler, ...wrappedHandlers: readonly Handler[]): Handler {
+  for (const handler of wrappedHandlers) {
+    const {
+      withStartCheck: _withStartCheck,
+      minimumTime: handlerMinimumTime,
+      ...otherTraits
+    } = traitsOf(handler);
     const isLonger =
-      leastTime && leastTime.milliseconds > (traitsOf(wrapper).minimumTime?.milliseconds ?? -1);
-    withTraits(wrapper, { ...otherTraits, ...(isLonger && { minimumTime: leastTime }) });
+      handlerMinimumTime &&
+      handlerMinimumTime.milliseconds > (traitsOf(wrapper).minimumTime?.milliseconds ?? -1);
+    withTraits(wrapper, { ...otherTraits, ...(isLonger && { minimumTime: handlerMinimumTime }) });
   }
   return wrapper;
 }

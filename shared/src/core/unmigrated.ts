@@ -13,20 +13,22 @@ import type { Log } from './log.ts';
 export type MigrationCheck = (consumer: string) => Promise<ConfigError | undefined>;
 
 const MIGRATION_CHECK_KEY = Symbol('migration check');
-const RECHECK_MS = 60_000;
+const RECHECK_INTERVAL_MS = 60_000;
 
 const UPGRADE_ADVICE = 'Run "pubsub-guarantees upgrade" (see docs/upgrades.md).';
 
-export const notMigratedError = (data: string): ConfigError =>
+export const notMigratedError = (dataDescription: string): ConfigError =>
   new ConfigError(
     'STORE_NOT_MIGRATED',
-    `Found ${data} in the format of an earlier release. ${UPGRADE_ADVICE}`,
+    `Found ${dataDescription} in the format of an earlier release. ${UPGRADE_ADVICE}`,
   );
 
-/** For the error about a document whose version is not `current`. Names the command if the version is older. */
-export function describeVersion(storedVersion: unknown, current: number): string {
-  const text = `format version ${String(storedVersion)}, but this release reads version ${current}`;
-  return typeof storedVersion === 'number' && storedVersion < current ? `${text}. ${UPGRADE_ADVICE}` : text;
+/** For the error about a document whose version is not `currentVersion`. Names the command if the version is older. */
+export function describeVersion(storedVersion: unknown, currentVersion: number): string {
+  const text = `format version ${String(storedVersion)}, but this release reads version ${currentVersion}`;
+  return typeof storedVersion === 'number' && storedVersion < currentVersion
+    ? `${text}. ${UPGRADE_ADVICE}`
+    : text;
 }
 
 export const withMigrationCheck = <Store extends object>(check: MigrationCheck, store: Store): Store => ({
@@ -44,36 +46,36 @@ export async function findUnmigrated(store: object, consumer = ''): Promise<Conf
  * a minute, and a failure is not kept.
  */
 export function cacheCheck(clock: Clock, check: MigrationCheck): MigrationCheck {
-  const runs = new Map<string, { result: ReturnType<MigrationCheck>; expiresAt: number }>();
+  const checksByConsumer = new Map<string, { result: ReturnType<MigrationCheck>; expiresAt: number }>();
   return async (consumer) => {
-    const cached = runs.get(consumer);
-    if (cached !== undefined && clock.monotonic() < cached.expiresAt) return cached.result;
-    const run = { result: check(consumer), expiresAt: Infinity };
-    runs.set(consumer, run);
+    const cachedCheck = checksByConsumer.get(consumer);
+    if (cachedCheck !== undefined && clock.monotonic() < cachedCheck.expiresAt) return cachedCheck.result;
+    const checkRun = { result: check(consumer), expiresAt: Infinity };
+    checksByConsumer.set(consumer, checkRun);
     try {
-      const finding = await run.result;
-      if (finding !== undefined) run.expiresAt = clock.monotonic() + RECHECK_MS;
-      return finding;
+      const migrationError = await checkRun.result;
+      if (migrationError !== undefined) checkRun.expiresAt = clock.monotonic() + RECHECK_INTERVAL_MS;
+      return migrationError;
     } catch (error) {
-      runs.delete(consumer);
+      checksByConsumer.delete(consumer);
       throw error;
     }
   };
 }
 
 /** A cached finding is logged once, so a relay that polls every few seconds logs one line a minute. */
-const loggedFindings = new WeakSet<ConfigError>();
+const loggedMigrationErrors = new WeakSet<ConfigError>();
 
 /** For sweeps. Never rejects, because the sweep's work on current data must continue. */
 export async function logUnmigrated(store: object, log: Log, consumer?: string): Promise<void> {
   try {
-    const finding = await findUnmigrated(store, consumer);
-    if (finding === undefined || loggedFindings.has(finding)) return;
-    loggedFindings.add(finding);
+    const migrationError = await findUnmigrated(store, consumer);
+    if (migrationError === undefined || loggedMigrationErrors.has(migrationError)) return;
+    loggedMigrationErrors.add(migrationError);
     log.error('Stored data needs an upgrade.', {
       event: 'deployment_fault',
-      code: finding.code,
-      error: finding.message,
+      code: migrationError.code,
+      error: migrationError.message,
     });
   } catch (error) {
     const fields = { code: codeOf(error), error: textOf(error) };

@@ -5,7 +5,7 @@
  * If there is no room, attributes are dropped in this order: consumer and source, the error text, the toolkit's other
  * attributes, the reason. The original is never shortened.
  */
-import { ATTRIBUTE, without } from '../core/attributes.ts';
+import { ATTRIBUTE, omitAttributes } from '../core/attributes.ts';
 import { codeOf, textOf } from '../core/errors.ts';
 import { type Attributes, byteLength, LIMITS } from '../core/message.ts';
 import { type Annotated, annotate } from '../publish/annotate.ts';
@@ -30,7 +30,7 @@ export type DeadLetterParts = Readonly<{
 export function composeDeadLetter(parts: DeadLetterParts): Annotated {
   const { topic, data, orderingKey, error, from, origin = {}, maxBytes = LIMITS.messageBytes } = parts;
   // A retried dead letter that fails again gets a new reason.
-  const originalAttributes = without(withoutReservedAttributes(parts.attributes), [
+  const originalAttributes = omitAttributes(withoutReservedAttributes(parts.attributes), [
     ...CONSUMER_ATTRIBUTES,
     ...REASON_ATTRIBUTES,
   ]);

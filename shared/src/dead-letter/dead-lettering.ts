@@ -51,9 +51,9 @@ export function deadLettering(
   text('topic', topic);
   checkOptions<DeadLetteringOptions>(options, { maxBytes: integer(1) });
   const { maxBytes = LIMITS.messageBytes } = options;
-  const publish = publishDeadLetters(publisher, topic, maxBytes);
+  const withDeadLetters = publishDeadLetters(publisher, topic, maxBytes);
   return (next) =>
-    publish(async (message, context) => invalidAttributesOutcome(message) ?? next(message, context));
+    withDeadLetters(async (message, context) => invalidAttributesOutcome(message) ?? next(message, context));
 }
 
 /** `deadLettering` without the check of the wire contract, for a stage that runs before the attributes are final. */
@@ -74,7 +74,9 @@ export function publishDeadLetters(
         error,
         maxBytes,
       );
-      await observePublish(deadLetterMessage, message, maxBytes, (traced) => publisher.publish(traced));
+      await observePublish(deadLetterMessage, message, maxBytes, (tracedMessage) =>
+        publisher.publish(tracedMessage),
+      );
       if (dropped.length > 0) {
         context.log.warn("The dead letter has no room for some of the toolkit's attributes.", {
           messageId: message.id,
@@ -84,14 +86,14 @@ export function publishDeadLetters(
         });
       }
       return { ...outcome, published: true };
-    } catch (failure) {
+    } catch (publishError) {
       context.log.error('Could not publish a dead letter. The message stays in its subscription.', {
         messageId: message.id,
-        code: codeOf(failure),
-        error: textOf(failure),
+        code: codeOf(publishError),
+        error: textOf(publishError),
         deadLetterReason: codeOf(error),
       });
-      return retry(unpublishedError(failure));
+      return retry(unpublishedError(publishError));
     }
   };
 }
@@ -117,12 +119,12 @@ function buildDeadLetter(
   maxBytes: number,
 ): Annotated {
   const dedupId = dedupIdOf(message, context);
-  const origin = {
+  const originAttributes = {
     [ATTRIBUTE.dedupId]: dedupId,
     ...originOf({}, message),
   };
   const from = { consumer: context.consumer, source: context.source };
-  const letter = composeDeadLetter({ ...message, topic, error, from, origin, maxBytes });
+  const letter = composeDeadLetter({ ...message, topic, error, from, origin: originAttributes, maxBytes });
   try {
     checkOutgoing(letter.message, maxBytes);
     return {

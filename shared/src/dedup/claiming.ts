@@ -19,11 +19,11 @@ export type GrantedClaim = Extract<ClaimAnswer, { kind: 'claimed' }>;
 
 export type ClaimResultHandlers = Readonly<{
   /** `sentAt` is when the claim was sent. For an adopted claim, it is the owner's first attempt. */
-  claimed(received: ReceivedDelivery, answer: GrantedClaim, sentAt: ClockReading): Promise<Outcome>;
+  claimed(delivery: ReceivedDelivery, answer: GrantedClaim, sentAt: ClockReading): Promise<Outcome>;
   /** Another delivery has already finished the message. */
-  duplicate(received: ReceivedDelivery): Promise<Outcome> | Outcome;
+  duplicate(delivery: ReceivedDelivery): Promise<Outcome> | Outcome;
   /** The message runs without a claim. `reason` is the text for the log. */
-  unguarded(received: ReceivedDelivery, reason: string, event: string): Promise<Outcome> | Outcome;
+  unguarded(delivery: ReceivedDelivery, reason: string, event: string): Promise<Outcome> | Outcome;
 }>;
 
 /** The caller wraps `store` with `measureClaims`. */
@@ -31,21 +31,21 @@ export function claimingHandler(
   store: ClaimStore,
   clock: Clock,
   settings: DedupSettings,
-  steps: ClaimResultHandlers,
+  resultHandlers: ClaimResultHandlers,
 ): Handler {
-  const polls = sharedPolls(store, clock);
+  const claimPolls = sharedPolls(store, clock);
   const pendingClaimsByKey = new Map<string, Promise<ClaimAnswer>>();
-  let skipRetentionWarning = settings.retentionMs >= SUBSCRIPTION_RETENTION_MS;
+  let shouldSkipRetentionWarning = settings.retentionMs >= SUBSCRIPTION_RETENTION_MS;
 
   const latestHandlerStartMs = (context: Context): number => context.deadline - settings.minimumHandlerMs;
 
-  const handleConflict = (received: ReceivedDelivery, firstId: string): Promise<Outcome> | Outcome => {
-    const { message, identity, context } = received;
-    const text = `Message ${message.id} reuses the ${identity.name} of message ${firstId}, but has different data.`;
+  const handleConflict = (delivery: ReceivedDelivery, firstMessageId: string): Promise<Outcome> | Outcome => {
+    const { message, identity, context } = delivery;
+    const text = `Message ${message.id} reuses the ${identity.name} of message ${firstMessageId}, but has different data.`;
     count('conflicts', { [ATTR.consumer]: context.consumer });
     switch (settings.onConflict) {
       case 'process':
-        return steps.unguarded(received, text, 'dedup_conflict');
+        return resultHandlers.unguarded(delivery, text, 'dedup_conflict');
       case 'ack':
         context.log.warn(text, { event: 'dedup_conflict', key: identity.key });
         return ack('duplicate');
@@ -72,9 +72,9 @@ export function claimingHandler(
     const sentAt = readClocks(clock);
     const answer = await claimOrShare(request, sentAt.monotonicMs <= latestHandlerStartMs(context));
     if (answer.kind !== 'inProgress') return { answer, sentAt };
-    const until = Math.min(clock.monotonic() + settings.waitBudgetMs, latestHandlerStartMs(context));
+    const waitDeadlineMs = Math.min(clock.monotonic() + settings.waitBudgetMs, latestHandlerStartMs(context));
     const waitStartMs = clock.monotonic();
-    const waitResult = await polls.wait(request, { answer, sentAt }, until, context.signal);
+    const waitResult = await claimPolls.wait(request, { answer, sentAt }, waitDeadlineMs, context.signal);
     const { kind } = waitResult.answer;
     const attributes = { [ATTR.consumer]: context.consumer, [ATTR.answer]: kind };
     record('wait', clock.monotonic() - waitStartMs, attributes);
@@ -83,38 +83,38 @@ export function claimingHandler(
   };
 
   const handleClaimResult = async (
-    received: ReceivedDelivery,
+    delivery: ReceivedDelivery,
     { answer, sentAt }: PollResult,
   ): Promise<Outcome> => {
-    const { identity } = received;
-    const { consumer } = received.context;
+    const { identity } = delivery;
+    const { consumer } = delivery.context;
     switch (answer.kind) {
       case 'claimed':
         if (answer.recovered) count('recoveries', { [ATTR.consumer]: consumer, [ATTR.capability]: 'once' });
         try {
-          return await steps.claimed(received, answer, sentAt);
+          return await resultHandlers.claimed(delivery, answer, sentAt);
         } finally {
-          polls.wake(identity.key);
+          claimPolls.wake(identity.key);
         }
       case 'inProgress':
         return retry(inProgressElsewhere(`Another delivery is still processing ${identity.name}.`));
       case 'duplicate':
-        return steps.duplicate(received);
+        return resultHandlers.duplicate(delivery);
       case 'conflict':
-        return handleConflict(received, answer.messageId);
+        return handleConflict(delivery, answer.messageId);
       case 'unrecognised': {
         count('unrecognisedRecords', { [ATTR.consumer]: consumer });
         const text = `The stored record for ${identity.name} has an unknown format (${answer.what}).`;
-        return steps.unguarded(received, text, 'dedup_unrecognised');
+        return resultHandlers.unguarded(delivery, text, 'dedup_unrecognised');
       }
     }
   };
 
   return observeStage('once', async (message, context) => {
     const identity = identify(message, context);
-    const received: ReceivedDelivery = { message, context, identity };
-    if (!skipRetentionWarning) {
-      skipRetentionWarning = true;
+    const delivery: ReceivedDelivery = { message, context, identity };
+    if (!shouldSkipRetentionWarning) {
+      shouldSkipRetentionWarning = true;
       context.log.warn(
         "The deduplication retention is shorter than Pub/Sub's default of 7 days, so late copies may run again.",
         {
@@ -135,8 +135,8 @@ export function claimingHandler(
       const isStoreUnavailable = error instanceof TransientError && error.code === 'STORE_UNAVAILABLE';
       if (!isStoreUnavailable || settings.onStoreUnavailable === 'retry') return retry(error);
       const text = `The claim store is unavailable, so the handler runs without deduplication: ${error.message}`;
-      return steps.unguarded(received, text, 'dedup_store_unavailable');
+      return resultHandlers.unguarded(delivery, text, 'dedup_store_unavailable');
     }
-    return handleClaimResult(received, waitResult);
+    return handleClaimResult(delivery, waitResult);
   });
 }

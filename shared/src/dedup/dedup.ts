@@ -46,11 +46,11 @@ export function dedup(claims: ClaimStore, options: DedupOptions = {}): Middlewar
   const { clock = systemClock() } = options;
   const settings = dedupSettings(options);
   const store = measureClaims(claims, clock);
-  const run = runClaimed(store, clock, settings);
+  const runUnderClaim = runClaimed(store, clock, settings);
   return (next) => {
     callable('handler', next);
     const handler = claimingHandler(store, clock, settings, {
-      claimed: (received, answer, sentAt) => run({ ...received, next }, answer, sentAt),
+      claimed: (delivery, answer, sentAt) => runUnderClaim({ ...delivery, next }, answer, sentAt),
       duplicate: () => ack('duplicate'),
       unguarded({ message, context, identity }, reason, event) {
         const fields = { key: identity.key, messageId: message.id };

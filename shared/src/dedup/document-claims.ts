@@ -48,31 +48,32 @@ export type ClaimDocuments = Readonly<{
   tokenOf(revision: string): string;
 }>;
 
-type Claimed = Extract<ClaimAnswer, { kind: 'claimed' }>;
+type GrantedClaim = Extract<ClaimAnswer, { kind: 'claimed' }>;
 
 /** How many consecutive write conflicts one operation tolerates. */
 const MAX_CONFLICT_ROUNDS = 3;
 
 export function documentClaims(documents: ClaimDocuments, clock: Clock, timeoutMs: number): ClaimStore {
   return {
-    claim: (request) => claim(documents, request, createClaimTimeBudget(clock, timeoutMs, 'the claim')),
+    claim: (request) =>
+      acquireClaim(documents, request, createClaimTimeBudget(clock, timeoutMs, 'the claim')),
     renew: (held, nonce) =>
-      renew(documents, held, nonce, createClaimTimeBudget(clock, timeoutMs, 'the renewal of a claim')),
+      renewClaim(documents, held, nonce, createClaimTimeBudget(clock, timeoutMs, 'the renewal of a claim')),
     complete: (held) =>
-      complete(documents, held, createClaimTimeBudget(clock, timeoutMs, 'the completion of a claim')),
+      completeClaim(documents, held, createClaimTimeBudget(clock, timeoutMs, 'the completion of a claim')),
     release: (held) =>
-      release(documents, held, createClaimTimeBudget(clock, timeoutMs, 'the release of a claim')),
+      releaseClaim(documents, held, createClaimTimeBudget(clock, timeoutMs, 'the release of a claim')),
   };
 }
 
-async function claim(
+async function acquireClaim(
   documents: ClaimDocuments,
   request: ClaimRequest,
   withinBudget: TimeBudget,
 ): Promise<ClaimAnswer> {
   const { key } = request;
   const write: ClaimWrite = { kind: 'claim', request };
-  const toClaimedResult = (revision: string, adopted: boolean): Claimed => {
+  const toClaimedResult = (revision: string, adopted: boolean): GrantedClaim => {
     return {
       kind: 'claimed',
       held: { request, revision },
@@ -81,21 +82,23 @@ async function claim(
     };
   };
   for (let round = 1; round <= MAX_CONFLICT_ROUNDS; round += 1) {
-    const created = await withinBudget(() => documents.create(key, write));
-    if (created.kind === 'written') return toClaimedResult(created.revision, false);
+    const createResult = await withinBudget(() => documents.create(key, write));
+    if (createResult.kind === 'written') return toClaimedResult(createResult.revision, false);
     // The document exists, so read it. If a takeover fails too, the record has changed and is read again.
     for (let readAttempt = 1; readAttempt <= MAX_CONFLICT_ROUNDS; readAttempt += 1) {
-      const found = await withinBudget(() => documents.read(key));
-      if (found.kind === 'absent') break;
-      if (found.kind === 'unrecognised') return found;
-      const answer = classifyRecord(found, request);
-      if (answer === 'mine') return toClaimedResult(found.revision, true);
+      const readResult = await withinBudget(() => documents.read(key));
+      if (readResult.kind === 'absent') break;
+      if (readResult.kind === 'unrecognised') return readResult;
+      const answer = classifyRecord(readResult, request);
+      if (answer === 'mine') return toClaimedResult(readResult.revision, true);
       if (answer !== 'expired') return answer;
       if (!request.mayTakeOver) return { kind: 'inProgress', remainingMs: 0 };
-      const takeover = await withinBudget(() => documents.update(key, found.revision, write));
-      if (takeover.kind === 'written') {
-        const takenOverClaim = toClaimedResult(takeover.revision, false);
-        return found.record.state === 'claimed' ? { ...takenOverClaim, recovered: true } : takenOverClaim;
+      const takeoverResult = await withinBudget(() => documents.update(key, readResult.revision, write));
+      if (takeoverResult.kind === 'written') {
+        const takenOverClaim = toClaimedResult(takeoverResult.revision, false);
+        return readResult.record.state === 'claimed'
+          ? { ...takenOverClaim, recovered: true }
+          : takenOverClaim;
       }
     }
   }
@@ -118,67 +121,79 @@ function classifyRecord(
   return { kind: 'inProgress', remainingMs: record.leaseMs - ageMs };
 }
 
-async function renew(
+async function renewClaim(
   documents: ClaimDocuments,
   held: HeldClaim,
   nonce: number,
   withinBudget: TimeBudget,
 ): Promise<RenewalAnswer> {
   const { request } = held;
-  const renewed = await withinBudget(() =>
+  const renewalResult = await withinBudget(() =>
     documents.update(request.key, held.revision, { kind: 'renewal', nonce }),
   );
-  if (renewed.kind === 'written')
-    return { kind: 'renewed', held: { request, revision: renewed.revision }, nonce };
-  const found = await withinBudget(() => documents.read(request.key));
-  if (!isHeldBy(found, request)) return { kind: 'lost' };
+  if (renewalResult.kind === 'written')
+    return { kind: 'renewed', held: { request, revision: renewalResult.revision }, nonce };
+  const readResult = await withinBudget(() => documents.read(request.key));
+  if (!isHeldBy(readResult, request)) return { kind: 'lost' };
   // The record shows which renewal was applied, and the lease counts from that one.
-  return { kind: 'renewed', held: { request, revision: found.revision }, nonce: found.record.nonce };
+  return {
+    kind: 'renewed',
+    held: { request, revision: readResult.revision },
+    nonce: readResult.record.nonce,
+  };
 }
 
-async function complete(
+async function completeClaim(
   documents: ClaimDocuments,
   held: HeldClaim,
   withinBudget: TimeBudget,
 ): Promise<'completed' | 'stolen'> {
   const { request } = held;
   const write: ClaimWrite = { kind: 'done', request };
-  let written = await withinBudget(() => documents.update(request.key, held.revision, write));
-  for (let round = 1; round <= MAX_CONFLICT_ROUNDS && written.kind === 'refused'; round += 1) {
-    const found = await withinBudget(() => documents.read(request.key));
-    if (found.kind === 'unrecognised') return 'stolen';
-    if (found.kind === 'absent') {
+  let writeResult = await withinBudget(() => documents.update(request.key, held.revision, write));
+  for (let round = 1; round <= MAX_CONFLICT_ROUNDS && writeResult.kind === 'refused'; round += 1) {
+    const readResult = await withinBudget(() => documents.read(request.key));
+    if (readResult.kind === 'unrecognised') return 'stolen';
+    if (readResult.kind === 'absent') {
       // Another delivery took over and released the claim. Record the success anyway, to prevent another run.
-      written = await withinBudget(() => documents.create(request.key, write));
-    } else if (found.record.owner !== request.owner) {
+      writeResult = await withinBudget(() => documents.create(request.key, write));
+    } else if (readResult.record.owner !== request.owner) {
       return 'stolen';
-    } else if (found.record.state === 'done') {
+    } else if (readResult.record.state === 'done') {
       return 'completed';
     } else {
-      written = await withinBudget(() => documents.update(request.key, found.revision, write));
+      writeResult = await withinBudget(() => documents.update(request.key, readResult.revision, write));
     }
   }
-  if (written.kind === 'refused') throw contentionError('complete');
+  if (writeResult.kind === 'refused') throw contentionError('complete');
   return 'completed';
 }
 
-async function release(documents: ClaimDocuments, held: HeldClaim, withinBudget: TimeBudget): Promise<void> {
+async function releaseClaim(
+  documents: ClaimDocuments,
+  held: HeldClaim,
+  withinBudget: TimeBudget,
+): Promise<void> {
   const { request } = held;
   let { revision } = held;
   for (let round = 1; round <= MAX_CONFLICT_ROUNDS; round += 1) {
     const currentRevision = revision;
     if ((await withinBudget(() => documents.remove(request.key, currentRevision))) === 'removed') return;
-    const found = await withinBudget(() => documents.read(request.key));
-    if (!isHeldBy(found, request)) return;
-    revision = found.revision;
+    const readResult = await withinBudget(() => documents.read(request.key));
+    if (!isHeldBy(readResult, request)) return;
+    revision = readResult.revision;
   }
   throw contentionError('release');
 }
 
 type ExistingClaim = Extract<ClaimReadResult, { kind: 'found' }>;
 
-function isHeldBy(found: ClaimReadResult, request: ClaimRequest): found is ExistingClaim {
-  return found.kind === 'found' && found.record.state === 'claimed' && found.record.owner === request.owner;
+function isHeldBy(readResult: ClaimReadResult, request: ClaimRequest): readResult is ExistingClaim {
+  return (
+    readResult.kind === 'found' &&
+    readResult.record.state === 'claimed' &&
+    readResult.record.owner === request.owner
+  );
 }
 
 const contentionError = (operation: string): Error =>

@@ -62,34 +62,34 @@ export function holdLease<Held extends LeasedClaim>(
   let held = options.held;
   /** When the last confirmed write was sent. */
   let confirmedAt = options.sentAt;
-  let lost = false;
-  let certain = true;
+  let isLeaseLost = false;
+  let isClaimCertain = true;
   let nonce = 0;
 
   const leaseDeadline = (): number => confirmedAt.monotonicMs + leaseMs;
   const hasExpired = (): boolean => elapsedMs(clock, confirmedAt) >= leaseMs;
   const createAbortReason = (): unknown => {
-    lost ||= hasExpired();
-    return lost
+    isLeaseLost ||= hasExpired();
+    return isLeaseLost
       ? leaseLost('The lease could not be renewed in time while the handler was running.')
       : new TransientError('DELIVERY_TIMED_OUT', 'The delivery timed out while the handler was running.');
   };
   const abortDeadline = (): number => Math.min(leaseDeadline(), deliveryDeadline);
   const leaseSignal = deadlineSignal(clock, options.parent, abortDeadline(), createAbortReason, hasExpired);
   let isRenewing = true;
-  let cancel = (): void => {};
+  let cancelRenewalTimer = (): void => {};
   let pendingRenewal: Promise<void> | undefined;
 
-  const renew = async (): Promise<number> => {
+  const renewClaim = async (): Promise<number> => {
     nonce += 1;
     const renewalNonce = nonce;
     sentAtByNonce[renewalNonce] = readClocks(clock);
-    certain = false;
+    isClaimCertain = false;
     try {
       const answer = await store.renew(held, renewalNonce);
-      certain = true;
+      isClaimCertain = true;
       if (answer.kind === 'lost') {
-        lost = true;
+        isLeaseLost = true;
         leaseSignal.abort(leaseLost('Another delivery has taken over the claim.'));
         return 0;
       }
@@ -104,40 +104,40 @@ export function holdLease<Held extends LeasedClaim>(
     }
   };
   const renewAndReschedule = async (): Promise<void> => {
-    const waitMs = await renew();
+    const waitMs = await renewClaim();
     pendingRenewal = undefined;
-    if (isRenewing) schedule(waitMs);
+    if (isRenewing) scheduleRenewal(waitMs);
   };
   /** Sets only a timer, because most handlers finish before the first renewal. */
-  const schedule = (waitMs: number): void => {
+  const scheduleRenewal = (waitMs: number): void => {
     if (leaseSignal.isAborted()) return;
-    cancel = clock.after(waitMs, () => {
+    cancelRenewalTimer = clock.after(waitMs, () => {
       if (!leaseSignal.isAborted()) pendingRenewal = renewAndReschedule();
     });
   };
-  const start = (): void => schedule(leaseDeadline() - (leaseMs * 2) / 3 - clock.monotonic());
-  const pause = async () => {
+  const startRenewals = (): void => scheduleRenewal(leaseDeadline() - (leaseMs * 2) / 3 - clock.monotonic());
+  const pauseRenewals = async () => {
     isRenewing = false;
-    cancel();
+    cancelRenewalTimer();
     if (pendingRenewal !== undefined) await pendingRenewal;
-    return { held, certain };
+    return { held, certain: isClaimCertain };
   };
-  start();
+  startRenewals();
 
   return {
     get signal() {
       return leaseSignal.signal;
     },
-    isLost: () => lost || hasExpired(),
-    pause,
+    isLost: () => isLeaseLost || hasExpired(),
+    pause: pauseRenewals,
     resume() {
       if (isRenewing) return;
       isRenewing = true;
-      if (pendingRenewal === undefined) start();
+      if (pendingRenewal === undefined) startRenewals();
     },
     async stop() {
       isRenewing = false;
-      cancel();
+      cancelRenewalTimer();
       if (pendingRenewal !== undefined) await pendingRenewal;
       leaseSignal.close();
       return held;

@@ -11,7 +11,7 @@ import {
 import { checkOptions, clock as aClock } from '../core/options.ts';
 
 /** The protocol requires a timeout, although memory never reaches it. */
-const TIMEOUT_MS = 5_000;
+const CALL_TIMEOUT_MS = 5_000;
 /** Expired records are cleared whenever the number of records has doubled since the last time, from here on. */
 const MIN_CLEANUP_SIZE = 1_024;
 
@@ -25,10 +25,10 @@ const MIN_CLEANUP_SIZE = 1_024;
 export function memoryClaims(options: Readonly<{ clock?: Clock }> = {}): ClaimStore {
   checkOptions<{ clock: Clock }>(options, { clock: aClock });
   const { clock = systemClock() } = options;
-  return documentClaims(memoryDocuments({ clock }), clock, TIMEOUT_MS);
+  return documentClaims(memoryDocuments({ clock }), clock, CALL_TIMEOUT_MS);
 }
 
-type Document = Readonly<{ record: ClaimRecord; revision: string; retentionMs: number }>;
+type ClaimDocument = Readonly<{ record: ClaimRecord; revision: string; retentionMs: number }>;
 
 export type MemoryDocuments = ClaimDocuments &
   Readonly<{
@@ -40,7 +40,7 @@ export type MemoryDocuments = ClaimDocuments &
 
 /** For tests that inject faults below the protocol. Writes are applied synchronously. */
 export function memoryDocuments({ clock }: Readonly<{ clock: Clock }>): MemoryDocuments {
-  const documents = new Map<string, Document>();
+  const documents = new Map<string, ClaimDocument>();
   let nextCleanupAtSize = MIN_CLEANUP_SIZE;
   let lastRevision = 0n;
 
@@ -54,28 +54,36 @@ export function memoryDocuments({ clock }: Readonly<{ clock: Clock }>): MemoryDo
     nextCleanupAtSize = Math.max(MIN_CLEANUP_SIZE, documents.size * 2);
   };
 
-  const put = (key: string, record: ClaimRecord, retentionMs: number): WriteResult => {
-    const micros = BigInt(Math.floor(clock.now() * 1_000));
-    lastRevision = micros > lastRevision ? micros : lastRevision + 1n;
+  const putRecord = (key: string, record: ClaimRecord, retentionMs: number): WriteResult => {
+    const nowMicroseconds = BigInt(Math.floor(clock.now() * 1_000));
+    lastRevision = nowMicroseconds > lastRevision ? nowMicroseconds : lastRevision + 1n;
     documents.set(key, { record, revision: String(lastRevision), retentionMs });
     return { kind: 'written', revision: String(lastRevision) };
   };
 
-  const apply = (key: string, write: ClaimWrite, previous: Document | undefined): WriteResult => {
+  const applyWrite = (
+    key: string,
+    write: ClaimWrite,
+    existingDocument: ClaimDocument | undefined,
+  ): WriteResult => {
     const sinceMs = clock.monotonic();
     if (write.kind === 'renewal') {
-      if (previous === undefined) return { kind: 'refused' };
-      return put(key, { ...previous.record, sinceMs, nonce: write.nonce }, previous.retentionMs);
+      if (existingDocument === undefined) return { kind: 'refused' };
+      return putRecord(
+        key,
+        { ...existingDocument.record, sinceMs, nonce: write.nonce },
+        existingDocument.retentionMs,
+      );
     }
     const { owner, fingerprint, messageId, leaseMs, retentionMs } = write.request;
     const state = write.kind === 'done' ? 'done' : 'claimed';
-    return put(key, { state, owner, fingerprint, messageId, leaseMs, sinceMs, nonce: 0 }, retentionMs);
+    return putRecord(key, { state, owner, fingerprint, messageId, leaseMs, sinceMs, nonce: 0 }, retentionMs);
   };
 
   return {
     async create(key, write) {
       clearExpired();
-      return documents.has(key) ? { kind: 'refused' } : apply(key, write, undefined);
+      return documents.has(key) ? { kind: 'refused' } : applyWrite(key, write, undefined);
     },
     async read(key) {
       const document = documents.get(key);
@@ -84,8 +92,10 @@ export function memoryDocuments({ clock }: Readonly<{ clock: Clock }>): MemoryDo
       return { kind: 'found', record, revision, readAtMs: clock.monotonic() };
     },
     async update(key, revision, write) {
-      const previous = documents.get(key);
-      return previous?.revision === revision ? apply(key, write, previous) : { kind: 'refused' };
+      const existingDocument = documents.get(key);
+      return existingDocument?.revision === revision
+        ? applyWrite(key, write, existingDocument)
+        : { kind: 'refused' };
     },
     async remove(key, revision) {
       if (documents.get(key)?.revision !== revision) return 'refused';

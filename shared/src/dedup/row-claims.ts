@@ -54,7 +54,7 @@ const MAX_ATTEMPTS = 3;
 export function rowClaims(rows: ClaimRows, clock: Clock, timeoutMs: number): ClaimStore {
   const budgetFor = (operation: string): TimeBudget => createClaimTimeBudget(clock, timeoutMs, operation);
   return {
-    claim: (request) => claim(rows, request, budgetFor('the claim')),
+    claim: (request) => acquireClaim(rows, request, budgetFor('the claim')),
     async renew(held, nonce) {
       const { request } = held;
       const isRenewed = await retryOnContention('renew', budgetFor('the renewal of a claim'), () =>
@@ -73,7 +73,11 @@ export function rowClaims(rows: ClaimRows, clock: Clock, timeoutMs: number): Cla
   };
 }
 
-async function claim(rows: ClaimRows, request: ClaimRequest, budget: TimeBudget): Promise<ClaimAnswer> {
+async function acquireClaim(
+  rows: ClaimRows,
+  request: ClaimRequest,
+  budget: TimeBudget,
+): Promise<ClaimAnswer> {
   for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt += 1) {
     const { token, seen } = await retryOnContention('claim', budget, () => rows.take(request));
     if (token !== undefined) {
@@ -90,8 +94,8 @@ async function claim(rows: ClaimRows, request: ClaimRequest, budget: TimeBudget)
  * Explains why the claim failed. Returns undefined if the row looked available, which means that it has changed
  * since.
  */
-function explainFailedClaim(seen: ObservedRow, request: ClaimRequest): ClaimAnswer | undefined {
-  const { version, state, owner, fingerprint, messageId, token, leftMs } = seen;
+function explainFailedClaim(observedRow: ObservedRow, request: ClaimRequest): ClaimAnswer | undefined {
+  const { version, state, owner, fingerprint, messageId, token, leftMs } = observedRow;
   if (version !== ROW_VERSION)
     return { kind: 'unrecognised', what: `format version ${version}, not ${ROW_VERSION}` };
   if (state === 'free') return undefined;
@@ -124,11 +128,11 @@ const toClaimedResult = (
 async function retryOnContention<Answer>(
   operation: string,
   withinBudget: TimeBudget,
-  send: () => Promise<Answer>,
+  runStatement: () => Promise<Answer>,
 ): Promise<Answer> {
   for (let attempt = 1; ; attempt += 1) {
     try {
-      return await withinBudget(send);
+      return await withinBudget(runStatement);
     } catch (error) {
       const isContention = error instanceof TransientError && error.code === 'TRANSACTION_CONTENTION';
       if (!isContention) throw error;

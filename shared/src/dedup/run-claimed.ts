@@ -20,12 +20,12 @@ type Delivery = Readonly<{ message: Message; context: Context; next: Handler }>;
 /** `sentAt` is when the claim was sent. For an adopted claim, it is the owner's first attempt. */
 export type RunClaimed = (
   delivery: Delivery,
-  claimed: Extract<ClaimAnswer, { kind: 'claimed' }>,
+  grantedClaim: Extract<ClaimAnswer, { kind: 'claimed' }>,
   sentAt: ClockReading,
 ) => Promise<Outcome>;
 
 /** The maximum number of attempts to complete a claim. Repeating a completion is harmless. */
-const COMPLETION_ATTEMPTS = 3;
+const MAX_COMPLETION_ATTEMPTS = 3;
 const COMPLETION_BACKOFF_MS = 1_000;
 
 export function runClaimed(
@@ -34,14 +34,14 @@ export function runClaimed(
   settings: DedupSettings,
   capability: 'once' | 'latest' = 'once',
 ): RunClaimed {
-  return async ({ message, context, next }, claimed, sentAt) => {
+  return async ({ message, context, next }, grantedClaim, sentAt) => {
     const skipReason = reasonNotToStart(clock, sentAt, context, settings);
     if (skipReason !== undefined) {
-      await release(store, claimed.held, context);
+      await releaseClaim(store, grantedClaim.held, context);
       return retry(leaseLost(`The handler was not started, because ${skipReason}.`));
     }
     const lease = holdLease(store, clock, {
-      held: claimed.held,
+      held: grantedClaim.held,
       sentAt,
       deliveryDeadline: context.deadline,
       parent: context.signal,
@@ -53,7 +53,7 @@ export function runClaimed(
     try {
       outcome = await next(message, {
         ...context,
-        fencingToken: claimed.fencingToken,
+        fencingToken: grantedClaim.fencingToken,
         // The signal is created on first use.
         get signal() {
           return lease.signal;
@@ -62,11 +62,11 @@ export function runClaimed(
     } catch (error) {
       outcome = outcomeOf(error);
     }
-    const isLost = lease.isLost();
+    const isLeaseLost = lease.isLost();
     if (isMeasured()) {
       record('handler', clock.monotonic() - startedAt, { ...attributes, ...outcomeAttributes(outcome) });
     }
-    if (isLost) count('leasesLost', attributes);
+    if (isLeaseLost) count('leasesLost', attributes);
     const held = await lease.stop();
     if (outcome.kind === 'ack' && outcome.publish !== undefined && outcome.publish.length > 0) {
       const text =
@@ -75,12 +75,12 @@ export function runClaimed(
     }
     // An expired message is not done: another copy may have started, and must not count as its duplicate.
     if (outcome.kind !== 'ack' || outcome.reason === 'expired') {
-      await release(store, held, context);
-      if (outcome.kind !== 'retry' || !isLost) return outcome;
+      await releaseClaim(store, held, context);
+      if (outcome.kind !== 'retry' || !isLeaseLost) return outcome;
       return retry(leaseLost('The lease was lost while the handler ran.', outcome.error));
     }
     try {
-      await complete(store, clock, held, context);
+      await completeClaim(store, clock, held, context);
       return outcome;
     } catch (error) {
       // Never released: the completion may still arrive, and a release would make the record vanish and run again.
@@ -107,7 +107,12 @@ export function reasonNotToStart(
   return signal.aborted ? 'the delivery was aborted' : undefined;
 }
 
-async function complete(store: HeldClaims, clock: Clock, held: HeldClaim, context: Context): Promise<void> {
+async function completeClaim(
+  store: HeldClaims,
+  clock: Clock,
+  held: HeldClaim,
+  context: Context,
+): Promise<void> {
   for (let attempt = 1; ; attempt += 1) {
     try {
       // The handler has succeeded, so the message is acknowledged even if another delivery took over the claim.
@@ -124,13 +129,13 @@ async function complete(store: HeldClaims, clock: Clock, held: HeldClaim, contex
       return;
     } catch (error) {
       const isPastDeadline = clock.monotonic() + COMPLETION_BACKOFF_MS >= context.deadline;
-      if (attempt === COMPLETION_ATTEMPTS || isPastDeadline || context.signal.aborted) throw error;
+      if (attempt === MAX_COMPLETION_ATTEMPTS || isPastDeadline || context.signal.aborted) throw error;
       await sleep(clock, COMPLETION_BACKOFF_MS, context.signal);
     }
   }
 }
 
-async function release(store: HeldClaims, held: HeldClaim, context: Context): Promise<void> {
+async function releaseClaim(store: HeldClaims, held: HeldClaim, context: Context): Promise<void> {
   try {
     await store.release(held);
   } catch (error) {

@@ -21,19 +21,24 @@ export type SharedPolls = Readonly<{
    * Polls until the key is free or done. At the time `deadline`, it returns the last `inProgress` result. Rejects if the
    * store does.
    */
-  wait(request: ClaimRequest, first: PollResult, deadline: number, signal: AbortSignal): Promise<PollResult>;
+  wait(
+    request: ClaimRequest,
+    firstResult: PollResult,
+    deadline: number,
+    signal: AbortSignal,
+  ): Promise<PollResult>;
   /** Makes the waiting deliveries poll now, because a delivery in this process has finished with the key. */
   wake(key: string): void;
 }>;
 
-type Poll = { result: Promise<PollResult | undefined>; hurry: AbortController };
+type ActivePoll = { result: Promise<PollResult | undefined>; hurry: AbortController };
 
 const POLL_BACKOFF = { minMs: 250, maxMs: 2_000 };
 /** Added to the remaining lease, so that the next poll does not come just before it expires. */
 const LEASE_EXPIRY_MARGIN_MS = 10;
 
 export function sharedPolls(store: ClaimStore, clock: Clock): SharedPolls {
-  const polls = new Map<string, Poll>();
+  const pollsByKey = new Map<string, ActivePoll>();
 
   /** Sleeps and then polls. Resolves with undefined if no time was left to poll. */
   const startPoll = (
@@ -41,31 +46,35 @@ export function sharedPolls(store: ClaimStore, clock: Clock): SharedPolls {
     backoffMs: number,
     deadline: number,
     signal: AbortSignal,
-  ): Poll => {
+  ): ActivePoll => {
     const { key } = request;
-    const hurry = new AbortController();
+    const wakeController = new AbortController();
     const sleepAndClaim = async (): Promise<PollResult | undefined> => {
       try {
         const remainingMs = deadline - clock.monotonic();
-        await sleep(clock, Math.min(backoffMs, remainingMs), AbortSignal.any([hurry.signal, signal]));
+        await sleep(
+          clock,
+          Math.min(backoffMs, remainingMs),
+          AbortSignal.any([wakeController.signal, signal]),
+        );
         if (signal.aborted || clock.monotonic() >= deadline) return undefined;
         const sentAt = readClocks(clock);
         return { answer: await store.claim(request), sentAt };
       } finally {
-        polls.delete(key);
+        pollsByKey.delete(key);
       }
     };
-    const newPoll = { result: sleepAndClaim(), hurry };
-    polls.set(key, newPoll);
+    const newPoll = { result: sleepAndClaim(), hurry: wakeController };
+    pollsByKey.set(key, newPoll);
     return newPoll;
   };
 
   return {
-    async wait(request, first, deadline, signal) {
-      let latestResult = first;
+    async wait(request, firstResult, deadline, signal) {
+      let latestResult = firstResult;
       for (let pollCount = 1; latestResult.answer.kind === 'inProgress'; pollCount += 1) {
         if (signal.aborted || clock.monotonic() >= deadline) return latestResult;
-        const activePoll = polls.get(request.key);
+        const activePoll = pollsByKey.get(request.key);
         if (activePoll === undefined) {
           const { remainingMs } = latestResult.answer;
           const backoffMs = exponentialBackoffMs(pollCount, POLL_BACKOFF);
@@ -91,7 +100,7 @@ export function sharedPolls(store: ClaimStore, clock: Clock): SharedPolls {
       }
       return latestResult;
     },
-    wake: (key) => polls.get(key)?.hurry.abort(),
+    wake: (key) => pollsByKey.get(key)?.hurry.abort(),
   };
 }
 

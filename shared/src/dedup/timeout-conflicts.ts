@@ -81,13 +81,13 @@ type NamedDuration = readonly [name: Quantity, milliseconds: number];
 
 export const compareDurations = (
   left: NamedDuration,
-  must: '≥' | '>',
+  operator: '≥' | '>',
   right: NamedDuration,
 ): Omit<Comparison, keyof ConfigurationProblem> => ({
   left: [left[0], formatDuration(left[1])],
-  must,
+  must: operator,
   right: [right[0], formatDuration(right[1])],
-  holds: must === '>' ? left[1] > right[1] : left[1] >= right[1],
+  holds: operator === '>' ? left[1] > right[1] : left[1] >= right[1],
 });
 
 /** A store or a target that is down for less than this should not cost a message its attempts. */
@@ -197,12 +197,12 @@ function* compareRetention(
     ]),
     text: `The deduplication retention is ${formatDuration(retentionMs)}, but ${retentionSource} for ${formatDuration(subscriptionRetentionMs)}, so a late redelivery could run again. Set the retention to more than ${formatDuration(subscriptionRetentionMs)}.`,
   };
-  const snapshotMs = hasSnapshots ? MAX_SNAPSHOT_AGE_MS : 0;
-  const maxSeekAgeMs = Math.max(topicRetentionMs, snapshotMs);
+  const snapshotAgeMs = hasSnapshots ? MAX_SNAPSHOT_AGE_MS : 0;
+  const maxSeekAgeMs = Math.max(topicRetentionMs, snapshotAgeMs);
   // Ordinary redeliveries were checked above.
   if (subscriptionRetentionMs < maxSeekAgeMs) {
     const seekSource =
-      topicRetentionMs >= snapshotMs ? 'the topic keeps them' : 'there is a snapshot of the topic';
+      topicRetentionMs >= snapshotAgeMs ? 'the topic keeps them' : 'there is a snapshot of the topic';
     yield {
       code: 'SEEK_OUTLIVES_RECORDS',
       ...compareDurations(['record lifetime', retentionMs], '≥', ['reach of a seek', maxSeekAgeMs]),
@@ -319,11 +319,14 @@ function* compareAttemptsDuringClaim(
 function* compareAttemptsDuringOutage(subscription: SubscriptionWindows): Generator<Comparison> {
   const { maxDeliveryAttempts } = subscription;
   if (maxDeliveryAttempts === undefined) return;
-  const outageMs = totalBackoffMs(subscription, maxDeliveryAttempts - 1);
+  const backoffSpanMs = totalBackoffMs(subscription, maxDeliveryAttempts - 1);
   yield {
     code: 'DEAD_LETTERED_IN_OUTAGE',
-    ...compareDurations(['pauses of all attempts', outageMs], '≥', ['a short outage', TOLERATED_OUTAGE_MS]),
-    text: `The subscription's ${maxDeliveryAttempts} delivery attempts span only ${formatDuration(outageMs)}. A longer outage of the store or the target dead-letters good messages. Set a retry policy (minimum backoff 10s, maximum 600s), or allow more attempts.`,
+    ...compareDurations(['pauses of all attempts', backoffSpanMs], '≥', [
+      'a short outage',
+      TOLERATED_OUTAGE_MS,
+    ]),
+    text: `The subscription's ${maxDeliveryAttempts} delivery attempts span only ${formatDuration(backoffSpanMs)}. A longer outage of the store or the target dead-letters good messages. Set a retry policy (minimum backoff 10s, maximum 600s), or allow more attempts.`,
   };
 }
 
@@ -332,10 +335,10 @@ function totalBackoffMs(
   { minimumBackoffMs = 0, maximumBackoffMs = 600_000 }: SubscriptionWindows,
   retryCount: number,
 ): number {
-  let sum = 0;
+  let totalMs = 0;
   for (let retryIndex = 0; retryIndex < retryCount; retryIndex += 1)
-    sum += exponentialBackoffMs(retryIndex + 1, { minMs: minimumBackoffMs, maxMs: maximumBackoffMs });
-  return sum;
+    totalMs += exponentialBackoffMs(retryIndex + 1, { minMs: minimumBackoffMs, maxMs: maximumBackoffMs });
+  return totalMs;
 }
 
 function* compareEvictionPolicy(policy: string | undefined): Generator<Comparison> {

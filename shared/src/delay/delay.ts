@@ -30,7 +30,7 @@ import {
   fullTopic,
   ledger as aLedger,
   oneOf,
-  payloads as somePayloads,
+  payloads as checkPayloadStore,
   required,
   taskQueue as aQueue,
 } from '../core/options.ts';
@@ -76,7 +76,7 @@ export function delay(queue: TaskQueue, options: DelayOptions): Middleware {
     clock: aClock,
     topic: required(fullTopic),
     maxTaskBytes: checkTaskBytes,
-    payloads: somePayloads,
+    payloads: checkPayloadStore,
     ledger: aLedger,
     ledgerFor: oneOf('keys', 'all'),
   });
@@ -101,25 +101,31 @@ export function delay(queue: TaskQueue, options: DelayOptions): Middleware {
 
   const pubsubTimeEstimate = agreedTime(clock);
 
-  const schedule = async (
+  const scheduleTask = async (
     message: Message,
     context: Context,
     dueTimeMs: number,
     dedupId: string,
   ): Promise<void> => {
-    const composed = composeDelayed(message, {
+    const composedTask = composeDelayed(message, {
       key: messageKey(message, context),
       topic,
       dueTimeMs,
       dedupId,
     });
-    warnOfDropped(message, context, composed);
+    warnOfDropped(message, context, composedTask);
     // Prefer the agreed time: a fast local clock could exceed the queue's scheduling limit.
     const scheduleTimeMs = scheduleTimeFor(dueTimeMs, pubsubTimeEstimate.nowMs() ?? clock.now());
-    const encoding = { queue, payloads, maxTaskBytes, plain: composed.plain };
-    const task = await encodeTask({ ...composed.delayed, scheduleTimeMs }, encoding);
-    const answer = await queue.create(task, { deadline: context.deadline, signal: context.signal });
-    context.log.info('scheduled', { messageId: message.id, task: task.name, topic, dueTimeMs, answer });
+    const encoding = { queue, payloads, maxTaskBytes, plain: composedTask.plain };
+    const task = await encodeTask({ ...composedTask.delayed, scheduleTimeMs }, encoding);
+    const createResult = await queue.create(task, { deadline: context.deadline, signal: context.signal });
+    context.log.info('scheduled', {
+      messageId: message.id,
+      task: task.name,
+      topic,
+      dueTimeMs,
+      answer: createResult,
+    });
   };
 
   const middleware =
@@ -133,11 +139,11 @@ export function delay(queue: TaskQueue, options: DelayOptions): Middleware {
       const dedupId = dedupIdOf(message, context);
       const dueTimeMs = deliveryOptions.deliverAtMs;
       if (dueTimeMs === undefined || dueTimeMs <= (pubsubTimeEstimate.nowMs() ?? -Infinity)) {
-        const due = composeDue(message, dedupId, context);
-        warnOfDropped(message, context, due);
-        return next(due.message, context);
+        const dueMessage = composeDue(message, dedupId, context);
+        warnOfDropped(message, context, dueMessage);
+        return next(dueMessage.message, context);
       }
-      await schedule(message, context, dueTimeMs, dedupId);
+      await scheduleTask(message, context, dueTimeMs, dedupId);
       return ack('scheduled');
     };
   return (next) => observeStage('later', middleware(next));

@@ -34,15 +34,19 @@ export type ScheduleFiring = Readonly<{
   deadLettered(delayed: Delayed): Promise<void>;
 }>;
 
-/** Throws ConfigError if `publishMs` exceeds the publish time that replacements and cancellations allow for. */
+/** Throws ConfigError if `publishTimeoutMs` exceeds the publish time that replacements and cancellations allow for. */
 export function createScheduleFiring(
   ledger: Ledger | undefined,
   clock: Clock,
-  publishMs: number,
+  publishTimeoutMs: number,
   newToken: () => string = randomUUID,
 ): ScheduleFiring {
-  if (ledger !== undefined && publishMs > PUBLISH_TIMEOUT_MS) {
-    throw optionError('publishTimeout', `${publishMs}ms`, `at most ${PUBLISH_TIMEOUT_MS}ms with a ledger`);
+  if (ledger !== undefined && publishTimeoutMs > PUBLISH_TIMEOUT_MS) {
+    throw optionError(
+      'publishTimeout',
+      `${publishTimeoutMs}ms`,
+      `at most ${PUBLISH_TIMEOUT_MS}ms with a ledger`,
+    );
   }
   const requireLedger = (): Ledger => {
     if (ledger !== undefined) return ledger;
@@ -55,8 +59,8 @@ export function createScheduleFiring(
   return {
     async isCurrent({ entry }, log) {
       if (entry === undefined) return true;
-      const { entry: current } = await requireLedger().read(entry.id);
-      const isCurrent = current?.generation === entry.generation && isPending(current);
+      const { entry: currentEntry } = await requireLedger().read(entry.id);
+      const isCurrent = currentEntry?.generation === entry.generation && isPending(currentEntry);
       if (!isCurrent) recordDroppedTask(log, entry.generation);
       return isCurrent;
     },
@@ -66,10 +70,10 @@ export function createScheduleFiring(
       if (entry === undefined) return { ...NO_LEDGER_PERMIT, delayed };
       const { id, generation } = entry;
       const { change, times } = requireLedger();
-      const token = newToken();
+      const leaseToken = newToken();
       // Measured before the request, so the local lease expires before the store's lease does.
       const sentAt = readClocks(clock);
-      const leaseRequest = { generation, token, leaseMs: times.firingLeaseMs };
+      const leaseRequest = { generation, token: leaseToken, leaseMs: times.firingLeaseMs };
       const { answer } = await change(id, fireTask(delayed, leaseRequest));
       if (answer === 'drop') {
         recordDroppedTask(log, generation);

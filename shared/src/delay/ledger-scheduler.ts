@@ -10,7 +10,7 @@
  * one copy.
  */
 import { randomUUID } from 'node:crypto';
-import { ATTRIBUTE, type DeliveryOptions, without } from '../core/attributes.ts';
+import { ATTRIBUTE, type DeliveryOptions, omitAttributes } from '../core/attributes.ts';
 import type { Clock } from '../core/clock.ts';
 import { PermanentError, TransientError } from '../core/errors.ts';
 import type { Context } from '../core/handler.ts';
@@ -63,7 +63,7 @@ type DebounceOptions = Readonly<{ rule: ScheduleRule; waitMs: number; position: 
 type ScheduleRequest = Parameters<typeof scheduleByMessage>[0];
 
 /** How often to retry if the queue is rejecting concurrent deliveries of the same message. */
-const MAX_ATTEMPTS = 3;
+const MAX_SCHEDULE_ATTEMPTS = 3;
 
 export type LedgerScheduler = (
   message: Message,
@@ -77,7 +77,7 @@ export function ledgerScheduler(queue: TaskQueue, options: LedgerSchedulerSettin
   const { ledger, clock, topic, payloads, newGeneration = randomUUID } = options;
   const maxTaskBytes = Math.min(options.maxTaskBytes, MAX_ENTRY_BYTES);
 
-  const cancel = async (message: Message, context: Context, ref: ScheduleRef): Promise<Outcome> => {
+  const cancelSchedule = async (message: Message, context: Context, ref: ScheduleRef): Promise<Outcome> => {
     const request = { ref, version: versionOf(message, context), generation: newGeneration() };
     const { answer, released } = await ledger.change(entryId(ref), cancelByMessage(request));
     if (released !== undefined) await payloads?.done(released);
@@ -103,7 +103,7 @@ export function ledgerScheduler(queue: TaskQueue, options: LedgerSchedulerSettin
   };
 
   /** Schedules a large message, and releases a stored payload that turns out to be unused. */
-  const scheduleLarge = async (
+  const scheduleLargeMessage = async (
     id: string,
     request: ScheduleRequest,
     encoding: TaskEncoding & Readonly<{ plain: Message }>,
@@ -114,24 +114,24 @@ export function ledgerScheduler(queue: TaskQueue, options: LedgerSchedulerSettin
     const mayReleasePayload = debounce === undefined;
     const payloadOwnerFor = (after: string): string =>
       hashOf('entry', id, topic, String(version.atMs), version.id, after);
-    for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
+    for (let attempt = 0; attempt < MAX_SCHEDULE_ATTEMPTS; attempt += 1) {
       const { answer: preview } = await ledger.change(id, previewSchedule(request, debounce?.rule));
       // An earlier delivery may have stored the payload and crashed before writing the entry.
       if (preview === 'stale' && mayReleasePayload)
         return { answer: preview, released: payloadRefOf(delayed, payloadOwnerFor(''), encoding.plain) };
       if (typeof preview === 'string' || preview.kind === 'enqueue') return { answer: preview };
       const { after } = preview;
-      const offloaded = await offload(delayed, { ...encoding, owner: payloadOwnerFor(after) });
+      const offloadedMessage = await offload(delayed, { ...encoding, owner: payloadOwnerFor(after) });
       const decision = await ledger.change(
         id,
-        scheduleStored({ ...request, delayed: offloaded }, after, debounce?.rule),
+        scheduleStored({ ...request, delayed: offloadedMessage }, after, debounce?.rule),
       );
-      const { answer, ...rest } = decision;
+      const { answer, ...decisionFields } = decision;
       if (answer === 'again') continue;
       const unusedPayload = mayReleasePayload
-        ? await findUnusedPayload(id, offloaded.payload, answer)
+        ? await findUnusedPayload(id, offloadedMessage.payload, answer)
         : undefined;
-      return { answer, ...rest, ...(unusedPayload !== undefined && { released: unusedPayload }) };
+      return { answer, ...decisionFields, ...(unusedPayload !== undefined && { released: unusedPayload }) };
     }
     throw new TransientError(
       'SCHEDULE_CONTENTION',
@@ -142,15 +142,15 @@ export function ledgerScheduler(queue: TaskQueue, options: LedgerSchedulerSettin
   /** Returns the stored payload if no entry refers to it. */
   const findUnusedPayload = async (
     id: string,
-    stored: Delayed['payload'],
+    storedPayload: Delayed['payload'],
     result: Scheduled,
   ): Promise<Delayed['payload']> => {
-    if (result === 'stale') return stored;
+    if (result === 'stale') return storedPayload;
     const { entry } = result === 'settled' ? await ledger.read(id) : result;
-    return entry?.delayed?.payload?.id === stored?.id ? undefined : stored;
+    return entry?.delayed?.payload?.id === storedPayload?.id ? undefined : storedPayload;
   };
 
-  const schedule = async (
+  const scheduleMessage = async (
     message: Message,
     context: Context,
     ref: ScheduleRef,
@@ -160,11 +160,11 @@ export function ledgerScheduler(queue: TaskQueue, options: LedgerSchedulerSettin
     const id = entryId(ref);
     const generation = newGeneration();
     const dedupId = dedupIdOf(message, context);
-    const withoutScheduleKey = {
+    const messageWithoutKey = {
       ...message,
-      attributes: without(message.attributes, [ATTRIBUTE.scheduleKey]),
+      attributes: omitAttributes(message.attributes, [ATTRIBUTE.scheduleKey]),
     };
-    const composed = composeDelayed(withoutScheduleKey, {
+    const composedTask = composeDelayed(messageWithoutKey, {
       key: id,
       topic,
       dueTimeMs,
@@ -172,36 +172,36 @@ export function ledgerScheduler(queue: TaskQueue, options: LedgerSchedulerSettin
       entry: { id, generation },
       ...(debounce && { debounceMs: debounce.position.atMs }),
     });
-    warnOfDropped(message, context, composed);
+    warnOfDropped(message, context, composedTask);
     // An oversized message is rejected before anything is written to the ledger.
-    const encoding = { queue, payloads, maxTaskBytes, plain: composed.plain };
+    const encoding = { queue, payloads, maxTaskBytes, plain: composedTask.plain };
     // A payload is kept from the due time on, and a message from a backlog is due long after it was published.
     const delayed = {
-      ...composed.delayed,
+      ...composedTask.delayed,
       ...(debounce && { dueTimeMs: Math.ceil(clock.now()) + debounce.waitMs }),
     };
     const request = { ref, version: versionOf(message, context), generation, delayed };
     const inlineMessage = withinLimit(delayed, encoding);
     const { answer, released, replaced } =
       inlineMessage === undefined
-        ? await scheduleLarge(id, request, encoding, debounce)
+        ? await scheduleLargeMessage(id, request, encoding, debounce)
         : await ledger.change(
             id,
             (debounce?.rule ?? scheduleByMessage)({ ...request, delayed: inlineMessage }),
           );
     await releasePayload(payloads, released);
-    const current = typeof answer === 'string' ? undefined : answer.entry;
-    if (current === undefined) {
+    const currentEntry = typeof answer === 'string' ? undefined : answer.entry;
+    if (currentEntry === undefined) {
       countAndLog(context, 'stale', { messageId: message.id });
       return ack(answer === 'settled' ? 'duplicate' : 'stale');
     }
-    const task = await createTask(current, context);
+    const task = await createTask(currentEntry, context);
     if (replaced) count('schedules', { [ATTR.consumer]: context.consumer, [ATTR.answer]: 'replaced' });
     countAndLog(context, 'scheduled', {
       messageId: message.id,
       task,
       topic,
-      dueTimeMs: current.dueTimeMs ?? dueTimeMs,
+      dueTimeMs: currentEntry.dueTimeMs ?? dueTimeMs,
     });
     return ack('scheduled');
   };
@@ -210,12 +210,12 @@ export function ledgerScheduler(queue: TaskQueue, options: LedgerSchedulerSettin
     const { consumer, source } = context;
     if (scheduleKey === undefined) {
       const ref = { consumer, source, identity: messageKey(message, context) };
-      return schedule(message, context, ref, deliverAtMs ?? message.publishTime.getTime());
+      return scheduleMessage(message, context, ref, deliverAtMs ?? message.publishTime.getTime());
     }
     const ref = { consumer, source, key: scheduleKey };
-    if (isCancel) return cancel(message, context, ref);
+    if (isCancel) return cancelSchedule(message, context, ref);
     // Without a delay, the publish time is the due time, which is the same for every redelivery.
-    return schedule(message, context, ref, deliverAtMs ?? message.publishTime.getTime(), debounce);
+    return scheduleMessage(message, context, ref, deliverAtMs ?? message.publishTime.getTime(), debounce);
   };
 }
 

@@ -33,19 +33,21 @@ export const isPayloadLost = (error: unknown): boolean => PAYLOAD_LOST_CODES.has
 /** Debounce sets these attributes on the task after the payload is stored. */
 const TIME_ATTRIBUTES: readonly string[] = [ATTRIBUTE.deliveredAfter, ATTRIBUTE.debounceTime];
 
-function withTaskTimeAttributes(task: Delayed, loaded: Delayed): Delayed {
-  const times = Object.entries(task.message.attributes).filter(([name]) => TIME_ATTRIBUTES.includes(name));
-  const attributes = { ...loaded.message.attributes, ...Object.fromEntries(times) };
-  return { ...loaded, message: { ...loaded.message, attributes } };
+function withTaskTimeAttributes(task: Delayed, loadedTask: Delayed): Delayed {
+  const timeAttributes = Object.entries(task.message.attributes).filter(([name]) =>
+    TIME_ATTRIBUTES.includes(name),
+  );
+  const attributes = { ...loadedTask.message.attributes, ...Object.fromEntries(timeAttributes) };
+  return { ...loadedTask, message: { ...loadedTask.message, attributes } };
 }
 
 export function messageLoader(payloads: PayloadStore | undefined): MessageLoader {
-  const load: MessageLoader['load'] = async (delayed, log) => {
+  const loadMessage: MessageLoader['load'] = async (delayed, log) => {
     try {
-      const loaded = await loadPayload(delayed, payloads);
-      return loaded.payload === undefined || loaded.entry === undefined
-        ? loaded
-        : withTaskTimeAttributes(delayed, loaded);
+      const loadedTask = await loadPayload(delayed, payloads);
+      return loadedTask.payload === undefined || loadedTask.entry === undefined
+        ? loadedTask
+        : withTaskTimeAttributes(delayed, loadedTask);
     } catch (error) {
       if (codeOf(error) !== 'PAYLOAD_DONE') throw error;
       log.info('An earlier run already finished this task.', {
@@ -56,7 +58,7 @@ export function messageLoader(payloads: PayloadStore | undefined): MessageLoader
     }
   };
 
-  const done: MessageLoader['done'] = async ({ payload }, log) => {
+  const markPayloadDone: MessageLoader['done'] = async ({ payload }, log) => {
     if (payload === undefined || payloads === undefined) return;
     try {
       await payloads.done(payload);
@@ -66,5 +68,5 @@ export function messageLoader(payloads: PayloadStore | undefined): MessageLoader
     }
   };
 
-  return { load, done };
+  return { load: loadMessage, done: markPayloadDone };
 }

@@ -40,7 +40,7 @@ import {
   ledger as aLedger,
   listOf,
   log as aLog,
-  payloads as somePayloads,
+  payloads as checkPayloadStore,
   publisher as aPublisher,
   required,
   signal,
@@ -125,7 +125,7 @@ export function republish(
   checkOptions<RepublishOptions>(options, {
     clock: aClock,
     log: aLog,
-    payloads: somePayloads,
+    payloads: checkPayloadStore,
     ledger: aLedger,
     allowedTopics: required(listOf(fullTopic, 'a list of topics')),
     publishTimeout: durationFrom('1ms'),
@@ -133,14 +133,14 @@ export function republish(
     stop: signal,
   });
   const { publisher, queue, deadLetters } = ports;
-  const { clock = systemClock(), log: given = consoleLog(), payloads, ledger } = options;
+  const { clock = systemClock(), log: baseLog = consoleLog(), payloads, ledger } = options;
   const { allowedTopics, publishTimeout = '30s', maxAttempts, stop = new AbortController().signal } = options;
-  const timeoutMs = toMilliseconds(publishTimeout, 'publishTimeout');
+  const publishTimeoutMs = toMilliseconds(publishTimeout, 'publishTimeout');
   const payloadLoader = messageLoader(payloads);
-  const scheduleFiring = createScheduleFiring(ledger, clock, timeoutMs);
+  const scheduleFiring = createScheduleFiring(ledger, clock, publishTimeoutMs);
   if (allowedTopics.length === 0) throw optionError('allowedTopics', allowedTopics, 'at least one topic');
 
-  const publish = async ({ topic, message, dueTimeMs }: Delayed, log: Log): Promise<void> => {
+  const publishDueMessage = async ({ topic, message, dueTimeMs }: Delayed, log: Log): Promise<void> => {
     const { data, orderingKey } = message;
     const outgoingMessage = {
       topic,
@@ -152,12 +152,12 @@ export function republish(
       ...(orderingKey !== undefined && orderingKey !== '' && { orderingKey }),
     };
     checkOutgoing(outgoingMessage);
-    const messageId = await observePublish(outgoingMessage, message, LIMITS.messageBytes, (traced) =>
+    const messageId = await observePublish(outgoingMessage, message, LIMITS.messageBytes, (tracedMessage) =>
       withTimeLimit(
         clock,
-        timeoutMs,
-        () => publisher.publish(traced),
-        () => timeoutError('the publish', timeoutMs),
+        publishTimeoutMs,
+        () => publisher.publish(tracedMessage),
+        () => timeoutError('the publish', publishTimeoutMs),
       ),
     );
     // A due time before the publish time does not count as lateness.
@@ -170,9 +170,9 @@ export function republish(
     const permit = await scheduleFiring.fire(delayed, log);
     if (permit !== undefined) {
       try {
-        const loaded = await payloadLoader.load(permit.delayed, log);
+        const loadedTask = await payloadLoader.load(permit.delayed, log);
         permit.assertLease();
-        if (loaded !== undefined) await publish(loaded, log);
+        if (loadedTask !== undefined) await publishDueMessage(loadedTask, log);
       } catch (error) {
         // The dead letter must be the message that failed, which under debounce may not be the task's own.
         if (permit.delayed === delayed || outcomeOf(error).kind !== 'deadLetter') throw error;
@@ -187,14 +187,14 @@ export function republish(
   const createFollowUpTask = async (delayed: Delayed, scheduleTimeMs: number, log: Log): Promise<Outcome> => {
     const hop = delayed.hop + 1;
     const task = taskFor({ ...delayed, scheduleTimeMs, hop });
-    const answer = await queue.create(task, { signal: stop });
+    const createResult = await queue.create(task, { signal: stop });
     count('hops', { [ATTR.capability]: 'republish' });
     log.info('Created a follow-up task.', {
       topic: delayed.topic,
       task: task.name,
       hop,
       scheduleTimeMs,
-      answer,
+      answer: createResult,
     });
     return ack('scheduled');
   };
@@ -220,7 +220,7 @@ export function republish(
     }
     const { dueTimeMs, scheduleTimeMs } = delayed;
     const taskTimes = { dueTimeMs, scheduleTimeMs, ...(etaMs !== undefined && { etaMs }) };
-    for (let check = 0; check < MAX_TIME_CHECKS; check += 1) {
+    for (let checkCount = 0; checkCount < MAX_TIME_CHECKS; checkCount += 1) {
       const step = nextStep({ ...taskTimes, nowMs: clock.now() });
       if (step.kind === 'publish') return loadAndPublish(delayed, log);
       const sleepMs = step.kind === 'wait' ? step.milliseconds : step.restMs;
@@ -244,7 +244,7 @@ export function republish(
     contextFor(clock, {
       consumer: 'republisher',
       ...(subscription !== undefined && { source: subscription }),
-      deadline: clock.monotonic() + timeoutMs,
+      deadline: clock.monotonic() + publishTimeoutMs,
       signal: stop,
       log,
     });
@@ -260,17 +260,17 @@ export function republish(
     log: Log,
     isLastAttempt: boolean,
   ): Promise<Outcome> => {
-    let loaded: Delayed | undefined = delayed;
+    let loadedTask: Delayed | undefined = delayed;
     try {
-      loaded = await payloadLoader.load(delayed, log);
-    } catch (failure) {
-      if (!isLastAttempt && !isPayloadLost(failure)) return retry(failure);
+      loadedTask = await payloadLoader.load(delayed, log);
+    } catch (loadError) {
+      if (!isLastAttempt && !isPayloadLost(loadError)) return retry(loadError);
     }
-    if (loaded === undefined) return ack();
-    const outcome = await publishDeadLetter(loaded.message, error, log);
+    if (loadedTask === undefined) return ack();
+    const outcome = await publishDeadLetter(loadedTask.message, error, log);
     if (outcome.kind !== 'deadLetter' || outcome.published !== true) return outcome;
     await scheduleFiring.deadLettered(delayed);
-    if (loaded !== delayed) await payloadLoader.done(delayed, log);
+    if (loadedTask !== delayed) await payloadLoader.done(delayed, log);
     return outcome;
   };
 
@@ -285,7 +285,7 @@ export function republish(
     }
   };
 
-  const handle = async (
+  const handleTask = async (
     delayed: Delayed,
     etaMs: number | undefined,
     log: Log,
@@ -306,11 +306,11 @@ export function republish(
     const isNearAttemptLimit = maxAttempts !== undefined && retryCount + 1 >= Math.max(maxAttempts - 1, 1);
     const task = tryDecodeTask(body);
     const message = 'error' in task ? wrapUnreadableBody(body, clock) : task.delayed.message;
-    const outcome = await observeRepublish(message, given, async (log) => {
+    const outcome = await observeRepublish(message, baseLog, async (log) => {
       const pendingOutcome =
         'error' in task
           ? publishDeadLetter(message, task.error, log)
-          : handle(task.delayed, etaMs, log, isNearAttemptLimit).catch(outcomeOf);
+          : handleTask(task.delayed, etaMs, log, isNearAttemptLimit).catch(outcomeOf);
       const result = await pendingOutcome;
       logTaskFailure(result, log);
       return result;

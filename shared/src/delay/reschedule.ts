@@ -2,7 +2,7 @@
  * Prepares a message for a delayed retry. It returns with a new ID and publish time, so attributes carry its identity
  * and attempt count.
  */
-import { ATTRIBUTE, without } from '../core/attributes.ts';
+import { ATTRIBUTE, omitAttributes } from '../core/attributes.ts';
 import type { Context } from '../core/handler.ts';
 import { checkOutgoing, type Message } from '../core/message.ts';
 import { annotateIfRoom, outgoing } from '../publish/annotate.ts';
@@ -25,7 +25,7 @@ export function attemptOf({ attributes }: Message): number {
  * could then run twice or repeat forever.
  */
 export function rescheduledMessage(message: Message, context: Context, attempt: number): Message {
-  const existingAttributes = without(
+  const existingAttributes = omitAttributes(
     withoutReservedAttributes(withDelayApplied(message, context).attributes),
     [ATTRIBUTE.originPublishTime],
   );
@@ -35,11 +35,14 @@ export function rescheduledMessage(message: Message, context: Context, attempt: 
     // With expiry, even `0` matters: it shows that the handler may have started.
     ...((attempt > 0 || context.hasExpiry === true) && { [ATTRIBUTE.retryAttempt]: String(attempt) }),
   };
-  const annotated = annotateIfRoom(outgoing('-', message, { ...existingAttributes, ...requiredAttributes }), [
-    schemaAttributes(message.attributes),
-    originOf(message.attributes, message),
-    ATTRIBUTE.sequence in existingAttributes ? {} : firstIdAttribute(message, dedupId),
-  ]);
-  checkOutgoing(annotated);
-  return { ...message, attributes: annotated.attributes };
+  const annotatedMessage = annotateIfRoom(
+    outgoing('-', message, { ...existingAttributes, ...requiredAttributes }),
+    [
+      schemaAttributes(message.attributes),
+      originOf(message.attributes, message),
+      ATTRIBUTE.sequence in existingAttributes ? {} : firstIdAttribute(message, dedupId),
+    ],
+  );
+  checkOutgoing(annotatedMessage);
+  return { ...message, attributes: annotatedMessage.attributes };
 }

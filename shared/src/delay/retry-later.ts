@@ -40,7 +40,7 @@ import {
   clock as aClock,
   durationFrom,
   fullTopic,
-  payloads as somePayloads,
+  payloads as checkPayloadStore,
   required,
   taskQueue as aQueue,
   integer,
@@ -72,7 +72,7 @@ export type RetryLaterOptions = Readonly<{
   maxTaskBytes?: number;
 }>;
 
-const MAX_ATTEMPTS = 100;
+const DEFAULT_MAX_ATTEMPTS = 100;
 /** Ten years, the limit of the `delay` attribute. */
 const MAX_RETRY_DELAY = `${LONGEST_DELAY_SECONDS}s` as const;
 
@@ -101,13 +101,13 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
     maxAttempts: integer(1),
     inProgress: durationFrom('0ms', MAX_RETRY_DELAY),
     contention: durationFrom('0ms', MAX_RETRY_DELAY),
-    payloads: somePayloads,
+    payloads: checkPayloadStore,
     maxTaskBytes: checkTaskBytes,
   });
   const {
     clock = systemClock(),
     topic,
-    maxAttempts = MAX_ATTEMPTS,
+    maxAttempts = DEFAULT_MAX_ATTEMPTS,
     maxTaskBytes = MAX_TASK_BYTES,
     payloads,
   } = options;
@@ -132,7 +132,7 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
     const key = messageKey(message, context);
     const untracedMessage = rescheduledMessage(message, context, attempt);
     const tracedAttributes = withTraceContext({ ...untracedMessage, topic }, message.attributes).attributes;
-    const delayed = {
+    const delayedMessage = {
       key,
       topic,
       dueTimeMs,
@@ -141,20 +141,27 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
       hop: 0,
       message: { ...untracedMessage, attributes: tracedAttributes },
     };
-    const task = await encodeTask(delayed, { queue, payloads, maxTaskBytes, plain: untracedMessage });
+    const task = await encodeTask(delayedMessage, { queue, payloads, maxTaskBytes, plain: untracedMessage });
     // The name omits the due time, which changes on redelivery, so that one attempt creates one task.
     const name = hashOf('retry later', key, topic, String(attempt));
     const limits = { deadline: context.deadline, signal: context.signal };
-    const answer = await queue.create({ ...task, name }, limits);
-    context.log.info('rescheduled', { messageId: message.id, task: name, topic, dueTimeMs, attempt, answer });
+    const createResult = await queue.create({ ...task, name }, limits);
+    context.log.info('rescheduled', {
+      messageId: message.id,
+      task: name,
+      topic,
+      dueTimeMs,
+      attempt,
+      answer: createResult,
+    });
   };
 
   const middleware =
     (next: Handler, { withoutSequence } = traitsOf(next)): Handler =>
     async (message, context) => {
       // Set `dedupId` before the inner claim, because the message returns with a new ID.
-      const received = withDedupId(message, dedupIdOf(message, context));
-      const outcome = await next(received, context);
+      const identifiedMessage = withDedupId(message, dedupIdOf(message, context));
+      const outcome = await next(identifiedMessage, context);
       if (outcome.kind !== 'retry') return outcome;
       const brokenRecordBackoffMs = brokenRecordDelayMs(message, outcome.error, clock.now());
       const delayMs = brokenRecordBackoffMs ?? retryDelayMs(outcome, defaultDelays);
@@ -173,7 +180,12 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
       if (isCountedAttempt && attempt >= maxAttempts)
         return deadLetter(retriesExhaustedError(attempt, outcome.error));
       try {
-        await reschedule(withoutSequence?.(received) ?? received, context, delayMs, attempt);
+        await reschedule(
+          withoutSequence?.(identifiedMessage) ?? identifiedMessage,
+          context,
+          delayMs,
+          attempt,
+        );
       } catch (error) {
         const fields = { messageId: message.id, code: codeOf(error), error: textOf(error) };
         context.log.warn('Could not reschedule the message. Pub/Sub will redeliver it instead.', fields);

@@ -20,21 +20,21 @@ export function lazyDatabase(environment: Environment): Database {
   const url = optional(environment, 'DATABASE_URL');
   const jobsSchema = optional(environment, 'JOBS_SCHEMA') ?? 'jobs';
   const outboxSchema = optional(environment, 'OUTBOX_SCHEMA');
-  let close: (() => Promise<void>) | undefined;
-  const open = loadOnce(async () => {
+  let closeConnection: (() => Promise<void>) | undefined;
+  const openDatabase = loadOnce(async () => {
     if (url === undefined) throw describedOptionError('DATABASE_URL', 'not set', POSTGRES_URL_HELP);
     const kind = url.startsWith('mongodb') ? 'mongodb' : 'postgres';
     const { name, load } = DATABASE_DRIVERS[kind];
-    const client = await load().catch((cause: unknown) => {
+    const driverModule = await load().catch((cause: unknown) => {
       const text = `DATABASE_URL needs the package ${name}. Run "npm install ${name}", or build the deployment packages with --${kind}.`;
       throw new ConfigError('CLIENT_MISSING', text, { cause });
     });
-    const connection = client.open(url, jobsSchema);
-    close = connection.close;
+    const connection = driverModule.open(url, jobsSchema);
+    closeConnection = connection.close;
     return connection;
   });
   const openPostgres = async () => {
-    const connection = await open();
+    const connection = await openDatabase();
     if ('sagasIn' in connection) return connection;
     throw describedOptionError('DATABASE_URL', 'a MongoDB URL', POSTGRES_URL_HELP);
   };
@@ -44,17 +44,17 @@ export function lazyDatabase(environment: Environment): Database {
       outboxSchema === undefined
         ? undefined
         : loadOnce(async () => (await openPostgres()).outboxIn(outboxSchema)),
-    jobs: url === undefined || jobsSchema === 'none' ? undefined : open,
+    jobs: url === undefined || jobsSchema === 'none' ? undefined : openDatabase,
     sagasIn(schema) {
-      const store = loadOnce(async () => (await openPostgres()).sagasIn(schema));
+      const loadSagaStore = loadOnce(async () => (await openPostgres()).sagasIn(schema));
       return {
-        read: async (ref) => (await store()).read(ref),
-        list: async (query) => (await store()).list(query),
+        read: async (ref) => (await loadSagaStore()).read(ref),
+        list: async (query) => (await loadSagaStore()).list(query),
         shards: 1,
-        due: async (...query) => (await store()).due(...query),
+        due: async (...query) => (await loadSagaStore()).due(...query),
       };
     },
-    close: async () => close?.(),
+    close: async () => closeConnection?.(),
   };
 }
 

@@ -30,30 +30,30 @@ export function firestoreRecords(firestore: Firestore, prefix: string, clock: Cl
   checkedFirestore(firestore);
   const sdk = sdkOf(firestore);
   const { call } = boundedCalls({ clock, callTimeout: '30s' });
-  const documents = (collection: Collection) => firestore.collection(`${prefix}-${collection}`);
+  const collectionRefOf = (collection: Collection) => firestore.collection(`${prefix}-${collection}`);
   const rangeQuery = (collection: Collection, { index, from, to }: Range) =>
-    documents(collection).where(index, '>=', from).where(index, '<', to);
-  const read = async (collection: Collection, id: string, fieldMask: string[]) => {
+    collectionRefOf(collection).where(index, '>=', from).where(index, '<', to);
+  const readSnapshot = async (collection: Collection, id: string, fieldMask: string[]) => {
     if (!isRecordId(id)) return undefined;
     const [snapshot] = await call(`read of ${collection}`, () =>
-      firestore.getAll(documents(collection).doc(id), { fieldMask }),
+      firestore.getAll(collectionRefOf(collection).doc(id), { fieldMask }),
     );
     return snapshot?.exists === true ? snapshot : undefined;
   };
   return {
     async get<Value>(collection: Collection, id: string) {
-      const snapshot = await read(collection, id, ['v', 'json']);
+      const snapshot = await readSnapshot(collection, id, ['v', 'json']);
       return snapshot && toStoredRecord<Value>(snapshot);
     },
     async bytes(collection, id) {
-      const bytes: unknown = (await read(collection, id, ['bytes']))?.get('bytes');
+      const bytes: unknown = (await readSnapshot(collection, id, ['bytes']))?.get('bytes');
       return bytes instanceof Uint8Array ? bytes : undefined;
     },
     async list<Value>(collection: Collection, query: Query) {
       const { index, limit, after, isDescending = false } = query;
-      const sorted = rangeQuery(collection, query).orderBy(index, isDescending ? 'desc' : 'asc');
-      const page = (after === undefined ? sorted : sorted.startAfter(after)).limit(limit);
-      const results = await call(`query of ${collection}`, () => selectFields(page, 'v', 'json').get());
+      const sortedQuery = rangeQuery(collection, query).orderBy(index, isDescending ? 'desc' : 'asc');
+      const pageQuery = (after === undefined ? sortedQuery : sortedQuery.startAfter(after)).limit(limit);
+      const results = await call(`query of ${collection}`, () => selectFields(pageQuery, 'v', 'json').get());
       const { docs } = limitResults(limit, results);
       return pageOf(docs, index, limit, docs.map(toStoredRecord<Value>));
     },
@@ -65,7 +65,7 @@ export function firestoreRecords(firestore: Firestore, prefix: string, clock: Cl
     async commit(writes) {
       const batch = firestore.batch();
       for (const write of writes) {
-        const document = documents(write.collection).doc(write.id);
+        const document = collectionRefOf(write.collection).doc(write.id);
         if (write.over === 'absent') batch.create(document, fieldsOf(sdk, write));
         else if (write.over === 'present') batch.update(document, fieldsOf(sdk, write));
         else batch.update(document, fieldsOf(sdk, write), versionPrecondition(sdk, write.over));

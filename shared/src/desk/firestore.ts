@@ -55,35 +55,45 @@ export function openDesk(description: Description, options: DeskOptions = {}): O
   is.checkOptions<DeskOptions>(options, { environment: is.isObject, clock: is.clock, log: is.log });
   const { environment = {}, clock = systemClock(), log = consoleLog() } = options;
   const { project: projectId, functions } = description;
-  const hosts = emulators(environment);
-  const databases = new Map<string, Firestore>();
+  const emulatorHosts = emulators(environment);
+  const clientsByDatabase = new Map<string, Firestore>();
   const firestoreOf = (databaseId: string): Firestore => {
     const client =
-      databases.get(databaseId) ??
-      new Firestore({ projectId, databaseId, ...GRPC_KEEPALIVE, ...emulatorOptions(hosts.firestore) });
-    databases.set(databaseId, client);
+      clientsByDatabase.get(databaseId) ??
+      new Firestore({
+        projectId,
+        databaseId,
+        ...GRPC_KEEPALIVE,
+        ...emulatorOptions(emulatorHosts.firestore),
+      });
+    clientsByDatabase.set(databaseId, client);
     return client;
   };
-  const deskNames = firestoreNames({ ...functions[0]?.environment, ...environment });
-  const pubsub = pubsubClient({ projectId, emulatorHost: hosts.pubsub });
-  if (hosts.pubsub !== undefined) Object.assign(pubsub.options, SKIP_METADATA_SERVER);
+  const deskFirestoreNames = firestoreNames({ ...functions[0]?.environment, ...environment });
+  const pubsub = pubsubClient({ projectId, emulatorHost: emulatorHosts.pubsub });
+  if (emulatorHosts.pubsub !== undefined) Object.assign(pubsub.options, SKIP_METADATA_SERVER);
   const publisher = pubsubPublisher(pubsub);
-  const claims = createClaimReaders(environment, clock);
+  const claimReaders = createClaimReaders(environment, clock);
   // Reuses the Pub/Sub client's credentials, whose scope works for every Google Cloud API.
-  const send = sendWithQuotaProject(projectId, (url) => pubsub.auth.getRequestHeaders(url));
+  const sendRequest = sendWithQuotaProject(projectId, (url) => pubsub.auth.getRequestHeaders(url));
   const database = lazyDatabase(environment);
   return {
     description,
     clock,
-    cloud: description.localStack === undefined ? googleCloud(send) : localCloud(description.localStack),
+    cloud:
+      description.localStack === undefined ? googleCloud(sendRequest) : localCloud(description.localStack),
     log,
     publisher,
-    records: firestoreRecords(firestoreOf(deskNames.database), deskNames.collectionPrefix, clock),
+    records: firestoreRecords(
+      firestoreOf(deskFirestoreNames.database),
+      deskFirestoreNames.collectionPrefix,
+      clock,
+    ),
     storesOf(consumerConfig) {
       const firestore = firestoreOf(consumerConfig.firestore.database);
       return {
         ...createFirestoreStores(firestore, consumerConfig, clock),
-        ...claims.of(consumerConfig, firestore),
+        ...claimReaders.of(consumerConfig, firestore),
       };
     },
     jobs: database.jobs,
@@ -91,13 +101,19 @@ export function openDesk(description: Description, options: DeskOptions = {}): O
     sagasOf: (orchestrator) =>
       'schema' in orchestrator
         ? database.sagasIn(orchestrator.schema)
-        : firestoreSagas(firestoreOf(deskNames.database), { collection: orchestrator.collection, clock }),
+        : firestoreSagas(firestoreOf(deskFirestoreNames.database), {
+            collection: orchestrator.collection,
+            clock,
+          }),
     // A seek may take a minute to take effect: https://cloud.google.com/pubsub/docs/replay-overview#eventual_consistency
-    retained: pubsubRetained(pubsub, clock, hosts.pubsub === undefined ? 60_000 : 500),
+    retained: pubsubRetained(pubsub, clock, emulatorHosts.pubsub === undefined ? 60_000 : 500),
     async close() {
       const closeAll = async (): Promise<void> => {
-        await Promise.all([publisher.close(), claims.close(), database.close()]);
-        await Promise.all([pubsub.close(), ...[...databases.values()].map((client) => client.terminate())]);
+        await Promise.all([publisher.close(), claimReaders.close(), database.close()]);
+        await Promise.all([
+          pubsub.close(),
+          ...[...clientsByDatabase.values()].map((client) => client.terminate()),
+        ]);
       };
       await resultOrTimeout(clock, CLOSE_TIMEOUT_MS, new AbortController().signal, closeAll());
     },

@@ -22,25 +22,27 @@ const markCapped = (count: number): Count => (count < MAX_RECORDS_READ ? count :
 export async function readMenuCounts(desk: Desk): Promise<Attention> {
   const orderedFunctions = desk.description.functions.filter(({ streams }) => streams !== undefined);
   const [deadLetters, streams, runs, outbox] = await Promise.all([
-    toLabel([countOpenDeadLetters(desk.records)]),
-    toLabel(
+    toCountLabel([countOpenDeadLetters(desk.records)]),
+    toCountLabel(
       orderedFunctions.flatMap((consumerConfig) =>
         (['blocked', 'waiting'] as const).map(async (state) =>
           desk.storesOf(consumerConfig).streams.count(consumerConfig.consumer, state),
         ),
       ),
     ),
-    toLabel([countParkedSagas, countDeadJobs].map((count) => count(desk, MAX_RECORDS_READ).then(markCapped))),
-    toLabel([countOutboxFailures(desk, MAX_RECORDS_READ).then(markCapped)]),
+    toCountLabel(
+      [countParkedSagas, countDeadJobs].map((count) => count(desk, MAX_RECORDS_READ).then(markCapped)),
+    ),
+    toCountLabel([countOutboxFailures(desk, MAX_RECORDS_READ).then(markCapped)]),
   ]);
   return { deadLetters, streams, runs, outbox };
 }
 
 /** A part that is capped or fails makes the sum a lower bound. */
-async function toLabel(reads: readonly Promise<Count>[]): Promise<string | undefined> {
-  const parts = await Promise.all(reads.map((read) => read.catch((): Count => '0+')));
-  const sum = parts.reduce<number>((total, part) => total + Number.parseInt(String(part), 10), 0);
+async function toCountLabel(pendingCounts: readonly Promise<Count>[]): Promise<string | undefined> {
+  const partialCounts = await Promise.all(pendingCounts.map((read) => read.catch((): Count => '0+')));
+  const sum = partialCounts.reduce<number>((total, part) => total + Number.parseInt(String(part), 10), 0);
   if (sum === 0) return undefined;
-  const isExact = sum <= MAX_DISPLAYED_COUNT && parts.every((part) => typeof part === 'number');
+  const isExact = sum <= MAX_DISPLAYED_COUNT && partialCounts.every((part) => typeof part === 'number');
   return isExact ? String(sum) : `${Math.min(sum, MAX_DISPLAYED_COUNT)}+`;
 }

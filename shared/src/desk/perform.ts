@@ -6,7 +6,7 @@ import { audit, runAudited } from './core/audit.ts';
 import { DEAD_LETTER_PAGES } from './dead-letters/lists.ts';
 import { SINGLE_DEAD_LETTER_ACTIONS } from './actions/dead-letter.ts';
 import { type Desk, notFound } from './core/desk.ts';
-import { doctor, traffic, timeoutsAction } from './actions/diagnosis.ts';
+import { doctorAction, trafficAction, timeoutsAction } from './actions/diagnosis.ts';
 import { lookup } from './actions/lookup.ts';
 import { overview } from './actions/overview.ts';
 import { JOB_PAGES } from './actions/job-pages.ts';
@@ -32,9 +32,9 @@ export const ACTIONS: readonly Action[] = [
   ...PLAN_ACTIONS,
   lookup,
   ...OUTBOX_ACTIONS,
-  traffic,
+  trafficAction,
   timeoutsAction,
-  doctor,
+  doctorAction,
   probe,
   audit,
 ];
@@ -64,11 +64,11 @@ export async function perform(desk: Desk, actor: Actor, name: string, rawInput: 
   if (action === undefined) throw notFound(`action ${JSON.stringify(name)}`);
   const input = parseInput(action.parameters, rawInput);
   const permissionError = permissionErrorFor(action, actor);
-  const run = () =>
+  const runAction = () =>
     permissionError === undefined ? action.run(desk, input, actor) : Promise.reject(permissionError);
   const auditRequest = { actor, action: name, target: targetOf(input[action.operand ?? '']), input };
   const pendingResult =
-    action.outcome === undefined ? run() : runAudited(desk, auditRequest, run, action.outcome);
+    action.outcome === undefined ? runAction() : runAudited(desk, auditRequest, runAction, action.outcome);
   // A read-only Desk cannot write the audit record. Report the role error instead, because the log still records the
   // request.
   const result = await pendingResult.catch((error: unknown) => Promise.reject(permissionError ?? error));
@@ -96,6 +96,6 @@ function permissionErrorFor({ name, role }: Action, actor: Actor): PermanentErro
 }
 
 function targetOf(operand: unknown): string | undefined {
-  const [first, second] = [operand].flat();
-  return typeof first === 'string' && second === undefined ? first : undefined;
+  const [firstOperand, secondOperand] = [operand].flat();
+  return typeof firstOperand === 'string' && secondOperand === undefined ? firstOperand : undefined;
 }

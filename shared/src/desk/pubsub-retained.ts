@@ -35,10 +35,10 @@ export function pubsubRetained(pubsub: PubSub, clock: Clock, idleTimeoutMs: numb
         const advice = `This replay needs a message_retention_duration of ${neededSeconds} s, set before the messages were published.`;
         throw notPossibleError(`The topic ${topic} retains messages for ${retentionSeconds} s. ${advice}`);
       }
-      const expiry = { expirationPolicy: { ttl: ONE_DAY }, messageRetentionDuration: ONE_DAY };
+      const expirySettings = { expirationPolicy: { ttl: ONE_DAY }, messageRetentionDuration: ONE_DAY };
       cleanupClient = client;
       await client.createSubscription(
-        { name: subscription, topic, filter: filter ?? '', ackDeadlineSeconds: 10, ...expiry },
+        { name: subscription, topic, filter: filter ?? '', ackDeadlineSeconds: 10, ...expirySettings },
         CALL_OPTIONS,
       );
       await client.seek({ subscription, time: { seconds: Math.floor(fromMs / 1_000) - 1 } }, CALL_OPTIONS);
@@ -46,13 +46,14 @@ export function pubsubRetained(pubsub: PubSub, clock: Clock, idleTimeoutMs: numb
         let lastMatchAt = clock.monotonic() + idleTimeoutMs;
         clock.monotonic() - lastMatchAt < idleTimeoutMs;
       ) {
-        const pulled = await pull(client, subscription);
-        const inPeriod = pulled.filter(
+        const pulledMessages = await pullMessages(client, subscription);
+        const messagesInPeriod = pulledMessages.filter(
           ({ publishTime }) => publishTime.getTime() >= fromMs && publishTime.getTime() < toMs,
         );
-        if (inPeriod.length > 0) yield inPeriod;
-        if (pulled.some(({ publishTime }) => publishTime.getTime() < toMs)) lastMatchAt = clock.monotonic();
-        if (pulled.length === 0) await sleep(clock, EMPTY_PULL_DELAY_MS);
+        if (messagesInPeriod.length > 0) yield messagesInPeriod;
+        if (pulledMessages.some(({ publishTime }) => publishTime.getTime() < toMs))
+          lastMatchAt = clock.monotonic();
+        if (pulledMessages.length === 0) await sleep(clock, EMPTY_PULL_DELAY_MS);
       }
     } catch (error) {
       if (error instanceof PermanentError) throw error;
@@ -68,7 +69,7 @@ export function pubsubRetained(pubsub: PubSub, clock: Clock, idleTimeoutMs: numb
 }
 
 /** Acknowledges immediately, because a failed dry run starts over with a new subscription. */
-async function pull(client: v1.SubscriberClient, subscription: string): Promise<readonly Message[]> {
+async function pullMessages(client: v1.SubscriberClient, subscription: string): Promise<readonly Message[]> {
   // A pull that waits could be cancelled by its deadline while it holds messages.
   const [{ receivedMessages }] = await client.pull(
     { subscription, maxMessages: 1_000, returnImmediately: true },

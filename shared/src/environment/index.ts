@@ -109,8 +109,8 @@ function emulatorHost(environment: Environment, variable: string): string | unde
     (name) => optional(environment, name) !== undefined,
   );
   if (deployedVariable === undefined) return value;
-  const evidence = `${deployedVariable} is ${JSON.stringify(optional(environment, deployedVariable))}`;
-  throw bad(variable, value, `no value, because this is a deployed instance (${evidence})`);
+  const deploymentEvidence = `${deployedVariable} is ${JSON.stringify(optional(environment, deployedVariable))}`;
+  throw bad(variable, value, `no value, because this is a deployed instance (${deploymentEvidence})`);
 }
 
 /**
@@ -144,7 +144,7 @@ export function email(
 export function delayQueues(environment: Environment, project: string): readonly string[] {
   const queueList = optional(environment, 'DELAY_QUEUES');
   if (queueList === undefined) {
-    const accepted = `${QUEUE_FORMS}, or several in DELAY_QUEUES`;
+    const accepted = `${ACCEPTED_QUEUE_FORMATS}, or several in DELAY_QUEUES`;
     return [queueName(environment, project, 'DELAY_QUEUE', required(environment, 'DELAY_QUEUE', accepted))];
   }
   const singleQueue = optional(environment, 'DELAY_QUEUE');
@@ -166,21 +166,21 @@ function queueNames(
   queueList: string,
 ): readonly string[] {
   const names = queueList.split(',').map((value) => queueName(environment, project, variable, value.trim()));
-  const duplicate = names.find((name, index) => names.indexOf(name) !== index);
-  if (duplicate !== undefined)
-    throw bad(variable, queueList, `a list without duplicates, but ${duplicate} appears twice`);
+  const duplicateName = names.find((name, index) => names.indexOf(name) !== index);
+  if (duplicateName !== undefined)
+    throw bad(variable, queueList, `a list without duplicates, but ${duplicateName} appears twice`);
   return names;
 }
 
 /** Returns a full queue name. A bare ID requires `TASKS_LOCATION`. */
 export const taskQueue = (environment: Environment, project: string, variable: string): string =>
-  queueName(environment, project, variable, required(environment, variable, QUEUE_FORMS));
+  queueName(environment, project, variable, required(environment, variable, ACCEPTED_QUEUE_FORMATS));
 
-const QUEUE_FORMS = 'a queue ID together with TASKS_LOCATION, or projects/P/locations/L/queues/Q';
+const ACCEPTED_QUEUE_FORMATS = 'a queue ID together with TASKS_LOCATION, or projects/P/locations/L/queues/Q';
 
 function queueName(environment: Environment, project: string, variable: string, value: string): string {
   if (/^projects\/[^/\s,]+\/locations\/[^/\s,]+\/queues\/[^/\s,]+$/.test(value)) return value;
-  if (!/^[A-Za-z0-9-]{1,100}$/.test(value)) throw bad(variable, value, QUEUE_FORMS);
+  if (!/^[A-Za-z0-9-]{1,100}$/.test(value)) throw bad(variable, value, ACCEPTED_QUEUE_FORMATS);
   const location = required(
     environment,
     'TASKS_LOCATION',
@@ -212,8 +212,9 @@ export const firestoreNames = (
  * prefix is short, because every record repeats it.
  */
 export function redisNames(environment: Environment): Readonly<{ prefix: string; marker: string }> {
-  const collections = collectionPrefix(environment);
-  const defaultPrefix = collections === DEFAULT_COLLECTION_PREFIX ? 'ps-once:' : `${collections}:claims:`;
+  const collectionNamePrefix = collectionPrefix(environment);
+  const defaultPrefix =
+    collectionNamePrefix === DEFAULT_COLLECTION_PREFIX ? 'ps-once:' : `${collectionNamePrefix}:claims:`;
   const prefix = optional(environment, 'REDIS_PREFIX') ?? defaultPrefix;
   return { prefix, marker: `since:${prefix}` };
 }
@@ -226,12 +227,12 @@ export function declaredWindows(
   environment: Environment,
   isDelayed: boolean,
 ): Readonly<{ publisherRepeatsWithin: Duration; delaySpread?: Duration; republisherOutage?: Duration }> {
-  const fromZero = { least: '0s' } as const;
+  const zeroMinimum = { least: '0s' } as const;
   return {
-    publisherRepeatsWithin: duration(environment, 'PUBLISHER_REPEATS_WITHIN', '0s', fromZero),
+    publisherRepeatsWithin: duration(environment, 'PUBLISHER_REPEATS_WITHIN', '0s', zeroMinimum),
     ...(isDelayed && {
-      delaySpread: duration(environment, 'DELAY_SPREAD', '0s', fromZero),
-      republisherOutage: duration(environment, 'REPUBLISHER_OUTAGE', '1d', fromZero),
+      delaySpread: duration(environment, 'DELAY_SPREAD', '0s', zeroMinimum),
+      republisherOutage: duration(environment, 'REPUBLISHER_OUTAGE', '1d', zeroMinimum),
     }),
   };
 }
@@ -280,9 +281,9 @@ export function project(environment: Environment): string {
 
 /** Returns ConfigError `INVALID_OPTION` for a variable. */
 export function bad(variable: string, value: string | undefined, accepted: string): ConfigError {
-  const quoted = typeof value === 'string' ? JSON.stringify(value) : formatValue(value);
-  const shown = value === undefined ? 'not set' : quoted;
-  return describedOptionError(variable, shown, accepted);
+  const quotedValue = typeof value === 'string' ? JSON.stringify(value) : formatValue(value);
+  const displayedValue = value === undefined ? 'not set' : quotedValue;
+  return describedOptionError(variable, displayedValue, accepted);
 }
 
 /** Like `bad`, for a secret value. `description` describes the value without revealing it. */

@@ -25,12 +25,12 @@ export type BatchedDocuments = Readonly<{
 /** The maximum number of documents per read. The client splits writes into requests of 20. */
 const MAX_READS_PER_REQUEST = 100;
 
-export function documentTurns(collection: CollectionReference): BatchedDocuments {
+export function createBatchedDocuments(collection: CollectionReference): BatchedDocuments {
   const { firestore } = collection;
-  const write = tickBatch<Write, WriteResult>(setImmediate, (writes) => {
-    const [first] = writes;
-    if (first !== undefined && writes.length === 1) {
-      first.answer(writeDirectly(first.item));
+  const enqueueWrite = tickBatch<DocumentWrite, WriteResult>(setImmediate, (writes) => {
+    const [firstRequest] = writes;
+    if (firstRequest !== undefined && writes.length === 1) {
+      firstRequest.answer(writeDirectly(firstRequest.item));
       return;
     }
     // Throttling is off because batching adds no traffic. Failed writes are not retried here.
@@ -43,14 +43,14 @@ export function documentTurns(collection: CollectionReference): BatchedDocuments
       void writer.close();
     }
   });
-  const get = tickBatch<DocumentReference, DocumentSnapshot>(setImmediate, (reads) => {
-    const [first] = reads;
-    if (first !== undefined && reads.length === 1) {
-      first.answer(first.item.get());
+  const enqueueRead = tickBatch<DocumentReference, DocumentSnapshot>(setImmediate, (reads) => {
+    const [firstRequest] = reads;
+    if (firstRequest !== undefined && reads.length === 1) {
+      firstRequest.answer(firstRequest.item.get());
       return;
     }
-    for (let from = 0; from < reads.length; from += MAX_READS_PER_REQUEST) {
-      const chunk = reads.slice(from, from + MAX_READS_PER_REQUEST);
+    for (let startIndex = 0; startIndex < reads.length; startIndex += MAX_READS_PER_REQUEST) {
+      const chunk = reads.slice(startIndex, startIndex + MAX_READS_PER_REQUEST);
       const pendingSnapshots = firestore.getAll(...chunk.map(({ item }) => item));
       chunk.forEach(({ item, answer }, index) =>
         answer(pendingSnapshots.then((snapshots) => requireSnapshot(snapshots[index], item))),
@@ -58,19 +58,27 @@ export function documentTurns(collection: CollectionReference): BatchedDocuments
     }
   });
   return {
-    create: (id, fields) => write({ document: collection.doc(id), fields }),
-    update: (id, fields, precondition) => write({ document: collection.doc(id), fields, precondition }),
-    get: (id) => get(collection.doc(id)),
+    create: (id, fields) => enqueueWrite({ document: collection.doc(id), fields }),
+    update: (id, fields, precondition) =>
+      enqueueWrite({ document: collection.doc(id), fields, precondition }),
+    get: (id) => enqueueRead(collection.doc(id)),
   };
 }
 
 /** A write without a precondition creates the document. */
-type Write = Readonly<{ document: DocumentReference; fields: DocumentData; precondition?: Precondition }>;
+type DocumentWrite = Readonly<{
+  document: DocumentReference;
+  fields: DocumentData;
+  precondition?: Precondition;
+}>;
 
-const writeDirectly = ({ document, fields, precondition }: Write): Promise<WriteResult> =>
+const writeDirectly = ({ document, fields, precondition }: DocumentWrite): Promise<WriteResult> =>
   precondition === undefined ? document.create(fields) : document.update(fields, precondition);
 
-const writeInBulk = (writer: BulkWriter, { document, fields, precondition }: Write): Promise<WriteResult> =>
+const writeInBulk = (
+  writer: BulkWriter,
+  { document, fields, precondition }: DocumentWrite,
+): Promise<WriteResult> =>
   precondition === undefined
     ? writer.create(document, fields)
     : writer.update(document, fields, precondition);

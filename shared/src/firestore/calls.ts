@@ -48,12 +48,12 @@ export function boundedCalls(options: CallOptions): Calls {
 
   const runWithTimeout = <Result>(
     name: string,
-    limitMs: number,
+    timeoutMs: number,
     work: (assertNotTimedOut: () => void) => Promise<Result>,
   ): Promise<Result> => {
     let hasTimedOut = false;
     const timeoutError = (): Error =>
-      storeUnavailable(`Firestore did not respond within ${limitMs} ms (${name}).`);
+      storeUnavailable(`Firestore did not respond within ${timeoutMs} ms (${name}).`);
     const onTimeout = (): Error => {
       hasTimedOut = true;
       return timeoutError();
@@ -68,7 +68,7 @@ export function boundedCalls(options: CallOptions): Calls {
         throw translateError(name, error);
       }
     };
-    return withTimeLimit(clock, limitMs, call, onTimeout);
+    return withTimeLimit(clock, timeoutMs, call, onTimeout);
   };
   return {
     clock,

@@ -26,7 +26,7 @@ export type EventDocument = Readonly<{
 
 /** Both have the same body. */
 const CREATED_EVENT_TYPE = 'google.cloud.firestore.document.v1.created';
-const CREATED_TYPES: readonly string[] = [CREATED_EVENT_TYPE, `${CREATED_EVENT_TYPE}.withAuthContext`];
+const CREATED_EVENT_TYPES: readonly string[] = [CREATED_EVENT_TYPE, `${CREATED_EVENT_TYPE}.withAuthContext`];
 /** The only content type that Eventarc uses for Firestore events. */
 const PROTOBUF_CONTENT_TYPE = 'application/protobuf';
 
@@ -35,9 +35,11 @@ const NAME_FIELD = 1;
 
 /** Returns the created document. Throws PermanentError `EVENT_REFUSED` for any other event or a malformed body. */
 export function readCreatedDocument({ headers, rawBody }: DocumentEvent): EventDocument {
-  const type = headerOf(headers, 'ce-type');
-  if (type === undefined || !CREATED_TYPES.includes(type)) {
-    throw invalidEventError(`Header ce-type is ${formatForError(type)}. Expected: ${CREATED_EVENT_TYPE}.`);
+  const eventType = headerOf(headers, 'ce-type');
+  if (eventType === undefined || !CREATED_EVENT_TYPES.includes(eventType)) {
+    throw invalidEventError(
+      `Header ce-type is ${formatForError(eventType)}. Expected: ${CREATED_EVENT_TYPE}.`,
+    );
   }
   const contentType = headerOf(headers, 'content-type');
   if (contentType?.split(';', 1)[0]?.trim().toLowerCase() !== PROTOBUF_CONTENT_TYPE) {
@@ -56,8 +58,8 @@ function parseDocumentName(name: string): EventDocument {
   const segments = path?.split('/') ?? [];
   const isDocument = segments.length >= 2 && segments.length % 2 === 0 && !segments.includes('');
   if (project === undefined || database === undefined || !isDocument) {
-    const accepted = 'projects/PROJECT/databases/DATABASE/documents/COLLECTION/ID';
-    throw invalidEventError(`The document name is ${formatForError(name)}. Expected: ${accepted}.`);
+    const expectedFormat = 'projects/PROJECT/databases/DATABASE/documents/COLLECTION/ID';
+    throw invalidEventError(`The document name is ${formatForError(name)}. Expected: ${expectedFormat}.`);
   }
   return { project, database, collection: segments.slice(0, -1).join('/'), id: segments.at(-1) ?? '' };
 }
@@ -80,21 +82,22 @@ function fieldOf(message: Uint8Array, fieldNumber: number): Uint8Array | undefin
   let fieldBytes: Uint8Array | undefined;
   for (let offset = 0; offset < message.length; ) {
     const tag = varintAt(message, offset);
-    const [number, wireType] = [Math.floor(tag.value / 8), tag.value % 8];
-    const length = wireType === LENGTH_DELIMITED ? varintAt(message, tag.end) : undefined;
-    const from = length?.end ?? tag.end;
-    const to = from + (length?.value ?? lengthOf(message, wireType, from));
-    if (number === 0 || to > message.length) throw notProtobufError();
-    if (number === fieldNumber && wireType === LENGTH_DELIMITED) fieldBytes = message.subarray(from, to);
-    offset = to;
+    const [tagFieldNumber, wireType] = [Math.floor(tag.value / 8), tag.value % 8];
+    const lengthVarint = wireType === LENGTH_DELIMITED ? varintAt(message, tag.end) : undefined;
+    const startOffset = lengthVarint?.end ?? tag.end;
+    const endOffset = startOffset + (lengthVarint?.value ?? lengthOf(message, wireType, startOffset));
+    if (tagFieldNumber === 0 || endOffset > message.length) throw notProtobufError();
+    if (tagFieldNumber === fieldNumber && wireType === LENGTH_DELIMITED)
+      fieldBytes = message.subarray(startOffset, endOffset);
+    offset = endOffset;
   }
   return fieldBytes;
 }
 
-function lengthOf(message: Uint8Array, wireType: number, from: number): number {
+function lengthOf(message: Uint8Array, wireType: number, startOffset: number): number {
   switch (wireType) {
     case VARINT:
-      return varintAt(message, from).end - from;
+      return varintAt(message, startOffset).end - startOffset;
     case FIXED_64:
       return 8;
     case FIXED_32:
@@ -108,14 +111,14 @@ function lengthOf(message: Uint8Array, wireType: number, from: number): number {
 /** Seven bits in a byte, the lowest first; ten bytes hold 64 bits. */
 const MAX_VARINT_BYTES = 10;
 
-function varintAt(message: Uint8Array, from: number): Readonly<{ value: number; end: number }> {
+function varintAt(message: Uint8Array, startOffset: number): Readonly<{ value: number; end: number }> {
   let value = 0;
   for (let index = 0; index < MAX_VARINT_BYTES; index += 1) {
-    const byte = message[from + index];
+    const byte = message[startOffset + index];
     if (byte === undefined) break;
     // Exact up to 2^53, which exceeds any real length.
     value += (byte % 128) * 128 ** index;
-    if (byte < 128) return { value, end: from + index + 1 };
+    if (byte < 128) return { value, end: startOffset + index + 1 };
   }
   throw notProtobufError();
 }

@@ -2,22 +2,25 @@
  * The indexes and TTL policies of the toolkit's collections. Only queried fields are indexed, because every index entry
  * is paid for with each write. A test compares this table with the plan of the Terraform module `store-firestore`.
  */
-type Order = 'ASCENDING' | 'DESCENDING';
-type Collection = Readonly<{ indexed: Readonly<Record<string, readonly Order[]>>; hasTtl: boolean }>;
+type IndexOrder = 'ASCENDING' | 'DESCENDING';
+type CollectionIndexes = Readonly<{
+  indexed: Readonly<Record<string, readonly IndexOrder[]>>;
+  hasTtl: boolean;
+}>;
 
 const ASCENDING_ONLY = ['ASCENDING'] as const;
 const DESCENDING_ONLY = ['DESCENDING'] as const;
 const BOTH_ORDERS = [...ASCENDING_ONLY, ...DESCENDING_ONLY] as const;
-const DESK_FIELDS = { byTime: BOTH_ORDERS, byGroup: BOTH_ORDERS, byKey: BOTH_ORDERS };
+const DESK_INDEXED_FIELDS = { byTime: BOTH_ORDERS, byGroup: BOTH_ORDERS, byKey: BOTH_ORDERS };
 
 export const TTL_FIELD = 'expiresAt';
 
 /** The key is the suffix of the collection's name. */
 export const COLLECTIONS = {
-  audit: { indexed: DESK_FIELDS, hasTtl: false },
+  audit: { indexed: DESK_INDEXED_FIELDS, hasTtl: false },
   claims: { indexed: {}, hasTtl: true },
   counters: { indexed: {}, hasTtl: false },
-  'dead-letters': { indexed: DESK_FIELDS, hasTtl: true },
+  'dead-letters': { indexed: DESK_INDEXED_FIELDS, hasTtl: true },
   'order-streams': {
     indexed: { readyAt: ASCENDING_ONLY, waitingSince: ASCENDING_ONLY, 'blocked.at': ASCENDING_ONLY },
     hasTtl: false,
@@ -30,7 +33,7 @@ export const COLLECTIONS = {
   'outbox-streams': { indexed: { blockedAt: DESCENDING_ONLY }, hasTtl: false },
   payload: { indexed: { expiresAt: ASCENDING_ONLY }, hasTtl: true },
   'payload-chunks': { indexed: { expiresAt: ASCENDING_ONLY, unfinishedAt: ASCENDING_ONLY }, hasTtl: true },
-  plans: { indexed: DESK_FIELDS, hasTtl: true },
+  plans: { indexed: DESK_INDEXED_FIELDS, hasTtl: true },
   'saga-steps': { indexed: {}, hasTtl: true },
   'saga-traces': { indexed: { openSince: ASCENDING_ONLY }, hasTtl: true },
   sagas: { indexed: { wake: ASCENDING_ONLY, byState: ASCENDING_ONLY }, hasTtl: true },
@@ -38,20 +41,21 @@ export const COLLECTIONS = {
     indexed: { sweep: ASCENDING_ONLY, byKey: ASCENDING_ONLY, byDueTime: ASCENDING_ONLY },
     hasTtl: true,
   },
-} as const satisfies Readonly<Record<string, Collection>>;
+} as const satisfies Readonly<Record<string, CollectionIndexes>>;
 
 /** Returns the content of a firestore.indexes.json: https://firebase.google.com/docs/reference/firestore/indexes */
 export function indexDefinitions(prefix: string): object {
-  const fieldOverrides = Object.entries<Collection>(COLLECTIONS).flatMap(([suffix, { indexed, hasTtl }]) =>
-    // "*" exempts every field that is not named.
-    Object.entries<readonly Order[]>({ '*': [], ...(hasTtl && { [TTL_FIELD]: [] }), ...indexed }).map(
-      ([fieldPath, orders]) => ({
-        collectionGroup: `${prefix}-${suffix}`,
-        fieldPath,
-        ...(fieldPath === TTL_FIELD && { ttl: hasTtl }),
-        indexes: orders.map((order) => ({ order, queryScope: 'COLLECTION' })),
-      }),
-    ),
+  const fieldOverrides = Object.entries<CollectionIndexes>(COLLECTIONS).flatMap(
+    ([suffix, { indexed, hasTtl }]) =>
+      // "*" exempts every field that is not named.
+      Object.entries<readonly IndexOrder[]>({ '*': [], ...(hasTtl && { [TTL_FIELD]: [] }), ...indexed }).map(
+        ([fieldPath, orders]) => ({
+          collectionGroup: `${prefix}-${suffix}`,
+          fieldPath,
+          ...(fieldPath === TTL_FIELD && { ttl: hasTtl }),
+          indexes: orders.map((order) => ({ order, queryScope: 'COLLECTION' })),
+        }),
+      ),
   );
   return { indexes: [], fieldOverrides };
 }

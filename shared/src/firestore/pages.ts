@@ -21,6 +21,8 @@ export function pageOf<Item>(
   limit: number,
   items: readonly Item[],
 ): Readonly<{ items: readonly Item[]; next?: string }> {
-  const last = docs.at(-1);
-  return docs.length < limit || last === undefined ? { items } : { items, next: String(last.get(field)) };
+  const lastDocument = docs.at(-1);
+  return docs.length < limit || lastDocument === undefined
+    ? { items }
+    : { items, next: String(lastDocument.get(field)) };
 }

@@ -17,10 +17,13 @@ export function selectFields(query: Query, ...fields: readonly string[]): Query 
   const inequalityFields = (query as WithCursorFields).getInequalityFilterFields?.();
   // Neither is public. If a later client drops them, whole documents are larger but always safe.
   if (orderFields === undefined || inequalityFields === undefined) return query;
-  const paths = new Map(
+  const cursorPathsByName = new Map(
     [...orderFields, ...inequalityFields].map((path) => [(path as { toString(): string }).toString(), path]),
   );
   const isSelected = (name: string): boolean =>
     name === '__name__' || fields.some((field) => `${name}.`.startsWith(`${field}.`));
-  return query.select(...fields, ...[...paths].flatMap(([name, path]) => (isSelected(name) ? [] : [path])));
+  return query.select(
+    ...fields,
+    ...[...cursorPathsByName].flatMap(([name, path]) => (isSelected(name) ? [] : [path])),
+  );
 }

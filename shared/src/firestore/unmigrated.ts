@@ -22,17 +22,17 @@ const SAMPLE_SIZE = 5;
 const cachedQuery = (calls: Calls, query: MigrationCheck): MigrationCheck =>
   cacheCheck(calls.clock, (consumer) => calls.call(CALL_NAME, () => query(consumer)));
 
-type OldStreams = Readonly<{
+type OldStreamChecks = Readonly<{
   check: MigrationCheck;
   /** For a stream without a current document. Rejects with `STORE_NOT_MIGRATED` if it has an old document. */
   assertNew(consumer: string, key: string): Promise<void>;
 }>;
 
-export function oldStreamChecks(orderCollection: CollectionReference, calls: Calls): OldStreams {
+export function oldStreamChecks(orderCollection: CollectionReference, calls: Calls): OldStreamChecks {
   const parentOf = (consumer: string): DocumentReference => orderCollection.doc(hashOf(consumer));
   const keysOf = (consumer: string): CollectionReference =>
     parentOf(consumer).collection(`${orderCollection.path}-keys`);
-  const check = cachedQuery(calls, async (consumer) => {
+  const checkMigration = cachedQuery(calls, async (consumer) => {
     if ((await selectFields(keysOf(consumer)).limit(1).get()).empty) return undefined;
     // The upgrade keeps the old documents, and sets this flag after it has moved all of them.
     if ((await parentOf(consumer).get()).get('upgraded') === true) return undefined;
@@ -41,24 +41,24 @@ export function oldStreamChecks(orderCollection: CollectionReference, calls: Cal
   // Saves a read per redelivery. The IDs expire with their finding.
   const oldStreamIdsByError = new WeakMap<ConfigError, Set<string>>();
   return {
-    check,
+    check: checkMigration,
     async assertNew(consumer, key) {
-      const migrationError = await check(consumer);
+      const migrationError = await checkMigration(consumer);
       if (migrationError === undefined) return;
       const id = hashOf(consumer, key);
-      const ids = oldStreamIdsByError.get(migrationError) ?? new Set<string>();
-      oldStreamIdsByError.set(migrationError, ids);
-      if (!ids.has(id)) {
+      const oldStreamIds = oldStreamIdsByError.get(migrationError) ?? new Set<string>();
+      oldStreamIdsByError.set(migrationError, oldStreamIds);
+      if (!oldStreamIds.has(id)) {
         const oldDocument = await calls.call(CALL_NAME, () => keysOf(consumer).doc(id).get());
         if (!oldDocument.exists || oldDocument.get('v') === 'moved') return;
-        ids.add(id);
+        oldStreamIds.add(id);
       }
       throw migrationError;
     },
   };
 }
 
-type OldOutbox = Readonly<{
+type OldOutboxChecks = Readonly<{
   check: MigrationCheck;
   /** Rejects with `STORE_NOT_MIGRATED` if the old inbox has an unpublished row whose ID starts with `prefix`. */
   assertNoInboxRows(prefix: string): Promise<void>;
@@ -68,7 +68,7 @@ export function oldOutboxChecks(
   rows: CollectionReference,
   streams: CollectionReference,
   calls: Calls,
-): OldOutbox {
+): OldOutboxChecks {
   const sdk = sdkOf(rows.firestore);
   // The old inbox kept its rows in PREFIX-outbox, next to the outbox's PREFIX-outbox-rows.
   const inboxPath = /^(.*[^/])-rows$/.exec(rows.path)?.[1] ?? 'pubsub-guarantees-outbox';
@@ -80,10 +80,10 @@ export function oldOutboxChecks(
   );
   const checkOutbox = cachedQuery(calls, async () => {
     // An old pending row has a timestamp in `pendingAt`. A current row has a map, which this range excludes.
-    const pending = await selectFields(rows.where('pendingAt', '>=', new sdk.Timestamp(0, 0)))
+    const oldPendingRows = await selectFields(rows.where('pendingAt', '>=', new sdk.Timestamp(0, 0)))
       .limit(1)
       .get();
-    if (!pending.empty) return notMigratedError(`unpublished outbox rows in ${rows.path}`);
+    if (!oldPendingRows.empty) return notMigratedError(`unpublished outbox rows in ${rows.path}`);
     const { docs } = await selectFields(streams, 'v').limit(SAMPLE_SIZE).get();
     const hasOldStream = docs.some((document) => document.id !== 'bound' && fieldOf(document, 'v') === 1);
     return hasOldStream ? notMigratedError(`outbox streams in ${streams.path}`) : undefined;

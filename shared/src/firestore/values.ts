@@ -23,13 +23,13 @@ export const fieldOf = (snapshot: DocumentSnapshot, path: string): unknown =>
 export const countMatches = async (query: Query): Promise<number> =>
   Number((await query.count().get()).data().count as number | bigint);
 
-type Results = Readonly<{ docs: readonly QueryDocumentSnapshot[]; readTime: Timestamp }>;
+type QueryResults = Readonly<{ docs: readonly QueryDocumentSnapshot[]; readTime: Timestamp }>;
 
 /**
  * Enforces a query's limit on its results. If the query stream breaks after the last document, older clients resume it
  * without a limit.
  */
-export const limitResults = (limit: number, { docs, readTime }: Results): Results => ({
+export const limitResults = (limit: number, { docs, readTime }: QueryResults): QueryResults => ({
   docs: docs.slice(0, limit),
   readTime,
 });

@@ -32,12 +32,12 @@ function handleInitializeFailure(client: InitializableClient, stub: Promise<unkn
   });
   // Older clients call `this.initialize()` and ignore the result.
   handledStub.then(undefined, () => undefined);
-  const catchHandled = (onFailure: (error: unknown) => unknown): Promise<unknown> => {
+  const catchAndMarkHandled = (onFailure: (error: unknown) => unknown): Promise<unknown> => {
     const next = handledStub.then(undefined, onFailure);
     next.then(undefined, () => undefined);
     return next;
   };
-  return Object.assign(handledStub, { catch: catchHandled });
+  return Object.assign(handledStub, { catch: catchAndMarkHandled });
 }
 
 const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null;
@@ -54,8 +54,8 @@ export function preventFirestoreCredentialCrash<Client extends object>(firestore
   const factory: unknown = Reflect.get(pool, 'clientFactory');
   if (typeof factory === 'function') {
     Reflect.set(pool, 'clientFactory', (...args: unknown[]): unknown => {
-      const created: unknown = Reflect.apply(factory, pool, args);
-      return isObject(created) ? preventCredentialCrash(created) : created;
+      const createdClient: unknown = Reflect.apply(factory, pool, args);
+      return isObject(createdClient) ? preventCredentialCrash(createdClient) : createdClient;
     });
   }
   const activeClients: unknown = Reflect.get(pool, 'activeClients');

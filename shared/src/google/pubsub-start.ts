@@ -32,15 +32,15 @@ export const emulatorOf = ({ isEmulator, options }: PubSub): string | undefined 
 export function checkEmulator(client: PubSub, log: Log): void {
   const address = emulatorOf(client);
   if (address === undefined) return;
-  const report = (): void => {
+  const reportUnreachable = (): void => {
     const advice = 'Start the local stack, or correct PUBSUB_EMULATOR_HOST.';
     log.error(`No Pub/Sub emulator is listening at ${address}. ${advice}`, { event: 'emulator_unreachable' });
   };
-  if (!URL.canParse(`tcp://${address}`)) return report();
+  if (!URL.canParse(`tcp://${address}`)) return reportUnreachable();
   const { hostname, port } = new URL(`tcp://${address}`);
   const host = hostname.replaceAll(/[[\]]/g, '');
   const socket = connect({ host, port: Number(port), timeout: CONNECT_TIMEOUT_MS }).unref();
-  socket.once('connect', () => socket.destroy()).once('error', report);
+  socket.once('connect', () => socket.destroy()).once('error', reportUnreachable);
   // A process that got no CPU time sees the timeout first, and the connection in the same turn.
   socket.once('timeout', () => setImmediate(() => socket.destroy(new Error('no answer'))));
 }

@@ -40,7 +40,7 @@ export function parseJsonDocument(source: string, name: string, firstLine = 1): 
   const openContainers: object[] = [root];
   const lines: MemberLines = new Map();
   let key = '';
-  let count = 0;
+  let valueCount = 0;
 
   const reject = (line: number, problem: string): never => {
     throw new InputError(name, firstLine + line, problem);
@@ -52,15 +52,15 @@ export function parseJsonDocument(source: string, name: string, firstLine = 1): 
     lines.set(openContainers.at(-1), members.set(member, firstLine + line));
     key = member;
   };
-  const add = (value: unknown, line: number): void => {
-    if (++count > MAX_DOCUMENT_VALUES) reject(line, TOO_MANY_VALUES_MESSAGE);
+  const addValue = (value: unknown, line: number): void => {
+    if (++valueCount > MAX_DOCUMENT_VALUES) reject(line, TOO_MANY_VALUES_MESSAGE);
     const container = openContainers.at(-1);
     if (Array.isArray(container)) addMember(String(container.length), line);
     // Assignment would treat the key __proto__ as the prototype.
     Object.defineProperty(container, key, { value, enumerable: true, writable: true, configurable: true });
   };
   const beginContainer = (container: object, line: number): void => {
-    add(container, line);
+    addValue(container, line);
     if (openContainers.push(container) > MAX_DOCUMENT_DEPTH + 1) reject(line, TOO_DEEP_MESSAGE);
   };
 
@@ -77,7 +77,7 @@ export function parseJsonDocument(source: string, name: string, firstLine = 1): 
         const problem =
           typeof value === 'number' && numberProblem(text.slice(offset, offset + length), value);
         if (problem) reject(line, problem);
-        add(value, line);
+        addValue(value, line);
       },
       onError(code, offset, _length, line, column) {
         const cause = syntaxProblem(printParseErrorCode(code), text.slice(offset, offset + 1));

@@ -40,8 +40,8 @@ export function encodeJson(value: unknown, name: string, isBigintAllowed?: Bigin
   const ancestors: unknown[] = [];
   const keys: string[] = [];
   const reject = (problem: string): JsonError => {
-    const steps = keys.slice(1).map((key, index) => pathStep(key, Array.isArray(ancestors[index])));
-    return new JsonError(`${name}${steps.join('').slice(0, 200)} ${problem}`);
+    const pathSteps = keys.slice(1).map((key, index) => pathStep(key, Array.isArray(ancestors[index])));
+    return new JsonError(`${name}${pathSteps.join('').slice(0, 200)} ${problem}`);
   };
   function checkingReplacer(
     this: Readonly<Record<string, unknown>>,
@@ -131,13 +131,13 @@ export function parseJson(
   onLargeInteger: (digits: string, key: string) => unknown,
   onOverflow?: (key: string) => never,
 ): unknown {
-  function revive(key: string, value: unknown, context?: Readonly<{ source?: string }>): unknown {
+  function reviveNumber(key: string, value: unknown, context?: Readonly<{ source?: string }>): unknown {
     if (typeof value !== 'number') return value;
     if (!Number.isFinite(value)) onOverflow?.(key);
     const literal = context?.source ?? '';
     return isRoundedInteger(literal) ? onLargeInteger(literal.replace(/\.0+$/, ''), key) : value;
   }
-  return LARGE_NUMBER_PATTERN.test(text) ? JSON.parse(text, revive) : JSON.parse(text);
+  return LARGE_NUMBER_PATTERN.test(text) ? JSON.parse(text, reviveNumber) : JSON.parse(text);
 }
 
 /** Returns the result of `parse`. Throws a JsonError for invalid UTF-8, invalid JSON and too much nesting. */
@@ -161,7 +161,7 @@ export function decodeJson(
   onLargeInteger?: (digits: string) => unknown,
 ): unknown {
   const locationOf = (key: string): string => (key === '' ? '' : ` at ${JSON.stringify(key.slice(0, 60))}`);
-  const convert = (digits: string, key: string): unknown => {
+  const convertLargeInteger = (digits: string, key: string): unknown => {
     if (onLargeInteger !== undefined) return onLargeInteger(digits);
     throw new JsonError(
       `${name} has an integer${locationOf(key)} beyond 2^53, which would be rounded. Write it as a string`,
@@ -170,5 +170,5 @@ export function decodeJson(
   const rejectOverflow = (key: string): never => {
     throw new JsonError(`${name} has a number${locationOf(key)} that is too large`);
   };
-  return readJson(json, name, (text) => parseJson(text, convert, rejectOverflow));
+  return readJson(json, name, (text) => parseJson(text, convertLargeInteger, rejectOverflow));
 }

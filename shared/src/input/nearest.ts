@@ -2,17 +2,17 @@
 
 /** Returns the known name with the smallest edit distance, or undefined if none is close. */
 export function nearest(name: string, knownNames: readonly string[]): string | undefined {
-  let best: string | undefined;
+  let nearestName: string | undefined;
   let bestDistance = Math.max(2, Math.floor(name.length / 2)) + 1;
   for (const candidate of knownNames) {
-    const editDistance = distance(name.toLowerCase(), candidate.toLowerCase());
-    if (editDistance < bestDistance) [best, bestDistance] = [candidate, editDistance];
+    const editDistance = levenshteinDistance(name.toLowerCase(), candidate.toLowerCase());
+    if (editDistance < bestDistance) [nearestName, bestDistance] = [candidate, editDistance];
   }
-  return best;
+  return nearestName;
 }
 
 /** https://en.wikipedia.org/wiki/Levenshtein_distance */
-function distance(left: string, right: string): number {
+function levenshteinDistance(left: string, right: string): number {
   let previousRow = Array.from({ length: right.length + 1 }, (_, index) => index);
   for (const [row, letter] of Array.from(left).entries()) {
     const currentRow = [row + 1];

@@ -60,16 +60,16 @@ function readAtMost(descriptor: number, maxBytes: number): Buffer | undefined {
   let buffer = Buffer.allocUnsafe(Math.max(size + 1, 65_536));
   for (let length = 0; length <= maxBytes; ) {
     if (length === buffer.length) buffer = Buffer.concat([buffer], Math.min(length * 2, maxBytes + 1));
-    const count = readSync(descriptor, buffer, length, buffer.length - length, null);
-    if (count === 0) return buffer.subarray(0, length);
-    length += count;
+    const bytesRead = readSync(descriptor, buffer, length, buffer.length - length, null);
+    if (bytesRead === 0) return buffer.subarray(0, length);
+    length += bytesRead;
   }
   return undefined;
 }
 
 function fileTooLargeError(name: string, maxBytes: number): InputError {
-  const limit = maxBytes < 1_048_576 ? `${maxBytes} bytes` : `${Math.floor(maxBytes / 1_048_576)} MiB`;
-  return new InputError(name, undefined, `the file is larger than the limit of ${limit}`);
+  const limitText = maxBytes < 1_048_576 ? `${maxBytes} bytes` : `${Math.floor(maxBytes / 1_048_576)} MiB`;
+  return new InputError(name, undefined, `the file is larger than the limit of ${limitText}`);
 }
 
 /** Decodes UTF-8 or UTF-16 into text with `\n` line endings. Throws an InputError for any other encoding. */
@@ -79,32 +79,36 @@ export const decodeText = (bytes: Buffer, name: string): string => normalize(toU
 export const normalize = (text: string): string =>
   text.replaceAll(/\r\n?/g, '\n').replaceAll(/(?<=^|\n)\uFEFF+/g, '');
 
-const SAVE_AS_UTF8 = 'Save the file as UTF-8';
+const SAVE_AS_UTF8_ADVICE = 'Save the file as UTF-8';
 
 /** Returns valid UTF-8 without a byte order mark. UTF-8 input is not copied. Throws an InputError. */
 export function toUtf8(bytes: Buffer, name: string): Buffer {
   const firstBytesHex = bytes.toString('hex', 0, 4);
   if (/^(?:fffe0000|0000feff|..000000|000000..)$/.test(firstBytesHex)) {
-    throw new InputError(name, 1, `the file is UTF-32 or binary. ${SAVE_AS_UTF8}`);
+    throw new InputError(name, 1, `the file is UTF-32 or binary. ${SAVE_AS_UTF8_ADVICE}`);
   }
   // Without a byte order mark, the zero byte of the first ASCII character shows the byte order.
   const isBigEndian = /^(?:feff|00)/.test(firstBytesHex);
   const utf8 =
     isBigEndian || /^(?:fffe|..00)/.test(firstBytesHex) ? fromUtf16(bytes, isBigEndian, name) : bytes;
-  const invalidAt = isUtf8(utf8) ? utf8.indexOf(0) : firstInvalidByte(utf8);
-  if (invalidAt < 0) return utf8.toString('hex', 0, 3) === 'efbbbf' ? utf8.subarray(3) : utf8;
-  const byte = `byte 0x${utf8.toString('hex', invalidAt, invalidAt + 1).toUpperCase()}`;
+  const invalidByteOffset = isUtf8(utf8) ? utf8.indexOf(0) : firstInvalidByte(utf8);
+  if (invalidByteOffset < 0) return utf8.toString('hex', 0, 3) === 'efbbbf' ? utf8.subarray(3) : utf8;
+  const byteDescription = `byte 0x${utf8.toString('hex', invalidByteOffset, invalidByteOffset + 1).toUpperCase()}`;
   const cause = utf8.includes(0) ? 'be binary' : 'use Windows-1252 or another legacy encoding';
-  const problem = `${byte} is not UTF-8 text. The file may ${cause}. ${SAVE_AS_UTF8}`;
-  throw new InputError(name, lineAt(utf8, invalidAt), problem);
+  const problem = `${byteDescription} is not UTF-8 text. The file may ${cause}. ${SAVE_AS_UTF8_ADVICE}`;
+  throw new InputError(name, lineAt(utf8, invalidByteOffset), problem);
 }
 
 function fromUtf16(bytes: Buffer, isBigEndian: boolean, name: string): Buffer {
-  const units = Buffer.from(bytes.subarray(0, bytes.length - (bytes.length % 2)));
-  const text = (isBigEndian ? units.swap16() : units).toString('utf16le');
-  if (text.isWellFormed() && units.length === bytes.length) return Buffer.from(text);
-  const valid = Buffer.from(text.split(/\p{Surrogate}/u, 1)[0] ?? '');
-  throw new InputError(name, lineAt(valid, valid.length), `the UTF-16 text is damaged. ${SAVE_AS_UTF8}`);
+  const codeUnitBytes = Buffer.from(bytes.subarray(0, bytes.length - (bytes.length % 2)));
+  const text = (isBigEndian ? codeUnitBytes.swap16() : codeUnitBytes).toString('utf16le');
+  if (text.isWellFormed() && codeUnitBytes.length === bytes.length) return Buffer.from(text);
+  const validPrefix = Buffer.from(text.split(/\p{Surrogate}/u, 1)[0] ?? '');
+  throw new InputError(
+    name,
+    lineAt(validPrefix, validPrefix.length),
+    `the UTF-16 text is damaged. ${SAVE_AS_UTF8_ADVICE}`,
+  );
 }
 
 /** Returns the offset of the first run of non-ASCII bytes that is not UTF-8. */

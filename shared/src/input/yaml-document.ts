@@ -31,8 +31,8 @@ const MAX_EXPANDED_CHARACTERS = 250_000_000;
 export function parseYamlOrJson(source: string, name: string): Document {
   const text = normalize(source);
   rejectCodeFence(text, name);
-  const start = /^[ \t]*([^#\s].?)/m.exec(text)?.[1] ?? '';
-  if (/^(?:[[{]|\/[/*])/.test(start)) {
+  const firstCharacters = /^[ \t]*([^#\s].?)/m.exec(text)?.[1] ?? '';
+  if (/^(?:[[{]|\/[/*])/.test(firstCharacters)) {
     try {
       return parseJsonDocument(text, name);
     } catch (error) {
@@ -44,7 +44,7 @@ export function parseYamlOrJson(source: string, name: string): Document {
   return parseYaml(text, name);
 }
 
-type Source = Readonly<{
+type YamlSource = Readonly<{
   yaml: typeof Yaml;
   lineAt(offset: number): number;
   reject(offset: number, problem: string): never;
@@ -52,15 +52,15 @@ type Source = Readonly<{
 
 function parseYaml(text: string, name: string): Document {
   const yaml = loadYaml();
-  const counter = new yaml.LineCounter();
-  const lineAt = (offset: number): number => counter.linePos(offset).line;
+  const lineCounter = new yaml.LineCounter();
+  const lineAt = (offset: number): number => lineCounter.linePos(offset).line;
   const reject = (offset: number, problem: string): never => {
     throw new InputError(name, lineAt(offset), problem);
   };
   const source = { yaml, lineAt, reject };
   // The library's own check for duplicate keys takes quadratic time.
   const composer = new yaml.Composer({ merge: true, stringKeys: true, uniqueKeys: false });
-  const [document, secondDocument] = composer.compose(tokensOf(text, counter, source));
+  const [document, secondDocument] = composer.compose(tokensOf(text, lineCounter, source));
   if (document !== undefined) checkSpaces(document, text, source);
   const [problem] = [...(document?.errors ?? []), ...(document?.warnings ?? [])];
   if (problem !== undefined) reject(problem.pos[0], problem.message.replaceAll(/\s+/g, ' '));
@@ -84,11 +84,15 @@ function parseYaml(text: string, name: string): Document {
 }
 
 /** Drives the parser token by token, to enforce the limits before the memory is spent. */
-function* tokensOf(text: string, counter: Yaml.LineCounter, source: Source): Generator<Yaml.CST.Token> {
-  const parser = new source.yaml.Parser(counter.addNewLine);
+function* tokensOf(
+  text: string,
+  lineCounter: Yaml.LineCounter,
+  source: YamlSource,
+): Generator<Yaml.CST.Token> {
+  const parser = new source.yaml.Parser(lineCounter.addNewLine);
   const maxTokens = maxYamlTokens();
-  let count = 0;
-  counter.addNewLine(0);
+  let tokenCount = 0;
+  lineCounter.addNewLine(0);
   for (const lexeme of new source.yaml.Lexer().lex(text)) {
     for (const token of parser.next(lexeme)) {
       if (token.type === 'error') source.reject(token.offset, token.message);
@@ -96,7 +100,7 @@ function* tokensOf(text: string, counter: Yaml.LineCounter, source: Source): Gen
     }
     // The stack also holds the document and the current scalar.
     if (parser.stack.length > MAX_DOCUMENT_DEPTH + 2) source.reject(parser.offset, TOO_DEEP_MESSAGE);
-    if (++count > maxTokens) {
+    if (++tokenCount > maxTokens) {
       source.reject(parser.offset, `there are more than ${maxTokens} YAML tokens. Use JSON instead`);
     }
   }
@@ -104,7 +108,7 @@ function* tokensOf(text: string, counter: Yaml.LineCounter, source: Source): Gen
 }
 
 /** Rejects the nodes that would not become the plain data that their text shows. */
-function checkNodes(document: Yaml.Document, { yaml, lineAt, reject }: Source): void {
+function checkNodes(document: Yaml.Document, { yaml, lineAt, reject }: YamlSource): void {
   const anchors = new Set<string | undefined>();
   yaml.visit(document, {
     Node(_key, node) {
@@ -124,23 +128,23 @@ function checkNodes(document: Yaml.Document, { yaml, lineAt, reject }: Source): 
       const firstLines = new Map<string, number>();
       for (const key of node.items.map((pair) => pair.key).filter(yaml.isScalar)) {
         const [keyOffset = offset] = key.range ?? [];
-        const first = firstLines.get(String(key.value));
-        if (first !== undefined) reject(keyOffset, duplicateKeyMessage(String(key.value), first));
+        const firstLine = firstLines.get(String(key.value));
+        if (firstLine !== undefined) reject(keyOffset, duplicateKeyMessage(String(key.value), firstLine));
         firstLines.set(String(key.value), lineAt(keyOffset));
       }
     },
   });
 }
 
-type Size = Readonly<{ values: number; characters: number }>;
+type ExpandedSize = Readonly<{ values: number; characters: number }>;
 
 /** Measures the document as if every alias were written out, without expanding any. Also rejects circular aliases. */
-function checkExpandedSize(document: Yaml.Document, { yaml, reject }: Source): void {
+function checkExpandedSize(document: Yaml.Document, { yaml, reject }: YamlSource): void {
   const anchors = new Map<string, unknown>();
-  const sizes = new Map<unknown, Size>();
-  function measure(node: unknown): Size {
+  const sizes = new Map<unknown, ExpandedSize>();
+  function measureNode(node: unknown): ExpandedSize {
     if (yaml.isPair(node)) {
-      const [key, value] = [measure(node.key), measure(node.value)];
+      const [key, value] = [measureNode(node.key), measureNode(node.value)];
       return { values: value.values, characters: key.characters + value.characters };
     }
     if (!yaml.isNode(node)) return { values: 1, characters: 0 };
@@ -150,7 +154,7 @@ function checkExpandedSize(document: Yaml.Document, { yaml, reject }: Source): v
     if (node.anchor !== undefined) anchors.set(node.anchor, node);
     const size = { values: 1, characters: yaml.isScalar(node) ? (node.source?.length ?? 0) : 0 };
     for (const item of yaml.isCollection(node) ? node.items : []) {
-      const { values, characters } = measure(item);
+      const { values, characters } = measureNode(item);
       size.values += values;
       size.characters += characters;
     }
@@ -162,11 +166,11 @@ function checkExpandedSize(document: Yaml.Document, { yaml, reject }: Source): v
     if (node.anchor !== undefined) sizes.set(node, size);
     return size;
   }
-  measure(document.contents);
+  measureNode(document.contents);
 }
 
 /** A no-break space after a colon or a dash, or as indentation, joins the structure around it into one string. */
-function checkSpaces(document: Yaml.Document, text: string, { yaml, reject }: Source): void {
+function checkSpaces(document: Yaml.Document, text: string, { yaml, reject }: YamlSource): void {
   yaml.visit(document, {
     Scalar(_key, { type, range }) {
       if (type !== 'PLAIN' || !range) return;
@@ -178,7 +182,7 @@ function checkSpaces(document: Yaml.Document, text: string, { yaml, reject }: So
 }
 
 /** Walks the value beside its nodes. Aliases are expanded here, so this also limits their depth. */
-function memberLines(contents: unknown, root: unknown, { yaml, lineAt, reject }: Source): MemberLines {
+function memberLines(contents: unknown, root: unknown, { yaml, lineAt, reject }: YamlSource): MemberLines {
   const lines: MemberLines = new Map();
   const offsetOf = (node: unknown): number | undefined => (yaml.isNode(node) ? node.range?.[0] : undefined);
   const membersOf = (
@@ -187,7 +191,7 @@ function memberLines(contents: unknown, root: unknown, { yaml, lineAt, reject }:
     if (yaml.isSeq(node)) return node.items.map((item, index) => [String(index), [item, item]]);
     return yaml.isMap(node) ? node.items.map(({ key, value }) => [String(key), [key, value]]) : [];
   };
-  function walk(node: unknown, value: unknown, offset: number, depth: number): void {
+  function recordMemberLines(node: unknown, value: unknown, offset: number, depth: number): void {
     if (typeof value !== 'object' || value === null) return;
     if (depth > MAX_DOCUMENT_DEPTH) reject(offset, TOO_DEEP_MESSAGE);
     const nodes = new Map(membersOf(node));
@@ -196,9 +200,9 @@ function memberLines(contents: unknown, root: unknown, { yaml, lineAt, reject }:
     for (const [key, member] of Object.entries(value)) {
       const [start, child] = nodes.get(key) ?? [];
       members.set(key, lineAt(offsetOf(start) ?? offset));
-      walk(child, member, offsetOf(start) ?? offset, depth + 1);
+      recordMemberLines(child, member, offsetOf(start) ?? offset, depth + 1);
     }
   }
-  walk(contents, root, 0, 1);
+  recordMemberLines(contents, root, 0, 1);
   return lines;
 }

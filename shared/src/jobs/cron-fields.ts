@@ -3,27 +3,27 @@
  * Spellings that `croner` accepts are left unchanged.
  */
 
-type Field = Readonly<{ name: string; min: number; max: number; names?: readonly string[] }>;
+type CronField = Readonly<{ name: string; min: number; max: number; names?: readonly string[] }>;
 
-const MONTHS = 'january february march april may june july august september october november december';
-const DAYS = 'sunday monday tuesday wednesday thursday friday saturday';
+const MONTH_NAMES = 'january february march april may june july august september october november december';
+const WEEKDAY_NAMES = 'sunday monday tuesday wednesday thursday friday saturday';
 
-const FIELDS: readonly Field[] = [
+const FIELDS: readonly CronField[] = [
   { name: 'second', min: 0, max: 59 },
   { name: 'minute', min: 0, max: 59 },
   { name: 'hour', min: 0, max: 23 },
   { name: 'day-of-month', min: 1, max: 31 },
-  { name: 'month', min: 1, max: 12, names: MONTHS.split(' ') },
-  { name: 'day-of-week', min: 0, max: 7, names: DAYS.split(' ') },
+  { name: 'month', min: 1, max: 12, names: MONTH_NAMES.split(' ') },
+  { name: 'day-of-week', min: 0, max: 7, names: WEEKDAY_NAMES.split(' ') },
 ];
 
 const splitFields = (cron: string): string[] => cron.split(/\s+/).filter((text) => text !== '');
 
 /** Pairs each field with its text. Empty if the expression has neither five nor six fields. */
-function pairFields(cron: string): readonly Readonly<{ field: Field; text: string }>[] {
-  const texts = splitFields(cron);
-  if (texts.length !== 5 && texts.length !== 6) return [];
-  return FIELDS.slice(-texts.length).map((field, index) => ({ field, text: texts[index] ?? '' }));
+function pairFields(cron: string): readonly Readonly<{ field: CronField; text: string }>[] {
+  const fieldTexts = splitFields(cron);
+  if (fieldTexts.length !== 5 && fieldTexts.length !== 6) return [];
+  return FIELDS.slice(-fieldTexts.length).map((field, index) => ({ field, text: fieldTexts[index] ?? '' }));
 }
 
 /** Rewrites full names (`Monday`), steps from a start (`0/15`) and ranges that wrap around (`22-2`, `FRI-MON`). */
@@ -32,7 +32,7 @@ export function normalizeCron(cron: string): string {
   return fields.length === 0 ? cron : fields.map(({ field, text }) => normalizeField(field, text)).join(' ');
 }
 
-const normalizeField = (field: Field, text: string): string =>
+const normalizeField = (field: CronField, text: string): string =>
   text
     .replaceAll(/[a-z]{4,}/gi, (word) =>
       field.names?.includes(word.toLowerCase()) ? word.slice(0, 3) : word,
@@ -41,7 +41,7 @@ const normalizeField = (field: Field, text: string): string =>
     .map((item) => normalizeItem(field, item))
     .join(',');
 
-function normalizeItem(field: Field, item: string): string {
+function normalizeItem(field: CronField, item: string): string {
   const [, start = '', separator, end = ''] = /^(\w+)([-/])(\w+)$/.exec(item) ?? [];
   const from = valueOf(field, start);
   if (from === undefined) return item;
@@ -52,7 +52,7 @@ function normalizeItem(field: Field, item: string): string {
   return `${from}-${field.max},${field.min}-${to}`;
 }
 
-function valueOf({ min, max, names = [] }: Field, text: string): number | undefined {
+function valueOf({ min, max, names = [] }: CronField, text: string): number | undefined {
   const index = names.findIndex((name) => name.slice(0, 3) === text.toLowerCase());
   const value = index >= 0 ? min + index : /^\d+$/.test(text) ? Number(text) : NaN;
   return value >= min && value <= max ? value : undefined;
@@ -77,7 +77,7 @@ export function findCronProblem(cron: string, isValid: (cron: string) => boolean
   return 'its fields cannot be combined';
 }
 
-function describeProblem(field: Field, item: string): string {
+function describeProblem(field: CronField, item: string): string {
   if (item === '') return 'a list has an empty item';
   const quotedItem = JSON.stringify(item.slice(0, 40));
   const { min, max, names } = field;

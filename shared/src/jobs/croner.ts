@@ -21,7 +21,7 @@ export type DueTimes = Readonly<{
 const EXPECTED_EXPRESSION =
   'a cron expression of five fields, or of six with seconds first, for example "30 2 * * *"';
 /** Expressions have no year field, so any starting time shows whether one ever fires. */
-const ANY_TIME = new Date('2024-01-01T00:00:00Z');
+const ARBITRARY_START_TIME = new Date('2024-01-01T00:00:00Z');
 
 /** Throws ConfigError for an invalid time zone, an invalid expression or an expression that never fires. */
 export function cronTimes(path: string, cron: string, timeZone: string): DueTimes {
@@ -35,7 +35,7 @@ export function cronTimes(path: string, cron: string, timeZone: string): DueTime
     const problem = findCronProblem(cron, (candidate) => tryParseCron(candidate, timeZone) !== undefined);
     throw optionError(`${path}.cron`, cron, `${EXPECTED_EXPRESSION}. This one is invalid: ${problem}`);
   }
-  if (schedule.nextRun(ANY_TIME) === null)
+  if (schedule.nextRun(ARBITRARY_START_TIME) === null)
     throw optionError(`${path}.cron`, cron, 'an expression that matches at least one date');
   return {
     after: (ms) => schedule.nextRun(new Date(ms))?.getTime(),

@@ -51,7 +51,7 @@ export type JobRecord = Readonly<{
 type EndState = Extract<JobState, 'done' | 'dead' | 'cancelled'>;
 
 /** The job either stays unfinished or ends. */
-export type Change = Readonly<
+export type JobChange = Readonly<
   | { kind: 'kept'; record: JobRecord }
   | { kind: 'ended'; state: EndState; record: JobRecord; reason: JobError }
 >;
@@ -90,11 +90,16 @@ const isHeldBy = (record: JobRecord | undefined, { id, token }: HeldJob): record
 export const renew = (record: JobRecord, held: HeldJob, leaseMs: number, nowMs: number) =>
   isHeldBy(record, held) ? { ...record, leaseUntilMs: nowMs + leaseMs } : undefined;
 
-export function settle(record: JobRecord, held: HeldJob, ending: Ending, nowMs: number): Change | undefined {
+export function settle(
+  record: JobRecord,
+  held: HeldJob,
+  ending: Ending,
+  nowMs: number,
+): JobChange | undefined {
   return isHeldBy(record, held) ? applyEnding(record, ending, nowMs) : undefined;
 }
 
-function applyEnding(record: JobRecord, ending: Ending, nowMs: number): Change {
+function applyEnding(record: JobRecord, ending: Ending, nowMs: number): JobChange {
   switch (ending.kind) {
     case 'done':
       return { kind: 'ended', state: 'done', record, reason: EMPTY_JOB_ERROR };
@@ -123,23 +128,23 @@ function applyEnding(record: JobRecord, ending: Ending, nowMs: number): Change {
 }
 
 /** Handles an expired lease: counts a crash, and decides whether the job is dead before it can run again. */
-export function rescue(record: JobRecord, nowMs: number): Change | undefined {
+export function rescue(record: JobRecord, nowMs: number): JobChange | undefined {
   if (record.state !== 'running' || record.leaseUntilMs >= nowMs) return undefined;
   const crashes = record.crashes + 1;
-  const crashed = { ...record, crashes, owner: undefined, call: undefined };
+  const crashedRecord = { ...record, crashes, owner: undefined, call: undefined };
   if (record.cancelAsked)
-    return { kind: 'ended', state: 'cancelled', record: crashed, reason: EMPTY_JOB_ERROR };
+    return { kind: 'ended', state: 'cancelled', record: crashedRecord, reason: EMPTY_JOB_ERROR };
   if (record.attempts >= record.maxAttempts || crashes >= MAX_CRASHES) {
-    return { kind: 'ended', state: 'dead', record: crashed, reason: CRASHED_ERROR };
+    return { kind: 'ended', state: 'dead', record: crashedRecord, reason: CRASHED_ERROR };
   }
-  return { kind: 'kept', record: { ...crashed, state: 'ready', error: CRASHED_ERROR } };
+  return { kind: 'kept', record: { ...crashedRecord, state: 'ready', error: CRASHED_ERROR } };
 }
 
 export const promote = (record: JobRecord, nowMs: number): JobRecord | undefined =>
   record.state === 'waiting' && record.runAtMs <= nowMs ? { ...record, state: 'ready' } : undefined;
 
 /** Flags a running job for cancellation. Any other job is canceled at once. */
-export const cancel = (record: JobRecord): Change =>
+export const cancel = (record: JobRecord): JobChange =>
   record.state === 'running'
     ? { kind: 'kept', record: { ...record, cancelAsked: true } }
     : { kind: 'ended', state: 'cancelled', record, reason: EMPTY_JOB_ERROR };
@@ -221,11 +226,11 @@ export const STRICT_AGEING_MS = 1e12;
  */
 export function chooseJobs(records: Iterable<JobRecord>, query: ClaimQuery): readonly JobRecord[] {
   const roles = new Set(query.roles.map(({ role }) => role));
-  const ready = [...records].filter(({ state, role }) => state === 'ready' && roles.has(role));
+  const readyJobs = [...records].filter(({ state, role }) => state === 'ready' && roles.has(role));
   const byTime = (a: JobRecord, b: JobRecord): number => a.runAtMs - b.runAtMs || a.id - b.id;
   const priorityGroups = [
     ...Map.groupBy(
-      ready.filter(({ crashes }) => crashes === 0),
+      readyJobs.filter(({ crashes }) => crashes === 0),
       ({ role, priority }) => `${role} ${priority}`,
     ).values(),
   ].map((level) => level.toSorted(byTime));
@@ -233,7 +238,7 @@ export function chooseJobs(records: Iterable<JobRecord>, query: ClaimQuery): rea
     record === undefined ? Infinity : rankOf(record, query.ageingMs);
   const regularJobs = priorityGroups.toSorted((a, b) => rank(a[0]) - rank(b[0])).flat();
   const suspect = query.suspect
-    ? ready.filter(({ crashes }) => crashes > 0).toSorted((a, b) => rank(a) - rank(b))[0]
+    ? readyJobs.filter(({ crashes }) => crashes > 0).toSorted((a, b) => rank(a) - rank(b))[0]
     : undefined;
   const includesSuspect =
     suspect !== undefined && (rank(suspect) <= rank(regularJobs[0]) || regularJobs.length < query.limit);

@@ -39,7 +39,7 @@ export type ExchangePorts<Tx> = Readonly<{
 }>;
 
 type PendingSettlement = Readonly<{ job: ClaimedJob; ending: Ending; dueMs: number }>;
-type Batch = Readonly<{
+type ExchangeBatch = Readonly<{
   renewing: readonly Run[];
   settling: readonly PendingSettlement[];
   claim: ClaimQuery | undefined;
@@ -101,7 +101,7 @@ export class JobExchange<Tx> {
     else this.#sendBatch(batch);
   }
 
-  #collectBatch(): Batch {
+  #collectBatch(): ExchangeBatch {
     const nowMs = this.#ports.settings.clock.monotonic();
     return {
       renewing: [...this.runs].filter((run) => run.renewAtMs() <= nowMs),
@@ -150,7 +150,7 @@ export class JobExchange<Tx> {
     });
   }
 
-  #sendBatch(batch: Batch): void {
+  #sendBatch(batch: ExchangeBatch): void {
     const { link, store, owner, rules, settings } = this.#ports;
     const { renewing, settling, claim } = batch;
     this.#callCount += 1;
@@ -172,7 +172,7 @@ export class JobExchange<Tx> {
   }
 
   #applyResponse(
-    { renewing, settling, claim }: Batch,
+    { renewing, settling, claim }: ExchangeBatch,
     response: ExchangeResponse,
     leaseStart: ClockReading,
   ): void {
@@ -183,11 +183,11 @@ export class JobExchange<Tx> {
       else run.renewed(leaseStart);
       if (renewal?.kind === 'renewed' && renewal.cancelAsked) run.abort('CANCELLED');
     }
-    for (const [index, pending] of settling.entries()) {
+    for (const [index, pendingSettlement] of settling.entries()) {
       const result = response.settled[index];
       // The settlements of an overdue call are repeated, and only the first response is reported.
-      if (this.#pendingSettlements.delete(pending) && result !== undefined)
-        this.#handleSettled(pending.job, pending.ending, result);
+      if (this.#pendingSettlements.delete(pendingSettlement) && result !== undefined)
+        this.#handleSettled(pendingSettlement.job, pendingSettlement.ending, result);
     }
     const isQueueEmpty = claim !== undefined && response.claimed.length < claim.limit;
     // A claim that was requested while this call was open stays due: the call may have missed its job.
@@ -208,14 +208,14 @@ export class JobExchange<Tx> {
       const hasFreeSlot = this.#freeSlots() > 0 && (job.crashes === 0 || acceptsSuspect);
       if (hasFreeSlot && rules.mayStart(role.leaseMs - elapsedMs(clock, leaseStart), role.leaseMs)) {
         const handler = Object.hasOwn(role.handle, job.kind) ? role.handle[job.kind] : undefined;
-        this.#track(startRun({ store, clock, log, random }, job, leaseStart, { ...role, handler }));
+        this.#trackRun(startRun({ store, clock, log, random }, job, leaseStart, { ...role, handler }));
       } else {
         this.#queueSettlement(job, { kind: 'released' });
       }
     }
   }
 
-  #track(run: Run): void {
+  #trackRun(run: Run): void {
     const { clock } = this.#ports.settings;
     const startedMs = clock.monotonic();
     this.runs.add(run);

@@ -44,9 +44,9 @@ export function summarizePeriod(
   samples: readonly Readonly<{ backlog: number }>[],
   waitsMs: readonly number[],
 ): Pick<Vitals, 'meanBacklog' | 'coveredMs' | 'pickUpP95Ms'> {
-  const sum = samples.reduce((total, { backlog }) => total + backlog, 0);
+  const backlogSum = samples.reduce((total, { backlog }) => total + backlog, 0);
   return {
-    meanBacklog: samples.length === 0 ? undefined : sum / samples.length,
+    meanBacklog: samples.length === 0 ? undefined : backlogSum / samples.length,
     coveredMs: samples.length * SAMPLE_INTERVAL_MS,
     pickUpP95Ms: waitsMs.toSorted((a, b) => a - b)[Math.ceil(waitsMs.length * 0.95) - 1],
   };
@@ -123,8 +123,8 @@ export function evaluateHealth(vitals: Vitals, thresholds: Thresholds): Health {
     problems.push({ code: 'OLD_JOB', text });
   }
   if (snapshot !== undefined && snapshot.ageMs > thresholds.snapshotAgeMs) {
-    const age = Math.round(snapshot.ageMs / 1_000);
-    const text = `The snapshot of ${snapshot.holder} is ${age} s old. It blocks vacuum, which slows claims.`;
+    const ageSeconds = Math.round(snapshot.ageMs / 1_000);
+    const text = `The snapshot of ${snapshot.holder} is ${ageSeconds} s old. It blocks vacuum, which slows claims.`;
     problems.push({ code: 'OLD_SNAPSHOT', text });
   }
   if (failing > 0) {

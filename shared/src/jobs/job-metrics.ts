@@ -31,12 +31,12 @@ export function traceRun<End>(
   const parentContext =
     traceparent === null ? undefined : remoteContext({ [ATTRIBUTE.traceparent]: traceparent });
   if (parentContext === undefined && !isTracing()) return work(log);
-  const parts = (): SpanParts => ({
+  const buildSpanParts = (): SpanParts => ({
     name: `job ${role} ${kind}`,
     kind: SpanKind.CONSUMER,
     attributes: { [ATTR.role]: role, 'pubsub_guarantees.job': id, 'pubsub_guarantees.attempt': attempt },
   });
-  return inSpan(parts, parentContext, async (span) => {
+  return inSpan(buildSpanParts, parentContext, async (span) => {
     const end = await work(withTraceFields(contextOf(span), log));
     const code = failureOf(end);
     if (code !== undefined) setFailure(span, code);
@@ -65,25 +65,26 @@ export const measureRun = (role: string, milliseconds: number): void =>
   record('jobRun', milliseconds, { [ATTR.role]: role });
 
 export function measureRescued({ rescued, dead, cancelled }: Rescued): void {
-  for (const [answer, jobCount] of Object.entries({ ready: rescued, dead, cancelled })) {
-    if (jobCount > 0) count('jobsRescued', { [ATTR.answer]: answer }, jobCount);
+  for (const [jobState, jobCount] of Object.entries({ ready: rescued, dead, cancelled })) {
+    if (jobCount > 0) count('jobsRescued', { [ATTR.answer]: jobState }, jobCount);
   }
 }
 
 /** The period for the mean backlog and the pick-up percentile. */
-const WINDOW_MS = 3_600_000;
+const VITALS_WINDOW_MS = 3_600_000;
 
 /** Skips the store query if no metrics SDK is installed. */
 export async function measureVitals<Tx>(store: Pick<JobStore<Tx>, 'vitals'>): Promise<void> {
   if (!isMeasured()) return;
-  recordVitals(await store.vitals(WINDOW_MS));
+  recordVitals(await store.vitals(VITALS_WINDOW_MS));
 }
 
 function recordVitals({ backlog, meanBacklog, coveredMs, pickUpP95Ms, dead }: Vitals): void {
   gauge('jobBacklog', backlog, {});
   gauge('deadJobs', dead, {});
   // As in `health`, the mean is ignored until the samples cover half of the period.
-  if (meanBacklog !== undefined && coveredMs >= WINDOW_MS / 2) gauge('meanJobBacklog', meanBacklog, {});
+  if (meanBacklog !== undefined && coveredMs >= VITALS_WINDOW_MS / 2)
+    gauge('meanJobBacklog', meanBacklog, {});
   // Report 0 if nothing ran, because a gauge would otherwise keep its last value.
   gauge('jobPickUpP95', (pickUpP95Ms ?? 0) / 1_000, {});
 }

@@ -81,10 +81,10 @@ export type SettlementResult = Readonly<
   | { kind: 'refused'; error: unknown }
 >;
 
-export const keyConflictError = (first: string): PermanentError =>
+export const keyConflictError = (existingJobId: string): PermanentError =>
   new PermanentError(
     'KEY_CONFLICT',
-    `A follow-up job's key belongs to job ${first}, which has a different role, kind or payload.`,
+    `A follow-up job's key belongs to job ${existingJobId}, which has a different role, kind or payload.`,
   );
 
 /** A handler's transaction. Committing it also completes the job. */

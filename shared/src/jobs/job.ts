@@ -255,7 +255,7 @@ function checkTime(path: string, at: unknown): number {
 
 const MAX_TIME_MS = Date.UTC(9_999, 11, 31);
 
-const invalidJobError = (path: string, value: unknown, accepted: string): PermanentError =>
-  new PermanentError('INVALID_JOB', `${path} is ${formatValue(value)}. Expected: ${accepted}.`);
-const limitExceededError = (path: string, size: string, accepted: string): PermanentError =>
-  new PermanentError('LIMIT_EXCEEDED', `${path} has ${size}. The limit is ${accepted}.`);
+const invalidJobError = (path: string, value: unknown, expectedDescription: string): PermanentError =>
+  new PermanentError('INVALID_JOB', `${path} is ${formatValue(value)}. Expected: ${expectedDescription}.`);
+const limitExceededError = (path: string, size: string, limitDescription: string): PermanentError =>
+  new PermanentError('LIMIT_EXCEEDED', `${path} has ${size}. The limit is ${limitDescription}.`);

@@ -110,13 +110,13 @@ export function chooseWithinLimits(
   const hasCapacity = ({ role, limitKey }: JobRecord): boolean =>
     capacityOf(role) > 0 && (limitKey === undefined || capacityOf(role, limitKey) > 0);
 
-  const ready = [...records].filter(
+  const readyJobs = [...records].filter(
     (record) => record.state === 'ready' && limits.has(record.role) && hasCapacity(record),
   );
   const rank = (record: JobRecord | undefined): number =>
     record === undefined ? Infinity : rankOf(record, ageingMs);
   const priorityGroups = Map.groupBy(
-    ready.filter(({ crashes }) => crashes === 0),
+    readyJobs.filter(({ crashes }) => crashes === 0),
     ({ role, priority, limitKey }) => JSON.stringify([role, priority, limitKey]),
   );
   const regularJobs = [...priorityGroups.values()]
@@ -127,7 +127,7 @@ export function chooseWithinLimits(
     )
     .toSorted(([record], [otherRecord]) => rank(record) - rank(otherRecord))
     .flat();
-  const suspects = ready.filter(({ crashes }) => crashes > 0);
+  const suspects = readyJobs.filter(({ crashes }) => crashes > 0);
   const [firstSuspect] = suspect
     ? suspects.toSorted((record, otherRecord) => rank(record) - rank(otherRecord))
     : [];
@@ -139,10 +139,10 @@ export function chooseWithinLimits(
         ? [firstSuspect, ...regularJobs]
         : [...regularJobs, firstSuspect];
 
-  const chosen: JobRecord[] = [];
+  const chosenJobs: JobRecord[] = [];
   for (const record of candidates) {
-    if (chosen.length >= limit || !hasCapacity(record)) continue;
-    chosen.push(record);
+    if (chosenJobs.length >= limit || !hasCapacity(record)) continue;
+    chosenJobs.push(record);
     capacities.set(JSON.stringify([record.role, undefined]), capacityOf(record.role) - 1);
     if (record.limitKey === undefined) continue;
     capacities.set(
@@ -150,7 +150,7 @@ export function chooseWithinLimits(
       capacityOf(record.role, record.limitKey) - 1,
     );
   }
-  return chosen;
+  return chosenJobs;
 }
 
 /** How many more jobs of a role, or of one of its keys, may be claimed. */
@@ -161,10 +161,12 @@ export function remainingCapacity(
   key: string | undefined,
 ): number {
   const isRoleWide = key === undefined;
-  const running = isRoleWide ? limits.running : limits.runningPerKey;
-  const starts = isRoleWide ? limits.starts : limits.startsPerKey;
+  const maxRunning = isRoleWide ? limits.running : limits.runningPerKey;
+  const startRateLimit = isRoleWide ? limits.starts : limits.startsPerKey;
   return Math.min(
-    running === undefined ? Infinity : running - usage.running(role, key),
-    starts === undefined ? Infinity : starts.most - usage.started(starts.perMs, role, key),
+    maxRunning === undefined ? Infinity : maxRunning - usage.running(role, key),
+    startRateLimit === undefined
+      ? Infinity
+      : startRateLimit.most - usage.started(startRateLimit.perMs, role, key),
   );
 }

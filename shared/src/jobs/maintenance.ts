@@ -45,11 +45,11 @@ export async function runMaintenance<Tx>(
   const { stop, outages } = ports;
   const withTimeout = <Value>(call: () => Promise<Value>, limitMs = MIN_CALL_TIMEOUT_MS): Promise<Value> =>
     callStore(clock, limitMs, call);
-  const recurring = recurringJobs(
+  const recurringScheduler = recurringJobs(
     RECURRENCE_RULES,
     {
       recurrences: (ids) => withTimeout(() => store.recurrences(ids)),
-      recur: (span) => withTimeout(() => store.recur(span)),
+      recur: (recurRequest) => withTimeout(() => store.recur(recurRequest)),
     },
     settings.recurring,
     { clock, log },
@@ -82,7 +82,7 @@ export async function runMaintenance<Tx>(
     }
   };
 
-  const rescue = async (): Promise<void> => {
+  const rescueJobs = async (): Promise<void> => {
     while (!stop.aborted && !ports.mustSettleFirst()) if (!(await rescueBatch())) return;
   };
 
@@ -106,8 +106,8 @@ export async function runMaintenance<Tx>(
     for (const { code, text } of problems.filter(isStall)) reportStall(log, 'job', text, { code });
   };
 
-  const createRecurring = async (): Promise<void> => {
-    const roles = await recurring.pass();
+  const enqueueRecurringJobs = async (): Promise<void> => {
+    const roles = await recurringScheduler.pass();
     if (roles.size > 0) ports.onJobsReady();
     // Only a hint: other workers also poll.
     for (const role of roles) void store.wake(role).catch(() => {});
@@ -140,7 +140,8 @@ export async function runMaintenance<Tx>(
         kinds: [...new Set(ports.runningKinds())].join(' '),
       });
     }
-    for (const task of [rescue, deleteExpired, reportStalls, createRecurring]) startUnlessRunning(task);
+    for (const task of [rescueJobs, deleteExpired, reportStalls, enqueueRecurringJobs])
+      startUnlessRunning(task);
   }
   await Promise.all(runningPasses.values());
 }

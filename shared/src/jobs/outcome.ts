@@ -89,9 +89,12 @@ export function outcomeToEnding(
       return { kind: 'ending', ending: { kind: 'dead', error: jobError(outcome.error) } };
     case 'retry': {
       const { error, after } = outcome;
-      const counts = countsAsAttempt(error, countRemoteFailures);
+      const shouldCountAttempt = countsAsAttempt(error, countRemoteFailures);
       const delayMs = requestedDelayMs(error, after) ?? retryDelayMs(job, backoff, random);
-      return { kind: 'ending', ending: { kind: 'failed', error: jobError(error), delayMs, counts } };
+      return {
+        kind: 'ending',
+        ending: { kind: 'failed', error: jobError(error), delayMs, counts: shouldCountAttempt },
+      };
     }
   }
 }
@@ -104,9 +107,9 @@ const MAX_RETRY_DELAY_MS = 3_650 * 86_400_000;
  */
 function requestedDelayMs(error: unknown, after: Duration | undefined): number | undefined {
   const errorDelayMs = error instanceof TransientError ? error.retryAfterMs : undefined;
-  const requested = after === undefined ? errorDelayMs : parseDuration(after);
-  return requested !== undefined && requested >= 0 && requested <= MAX_RETRY_DELAY_MS
-    ? Math.ceil(requested)
+  const requestedMs = after === undefined ? errorDelayMs : parseDuration(after);
+  return requestedMs !== undefined && requestedMs >= 0 && requestedMs <= MAX_RETRY_DELAY_MS
+    ? Math.ceil(requestedMs)
     : undefined;
 }
 
@@ -126,8 +129,8 @@ const MAX_TEXT_LENGTH = 2_000;
 const MAX_CODE_LENGTH = 100;
 
 /** Databases reject NUL and half a surrogate pair, which the cut can also produce. */
-const toStorable = (text: string, characters: number): string =>
-  text.replaceAll('\0', '').slice(0, characters).toWellFormed();
+const toStorable = (text: string, maxLength: number): string =>
+  text.replaceAll('\0', '').slice(0, maxLength).toWellFormed();
 
 export const jobError = (error: unknown): JobError => ({
   code: toStorable(codeOf(error), MAX_CODE_LENGTH),

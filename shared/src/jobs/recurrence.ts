@@ -114,8 +114,12 @@ export function selectDueTimes(
 }
 
 /** Returns how many missed due times get a job. */
-function allowedMissedCount(missed: CheckedRecurrence['missed'], limit: number, onTimeCount: number): number {
-  switch (missed) {
+function allowedMissedCount(
+  missedPolicy: CheckedRecurrence['missed'],
+  limit: number,
+  onTimeCount: number,
+): number {
+  switch (missedPolicy) {
     case 'skip':
       return 0;
     case 'one':
@@ -166,8 +170,8 @@ function checkRecurrence(path: string, name: string, input: Recurrence): Checked
   try {
     checkJobs([jobAt(dueTimes.after(Date.UTC(2030, 0)) ?? 0)]);
   } catch (error) {
-    const accepted = `JSON of at most ${JOB_LIMITS.payloadBytes} bytes for each due time. Cause: ${textOf(error).replace(/\.$/, '')}`;
-    throw describedOptionError(`${path}.payload`, 'invalid', accepted);
+    const expectedDescription = `JSON of at most ${JOB_LIMITS.payloadBytes} bytes for each due time. Cause: ${textOf(error).replace(/\.$/, '')}`;
+    throw describedOptionError(`${path}.payload`, 'invalid', expectedDescription);
   }
   return { id, dueTimes, missed, missedLimit, jobAt };
 }
@@ -180,7 +184,7 @@ const checkJobName: Check = (path, value) => {
   try {
     checkName(path, value);
   } catch {
-    const characters = `1 to ${JOB_LIMITS.nameCharacters} letters, digits, underscores, hyphens or dots`;
-    throw optionError(path, value, characters);
+    const expectedFormat = `1 to ${JOB_LIMITS.nameCharacters} letters, digits, underscores, hyphens or dots`;
+    throw optionError(path, value, expectedFormat);
   }
 };

@@ -15,7 +15,7 @@ import { checkJobs } from './job.ts';
 import type { JobStore } from './job-store.ts';
 import { type CheckedRecurrence, ON_TIME_MS, type RecurrenceRules } from './recurrence.ts';
 
-export type Recurring = Readonly<{
+export type RecurringScheduler = Readonly<{
   /** Enqueues the due jobs if it is time to check. Returns the roles that have new jobs. Never rejects. */
   pass(): Promise<ReadonlySet<string>>;
 }>;
@@ -32,16 +32,20 @@ export function recurringJobs<Tx>(
   store: Pick<JobStore<Tx>, 'recurrences' | 'recur'>,
   recurrences: readonly CheckedRecurrence[],
   { clock, log }: Ports,
-): Recurring {
+): RecurringScheduler {
   let nextCheckMs = recurrences.length === 0 ? Infinity : -Infinity;
-  let failures = 0;
+  let failureCount = 0;
 
   /** Returns whether any jobs were enqueued. Rejects with errors from the store or the `payload` function. */
-  const enqueueDue = async (entry: CheckedRecurrence, madeMs: number, nowMs: number): Promise<boolean> => {
-    const due = rules.dueOf(entry, madeMs, nowMs);
-    if (due === undefined) return false;
+  const enqueueDue = async (
+    entry: CheckedRecurrence,
+    progressMs: number,
+    nowMs: number,
+  ): Promise<boolean> => {
+    const dueJobs = rules.dueOf(entry, progressMs, nowMs);
+    if (dueJobs === undefined) return false;
     const errors: unknown[] = [];
-    const jobs = due.dueTimes.flatMap((ms) => {
+    const jobs = dueJobs.dueTimes.flatMap((ms) => {
       try {
         const job = { ...entry.jobAt(ms), key: rules.keyOf(entry.id, ms) };
         checkJobs([job]);
@@ -54,11 +58,11 @@ export function recurringJobs<Tx>(
     if (errors.length > 0) {
       // The progress does not advance, so the next check retries every due time. Keys keep these jobs from being
       // duplicated.
-      if (jobs.length > 0) await store.recur({ id: entry.id, fromMs: madeMs, toMs: madeMs, jobs });
+      if (jobs.length > 0) await store.recur({ id: entry.id, fromMs: progressMs, toMs: progressMs, jobs });
       throw errors[0];
     }
-    const isCommitted = await store.recur({ id: entry.id, fromMs: madeMs, toMs: due.toMs, jobs });
-    const oldestMs = entry.dueTimes.after(madeMs) ?? nowMs;
+    const isCommitted = await store.recur({ id: entry.id, fromMs: progressMs, toMs: dueJobs.toMs, jobs });
+    const oldestMs = entry.dueTimes.after(progressMs) ?? nowMs;
     if (isCommitted && oldestMs <= nowMs - ON_TIME_MS) {
       log.warn('A recurring job missed at least one scheduled time.', {
         event: 'job_recurrence_missed',
@@ -107,9 +111,9 @@ export function recurringJobs<Tx>(
         reportFailure(entry.id.name, error);
       }
     }
-    failures = hasFailed ? failures + 1 : 0;
+    failureCount = hasFailed ? failureCount + 1 : 0;
     const retryAtMs = hasFailed
-      ? clock.monotonic() + exponentialBackoffMs(failures, RETRY_BACKOFF)
+      ? clock.monotonic() + exponentialBackoffMs(failureCount, RETRY_BACKOFF)
       : Infinity;
     nextCheckMs = Math.min(sentMs + waitMs, retryAtMs);
   };
@@ -121,8 +125,8 @@ export function recurringJobs<Tx>(
       try {
         await checkRecurrences(roles);
       } catch (error) {
-        failures += 1;
-        nextCheckMs = clock.monotonic() + exponentialBackoffMs(failures, RETRY_BACKOFF);
+        failureCount += 1;
+        nextCheckMs = clock.monotonic() + exponentialBackoffMs(failureCount, RETRY_BACKOFF);
         reportFailure(recurrences.map(({ id }) => id.name).join(' '), error);
       }
       return roles;

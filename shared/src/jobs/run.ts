@@ -96,10 +96,10 @@ const ABORT_MESSAGES: Readonly<Record<AbortReason, string>> = {
   RUN_TOO_LONG: "The job ran longer than its role's runTimeout.",
 };
 
-const abortErrorFor = (abort: AbortReason): TransientError =>
-  abort === 'LEASE_LOST'
-    ? leaseLost(ABORT_MESSAGES[abort])
-    : new TransientError(abort, ABORT_MESSAGES[abort]);
+const abortErrorFor = (abortReason: AbortReason): TransientError =>
+  abortReason === 'LEASE_LOST'
+    ? leaseLost(ABORT_MESSAGES[abortReason])
+    : new TransientError(abortReason, ABORT_MESSAGES[abortReason]);
 
 export function startRun<Tx>(
   ports: RunPorts<Tx>,
@@ -126,25 +126,25 @@ export function startRun<Tx>(
     isExpired,
   );
   // An AbortSignal is the most expensive part of a run and most handlers never use it, so the guard creates it lazily.
-  const aborted = Promise.withResolvers<'aborted'>();
+  const abortNotification = Promise.withResolvers<'aborted'>();
   const abort = (reason: AbortReason): void => {
     leaseDeadline.abort(abortErrorFor(reason));
-    aborted.resolve('aborted');
+    abortNotification.resolve('aborted');
   };
   let cancelLeaseTimer = (): void => {};
   const watchLease = (): void => {
     cancelLeaseTimer = clock.after(Math.max(1, leaseStart.monotonicMs + leaseMs - clock.monotonic()), () => {
       // A renewal may have moved the end since.
-      if (leaseDeadline.isAborted()) aborted.resolve('aborted');
+      if (leaseDeadline.isAborted()) abortNotification.resolve('aborted');
       else watchLease();
     });
   };
   watchLease();
   const cancelRunTimeout = clock.after(settings.maxRunMs, () => abort('RUN_TOO_LONG'));
 
-  const begin = (): Promise<JobTransaction<Tx>> => beginWithTimeout(ports, held, settings);
+  const beginTransaction = (): Promise<JobTransaction<Tx>> => beginWithTimeout(ports, held, settings);
 
-  const contextWith = (log: Log): JobContext<Tx> => ({
+  const createJobContext = (log: Log): JobContext<Tx> => ({
     get signal() {
       return leaseDeadline.signal;
     },
@@ -163,7 +163,7 @@ export function startRun<Tx>(
           'TRANSACTION_OVER',
           'transaction() was called after the job handler had returned. Await it inside the handler.',
         );
-      openTransaction ??= begin();
+      openTransaction ??= beginTransaction();
       return (await openTransaction).tx;
     },
   });
@@ -178,7 +178,7 @@ export function startRun<Tx>(
   };
 
   /** Commits the completion with the handler's writes. If there are any writes, the commit is never repeated. */
-  const commit = async (completion: Completion): Promise<RunEnd> => {
+  const commitCompletion = async (completion: Completion): Promise<RunEnd> => {
     phase = 'committing';
     for (;;) {
       if (isExpired()) {
@@ -187,13 +187,14 @@ export function startRun<Tx>(
       }
       try {
         // Leases are not renewed during a commit. Giving up before the lease ends leaves time to settle the job.
-        const answer = await callStore(
+        const commitResult = await callStore(
           clock,
           callTimeoutForLease(leaseMs - elapsedMs(clock, leaseStart)),
-          async () => (await (openTransaction ?? begin())).commit(completion),
+          async () => (await (openTransaction ?? beginTransaction())).commit(completion),
         );
-        if (answer.kind !== 'refused') return { kind: 'settled', answer, next: completion.enqueue };
-        return { kind: 'settle', ending: rejectionToEnding(answer.error, job, backoff, random()) };
+        if (commitResult.kind !== 'refused')
+          return { kind: 'settled', answer: commitResult, next: completion.enqueue };
+        return { kind: 'settle', ending: rejectionToEnding(commitResult.error, job, backoff, random()) };
       } catch (error) {
         const isOutcomeUnknown = error instanceof TransientError && error.code === 'STORE_UNAVAILABLE';
         jobLog.warn("The store did not confirm a job's completion.", {
@@ -219,21 +220,21 @@ export function startRun<Tx>(
     }
   };
 
-  const finish = async (outcome: JobOutcome): Promise<RunEnd> => {
+  const applyOutcome = async (outcome: JobOutcome): Promise<RunEnd> => {
     hasHandlerReturned = true;
-    const end = outcomeToEnding(outcome, job, backoff, random(), settings.countRemoteFailures);
-    if (end.kind === 'complete') return commit(addTraceContext(end.completion));
-    if (end.ending.kind === 'done' && openTransaction !== undefined)
-      return commit({ publish: [], enqueue: [] });
+    const conclusion = outcomeToEnding(outcome, job, backoff, random(), settings.countRemoteFailures);
+    if (conclusion.kind === 'complete') return commitCompletion(addTraceContext(conclusion.completion));
+    if (conclusion.ending.kind === 'done' && openTransaction !== undefined)
+      return commitCompletion({ publish: [], enqueue: [] });
     await rollback();
-    return { kind: 'settle', ending: end.ending };
+    return { kind: 'settle', ending: conclusion.ending };
   };
 
-  const afterAbort = async (handlerResult: Promise<JobOutcome>): Promise<RunEnd> => {
+  const endAbortedRun = async (handlerResult: Promise<JobOutcome>): Promise<RunEnd> => {
     const reason = codeOf(leaseDeadline.signal.reason) as AbortReason;
     if (reason === 'STOPPING') {
       const lateOutcome = await Promise.race([handlerResult, sleep(clock, SHUTDOWN_ACK_GRACE_MS)]);
-      if (lateOutcome?.kind === 'ack' && !isExpired()) return finish(lateOutcome);
+      if (lateOutcome?.kind === 'ack' && !isExpired()) return applyOutcome(lateOutcome);
     }
     await rollback();
     switch (reason) {
@@ -251,21 +252,21 @@ export function startRun<Tx>(
     }
   };
 
-  const run = async (log: Log): Promise<RunEnd> => {
+  const runHandler = async (log: Log): Promise<RunEnd> => {
     const handlerResult = outcomeOfRun(async () => {
       if (handler === undefined) throw missingHandlerError(job);
-      return handler(job, contextWith(log));
+      return handler(job, createJobContext(log));
     });
     void handlerResult.then(() => (workingUntilMs = -Infinity));
-    const raceResult = await Promise.race([handlerResult, aborted.promise]);
+    const raceResult = await Promise.race([handlerResult, abortNotification.promise]);
     // After a stall, the handler's result may arrive before the lease timer fires.
     return raceResult === 'aborted' || leaseDeadline.isAborted()
-      ? afterAbort(handlerResult)
-      : finish(raceResult);
+      ? endAbortedRun(handlerResult)
+      : applyOutcome(raceResult);
   };
   const runAndCleanUp = async (): Promise<RunEnd> => {
     try {
-      return await traceRun(job, jobLog, run, failureOf);
+      return await traceRun(job, jobLog, runHandler, failureOf);
     } finally {
       phase = 'over';
       cancelRunTimeout();
@@ -282,11 +283,11 @@ export function startRun<Tx>(
       phase === 'running' && !leaseDeadline.isAborted() ? leaseStart.monotonicMs + leaseMs / 3 : Infinity,
     isWorking: () => clock.monotonic() < workingUntilMs,
     confirmedMs: () => leaseStart.monotonicMs,
-    renewed(moment) {
+    renewed(renewalSentAt) {
       // The response to an overdue renewal can arrive after that of a later one.
-      if (moment.monotonicMs < leaseStart.monotonicMs) return;
-      leaseStart = moment;
-      leaseDeadline.moveTo(moment.monotonicMs + leaseMs);
+      if (renewalSentAt.monotonicMs < leaseStart.monotonicMs) return;
+      leaseStart = renewalSentAt;
+      leaseDeadline.moveTo(renewalSentAt.monotonicMs + leaseMs);
     },
     abort,
     ended: runAndCleanUp(),
@@ -314,10 +315,10 @@ const MAX_TRACED_MESSAGE_BYTES = 1_000_000;
 /** Adds the run's trace context to the outgoing messages. */
 function addTraceContext(completion: Completion): Completion {
   try {
-    const publish = completion.publish.map((message) =>
+    const tracedMessages = completion.publish.map((message) =>
       withTraceContext(message, {}, MAX_TRACED_MESSAGE_BYTES),
     );
-    return { ...completion, publish };
+    return { ...completion, publish: tracedMessages };
   } catch {
     // The message is malformed. The outbox will reject it with a better error.
     return completion;

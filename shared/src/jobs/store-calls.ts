@@ -18,23 +18,23 @@ export const callStore = <Value>(clock: Clock, limitMs: number, call: () => Prom
 
 /** A clock whose timers can all be cancelled, so that the time limit of a hung call does not keep a process alive. */
 export function cancellableClock(clock: Clock): Clock & Readonly<{ cancelAll(): void }> {
-  const timers = new Set<() => void>();
+  const timerCancellers = new Set<() => void>();
   return {
     now: () => clock.now(),
     monotonic: () => clock.monotonic(),
     after(milliseconds, callback) {
       const cancel = clock.after(milliseconds, () => {
-        timers.delete(cancel);
+        timerCancellers.delete(cancel);
         callback();
       });
-      timers.add(cancel);
+      timerCancellers.add(cancel);
       return () => {
-        if (timers.delete(cancel)) cancel();
+        if (timerCancellers.delete(cancel)) cancel();
       };
     },
     cancelAll() {
-      for (const cancel of timers) cancel();
-      timers.clear();
+      for (const cancel of timerCancellers) cancel();
+      timerCancellers.clear();
     },
   };
 }

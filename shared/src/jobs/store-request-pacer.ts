@@ -31,11 +31,11 @@ export type PacerPorts = Readonly<{
 
 export type StoreRequest<Response> = Readonly<{
   call(): Promise<Response>;
-  onResponse(response: Response, sent: ClockReading): void;
+  onResponse(response: Response, sentAt: ClockReading): void;
   /** A response to this request does not show that the failed request would succeed, so the backoff keeps growing. */
   keepsBackoff?: boolean;
   /** The outcome of the call is unknown. */
-  onFailure?(sent: ClockReading): void;
+  onFailure?(sentAt: ClockReading): void;
 }>;
 
 /** Keeps a silent store from filling the connection pool. */
@@ -91,42 +91,42 @@ export class StoreRequestPacer {
   /** Never rejects. */
   async send<Response>(request: StoreRequest<Response>): Promise<void> {
     const { clock, log, outages, shortestLeaseMs } = this.#ports;
-    const sent = readClocks(clock);
-    const waiting: PacerState = { name: 'waiting' };
+    const sentAt = readClocks(clock);
+    const waitingState: PacerState = { name: 'waiting' };
     const leaveWaiting = (next: PacerState): void => {
-      if (this.#state === waiting) this.#state = next;
+      if (this.#state === waitingState) this.#state = next;
       this.#ports.wakeLoop();
     };
-    this.#state = waiting;
+    this.#state = waitingState;
     this.#openRequests += 1;
-    const cancelOverdue = clock.after(Math.min(shortestLeaseMs / 6, MAX_OVERDUE_MS), () => {
-      this.#recordFailedRequest(sent);
+    const cancelOverdueTimer = clock.after(Math.min(shortestLeaseMs / 6, MAX_OVERDUE_MS), () => {
+      this.#recordFailedRequest(sentAt);
       leaveWaiting({ name: 'ready' });
     });
     try {
       const response = await callStore(clock, callTimeoutForLease(shortestLeaseMs), () => request.call());
       if (request.keepsBackoff !== true) this.#consecutiveFailures = 0;
       outages.recordResponse();
-      request.onResponse(response, sent);
+      request.onResponse(response, sentAt);
       leaveWaiting({ name: 'ready' });
     } catch (error) {
       reportStoreFailure(log, error);
       this.#consecutiveFailures += 1;
-      this.#recordFailedRequest(sent);
-      request.onFailure?.(sent);
+      this.#recordFailedRequest(sentAt);
+      request.onFailure?.(sentAt);
       leaveWaiting({ name: 'backingOff', untilMs: clock.monotonic() + this.#backoffMs() });
     } finally {
-      cancelOverdue();
+      cancelOverdueTimer();
       this.#openRequests -= 1;
     }
   }
 
-  #recordFailedRequest(sent: ClockReading): void {
+  #recordFailedRequest(sentAt: ClockReading): void {
     const { clock, outages, shortestLeaseMs } = this.#ports;
-    outages.recordFailure(sent.monotonicMs);
+    outages.recordFailure(sentAt.monotonicMs);
     // The overdue timer fires well before this, unless the process was stalled. A stall may be the fault of a job.
-    if (elapsedMs(clock, sent) < shortestLeaseMs / 3)
-      this.#lastFailedRequestMs = Math.max(this.#lastFailedRequestMs, sent.monotonicMs);
+    if (elapsedMs(clock, sentAt) < shortestLeaseMs / 3)
+      this.#lastFailedRequestMs = Math.max(this.#lastFailedRequestMs, sentAt.monotonicMs);
   }
 
   #backoffMs(): number {

@@ -99,10 +99,10 @@ class WorkerLifecycle<Tx> {
   readonly #requestPacer: StoreRequestPacer;
   readonly #exchange: JobExchange<Tx>;
   /** Ends maintenance, the listener and the reserved connection. */
-  readonly #stopped = new AbortController();
+  readonly #stopController = new AbortController();
   /** Has the timers of store calls and maintenance, which are cancelled when the worker has stopped. */
   readonly #callClock: ReturnType<typeof cancellableClock>;
-  readonly #finished: Promise<void>;
+  readonly #loopFinished: Promise<void>;
   #state: WorkerState = { name: 'running' };
   #wakeLoop = (): void => {};
 
@@ -111,22 +111,22 @@ class WorkerLifecycle<Tx> {
     const clock = cancellableClock(settings.clock);
     const shortestLeaseMs = Math.min(...[...roles.values()].map(({ leaseMs }) => leaseMs));
     const outages = new OutageTracker(clock, shortestLeaseMs);
-    const stop = this.#stopped.signal;
+    const stop = this.#stopController.signal;
     const wakeLoop = (): void => this.#wakeLoop();
     const isStopping = (): boolean => this.#state.name !== 'running';
-    const link = new StoreRequestPacer({ clock, log, random, outages, shortestLeaseMs, wakeLoop });
+    const requestPacer = new StoreRequestPacer({ clock, log, random, outages, shortestLeaseMs, wakeLoop });
     const exchange = new JobExchange({
       rules,
       store,
       settings,
-      link,
+      link: requestPacer,
       owner: this.owner,
       isStopping,
       wakeLoop,
     });
     this.#settings = settings;
     this.#callClock = clock;
-    this.#requestPacer = link;
+    this.#requestPacer = requestPacer;
     this.#exchange = exchange;
 
     const maintenanceTask = runMaintenance(
@@ -136,7 +136,7 @@ class WorkerLifecycle<Tx> {
         stop,
         outages,
         shortestLeaseMs,
-        mustSettleFirst: () => link.isFailing() && exchange.holdsJobs(),
+        mustSettleFirst: () => requestPacer.isFailing() && exchange.holdsJobs(),
         onJobsReady: () => exchange.requestClaim(),
         runningKinds: () => [...exchange.runs].map(({ job }) => job.kind),
       },
@@ -145,7 +145,7 @@ class WorkerLifecycle<Tx> {
       if (role === undefined || roles.has(role)) exchange.requestClaim();
     }, stop);
     store.reserve?.(stop);
-    this.#finished = this.#run(Promise.allSettled([maintenanceTask, listenerTask]));
+    this.#loopFinished = this.#runLoop(Promise.allSettled([maintenanceTask, listenerTask]));
   }
 
   countRuns(): number {
@@ -160,7 +160,7 @@ class WorkerLifecycle<Tx> {
       this.#requestPacer.resetBackoff();
       this.#wakeLoop();
     }
-    return this.#finished;
+    return this.#loopFinished;
   }
 
   readonly #abortRuns = (): void => {
@@ -171,7 +171,7 @@ class WorkerLifecycle<Tx> {
     this.#wakeLoop();
   };
 
-  async #run(background: Promise<unknown>): Promise<void> {
+  async #runLoop(backgroundTasks: Promise<unknown>): Promise<void> {
     const { clock } = this.#settings;
     const removeSigtermHandler = this.#settings.drainOnSigterm
       ? drainOnSigterm(() => this.stop(), this.#abortRuns)
@@ -186,9 +186,9 @@ class WorkerLifecycle<Tx> {
     const leftMs =
       this.#stateEndsAtMs() - clock.monotonic() + (this.#state.name === 'draining' ? ABORT_GRACE_MS : 0);
     this.#state = { name: 'stopped' };
-    this.#stopped.abort();
+    this.#stopController.abort();
     removeSigtermHandler?.();
-    await Promise.race([background, sleep(this.#callClock, Math.min(leftMs, BACKGROUND_WAIT_MS))]);
+    await Promise.race([backgroundTasks, sleep(this.#callClock, Math.min(leftMs, BACKGROUND_WAIT_MS))]);
     this.#callClock.cancelAll();
   }
 

@@ -10,10 +10,10 @@ import * as windows from '../dedup/timeout-conflicts.ts';
 import type { Handler, Middleware } from '../core/handler.ts';
 import { renameOptions, withRenamedOptions } from './rename.ts';
 
-type NewOwner = Readonly<{ newOwner?: () => string }>;
+type NewOwnerOption = Readonly<{ newOwner?: () => string }>;
 
 /** @deprecated Import it from `pubsub-guarantees/dedup`, where `newOwner` is `newId`. */
-export type DedupOptions = settings.DedupOptions & NewOwner;
+export type DedupOptions = settings.DedupOptions & NewOwnerOption;
 
 /** @deprecated Import it from `pubsub-guarantees/dedup`. */
 export const dedup: (store: ClaimStore, options?: DedupOptions) => Middleware = withRenamedOptions(
@@ -23,7 +23,7 @@ export const dedup: (store: ClaimStore, options?: DedupOptions) => Middleware = 
 );
 
 /** @deprecated Import it from `pubsub-guarantees/dedup`, where `newOwner` is `newId`. */
-export type InboxOptions = current.InboxOptions & NewOwner;
+export type InboxOptions = current.InboxOptions & NewOwnerOption;
 
 /** @deprecated Import it from `pubsub-guarantees/dedup`. */
 export function inbox<Tx>(

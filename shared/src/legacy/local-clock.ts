@@ -11,8 +11,8 @@ export type LocalClock = Clock &
   }>;
 
 /** @deprecated Use `systemClock()`. The local stack sets the time of the processes that it starts. */
-export function localClock(controlUrl: string, real: Clock = systemClock()): LocalClock {
-  return stackClock(controlUrl, real);
+export function localClock(controlUrl: string, realClock: Clock = systemClock()): LocalClock {
+  return stackClock(controlUrl, realClock);
 }
 
 /** @deprecated Use `systemClock()`. The local stack sets the time of the processes that it starts. */

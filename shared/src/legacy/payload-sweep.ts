@@ -11,10 +11,10 @@ export type WithSignalSweep = Readonly<{
 
 /** Replaces `sweep` on `store` itself. A call with a context returns exactly the current result. */
 export function addSignalSweep<Store extends PayloadStore>(store: Store): WithSignalSweep & Store {
-  const current = store.sweep;
-  const sweep = async (context: AbortSignal | Parameters<typeof current>[0]): Promise<object> => {
-    if (!(context instanceof AbortSignal)) return current(context);
-    const { done, failed } = await current({ signal: context });
+  const originalSweep = store.sweep;
+  const sweep = async (context: AbortSignal | Parameters<typeof originalSweep>[0]): Promise<object> => {
+    if (!(context instanceof AbortSignal)) return originalSweep(context);
+    const { done, failed } = await originalSweep({ signal: context });
     return { removed: done, failed };
   };
   return Object.assign(store, { sweep } as WithSignalSweep);

@@ -15,13 +15,18 @@ export const receive: typeof current.receive &
   ((subscription: Subscription, handler: Handler, options: ReceiveOptions) => current.Receiver) =
   withRenamedOptions(current.receive, 2, { timeout: 'handlerTimeout' });
 
-type ReadWindows = typeof current.subscriptionWindows;
-type WindowsOptions = NonNullable<Parameters<ReadWindows>[2]> &
+type SubscriptionWindowsReader = typeof current.subscriptionWindows;
+type WindowsOptions = NonNullable<Parameters<SubscriptionWindowsReader>[2]> &
   Readonly<{
     /** @deprecated Use `callTimeout`. */
     timeout?: Duration;
   }>;
 
-export const subscriptionWindows: ReadWindows &
-  ((client: PubSub, subscription: string, options?: WindowsOptions) => ReturnType<ReadWindows>) =
-  withRenamedOptions(current.subscriptionWindows, 2, { timeout: 'callTimeout' });
+export const subscriptionWindows: SubscriptionWindowsReader &
+  ((
+    client: PubSub,
+    subscription: string,
+    options?: WindowsOptions,
+  ) => ReturnType<SubscriptionWindowsReader>) = withRenamedOptions(current.subscriptionWindows, 2, {
+  timeout: 'callTimeout',
+});

@@ -28,14 +28,14 @@ type EvictionCheck = (
 
 const isClock = (value: unknown): value is Clock => typeof propertyOf(value, 'monotonic') === 'function';
 
-const acceptClock =
-  (check: typeof current.evictionPolicy): EvictionCheck =>
+const withClockArgument =
+  (evictionCheck: typeof current.evictionPolicy): EvictionCheck =>
   (redis, options) =>
-    check(redis, isClock(options) ? { clock: options } : options);
+    evictionCheck(redis, isClock(options) ? { clock: options } : options);
 
-export const evictionPolicy: typeof current.evictionPolicy & EvictionCheck = acceptClock(
+export const evictionPolicy: typeof current.evictionPolicy & EvictionCheck = withClockArgument(
   current.evictionPolicy,
 );
-export const evictionWarning: typeof current.evictionWarning & EvictionCheck = acceptClock(
+export const evictionWarning: typeof current.evictionWarning & EvictionCheck = withClockArgument(
   current.evictionWarning,
 );

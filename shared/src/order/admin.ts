@@ -106,25 +106,29 @@ export function streamAdmin(policy: StreamPolicy, hasDeadLetters: boolean): Stre
       const ref = refOf(stream);
       const { state, nowMs } = await store.read(ref);
       if (state === undefined) return undefined;
-      const [[first], actualHeldCount] = await Promise.all([
+      const [[firstHeldMessage], actualHeldCount] = await Promise.all([
         store.held(ref, state.last + 1, 1),
         store.countHeld(ref),
       ]);
-      return streamDetails(streamView(ref, state, nowMs), state, actualHeldCount, first);
+      return streamDetails(streamView(ref, state, nowMs), state, actualHeldCount, firstHeldMessage);
     },
 
     async list(consumer, options = {}) {
       text('consumer', consumer);
       checkOptions<StreamListOptions>(options, LIST_SHAPE);
       const { state = 'any', pageSize = 100, pageToken } = options;
-      const after = pageToken === undefined ? {} : { after: pageToken };
-      const { streams, next } = await store.list(consumer, { state, limit: pageSize, ...after });
+      const cursorOption = pageToken === undefined ? {} : { after: pageToken };
+      const { streams, next } = await store.list(consumer, { state, limit: pageSize, ...cursorOption });
       return {
-        streams: streams.flatMap((listed) =>
-          'state' in listed ? [streamView(listed.ref, listed.state, listed.nowMs)] : [],
+        streams: streams.flatMap((listedStream) =>
+          'state' in listedStream
+            ? [streamView(listedStream.ref, listedStream.state, listedStream.nowMs)]
+            : [],
         ),
-        unreadable: streams.flatMap((listed) =>
-          'state' in listed ? [] : [{ key: listed.ref.key, source: listed.ref.source, error: listed.error }],
+        unreadable: streams.flatMap((listedStream) =>
+          'state' in listedStream
+            ? []
+            : [{ key: listedStream.ref.key, source: listedStream.ref.source, error: listedStream.error }],
         ),
         ...(next !== undefined && { nextPageToken: next }),
       };
@@ -205,10 +209,10 @@ type SkipResult =
   | Readonly<{ kind: 'poison'; held: HeldMessage; blocked: NonNullable<StreamState['blocked']> }>;
 
 /**
- * Skips missing numbers up to and including `number`, or the poison message that blocks the stream. `deadLettered` is
+ * Skips missing numbers up to and including `number`, or the poison message that blocks the stream. `deadLetteredMessage` is
  * the held message whose dead letter is already published.
  */
-function decideSkip(number: number, maxAhead: number, deadLettered: HeldMessage | undefined) {
+function decideSkip(number: number, maxAhead: number, deadLetteredMessage: HeldMessage | undefined) {
   return ({ state, first, nowMs }: DecisionInput): StreamDecision<SkipResult> => {
     if (!Number.isSafeInteger(number) || number < 1 || number > state.last + maxAhead)
       return { result: { kind: 'tooFar', last: state.last } };
@@ -221,7 +225,7 @@ function decideSkip(number: number, maxAhead: number, deadLettered: HeldMessage 
     if (first === undefined || first.number > number) return { result, fields };
     const isPoison = first.number === number && number === state.last + 1;
     if (!isPoison || state.blocked === null) return { result: { kind: 'held', number: first.number } };
-    if (deadLettered?.hash !== first.hash)
+    if (deadLetteredMessage?.hash !== first.hash)
       return { result: { kind: 'poison', held: first, blocked: state.blocked } };
     return { result, fields: { ...fields, held: state.held - 1 }, remove: [number] };
   };
@@ -337,13 +341,13 @@ function streamDetails(
   view: StreamView,
   state: StreamState,
   actualHeldCount: number,
-  first: HeldMessage | undefined,
+  firstHeldMessage: HeldMessage | undefined,
 ): StreamDetails {
-  const isGap = first !== undefined && first.number > view.next;
+  const isGap = firstHeldMessage !== undefined && firstHeldMessage.number > view.next;
   return {
     ...view,
-    ...(first !== undefined && { firstHeld: first.number }),
-    ...(isGap && { gap: { from: view.next, to: first.number - 1 } }),
+    ...(firstHeldMessage !== undefined && { firstHeld: firstHeldMessage.number }),
+    ...(isGap && { gap: { from: view.next, to: firstHeldMessage.number - 1 } }),
     ...(state.lease !== null && { leaseOwner: state.lease.owner }),
     ...(actualHeldCount !== state.held && { counted: actualHeldCount }),
   };

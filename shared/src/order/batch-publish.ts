@@ -50,9 +50,9 @@ export class BatchPublish<Entry, Result> {
   /** Call it for each entry in order, up to the first failure. Returns undefined if the entry could not start. */
   async resultOf(entry: Entry): Promise<Result | undefined> {
     if (this.#wasRejected) return this.#steps.run(entry);
-    const run = this.#runs.get(entry) ?? (await this.#start(entry));
+    const run = this.#runs.get(entry) ?? (await this.#startEntry(entry));
     if (!run.isSent && run.deferred !== undefined)
-      void this.#send(await this.#collectRequestRuns(run, run.deferred));
+      void this.#sendRequest(await this.#collectRequestRuns(run, run.deferred));
     const result = await run.result;
     this.#runs.delete(entry);
     if (!this.#wasRejected) return result;
@@ -73,7 +73,7 @@ export class BatchPublish<Entry, Result> {
     this.#runs.clear();
   }
 
-  async #start(entry: Entry): Promise<EntryRun<Entry, Result>> {
+  async #startEntry(entry: Entry): Promise<EntryRun<Entry, Result>> {
     const deferral = new Deferral();
     const result = this.#steps.run(entry, deferral);
     const deferred = await Promise.race([deferral.reached, result.then(() => undefined)]);
@@ -85,34 +85,40 @@ export class BatchPublish<Entry, Result> {
   /** Starts the entries after `firstRun` until one does not fit the request. That run waits for its turn. */
   async #collectRequestRuns(
     firstRun: EntryRun<Entry, Result>,
-    first: DeferredPublish,
+    firstPublish: DeferredPublish,
   ): Promise<readonly EntryRun<Entry, Result>[]> {
     const request = [firstRun];
-    if (first.publishBatch === undefined) return request;
-    let bytes = messageBytes(first.message);
+    if (firstPublish.publishBatch === undefined) return request;
+    let requestBytes = messageBytes(firstPublish.message);
     for (const entry of this.#entries.slice(this.#entries.indexOf(firstRun.entry) + 1)) {
-      if (bytes >= MAX_REQUEST_BYTES || !this.#steps.isReady(entry) || !this.#steps.mayStart(entry)) break;
-      const run = await this.#start(entry);
+      if (requestBytes >= MAX_REQUEST_BYTES || !this.#steps.isReady(entry) || !this.#steps.mayStart(entry))
+        break;
+      const run = await this.#startEntry(entry);
       const { deferred } = run;
-      if (deferred?.publishBatch !== first.publishBatch) break;
-      bytes += messageBytes(deferred.message);
-      if (deferred.message.orderingKey !== first.message.orderingKey || bytes > MAX_REQUEST_BYTES) break;
+      if (deferred?.publishBatch !== firstPublish.publishBatch) break;
+      requestBytes += messageBytes(deferred.message);
+      if (
+        deferred.message.orderingKey !== firstPublish.message.orderingKey ||
+        requestBytes > MAX_REQUEST_BYTES
+      )
+        break;
       request.push(run);
     }
     return request;
   }
 
   /** Settles the publishes of the request. Never rejects. */
-  async #send(collectedRuns: readonly EntryRun<Entry, Result>[]): Promise<void> {
+  async #sendRequest(collectedRuns: readonly EntryRun<Entry, Result>[]): Promise<void> {
     const firstExpiredIndex = collectedRuns.findIndex(({ entry }) => !this.#steps.maySend(entry));
     const runs = firstExpiredIndex < 0 ? collectedRuns : collectedRuns.slice(0, firstExpiredIndex);
     for (const run of runs) run.isSent = true;
     const publishes = runs.flatMap(({ deferred }) => deferred ?? []);
-    const [first] = publishes;
-    if (first === undefined) return this.cancel();
-    const publishBatch = publishes.length > 1 ? first.publishBatch : undefined;
+    const [firstPublish] = publishes;
+    if (firstPublish === undefined) return this.cancel();
+    const publishBatch = publishes.length > 1 ? firstPublish.publishBatch : undefined;
     try {
-      if (publishBatch === undefined) return first.resolve(await first.publish(first.message));
+      if (publishBatch === undefined)
+        return firstPublish.resolve(await firstPublish.publish(firstPublish.message));
       const ids = await publishBatch(publishes.map(({ message }) => message));
       for (const [index, { resolve }] of publishes.entries()) resolve(ids[index] ?? '');
     } catch (error) {

@@ -103,7 +103,7 @@ export async function runBatch(
     if (signals.stop.aborted || (entry !== batch.entries[0] && now >= startDeadline)) return false;
     return maySend(entry) && (entry.held === undefined || now < hostOf(entry).startUntil);
   };
-  const run = (entry: BatchEntry, deferral?: Deferral): Promise<RunResult> =>
+  const runBatchEntry = (entry: BatchEntry, deferral?: Deferral): Promise<RunResult> =>
     runEntry(ports, lease, signals.lost, entry, hostOf(entry), deferral);
   const isReady = ({ held }: BatchEntry): boolean => held?.payload === undefined;
   // After a failure each number gets its own request, so a message that fails every request cannot block its predecessors.
@@ -111,7 +111,7 @@ export async function runBatch(
     batch.entries.length > 1 &&
     batch.uncounted === 0 &&
     batch.entries.every((entry) => isDeferrable(hostOf(entry).next))
-      ? new BatchPublish(batch.entries, { run, mayStart, isReady, maySend })
+      ? new BatchPublish(batch.entries, { run: runBatchEntry, mayStart, isReady, maySend })
       : undefined;
 
   for (const entry of batch.entries) {
@@ -119,7 +119,9 @@ export async function runBatch(
     const isFirst = progress.done.length === 0;
     const earlierFailures = isFirst ? batch : { attempts: 0, uncounted: 0 };
     const runResult =
-      isFirst && batch.isExhausted ? 'exhausted' : await (batchPublish?.resultOf(entry) ?? run(entry));
+      isFirst && batch.isExhausted
+        ? 'exhausted'
+        : await (batchPublish?.resultOf(entry) ?? runBatchEntry(entry));
     if (runResult === undefined) break;
     let failure: Failure;
     if (runResult === 'exhausted') failure = attemptsExhaustedFailure(earlierFailures.attempts);
@@ -180,8 +182,8 @@ async function endFailedBatch(
   verdict: RetryDecision,
 ): Promise<BatchEnd> {
   const { failure, isPoison } = verdict;
-  const failed: BatchEnd = { kind: 'failed', entry, verdict };
-  if (!isPoison || ports.onPoison !== 'skip') return failed;
+  const failedEnd: BatchEnd = { kind: 'failed', entry, verdict };
+  if (!isPoison || ports.onPoison !== 'skip') return failedEnd;
   if (failure.published) {
     const outcome: Outcome = { kind: 'deadLetter', error: failure.error, published: true };
     return { kind: 'skipped', entry, verdict, outcome };
@@ -199,13 +201,13 @@ async function endFailedBatch(
       sourceOf(entry),
       host.context,
       async (innerContext: Context) => {
-        const poison = await message();
+        const poisonMessage = await message();
         assertInTime(ports.clock, innerContext);
-        return publishDeadLetter(poison, innerContext);
+        return publishDeadLetter(poisonMessage, innerContext);
       },
     ),
   );
-  if (runResult.kind !== 'finished' || !isDeadLettered(runResult.outcome)) return failed;
+  if (runResult.kind !== 'finished' || !isDeadLettered(runResult.outcome)) return failedEnd;
   return { kind: 'skipped', entry, verdict, outcome: runResult.outcome };
 }
 
@@ -241,13 +243,13 @@ async function runUnderLease(
     return { kind: 'finished', outcome: retry(leaseExpiredError('the handler was called')), aborted: true };
   }
   const controller = new AbortController();
-  let abandon = (): void => undefined;
-  const handlerAbandoned = new Promise<'hung'>((resolve) => (abandon = () => resolve('hung')));
+  let abandonHandler = (): void => undefined;
+  const handlerAbandoned = new Promise<'hung'>((resolve) => (abandonHandler = () => resolve('hung')));
   let cancelAbandon = (): void => undefined;
   const abort = (): void => {
     if (controller.signal.aborted) return;
     controller.abort(leaseLost("The stream's lease expired or was lost, or the delivery timed out."));
-    cancelAbandon = clock.after(ABANDON_GRACE_MS, abandon);
+    cancelAbandon = clock.after(ABANDON_GRACE_MS, abandonHandler);
   };
   const cancelAbort = clock.after(remainingMs, abort);
   for (const signal of [context.signal, lostSignal]) signal.addEventListener('abort', abort, { once: true });

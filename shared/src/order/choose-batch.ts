@@ -41,7 +41,7 @@ const NO_BATCH: BatchChoice = { kind: 'choice', entries: [], host: undefined, ta
 export function chooseBatch(
   planInput: PlanInput,
   draft: Draft,
-  waiting: WaitingDeliveries,
+  waitingDeliveries: WaitingDeliveries,
 ): BatchChoice | PlanPrerequisite {
   const { view, policy, running, isStopping, mayStart, nowMs } = planInput;
   const { state } = draft;
@@ -60,19 +60,19 @@ export function chooseBatch(
   const entries: BatchEntry[] = [];
   let host: BatchChoice['host'];
   for (let number = state.last + 1; entries.length < maxEntries; number += 1) {
-    const delivery = waiting.first.get(number);
-    const held = heldAt(draft, view, number);
-    if (held === 'unknown') {
-      if (delivery === undefined) host ??= chooseHost(planInput, draft, waiting, entries);
+    const delivery = waitingDeliveries.first.get(number);
+    const heldMessage = heldAt(draft, view, number);
+    if (heldMessage === 'unknown') {
+      if (delivery === undefined) host ??= chooseHost(planInput, draft, waitingDeliveries, entries);
       if (delivery === undefined && host === undefined) break;
       return requireHeldPage(view, number, policy.pageSize);
     }
-    if (held !== 'absent') {
+    if (heldMessage !== 'absent') {
       // A number that has failed, or killed its process, must not use up the delivery attempts of other messages.
       if (startsAlone && visit === undefined) break;
-      host ??= chooseHost(planInput, draft, waiting, entries);
+      host ??= chooseHost(planInput, draft, waitingDeliveries, entries);
       if (host === undefined) break;
-      entries.push({ number, hash: held.hash, held });
+      entries.push({ number, hash: heldMessage.hash, held: heldMessage });
       continue;
     }
     if (delivery === undefined) break;
@@ -84,8 +84,8 @@ export function chooseBatch(
     entries.push({ number, hash: delivery.arrival.hash, delivery });
   }
   if (entries.length === 0) return { ...NO_BATCH, takesOver };
-  const starter = visit ?? entries[0]?.delivery;
-  const currentPermit = starter?.permit ?? 'open';
+  const startingHost = visit ?? entries[0]?.delivery;
+  const currentPermit = startingHost?.permit ?? 'open';
   const isSuspected = takesOver || isSuspect(state);
   const requiredPermit = isSuspected
     ? permitFor(state.attempts + (takesOver ? 1 : 0), policy.maxAttempts)
@@ -94,9 +94,9 @@ export function chooseBatch(
   const isPermitUsed = currentPermit !== 'open' && planInput.progress !== undefined;
   if (mayStart && currentPermit === requiredPermit && !isPermitUsed)
     return { kind: 'choice', entries, host, takesOver };
-  if (starter === undefined) return NO_BATCH;
-  if (starter === visit || requiredPermit !== 'open' || currentPermit !== 'open')
-    return { ...NO_BATCH, asks: { starter, permit: requiredPermit } };
+  if (startingHost === undefined) return NO_BATCH;
+  if (startingHost === visit || requiredPermit !== 'open' || currentPermit !== 'open')
+    return { ...NO_BATCH, asks: { starter: startingHost, permit: requiredPermit } };
   return { ...NO_BATCH, waits: true };
 }
 
@@ -116,12 +116,16 @@ function permitFor(attempts: number, maxAttempts: number): Permit {
 function chooseHost(
   planInput: PlanInput,
   draft: Draft,
-  waiting: WaitingDeliveries,
+  waitingDeliveries: WaitingDeliveries,
   entries: readonly BatchEntry[],
 ): BatchChoice['host'] {
   if (hasTimeToHost(planInput, planInput.visit)) return planInput.visit;
   const batchDeliveries = entries.flatMap(({ delivery }) => delivery ?? []);
-  const pendingDeliveries = [...batchDeliveries, ...waiting.first.values(), ...waiting.later];
+  const pendingDeliveries = [
+    ...batchDeliveries,
+    ...waitingDeliveries.first.values(),
+    ...waitingDeliveries.later,
+  ];
   return (
     deliveryWithMostTimeLeft(planInput, pendingDeliveries) ??
     deliveryWithMostTimeLeft(

@@ -15,8 +15,8 @@ export type WaitingDeliveries = Readonly<{
 }>;
 
 export function classifyDeliveries(planInput: PlanInput, draft: Draft): WaitingDeliveries {
-  const first = new Map<number, Delivery>();
-  const later: Delivery[] = [];
+  const firstDeliveryByNumber = new Map<number, Delivery>();
+  const laterCopies: Delivery[] = [];
   let { epoch } = draft.state;
   for (const delivery of planInput.mailbox) {
     const { arrival } = delivery;
@@ -29,13 +29,17 @@ export function classifyDeliveries(planInput: PlanInput, draft: Draft): WaitingD
     }
     const outcome = classifyDelivery(planInput, draft, delivery);
     if (outcome !== undefined) draft.answers.push({ delivery, outcome });
-    else if (first.has(arrival.number) || !matchesEpoch(epoch, arrival)) later.push(delivery);
+    else if (firstDeliveryByNumber.has(arrival.number) || !matchesEpoch(epoch, arrival))
+      laterCopies.push(delivery);
     else {
-      first.set(arrival.number, delivery);
+      firstDeliveryByNumber.set(arrival.number, delivery);
       epoch ??= arrival.epoch ?? null;
     }
   }
-  return { first: new Map([...first].toSorted(([left], [right]) => left - right)), later };
+  return {
+    first: new Map([...firstDeliveryByNumber].toSorted(([left], [right]) => left - right)),
+    later: laterCopies,
+  };
 }
 
 const matchesEpoch = (epoch: string | null, arrival: Arrival): boolean =>
@@ -66,9 +70,9 @@ function classifyDelivery(planInput: PlanInput, draft: Draft, delivery: Delivery
   const startedHash = startedMessageHash(state, number);
   if (startedHash !== undefined && startedHash !== hash) return deadLetter(conflictError(arrival));
   const cachedHeld = heldAt(draft, planInput.view, number);
-  const held = cachedHeld === 'unknown' ? planInput.confirmed?.get(number) : cachedHeld;
-  if (held === undefined || held === 'absent') return undefined;
-  return held.hash === hash ? ack('held') : deadLetter(conflictError(arrival));
+  const heldMessage = cachedHeld === 'unknown' ? planInput.confirmed?.get(number) : cachedHeld;
+  if (heldMessage === undefined || heldMessage === 'absent') return undefined;
+  return heldMessage.hash === hash ? ack('held') : deadLetter(conflictError(arrival));
 }
 
 function classifyProcessedNumber({ policy }: PlanInput, draft: Draft, delivery: Delivery): Outcome {

@@ -48,7 +48,7 @@ export type Snapshot = Readonly<{
   readAt: Readonly<{ monotonic: number; wall: number }>;
 }>;
 
-type Entry =
+type CacheEntry =
   | Readonly<{ kind: 'empty' }>
   | Readonly<{ kind: 'current' | 'stale'; snapshot: Snapshot }>
   /** `create` has the numbers that the rejected commit tried to hold. */
@@ -65,7 +65,7 @@ const MAX_CACHE_AGE_MS = 60_000;
 
 export class CycleCache {
   readonly #clock: Clock;
-  #entry: Entry = { kind: 'empty' };
+  #entry: CacheEntry = { kind: 'empty' };
   #contention: Contention = { level: 'none' };
   /** Commits that may have been applied, or may still be, by ID. */
   readonly #unconfirmedCommits = new Map<string, SentCommit>();
@@ -74,7 +74,7 @@ export class CycleCache {
     this.#clock = clock;
   }
 
-  get entry(): Entry {
+  get entry(): CacheEntry {
     return this.#entry;
   }
 
@@ -105,31 +105,33 @@ export class CycleCache {
   }
 
   /** Does not raise the contention level. */
-  markRejected(snapshot: Snapshot, create: readonly number[]): void {
-    this.#entry = { kind: 'rejected', snapshot, create };
+  markRejected(snapshot: Snapshot, numbersToHold: readonly number[]): void {
+    this.#entry = { kind: 'rejected', snapshot, create: numbersToHold };
   }
 
   /** `before` is the entry at the start of the read. Its held messages are kept if the document has not changed. */
-  recordRead(before: Entry, { version, nowMs }: StreamDocument, state: StreamState): Snapshot {
+  recordRead(before: CacheEntry, { version, nowMs }: StreamDocument, state: StreamState): Snapshot {
     if (this.#contention.level !== 'none' && this.#contention.ownCommit === state.commit)
       this.#contention = { level: 'none' };
-    const previous = before.kind === 'empty' ? undefined : before.snapshot;
+    const previousSnapshot = before.kind === 'empty' ? undefined : before.snapshot;
     const isDocumentUnchanged =
       version !== undefined &&
-      (previous?.version === version ||
-        (previous?.version === undefined && previous?.state.commit === state.commit));
+      (previousSnapshot?.version === version ||
+        (previousSnapshot?.version === undefined && previousSnapshot?.state.commit === state.commit));
     const readAt = { monotonic: this.#clock.monotonic(), wall: this.#clock.now() };
-    const view =
-      isDocumentUnchanged && previous !== undefined ? previous.view : createHeldMessageCache(state);
-    const snapshot = { state, version, view, offsetMs: nowMs - readAt.monotonic, readAt };
+    const heldCache =
+      isDocumentUnchanged && previousSnapshot !== undefined
+        ? previousSnapshot.view
+        : createHeldMessageCache(state);
+    const snapshot = { state, version, view: heldCache, offsetMs: nowMs - readAt.monotonic, readAt };
     this.#entry = { kind: 'current', snapshot };
     return snapshot;
   }
 
   recordSent(id: string, plan: CompletePlan, isCheckpoint: boolean): void {
-    const [oldest] = this.#unconfirmedCommits.keys();
-    if (this.#unconfirmedCommits.size >= MAX_UNCONFIRMED_COMMITS && oldest !== undefined)
-      this.#unconfirmedCommits.delete(oldest);
+    const [oldestCommitId] = this.#unconfirmedCommits.keys();
+    if (this.#unconfirmedCommits.size >= MAX_UNCONFIRMED_COMMITS && oldestCommitId !== undefined)
+      this.#unconfirmedCommits.delete(oldestCommitId);
     this.#unconfirmedCommits.set(id, { plan, sentAt: readClocks(this.#clock), isCheckpoint });
   }
 
@@ -183,8 +185,8 @@ export class CycleCache {
 
   /** The size of the cached held messages and of the messages in unconfirmed commits. */
   bytes(): number {
-    const held = this.#entry.kind === 'empty' ? 0 : this.#entry.snapshot.view.bytes();
-    return held + contentBytes([...this.#unconfirmedCommits.values()].map(({ plan }) => plan));
+    const heldBytes = this.#entry.kind === 'empty' ? 0 : this.#entry.snapshot.view.bytes();
+    return heldBytes + contentBytes([...this.#unconfirmedCommits.values()].map(({ plan }) => plan));
   }
 
   #recordOwnCommit(ownCommit: string): void {

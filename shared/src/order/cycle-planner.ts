@@ -31,9 +31,9 @@ type Decision = CompletePlan | AlreadyApplied | Leftovers | Readonly<{ kind: 'co
 
 type CyclePlanner = Readonly<{
   /** Reads, plans, looks up and encodes until the plan is complete. */
-  decide(access: StreamReads, inputs: () => WorkerInputs): Promise<Decision>;
+  decide(streamReads: StreamReads, getInputs: () => WorkerInputs): Promise<Decision>;
   /** Reads the stream's document into the cache. */
-  refresh(access: StreamReads): Promise<Snapshot>;
+  refresh(streamReads: StreamReads): Promise<Snapshot>;
   mayHoldFast(inputs: WorkerInputs): boolean;
 }>;
 
@@ -50,43 +50,43 @@ type Options = Readonly<{
 const MAX_READ_CONFLICTS = 3;
 
 export function cyclePlanner({ policy, ref, cache, stored, direct }: Options): CyclePlanner {
-  async function decide(access: StreamReads, inputs: () => WorkerInputs): Promise<Decision> {
+  async function decideCycle(streamReads: StreamReads, getInputs: () => WorkerInputs): Promise<Decision> {
     let isFresh = false;
     /** The versions at which the held messages differed from the document's count. */
     const versionsWithCountMismatch: (string | undefined)[] = [];
     for (;;) {
-      const before = cache.entry;
+      const previousEntry = cache.entry;
       let rejectedHoldNumbers: readonly number[] = [];
       if (cache.needsRead()) {
-        const read = await refresh(access);
+        const freshSnapshot = await refreshSnapshot(streamReads);
         isFresh = true;
-        const committed = cache.recoverCommit(read);
-        if (committed !== undefined) return { kind: 'applied', committed };
-        if (before.kind === 'rejected' && before.snapshot.version === read.version)
-          rejectedHoldNumbers = before.create;
-        const possibleLeftoverPages = stored.confirm(read.state);
+        const recoveredPlan = cache.recoverCommit(freshSnapshot);
+        if (recoveredPlan !== undefined) return { kind: 'applied', committed: recoveredPlan };
+        if (previousEntry.kind === 'rejected' && previousEntry.snapshot.version === freshSnapshot.version)
+          rejectedHoldNumbers = previousEntry.create;
+        const possibleLeftoverPages = stored.confirm(freshSnapshot.state);
         const leftovers =
           possibleLeftoverPages.length > 0
-            ? await findLeftovers(access, read.state, possibleLeftoverPages)
+            ? await findLeftovers(streamReads, freshSnapshot.state, possibleLeftoverPages)
             : [];
-        if (leftovers.length > 0) return { kind: 'leftovers', leftovers, snapshot: read };
+        if (leftovers.length > 0) return { kind: 'leftovers', leftovers, snapshot: freshSnapshot };
       }
       const snapshot = cache.current();
-      const step: Plan =
+      const planStep: Plan =
         rejectedHoldNumbers.length > 0
           ? requireHeldNumbers(rejectedHoldNumbers)
-          : planCycle(buildPlanInput(snapshot, isFresh, inputs()));
-      switch (step.kind) {
+          : planCycle(buildPlanInput(snapshot, isFresh, getInputs()));
+      switch (planStep.kind) {
         case 'read':
           cache.markStale();
           break;
         case 'look': {
-          const found = await loadHeldPages(access, snapshot, step.pages);
-          if (found.length > 0) return { kind: 'leftovers', leftovers: found, snapshot };
-          const isFound =
+          const foundLeftovers = await loadHeldPages(streamReads, snapshot, planStep.pages);
+          if (foundLeftovers.length > 0) return { kind: 'leftovers', leftovers: foundLeftovers, snapshot };
+          const isRejectionExplained =
             rejectedHoldNumbers.length === 0 ||
             rejectedHoldNumbers.some((number) => typeof snapshot.view.at(number) === 'object');
-          if (isFound && !snapshot.view.contradictsCount()) break;
+          if (isRejectionExplained && !snapshot.view.contradictsCount()) break;
           // The reads probably span two versions. If not, the count includes leftovers or the stream is damaged.
           const earlierMismatchCount = versionsWithCountMismatch.filter(
             (version) => version === snapshot.version,
@@ -96,33 +96,34 @@ export function cyclePlanner({ policy, ref, cache, stored, direct }: Options): C
           cache.clear();
           const leftovers =
             earlierMismatchCount === 1
-              ? await findLeftovers(access, snapshot.state, [LOWEST_NUMBERS_PAGE])
+              ? await findLeftovers(streamReads, snapshot.state, [LOWEST_NUMBERS_PAGE])
               : [];
           if (leftovers.length > 0) return { kind: 'leftovers', leftovers, snapshot };
           if (rejectedHoldNumbers.length > 0) cache.markRejected(snapshot, rejectedHoldNumbers);
-          if (access === direct && new Set(versionsWithCountMismatch).size >= MAX_READ_CONFLICTS)
+          if (streamReads === direct && new Set(versionsWithCountMismatch).size >= MAX_READ_CONFLICTS)
             return { kind: 'contended' };
           break;
         }
         case 'encode':
-          await encode(step);
-          access.assertOpen();
+          await encodeDeliveries(planStep);
+          streamReads.assertOpen();
           break;
         case 'complete': {
           // A commit, or a transaction, checks the version itself.
-          if (isCommit(step) || access !== direct || !stored.addUnconfirmed(step, snapshot.view)) return step;
+          if (isCommit(planStep) || streamReads !== direct || !stored.addUnconfirmed(planStep, snapshot.view))
+            return planStep;
           cache.markStale();
         }
       }
     }
   }
 
-  async function refresh(access: StreamReads): Promise<Snapshot> {
-    const before = cache.entry;
-    const document = await access.read();
+  async function refreshSnapshot(streamReads: StreamReads): Promise<Snapshot> {
+    const previousEntry = cache.entry;
+    const document = await streamReads.read();
     const state = document.state ?? (await initialStreamState(policy, ref));
-    access.assertOpen();
-    return cache.recordRead(before, document, state);
+    streamReads.assertOpen();
+    return cache.recordRead(previousEntry, document, state);
   }
 
   const mayHoldFast = ({ progress, visit }: WorkerInputs): boolean =>
@@ -149,7 +150,7 @@ export function cyclePlanner({ policy, ref, cache, stored, direct }: Options): C
     };
   }
 
-  async function encode({ deliveries }: EncodeRequest): Promise<void> {
+  async function encodeDeliveries({ deliveries }: EncodeRequest): Promise<void> {
     await Promise.all(
       deliveries.map(async (delivery) => {
         try {
@@ -164,5 +165,5 @@ export function cyclePlanner({ policy, ref, cache, stored, direct }: Options): C
     );
   }
 
-  return { decide, refresh, mayHoldFast };
+  return { decide: decideCycle, refresh: refreshSnapshot, mayHoldFast };
 }

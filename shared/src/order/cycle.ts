@@ -61,7 +61,7 @@ export function streamCycle(
     return { id, patch: { ...fields, commit: id }, create, remove: numbersOf(remove) };
   }
 
-  const commit = ({ version, state }: Snapshot, change: StreamChange) =>
+  const commitChange = ({ version, state }: Snapshot, change: StreamChange) =>
     store.commit(ref, { version, state }, change);
 
   /** The count stays valid if somebody has deleted the document and left its held messages. */
@@ -71,7 +71,7 @@ export function streamCycle(
   });
 
   /** Returns undefined after a rejected commit, a fast hold or a removal of leftovers. The next attempt reads again. */
-  async function attempt(inputs: () => WorkerInputs): Promise<CommittedPlan | undefined> {
+  async function attemptCycle(inputs: () => WorkerInputs): Promise<CommittedPlan | undefined> {
     if (cache.contention === 'confirmed' && !mayHoldFast(inputs())) return attemptInTransaction(inputs);
     const wasRejected = cache.entry.kind === 'rejected';
     const decision = await decide(directReads, inputs);
@@ -80,26 +80,26 @@ export function streamCycle(
       cache.clear();
       const isRemoved =
         decision.kind === 'leftovers' &&
-        (await commit(decision.snapshot, buildLeftoverRemoval(decision))) !== undefined;
+        (await commitChange(decision.snapshot, buildLeftoverRemoval(decision))) !== undefined;
       return isRemoved ? undefined : attemptInTransaction(inputs);
     }
     const snapshot = cache.current();
     const sentAt = readClocks(clock);
     if (!isCommit(decision)) return { plan: decision, token: snapshot.version ?? '', sentAt };
     const nowMs = clock.monotonic() + snapshot.offsetMs;
-    const hold =
+    const fastHold =
       mayHoldFast(inputs()) && !storedMessages.hasHeld && toFastHold(decision, snapshot.state, nowMs);
-    if (hold) {
+    if (fastHold) {
       const { mailbox } = inputs();
       cache.markStale();
-      storedMessages.addHeld(await writeFastHold(policy, ref, hold), mailbox);
+      storedMessages.addHeld(await writeFastHold(policy, ref, fastHold), mailbox);
       return undefined;
     }
     if (cache.contention === 'confirmed' && (wasRejected || decision.batch))
       return attemptInTransaction(inputs);
     const { id, ...change } = prepareCommit(decision, inputs().running !== undefined);
     cache.markStale();
-    const version = await commit(snapshot, change);
+    const version = await commitChange(snapshot, change);
     if (version === undefined) {
       cache.recordRejected(snapshot, decision);
       return undefined;
@@ -168,25 +168,25 @@ export function streamCycle(
   return {
     async next(inputs, shouldKeepTrying) {
       const deadlineMs = clock.monotonic() + RETRY_BUDGET_MS;
-      let failures = 0;
+      let failureCount = 0;
       // While we hold the lease, the document changes only if other processes hold messages.
       if (cache.contention !== 'none' && inputs().progress === undefined) cache.markStale();
       cache.forgetCheckpoints();
       for (;;) {
         try {
-          const committed = await attempt(() => storedMessages.restrict(inputs()));
-          if (committed === undefined) continue;
+          const committedPlan = await attemptCycle(() => storedMessages.restrict(inputs()));
+          if (committedPlan === undefined) continue;
           trimCache();
-          return committed;
+          return committedPlan;
         } catch (error) {
           const shouldGiveUp = clock.monotonic() + RETRY_DELAY_MS >= deadlineMs || !shouldKeepTrying();
           if (codeOf(error) !== 'STORE_UNAVAILABLE' || shouldGiveUp) {
             trimCache();
             throw error;
           }
-          failures += 1;
+          failureCount += 1;
           // The first failure is probably a lost reply, so read again without a delay.
-          if (failures > 1) await sleep(clock, RETRY_DELAY_MS);
+          if (failureCount > 1) await sleep(clock, RETRY_DELAY_MS);
         }
       }
     },

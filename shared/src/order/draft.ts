@@ -87,31 +87,31 @@ export const hasWrites = ({ fields, create, remove }: Draft): boolean =>
 /** The held message of a number as the commit will leave it. */
 export function heldAt(
   { create, remove }: Draft,
-  view: HeldMessageCache,
+  heldCache: HeldMessageCache,
   number: number,
 ): ReturnType<HeldMessageCache['at']> {
-  return create.get(number) ?? (remove.has(number) ? 'absent' : view.at(number));
+  return create.get(number) ?? (remove.has(number) ? 'absent' : heldCache.at(number));
 }
 
 /** The first held number after `last`, as the commit will leave it. */
 export function firstHeld(
   { create, remove, state }: Draft,
-  view: HeldMessageCache,
+  heldCache: HeldMessageCache,
 ): ReturnType<HeldMessageCache['first']> {
-  let from = state.last + 1;
-  while (remove.has(from)) from += 1;
-  const firstCached = view.first(from);
+  let firstCandidateNumber = state.last + 1;
+  while (remove.has(firstCandidateNumber)) firstCandidateNumber += 1;
+  const firstCached = heldCache.first(firstCandidateNumber);
   const firstCreated = Math.min(...create.keys());
-  if (firstCached === 'unknown') return firstCreated === from ? firstCreated : 'unknown';
+  if (firstCached === 'unknown') return firstCreated === firstCandidateNumber ? firstCreated : 'unknown';
   if (firstCached === 'none') return firstCreated === Infinity ? 'none' : firstCreated;
   return Math.min(firstCached, firstCreated);
 }
 
 export const requireHeldPage = (
-  view: HeldMessageCache,
+  heldCache: HeldMessageCache,
   number: number,
   pageSize: number,
 ): PlanPrerequisite => ({
   kind: 'look',
-  pages: [view.pageAt(number, pageSize)],
+  pages: [heldCache.pageAt(number, pageSize)],
 });

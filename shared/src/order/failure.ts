@@ -15,7 +15,7 @@ import { truncateText } from '../dead-letter/truncate-text.ts';
 import { requestedDelayMs, deadLetter, type Outcome } from '../core/outcome.ts';
 import type { StreamPolicy } from './options.ts';
 import { loadHeldMessage } from './stored-form.ts';
-import type { Blocked } from './stream-state.ts';
+import type { BlockedState } from './stream-state.ts';
 import type { HeldMessage, StreamRef } from './stream-store.ts';
 
 export type Failure = Readonly<{
@@ -52,12 +52,15 @@ export function decideRetry(
 ): RetryDecision {
   const { retryMinMs, retryMaxMs, maxAttempts } = policy;
   const attempts = earlierFailures.attempts + (failure.counts ? 1 : 0);
-  const uncounted = earlierFailures.uncounted + (failure.counts ? 0 : 1);
-  const pauseMs = exponentialBackoffMs(attempts + uncounted, { minMs: retryMinMs, maxMs: retryMaxMs });
+  const uncountedFailures = earlierFailures.uncounted + (failure.counts ? 0 : 1);
+  const pauseMs = exponentialBackoffMs(attempts + uncountedFailures, {
+    minMs: retryMinMs,
+    maxMs: retryMaxMs,
+  });
   return {
     failure,
     attempts,
-    uncounted,
+    uncounted: uncountedFailures,
     pauseMs: Math.min(Math.max(pauseMs, failure.afterMs), MAX_BACKOFF_MS),
     isPoison: failure.permanent || (failure.counts && attempts >= maxAttempts),
   };
@@ -76,11 +79,11 @@ export const attemptsExhaustedFailure = (attempts: number): Failure => ({
 });
 
 /** Converts a retry or dead-letter outcome to a failure. An aborted run never counts as an attempt. */
-export function failureOf(outcome: Exclude<Outcome, { kind: 'ack' }>, aborted: boolean): Failure {
+export function failureOf(outcome: Exclude<Outcome, { kind: 'ack' }>, wasAborted: boolean): Failure {
   return {
     error: outcome.error,
-    counts: !aborted && !isOutage(outcome.error) && !isPayloadStoreMissing(outcome.error),
-    permanent: !aborted && outcome.kind === 'deadLetter' && !isPayloadStoreMissing(outcome.error),
+    counts: !wasAborted && !isOutage(outcome.error) && !isPayloadStoreMissing(outcome.error),
+    permanent: !wasAborted && outcome.kind === 'deadLetter' && !isPayloadStoreMissing(outcome.error),
     published: outcome.kind === 'deadLetter' && outcome.published === true,
     afterMs: requestedDelayMs(outcome),
   };
@@ -125,7 +128,7 @@ export async function loadHeldOrPlaceholder(
 }
 
 /** Stores a shortened error for operators. The log has the full text. */
-export const toBlockedState = (error: unknown, atMs: number): Blocked => ({
+export const toBlockedState = (error: unknown, atMs: number): BlockedState => ({
   code: truncateText(codeOf(error), 100),
   text: truncateText(textOf(error), 300),
   atMs,

@@ -66,7 +66,7 @@ export async function writeFastHold(
 export class StoredMessages {
   /** Stored before the latest read, and not contradicted by it. */
   readonly confirmed = new Map<number, HeldMessage>();
-  #pending: readonly HeldMessage[] = [];
+  #unconfirmedMessages: readonly HeldMessage[] = [];
   #mailbox: ReadonlySet<Delivery> | undefined;
 
   /** A cycle makes one fast hold at most. */
@@ -75,7 +75,7 @@ export class StoredMessages {
   }
 
   addHeld(messages: readonly HeldMessage[], mailbox: readonly Delivery[]): void {
-    this.#pending = [...this.#pending, ...messages];
+    this.#unconfirmedMessages = [...this.#unconfirmedMessages, ...messages];
     this.#mailbox = new Set(mailbox);
   }
 
@@ -94,14 +94,14 @@ export class StoredMessages {
       if (typeof held !== 'object' || held.unchecked === undefined) return [];
       return this.confirmed.get(held.number)?.hash === held.hash ? [] : [held];
     });
-    this.#pending = [...this.#pending, ...messages];
+    this.#unconfirmedMessages = [...this.#unconfirmedMessages, ...messages];
     return messages.length > 0;
   }
 
   /** Call it after each read. Returns the pages that may contain a leftover of this cycle. */
   confirm(state: StreamState): readonly Page[] {
-    const messages = [...this.confirmed.values(), ...this.#pending];
-    this.#pending = [];
+    const messages = [...this.confirmed.values(), ...this.#unconfirmedMessages];
+    this.#unconfirmedMessages = [];
     this.confirmed.clear();
     for (const item of messages)
       if (!isObsoleteHeldMessage(state, item)) this.confirmed.set(item.number, item);
@@ -112,7 +112,7 @@ export class StoredMessages {
 
   clear(): void {
     this.confirmed.clear();
-    this.#pending = [];
+    this.#unconfirmedMessages = [];
     this.#mailbox = undefined;
   }
 }

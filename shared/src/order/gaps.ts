@@ -37,9 +37,9 @@ export const canRepairOrSkipGaps = ({ repair, onGap, counter }: StreamPolicy): b
   repair !== undefined || onGap !== 'wait' || counter !== undefined;
 
 /** Returns the gap before the first held message, unless the stream is leased or blocked. */
-function gapOf(state: StreamState, first: HeldMessage | undefined): Gap | undefined {
-  if (first === undefined || state.lease !== null || state.blocked !== null) return undefined;
-  const gap = { from: state.last + 1, to: first.number - 1 };
+function gapOf(state: StreamState, firstHeld: HeldMessage | undefined): Gap | undefined {
+  if (firstHeld === undefined || state.lease !== null || state.blocked !== null) return undefined;
+  const gap = { from: state.last + 1, to: firstHeld.number - 1 };
   return gap.to < gap.from ? undefined : gap;
 }
 
@@ -58,59 +58,63 @@ export async function closeGap(
   // Messages from before the subscription are not republished, because every other subscriber would get them again.
   const repair = isInitialGap && hasNotBegun(state) ? undefined : policy.repair;
   // Missing numbers below the opening predate this consumer, so `onGap` does not apply.
-  const action = isInitialGap ? 'skip' : policy.onGap;
-  if (repair === undefined && action === 'wait') return NO_GAPS_CLOSED;
-  const missing = gapOf(state, (await store.held(ref, state.last + 1, 1))[0]);
-  if (missing === undefined) return NO_GAPS_CLOSED;
+  const gapAction = isInitialGap ? 'skip' : policy.onGap;
+  if (repair === undefined && gapAction === 'wait') return NO_GAPS_CLOSED;
+  const missingRange = gapOf(state, (await store.held(ref, state.last + 1, 1))[0]);
+  if (missingRange === undefined) return NO_GAPS_CLOSED;
   // With `skip`, a gap is repaired only once. If it is still open after another timeout, the repair did not help.
-  if (repair !== undefined && (state.repairedAt === null || action === 'wait')) {
-    const { length: repaired } = await repair.republish(ref.key, missing);
-    for (let index = 0; index < repaired; index += 1) count('gapRepairs', { [ATTR.consumer]: ref.consumer });
-    if (repaired > 0 || action === 'wait') {
-      const event = repaired > 0 ? 'order_gap_repaired' : 'order_gap_not_found';
-      const fields = { event, ...logFieldsOf(ref), ...missing, numbers: repaired };
+  if (repair !== undefined && (state.repairedAt === null || gapAction === 'wait')) {
+    const { length: repairedCount } = await repair.republish(ref.key, missingRange);
+    for (let index = 0; index < repairedCount; index += 1)
+      count('gapRepairs', { [ATTR.consumer]: ref.consumer });
+    if (repairedCount > 0 || gapAction === 'wait') {
+      const event = repairedCount > 0 ? 'order_gap_repaired' : 'order_gap_not_found';
+      const fields = { event, ...logFieldsOf(ref), ...missingRange, numbers: repairedCount };
       context.log.warn("Tried to republish missing messages from the publisher's outbox.", fields);
-      await updateStreamAtomically(policy, ref, decideRepairTimestamp(missing));
-      return { repaired, skipped: 0 };
+      await updateStreamAtomically(policy, ref, decideRepairTimestamp(missingRange));
+      return { repaired: repairedCount, skipped: 0 };
     }
   }
-  if (action === 'wait') return NO_GAPS_CLOSED;
-  const end = isInitialGap ? Math.min(missing.to, (state.opening ?? 1) - 1) : missing.to;
+  if (gapAction === 'wait') return NO_GAPS_CLOSED;
+  const lastNumberToSkip = isInitialGap
+    ? Math.min(missingRange.to, (state.opening ?? 1) - 1)
+    : missingRange.to;
   const gap = await updateStreamAtomically(
     policy,
     ref,
-    decideGapSkip(gapTimeoutMs, { from: missing.from, to: end }),
+    decideGapSkip(gapTimeoutMs, { from: missingRange.from, to: lastNumberToSkip }),
   );
   return gap === undefined ? NO_GAPS_CLOSED : reportSkippedGap(ref, state, gap, context);
 }
 
 function reportSkippedGap(
   ref: StreamRef,
-  before: StreamState,
+  previousState: StreamState,
   gap: Gap,
   { log }: VisitContext,
 ): ClosedGapCounts {
-  if (predatesConsumer(before, gap.from) && hasNotBegun(before)) {
+  if (predatesConsumer(previousState, gap.from) && hasNotBegun(previousState)) {
     // These numbers predate the consumer, so skipping them is not an error.
     const fields = { event: 'order_stream_began', ...logFieldsOf(ref), first: gap.to + 1 };
     log.info('Started a stream after skipping numbers from before this consumer joined.', fields);
     return NO_GAPS_CLOSED;
   }
-  const numbers = gap.to - gap.from + 1;
+  const skippedCount = gap.to - gap.from + 1;
   count('gapSkips', { [ATTR.consumer]: ref.consumer });
-  const fields = { event: 'order_gap_skipped', ...logFieldsOf(ref), ...gap, numbers };
+  const fields = { event: 'order_gap_skipped', ...logFieldsOf(ref), ...gap, numbers: skippedCount };
   log.error('Skipped missing sequence numbers. The stream continues without them.', fields);
-  return { repaired: 0, skipped: numbers };
+  return { repaired: 0, skipped: skippedCount };
 }
 
-/** Skips the numbers of a timed-out gap, but not beyond `missing`. */
-function decideGapSkip(timeoutMs: number, missing: Gap) {
+/** Skips the numbers of a timed-out gap, but not beyond `missingRange`. */
+function decideGapSkip(timeoutMs: number, missingRange: Gap) {
   return ({ state, nowMs, first }: DecisionInput): StreamDecision<Gap | undefined> => {
     // Our own commit was applied, but its reply was lost.
-    if (state.last >= missing.to && isSkipped(state, missing.to)) return { result: missing };
+    if (state.last >= missingRange.to && isSkipped(state, missingRange.to)) return { result: missingRange };
     const gap = gapOf(state, first);
-    if (gap?.from !== missing.from || !mayCloseGap(state, timeoutMs, nowMs)) return { result: undefined };
-    const skippedRange = { from: gap.from, to: Math.min(gap.to, missing.to) };
+    if (gap?.from !== missingRange.from || !mayCloseGap(state, timeoutMs, nowMs))
+      return { result: undefined };
+    const skippedRange = { from: gap.from, to: Math.min(gap.to, missingRange.to) };
     return {
       result: skippedRange,
       fields: { ...skipToFields(state, skippedRange.to), ...NO_GAP, readyAt: nowMs },
@@ -119,9 +123,9 @@ function decideGapSkip(timeoutMs: number, missing: Gap) {
 }
 
 /** Records the repair attempt, so that the next sweep does not repeat it. */
-function decideRepairTimestamp(missing: Gap) {
+function decideRepairTimestamp(missingRange: Gap) {
   return ({ state, nowMs, first }: DecisionInput): StreamDecision<boolean> => {
-    if (gapOf(state, first)?.from !== missing.from) return { result: false };
+    if (gapOf(state, first)?.from !== missingRange.from) return { result: false };
     return { result: true, fields: { repairedAt: nowMs } };
   };
 }

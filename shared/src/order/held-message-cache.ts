@@ -34,42 +34,44 @@ const FIRST_PAGE_SIZE = 2;
 
 /** Creates an empty cache for this version of the document. */
 export function createHeldMessageCache(state: StreamState): HeldMessageCache {
-  const cached = new Map<number, HeldMessage>();
+  const messagesByNumber = new Map<number, HeldMessage>();
   /** The ranges that were read, including both ends. */
   let readRanges: readonly (readonly [number, number])[] = [];
   /** The first number that may be held. */
   let firstPossibleNumber = state.last + (provesNextIsMissing(state) ? 2 : 1);
   let expectedCount = state.held;
-  let bytes = 0;
+  let cachedBytes = 0;
   let [nextFrom, nextLimit] = [firstPossibleNumber, FIRST_PAGE_SIZE];
 
-  const add = (message: HeldMessage): void => {
-    if (!cached.has(message.number)) bytes += message.message.length;
-    cached.set(message.number, message);
+  const cacheMessage = (message: HeldMessage): void => {
+    if (!messagesByNumber.has(message.number)) cachedBytes += message.message.length;
+    messagesByNumber.set(message.number, message);
   };
   /** The first number from `number` on that the cache does not cover, or Infinity. */
   const firstUncoveredFrom = (number: number): number => {
     for (let next = Math.max(number, firstPossibleNumber); ; ) {
       const range = readRanges.find(([first, last]) => first <= next && next <= last);
       if (range !== undefined) next = range[1] + 1;
-      else if (cached.has(next)) next += 1;
+      else if (messagesByNumber.has(next)) next += 1;
       else return next;
       if (next === Infinity) return next;
     }
   };
   const coversAllNumbers = (): boolean => firstUncoveredFrom(firstPossibleNumber) === Infinity;
-  const isComplete = (): boolean => cached.size >= expectedCount || coversAllNumbers();
+  const isComplete = (): boolean => messagesByNumber.size >= expectedCount || coversAllNumbers();
 
   return {
     at: (number) =>
-      cached.get(number) ?? (isComplete() || firstUncoveredFrom(number) > number ? 'absent' : 'unknown'),
+      messagesByNumber.get(number) ??
+      (isComplete() || firstUncoveredFrom(number) > number ? 'absent' : 'unknown'),
     first(number) {
-      const end = isComplete() ? Infinity : firstUncoveredFrom(number);
-      let lowest = Infinity;
-      for (const heldNumber of cached.keys())
-        if (heldNumber >= number && heldNumber < end && heldNumber < lowest) lowest = heldNumber;
-      if (lowest !== Infinity) return lowest;
-      return end === Infinity ? 'none' : 'unknown';
+      const firstUncoveredNumber = isComplete() ? Infinity : firstUncoveredFrom(number);
+      let lowestHeldNumber = Infinity;
+      for (const heldNumber of messagesByNumber.keys())
+        if (heldNumber >= number && heldNumber < firstUncoveredNumber && heldNumber < lowestHeldNumber)
+          lowestHeldNumber = heldNumber;
+      if (lowestHeldNumber !== Infinity) return lowestHeldNumber;
+      return firstUncoveredNumber === Infinity ? 'none' : 'unknown';
     },
     pageAt(number, pageSize) {
       const page = { from: firstUncoveredFrom(number), limit: FIRST_PAGE_SIZE };
@@ -80,18 +82,19 @@ export function createHeldMessageCache(state: StreamState): HeldMessageCache {
       return page;
     },
     addPage(page, messages) {
-      for (const message of messages) add(message);
-      const last = messages.length < page.limit ? Infinity : (messages.at(-1)?.number ?? Infinity);
-      readRanges = [...readRanges, [page.from, last]];
-      nextFrom = last + 1;
+      for (const message of messages) cacheMessage(message);
+      const lastCoveredNumber =
+        messages.length < page.limit ? Infinity : (messages.at(-1)?.number ?? Infinity);
+      readRanges = [...readRanges, [page.from, lastCoveredNumber]];
+      nextFrom = lastCoveredNumber + 1;
     },
     changed(create, remove, last) {
       const wasComplete = isComplete();
       for (const number of remove) {
-        bytes -= cached.get(number)?.message.length ?? 0;
-        cached.delete(number);
+        cachedBytes -= messagesByNumber.get(number)?.message.length ?? 0;
+        messagesByNumber.delete(number);
       }
-      for (const message of create) add(message);
+      for (const message of create) cacheMessage(message);
       expectedCount += create.length - remove.length;
       firstPossibleNumber = Math.max(firstPossibleNumber, last + 1);
       readRanges = wasComplete
@@ -99,7 +102,8 @@ export function createHeldMessageCache(state: StreamState): HeldMessageCache {
         : readRanges.filter(([, end]) => end >= firstPossibleNumber);
     },
     contradictsCount: () =>
-      cached.size > expectedCount || (coversAllNumbers() && cached.size !== expectedCount),
-    bytes: () => bytes,
+      messagesByNumber.size > expectedCount ||
+      (coversAllNumbers() && messagesByNumber.size !== expectedCount),
+    bytes: () => cachedBytes,
   };
 }

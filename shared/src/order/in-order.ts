@@ -71,10 +71,10 @@ export function orderedDelivery(
     rejectBatches(handler, 'in-order delivery');
     const minimumTime = traitsOf(handler).minimumTime;
     if (minimumTime === undefined || minimumTime.milliseconds < policy.leaseMs) return handler;
-    const accepted =
+    const expectedDescription =
       `more than the inner middleware's ${minimumTime.option} (${minimumTime.milliseconds} ms), ` +
       'because that middleware would never have enough time to start a message';
-    throw optionError('lease', options.lease ?? `${policy.leaseMs}ms`, accepted);
+    throw optionError('lease', options.lease ?? `${policy.leaseMs}ms`, expectedDescription);
   };
   const orderingMiddleware =
     (next: Handler): Handler =>
@@ -130,7 +130,7 @@ export function streamWorkers(
   const pendingOutcomes = new Set<Promise<unknown>>();
   /** The cached bytes of each worker that has any. */
   const cachedBytesByWorker = new Map<StreamWorker, number>();
-  let bytes = 0;
+  let totalCachedBytes = 0;
   let isStopping = false;
 
   function workerOf(ref: StreamRef): StreamWorker {
@@ -150,29 +150,29 @@ export function streamWorkers(
       fits(cachedBytes) {
         setCachedBytes(newWorker, cachedBytes);
         evictIdleWorkers();
-        return bytes <= MAX_CACHED_BYTES;
+        return totalCachedBytes <= MAX_CACHED_BYTES;
       },
     });
     return newWorker;
   }
 
-  function trackPending<Answer>(pending: Promise<Answer>): Promise<Answer> {
-    const untrack = (): void => void pendingOutcomes.delete(pending);
-    pendingOutcomes.add(pending);
-    pending.then(untrack, untrack);
-    return pending;
+  function trackPending<Answer>(pendingOutcome: Promise<Answer>): Promise<Answer> {
+    const untrack = (): void => void pendingOutcomes.delete(pendingOutcome);
+    pendingOutcomes.add(pendingOutcome);
+    pendingOutcome.then(untrack, untrack);
+    return pendingOutcome;
   }
 
   function evictIdleWorkers(): void {
     for (const [name, worker] of idleWorkers) {
-      if (idleWorkers.size <= MAX_IDLE_WORKERS && bytes <= MAX_CACHED_BYTES) return;
+      if (idleWorkers.size <= MAX_IDLE_WORKERS && totalCachedBytes <= MAX_CACHED_BYTES) return;
       setCachedBytes(worker, 0);
       idleWorkers.delete(name);
     }
   }
 
   function setCachedBytes(worker: StreamWorker, cachedBytes: number): void {
-    bytes += cachedBytes - (cachedBytesByWorker.get(worker) ?? 0);
+    totalCachedBytes += cachedBytes - (cachedBytesByWorker.get(worker) ?? 0);
     if (cachedBytes === 0) cachedBytesByWorker.delete(worker);
     else cachedBytesByWorker.set(worker, cachedBytes);
   }
@@ -197,17 +197,20 @@ export function streamWorkers(
       const visitTotals = { taken: false, drained: 0 };
       const tryWithPermit = (permit: Permit): Promise<VisitResult | PermitNeeded> =>
         new Promise((resolve, reject) => {
-          const end = ({ taken, drained, asks }: VisitEnd): void => {
+          const onVisitEnd = ({ taken, drained, asks }: VisitEnd): void => {
             visitTotals.taken ||= taken;
             visitTotals.drained += drained;
             resolve(asks === undefined ? visitTotals : { asks });
           };
           const isAccepted =
-            !isStopping && workerOf(ref).visit(visit({ context, next, clock, permit, beganAt }, end, reject));
+            !isStopping &&
+            workerOf(ref).visit(visit({ context, next, clock, permit, beganAt }, onVisitEnd, reject));
           if (!isAccepted) resolve(visitTotals);
         });
       return trackPending(
-        startPermits.runWithPermit(context, tryWithPermit, beganAt).then((visited) => visited ?? visitTotals),
+        startPermits
+          .runWithPermit(context, tryWithPermit, beganAt)
+          .then((visitResult) => visitResult ?? visitTotals),
       );
     },
     async stop() {
@@ -225,7 +228,7 @@ export function streamWorkers(
     },
     size: () => busyWorkers.size + idleWorkers.size,
     busy: () => busyWorkers.size,
-    bytes: () => bytes,
+    bytes: () => totalCachedBytes,
   };
 }
 

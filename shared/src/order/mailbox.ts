@@ -48,7 +48,7 @@ export type Delivery = Host &
     kept(): Outcome | undefined;
     /** Set after the message has been encoded for holding. */
     form(): StoredForm | undefined;
-    encoded(form: StoredForm): void;
+    encoded(storedForm: StoredForm): void;
     /** Whether a batch has been started without it while it waited. */
     missedBatch(): boolean;
     markMissedBatch(): void;
@@ -78,21 +78,21 @@ export function delivery(
   const { signal } = context;
   let isSettled = false;
   let finalOutcome: Outcome | undefined;
-  let form: StoredForm | undefined;
+  let storedForm: StoredForm | undefined;
   let hasMissedBatch = false;
-  const answer = (outcome: Outcome | PermitNeeded): void => {
+  const settleOnce = (outcome: Outcome | PermitNeeded): void => {
     if (isSettled) return;
     isSettled = true;
     cancelDeadlineTimer();
-    signal.removeEventListener('abort', expire);
+    signal.removeEventListener('abort', expireDelivery);
     settle(outcome);
   };
-  const expire = (): void =>
-    answer(finalOutcome ?? retry(leaseLost('The delivery timed out while it waited for its stream.')));
-  const cancelDeadlineTimer = clock.after(context.deadline - clock.monotonic(), expire);
-  signal.addEventListener('abort', expire, { once: true });
+  const expireDelivery = (): void =>
+    settleOnce(finalOutcome ?? retry(leaseLost('The delivery timed out while it waited for its stream.')));
+  const cancelDeadlineTimer = clock.after(context.deadline - clock.monotonic(), expireDelivery);
+  signal.addEventListener('abort', expireDelivery, { once: true });
   // An already aborted signal fires no event.
-  if (signal.aborted) expire();
+  if (signal.aborted) expireDelivery();
   return {
     ...hostFields(options),
     isOver: () => isSettled || signal.aborted || clock.monotonic() >= context.deadline,
@@ -100,11 +100,11 @@ export function delivery(
     message,
     context,
     arrivedAt: clock.monotonic(),
-    answer,
+    answer: settleOnce,
     keep: (outcome) => void (finalOutcome = outcome),
     kept: () => finalOutcome,
-    form: () => form,
-    encoded: (stored) => void (form = stored),
+    form: () => storedForm,
+    encoded: (encodedForm) => void (storedForm = encodedForm),
     missedBatch: () => hasMissedBatch,
     markMissedBatch: () => void (hasMissedBatch = true),
   };
@@ -112,7 +112,7 @@ export function delivery(
 
 export function visit(
   options: HostOptions<VisitContext>,
-  answer: (end: VisitEnd) => void,
+  onEnd: (end: VisitEnd) => void,
   onError: (error: unknown) => void,
 ): Visit {
   const { context, clock } = options;
@@ -124,7 +124,7 @@ export function visit(
     context,
     answer(end) {
       isSettled = true;
-      answer(end);
+      onEnd(end);
     },
     refuse(error) {
       isSettled = true;

@@ -42,7 +42,7 @@ export type MemoryStreamsOptions = Readonly<{
   maxHeldBytes?: number;
 }>;
 
-type Entry = Readonly<{ ref: StreamRef; state: StreamState; version: number }>;
+type StreamEntry = Readonly<{ ref: StreamRef; state: StreamState; version: number }>;
 
 /** Each rerun means that another commit succeeded, so only endless work reaches this limit. */
 const MAX_TRANSACTION_ATTEMPTS = 1_000;
@@ -56,7 +56,7 @@ const MAX_TRANSACTION_ATTEMPTS = 1_000;
 export function memoryStreams(options: MemoryStreamsOptions = {}): MemoryStreams {
   checkOptions<MemoryStreamsOptions>(options, { clock: aClock, maxHeldBytes: integer(1) });
   const { clock = systemClock(), maxHeldBytes = 1_000_000 } = options;
-  const entries = new Map<string, Entry>();
+  const entries = new Map<string, StreamEntry>();
   const heldByStream = new Map<string, Map<number, HeldMessage>>();
   // Versions are commit times in microseconds, made strictly increasing.
   let lastVersion = 0;
@@ -77,49 +77,54 @@ export function memoryStreams(options: MemoryStreamsOptions = {}): MemoryStreams
       .slice(0, limit);
 
   /** Undefined when a created message exists: then nothing is written. */
-  const apply = (ref: StreamRef, base: StreamState, change: StreamChange): string | undefined => {
+  const applyChange = (ref: StreamRef, baseState: StreamState, change: StreamChange): string | undefined => {
     const { patch, create = [], remove = [] } = change;
     const id = idOf(ref);
-    const held = heldByStream.get(id) ?? new Map<number, HeldMessage>();
-    if (create.some(({ number }) => held.has(number))) return undefined;
-    for (const number of remove) held.delete(number);
-    for (const message of create) held.set(message.number, message);
-    heldByStream.set(id, held);
+    const heldByNumber = heldByStream.get(id) ?? new Map<number, HeldMessage>();
+    if (create.some(({ number }) => heldByNumber.has(number))) return undefined;
+    for (const number of remove) heldByNumber.delete(number);
+    for (const message of create) heldByNumber.set(message.number, message);
+    heldByStream.set(id, heldByNumber);
     lastVersion = Math.max(Math.ceil(clock.now() * 1_000), lastVersion + 1);
-    const state = applyPatch(entries.get(id)?.state ?? base, patch, clock.now());
+    const state = applyPatch(entries.get(id)?.state ?? baseState, patch, clock.now());
     entries.set(id, { ref, state, version: lastVersion });
     return String(lastVersion);
   };
 
   const listPage = (consumer: string, { state, forMs = 0, limit, after = '' }: StreamQuery): StreamPage => {
     const nowMs = clock.now();
-    const matches = [...entries.entries()].flatMap(([id, entry]) => {
-      const since = entry.ref.consumer === consumer ? enteredStateAt(state, entry.state) : null;
-      if (since === null || since > nowMs - forMs) return [];
-      return { ...entry, at: `${since.toFixed(3).padStart(20, '0')} ${id}` };
+    const matchingStreams = [...entries.entries()].flatMap(([id, entry]) => {
+      const enteredAtMs = entry.ref.consumer === consumer ? enteredStateAt(state, entry.state) : null;
+      if (enteredAtMs === null || enteredAtMs > nowMs - forMs) return [];
+      return { ...entry, at: `${enteredAtMs.toFixed(3).padStart(20, '0')} ${id}` };
     });
-    const remaining = matches
+    const streamsAfterCursor = matchingStreams
       .filter(({ at }) => at > after)
       .toSorted((left, right) => (left.at < right.at ? -1 : 1));
-    const streams = remaining.slice(0, limit).map((entry): ListedStream => {
+    const streams = streamsAfterCursor.slice(0, limit).map((entry): ListedStream => {
       return { ref: entry.ref, state: entry.state, version: String(entry.version), nowMs };
     });
-    const end = remaining[limit - 1]?.at;
-    return { streams, ...(end !== undefined && remaining.length > limit && { next: end }) };
+    const nextCursor = streamsAfterCursor[limit - 1]?.at;
+    return {
+      streams,
+      ...(nextCursor !== undefined && streamsAfterCursor.length > limit && { next: nextCursor }),
+    };
   };
 
   return {
     maxHeldBytes,
     read: async (ref) => documentOf(ref),
     held: async (ref, from, limit) => heldFrom(ref, from, limit),
-    async commit(ref, seen, change) {
-      return versionOf(ref) === seen.version ? apply(ref, seen.state, change) : undefined;
+    async commit(ref, expectedDocument, change) {
+      return versionOf(ref) === expectedDocument.version
+        ? applyChange(ref, expectedDocument.state, change)
+        : undefined;
     },
     async hold(ref, { commit, readyAt, create }) {
       const state = entries.get(idOf(ref))?.state;
       if (state === undefined) return false;
       const patch = { commit, readyAt, held: state.held + create.length };
-      return apply(ref, state, { patch, create }) !== undefined;
+      return applyChange(ref, state, { patch, create }) !== undefined;
     },
     async transact(ref, work) {
       for (let attempt = 0; attempt < MAX_TRANSACTION_ATTEMPTS; attempt += 1) {
@@ -135,9 +140,10 @@ export function memoryStreams(options: MemoryStreamsOptions = {}): MemoryStreams
         const result = await work(transaction);
         // Held messages never change without the document, so its version covers every read.
         if (versionOf(ref) !== version) continue;
-        const applied =
-          pendingCommit === undefined || apply(ref, pendingCommit.state, pendingCommit.change) !== undefined;
-        return { applied, result };
+        const wasApplied =
+          pendingCommit === undefined ||
+          applyChange(ref, pendingCommit.state, pendingCommit.change) !== undefined;
+        return { applied: wasApplied, result };
       }
       throw storeUnavailable(`The transaction conflicted with ${MAX_TRANSACTION_ATTEMPTS} other commits.`);
     },

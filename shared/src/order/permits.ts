@@ -50,8 +50,8 @@ export type Permits = Readonly<{
 }>;
 
 export function createPermits(clock: Clock): Permits {
-  const stopping = new AbortController();
-  const running = new Set<object>();
+  const stopController = new AbortController();
+  const runningWorkers = new Set<object>();
   const waiters = new Set<() => void>();
   /** The tail of the queue for `turn` and `alone` permits. */
   let queueTail = Promise.resolve();
@@ -74,14 +74,14 @@ export function createPermits(clock: Clock): Permits {
     for (const checkCondition of waiters) checkCondition();
   };
   const isOpen = (): boolean => !isExclusive;
-  const isIdle = (): boolean => running.size === 0;
+  const isIdle = (): boolean => runningWorkers.size === 0;
 
   /** Returns a function that releases the permit, or undefined after a timeout. */
-  async function acquire(
+  async function acquirePermit(
     permit: Permit,
     { deadline, signal }: WaitLimits,
   ): Promise<(() => void) | undefined> {
-    const abortSignal = AbortSignal.any([signal, stopping.signal]);
+    const abortSignal = AbortSignal.any([signal, stopController.signal]);
     const remainingMs = (): number => deadline - clock.monotonic();
     const resolvesInTime = async (pending: Promise<void>): Promise<boolean> =>
       (await resultOrTimeout(
@@ -124,15 +124,15 @@ export function createPermits(clock: Clock): Permits {
   return {
     mayStart(worker, hasExclusivePermit) {
       if (isExclusive && !hasExclusivePermit()) return false;
-      running.add(worker);
+      runningWorkers.add(worker);
       return true;
     },
     ended(worker) {
-      running.delete(worker);
+      runningWorkers.delete(worker);
       notifyWaiters();
     },
     async opened(milliseconds) {
-      await resultOrTimeout(clock, milliseconds, stopping.signal, waitUntil(isOpen));
+      await resultOrTimeout(clock, milliseconds, stopController.signal, waitUntil(isOpen));
     },
     async runWithPermit<Result extends object>(
       context: WaitLimits,
@@ -141,15 +141,15 @@ export function createPermits(clock: Clock): Permits {
     ) {
       const firstHalfLimits = { signal: context.signal, deadline: (beganAt + context.deadline) / 2 };
       let permit: Permit = 'open';
-      let release: (() => void) | undefined;
+      let releasePermit: (() => void) | undefined;
       for (;;) {
-        const result: Result | PermitNeeded = await run(permit).finally(release);
+        const result: Result | PermitNeeded = await run(permit).finally(releasePermit);
         if (!('asks' in result)) return result;
         permit = result.asks;
-        release = await acquire(permit, permit === 'open' ? context : firstHalfLimits);
-        if (release === undefined) return undefined;
+        releasePermit = await acquirePermit(permit, permit === 'open' ? context : firstHalfLimits);
+        if (releasePermit === undefined) return undefined;
       }
     },
-    stop: () => stopping.abort(),
+    stop: () => stopController.abort(),
   };
 }

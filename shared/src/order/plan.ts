@@ -93,49 +93,49 @@ export function planCycle(input: PlanInput): Plan {
   const draft = newDraft(input);
   const settlePrerequisite = settle(input, draft);
   if (settlePrerequisite !== undefined) return settlePrerequisite;
-  const waiting = classifyDeliveries(input, draft);
-  const choice = chooseBatch(input, draft, waiting);
-  if (choice.kind !== 'choice') return choice;
-  const holdPrerequisite = holdDeliveries(input, draft, waiting, choice);
+  const waitingDeliveries = classifyDeliveries(input, draft);
+  const batchChoice = chooseBatch(input, draft, waitingDeliveries);
+  if (batchChoice.kind !== 'choice') return batchChoice;
+  const holdPrerequisite = holdDeliveries(input, draft, waitingDeliveries, batchChoice);
   if (holdPrerequisite !== undefined) return holdPrerequisite;
-  if (choice.entries.length > 0) addBatchStart(input, draft, choice);
+  if (batchChoice.entries.length > 0) addBatchStart(input, draft, batchChoice);
   else {
-    const releasePrerequisite = releaseOrWait(input, draft, choice);
+    const releasePrerequisite = releaseOrWait(input, draft, batchChoice);
     if (releasePrerequisite !== undefined) return releasePrerequisite;
   }
-  classifyLaterCopies(input, draft, waiting);
-  return completePlan(input, draft, choice);
+  classifyLaterCopies(input, draft, waitingDeliveries);
+  return completePlan(input, draft, batchChoice);
 }
 
 /** Step 4. A message that cannot be held is nacked. */
 function holdDeliveries(
   input: PlanInput,
   draft: Draft,
-  waiting: WaitingDeliveries,
-  choice: BatchChoice,
+  waitingDeliveries: WaitingDeliveries,
+  batchChoice: BatchChoice,
 ): PlanPrerequisite | undefined {
   const { isStopping } = input;
-  const deliveriesToHold = [...waiting.first.values()].filter((item) =>
-    mustBeHeld(input, waiting, choice, item),
+  const deliveriesToHold = [...waitingDeliveries.first.values()].filter((item) =>
+    mustBeHeld(input, waitingDeliveries, batchChoice, item),
   );
   if (isStopping) {
-    for (const delivery of [...deliveriesToHold, ...waiting.later])
+    for (const delivery of [...deliveriesToHold, ...waitingDeliveries.later])
       draft.answers.push({ delivery, outcome: STOPPING_OUTCOME });
     return undefined;
   }
-  const unencoded = deliveriesToHold.filter((item) => item.form() === undefined);
-  if (unencoded.length > 0) return { kind: 'encode', deliveries: unencoded };
-  let bytes = 0;
+  const unencodedDeliveries = deliveriesToHold.filter((item) => item.form() === undefined);
+  if (unencodedDeliveries.length > 0) return { kind: 'encode', deliveries: unencodedDeliveries };
+  let heldBytes = 0;
   for (const delivery of deliveriesToHold) {
     const { number } = delivery.arrival;
-    const form = delivery.form();
-    if (form === undefined || form === 'tooLarge') {
+    const storedForm = delivery.form();
+    if (storedForm === undefined || storedForm === 'tooLarge') {
       draft.answers.push({ delivery, outcome: TOO_LARGE_OUTCOME });
       continue;
     }
-    bytes += form.message.length + HELD_FIELDS_BYTES;
-    if (bytes > MAX_HELD_BYTES_PER_COMMIT && draft.create.size > 0) break;
-    draft.create.set(number, form);
+    heldBytes += storedForm.message.length + HELD_FIELDS_BYTES;
+    if (heldBytes > MAX_HELD_BYTES_PER_COMMIT && draft.create.size > 0) break;
+    draft.create.set(number, storedForm);
     draft.answers.push({ delivery, outcome: ack('held') });
     if (draft.state.epoch === null && delivery.arrival.epoch !== undefined) {
       addToCommit(draft, { epoch: delivery.arrival.epoch }, input.nowMs);
@@ -146,7 +146,7 @@ function holdDeliveries(
 
 function mustBeHeld(
   input: PlanInput,
-  waiting: WaitingDeliveries,
+  waitingDeliveries: WaitingDeliveries,
   { entries, asks, waits }: BatchChoice,
   delivery: Delivery,
 ): boolean {
@@ -159,7 +159,7 @@ function mustBeHeld(
   if (entries.some((item) => item.number === number)) return false;
   // Numbers that directly follow the batch form the next batch, so they are not held.
   let nextConsecutiveNumber = (entries.at(-1)?.number ?? 0) + 1;
-  while (nextConsecutiveNumber < number && waiting.first.has(nextConsecutiveNumber))
+  while (nextConsecutiveNumber < number && waitingDeliveries.first.has(nextConsecutiveNumber))
     nextConsecutiveNumber += 1;
   return nextConsecutiveNumber !== number && (hasWaited || delivery.missedBatch());
 }
@@ -200,12 +200,12 @@ function releaseOrWait(
   draft: Draft,
   { takesOver }: BatchChoice,
 ): PlanPrerequisite | undefined {
-  const { nowMs, running, visit, view, policy, state: before } = input;
+  const { nowMs, running, visit, view, policy, state: previousState } = input;
   // The batch that is running has the lease, unless another process took it over.
   if (running !== undefined && draft.isOwner) return undefined;
   const isReleased = draft.isOwner || takesOver;
   // The crashed process's message is not stored, so the takeover has nothing to run.
-  if (takesOver) addToCommit(draft, { lease: null, ...takeoverFields(before) }, nowMs);
+  if (takesOver) addToCommit(draft, { lease: null, ...takeoverFields(previousState) }, nowMs);
   else if (draft.isOwner) addToCommit(draft, { lease: null }, nowMs);
   const { state } = draft;
   // A fast hold that lands after the stream was blocked leaves it on the sweep's list.
@@ -218,9 +218,12 @@ function releaseOrWait(
   }
   // This commit only holds messages, and the document already shows the gap or the due time.
   const isPositionUnchanged =
-    before.lease === null && !isReleased && state.last === before.last && !isVisited;
-  const hasGap = before.waitingSince !== null && before.gapAt === before.last;
-  if (isPositionUnchanged && (before.readyAt !== null || (hasGap && !draft.create.has(state.last + 1))))
+    previousState.lease === null && !isReleased && state.last === previousState.last && !isVisited;
+  const hasGap = previousState.waitingSince !== null && previousState.gapAt === previousState.last;
+  if (
+    isPositionUnchanged &&
+    (previousState.readyAt !== null || (hasGap && !draft.create.has(state.last + 1)))
+  )
     return undefined;
   const next = heldAt(draft, view, state.last + 1);
   if (next === 'unknown') return requireHeldPage(view, state.last + 1, policy.pageSize);
@@ -228,19 +231,19 @@ function releaseOrWait(
     if (hasWrites(draft)) addToCommit(draft, { readyAt: Math.max(nowMs, state.nextTryAt), ...NO_GAP }, nowMs);
     return undefined;
   }
-  const first = firstHeld(draft, view);
-  if (first === 'unknown') return requireHeldPage(view, state.last + 1, policy.pageSize);
+  const firstHeldNumber = firstHeld(draft, view);
+  if (firstHeldNumber === 'unknown') return requireHeldPage(view, state.last + 1, policy.pageSize);
   addToCommit(
     draft,
-    { readyAt: null, ...gapFields(state, first === 'none' ? undefined : first, nowMs) },
+    { readyAt: null, ...gapFields(state, firstHeldNumber === 'none' ? undefined : firstHeldNumber, nowMs) },
     nowMs,
   );
   return undefined;
 }
 
-function completePlan(input: PlanInput, draft: Draft, choice: BatchChoice): Plan {
-  const { entries, host, takesOver, asks, waits = false } = choice;
-  const { state: before, nowMs, visit, isFresh, running, policy } = input;
+function completePlan(input: PlanInput, draft: Draft, batchChoice: BatchChoice): Plan {
+  const { entries, host, takesOver, asks, waits = false } = batchChoice;
+  const { state: previousState, nowMs, visit, isFresh, running, policy } = input;
   const { state, create, remove, answers } = draft;
   if (create.size !== remove.size) {
     addToCommit(draft, { held: state.held + create.size - remove.size }, nowMs);
@@ -252,7 +255,7 @@ function completePlan(input: PlanInput, draft: Draft, choice: BatchChoice): Plan
   // An outcome without a commit must rest on a fresh read, not on the cache.
   if ((endsVisit || answers.length > 0) && !hasWrites(draft) && !isFresh) return { kind: 'read' };
   const batchHost = running?.host ?? host;
-  const opensGap = draft.state.waitingSince !== null && draft.state.gapAt !== before.gapAt;
+  const opensGap = draft.state.waitingSince !== null && draft.state.gapAt !== previousState.gapAt;
   const hostOutcome = answers.find(({ delivery }) => delivery === batchHost);
   return {
     kind: 'complete',
@@ -288,9 +291,9 @@ function completePlan(input: PlanInput, draft: Draft, choice: BatchChoice): Plan
 }
 
 /** Returns when to wake a stream that is left due, so that it need not wait for the next sweep. */
-function wakeAt({ state: before, nowMs, visit }: PlanInput, { state }: Draft): number | undefined {
+function wakeAt({ state: previousState, nowMs, visit }: PlanInput, { state }: Draft): number | undefined {
   if (state.readyAt === null || state.blocked !== null || hasLiveLease(state, nowMs)) return undefined;
-  if (state.readyAt !== before.readyAt) return state.readyAt;
+  if (state.readyAt !== previousState.readyAt) return state.readyAt;
   return visit === undefined && isDue(state, nowMs) ? Math.max(nowMs, state.nextTryAt) : undefined;
 }
 

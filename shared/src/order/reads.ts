@@ -53,14 +53,14 @@ export async function removePassedLeftovers(
   { ref, state, version }: Readonly<{ ref: StreamRef; state: StreamState; version: string }>,
 ): Promise<void> {
   // Leftovers are rare and messages can be large, so one message is read first.
-  const [lowest] = await store.held(ref, LOWEST_NUMBERS_PAGE.from, 1);
-  if (lowest === undefined || leftoverNumbers(state, [lowest]).length === 0) return;
-  const remove = leftoverNumbers(
+  const [lowestHeld] = await store.held(ref, LOWEST_NUMBERS_PAGE.from, 1);
+  if (lowestHeld === undefined || leftoverNumbers(state, [lowestHeld]).length === 0) return;
+  const numbersToRemove = leftoverNumbers(
     state,
     await store.held(ref, LOWEST_NUMBERS_PAGE.from, LOWEST_NUMBERS_PAGE.limit),
   );
-  const patch = { commit: newId(), held: Math.max(0, state.held - remove.length) };
-  await store.commit(ref, { version, state }, { patch, remove });
+  const patch = { commit: newId(), held: Math.max(0, state.held - numbersToRemove.length) };
+  await store.commit(ref, { version, state }, { patch, remove: numbersToRemove });
 }
 
 /**

@@ -9,7 +9,7 @@ import type { StreamPolicy } from './options.ts';
 import type { CompletePlan } from './plan.ts';
 import type { StreamRef } from './stream-store.ts';
 
-type Logging = Pick<Context, 'log'>;
+type LogContext = Pick<Context, 'log'>;
 
 /** The log fields that identify a stream. */
 export const logFieldsOf = ({ consumer, source, key }: StreamRef): Readonly<Record<string, string>> => ({
@@ -21,20 +21,20 @@ export const logFieldsOf = ({ consumer, source, key }: StreamRef): Readonly<Reco
 /** Logs and counts the events of an applied commit. */
 export function reportEvents(
   { onPoison }: Pick<StreamPolicy, 'onPoison'>,
-  logging: Logging,
+  logContext: LogContext,
   ref: StreamRef,
   { ended, takesOver, missing, unknownStale }: CompletePlan['events'],
 ): void {
   if (takesOver) reportTakeover(ref);
-  if (missing !== undefined) reportGap(logging, ref, missing);
+  if (missing !== undefined) reportGap(logContext, ref, missing);
   for (const { context, arrival } of unknownStale) reportUnknownStale(context, ref, arrival.number);
   if (ended === undefined || ended.kind === 'hung') return;
   const { attempts, failure, isPoison } = ended.verdict;
   const { number } = ended.entry;
-  if (ended.kind === 'skipped') reportPoison('skip', logging, ref, number, attempts, failure.error);
+  if (ended.kind === 'skipped') reportPoison('skip', logContext, ref, number, attempts, failure.error);
   else if (isPoison && onPoison === 'block')
-    reportPoison('block', logging, ref, number, attempts, failure.error);
-  else reportFailure(logging, ref, number, ended.verdict);
+    reportPoison('block', logContext, ref, number, attempts, failure.error);
+  else reportFailure(logContext, ref, number, ended.verdict);
 }
 
 /** The default of `retry.maxAttempts`. With a higher limit, a stream can fail for days before it is blocked. */
@@ -47,7 +47,7 @@ const isStalled = ({ attempts, uncounted, failure }: RetryDecision): boolean =>
   failure.afterMs > STALLED_AFTER_MS;
 
 /** Each failure is logged as an error, because all later messages wait for this one. */
-function reportFailure({ log }: Logging, ref: StreamRef, sequence: number, verdict: RetryDecision): void {
+function reportFailure({ log }: LogContext, ref: StreamRef, sequence: number, verdict: RetryDecision): void {
   const { attempts, uncounted, pauseMs, failure } = verdict;
   const { error } = failure;
   count('nextFailures', { [ATTR.consumer]: ref.consumer, [ATTR.reason]: errorType(error) });
@@ -67,7 +67,7 @@ function reportFailure({ log }: Logging, ref: StreamRef, sequence: number, verdi
 /** One line and one count for each number that is skipped as poison, and for each stream that is blocked. */
 function reportPoison(
   policy: 'block' | 'skip',
-  { log }: Logging,
+  { log }: LogContext,
   ref: StreamRef,
   sequence: number,
   attempts: number,
@@ -89,9 +89,12 @@ function reportPoison(
 }
 
 /** Logged at INFO, because shuffled streams have gaps constantly and most close by themselves. */
-function reportGap({ log }: Logging, ref: StreamRef, missing: number): void {
+function reportGap({ log }: LogContext, ref: StreamRef, missingNumber: number): void {
   count('gaps', { [ATTR.consumer]: ref.consumer });
-  log.info('A stream is waiting for a missing sequence number.', { ...logFieldsOf(ref), missing });
+  log.info('A stream is waiting for a missing sequence number.', {
+    ...logFieldsOf(ref),
+    missing: missingNumber,
+  });
 }
 
 /** Counts a takeover from a process that crashed or lost its lease. */
@@ -102,7 +105,7 @@ function reportTakeover(ref: StreamRef): void {
 /** Never rejects, because a lost wake-up only delays the stream until the next sweep. */
 export async function requestWake(
   { wake }: Pick<StreamPolicy, 'wake'>,
-  { log }: Logging,
+  { log }: LogContext,
   ref: StreamRef,
   atMs: number,
 ): Promise<void> {
@@ -117,7 +120,7 @@ export async function requestWake(
 }
 
 /** Reports a repeat that `onUnknownStale: 'ack'` acknowledged without comparing its content. */
-function reportUnknownStale({ log }: Logging, ref: StreamRef, sequence: number): void {
+function reportUnknownStale({ log }: LogContext, ref: StreamRef, sequence: number): void {
   count('unknownStale', { [ATTR.consumer]: ref.consumer });
   log.warn('Acknowledged a repeated sequence number that is too old to compare with the original message.', {
     event: 'order_stale_unknown',

@@ -32,12 +32,12 @@ function settleWithLease(
 ): PlanPrerequisite | undefined {
   const { running, state, view, policy } = input;
   // A checkpoint may already have recorded the first entries, even if its reply was lost.
-  const newlyDone = progress.done.filter(({ entry }) => entry.number > state.last);
+  const newlyDoneEntries = progress.done.filter(({ entry }) => entry.number > state.last);
   assert.ok(
-    newlyDone.every(({ entry }, index) => entry.number === state.last + 1 + index),
+    newlyDoneEntries.every(({ entry }, index) => entry.number === state.last + 1 + index),
     'a batch without a gap',
   );
-  for (const { entry } of newlyDone) {
+  for (const { entry } of newlyDoneEntries) {
     const prerequisite = removeHeld(input, draft, entry);
     if (prerequisite !== undefined) return prerequisite;
   }
@@ -45,11 +45,11 @@ function settleWithLease(
     draft,
     progressOver(
       state,
-      newlyDone.map(({ entry }) => entry.hash),
+      newlyDoneEntries.map(({ entry }) => entry.hash),
     ),
     input.nowMs,
   );
-  draft.drained = newlyDone.length;
+  draft.drained = newlyDoneEntries.length;
   // The batch may have ended while its checkpoint was reading. Leave one delivery pending for the lease release.
   for (const { entry, outcome } of progress.done) {
     if (entry.delivery !== running?.host && entry !== running?.entries.at(-1))
@@ -61,9 +61,9 @@ function settleWithLease(
   switch (end.kind) {
     case 'failed': {
       // Until here the lease was what kept other processes from the number.
-      const isHeld = end.entry.held ?? view.at(end.entry.number);
-      if (isHeld === 'unknown') return requireHeldPage(view, end.entry.number, policy.pageSize);
-      return holdOrBlock(input, draft, end, isHeld !== 'absent');
+      const heldMessage = end.entry.held ?? view.at(end.entry.number);
+      if (heldMessage === 'unknown') return requireHeldPage(view, end.entry.number, policy.pageSize);
+      return holdOrBlock(input, draft, end, heldMessage !== 'absent');
     }
     case 'skipped': {
       const prerequisite = removeHeld(input, draft, end.entry);
@@ -107,14 +107,14 @@ function holdOrBlock(
   isHeld: boolean,
 ): PlanPrerequisite | undefined {
   const { attempts, uncounted, failure, isPoison, pauseMs } = verdict;
-  const form = entry.delivery?.form();
+  const storedForm = entry.delivery?.form();
   if (!isHeld && entry.delivery !== undefined) {
-    if (form === undefined) return { kind: 'encode', deliveries: [entry.delivery] };
-    if (form !== 'tooLarge') draft.create.set(entry.number, form);
+    if (storedForm === undefined) return { kind: 'encode', deliveries: [entry.delivery] };
+    if (storedForm !== 'tooLarge') draft.create.set(entry.number, storedForm);
   }
   const isStored = isHeld || draft.create.has(entry.number);
   const isBlocked = isPoison && policy.onPoison === 'block';
-  const blocked = toBlockedState(failure.error, nowMs);
+  const blockedState = toBlockedState(failure.error, nowMs);
   draft.isOwner = false;
   addToCommit(
     draft,
@@ -125,8 +125,8 @@ function holdOrBlock(
       // A message that could not be held is retried whenever Pub/Sub redelivers it.
       nextTryAt: isBlocked || !isStored ? 0 : nowMs + pauseMs,
       ...(isBlocked
-        ? { blocked, ...NO_GAP }
-        : { lastError: { number: entry.number, code: blocked.code, text: blocked.text } }),
+        ? { blocked: blockedState, ...NO_GAP }
+        : { lastError: { number: entry.number, code: blockedState.code, text: blockedState.text } }),
     },
     nowMs,
   );

@@ -34,13 +34,13 @@ export async function toStoredForm(
 ): Promise<StoredForm> {
   const { number, hash } = identity;
   const content = encodeMessage(message);
-  const form = { number, hash, source: context.source, message: content };
-  if (content.length <= store.maxHeldBytes) return form;
+  const heldMessage = { number, hash, source: context.source, message: content };
+  if (content.length <= store.maxHeldBytes) return heldMessage;
   if (payloads === undefined) return 'tooLarge';
   // Redeliveries of one message share their content, two publishes do not.
-  const owner = hashOf('stream', ref.consumer, ref.source, ref.key, String(number), message.id);
-  const payload = await payloads.put(owner, content, context.now() + PAYLOAD_RETENTION_MS);
-  return { ...form, message: new Uint8Array(), payload };
+  const payloadOwnerId = hashOf('stream', ref.consumer, ref.source, ref.key, String(number), message.id);
+  const payload = await payloads.put(payloadOwnerId, content, context.now() + PAYLOAD_RETENTION_MS);
+  return { ...heldMessage, message: new Uint8Array(), payload };
 }
 
 /**

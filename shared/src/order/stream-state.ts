@@ -51,7 +51,7 @@ export type StreamState = Readonly<{
   /** The content hashes of numbers that started without being held. They are kept until `last` passes all of them. */
   run: StartedHashes | null;
   /** Set while the stream is blocked at the number after `last`, until an operator resumes or skips it. */
-  blocked: Blocked | null;
+  blocked: BlockedState | null;
   /** The skipped ranges, including both ends. The reason is not stored. A message in one of them is a late arrival. */
   skipped: readonly Range[];
   /** Content hashes of the last numbers done, oldest first, '' for a skipped one; the last entry belongs to `last`. */
@@ -64,7 +64,7 @@ export type StreamState = Readonly<{
 export type StartedHashes = Readonly<{ number: number; hashes: readonly string[] }>;
 
 /** The error code and shortened text that block a stream, and the time of blocking. */
-export type Blocked = Readonly<{ code: string; text: string; atMs: number }>;
+export type BlockedState = Readonly<{ code: string; text: string; atMs: number }>;
 
 /** Fields to change; the store computes a lease's end from its own commit time. */
 export type StreamPatch = Readonly<
@@ -112,12 +112,12 @@ export function newStreamStateAtCounter(
   maxAhead: number,
 ): StreamState {
   // Half of `maxAhead` lies below the counter and half above. Older numbers are late arrivals, never silent acks.
-  const last = Math.max(0, next - 1 - Math.ceil(maxAhead / 2));
+  const lastSkippedNumber = Math.max(0, next - 1 - Math.ceil(maxAhead / 2));
   return {
-    ...newStreamState(last + 1),
+    ...newStreamState(lastSkippedNumber + 1),
     epoch,
     ...(next > 1 && { opening: next }),
-    ...(last > 0 && { skipped: [{ from: 1, to: last }] }),
+    ...(lastSkippedNumber > 0 && { skipped: [{ from: 1, to: lastSkippedNumber }] }),
   };
 }
 
@@ -131,24 +131,28 @@ export const hasNotBegun = (state: StreamState): boolean => state.recentHashes.l
 /** `state` after `patch` was committed at `nowMs`. */
 export function applyPatch(state: StreamState, patch: StreamFields, nowMs: number): StreamState {
   const { lease, ...fields } = patch;
-  const merged = { ...state, ...fields };
-  if (lease === undefined) return merged;
-  return { ...merged, lease: lease && { owner: lease.owner, untilMs: nowMs + lease.lengthMs, to: lease.to } };
+  const mergedState = { ...state, ...fields };
+  if (lease === undefined) return mergedState;
+  return {
+    ...mergedState,
+    lease: lease && { owner: lease.owner, untilMs: nowMs + lease.lengthMs, to: lease.to },
+  };
 }
 
 /** Returns the fields that advance `last` by one number for each hash. */
 export function advanceFields(state: StreamState, hashes: readonly string[]): StreamFields {
   if (hashes.length === 0) return {};
-  const last = state.last + hashes.length;
+  const lastDoneNumber = state.last + hashes.length;
   return {
-    last,
+    last: lastDoneNumber,
     recentHashes: [...state.recentHashes, ...hashes].slice(-MAX_RECENT_HASHES),
     // A suspect's start in the crashed batch counts as one attempt.
-    attempts: last < state.suspectsTo ? 1 : 0,
+    attempts: lastDoneNumber < state.suspectsTo ? 1 : 0,
     nextTryAt: 0,
     ...(state.waitingSince !== null && NO_GAP),
     // The hashes of started numbers survive failures, until `last` passes them.
-    ...(state.run !== null && state.run.number + state.run.hashes.length <= last + 1 && { run: null }),
+    ...(state.run !== null &&
+      state.run.number + state.run.hashes.length <= lastDoneNumber + 1 && { run: null }),
   };
 }
 
@@ -247,11 +251,16 @@ export const mayBeInMergedRange = ({ skipped }: StreamState, number: number): bo
  */
 export function addRange(ranges: readonly Range[], range: Range): readonly Range[] {
   const lastRange = ranges.at(-1);
-  const joined =
+  const joinedRanges =
     lastRange !== undefined && lastRange.to + 1 === range.from
       ? [...ranges.slice(0, -1), { from: lastRange.from, to: range.to }]
       : [...ranges, range];
-  const [first, second, ...rest] = joined;
-  if (joined.length <= MAX_SKIPPED_RANGES || first === undefined || second === undefined) return joined;
-  return [{ from: first.from, to: second.to }, ...rest];
+  const [oldestRange, secondOldestRange, ...newerRanges] = joinedRanges;
+  if (
+    joinedRanges.length <= MAX_SKIPPED_RANGES ||
+    oldestRange === undefined ||
+    secondOldestRange === undefined
+  )
+    return joinedRanges;
+  return [{ from: oldestRange.from, to: secondOldestRange.to }, ...newerRanges];
 }

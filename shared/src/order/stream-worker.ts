@@ -56,20 +56,20 @@ export function streamWorker(
   let activeVisit: { readonly visit: Visit; hasJoined: boolean; taken: boolean; drained: number } | undefined;
   /** The progress of the latest batch, until a commit settles it. */
   let progress: BatchProgress | undefined;
-  let loop: Promise<void> | undefined;
+  let runningLoop: Promise<void> | undefined;
   /** The log of the latest delivery or visit. */
   let latestContext: Pick<VisitContext, 'log'> = { log: silent };
   /** Called when a delivery arrives or finishes, because a checkpoint may have to settle it. */
   let notifyChange = (): void => undefined;
 
   const joinedVisit = (): Visit | undefined => (activeVisit?.hasJoined ? activeVisit.visit : undefined);
-  const inputs = (running?: Batch): WorkerInputs => ({
+  const currentInputs = (runningBatch?: Batch): WorkerInputs => ({
     mailbox,
     visit: joinedVisit(),
     progress,
-    running,
+    running: runningBatch,
     isStopping: stop.signal.aborted,
-    mayStart: running === undefined && permits.mayStart(cycle, hasExclusivePermit),
+    mayStart: runningBatch === undefined && permits.mayStart(cycle, hasExclusivePermit),
   });
   /** A permit is for one number: it is used up once there is a batch to settle. */
   const hasExclusivePermit = (): boolean =>
@@ -89,9 +89,9 @@ export function streamWorker(
   };
 
   function wakeUp(): void {
-    if (loop !== undefined) return notifyChange();
+    if (runningLoop !== undefined) return notifyChange();
     onBusy();
-    loop = runLoop();
+    runningLoop = runLoop();
   }
 
   async function runLoop(): Promise<void> {
@@ -100,19 +100,19 @@ export function streamWorker(
     while (mailbox.length > 0 || activeVisit !== undefined || progress !== undefined) {
       if (activeVisit !== undefined) activeVisit.hasJoined = true;
       try {
-        const committed = await cycle.next(inputs, hasPendingRequests);
-        const { plan } = committed;
+        const committedPlan = await cycle.next(currentInputs, hasPendingRequests);
+        const { plan } = committedPlan;
         progress = undefined;
         if (plan.batch === undefined) permits.ended(cycle);
         applyCommittedPlan(plan);
-        if (plan.batch !== undefined) await runWithCheckpoints(plan.batch, committed);
+        if (plan.batch !== undefined) await runWithCheckpoints(plan.batch, committedPlan);
         else if (plan.waits && mailbox.length > 0) await permits.opened(HOLD_AFTER_MS - longestWaitMs());
       } catch (error) {
         nackAll(error);
       }
     }
     // No await may precede this line. A delivery that arrived in between would notify a loop that has ended.
-    loop = undefined;
+    runningLoop = undefined;
     onIdle();
   }
 
@@ -145,7 +145,7 @@ export function streamWorker(
       if (!isRunning) break;
       try {
         const { plan } = await cycle.next(
-          () => inputs(batch),
+          () => currentInputs(batch),
           () => isRunning,
         );
         applyCommittedPlan(plan);
@@ -176,26 +176,26 @@ export function streamWorker(
     // The wait counts from the previous commit at the earliest. Otherwise a backlog would cause continuous checkpoints.
     const committedAt = clock.monotonic();
     return new Promise((resolve) => {
-      let cancel: Cancel | undefined;
-      const numbers = new Set(batch.entries.map(({ number }) => number));
+      let cancelTimer: Cancel | undefined;
+      const batchNumbers = new Set(batch.entries.map(({ number }) => number));
       notifyChange = () => {
-        if (!isRunning()) return finish();
-        if (cancel !== undefined) return;
-        const waiting = mailbox.filter((item) => !numbers.has(item.arrival.number));
+        if (!isRunning()) return endWait();
+        if (cancelTimer !== undefined) return;
+        const waitingDeliveries = mailbox.filter((item) => !batchNumbers.has(item.arrival.number));
         const ranDeliveries = done.flatMap(({ entry }) => entry.delivery ?? []);
-        const arrivalTimes = [...waiting, ...ranDeliveries]
+        const arrivalTimes = [...waitingDeliveries, ...ranDeliveries]
           .filter((item) => item !== batch.host && !item.isOver())
           .map(({ arrivedAt }) => arrivedAt);
         // The process may end before the running handler does, and what has run would then run again.
         if (stop.signal.aborted && !wasStopping && done.length > 0) arrivalTimes.push(clock.monotonic());
         if (arrivalTimes.length === 0) return;
-        cancel = clock.after(
+        cancelTimer = clock.after(
           Math.max(Math.min(...arrivalTimes), committedAt) + HOLD_AFTER_MS - clock.monotonic(),
-          finish,
+          endWait,
         );
       };
-      const finish = (): void => {
-        cancel?.();
+      const endWait = (): void => {
+        cancelTimer?.();
         notifyChange = () => undefined;
         resolve();
       };
@@ -258,9 +258,11 @@ export function streamWorker(
     const finishedMessages = [...remove, ...unusedEncodedMessages].filter(
       (item): item is HeldMessage => item !== 'tooLarge',
     );
-    const withPayload = finishedMessages.filter(({ payload }) => payload !== undefined);
+    const messagesWithPayload = finishedMessages.filter(({ payload }) => payload !== undefined);
     return [
-      ...(withPayload.length > 0 ? [releasePayloads(policy.payloads, latestContext, withPayload)] : []),
+      ...(messagesWithPayload.length > 0
+        ? [releasePayloads(policy.payloads, latestContext, messagesWithPayload)]
+        : []),
       ...(wakeAt === undefined ? [] : [requestWake(policy, latestContext, ref, wakeAt)]),
     ];
   }
@@ -293,7 +295,7 @@ export function streamWorker(
     async stop() {
       stop.abort();
       notifyChange();
-      await loop;
+      await runningLoop;
     },
   };
 }

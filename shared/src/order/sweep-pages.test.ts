@@ -5,7 +5,7 @@ import { storeUnavailable } from '../core/errors.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { memoryStreams } from './memory.ts';
 import type { StreamAdmin } from './stream-store.ts';
-import { forEachAtMost } from '../async/pool.ts';
+import { forEachWithConcurrency } from '../async/pool.ts';
 import { CONSUMER, made } from '../fixtures/stream-samples.ts';
 import { createResumableIterator } from './sweep.ts';
 
@@ -101,7 +101,7 @@ test('sweep passes keep a separate position for each consumer', async () => {
 test('a slow stream does not delay other streams in a sweep, and an error waits for all workers to end', async () => {
   const { clock, store } = await dueStreams(250);
   const done: string[] = [];
-  const work = forEachAtMost(
+  const work = forEachWithConcurrency(
     4,
     createResumableIterator(store, { state: 'due' })(CONSUMER, () => false),
     async ({ ref }) => {
@@ -114,7 +114,7 @@ test('a slow stream does not delay other streams in a sweep, and an error waits 
   await clock.until(work);
   assert.equal(done.at(-1), 'k000');
   let active = 0;
-  const failing = forEachAtMost(
+  const failing = forEachWithConcurrency(
     4,
     createResumableIterator(store, { state: 'due' })(CONSUMER, () => false),
     async ({ ref }) => {

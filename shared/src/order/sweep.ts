@@ -5,7 +5,7 @@
  * Several sweeps may run at once, alongside deliveries, because a lease gives each stream to one of them. A crashed
  * sweep only leaves leases that expire.
  */
-import { forEachAtMost } from '../async/pool.ts';
+import { forEachWithConcurrency } from '../async/pool.ts';
 import { resultOrTimeout } from '../async/time-limit.ts';
 import { codeOf, textOf } from '../core/errors.ts';
 import type { Handler } from '../core/handler.ts';
@@ -56,11 +56,11 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
   return (next) => async (baseContext) => {
     sweepContext('context', baseContext);
     const context = { ...baseContext, log: withHashedIdentifiers(baseContext.log) };
-    const total = { due: 0, done: 0, failed: 0, isWhole: true, drained: 0, repaired: 0, skipped: 0 };
+    const sweepTotals = { due: 0, done: 0, failed: 0, isWhole: true, drained: 0, repaired: 0, skipped: 0 };
     const leftMs = (): number => context.deadline - clock.monotonic();
     /** Whether this share of the time that is left now has been used. */
-    const createTimeShareCheck = (share: number) => {
-      const endsAt = clock.monotonic() + leftMs() * share;
+    const createTimeShareCheck = (timeFraction: number) => {
+      const endsAt = clock.monotonic() + leftMs() * timeFraction;
       return (): boolean => clock.monotonic() >= endsAt || context.signal.aborted;
     };
     const withErrorLogging =
@@ -69,7 +69,7 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
           if (!('state' in stream)) throw stream.error;
           await work(stream);
         } catch (error) {
-          total.failed += 1;
+          sweepTotals.failed += 1;
           const fields = { ...logFieldsOf(stream.ref), code: codeOf(error), error: textOf(error) };
           context.log.warn('Could not sweep a stream. The next sweep will try again.', fields);
         }
@@ -77,21 +77,22 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
     /** Returns whether every gap was handled. If the list fails, for example without its index, the sweep continues. */
     const closeGaps = async (): Promise<boolean> => {
       if (!canRepairOrSkipGaps(policy)) return true;
-      const isLate = createTimeShareCheck(GAP_TIME_FRACTION);
+      const isGapTimeOver = createTimeShareCheck(GAP_TIME_FRACTION);
       let hasHandledGap = false;
       const closeStreamGap = withErrorLogging(async ({ ref, state, nowMs }) => {
         hasHandledGap = true;
         const { repaired, skipped } = await closeGap(policy, ref, state, nowMs, context);
-        total.repaired += repaired;
-        total.skipped += skipped;
+        sweepTotals.repaired += repaired;
+        sweepTotals.skipped += skipped;
       });
       // At least one gap is handled, even if the list used up the time share.
-      const isOver = (): boolean => (hasHandledGap ? isLate() : leftMs() <= 0 || context.signal.aborted);
+      const isOver = (): boolean =>
+        hasHandledGap ? isGapTimeOver() : leftMs() <= 0 || context.signal.aborted;
       try {
-        await forEachAtMost(CONCURRENCY, waitingStreams(context.consumer, isOver), closeStreamGap);
+        await forEachWithConcurrency(CONCURRENCY, waitingStreams(context.consumer, isOver), closeStreamGap);
         return !isOver();
       } catch (error) {
-        total.failed += 1;
+        sweepTotals.failed += 1;
         const fields = { consumer: context.consumer, code: codeOf(error), error: textOf(error) };
         context.log.error('Could not list the streams with gaps. The next sweep will try again.', fields);
         return false;
@@ -108,19 +109,20 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
       // A fast hold makes a waiting stream due, and a visit reads nothing below the gap.
       if (state.waitingSince !== null) await removePassedLeftovers(policy, stream);
       const { taken, drained } = await visit(ref, context, next, beganAt);
-      total.done += taken ? 1 : 0;
-      total.drained += drained;
+      sweepTotals.done += taken ? 1 : 0;
+      sweepTotals.drained += drained;
     });
-    await forEachAtMost(CONCURRENCY, dueStreams(context.consumer, isOver), (stream) => {
-      total.due += 1;
+    await forEachWithConcurrency(CONCURRENCY, dueStreams(context.consumer, isOver), (stream) => {
+      sweepTotals.due += 1;
       return work(stream);
     });
-    total.isWhole = !isOver();
-    if ((await resultOrTimeout(clock, leftMs(), context.signal, gapsClosed)) !== true) total.isWhole = false;
-    if (total.done < total.due || !total.isWhole) await reportOverdue(policy, context);
+    sweepTotals.isWhole = !isOver();
+    if ((await resultOrTimeout(clock, leftMs(), context.signal, gapsClosed)) !== true)
+      sweepTotals.isWhole = false;
+    if (sweepTotals.done < sweepTotals.due || !sweepTotals.isWhole) await reportOverdue(policy, context);
     await reportWaiting(policy, context);
     await logUnmigrated(policy.store, context.log, context.consumer);
-    return { ...total };
+    return { ...sweepTotals };
   };
 }
 
@@ -149,25 +151,31 @@ async function reportWaiting(policy: StreamPolicy, context: VisitContext): Promi
   const { store, gapTimeoutMs } = policy;
   const { consumer, log } = context;
   try {
-    const waiting = await listOldest(store, consumer, 'waiting');
-    const [first] = waiting;
+    const oldestWaitingStreams = await listOldest(store, consumer, 'waiting');
+    const [oldestStream] = oldestWaitingStreams;
     const waitedMs =
-      first === undefined ? 0 : Math.max(0, first.nowMs - (first.state.waitingSince ?? first.nowMs));
-    if (first !== undefined && waitedMs >= gapTimeoutMs) {
+      oldestStream === undefined
+        ? 0
+        : Math.max(0, oldestStream.nowMs - (oldestStream.state.waitingSince ?? oldestStream.nowMs));
+    if (oldestStream !== undefined && waitedMs >= gapTimeoutMs) {
       log.warn('A sequence number has been missing for longer than the gap timeout. Publish or skip it.', {
         event: 'order_gap_old',
-        ...logFieldsOf(first.ref),
-        missing: first.state.last + 1,
+        ...logFieldsOf(oldestStream.ref),
+        missing: oldestStream.state.last + 1,
         waitedSeconds: Math.floor(waitedMs / 1_000),
       });
     }
     // A delivery may have cleared the due time that a fast hold left for the sweep.
-    if (policy.fastHold) await Promise.all(waiting.map((stream) => removePassedLeftovers(policy, stream)));
+    if (policy.fastHold)
+      await Promise.all(oldestWaitingStreams.map((stream) => removePassedLeftovers(policy, stream)));
     if (!isMeasured()) return;
-    const blocked = await listOldest(store, consumer, 'blocked');
-    const held = [...waiting, ...blocked].reduce((sum, { state }) => sum + state.held, 0);
+    const blockedStreams = await listOldest(store, consumer, 'blocked');
+    const heldCount = [...oldestWaitingStreams, ...blockedStreams].reduce(
+      (sum, { state }) => sum + state.held,
+      0,
+    );
     const attributes = { [ATTR.consumer]: consumer };
-    gauge('heldMessages', held, attributes);
+    gauge('heldMessages', heldCount, attributes);
     gauge('blockedStreams', await store.count(consumer, 'blocked'), attributes);
     gauge('waitingStreams', await store.count(consumer, 'waiting'), attributes);
     gauge('oldestGap', waitedMs / 1_000, attributes);

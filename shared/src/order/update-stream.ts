@@ -44,13 +44,13 @@ export async function updateStreamAtomically<Result>(
   const resultsByCommitId = new Map<string, Result>();
 
   type PlannedChange = Readonly<{ result: Result | undefined; change?: StreamChange; state?: StreamState }>;
-  const plan = async (
+  const planChange = async (
     { state, nowMs }: StreamDocument,
-    held: (from: number, limit: number) => Promise<readonly HeldMessage[]>,
+    readHeld: (from: number, limit: number) => Promise<readonly HeldMessage[]>,
   ): Promise<PlannedChange> => {
     if (state === undefined) return { result: undefined };
     if (resultsByCommitId.has(state.commit)) return { result: resultsByCommitId.get(state.commit) };
-    const [first] = await held(state.last + 1, 1);
+    const [first] = await readHeld(state.last + 1, 1);
     const { result, fields, remove } = decide({ state, nowMs, first });
     if (fields === undefined) return { result };
     const patch = { ...fields, commit: newId() };
@@ -60,14 +60,16 @@ export async function updateStreamAtomically<Result>(
 
   const tryConditionalCommit = async (): Promise<Readonly<{ done: boolean; result: Result | undefined }>> => {
     const document = await store.read(ref);
-    const { result, state, change } = await plan(document, (from, limit) => store.held(ref, from, limit));
+    const { result, state, change } = await planChange(document, (from, limit) =>
+      store.held(ref, from, limit),
+    );
     if (state === undefined || change === undefined) return { done: true, result };
     const version = await store.commit(ref, { version: document.version, state }, change);
     return { done: version !== undefined, result };
   };
   const tryTransaction = async (): Promise<Readonly<{ done: boolean; result: Result | undefined }>> => {
     const work = async ({ read, held, commit }: StreamTransaction): Promise<Result | undefined> => {
-      const { result, state, change } = await plan(await read(), held);
+      const { result, state, change } = await planChange(await read(), held);
       if (state !== undefined && change !== undefined) commit(state, change);
       return result;
     };
@@ -76,7 +78,7 @@ export async function updateStreamAtomically<Result>(
   };
 
   const deadline = clock.monotonic() + RETRY_BUDGET_MS;
-  let failure: unknown = new TransientError(
+  let lastError: unknown = new TransientError(
     'STREAM_BUSY',
     'Another process changed the stream during every attempt. Try again.',
   );
@@ -87,10 +89,10 @@ export async function updateStreamAtomically<Result>(
         : tryTransaction());
       if (done) return result;
     } catch (error) {
-      failure = error;
+      lastError = error;
       // Retry only if a commit was sent and may have been applied.
       if (resultsByCommitId.size === 0 || clock.monotonic() >= deadline) throw error;
     }
   }
-  throw failure;
+  throw lastError;
 }

@@ -43,12 +43,12 @@ export type Woken = Readonly<{
   skipped: number;
 }>;
 
-type WokenStream = Readonly<{ source?: string; key: string }>;
+type WakeTarget = Readonly<{ source?: string; key: string }>;
 /** Extra properties are allowed, because `readWake` also returns the consumer. */
 const checkStream = withProperties({ key: text });
 
 /** Sweeps one stream of the context's consumer. `source` is ignored with `streamScope: 'consumer'`. */
-export type StreamWake = (stream: WokenStream, context: VisitContext) => Promise<Woken>;
+export type StreamWake = (stream: WakeTarget, context: VisitContext) => Promise<Woken>;
 
 /** The caller's clock may differ. A wake-up that is at most this early waits, and an earlier one requests another. */
 const MAX_EARLY_WAIT_MS = 5_000;
@@ -148,7 +148,7 @@ export function wakeTasks(queue: TaskQueue, options: WakeTasksOptions): WakeTask
   const log = withHashedIdentifiers(baseLog);
   const pendingRequests = new Set<Promise<void>>();
 
-  const create = async ({ source, key }: WakeStream, atMs: number): Promise<void> => {
+  const createWakeTask = async ({ source, key }: WakeStream, atMs: number): Promise<void> => {
     // Rounded up, so that the task is not early if the queue's and the store's clocks agree.
     const dueSecond = Math.ceil(Math.min(atMs, clock.now() + MAX_TASK_DELAY_MS) / 1_000);
     const body = Buffer.from(JSON.stringify({ v: WAKE_FORMAT_VERSION, consumer, source, key }));
@@ -164,7 +164,9 @@ export function wakeTasks(queue: TaskQueue, options: WakeTasksOptions): WakeTask
 
   return {
     wake(stream, atMs) {
-      const request: Promise<void> = create(stream, atMs).finally(() => pendingRequests.delete(request));
+      const request: Promise<void> = createWakeTask(stream, atMs).finally(() =>
+        pendingRequests.delete(request),
+      );
       pendingRequests.add(request);
       return request;
     },
@@ -181,14 +183,14 @@ export function wakeTasks(queue: TaskQueue, options: WakeTasksOptions): WakeTask
  * const { source, key } = readWake(body);
  */
 export function readWake(body: Uint8Array): WakeCall {
-  let parsed: unknown;
+  let parsedBody: unknown;
   try {
-    parsed = JSON.parse(Buffer.from(body.buffer, body.byteOffset, body.byteLength).toString('utf8'));
+    parsedBody = JSON.parse(Buffer.from(body.buffer, body.byteOffset, body.byteLength).toString('utf8'));
   } catch {
     throw unreadableWakeError();
   }
-  if (typeof parsed !== 'object' || parsed === null) throw unreadableWakeError();
-  const { v, consumer, source: storedSource, key } = parsed as Readonly<Record<string, unknown>>;
+  if (typeof parsedBody !== 'object' || parsedBody === null) throw unreadableWakeError();
+  const { v, consumer, source: storedSource, key } = parsedBody as Readonly<Record<string, unknown>>;
   if (v !== 1 && v !== WAKE_FORMAT_VERSION) throw unreadableWakeError();
   // Version 1 has no source: its streams span all subscriptions of their consumer.
   const source = v === 1 ? '' : storedSource;

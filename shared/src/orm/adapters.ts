@@ -13,8 +13,8 @@ const hasMethod = (value: unknown, name: string): boolean => typeof propertyOf(v
 const callIfPresent = (value: unknown, name: string, ...args: unknown[]): unknown =>
   hasMethod(value, name) ? Reflect.apply(propertyOf(value, name) as () => unknown, value, args) : undefined;
 
-const notATransactionError = (tx: unknown, call: string): Error =>
-  optionError('tx', tx, `an open transaction, not the root client. Use ${call}`);
+const notATransactionError = (tx: unknown, suggestedCall: string): Error =>
+  optionError('tx', tx, `an open transaction, not the root client. Use ${suggestedCall}`);
 
 type PrismaTransaction = { $queryRawUnsafe(text: string, ...values: unknown[]): PromiseLike<unknown> };
 
@@ -66,12 +66,12 @@ type KyselyTransaction = { isTransaction: boolean; executeQuery(query: never): P
 export function fromKysely<Tx extends KyselyTransaction>(tx: Tx): OrmTransaction<Tx> {
   if (!hasMethod(tx, 'executeQuery') || !tx.isTransaction)
     throw notATransactionError(tx, 'db.transaction().execute(async (tx) => …)');
-  const withoutPlugins = (callIfPresent(tx, 'withoutPlugins') ?? tx) as KyselyTransaction;
+  const txWithoutPlugins = (callIfPresent(tx, 'withoutPlugins') ?? tx) as KyselyTransaction;
   return ormTransaction(tx, async (sql, parameters) => {
     // The same object as `CompiledQuery.raw(sql, parameters)`.
     const query = { kind: 'RawNode', sqlFragments: [sql], parameters: [] };
-    const compiled = { sql, parameters, query, queryId: { queryId: 'pubsub-guarantees' } };
-    return (await withoutPlugins.executeQuery(compiled as never)).rows;
+    const compiledQuery = { sql, parameters, query, queryId: { queryId: 'pubsub-guarantees' } };
+    return (await txWithoutPlugins.executeQuery(compiledQuery as never)).rows;
   });
 }
 
@@ -147,6 +147,8 @@ export function fromPostgresJs<Tx extends PostgresJsTransaction>(tx: Tx): OrmTra
 
 /** Drizzle numbers the placeholders itself. The library's statements have `$` in no literal or name. */
 function splitAtPlaceholders(text: string, values: readonly unknown[]) {
-  const bindings = [...text.matchAll(/\$(\d+)/g)].map(([, number]) => values[Number(number) - 1]);
+  const bindings = [...text.matchAll(/\$(\d+)/g)].map(
+    ([, placeholderNumber]) => values[Number(placeholderNumber) - 1],
+  );
   return { strings: text.split(/\$\d+/), bindings };
 }

@@ -26,9 +26,12 @@ export function availabilityOf({ state = INITIAL_STREAM_STATE, nowMs }: StreamVi
  * `missing` means that an earlier pending row was deleted by hand. Continuing would silently leave consumers a
  * permanent gap.
  */
-export function nextRowAction({ place, isSent }: StreamRow, sent: number): 'publish' | 'skip' | 'missing' {
+export function nextRowAction(
+  { place, isSent }: StreamRow,
+  lastSentNumber: number,
+): 'publish' | 'skip' | 'missing' {
   if (isSent) return 'skip';
-  return place.after > sent ? 'missing' : 'publish';
+  return place.after > lastSentNumber ? 'missing' : 'publish';
 }
 
 export type RetryBackoff = Readonly<{ retryMinMs: number; retryMaxMs: number }>;
@@ -63,16 +66,26 @@ export function permanentFailureOf(number: number, error: unknown): RowFailure |
 
 /** Returns the write that releases a stream. `sent` is its last published number, and `failure` is the next row's. */
 export function toReleaseWrite(
-  before: StreamState,
-  sent: number,
+  previousState: StreamState,
+  lastSentNumber: number,
   failure: Readonly<{ number: number; error: unknown }> | undefined,
   nowMs: number,
   backoff: RetryBackoff,
 ): StreamWrite {
-  const unleased = { sent, owner: undefined, leaseMs: 0, parkedMs: before.parkedMs };
-  if (failure === undefined) return { ...unleased, attempts: 0, nextTryMs: 0, blocked: undefined };
-  const blocked = permanentFailureOf(failure.number, failure.error);
-  const attempts = (sent > before.sent ? 0 : before.attempts) + 1;
-  const backoffMs = blocked === undefined ? retryBackoffMs(attempts, failure.error, backoff) : 0;
-  return { ...unleased, attempts, nextTryMs: backoffMs === 0 ? 0 : nowMs + backoffMs, blocked };
+  const unleasedFields = {
+    sent: lastSentNumber,
+    owner: undefined,
+    leaseMs: 0,
+    parkedMs: previousState.parkedMs,
+  };
+  if (failure === undefined) return { ...unleasedFields, attempts: 0, nextTryMs: 0, blocked: undefined };
+  const blockingFailure = permanentFailureOf(failure.number, failure.error);
+  const attempts = (lastSentNumber > previousState.sent ? 0 : previousState.attempts) + 1;
+  const backoffMs = blockingFailure === undefined ? retryBackoffMs(attempts, failure.error, backoff) : 0;
+  return {
+    ...unleasedFields,
+    attempts,
+    nextTryMs: backoffMs === 0 ? 0 : nowMs + backoffMs,
+    blocked: blockingFailure,
+  };
 }

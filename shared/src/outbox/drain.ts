@@ -53,17 +53,18 @@ export async function drain(
   signal: AbortSignal,
   onProgress: (sent: number) => void = () => {},
 ): Promise<DrainResult> {
-  let published = 0;
+  let publishedCount = 0;
   for (;;) {
-    const { held, ...round } = await drainOnce(ports, ref, signal, onProgress);
-    published += round.published;
-    if (round.kind !== 'drained' || signal.aborted) return { ...round, published };
+    const { held, ...roundResult } = await drainOnce(ports, ref, signal, onProgress);
+    publishedCount += roundResult.published;
+    if (roundResult.kind !== 'drained' || signal.aborted)
+      return { ...roundResult, published: publishedCount };
     // A writer that found the stream leased left its row to us, and we may have read before that row committed.
-    if ((await ports.store.after(ref, round.sent, 1)).length === 0) {
-      const isOver = held !== undefined && (await unparkStream(ports, ref, held));
-      return { ...round, published, isOver };
+    if ((await ports.store.after(ref, roundResult.sent, 1)).length === 0) {
+      const wasUnparked = held !== undefined && (await unparkStream(ports, ref, held));
+      return { ...roundResult, published: publishedCount, isOver: wasUnparked };
     }
-    onProgress(round.sent);
+    onProgress(roundResult.sent);
   }
 }
 
@@ -74,39 +75,46 @@ async function drainOnce(
   onProgress: (sent: number) => void,
 ): Promise<DrainResult & Readonly<{ held?: HeldLease }>> {
   const { clock, leaseMs, pageSize } = ports;
-  const held = await acquireStreamLease(ports, ref);
-  if ('kind' in held) return { ...held, published: 0 };
-  let published = 0;
+  const heldLease = await acquireStreamLease(ports, ref);
+  if ('kind' in heldLease) return { ...heldLease, published: 0 };
+  let publishedCount = 0;
   let createdMs: number | undefined;
   // After a failure only the first row is read, because it will probably fail again.
-  let limit = held.state.attempts > 0 ? 1 : pageSize;
+  let limit = heldLease.state.attempts > 0 ? 1 : pageSize;
   for (;;) {
-    const rows = await readPage(ports, ref, held, limit);
+    const rows = await readPage(ports, ref, heldLease, limit);
     createdMs ??= rows.find(({ isSent }) => !isSent)?.createdMs;
-    const run = await publishRun(ports, rows, held, signal);
-    published += run.ids.length;
-    const isOver = signal.aborted || elapsedMs(clock, held.since) >= leaseMs;
-    const isFinalCommit = run.failure !== undefined || isOver || (!run.isCut && isLastPage(rows, limit));
-    const nowMs = storeNowMs(ports, held);
+    const runResult = await publishRun(ports, rows, heldLease, signal);
+    publishedCount += runResult.ids.length;
+    const mustStop = signal.aborted || elapsedMs(clock, heldLease.since) >= leaseMs;
+    const isFinalCommit =
+      runResult.failure !== undefined || mustStop || (!runResult.isCut && isLastPage(rows, limit));
+    const nowMs = storeNowMs(ports, heldLease);
     const write: StreamWrite = isFinalCommit
-      ? toReleaseWrite(held.state, run.sent, run.failure, nowMs, ports)
-      : { ...held.state, sent: run.sent, attempts: 0, nextTryMs: 0, leaseMs };
-    if (run.failure !== undefined) reportRowFailure(ports.log, ref, run.failure, write);
-    if (!(await commitUnderLease(ports, ref, held, write, run.ids)))
-      return { kind: 'stopped', sent: held.state.sent, published, createdMs };
+      ? toReleaseWrite(heldLease.state, runResult.sent, runResult.failure, nowMs, ports)
+      : { ...heldLease.state, sent: runResult.sent, attempts: 0, nextTryMs: 0, leaseMs };
+    if (runResult.failure !== undefined) reportRowFailure(ports.log, ref, runResult.failure, write);
+    if (!(await commitUnderLease(ports, ref, heldLease, write, runResult.ids)))
+      return { kind: 'stopped', sent: heldLease.state.sent, published: publishedCount, createdMs };
     if (!isFinalCommit) {
-      onProgress(run.sent);
+      onProgress(runResult.sent);
       limit = nextPageLimit(rows, pageSize);
       continue;
     }
-    if (run.failure !== undefined)
+    if (runResult.failure !== undefined)
       return {
         kind: write.blocked === undefined ? 'failed' : 'blocked',
-        sent: run.sent,
-        published,
+        sent: runResult.sent,
+        published: publishedCount,
         createdMs,
       };
-    return { kind: isOver ? 'stopped' : 'drained', sent: run.sent, published, createdMs, held };
+    return {
+      kind: mustStop ? 'stopped' : 'drained',
+      sent: runResult.sent,
+      published: publishedCount,
+      createdMs,
+      held: heldLease,
+    };
   }
 }
 
@@ -114,15 +122,18 @@ async function drainOnce(
 async function readPage(
   ports: DrainPorts,
   ref: StreamRef,
-  held: HeldLease,
+  heldLease: HeldLease,
   limit: number,
 ): Promise<readonly StreamRow[]> {
   try {
-    return await ports.store.after(ref, held.state.sent, limit, MAX_PAGE_BYTES);
+    return await ports.store.after(ref, heldLease.state.sent, limit, MAX_PAGE_BYTES);
   } catch (error) {
-    const write = { ...toReleaseWrite(held.state, held.state.sent, undefined, 0, ports), attempts: 1 };
+    const write = {
+      ...toReleaseWrite(heldLease.state, heldLease.state.sent, undefined, 0, ports),
+      attempts: 1,
+    };
     // If this write fails too, the store is down, and the read's error reports that.
-    if (limit > 1) await commitUnderLease(ports, ref, held, write, []).catch(() => {});
+    if (limit > 1) await commitUnderLease(ports, ref, heldLease, write, []).catch(() => {});
     throw error;
   }
 }
@@ -131,22 +142,22 @@ async function readPage(
 async function publishRun(
   ports: DrainPorts,
   rows: readonly StreamRow[],
-  held: HeldLease,
+  heldLease: HeldLease,
   signal: AbortSignal,
 ): Promise<PublishRunResult> {
   const { publisher, payloads, clock, leaseMs, publishTimeoutMs } = ports;
   const commitAt = clock.monotonic() + leaseMs / 3;
-  const ids: string[] = [];
+  const publishedIds: string[] = [];
   // If the stream has no state, any rows before its first row were sent and have expired.
-  let sent = held.state.sent === 0 ? (rows[0]?.place.after ?? 0) : held.state.sent;
+  let lastSentNumber = heldLease.state.sent === 0 ? (rows[0]?.place.after ?? 0) : heldLease.state.sent;
   for (const row of rows) {
-    const leftMs = leaseMs - elapsedMs(clock, held.since);
+    const leftMs = leaseMs - elapsedMs(clock, heldLease.since);
     const stoppedEarly = signal.aborted || leftMs <= 0 || clock.monotonic() >= commitAt;
-    if (stoppedEarly) return { sent, ids, isCut: stoppedEarly };
+    if (stoppedEarly) return { sent: lastSentNumber, ids: publishedIds, isCut: stoppedEarly };
     const { number, after } = row.place;
-    const rowAction = nextRowAction(row, sent);
+    const rowAction = nextRowAction(row, lastSentNumber);
     try {
-      if (rowAction === 'missing') throw missingRowError(row, sent);
+      if (rowAction === 'missing') throw missingRowError(row, lastSentNumber);
       if (rowAction === 'publish' && row.problem !== undefined) throw row.problem;
       if (rowAction === 'publish') {
         // After the lease, another relay may publish later rows, so a later confirmation must not count.
@@ -157,16 +168,21 @@ async function publishRun(
           async () => publisher.publish(await loadRowMessage(row, payloads)),
           () => publishTimeoutError(limitMs),
         );
-        ids.push(row.id);
-        recordPublished(storeNowMs(ports, held) - row.createdMs);
+        publishedIds.push(row.id);
+        recordPublished(storeNowMs(ports, heldLease) - row.createdMs);
       }
     } catch (error) {
       recordFailure(error);
-      return { sent, ids, failure: { number: rowAction === 'missing' ? after : number, error }, isCut: true };
+      return {
+        sent: lastSentNumber,
+        ids: publishedIds,
+        failure: { number: rowAction === 'missing' ? after : number, error },
+        isCut: true,
+      };
     }
-    sent = number;
+    lastSentNumber = number;
   }
-  return { sent, ids, isCut: false };
+  return { sent: lastSentNumber, ids: publishedIds, isCut: false };
 }
 
 function reportRowFailure(

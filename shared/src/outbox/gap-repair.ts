@@ -43,29 +43,30 @@ export function gapRepair(ports: DrainPorts): GapRepair {
       const ref = await store.streamOf(key);
       if (ref === undefined) return [];
       const deadline = clock.monotonic() + MAX_CALL_MS;
-      const republished: number[] = [];
-      const isOver = (): boolean => clock.monotonic() >= deadline;
+      const republishedNumbers: number[] = [];
+      const isPastDeadline = (): boolean => clock.monotonic() >= deadline;
       let lastSent: number | undefined;
-      const pages = readPages<StreamRow>(pageSize, async (last, limit) => {
-        const number = last?.place.number ?? from - 1;
-        return number < to && republished.length < MAX_ROWS_PER_CALL
+      const pages = readPages<StreamRow>(pageSize, async (lastRow, limit) => {
+        const number = lastRow?.place.number ?? from - 1;
+        return number < to && republishedNumbers.length < MAX_ROWS_PER_CALL
           ? store.after(ref, number, limit, MAX_PAGE_BYTES)
           : [];
       });
       for await (const rows of pages) {
         for (const row of rows) {
           const { number } = row.place;
-          if (number > to || republished.length >= MAX_ROWS_PER_CALL || isOver()) return republished;
+          if (number > to || republishedNumbers.length >= MAX_ROWS_PER_CALL || isPastDeadline())
+            return republishedNumbers;
           if (row.isSent) {
-            if (row.problem === undefined && (await tryPublish(ports, row))) republished.push(number);
+            if (row.problem === undefined && (await tryPublish(ports, row))) republishedNumbers.push(number);
           } else {
             lastSent ??= await drainStream(ports, ref);
             if (number > lastSent) throw stillPendingError(key, number);
-            republished.push(number);
+            republishedNumbers.push(number);
           }
         }
       }
-      return republished;
+      return republishedNumbers;
     },
   };
 }
@@ -79,11 +80,11 @@ const stillPendingError = (key: string, number: number): TransientError =>
 /** Drains the stream and returns its last published number. */
 async function drainStream(ports: DrainPorts, ref: StreamRef): Promise<number> {
   const controller = new AbortController();
-  const cancel = ports.clock.after(MAX_CALL_MS, () => controller.abort());
+  const cancelTimeout = ports.clock.after(MAX_CALL_MS, () => controller.abort());
   try {
     return (await drain(ports, ref, controller.signal)).sent;
   } finally {
-    cancel();
+    cancelTimeout();
   }
 }
 

@@ -41,9 +41,9 @@ export function isTooLargeForRow(message: OutgoingMessage, limits: RowLimits): b
  * Returns the row's message with its data. Rejects with TransientError if the payload store is unavailable or missing.
  */
 export async function loadRowMessage(row: Row, payloads: PayloadStore | undefined): Promise<OutgoingMessage> {
-  const outgoing = outgoingOf(row);
-  if (row.payload === undefined) return outgoing;
-  if (payloads !== undefined) return { ...outgoing, data: await payloads.get(row.payload) };
+  const outgoingMessage = outgoingOf(row);
+  if (row.payload === undefined) return outgoingMessage;
+  if (payloads !== undefined) return { ...outgoingMessage, data: await payloads.get(row.payload) };
   const text = 'The row\'s data is in a payload store, but this relay has none. Pass the "payloads" option.';
   throw new TransientError('PAYLOAD_STORE_MISSING', text);
 }

@@ -20,29 +20,29 @@ const VISIBILITY_DELAY_MS = 100;
 /** After a failed pass, reports wait this long, so that a stream of commits causes no storm of retries. */
 const FAILURE_BACKOFF_MS = 1_000;
 
-/** `pass` returns true if more rows are waiting, and undefined if it failed. Reports during a pass share the next one. */
+/** `runPass` returns true if more rows are waiting, and undefined if it failed. Reports during a pass share the next one. */
 export async function runPasses(
-  pass: () => Promise<boolean | undefined>,
+  runPass: () => Promise<boolean | undefined>,
   { clock, log, intervalMs, tail }: LoopOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  let wakeUp = new AbortController();
+  let wakeController = new AbortController();
   let cancelSecondPass: Cancel | undefined;
-  const wake = (): void => wakeUp.abort();
+  const wakeLoop = (): void => wakeController.abort();
   const onCommit = (): void => {
-    wake();
+    wakeLoop();
     cancelSecondPass?.();
-    cancelSecondPass = clock.after(VISIBILITY_DELAY_MS, wake);
+    cancelSecondPass = clock.after(VISIBILITY_DELAY_MS, wakeLoop);
   };
-  const removeAbortHandler = onAbort(signal, wake);
+  const removeAbortHandler = onAbort(signal, wakeLoop);
   const tailTask = tail?.watch(onCommit, { clock, log, signal });
   while (!signal.aborted) {
-    wakeUp = new AbortController();
-    const hasMoreRows = await untraced(pass);
+    wakeController = new AbortController();
+    const hasMoreRows = await untraced(runPass);
     if (hasMoreRows) continue;
     const backoffMs = hasMoreRows === undefined ? Math.min(FAILURE_BACKOFF_MS, intervalMs) : 0;
     await Promise.all([
-      sleep(clock, intervalMs, wakeUp.signal),
+      sleep(clock, intervalMs, wakeController.signal),
       backoffMs > 0 && sleep(clock, backoffMs, signal),
     ]);
   }

@@ -13,7 +13,7 @@ export function recordFailure(error: unknown): void {
 }
 
 /** Records the gauges of a complete pass. */
-export function recordPass(blocked: number, oldestMs: number): void {
-  gauge('blockedOutboxStreams', blocked, {});
-  gauge('oldestPending', oldestMs / 1_000, {});
+export function recordPass(blockedStreamCount: number, oldestPendingAgeMs: number): void {
+  gauge('blockedOutboxStreams', blockedStreamCount, {});
+  gauge('oldestPending', oldestPendingAgeMs / 1_000, {});
 }

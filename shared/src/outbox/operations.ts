@@ -5,16 +5,16 @@ import { availabilityOf, nextRowAction } from './decide.ts';
 import type { RelayStore, StreamState, StreamWrite } from './outbox-store.ts';
 import type { StreamRef } from './rows.ts';
 
-type Change = Readonly<{ state: Partial<StreamWrite>; skipped: readonly string[] }>;
+type OperatorChange = Readonly<{ state: Partial<StreamWrite>; skipped: readonly string[] }>;
 
 /** How many write conflicts a command tolerates. */
 const MAX_ATTEMPTS = 10;
 
 /** Unblocks the stream, which then retries the blocking row. Returns false if it was not blocked. */
 export async function resume(store: RelayStore, stream: string | StreamRef): Promise<boolean> {
-  const change = async (state: StreamState) =>
+  const decideChange = async (state: StreamState) =>
     state.blocked === undefined ? undefined : { state: {}, skipped: [] };
-  return (await updateStream(store, stream, change)) !== undefined;
+  return (await updateStream(store, stream, decideChange)) !== undefined;
 }
 
 /**
@@ -27,7 +27,7 @@ export async function skip(
   stream: string | StreamRef,
   number?: number,
 ): Promise<number | undefined> {
-  const written = await updateStream(store, stream, async (state, ref, isBusy) => {
+  const appliedWrite = await updateStream(store, stream, async (state, ref, isBusy) => {
     if (number !== undefined && number <= state.sent) return undefined;
     const [row] = await store.after(ref, state.sent, 1);
     const isMissing = row !== undefined && nextRowAction(row, state.sent) === 'missing';
@@ -41,25 +41,25 @@ export async function skip(
     if (!isBlocked || stuckNumber === undefined) return undefined;
     return { state: { sent: stuckNumber }, skipped: isMissing || row === undefined ? [] : [row.id] };
   });
-  return written?.sent;
+  return appliedWrite?.sent;
 }
 
 /** Returns the write, or undefined if there was nothing to change. */
 async function updateStream(
   store: RelayStore,
   stream: string | StreamRef,
-  change: (state: StreamState, ref: StreamRef, isBusy: boolean) => Promise<Change | undefined>,
+  decideChange: (state: StreamState, ref: StreamRef, isBusy: boolean) => Promise<OperatorChange | undefined>,
 ): Promise<StreamWrite | undefined> {
   const ref = typeof stream === 'string' ? await store.streamOf(stream) : stream;
   if (ref === undefined) return undefined;
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
     const view = await store.readStream(ref);
     const { state, version } = view;
-    const requestedChange = state && (await change(state, ref, availabilityOf(view) === 'busy'));
+    const requestedChange = state && (await decideChange(state, ref, availabilityOf(view) === 'busy'));
     if (state === undefined || requestedChange === undefined) return undefined;
-    const { untilMs: _until, ...before } = state;
-    const unblocked = { blocked: undefined, attempts: 0, nextTryMs: 0, owner: undefined, leaseMs: 0 };
-    const write: StreamWrite = { ...before, ...unblocked, ...requestedChange.state };
+    const { untilMs: _until, ...previousState } = state;
+    const unblockedFields = { blocked: undefined, attempts: 0, nextTryMs: 0, owner: undefined, leaseMs: 0 };
+    const write: StreamWrite = { ...previousState, ...unblockedFields, ...requestedChange.state };
     if (
       (await store.writeStream(ref, version, write, requestedChange.skipped, { isSkipped: true })) !==
       undefined

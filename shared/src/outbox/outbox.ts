@@ -180,12 +180,12 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
     if (sequenceKey !== undefined) checkSequenceKey(sequenceKey);
     if (id !== undefined) checkId(id);
     const { call, isLatest } = trackCall(transaction, slot);
-    const rowId = (index: number): string =>
+    const rowIdOf = (index: number): string =>
       hashOf('outbox', sequenceKey ?? '', sequenceKey === undefined ? '' : 'key', call, String(index));
     const isUnique = id === undefined && writer.neverReruns === true;
     const { committed, head, transactionId } = await writer.readSlot(
       transaction,
-      rowId(0),
+      rowIdOf(0),
       sequenceKey,
       isUnique,
     );
@@ -196,13 +196,13 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
         assertSlotIsUsable(isAdded, isLatest(), messages.length);
         if (committed !== undefined) {
           isAdded = true;
-          return toRepeatResult(committed, rowId, relay);
+          return toRepeatResult(committed, rowIdOf, relay);
         }
         const limits = currentRowLimits(options.projectId ?? writer.project());
-        const rowAt = (message: OutgoingMessage, index: number, place?: StreamPosition): Row =>
-          rowOf(rowId(index), message, limits, place, offloadedPayloads.get(message));
+        const buildRow = (message: OutgoingMessage, index: number, place?: StreamPosition): Row =>
+          rowOf(rowIdOf(index), message, limits, place, offloadedPayloads.get(message));
         if (sequenceKey === undefined) {
-          const rows = messages.map((message, index) => rowAt(message, index));
+          const rows = messages.map((message, index) => buildRow(message, index));
           warnAboutOrderingKey(messages);
           const lease = { owner: call, leaseMs: WRITER_LEASE_MS };
           isAdded = true;
@@ -213,11 +213,11 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
         const { epoch, next, outboxed }: CounterHead = head ?? { epoch: newId(), next: 1, outboxed: 0 };
         const rows = messages.map((message, index): Row => {
           const place = { key: sequenceKey, epoch, number: next + index };
-          const after = index === 0 ? outboxed : next + index - 1;
-          return rowAt(message, index, { ...place, after });
+          const previousNumber = index === 0 ? outboxed : next + index - 1;
+          return buildRow(message, index, { ...place, after: previousNumber });
         });
         const nextNumber = next + messages.length;
-        const newHead = {
+        const newCounterState = {
           key: sequenceKey,
           epoch,
           next: nextNumber,
@@ -225,7 +225,7 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
           isNew: head === undefined,
         };
         isAdded = true;
-        writer.writeSlot(transaction, { rows, head: newHead, transactionId });
+        writer.writeSlot(transaction, { rows, head: newCounterState, transactionId });
         const numbers = rows.map((_, index) => next + index);
         return {
           numbers,
@@ -253,19 +253,23 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
       writer.checkReserve?.(transaction);
       return reserve(transaction, slot);
     },
-    async send(transaction, oneOrMany, slot = {}) {
-      const messages: readonly OutgoingMessage[] = Array.isArray(oneOrMany) ? oneOrMany : [oneOrMany];
+    async send(transaction, messageOrList, slot = {}) {
+      const messages: readonly OutgoingMessage[] = Array.isArray(messageOrList)
+        ? messageOrList
+        : [messageOrList];
       for (const message of messages) isObject('message', message);
       checkOptions<SlotOptions>(slot, SLOT_SHAPE);
-      const add = async (): Promise<Added> => (await reserve(transaction, slot)).add(...messages);
-      return writer.send?.(transaction, { messages, sequenceKey: slot.sequenceKey }, add) ?? add();
+      const addMessages = async (): Promise<Added> => (await reserve(transaction, slot)).add(...messages);
+      return (
+        writer.send?.(transaction, { messages, sequenceKey: slot.sequenceKey }, addMessages) ?? addMessages()
+      );
     },
   };
 }
 
 function toRepeatResult(
   { place, count }: CommittedSlot,
-  rowId: (index: number) => string,
+  rowIdOf: (index: number) => string,
   relay: Relay | undefined,
 ): Added {
   const indices = Array.from({ length: count }, (_, index) => index);
@@ -274,7 +278,7 @@ function toRepeatResult(
     isRepeat: true,
     afterCommit: async () =>
       place === undefined
-        ? relay?.flushRows(indices.map(rowId))
+        ? relay?.flushRows(indices.map(rowIdOf))
         : relay?.flush(place, place.number + count - 1),
   };
 }

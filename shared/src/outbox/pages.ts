@@ -9,24 +9,24 @@ export const isLastPage = (rows: readonly Row[], limit: number): boolean =>
 
 /** How many rows to read after these. Firestore cannot limit a query in bytes, so the last page serves as an estimate. */
 export function nextPageLimit(rows: readonly Row[], pageSize: number): number {
-  const largest = rows.reduce((max, { message }) => Math.max(max, message.length), 1);
-  return Math.min(pageSize, Math.ceil(MAX_PAGE_BYTES / largest));
+  const largestRowBytes = rows.reduce((max, { message }) => Math.max(max, message.length), 1);
+  return Math.min(pageSize, Math.ceil(MAX_PAGE_BYTES / largestRowBytes));
 }
 
 /** Yields the pages that follow each other. If a read fails, it is repeated once for a single row. */
 export async function* readPages<Found extends Row>(
   pageSize: number,
-  read: (last: Found | undefined, limit: number) => Promise<readonly Found[]>,
+  readPage: (lastRow: Found | undefined, limit: number) => Promise<readonly Found[]>,
 ): AsyncGenerator<readonly Found[]> {
   let rows: readonly Found[] = [];
   for (let limit = pageSize; ; limit = nextPageLimit(rows, pageSize)) {
-    const last = rows.at(-1);
+    const lastRow = rows.at(-1);
     try {
-      rows = await read(last, limit);
+      rows = await readPage(lastRow, limit);
     } catch (error) {
       if (limit === 1) throw error;
       limit = 1;
-      rows = await read(last, limit);
+      rows = await readPage(lastRow, limit);
     }
     yield rows;
     if (isLastPage(rows, limit)) return;

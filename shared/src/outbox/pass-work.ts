@@ -1,5 +1,5 @@
 /** Runs the work of a relay pass concurrently, with time limits, so that one failure does not stop the rest. */
-import { forEachAtMost } from '../async/pool.ts';
+import { forEachWithConcurrency } from '../async/pool.ts';
 import { withTimeoutSignal } from '../async/time-limit.ts';
 import type { Clock } from '../core/clock.ts';
 import { codeOf, textOf } from '../core/errors.ts';
@@ -17,11 +17,11 @@ export type PassContext = Readonly<{
 /** How many streams and unordered rows are published at once. */
 const CONCURRENCY = 8;
 
-export const inParallel = (
+export const runInParallel = (
   jobs: readonly ((() => Promise<unknown>) | undefined)[],
   isOver?: () => boolean,
 ): Promise<void> =>
-  forEachAtMost(
+  forEachWithConcurrency(
     CONCURRENCY,
     jobs.filter((job) => job !== undefined),
     (job) => job(),
@@ -33,7 +33,7 @@ export const runWithPassDeadline = <Result>(
   clock: Clock,
   { signal, deadline = Infinity }: PassContext,
   limitMs: number,
-  work: (limitedSignal: AbortSignal) => Promise<Result>,
+  work: (deadlineSignal: AbortSignal) => Promise<Result>,
 ): Promise<Result> => withTimeoutSignal(clock, Math.min(limitMs, deadline - clock.monotonic()), signal, work);
 
 /** If `work` rejects, logs and counts the error and returns undefined. The next pass tries again. */
@@ -47,8 +47,8 @@ export async function tryOrLog<Result>(
     return await work();
   } catch (error) {
     onFailure(error);
-    const failure = { event: 'outbox_relay_failed', code: codeOf(error), error: textOf(error) };
-    log.warn('Could not relay outbox rows. A later pass will try again.', { ...fields, ...failure });
+    const failureFields = { event: 'outbox_relay_failed', code: codeOf(error), error: textOf(error) };
+    log.warn('Could not relay outbox rows. A later pass will try again.', { ...fields, ...failureFields });
     return undefined;
   }
 }

@@ -10,7 +10,7 @@ import { codeOf } from '../core/errors.ts';
 import { drain, type DrainResult } from './drain.ts';
 import { type UnorderedResult, publishUnordered } from './unordered-rows.ts';
 import type { PendingRow } from './outbox-store.ts';
-import { inParallel, type PassContext, tryOrLog, runWithPassDeadline } from './pass-work.ts';
+import { runInParallel, type PassContext, tryOrLog, runWithPassDeadline } from './pass-work.ts';
 import type { StreamRef } from './rows.ts';
 import { type DrainPorts, parkRows } from './stream-lease.ts';
 import type { Swept, Tally } from '../core/sweep.ts';
@@ -77,26 +77,27 @@ type ShardCursor = { after: string | undefined; lastMs: number };
 export async function runRelayPass(
   ports: DrainPorts,
   context: PassContext,
-  waiting: WaitingEntries,
+  waitingEntries: WaitingEntries,
   { isLoop = false } = {},
 ): Promise<Readonly<{ swept: OutboxSwept; hasBacklog: boolean }>> {
   const { store, clock, log, retryMaxMs } = ports;
   const { signal, deadline = Infinity } = context;
-  const total: Tally<BlockedCount> = { due: 0, done: 0, failed: 0, isWhole: false, blocked: 0 };
-  const isOver = (): boolean => signal.aborted || clock.monotonic() >= deadline;
+  const passTotals: Tally<BlockedCount> = { due: 0, done: 0, failed: 0, isWhole: false, blocked: 0 };
+  const isPassOver = (): boolean => signal.aborted || clock.monotonic() >= deadline;
   const streams = new Map<string, StreamProgress>();
   const unorderedResults = new Map<string, UnorderedResult | undefined>();
   const parkedIds = new Set<string>();
   const unreadableRowIds = new Set<string>();
-  const countFailure = (): void => void (total.failed += 1);
+  const countFailure = (): void => void (passTotals.failed += 1);
   const streamOf = ({ place, stream = place }: PendingRow): StreamProgress | undefined =>
     stream && streams.get(nameOf(stream));
 
   const relayStream = async (stream: StreamProgress): Promise<void> => {
     stream.isCut = false;
     const { ref } = stream;
-    const drainSlice = (limitedSignal: AbortSignal): Promise<DrainResult> => drain(ports, ref, limitedSignal);
-    const drained = await tryOrLog(
+    const drainSlice = (deadlineSignal: AbortSignal): Promise<DrainResult> =>
+      drain(ports, ref, deadlineSignal);
+    const drainResult = await tryOrLog(
       log,
       { sequenceKey: ref.key },
       (error) => {
@@ -105,15 +106,15 @@ export async function runRelayPass(
       },
       () => runWithPassDeadline(clock, context, TIME_SLICE_MS, drainSlice),
     );
-    stream.kind = drained?.kind;
-    stream.isOver = drained?.isOver === true;
-    stream.createdMs = drained?.createdMs;
-    if (drained === undefined) return;
+    stream.kind = drainResult?.kind;
+    stream.isOver = drainResult?.isOver === true;
+    stream.createdMs = drainResult?.createdMs;
+    if (drainResult === undefined) return;
     // A time slice that published nothing is not repeated, because the store is slow or down.
-    stream.isCut = drained.kind === 'stopped' && drained.sent > stream.sent;
-    stream.sent = Math.max(stream.sent, drained.sent);
-    total.done += drained.published;
-    if (drained.kind === 'failed') total.failed += 1;
+    stream.isCut = drainResult.kind === 'stopped' && drainResult.sent > stream.sent;
+    stream.sent = Math.max(stream.sent, drainResult.sent);
+    passTotals.done += drainResult.published;
+    if (drainResult.kind === 'failed') passTotals.failed += 1;
   };
   const relayRow = async (id: string): Promise<void> => {
     const onRowFailure = (error: unknown): void => {
@@ -121,22 +122,22 @@ export async function runRelayPass(
       if (isUnreadable(error)) unreadableRowIds.add(id);
     };
     const rowResult = await tryOrLog(log, { row: id }, onRowFailure, () =>
-      runWithPassDeadline(clock, context, ports.leaseMs, (limitedSignal) =>
-        publishUnordered(ports, id, { signal: limitedSignal }),
+      runWithPassDeadline(clock, context, ports.leaseMs, (deadlineSignal) =>
+        publishUnordered(ports, id, { signal: deadlineSignal }),
       ),
     );
     unorderedResults.set(id, rowResult);
-    if (rowResult === 'sent') total.done += 1;
-    if (rowResult === 'failed') total.failed += 1;
+    if (rowResult === 'sent') passTotals.done += 1;
+    if (rowResult === 'failed') passTotals.failed += 1;
   };
   const reportUnreadable = (problem: Error) => tryOrLog(log, {}, countFailure, () => Promise.reject(problem));
   const relayTaskFor = (row: PendingRow, readMs: number): (() => Promise<unknown>) | undefined => {
     const { id, place, stream: ref = place, problem } = row;
     if (problem !== undefined) return () => reportUnreadable(problem);
     if (ref === undefined) return row.freeMs > readMs ? undefined : () => relayRow(id);
-    const existing = streams.get(nameOf(ref));
-    if (existing !== undefined) {
-      existing.upTo = Math.max(existing.upTo, place?.number ?? 0);
+    const existingProgress = streams.get(nameOf(ref));
+    if (existingProgress !== undefined) {
+      existingProgress.upTo = Math.max(existingProgress.upTo, place?.number ?? 0);
       return undefined;
     }
     const upTo = place?.number ?? 0;
@@ -159,7 +160,7 @@ export async function runRelayPass(
     const unreadableRows = rows.filter(
       (row) => row.problem !== undefined || unreadableRowIds.has(row.id) || streamOf(row)?.isUnreadable,
     );
-    await inParallel(
+    await runInParallel(
       unreadableRows.map((row) => async () => {
         await tryOrLog(log, { row: row.id }, countFailure, () =>
           store.defer(row, readMs + UNREADABLE_RETRY_MS),
@@ -167,17 +168,17 @@ export async function runRelayPass(
       }),
     );
   };
-  const parkBlocked = async (rows: readonly PendingRow[]): Promise<void> => {
+  const parkBlockedRows = async (rows: readonly PendingRow[]): Promise<void> => {
     const rowsToPark = new Map<StreamProgress, PendingRow[]>();
     for (const row of rows) {
       const stream = row.place && streamOf(row);
       if (stream === undefined || !isParkable(stream) || (row.place?.number ?? 0) <= stream.sent) continue;
       rowsToPark.set(stream, [...(rowsToPark.get(stream) ?? []), row]);
     }
-    await inParallel(
+    await runInParallel(
       [...rowsToPark].map(([{ ref }, streamRows]) => async () => {
-        for (let from = 0; from < streamRows.length; from += PARK_BATCH_SIZE) {
-          const batch = streamRows.slice(from, from + PARK_BATCH_SIZE);
+        for (let batchStart = 0; batchStart < streamRows.length; batchStart += PARK_BATCH_SIZE) {
+          const batch = streamRows.slice(batchStart, batchStart + PARK_BATCH_SIZE);
           const fields = { sequenceKey: ref.key };
           if ((await tryOrLog(log, fields, countFailure, () => parkRows(ports, ref, batch))) !== true) return;
           for (const { id } of batch) parkedIds.add(id);
@@ -210,13 +211,13 @@ export async function runRelayPass(
   const trackWaiting = (row: PendingRow, readMs: number): void => {
     const name = row.place ?? row.stream;
     const key = name === undefined ? row.id : nameOf(name);
-    if (isDone(row)) return void waiting.delete(key);
-    waiting.set(key, { createdMs: createdMsOf(row) ?? row.createdMs, untilMs: readMs + retryMaxMs });
+    if (isDone(row)) return void waitingEntries.delete(key);
+    waitingEntries.set(key, { createdMs: createdMsOf(row) ?? row.createdMs, untilMs: readMs + retryMaxMs });
   };
-  let oldestMs = 0;
+  let oldestAgeMs = 0;
 
   const from = await store.bound();
-  let bound = Infinity;
+  let newBoundMs = Infinity;
   let readMs = 0;
   let startMs: number | undefined;
   const openShards = new Map<number, ShardCursor>();
@@ -238,45 +239,50 @@ export async function runRelayPass(
       .flatMap(([, page]) => page.rows)
       .filter(({ dueMs }) => dueMs <= (startMs ?? readMs))
       .toSorted((left, right) => left.dueMs - right.dueMs);
-    await inParallel(
+    await runInParallel(
       rows.map((row) => relayTaskFor(row, readMs)),
-      isOver,
+      isPassOver,
     );
-    await parkBlocked(rows);
+    await parkBlockedRows(rows);
     await deferUnreadable(rows, readMs);
-    total.due += rows.length;
+    passTotals.due += rows.length;
     for (const row of rows) {
-      if (!isNoLongerDue(row)) bound = Math.min(bound, row.dueMs);
+      if (!isNoLongerDue(row)) newBoundMs = Math.min(newBoundMs, row.dueMs);
       const createdMs = createdMsOf(row);
-      if (createdMs !== undefined) oldestMs = Math.max(oldestMs, readMs - createdMs);
+      if (createdMs !== undefined) oldestAgeMs = Math.max(oldestAgeMs, readMs - createdMs);
       trackWaiting(row, readMs);
     }
     unorderedResults.clear();
     for (const [shard, page] of pages) {
-      bound = Math.min(bound, page.readMs - MAX_COMMIT_LAG_MS);
+      newBoundMs = Math.min(newBoundMs, page.readMs - MAX_COMMIT_LAG_MS);
       const lastMs = page.rows.at(-1)?.dueMs ?? from;
       if (page.next === undefined || lastMs > startMs) openShards.delete(shard);
       else openShards.set(shard, { after: page.next, lastMs });
     }
-  } while (openShards.size > 0 && !isOver());
+  } while (openShards.size > 0 && !isPassOver());
   // The unread rows are due no earlier than the last row that was read.
-  for (const { lastMs } of openShards.values()) bound = Math.min(bound, lastMs);
+  for (const { lastMs } of openShards.values()) newBoundMs = Math.min(newBoundMs, lastMs);
 
-  const unfinished = (): StreamProgress[] =>
+  const unfinishedStreams = (): StreamProgress[] =>
     [...streams.values()].filter(({ isCut, sent, upTo }) => isCut && sent < upTo);
-  for (let remaining = unfinished(); remaining.length > 0 && !isOver(); remaining = unfinished()) {
-    if (isLoop && total.done * MAX_READS_PER_PUBLISH >= total.due) break;
-    await inParallel(
-      remaining.map((stream) => () => relayStream(stream)),
-      isOver,
+  for (
+    let remainingStreams = unfinishedStreams();
+    remainingStreams.length > 0 && !isPassOver();
+    remainingStreams = unfinishedStreams()
+  ) {
+    if (isLoop && passTotals.done * MAX_READS_PER_PUBLISH >= passTotals.due) break;
+    await runInParallel(
+      remainingStreams.map((stream) => () => relayStream(stream)),
+      isPassOver,
     );
   }
-  total.isWhole = openShards.size === 0 && !isOver();
-  total.blocked = await store.countBlocked();
-  if (total.isWhole) recordPass(total.blocked, Math.max(oldestMs, oldestWaitingAgeMs(waiting, readMs)));
-  if (bound >= from + MIN_BOUND_STEP_MS) await store.raiseBound(bound);
+  passTotals.isWhole = openShards.size === 0 && !isPassOver();
+  passTotals.blocked = await store.countBlocked();
+  if (passTotals.isWhole)
+    recordPass(passTotals.blocked, Math.max(oldestAgeMs, oldestWaitingAgeMs(waitingEntries, readMs)));
+  if (newBoundMs >= from + MIN_BOUND_STEP_MS) await store.raiseBound(newBoundMs);
   await logUnmigrated(store, log);
-  return { swept: total, hasBacklog: unfinished().length > 0 };
+  return { swept: passTotals, hasBacklog: unfinishedStreams().length > 0 };
 }
 
 /** The stream is blocked or backing off, so its rows can be parked. */
@@ -287,10 +293,12 @@ const PARKABLE_RESULTS: ReadonlySet<DrainResult['kind']> = new Set(['failed', 'w
  * Returns the age of the oldest waiting entry. An entry that should have reappeared by now was published by another
  * relay.
  */
-function oldestWaitingAgeMs(waiting: WaitingEntries, nowMs: number): number {
-  for (const [name, { untilMs }] of waiting) if (untilMs < nowMs) waiting.delete(name);
-  const created = [...waiting.values()].map(({ createdMs }) => createdMs);
-  return created.length === 0 ? 0 : nowMs - created.reduce((earliest, time) => Math.min(earliest, time));
+function oldestWaitingAgeMs(waitingEntries: WaitingEntries, nowMs: number): number {
+  for (const [name, { untilMs }] of waitingEntries) if (untilMs < nowMs) waitingEntries.delete(name);
+  const creationTimesMs = [...waitingEntries.values()].map(({ createdMs }) => createdMs);
+  return creationTimesMs.length === 0
+    ? 0
+    : nowMs - creationTimesMs.reduce((earliest, time) => Math.min(earliest, time));
 }
 
 const isUnreadable = (error: unknown): boolean => codeOf(error) === 'UNREADABLE_ROW';

@@ -161,31 +161,34 @@ export function relay(store: RelayStore, publisher: Publisher, options: RelayOpt
     try {
       return await work();
     } catch (error) {
-      const failure = { event: 'outbox_relay_failed', code: codeOf(error), error: textOf(error) };
-      log.warn('Could not publish outbox rows. A later pass will try again.', { ...fields, ...failure });
+      const failureFields = { event: 'outbox_relay_failed', code: codeOf(error), error: textOf(error) };
+      log.warn('Could not publish outbox rows. A later pass will try again.', {
+        ...fields,
+        ...failureFields,
+      });
       return undefined;
     }
   };
 
   /** A call that the current run does not cover gets another run, because its rows may be newer. */
-  const flushAll = keyedBatch<FlushRequest, Tailed>({
+  const flushBatched = keyedBatch<FlushRequest, Tailed>({
     async run(_name, flushes, resolveEarly) {
       const ref = flushes[0]?.ref;
       if (ref === undefined) return [];
-      const onProgress = (sent: number): void =>
-        resolveEarly(({ upTo }) => (upTo <= sent ? 'sent' : undefined));
-      const drained = await tryOrLogFailure({ sequenceKey: ref.key }, () =>
+      const onProgress = (lastSentNumber: number): void =>
+        resolveEarly(({ upTo }) => (upTo <= lastSentNumber ? 'sent' : undefined));
+      const drainResult = await tryOrLogFailure({ sequenceKey: ref.key }, () =>
         drain(ports, ref, neverAborted, onProgress),
       );
-      const hasFailed = drained === undefined || drained.kind === 'failed';
+      const hasFailed = drainResult === undefined || drainResult.kind === 'failed';
       return flushes.map(({ upTo }) => {
-        if (drained !== undefined && upTo <= drained.sent) return 'sent';
+        if (drainResult !== undefined && upTo <= drainResult.sent) return 'sent';
         return hasFailed ? 'failed' : 'left';
       });
     },
   });
   const flush = ({ key, epoch }: StreamRef, upTo: number): Promise<Tailed> =>
-    flushAll(JSON.stringify([key, epoch]), { ref: { key, epoch }, upTo });
+    flushBatched(JSON.stringify([key, epoch]), { ref: { key, epoch }, upTo });
 
   return {
     async flush(ref, upTo) {
@@ -211,12 +214,16 @@ export function relay(store: RelayStore, publisher: Publisher, options: RelayOpt
     },
     async run(signal) {
       aSignal('signal', signal);
-      const pass = async (): Promise<boolean> => {
+      const runLoopPass = async (): Promise<boolean> => {
         const { swept, hasBacklog } = await runRelayPass(ports, { signal }, waitingEntries, { isLoop: true });
         // If rows were committed during the pass, more may be waiting already.
         return hasBacklog || swept.done > swept.due;
       };
-      await runPasses(() => tryOrLogFailure({}, pass), { clock, log, intervalMs, tail: logTail }, signal);
+      await runPasses(
+        () => tryOrLogFailure({}, runLoopPass),
+        { clock, log, intervalMs, tail: logTail },
+        signal,
+      );
     },
     async listFailures(limit = 100) {
       integer(1)('limit', limit);

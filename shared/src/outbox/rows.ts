@@ -63,13 +63,16 @@ export function rowOf(
     throw new PermanentError('INVALID_ATTRIBUTE', text);
   }
   const dedupId = message.attributes[ATTRIBUTE.dedupId] ?? id;
-  const withDedupId = { ...message, attributes: { ...message.attributes, [ATTRIBUTE.dedupId]: dedupId } };
-  const finalMessage = place === undefined ? withDedupId : withNumber(withDedupId, place);
+  const messageWithDedupId = {
+    ...message,
+    attributes: { ...message.attributes, [ATTRIBUTE.dedupId]: dedupId },
+  };
+  const finalMessage = place === undefined ? messageWithDedupId : withNumber(messageWithDedupId, place);
   checkOutgoing(finalMessage, limits.maxBytes);
   // A message that consumers reject, such as a delayed one, would leave a gap in the stream.
   if (place !== undefined) parseDeliveryOptions({ ...finalMessage, publishTime: new Date(limits.nowMs) });
   const { topic, data, orderingKey } = finalMessage;
-  const encode = ({ attributes }: OutgoingMessage): Buffer =>
+  const encodeRowMessage = ({ attributes }: OutgoingMessage): Buffer =>
     encodeMessage({
       id,
       data: payload === undefined ? Buffer.from(data) : Buffer.alloc(0),
@@ -77,8 +80,9 @@ export function rowOf(
       ...(orderingKey !== undefined && { orderingKey }),
       publishTime: new Date(limits.nowMs),
     });
-  const bytesWithTrace = encode(withActiveTrace(finalMessage, limits.maxBytes));
-  const bytes = bytesWithTrace.length > limits.maxMessageBytes ? encode(finalMessage) : bytesWithTrace;
+  const bytesWithTrace = encodeRowMessage(withActiveTrace(finalMessage, limits.maxBytes));
+  const bytes =
+    bytesWithTrace.length > limits.maxMessageBytes ? encodeRowMessage(finalMessage) : bytesWithTrace;
   if (bytes.length > limits.maxMessageBytes) {
     const text = `An outgoing message takes ${bytes.length} bytes in the outbox.`;
     const advice = `The limit is ${limits.maxMessageBytes} bytes. For a larger message, pass the "payloads" option and call prepare() first.`;

@@ -57,7 +57,10 @@ export function outboxSender<Tx extends object>(
   callable('transact', transact);
   const { newId = randomUUID, maxBytes = LIMITS.messageBytes, clock = systemClock() } = options;
 
-  const commit = async (sequenceKey: string, messages: readonly OutgoingMessage[]): Promise<Added> => {
+  const commitMessages = async (
+    sequenceKey: string,
+    messages: readonly OutgoingMessage[],
+  ): Promise<Added> => {
     const id = newId();
     // Prepared inside the batch, so that a large message keeps its place in the order.
     await outboxWriter.prepare(...messages);
@@ -72,18 +75,18 @@ export function outboxSender<Tx extends object>(
       }
     }
   };
-  const sendAll = keyedBatch<SendRequest, readonly number[]>({
+  const sendBatched = keyedBatch<SendRequest, readonly number[]>({
     fitting: countRequestsThatFit,
     async run(key, requests) {
-      const added = await commit(
+      const addResult = await commitMessages(
         key,
         requests.flatMap(({ messages }) => messages),
       );
-      const published = added.afterCommit();
-      let from = 0;
+      const publishFinished = addResult.afterCommit();
+      let nextNumberIndex = 0;
       return requests.map(async ({ messages }) => {
-        const numbers = added.numbers.slice(from, (from += messages.length));
-        await published;
+        const numbers = addResult.numbers.slice(nextNumberIndex, (nextNumberIndex += messages.length));
+        await publishFinished;
         return numbers;
       });
     },
@@ -107,17 +110,17 @@ export function outboxSender<Tx extends object>(
         return sum + inlineBytes + byteLength(sequenceKey) + ROW_OVERHEAD_BYTES;
       }, 0);
       // A commit serves several callers, so it must not run in the trace of the first.
-      return untraced(() => sendAll(sequenceKey, { messages: tracedMessages, bytes }));
+      return untraced(() => sendBatched(sequenceKey, { messages: tracedMessages, bytes }));
     },
   };
 }
 
 /** Copies the message, with the caller's trace context if its row had room for that. */
 function withTraceOf(row: Row, message: OutgoingMessage): OutgoingMessage {
-  const trace = Object.entries(outgoingOf(row).attributes).filter(
+  const traceAttributes = Object.entries(outgoingOf(row).attributes).filter(
     ([name]) => name === ATTRIBUTE.traceparent || name === ATTRIBUTE.tracestate,
   );
-  return { ...message, attributes: { ...message.attributes, ...Object.fromEntries(trace) } };
+  return { ...message, attributes: { ...message.attributes, ...Object.fromEntries(traceAttributes) } };
 }
 
 /** The length of a row ID. */
@@ -127,11 +130,11 @@ const ROW_OVERHEAD_BYTES = 1_000;
 
 /** Returns how many calls fit one commit. The first call is always included, even if the store will reject its size. */
 function countRequestsThatFit(requests: readonly SendRequest[]): number {
-  let [bytes, count] = [0, 0];
+  let [bytes, messageCount] = [0, 0];
   for (const [index, request] of requests.entries()) {
     bytes += request.bytes;
-    count += request.messages.length;
-    if (index > 0 && (bytes > MAX_COMMIT_BYTES || count > MAX_COMMIT_MESSAGES)) return index;
+    messageCount += request.messages.length;
+    if (index > 0 && (bytes > MAX_COMMIT_BYTES || messageCount > MAX_COMMIT_MESSAGES)) return index;
   }
   return requests.length;
 }

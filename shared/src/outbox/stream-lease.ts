@@ -35,7 +35,7 @@ export type HeldLease = {
   storeOffsetMs: number;
 };
 
-export type NotAcquired = Readonly<{ kind: Exclude<Availability, 'free'>; sent: number }>;
+export type LeaseUnavailable = Readonly<{ kind: Exclude<Availability, 'free'>; sent: number }>;
 
 /** How many rejected writes are retried. */
 const MAX_RETRIES = 3;
@@ -44,7 +44,7 @@ const MAX_RETRIES = 3;
 export async function acquireStreamLease(
   { store, clock, leaseMs, newId }: DrainPorts,
   ref: StreamRef,
-): Promise<HeldLease | NotAcquired> {
+): Promise<HeldLease | LeaseUnavailable> {
   const owner = newId();
   const sentAt = readClocks(clock);
   let view = await store.readStream(ref);
@@ -56,42 +56,42 @@ export async function acquireStreamLease(
     const storeOffsetMs = view.nowMs - sentAt.monotonicMs;
     if (isOwnLease) return { owner, version, state, since: sentAt, storeOffsetMs };
     if (attempt === MAX_RETRIES) return { kind: 'busy', sent: state.sent };
-    const acquired = { ...state, owner };
-    const newVersion = await store.writeStream(ref, version, { ...acquired, leaseMs }, []);
+    const leasedState = { ...state, owner };
+    const newVersion = await store.writeStream(ref, version, { ...leasedState, leaseMs }, []);
     if (newVersion !== undefined)
-      return { owner, version: newVersion, state: acquired, since: sentAt, storeOffsetMs };
+      return { owner, version: newVersion, state: leasedState, since: sentAt, storeOffsetMs };
     view = await store.readStream(ref);
   }
 }
 
-/** Commits `write` and updates `held`. Returns false if another relay has or may have taken the stream. */
+/** Commits `write` and updates `heldLease`. Returns false if another relay has or may have taken the stream. */
 export async function commitUnderLease(
   { store, clock }: DrainPorts,
   ref: StreamRef,
-  held: HeldLease,
+  heldLease: HeldLease,
   write: StreamWrite,
-  ids: readonly string[],
+  sentIds: readonly string[],
 ): Promise<boolean> {
   for (let attempt = 0; attempt < MAX_RETRIES; attempt += 1) {
     const sentAt = readClocks(clock);
-    const newVersion = await store.writeStream(ref, held.version, write, ids);
+    const newVersion = await store.writeStream(ref, heldLease.version, write, sentIds);
     if (newVersion !== undefined) {
-      Object.assign(held, { version: newVersion, state: { ...write, untilMs: 0 } });
-      if (write.owner !== undefined) held.since = sentAt;
+      Object.assign(heldLease, { version: newVersion, state: { ...write, untilMs: 0 } });
+      if (write.owner !== undefined) heldLease.since = sentAt;
       return true;
     }
     const { state, version } = await store.readStream(ref);
     if (state === undefined || version === undefined) return false;
-    if (state.owner !== held.owner) {
+    if (state.owner !== heldLease.owner) {
       // An earlier request may already have applied the release.
       return write.owner === undefined && state.owner === undefined && state.sent === write.sent;
     }
-    if (state.sent === write.sent && ids.length > 0 && write.owner !== undefined) {
+    if (state.sent === write.sent && sentIds.length > 0 && write.owner !== undefined) {
       // The write was applied but its reply was lost. The local lease keeps its earlier start.
-      Object.assign(held, { version, state });
+      Object.assign(heldLease, { version, state });
       return true;
     }
-    held.version = version;
+    heldLease.version = version;
   }
   return false;
 }
@@ -110,8 +110,8 @@ export async function parkRows(
   const oldestMs = rows.reduce((earliest, { createdMs }) => Math.min(earliest, createdMs), Infinity);
   const { untilMs: _untilMs, ...rest } = state;
   const write = { ...rest, owner: undefined, leaseMs: 0, parkedMs: state.parkedMs ?? oldestMs };
-  const parked = rows.map(({ id }) => id);
-  return (await store.writeStream(ref, version, write, [], { parked })) !== undefined;
+  const parkedIds = rows.map(({ id }) => id);
+  return (await store.writeStream(ref, version, write, [], { parked: parkedIds })) !== undefined;
 }
 
 /**

@@ -21,21 +21,21 @@ import { recordPublished, recordFailure } from './metrics.ts';
  * checks that the first row exists. Rejects if the store is unavailable.
  */
 export async function publishAfterCommit(ports: DrainPorts, rows: readonly Row[]): Promise<void> {
-  const [first] = rows;
-  const rowTimes = first && (await ports.store.look(first.id));
+  const [firstRow] = rows;
+  const rowTimes = firstRow && (await ports.store.look(firstRow.id));
   if (rowTimes === undefined) return;
-  const results = await Promise.allSettled(rows.map((row) => publish(ports, row, rowTimes)));
-  const sent: string[] = [];
+  const results = await Promise.allSettled(rows.map((row) => publishRow(ports, row, rowTimes)));
+  const sentIds: string[] = [];
   for (const [index, { id }] of rows.entries()) {
     const result = results[index];
-    if (result?.status === 'fulfilled') sent.push(id);
+    if (result?.status === 'fulfilled') sentIds.push(id);
     else
       ports.log.warn(
         'Could not publish an outbox row after its commit. A relay will publish it later.',
         fieldsOf(id, result?.reason),
       );
   }
-  if (sent.length > 0) await ports.store.markSent(sent);
+  if (sentIds.length > 0) await ports.store.markSent(sentIds);
 }
 
 export type UnorderedResult = 'sent' | 'left' | 'failed';
@@ -50,25 +50,27 @@ export async function publishUnordered(
   {
     signal,
     owner = ports.newId(),
-    ...takeover
+    ...takeoverOptions
   }: Takeover & Readonly<{ signal?: AbortSignal; owner?: string }> = {},
 ): Promise<UnorderedResult> {
   const { store, clock, leaseMs } = ports;
-  const since = readClocks(clock);
-  const claimed = await store.claim(id, owner, leaseMs, takeover);
-  const isExpired = (): boolean => elapsedMs(clock, since) >= leaseMs;
+  const claimSentAt = readClocks(clock);
+  const claimedRow = await store.claim(id, owner, leaseMs, takeoverOptions);
+  const isExpired = (): boolean => elapsedMs(clock, claimSentAt) >= leaseMs;
   // Without a lease, or with one that is over: another relay has the row, or may have it.
-  if (claimed === undefined || isExpired()) return 'left';
+  if (claimedRow === undefined || isExpired()) return 'left';
   // After an abort the run publishes nothing, and `rescheduleOrFail` gives the lease back.
-  const isOver = (): boolean => signal?.aborted === true || isExpired();
-  const run = await publishRun(ports, claimed.row, claimed, isOver);
-  if (run.at === undefined) {
-    await (claimed.row.group === undefined ? store.markSent(run.done) : store.remove(run.done));
+  const shouldStop = (): boolean => signal?.aborted === true || isExpired();
+  const runResult = await publishRun(ports, claimedRow.row, claimedRow, shouldStop);
+  if (runResult.at === undefined) {
+    await (claimedRow.row.group === undefined
+      ? store.markSent(runResult.done)
+      : store.remove(runResult.done));
     return 'sent';
   }
-  const nowMs = claimed.nowMs + elapsedMs(clock, since);
-  await rescheduleOrFail(ports, { ...claimed, nowMs }, { ...run, at: run.at });
-  return run.isFailed ? 'failed' : 'left';
+  const nowMs = claimedRow.nowMs + elapsedMs(clock, claimSentAt);
+  await rescheduleOrFail(ports, { ...claimedRow, nowMs }, { ...runResult, at: runResult.at });
+  return runResult.isFailed ? 'failed' : 'left';
 }
 
 /**
@@ -83,21 +85,21 @@ export async function publishGroupAfterCommit(
   const [firstRow] = rows;
   if (firstRow === undefined) return undefined;
   const rowTimes = { createdMs: 0, nowMs: 0 };
-  const run = await publishAll(ports, rows, rowTimes, () => signal.aborted);
-  const { at } = run;
+  const runResult = await publishAll(ports, rows, rowTimes, () => signal.aborted);
+  const { at } = runResult;
   try {
-    if (at === undefined) await ports.store.remove(run.done);
+    if (at === undefined) await ports.store.remove(runResult.done);
     else {
       const { nowMs } = (await ports.store.look(firstRow.id)) ?? {};
       if (nowMs !== undefined)
-        await rescheduleOrFail(ports, { row: firstRow, attempts: 0, nowMs }, { ...run, at });
+        await rescheduleOrFail(ports, { row: firstRow, attempts: 0, nowMs }, { ...runResult, at });
     }
   } catch (error) {
-    const fields = { rows: run.done.length, error: textOf(error) };
+    const fields = { rows: runResult.done.length, error: textOf(error) };
     const text = 'Could not remove published messages from the outbox. They will be published again.';
     ports.log.warn(text, { event: 'outbox_not_removed', ...fields });
   }
-  return at === undefined ? undefined : (run.error ?? signal.reason ?? new Error('aborted'));
+  return at === undefined ? undefined : (runResult.error ?? signal.reason ?? new Error('aborted'));
 }
 
 type RowTimes = Readonly<{ createdMs: number; nowMs: number }>;
@@ -115,19 +117,19 @@ async function publishRun(
   ports: DrainPorts,
   row: Row,
   rowTimes: RowTimes,
-  isOver: () => boolean,
+  shouldStop: () => boolean,
 ): Promise<PublishRunResult> {
-  const first = await publishAll(ports, [row], rowTimes, isOver);
+  const firstRowResult = await publishAll(ports, [row], rowTimes, shouldStop);
   const { group } = row;
-  if (first.at !== undefined || group === undefined) return first;
-  const publishedIds = [...first.done];
-  const pages = readPages<Row>(ports.pageSize, (last, limit) =>
-    ports.store.behind(group, (last ?? row).id, limit, MAX_PAGE_BYTES),
+  if (firstRowResult.at !== undefined || group === undefined) return firstRowResult;
+  const publishedIds = [...firstRowResult.done];
+  const pages = readPages<Row>(ports.pageSize, (lastRow, limit) =>
+    ports.store.behind(group, (lastRow ?? row).id, limit, MAX_PAGE_BYTES),
   );
   for await (const rows of pages) {
-    const run = await publishAll(ports, rows, rowTimes, isOver);
-    publishedIds.push(...run.done);
-    if (run.at !== undefined) return { ...run, done: publishedIds };
+    const runResult = await publishAll(ports, rows, rowTimes, shouldStop);
+    publishedIds.push(...runResult.done);
+    if (runResult.at !== undefined) return { ...runResult, done: publishedIds };
   }
   return { done: publishedIds, isFailed: false };
 }
@@ -136,13 +138,13 @@ async function publishAll(
   ports: DrainPorts,
   rows: readonly Row[],
   rowTimes: RowTimes,
-  isOver: () => boolean,
+  shouldStop: () => boolean,
 ): Promise<PublishRunResult> {
   const publishedIds: string[] = [];
   for (const row of rows) {
-    if (isOver()) return { done: publishedIds, at: row, isFailed: false };
+    if (shouldStop()) return { done: publishedIds, at: row, isFailed: false };
     try {
-      await publish(ports, row, rowTimes);
+      await publishRow(ports, row, rowTimes);
     } catch (error) {
       return { done: publishedIds, at: row, isFailed: true, error };
     }
@@ -180,7 +182,7 @@ async function rescheduleOrFail(
     });
 }
 
-async function publish(
+async function publishRow(
   { publisher, payloads, clock, leaseMs, publishTimeoutMs }: DrainPorts,
   row: Row,
   { createdMs, nowMs }: RowTimes,

@@ -13,11 +13,11 @@ import { callable } from '../core/options.ts';
  */
 export function lazyPayloads(load: () => Promise<PayloadStore>): PayloadStore {
   callable('load', load);
-  const loaded = loadOnce(load);
+  const getStore = loadOnce(load);
   return {
-    put: async (owner, content, neededAtMs) => (await loaded()).put(owner, content, neededAtMs),
-    get: async (ref) => (await loaded()).get(ref),
-    done: async (ref) => (await loaded()).done(ref),
-    sweep: async (context) => (await loaded()).sweep(context),
+    put: async (owner, content, neededAtMs) => (await getStore()).put(owner, content, neededAtMs),
+    get: async (ref) => (await getStore()).get(ref),
+    done: async (ref) => (await getStore()).done(ref),
+    sweep: async (context) => (await getStore()).sweep(context),
   };
 }

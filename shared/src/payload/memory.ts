@@ -37,13 +37,13 @@ export function memoryPayloads(options: Readonly<{ clock?: Clock }> = {}): Memor
   checkOptions<{ clock: Clock }>(options, { clock: aClock });
   const { clock = systemClock() } = options;
   const payloadsById = new Map<string, StoredPayload>();
-  const failures = new Map<number, 'refused' | 'reply lost'>();
-  let calls = 0;
+  const faultsByCall = new Map<number, 'refused' | 'reply lost'>();
+  let callCount = 0;
 
-  const call = <Value>(work: () => Value): Value => {
-    calls += 1;
-    const failure = failures.get(calls);
-    const injectedError = (): Error => storeUnavailable(`call ${calls} of the payload store: ${failure}`);
+  const runCountedCall = <Value>(work: () => Value): Value => {
+    callCount += 1;
+    const failure = faultsByCall.get(callCount);
+    const injectedError = (): Error => storeUnavailable(`call ${callCount} of the payload store: ${failure}`);
     if (failure === 'refused') throw injectedError();
     const value = work();
     if (failure === 'reply lost') throw injectedError();
@@ -52,23 +52,23 @@ export function memoryPayloads(options: Readonly<{ clock?: Clock }> = {}): Memor
 
   return {
     async put(owner, content, neededAtMs) {
-      return call(() => {
+      return runCountedCall(() => {
         const ref = payloadRef(owner, content);
-        const requiredUntil = earliestExpiryMs(neededAtMs, clock.now());
+        const minExpiryMs = earliestExpiryMs(neededAtMs, clock.now());
         const entry = payloadsById.get(ref.id);
-        if (entry !== undefined && !entry.isDone && entry.until >= requiredUntil) return ref;
-        const until = requiredUntil + EXTRA_RETENTION_MS;
+        if (entry !== undefined && !entry.isDone && entry.until >= minExpiryMs) return ref;
+        const expiresAtMs = minExpiryMs + EXTRA_RETENTION_MS;
         payloadsById.set(ref.id, {
           content: Buffer.from(content),
-          contentUntil: until,
-          until,
+          contentUntil: expiresAtMs,
+          until: expiresAtMs,
           isDone: false,
         });
         return ref;
       });
     },
     async get(ref) {
-      return call(() => {
+      return runCountedCall(() => {
         const entry = payloadsById.get(ref.id);
         if (entry?.isDone)
           throw new PermanentError('PAYLOAD_DONE', `Payload ${ref.id} is already marked as done.`);
@@ -85,7 +85,7 @@ export function memoryPayloads(options: Readonly<{ clock?: Clock }> = {}): Memor
       });
     },
     async done(ref) {
-      call(() => {
+      runCountedCall(() => {
         const entry = payloadsById.get(ref.id);
         if (entry === undefined || entry.isDone) return;
         const now = clock.now();
@@ -98,20 +98,20 @@ export function memoryPayloads(options: Readonly<{ clock?: Clock }> = {}): Memor
       });
     },
     async sweep() {
-      let done = 0;
+      let removedCount = 0;
       const now = clock.now();
       for (const [id, { content: storedContent, ...rest }] of payloadsById) {
         if (rest.until <= now) payloadsById.delete(id);
         else if (storedContent !== undefined && rest.contentUntil <= now) payloadsById.set(id, rest);
         else continue;
-        done += 1;
+        removedCount += 1;
       }
-      return { due: done, done, failed: 0, isWhole: true };
+      return { due: removedCount, done: removedCount, failed: 0, isWhole: true };
     },
     storedBytes: () =>
       [...payloadsById.values()].reduce((sum, { content }) => sum + (content?.length ?? 0), 0),
     stored: () => [...payloadsById.values()].filter(({ content }) => content !== undefined).length,
-    calls: () => calls,
-    failOn: (n, fault) => void failures.set(n, fault),
+    calls: () => callCount,
+    failOn: (n, fault) => void faultsByCall.set(n, fault),
   };
 }

@@ -55,7 +55,7 @@ export function batched<Base extends Message = Message>(
   const openBatch = new Set<Delivery<Base>>();
   let batchCount = 0;
 
-  function flush(): void {
+  function flushBatch(): void {
     const batch = [...openBatch];
     openBatch.clear();
     for (const delivery of batch) delivery.stopWaiting();
@@ -71,9 +71,9 @@ export function batched<Base extends Message = Message>(
       const { signal, deadline, [RECEIVER_STATE_KEY]: receiver } = context;
       if (signal.aborted) return resolve(retry(signal.reason));
       const cancelFunctions = [
-        clock.after(Math.min(maxWaitMs, (deadline - clock.monotonic()) / 2), flush),
+        clock.after(Math.min(maxWaitMs, (deadline - clock.monotonic()) / 2), flushBatch),
         // `onAbort` keeps a set of callbacks, so each delivery needs its own function.
-        receiver && onAbort(receiver.closing, () => flush()),
+        receiver && onAbort(receiver.closing, () => flushBatch()),
         onAbort(signal, () => {
           openBatch.delete(delivery);
           delivery.stopWaiting();
@@ -88,7 +88,7 @@ export function batched<Base extends Message = Message>(
       };
       openBatch.add(delivery);
       const isFull = openBatch.size >= Math.min(maxMessages, receiver?.concurrency ?? maxMessages);
-      if (isFull || receiver?.closing.aborted) flush();
+      if (isFull || receiver?.closing.aborted) flushBatch();
     });
   return withTraits(addToBatch, { isBatch: true });
 }

@@ -85,7 +85,7 @@ export function debounce(queue: TaskQueue, options: DebounceOptions): Middleware
   checkAboveOverhead(maxTaskBytes, queue);
   const key = parseSelector('debounce.key', options.key);
   const burstWindow = { waitMs: toMilliseconds(wait), maxWaitMs: toMilliseconds(maxWait) };
-  const schedule = ledgerScheduler(queue, { ledger, clock, topic, maxTaskBytes, payloads });
+  const scheduleDelivery = ledgerScheduler(queue, { ledger, clock, topic, maxTaskBytes, payloads });
   const runBurst = inBurstOrder(ledger, clock);
   let hasWarned = false;
 
@@ -109,7 +109,7 @@ export function debounce(queue: TaskQueue, options: DebounceOptions): Middleware
         waitMs: burstWindow.waitMs,
         position: arrival.position,
       };
-      return schedule(
+      return scheduleDelivery(
         withoutSequence?.(message) ?? message,
         context,
         { ...deliveryOptions, scheduleKey },

@@ -58,8 +58,8 @@ export function latest(store: LatestStore, options: LatestOptions): Middleware {
   checkStore(store, ['read', 'write', 'tokenOf'], 'firestoreLatest(firestore)');
   const { retention, lease, waitBudget, minimumHandlerTime } = DEDUP_SHAPE;
   const checkSelector = required((path, value) => void parseSelector(path, value));
-  const shape = { retention, lease, waitBudget, minimumHandlerTime, clock: DEDUP_SHAPE.clock };
-  checkOptions<LatestOptions>(options, { key: checkSelector, version: checkSelector, ...shape });
+  const dedupShape = { retention, lease, waitBudget, minimumHandlerTime, clock: DEDUP_SHAPE.clock };
+  checkOptions<LatestOptions>(options, { key: checkSelector, version: checkSelector, ...dedupShape });
   if (Array.isArray(options.version))
     throw optionError('version', options.version, 'one selector, not a list');
   const keySelector = parseSelector('latest.key', options.key);
@@ -74,8 +74,8 @@ export function latest(store: LatestStore, options: LatestOptions): Middleware {
     const latestStartTime = deadline - settings.minimumHandlerMs;
     const waitUntil = Math.min(clock.monotonic() + settings.waitBudgetMs, latestStartTime);
     return waiters.poll(id, waitUntil, signal, async ({ monotonicMs }) => {
-      const answer = await claim.claim(monotonicMs <= latestStartTime);
-      return { answer, isBusy: answer.kind === 'inProgress' };
+      const claimResult = await claim.claim(monotonicMs <= latestStartTime);
+      return { answer: claimResult, isBusy: claimResult.kind === 'inProgress' };
     });
   };
 
@@ -108,9 +108,9 @@ export function latest(store: LatestStore, options: LatestOptions): Middleware {
         if (answer.kind === 'conflict') count('conflicts', { [ATTR.consumer]: context.consumer });
         return toOutcome(answer, `Version ${version.text} of key ${identifierHash(key)}`);
       }
-      const run = runClaimed(claim, clock, settings, 'latest');
+      const runWithClaim = runClaimed(claim, clock, settings, 'latest');
       try {
-        return await run({ message, context: { ...context, latestKey: key }, next }, answer, sentAt);
+        return await runWithClaim({ message, context: { ...context, latestKey: key }, next }, answer, sentAt);
       } finally {
         waiters.wake(id);
       }

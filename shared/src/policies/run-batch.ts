@@ -35,7 +35,7 @@ export type BatchMember<Base> = Readonly<{
 }>;
 
 /** A call that threw. The members in `unsettled` have no outcome yet. */
-type Failure<Base> = Readonly<{ error: unknown; unsettled: readonly BatchMember<Base>[] }>;
+type BatchFailure<Base> = Readonly<{ error: unknown; unsettled: readonly BatchMember<Base>[] }>;
 
 /** If this many messages fail alone before any succeeds, the failure is treated as an outage. */
 const MAX_SINGLE_MESSAGE_PROBES = 3;
@@ -56,11 +56,15 @@ export async function runBatch<Base>(
 
   // Splitting during an outage would make two calls per message, so one message must succeed first.
   const untriedMembers = [...unsettled];
-  const stride = Math.floor(untriedMembers.length / MAX_SINGLE_MESSAGE_PROBES);
-  for (let probes = 0; probes < MAX_SINGLE_MESSAGE_PROBES && untriedMembers.length > 0; probes += 1) {
+  const probeStride = Math.floor(untriedMembers.length / MAX_SINGLE_MESSAGE_PROBES);
+  for (
+    let probeCount = 0;
+    probeCount < MAX_SINGLE_MESSAGE_PROBES && untriedMembers.length > 0;
+    probeCount += 1
+  ) {
     const probeFailure = await callHandler(
       handler,
-      untriedMembers.splice((probeOffset + probes * stride) % untriedMembers.length, 1),
+      untriedMembers.splice((probeOffset + probeCount * probeStride) % untriedMembers.length, 1),
     );
     if (probeFailure === undefined) return bisect(handler, untriedMembers);
     retryAll(probeFailure.unsettled, probeFailure.error);
@@ -102,7 +106,7 @@ function retryAll<Base>(members: readonly BatchMember<Base>[], error: unknown): 
 async function callHandler<Base>(
   handler: BatchHandler<Base>,
   members: readonly BatchMember<Base>[],
-): Promise<Failure<Base> | undefined> {
+): Promise<BatchFailure<Base> | undefined> {
   const batch: BatchMember<Base>[] = [];
   for (const member of members) {
     const { signal } = member.context;
@@ -127,10 +131,10 @@ async function callHandler<Base>(
   try {
     defaultOutcome = sharedOutcome(await handler(messages, { consumer, now, log, deadline, signal }));
   } catch (error) {
-    const unsettled = batch.filter((member) => !outcomes.has(member));
-    if (unsettled.length > 0 && !signal.aborted) {
+    const unsettledMembers = batch.filter((member) => !outcomes.has(member));
+    if (unsettledMembers.length > 0 && !signal.aborted) {
       for (const [member, outcome] of outcomes) member.resolve(outcome);
-      return { error, unsettled };
+      return { error, unsettled: unsettledMembers };
     }
     defaultOutcome = retry(error);
   }
@@ -142,7 +146,7 @@ async function callHandler<Base>(
 function sharedOutcome(result: unknown): Outcome {
   if (!isOutcome(result)) return retry(noOutcomeError(result, false));
   if (result.kind !== 'ack' || result.publish === undefined) return result;
-  const accepted =
+  const expectedText =
     'no messages to publish in the outcome of a whole batch. Pass that outcome to message.settle()';
-  return retry(optionError('publish', result.publish, accepted));
+  return retry(optionError('publish', result.publish, expectedText));
 }

@@ -1,5 +1,5 @@
 /** The selector stage. It writes selected values into the attributes of the wire contract, where all stages read them. */
-import { ATTRIBUTE, parseDeliveryOptions, without } from '../core/attributes.ts';
+import { ATTRIBUTE, parseDeliveryOptions, omitAttributes } from '../core/attributes.ts';
 import { optionError, describedOptionError, textOf } from '../core/errors.ts';
 import type { Middleware } from '../core/handler.ts';
 import type { Attributes, Message } from '../core/message.ts';
@@ -40,7 +40,7 @@ export type SelectOptions = Readonly<{
 }>;
 
 type SelectorName = keyof Selectors;
-type Field = Readonly<{ name: SelectorName; selector: ParsedSelector }>;
+type SelectorField = Readonly<{ name: SelectorName; selector: ParsedSelector }>;
 
 const DUE_TIME_FIELDS: readonly SelectorName[] = ['delay', 'deliverAt'];
 const TIMING_FIELDS: readonly SelectorName[] = [...DUE_TIME_FIELDS, 'scheduleKey'];
@@ -69,9 +69,9 @@ const SELECTORS_SHAPE = {
  * });
  */
 export function select(selectors: Selectors, options: SelectOptions = {}): Middleware {
-  const apply = compileSelectors(selectors, options);
+  const applySelectors = compileSelectors(selectors, options);
   const middleware: Middleware = (next) => async (message, context) =>
-    next(apply(message, context.isReturn), context);
+    next(applySelectors(message, context.isReturn), context);
   const nonTimingFields = parseFields(selectors).filter(({ name }) => !TIMING_FIELDS.includes(name));
   return withTraits(middleware, { selectors: nonTimingFields.map(({ selector }) => selector.read) });
 }
@@ -85,26 +85,28 @@ export function compileSelectors(
   checkOptions<SelectOptions>(options, { onMissing: oneOf('deadLetter', 'continue') });
   const timingField = TIMING_FIELDS.find((name) => selectors[name] !== undefined);
   if (timingField !== undefined && selectors.sequence !== undefined && options.onMissing !== 'continue') {
-    const accepted = 'only one of them, because a message in a stream cannot be delayed';
-    throw describedOptionError('select.sequence', `set together with select.${timingField}`, accepted);
+    const expectedText = 'only one of them, because a message in a stream cannot be delayed';
+    throw describedOptionError('select.sequence', `set together with select.${timingField}`, expectedText);
   }
   return (message, isReturn = false) => {
     const isCancel = message.attributes[ATTRIBUTE.cancel] !== undefined;
-    const alreadyApplied = isReturn ? TIMING_FIELDS : isCancel ? DUE_TIME_FIELDS : [];
-    const skipped = isResentAs(message, 'unordered') ? [...alreadyApplied, ...STREAM_FIELDS] : alreadyApplied;
+    const appliedFields = isReturn ? TIMING_FIELDS : isCancel ? DUE_TIME_FIELDS : [];
+    const skippedFields = isResentAs(message, 'unordered')
+      ? [...appliedFields, ...STREAM_FIELDS]
+      : appliedFields;
     const values: Partial<Record<SelectorName, string>> = {};
-    for (const field of fields.filter(({ name }) => !skipped.includes(name))) {
+    for (const field of fields.filter(({ name }) => !skippedFields.includes(name))) {
       try {
         values[field.name] = readField(field, message);
       } catch (error) {
         if (options.onMissing !== 'continue') throw error;
       }
     }
-    return { ...message, attributes: merge(message, values, options.onMissing === 'continue') };
+    return { ...message, attributes: mergeAttributes(message, values, options.onMissing === 'continue') };
   };
 }
 
-function parseFields(selectors: Selectors): readonly Field[] {
+function parseFields(selectors: Selectors): readonly SelectorField[] {
   checkOptions<Selectors>(selectors, SELECTORS_SHAPE, 'select');
   const names = (Object.keys(SELECTORS_SHAPE) as SelectorName[]).filter(
     (name) => selectors[name] !== undefined,
@@ -125,7 +127,7 @@ function parseFields(selectors: Selectors): readonly Field[] {
   });
 }
 
-function readField({ name, selector }: Field, message: Message): string {
+function readField({ name, selector }: SelectorField, message: Message): string {
   const value = readSelector(selector, message);
   if (KEY_FIELDS.includes(name)) return value;
   try {
@@ -140,13 +142,18 @@ function readField({ name, selector }: Field, message: Message): string {
   }
 }
 
-function merge({ attributes, orderingKey }: Message, values: Attributes, isLenient: boolean): Attributes {
+function mergeAttributes(
+  { attributes, orderingKey }: Message,
+  values: Attributes,
+  isLenient: boolean,
+): Attributes {
   const hasDueTime = DUE_TIME_FIELDS.some((name) => name in values);
-  const existing = hasDueTime ? without(attributes, DUE_TIME_FIELDS) : attributes;
-  const combined = { ...existing, ...values };
+  const existingAttributes = hasDueTime ? omitAttributes(attributes, DUE_TIME_FIELDS) : attributes;
+  const mergedAttributes = { ...existingAttributes, ...values };
   const isInStream =
-    ATTRIBUTE.sequence in combined && (ATTRIBUTE.sequenceKey in combined || orderingKey !== undefined);
+    ATTRIBUTE.sequence in mergedAttributes &&
+    (ATTRIBUTE.sequenceKey in mergedAttributes || orderingKey !== undefined);
   // A number without its key, or a key without its number, would be a dead letter after all.
-  if (!isLenient || isInStream) return combined;
-  return { ...existing, ...without(values, STREAM_FIELDS) };
+  if (!isLenient || isInStream) return mergedAttributes;
+  return { ...existingAttributes, ...omitAttributes(values, STREAM_FIELDS) };
 }

@@ -23,15 +23,17 @@ export function parseSelector(path: string, selector: unknown): ParsedSelector {
     return { label: `${path} (a function)`, read: (message) => toText(selector(message)) };
   }
   if (!Array.isArray(selector)) {
-    const read = parseSource(path, selector);
-    return { label: `${path} (${String(selector)})`, read: (message) => toText(read(message)) };
+    const readSource = parseSource(path, selector);
+    return { label: `${path} (${String(selector)})`, read: (message) => toText(readSource(message)) };
   }
   if (selector.length === 0) throw optionError(path, selector, 'at least one selector');
-  const parts = selector.map((part: unknown, index) => parseSource(`${path}[${index}]`, part));
+  const partReaders = selector.map((part: unknown, index) => parseSource(`${path}[${index}]`, part));
   return {
     label: `${path} (${selector.join(', ')})`,
     read: (message) =>
-      JSON.stringify(parts.map((read, index) => toText(read(message), String(selector[index])))),
+      JSON.stringify(
+        partReaders.map((readSource, index) => toText(readSource(message), String(selector[index]))),
+      ),
   };
 }
 
@@ -61,7 +63,7 @@ function parseSource(path: string, source: unknown): (message: Message) => unkno
     .slice(1)
     .map((key) => key.replaceAll('~1', '/').replaceAll('~0', '~'));
   return ({ data }) => {
-    const body = parseOnce(data);
+    const body = parseBodyOnce(data);
     const value = keys.reduce(ownProperty, body.value);
     return typeof value === 'number' && !Number.isSafeInteger(value)
       ? findNumberLiteral(body.text, keys)
@@ -70,9 +72,11 @@ function parseSource(path: string, source: unknown): (message: Message) => unkno
 }
 
 /** Inherited properties and an array's `length` are not part of the JSON. */
-const ownProperty = (holder: unknown, key: string): unknown =>
-  typeof holder === 'object' && holder !== null && Object.prototype.propertyIsEnumerable.call(holder, key)
-    ? Reflect.get(holder, key)
+const ownProperty = (container: unknown, key: string): unknown =>
+  typeof container === 'object' &&
+  container !== null &&
+  Object.prototype.propertyIsEnumerable.call(container, key)
+    ? Reflect.get(container, key)
     : undefined;
 
 /**
@@ -83,21 +87,21 @@ function findNumberLiteral(json: string, keys: readonly string[]): string | unde
   const tokenPattern = /-?\d[\d.eE+-]*|["[\]{},]/g;
   // An index for each open array, and a key for each open object. The key is undefined until it has been read.
   const path: (number | string | undefined)[] = [];
-  let digits: string | undefined;
+  let numberLiteral: string | undefined;
   for (let match = tokenPattern.exec(json); match !== null; match = tokenPattern.exec(json)) {
     const [text] = match;
-    const last = path.length - 1;
-    const step = path[last];
+    const lastIndex = path.length - 1;
+    const pathSegment = path[lastIndex];
     if (text === '[' || text === '{') path.push(text === '[' ? 0 : undefined);
     else if (text === ']' || text === '}') path.pop();
-    else if (text === ',') path[last] = typeof step === 'number' ? step + 1 : undefined;
+    else if (text === ',') path[lastIndex] = typeof pathSegment === 'number' ? pathSegment + 1 : undefined;
     else if (text === '"') {
       tokenPattern.lastIndex = endOfString(json, match.index);
-      path[last] ??= JSON.parse(json.slice(match.index, tokenPattern.lastIndex)) as string;
+      path[lastIndex] ??= JSON.parse(json.slice(match.index, tokenPattern.lastIndex)) as string;
     } else if (path.length === keys.length && keys.every((key, depth) => key === String(path[depth])))
-      digits = text;
+      numberLiteral = text;
   }
-  return digits;
+  return numberLiteral;
 }
 
 /** A regular expression would overflow its stack on a string with millions of escapes. */
@@ -107,19 +111,19 @@ function endOfString(json: string, start: number): number {
   return index + 1;
 }
 
-type Body = Readonly<{ text: string; value: unknown }>;
+type ParsedBody = Readonly<{ text: string; value: unknown }>;
 
 /** All selectors of a delivery share one parse, or one failure. */
-const parsedBodyCache = new WeakMap<Uint8Array, Body | JsonError>();
+const parsedBodyCache = new WeakMap<Uint8Array, ParsedBody | JsonError>();
 
-function parseOnce(data: Uint8Array): Body {
-  const body = parsedBodyCache.get(data) ?? parse(data);
+function parseBodyOnce(data: Uint8Array): ParsedBody {
+  const body = parsedBodyCache.get(data) ?? parseBody(data);
   parsedBodyCache.set(data, body);
   if (body instanceof JsonError) throw body;
   return body;
 }
 
-function parse(data: Uint8Array): Body | JsonError {
+function parseBody(data: Uint8Array): ParsedBody | JsonError {
   try {
     checkJsonDepth(data, 'the body');
     const text = new TextDecoder('utf-8', { fatal: true }).decode(data);

@@ -12,7 +12,7 @@ import { latest } from './latest.ts';
 import type { LatestStore } from './latest/store.ts';
 import { select } from './select.ts';
 
-type Settings = Policies<(message: Message) => unknown>;
+type PolicySettings = Policies<(message: Message) => unknown>;
 
 /** Each function is called only if a policy needs its result. */
 export type PolicyPorts = Readonly<{
@@ -22,7 +22,10 @@ export type PolicyPorts = Readonly<{
 }>;
 
 const MIDDLEWARE_BUILDERS: {
-  readonly [Name in PolicyName]: (settings: NonNullable<Settings[Name]>, ports: PolicyPorts) => Middleware;
+  readonly [Name in PolicyName]: (
+    settings: NonNullable<PolicySettings[Name]>,
+    ports: PolicyPorts,
+  ) => Middleware;
 } = {
   select: ({ onMissing = 'deadLetter', ...selectors }) => select(selectors, { onMissing }),
   expire,
@@ -38,12 +41,12 @@ const MIDDLEWARE_BUILDERS: {
 
 /** Returns options for `guarded`. It does not compile if a policy has no place among the stages. */
 export function policyStages(
-  settings: Settings,
+  settings: PolicySettings,
   ports: PolicyPorts,
 ): Partial<Record<PolicyName, Middleware>> {
-  const build = <Name extends PolicyName & StageOption>(name: Name): [Name, Middleware][] => {
+  const buildStageEntry = <Name extends PolicyName & StageOption>(name: Name): [Name, Middleware][] => {
     const policySettings = settings[name];
     return policySettings === undefined ? [] : [[name, MIDDLEWARE_BUILDERS[name](policySettings, ports)]];
   };
-  return Object.fromEntries(POLICY_NAMES.flatMap(build));
+  return Object.fromEntries(POLICY_NAMES.flatMap(buildStageEntry));
 }

@@ -25,11 +25,11 @@ const TERMINATE_BACKENDS_SQL = `select pg_terminate_backend(pid) from pg_stat_ac
       or pid = any ($2::bigint[]) and query in ('', 'commit', 'rollback')
         and state_change < clock_timestamp() - $3::float8 * interval '1 ms')`;
 
-const tags = new WeakMap<object, string>();
+const clientTags = new WeakMap<object, string>();
 
 function tagOf(client: object): string {
-  const tag = tags.get(client) ?? `client ${randomBytes(8).toString('hex')}`;
-  tags.set(client, tag);
+  const tag = clientTags.get(client) ?? `client ${randomBytes(8).toString('hex')}`;
+  clientTags.set(client, tag);
   return tag;
 }
 
@@ -49,13 +49,13 @@ export function backendReaper(
   callTimeoutMs: number,
   isUnreachable: (error: unknown) => boolean,
 ): BackendReaper {
-  let pending: Readonly<{ tag: string; pid: unknown }>[] = [];
+  let pendingBackends: Readonly<{ tag: string; pid: unknown }>[] = [];
   let isRunning = false;
-  const run = async (): Promise<void> => {
+  const terminateBackends = async (): Promise<void> => {
     isRunning = true;
-    while (pending.length > 0) {
-      const batch = pending;
-      pending = [];
+    while (pendingBackends.length > 0) {
+      const batch = pendingBackends;
+      pendingBackends = [];
       try {
         await query(TERMINATE_BACKENDS_SQL, [
           batch.map(({ tag }) => tag),
@@ -64,20 +64,21 @@ export function backendReaper(
         ]);
       } catch (error) {
         // Any other error, such as a revoked privilege, would recur.
-        if (isUnreachable(error)) pending = [...batch, ...pending].slice(-MAX_PENDING_TERMINATIONS);
+        if (isUnreachable(error))
+          pendingBackends = [...batch, ...pendingBackends].slice(-MAX_PENDING_TERMINATIONS);
         break;
       }
     }
     isRunning = false;
   };
-  const retry = (): void => {
-    if (!isRunning && pending.length > 0) void run();
+  const startTermination = (): void => {
+    if (!isRunning && pendingBackends.length > 0) void terminateBackends();
   };
   return {
-    retry,
+    retry: startTermination,
     abandon(client) {
-      pending.push({ tag: tagOf(client), pid: 'processID' in client ? client.processID : null });
-      retry();
+      pendingBackends.push({ tag: tagOf(client), pid: 'processID' in client ? client.processID : null });
+      startTermination();
     },
   };
 }

@@ -46,7 +46,7 @@ const READ_TIMEOUT_SETTINGS_SQL = `values (${['statement', 'lock', 'idle_in_tran
 export const lowerLimitSql = (name: string, ms: number): string =>
   `set_config('${name}', least(nullif(${settingInMsSql(name)}::bigint, 0), ${Math.ceil(ms)})::text, true)`;
 
-const sessionLimits = new WeakMap<PostgresPool, SessionLimits>();
+const limitsByPool = new WeakMap<PostgresPool, SessionLimits>();
 
 /**
  * Stricter limits of the role or the pool stay in force. They are read once, before BEGIN, because a query inside the
@@ -54,9 +54,13 @@ const sessionLimits = new WeakMap<PostgresPool, SessionLimits>();
  */
 async function readSessionLimits(pool: PostgresPool, query: Statement): Promise<SessionLimits> {
   const [row = {}] = await query('begin', READ_TIMEOUT_SETTINGS_SQL);
-  const limit = (column: string): number => Number(row[column]) || MAX_TIMEOUT_MS;
-  const limits = { statement: limit('column1'), lock: limit('column2'), idle: limit('column3') };
-  sessionLimits.set(pool, limits);
+  const readLimitMs = (column: string): number => Number(row[column]) || MAX_TIMEOUT_MS;
+  const limits = {
+    statement: readLimitMs('column1'),
+    lock: readLimitMs('column2'),
+    idle: readLimitMs('column3'),
+  };
+  limitsByPool.set(pool, limits);
   return limits;
 }
 
@@ -80,14 +84,15 @@ export async function beginTransaction(
     );
   };
   try {
-    const session = sessionLimits.get(pool) ?? (await readSessionLimits(pool, query));
+    const sessionTimeouts = limitsByPool.get(pool) ?? (await readSessionLimits(pool, query));
     const clampMs = (ms: number, limit: number): number => Math.min(Math.max(Math.ceil(ms), 1), limit);
-    const idleMs = clampMs(idleTimeoutMs, session.idle);
+    const idleMs = clampMs(idleTimeoutMs, sessionTimeouts.idle);
     const statements = [
       'begin isolation level read committed',
-      `set local statement_timeout = ${clampMs(timeoutMs, session.statement)}`,
+      `set local statement_timeout = ${clampMs(timeoutMs, sessionTimeouts.statement)}`,
       `set local idle_in_transaction_session_timeout = ${idleMs}`,
-      lockTimeoutMs !== undefined && `set local lock_timeout = ${clampMs(lockTimeoutMs, session.lock)}`,
+      lockTimeoutMs !== undefined &&
+        `set local lock_timeout = ${clampMs(lockTimeoutMs, sessionTimeouts.lock)}`,
       setup,
     ];
     await query('begin', statements.filter(Boolean).join('; '));

@@ -117,7 +117,7 @@ export function checkTransaction(tx: unknown, suggestedCall: string): void {
     (method) => propertyOf(tx, method) !== undefined,
   );
   if (isOrm || typeof propertyOf(tx, 'query') !== 'function') {
-    const adapter = 'an adapter from pubsub-guarantees/orm, such as fromPrisma(tx)';
-    throw optionError('tx', tx, `a transaction of pg, or an ORM's transaction in ${adapter}`);
+    const adapterHint = 'an adapter from pubsub-guarantees/orm, such as fromPrisma(tx)';
+    throw optionError('tx', tx, `a transaction of pg, or an ORM's transaction in ${adapterHint}`);
   }
 }

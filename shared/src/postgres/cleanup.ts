@@ -51,7 +51,7 @@ export function expiryCleanup({ query, clock, log, event, statements }: CleanupP
   let writesUntilCleanup = Math.ceil(Math.random() * WRITES_PER_BATCH);
   let dueAtMs = -Infinity;
   const hasBacklog = (): boolean => dueAtMs === -Infinity;
-  const run = async (): Promise<void> => {
+  const runCleanup = async (): Promise<void> => {
     dueAtMs = clock.monotonic() + CLEANUP_INTERVAL_MS;
     try {
       for (const statement of statements)
@@ -63,28 +63,28 @@ export function expiryCleanup({ query, clock, log, event, statements }: CleanupP
     }
   };
   let isCatchingUp = false;
-  const catchUp = async (): Promise<void> => {
+  const deleteBacklog = async (): Promise<void> => {
     isCatchingUp = true;
-    while (hasBacklog()) await run();
+    while (hasBacklog()) await runCleanup();
     isCatchingUp = false;
   };
 
   return {
     async deleteExpired() {
-      let total = 0;
+      let totalDeleted = 0;
       for (const statement of statements) {
-        for (let count = BATCH_SIZE; count === BATCH_SIZE; total += count)
-          count = await deleteBatch(statement);
+        for (let deletedCount = BATCH_SIZE; deletedCount === BATCH_SIZE; totalDeleted += deletedCount)
+          deletedCount = await deleteBatch(statement);
       }
-      return total;
+      return totalDeleted;
     },
     wrote(rows = 1) {
       for (writesUntilCleanup -= rows; writesUntilCleanup <= 0; writesUntilCleanup += WRITES_PER_BATCH)
-        void run();
+        void runCleanup();
     },
     async ifDue() {
-      if (clock.monotonic() >= dueAtMs) await run();
-      if (!isCatchingUp) void catchUp();
+      if (clock.monotonic() >= dueAtMs) await runCleanup();
+      if (!isCatchingUp) void deleteBacklog();
     },
   };
 }

@@ -37,7 +37,7 @@ export type Connections = Readonly<{
 }>;
 
 /** The `error` event only reports a broken connection, which the next call reports too. */
-const ignore = (): void => {};
+const ignoreError = (): void => {};
 /** The reserved connection is released after this idle time, because `pool.end()` waits for it. */
 const RESERVED_IDLE_MS = 1_500;
 const ABORT_TRANSACTION_SQL = `do $$ begin raise exception 'the client could not send a statement'; end $$`;
@@ -50,24 +50,24 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
     );
 
   const connect = async (): Promise<PostgresClient> => {
-    const connecting = pool.connect();
+    const clientPromise = pool.connect();
     try {
       return await withTimeLimit(
         clock,
         limitMs,
-        () => connecting,
+        () => clientPromise,
         () => timeoutError('connect', limitMs),
       );
     } catch (error) {
       // A connection that arrives late goes back to the pool.
-      connecting.then((lateClient) => lateClient.release(), ignore);
+      clientPromise.then((lateClient) => lateClient.release(), ignoreError);
       throw translateError('connect', error);
     }
   };
 
-  const take = async (): Promise<Connection> => {
+  const takeConnection = async (): Promise<Connection> => {
     const client = await connect();
-    client.on?.('error', ignore);
+    client.on?.('error', ignoreError);
     // Statements are queued, because the caller may not await each one.
     let queueTail: Promise<unknown> = Promise.resolve();
     let pendingStatements = 0;
@@ -75,7 +75,7 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
     const release = (destroy = false): void => {
       if (isReleased) return;
       isReleased = true;
-      client.off?.('error', ignore);
+      client.off?.('error', ignoreError);
       client.release(destroy);
       if (!destroy) return;
       destroySocket(client);
@@ -84,18 +84,18 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
     /** The limit includes the wait behind earlier statements. */
     const enqueue = <Value>(operation: string, ms: number, work: () => Promise<Value>): Promise<Value> => {
       pendingStatements += 1;
-      const queued = queueTail
+      const queuedResult = queueTail
         .then(() => {
           if (isReleased) throw storeUnavailable(`The Postgres connection is already closed (${operation}).`);
           return work();
         })
         .finally(() => (pendingStatements -= 1));
-      queueTail = queued.catch(ignore);
+      queueTail = queuedResult.catch(ignoreError);
       const onTimeout = (): Error => {
         release(true);
         return timeoutError(operation, ms);
       };
-      return withTimeLimit(clock, ms, () => queued, onTimeout);
+      return withTimeLimit(clock, ms, () => queuedResult, onTimeout);
     };
     /** A client-side failure must abort the transaction too. Otherwise a caller that catches it would commit the rest. */
     const runUserStatement: PostgresQueries['query'] = async (text, values) => {
@@ -104,15 +104,15 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
       } catch (error) {
         // The client could not encode a value.
         if (error instanceof TypeError) {
-          await client.query(ABORT_TRANSACTION_SQL).catch(ignore);
+          await client.query(ABORT_TRANSACTION_SQL).catch(ignoreError);
           throw error;
         }
         // It would be as slow the next time, so it counts as the caller's failure.
         if (isStatementTimeout(error)) throw error;
-        const translated = translateError('a statement', error);
-        if (isResultUnknown(translated)) release(true);
-        throw translated instanceof TransientError && translated.code !== 'STORE_REFUSED'
-          ? translated
+        const translatedError = translateError('a statement', error);
+        if (isResultUnknown(translatedError)) release(true);
+        throw translatedError instanceof TransientError && translatedError.code !== 'STORE_REFUSED'
+          ? translatedError
           : error;
       }
     };
@@ -132,16 +132,16 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
           reaper.retry();
           return rows;
         } catch (error) {
-          const translated = translateError(operation, error);
-          if (isResultUnknown(translated)) release(true);
-          throw translated;
+          const translatedError = translateError(operation, error);
+          if (isResultUnknown(translatedError)) release(true);
+          throw translatedError;
         }
       },
     };
   };
 
   const query: Statement = async (operation, text, values) => {
-    const connection = await take();
+    const connection = await takeConnection();
     try {
       return await connection.query(operation, text, values);
     } finally {
@@ -164,7 +164,7 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
   };
   const queryReserved = async (operation: string, text: string, values?: readonly unknown[]) => {
     cancelRelease();
-    reservedConnection ??= await take();
+    reservedConnection ??= await takeConnection();
     try {
       return await reservedConnection.query(operation, text, values);
     } catch (error) {
@@ -176,16 +176,16 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
   };
   /** Queues the calls, because a connection runs one statement at a time. */
   const queryOnReservedConnection: Statement = (operation, text, values) => {
-    const queued = reservedQueueTail.then(() => queryReserved(operation, text, values));
-    reservedQueueTail = queued.catch(ignore);
-    return queued;
+    const queuedResult = reservedQueueTail.then(() => queryReserved(operation, text, values));
+    reservedQueueTail = queuedResult.catch(ignoreError);
+    return queuedResult;
   };
 
   return {
     query,
-    take,
+    take: takeConnection,
     kept: queryOnReservedConnection,
-    begin: async (limits) => beginTransaction(pool, await take(), limitMs, limits),
+    begin: async (limits) => beginTransaction(pool, await takeConnection(), limitMs, limits),
     keepUntil: (signal) => void reservationSignals.add(signal),
   };
 }

@@ -116,10 +116,14 @@ export const isRetryable = (error: unknown): error is TransientError =>
 
 /** Searches the chain of causes, because ORMs wrap their driver's errors. */
 export function isCausedBy(error: unknown, cause: unknown): boolean {
-  const seen = new Set<unknown>();
-  for (let current = error; current instanceof Error && !seen.has(current); current = current.cause) {
-    if (current === cause) return true;
-    seen.add(current);
+  const seenErrors = new Set<unknown>();
+  for (
+    let currentError = error;
+    currentError instanceof Error && !seenErrors.has(currentError);
+    currentError = currentError.cause
+  ) {
+    if (currentError === cause) return true;
+    seenErrors.add(currentError);
   }
   return false;
 }

@@ -33,7 +33,7 @@ const TRANSACTION_CONTROL_PATTERN = new RegExp(
 
 export function createHandlerTransaction(queries: PostgresQueries): HandlerTransaction {
   let isClosed = false;
-  let failure: unknown;
+  let lastError: unknown;
   let controlError: ConfigError | undefined;
   let isNested = false;
 
@@ -67,12 +67,12 @@ export function createHandlerTransaction(queries: PostgresQueries): HandlerTrans
             );
           return await queries.query(statementOf(statement, toSavepointSql) as string, ...rest);
         } catch (error) {
-          failure = error;
+          lastError = error;
           throw error;
         }
       },
     },
-    failure: () => failure,
+    failure: () => lastError,
     assertNoneRejected() {
       if (controlError !== undefined) throw controlError;
     },

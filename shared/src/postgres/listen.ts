@@ -46,7 +46,7 @@ export async function listenForNotifications(
 ): Promise<void> {
   const withTimeout = (ms: number, call: () => Promise<unknown>): Promise<unknown> =>
     withTimeLimit(clock, ms, call, () => storeUnavailable(`Postgres did not respond within ${ms} ms.`));
-  let failures = 0;
+  let failureCount = 0;
   while (!signal.aborted) {
     const client = open();
     if (typeof client?.connect !== 'function') {
@@ -55,25 +55,25 @@ export async function listenForNotifications(
         'The "listen" option must return a client, such as new Client() from pg.',
       );
     }
-    const broken = new AbortController();
-    const markBroken = (): void => broken.abort();
+    const disconnectController = new AbortController();
+    const markBroken = (): void => disconnectController.abort();
     client.on('error', markBroken);
     client.on('end', markBroken);
     signal.addEventListener('abort', markBroken);
     const call = (work: () => Promise<unknown>): Promise<unknown> =>
       withTimeout(HANDSHAKE_TIMEOUT_MS, () => unlessAborted(signal, work));
     // Repeating LISTEN has no effect, so it doubles as the probe.
-    const listen = (): Promise<unknown> => call(() => client.query(`listen ${quote(channel)}`));
+    const sendListen = (): Promise<unknown> => call(() => client.query(`listen ${quote(channel)}`));
     try {
       client.on('notification', ({ payload }) => onNotification(payload));
       await call(() => client.connect());
-      await listen();
-      failures = 0;
+      await sendListen();
+      failureCount = 0;
       onNotification();
       for (;;) {
-        await sleep(clock, PROBE_INTERVAL_MS, broken.signal);
-        if (broken.signal.aborted) break;
-        await listen();
+        await sleep(clock, PROBE_INTERVAL_MS, disconnectController.signal);
+        if (disconnectController.signal.aborted) break;
+        await sendListen();
       }
     } catch (error) {
       if (!signal.aborted) {
@@ -85,7 +85,7 @@ export async function listenForNotifications(
     }
     signal.removeEventListener('abort', markBroken);
     await withTimeout(CLOSE_TIMEOUT_MS, () => client.end()).catch(() => destroySocket(client));
-    failures += 1;
-    await sleep(clock, exponentialBackoffMs(failures, RECONNECT_BACKOFF) * (0.5 + random()), signal);
+    failureCount += 1;
+    await sleep(clock, exponentialBackoffMs(failureCount, RECONNECT_BACKOFF) * (0.5 + random()), signal);
   }
 }

@@ -53,7 +53,7 @@ export function grantStatements(
 /** The name of the advisory lock that every migrator of a schema takes. */
 export const migrationLockName = (schema: string): string => `migrate ${schema}`;
 
-export const createVersionTable = ({ schema, table }: MigrationPlan): string =>
+export const createVersionTableSql = ({ schema, table }: MigrationPlan): string =>
   `create table if not exists ${quote(schema)}.${table} (v integer primary key, at timestamptz not null)`;
 
 /** Limit for one statement of a migration. */
@@ -84,14 +84,16 @@ export async function runMigrationPlan(
     // Check first, because the account may own an existing schema without the privilege to create one.
     const rows = await query('migrate', `select 1 from pg_namespace where nspname = $1`, [schema]);
     if (rows.length === 0) await query('migrate', `create schema ${quote(schema)}`);
-    await query('migrate', createVersionTable(plan));
+    await query('migrate', createVersionTableSql(plan));
   });
-  for (const { version: number, statements } of migrations) {
+  for (const { version: versionNumber, statements } of migrations) {
     await runLockedWithRetry(connections, clock, schema, async ({ query }) => {
-      const rows = await query('migrate', `select 1 from ${versionTable} where v = $1`, [number]);
+      const rows = await query('migrate', `select 1 from ${versionTable} where v = $1`, [versionNumber]);
       if (rows.length > 0) return;
-      for (const statement of statements) await query(`migration ${number}`, statement);
-      await query('migrate', `insert into ${versionTable} (v, at) values ($1, clock_timestamp())`, [number]);
+      for (const statement of statements) await query(`migration ${versionNumber}`, statement);
+      await query('migrate', `insert into ${versionTable} (v, at) values ($1, clock_timestamp())`, [
+        versionNumber,
+      ]);
     });
   }
   if (always.length > 0) {
@@ -125,8 +127,8 @@ export function storeMigrationPlan(
   grants: readonly string[],
 ): MigrationPlan {
   const tables = { ...privileges.tables, [table]: 'select' };
-  const always = grantStatements(schema, grants, { ...privileges, tables });
-  return { schema, table, migrations: migrations(schema), always };
+  const grantSql = grantStatements(schema, grants, { ...privileges, tables });
+  return { schema, table, migrations: migrations(schema), always: grantSql };
 }
 
 /** Checks the caller's options, migrates a store's schema and grants its privileges. */
@@ -178,10 +180,15 @@ async function runLockedWithRetry(
   }
 }
 
-/** Throws ConfigError unless the version is between `oldest` and the one after `current`. */
-export function checkVersion(subject: string, foundVersion: number, oldest: number, current = oldest): void {
-  if (foundVersion >= oldest && foundVersion <= current + 1) return;
-  const advice = foundVersion < oldest ? 'Run the migration.' : 'Upgrade this program.';
-  const text = `The tables of ${subject} have version ${foundVersion}, but this program needs ${oldest} to ${current + 1}. ${advice}`;
+/** Throws ConfigError unless the version is between `oldestVersion` and the one after `currentVersion`. */
+export function checkVersion(
+  subject: string,
+  foundVersion: number,
+  oldestVersion: number,
+  currentVersion = oldestVersion,
+): void {
+  if (foundVersion >= oldestVersion && foundVersion <= currentVersion + 1) return;
+  const advice = foundVersion < oldestVersion ? 'Run the migration.' : 'Upgrade this program.';
+  const text = `The tables of ${subject} have version ${foundVersion}, but this program needs ${oldestVersion} to ${currentVersion + 1}. ${advice}`;
   throw new ConfigError('STORE_NOT_MIGRATED', text);
 }

@@ -14,7 +14,7 @@ type ClientClass = new (options: object) => ClosableClient;
 export const checkPool = (pool: unknown): void =>
   port(['query', 'connect'], 'a pool of pg, for example new Pool()')('pool', pool);
 
-const ignore = (): void => {};
+const ignoreError = (): void => {};
 const preparedPools = new WeakSet<PostgresPool>();
 
 export function preparePool(pool: PostgresPool): void {
@@ -23,7 +23,7 @@ export function preparePool(pool: PostgresPool): void {
   // An `error` event without a listener ends the process. The pool emits it when the server closes an idle connection.
   // A new client emits it before `connect()` resolves if the server's greeting and a fatal error arrive together.
   pool.on?.('error', (error) => warnIfUnhandled(pool, error));
-  pool.on?.('connect', (client) => (client as PostgresClient).on?.('error', ignore));
+  pool.on?.('connect', (client) => (client as PostgresClient).on?.('error', ignoreError));
   if ('Client' in pool && typeof pool.Client === 'function') {
     pool.Client = withHandshakeTimeout(pool.Client as ClientClass);
   }

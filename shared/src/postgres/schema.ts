@@ -34,17 +34,17 @@ export function openSchema(
 ): Schema {
   const connections = connectionsOf(pool, clock, callTimeoutMs);
   const text = `select max(v)::text as v, current_setting('server_encoding') as encoding from ${quote(schema)}.${table}`;
-  const read = async (): Promise<{ version: number; encoding: string; readAtMs: number }> => {
+  const readVersion = async (): Promise<{ version: number; encoding: string; readAtMs: number }> => {
     const [row = {}] = await connections.query('the version', text);
     const version = Number(row['v'] ?? 0);
     checkVersion(`schema ${schema}`, version, oldest, current);
     return { version, encoding: String(row['encoding']), readAtMs: clock.monotonic() };
   };
-  const ready = loadOnce(read);
+  const loadVersion = loadOnce(readVersion);
   const withVersionCheck =
     (statement: Statement): Statement =>
     async (operation, sql, values) => {
-      await ready();
+      await loadVersion();
       return statement(operation, sql, values);
     };
 
@@ -53,21 +53,24 @@ export function openSchema(
     kept: withVersionCheck(connections.kept),
     keepUntil: connections.keepUntil,
     async begin(limits) {
-      await ready();
+      await loadVersion();
       return connections.begin(limits);
     },
     async version() {
-      const state = await ready();
-      if (state.version < current && clock.monotonic() - state.readAtMs >= VERSION_RECHECK_INTERVAL_MS) {
-        state.readAtMs = clock.monotonic();
+      const versionState = await loadVersion();
+      if (
+        versionState.version < current &&
+        clock.monotonic() - versionState.readAtMs >= VERSION_RECHECK_INTERVAL_MS
+      ) {
+        versionState.readAtMs = clock.monotonic();
         // In the background, because the caller may hold the pool's last connection. A failure keeps the known version.
-        read().then(
-          (latest) => Object.assign(state, latest),
+        readVersion().then(
+          (latestState) => Object.assign(versionState, latestState),
           () => {},
         );
       }
-      return state.version;
+      return versionState.version;
     },
-    storable: async (value, maxLength) => storableText(value, (await ready()).encoding, maxLength),
+    storable: async (value, maxLength) => storableText(value, (await loadVersion()).encoding, maxLength),
   };
 }

@@ -63,8 +63,8 @@ export async function readForUpdate<Value>(
     const [row] = await statementIn(tx, what, `${text} for update`, [id]);
     return row === undefined ? undefined : jsonOf<Value>(row, 'answer');
   };
-  const found = await readRow();
-  if (found !== undefined) return found;
+  const existingRow = await readRow();
+  if (existingRow !== undefined) return existingRow;
   await statementIn(tx, what, 'select pg_advisory_xact_lock(hashtextextended($1, 2))', [`${scope} ${id}`]);
   return readRow();
 }

@@ -2,20 +2,20 @@
 import { PermanentError } from '../core/errors.ts';
 
 // With the `u` flag, \p{Cs} matches only surrogates that are not part of a pair.
-const NOT_UTF8 = /[\0\p{Cs}]/gu;
-const NOT_ASCII = /[\0\P{ASCII}]/gu;
+const NON_UTF8_PATTERN = /[\0\p{Cs}]/gu;
+const NON_ASCII_PATTERN = /[\0\P{ASCII}]/gu;
 
 /**
  * Escapes what a database with this `server_encoding` may be unable to store, as in `\u{0}`. The result has at most
  * `maxLength` UTF-16 code units. Use it for error reasons and the like, never for keys or payloads.
  */
 export function storableText(text: string, encoding: string, maxLength = Infinity): string {
-  const escaped = text.replace(
-    encoding === 'UTF8' ? NOT_UTF8 : NOT_ASCII,
+  const escapedText = text.replace(
+    encoding === 'UTF8' ? NON_UTF8_PATTERN : NON_ASCII_PATTERN,
     (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`,
   );
   // The cut may split a surrogate pair.
-  return escaped.slice(0, maxLength).replace(/\p{Cs}$/u, '');
+  return escapedText.slice(0, maxLength).replace(/\p{Cs}$/u, '');
 }
 
 /** Rejects lone surrogates, which the client would silently send as U+FFFD. The server itself rejects other bad text. */
@@ -33,5 +33,5 @@ export function checkParameters(operation: string, values: readonly unknown[]): 
 export const asciiJson = (value: object): string =>
   JSON.stringify(value).replace(
     /[\u0080-\uffff]/g,
-    (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
+    (codeUnit) => `\\u${codeUnit.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );

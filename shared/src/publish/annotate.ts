@@ -17,12 +17,18 @@ export function annotate(
   annotations: readonly Attributes[],
   maxBytes: number = LIMITS.messageBytes,
 ): Annotated {
-  const groups = annotations.filter((group) => Object.keys(group).length > 0);
-  for (let count = groups.length; ; count -= 1) {
-    const attributes = Object.assign({ ...message.attributes }, ...groups.slice(0, count)) as Attributes;
-    const annotated = { ...message, attributes };
-    if (count === 0 || fitsLimits(annotated, maxBytes)) {
-      return { message: annotated, dropped: groups.slice(count).flatMap((group) => Object.keys(group)) };
+  const attributeGroups = annotations.filter((attributeGroup) => Object.keys(attributeGroup).length > 0);
+  for (let groupCount = attributeGroups.length; ; groupCount -= 1) {
+    const attributes = Object.assign(
+      { ...message.attributes },
+      ...attributeGroups.slice(0, groupCount),
+    ) as Attributes;
+    const annotatedMessage = { ...message, attributes };
+    if (groupCount === 0 || fitsLimits(annotatedMessage, maxBytes)) {
+      return {
+        message: annotatedMessage,
+        dropped: attributeGroups.slice(groupCount).flatMap((attributeGroup) => Object.keys(attributeGroup)),
+      };
     }
   }
 }

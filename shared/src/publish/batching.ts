@@ -46,21 +46,21 @@ export function batching(send: Send, options: BatchingOptions): Batching {
   ): { entry: PendingPublish; answer: Promise<string> } => {
     const { promise, resolve, reject } = Promise.withResolvers<string>();
     let isSettled = false;
-    const answer = (settle: () => void): void => {
+    const settleEntry = (settle: () => void): void => {
       isSettled = true;
-      cancel();
+      cancelTimer();
       settle();
     };
-    const cancel = clock.after(timeoutMs, () => {
-      answer(() => reject(publishTimeoutError(timeoutMs)));
+    const cancelTimer = clock.after(timeoutMs, () => {
+      settleEntry(() => reject(publishTimeoutError(timeoutMs)));
       onTimeout(entry);
     });
     const entry: PendingPublish = {
       message,
       bytes: messageBytes(message),
       isAnswered: () => isSettled,
-      resolve: (id) => answer(() => resolve(id)),
-      reject: (error) => answer(() => reject(error)),
+      resolve: (id) => settleEntry(() => resolve(id)),
+      reject: (error) => settleEntry(() => reject(error)),
     };
     return { entry, answer: promise };
   };
@@ -70,19 +70,20 @@ export function batching(send: Send, options: BatchingOptions): Batching {
 
   /** Takes as many messages as fit in one request. A single message may exceed the limit. */
   const takeBatch = (queue: PublishQueue): PendingPublish[] => {
-    const taken: PendingPublish[] = [];
+    const batchEntries: PendingPublish[] = [];
     let bytes = 0;
     for (const entry of queue.waiting) {
-      if (taken.length === maxMessages || (taken.length > 0 && bytes + entry.bytes > maxBytes)) break;
+      if (batchEntries.length === maxMessages || (batchEntries.length > 0 && bytes + entry.bytes > maxBytes))
+        break;
       bytes += entry.bytes;
-      taken.push(entry);
+      batchEntries.push(entry);
     }
-    queue.waiting = queue.waiting.slice(taken.length);
+    queue.waiting = queue.waiting.slice(batchEntries.length);
     queue.bytes -= bytes;
-    return taken.filter((entry) => !entry.isAnswered());
+    return batchEntries.filter((entry) => !entry.isAnswered());
   };
 
-  const drain = async (name: string, queue: PublishQueue): Promise<void> => {
+  const drainQueue = async (name: string, queue: PublishQueue): Promise<void> => {
     queue.isSending = true;
     while (queue.waiting.length > 0) {
       queue.isAnswered = false;
@@ -108,11 +109,11 @@ export function batching(send: Send, options: BatchingOptions): Batching {
     rejectFrom(queue, index + 1, publishTimeoutError(timeoutMs));
   };
 
-  const flush = (name: string, queue: PublishQueue): void => {
+  const flushQueue = (name: string, queue: PublishQueue): void => {
     queue.cancel?.();
     queue.cancel = undefined;
     if (queue.waiting[0]?.message.orderingKey !== undefined) {
-      void drain(name, queue);
+      void drainQueue(name, queue);
     } else {
       queuesByKey.delete(name);
       while (queue.waiting.length > 0) void sendAll(send, takeBatch(queue), () => {});
@@ -126,13 +127,13 @@ export function batching(send: Send, options: BatchingOptions): Batching {
       const queue = queuesByKey.get(name) ?? emptyQueue();
       queuesByKey.set(name, queue);
       const { entry, answer } = createEntry(message, (timedOutEntry) => afterTimeout(queue, timedOutEntry));
-      const tracked = answer.catch(() => {}).finally(() => pendingPublishes.delete(tracked));
-      pendingPublishes.add(tracked);
+      const trackedPublish = answer.catch(() => {}).finally(() => pendingPublishes.delete(trackedPublish));
+      pendingPublishes.add(trackedPublish);
       queue.waiting.push(entry);
       queue.bytes += entry.bytes;
       if (queue.isSending) return answer;
-      if (isFull(queue)) flush(name, queue);
-      else queue.cancel ??= clock.after(delayMs, () => flush(name, queue));
+      if (isFull(queue)) flushQueue(name, queue);
+      else queue.cancel ??= clock.after(delayMs, () => flushQueue(name, queue));
       return answer;
     },
     async idle() {

@@ -97,7 +97,7 @@ export function outgoing(topic: string, parts: MessageParts, options: ComposeOpt
   const message: OutgoingMessage = {
     topic,
     data: bytesOf(parts.data),
-    attributes: merge(parts.attributes ?? {}, deliveryOptions(parts)),
+    attributes: mergeAttributes(parts.attributes ?? {}, deliveryAttributes(parts)),
     ...(orderingKey !== undefined && { orderingKey }),
   };
   checkOutgoing(message, maxBytes);
@@ -140,7 +140,7 @@ function bytesOf(data: unknown): Uint8Array {
   );
 }
 
-function deliveryOptions(parts: MessageParts): Attributes {
+function deliveryAttributes(parts: MessageParts): Attributes {
   const attributeValues: Readonly<Record<string, string | undefined>> = {
     [ATTRIBUTE.dedupId]: parts.dedupId,
     [ATTRIBUTE.delay]: parts.delay === undefined ? undefined : toDelayAttribute(parts.delay),
@@ -158,7 +158,7 @@ function deliveryOptions(parts: MessageParts): Attributes {
 }
 
 /** Rejects a value that is set both as an option and as an attribute. */
-function merge(attributes: Attributes, added: Attributes): Attributes {
+function mergeAttributes(attributes: Attributes, addedAttributes: Attributes): Attributes {
   // A Map would look empty to spread syntax and to Object.entries.
   if (typeof attributes !== 'object' || Symbol.iterator in attributes) {
     throw invalidFieldError(
@@ -167,26 +167,26 @@ function merge(attributes: Attributes, added: Attributes): Attributes {
       'a plain object with string values, not an array or a Map',
     );
   }
-  for (const name of Object.keys(added)) {
+  for (const name of Object.keys(addedAttributes)) {
     if (Object.hasOwn(attributes, name)) {
       throw invalidFieldError(name, 'given twice, as an option and in attributes', 'one of the two');
     }
   }
-  return { ...attributes, ...added };
+  return { ...attributes, ...addedAttributes };
 }
 
 /** Rounded up, so that it is never early. */
 function toDelayAttribute(delay: Duration | number): string {
   const seconds = typeof delay === 'number' ? delay : toSeconds(delay);
-  const rounded = Math.ceil(seconds);
-  if (!Number.isSafeInteger(rounded) || seconds < 0) {
+  const roundedSeconds = Math.ceil(seconds);
+  if (!Number.isSafeInteger(roundedSeconds) || seconds < 0) {
     throw invalidFieldError(
       ATTRIBUTE.delay,
       String(delay),
       'a non-negative number of seconds, or a duration such as "15m"',
     );
   }
-  return String(rounded + 0);
+  return String(roundedSeconds + 0);
 }
 
 function toSeconds(delay: Duration): number {
@@ -210,13 +210,13 @@ function dueTimeText(deliverAt: Date | string): string {
 }
 
 function checkReservedSpace(message: OutgoingMessage, maxBytes: number): void {
-  const missing = RESERVED_ATTRIBUTES.filter((name) => !Object.hasOwn(message.attributes, name));
-  const maxAttributes = LIMITS.attributes - missing.length;
-  const count = Object.keys(message.attributes).length;
-  if (count > maxAttributes) {
+  const missingAttributes = RESERVED_ATTRIBUTES.filter((name) => !Object.hasOwn(message.attributes, name));
+  const maxAttributes = LIMITS.attributes - missingAttributes.length;
+  const attributeCount = Object.keys(message.attributes).length;
+  if (attributeCount > maxAttributes) {
     throw invalidFieldError(
       'The number of attributes',
-      `${count}`,
+      `${attributeCount}`,
       `at most ${maxAttributes}, so that the toolkit can add its own`,
     );
   }

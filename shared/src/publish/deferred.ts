@@ -25,8 +25,8 @@ export const isDeferrable = (handler: Handler): boolean => deferrableHandlers.ha
 /** Intercepts the first publish of one handler run. */
 export class Deferral {
   readonly #firstPublish = Promise.withResolvers<DeferredPublish>();
-  #deferred: DeferredPublish | undefined;
-  #cancellation: Error | undefined;
+  #deferredPublish: DeferredPublish | undefined;
+  #cancelError: Error | undefined;
 
   /** Resolves when the handler publishes. */
   readonly reached = this.#firstPublish.promise;
@@ -37,16 +37,16 @@ export class Deferral {
 
   /** Rejects the deferred publish and every later publish of the run. */
   cancel(error: Error): void {
-    this.#cancellation = error;
-    this.#deferred?.reject(error);
+    this.#cancelError = error;
+    this.#deferredPublish?.reject(error);
   }
 
   intercept(request: Omit<DeferredPublish, 'resolve' | 'reject'>): Promise<string> {
-    if (this.#cancellation !== undefined) return Promise.reject(this.#cancellation);
-    if (this.#deferred !== undefined) return request.publish(request.message);
+    if (this.#cancelError !== undefined) return Promise.reject(this.#cancelError);
+    if (this.#deferredPublish !== undefined) return request.publish(request.message);
     return new Promise((resolve, reject) => {
-      this.#deferred = { ...request, resolve, reject };
-      this.#firstPublish.resolve(this.#deferred);
+      this.#deferredPublish = { ...request, resolve, reject };
+      this.#firstPublish.resolve(this.#deferredPublish);
     });
   }
 }

@@ -4,7 +4,7 @@
  *
  * If the message is too full, the toolkit's attributes are dropped in a fixed order, with a warning.
  */
-import { ATTRIBUTE, parseDeliveryOptions, rejectSchedule, without } from '../core/attributes.ts';
+import { ATTRIBUTE, parseDeliveryOptions, rejectSchedule, omitAttributes } from '../core/attributes.ts';
 import type { Handler } from '../core/handler.ts';
 import {
   type Attributes,
@@ -47,7 +47,7 @@ export function forward(topic: string, options: ForwardOptions = {}): Handler {
     const { sequence } = deliveryOptions;
     const { attributes } = message;
     // The next subscriber must start its own retry count, and Desk's requests are not meant for it.
-    const publisherAttributes = without(withoutReservedAttributes(attributes), [
+    const publisherAttributes = omitAttributes(withoutReservedAttributes(attributes), [
       ATTRIBUTE.retryAttempt,
       ATTRIBUTE.resentAs,
       ...EARLIER_STAGE_ATTRIBUTES,
@@ -75,13 +75,13 @@ export function forward(topic: string, options: ForwardOptions = {}): Handler {
     }
     // Versions of one key must share an ordering key, whichever keys their publishers chose.
     const orderingKey = context.latestKey ?? annotatedMessage.orderingKey ?? sequence?.key;
-    const forwarded =
+    const forwardedMessage =
       orderingKey === undefined ? annotatedMessage : withOrderingKey(annotatedMessage, orderingKey, maxBytes);
-    checkOutgoing(forwarded, maxBytes);
+    checkOutgoing(forwardedMessage, maxBytes);
     // The sequence number of an ordered message already breaks ties.
-    if (ATTRIBUTE.fencingToken in forwarded.attributes) return ack('handled', [forwarded]);
-    const firstId = firstIdAttribute(message, dedupIdOf(message, context));
-    return ack('handled', [annotateIfRoom(forwarded, [firstId], maxBytes)]);
+    if (ATTRIBUTE.fencingToken in forwardedMessage.attributes) return ack('handled', [forwardedMessage]);
+    const originIdAttribute = firstIdAttribute(message, dedupIdOf(message, context));
+    return ack('handled', [annotateIfRoom(forwardedMessage, [originIdAttribute], maxBytes)]);
   };
 }
 

@@ -29,9 +29,11 @@ export const dedupIdAttributeOf = (
 export function withDedupId(message: Message, dedupId: string): Message {
   const { attributes } = message;
   if (attributes[ATTRIBUTE.dedupId] !== undefined) return message;
-  const identity = { [ATTRIBUTE.dedupId]: dedupId };
-  const { dropped } = annotate(outgoing('-', message, withoutReservedAttributes(attributes)), [identity]);
-  return dropped.length > 0 ? message : { ...message, attributes: { ...attributes, ...identity } };
+  const dedupIdAttribute = { [ATTRIBUTE.dedupId]: dedupId };
+  const { dropped } = annotate(outgoing('-', message, withoutReservedAttributes(attributes)), [
+    dedupIdAttribute,
+  ]);
+  return dropped.length > 0 ? message : { ...message, attributes: { ...attributes, ...dedupIdAttribute } };
 }
 
 /**

@@ -25,8 +25,8 @@ export function originOf(
   attributes: Attributes,
   message: Pick<Message, 'publishTime' | 'assumedPublishTime'>,
 ): Attributes {
-  const earlier = originMsOf(attributes) === undefined ? undefined : attributes[ORIGIN_ATTRIBUTE];
-  if (earlier !== undefined) return { [ORIGIN_ATTRIBUTE]: earlier };
+  const existingOriginTime = originMsOf(attributes) === undefined ? undefined : attributes[ORIGIN_ATTRIBUTE];
+  if (existingOriginTime !== undefined) return { [ORIGIN_ATTRIBUTE]: existingOriginTime };
   return message.assumedPublishTime === undefined
     ? { [ORIGIN_ATTRIBUTE]: message.publishTime.toISOString() }
     : {};

@@ -36,11 +36,19 @@ export function publishing(publisher: Publisher, options: PublishingOptions = {}
     const outcome = await next(message, context);
     if (outcome.kind !== 'ack' || outcome.publish === undefined) return outcome;
     try {
-      for (const [position, outgoing] of outcome.publish.entries()) {
+      for (const [position, outgoingMessage] of outcome.publish.entries()) {
         // If the lease is lost, another delivery may be processing the same message.
         if (context.signal.aborted) throw abortedError(context.signal.reason);
-        const messageWithDedupId = withGeneratedDedupId(outgoing, position, message, context, maxBytes);
-        await observePublish(messageWithDedupId, message, maxBytes, (traced) => publisher.publish(traced));
+        const messageWithDedupId = withGeneratedDedupId(
+          outgoingMessage,
+          position,
+          message,
+          context,
+          maxBytes,
+        );
+        await observePublish(messageWithDedupId, message, maxBytes, (tracedMessage) =>
+          publisher.publish(tracedMessage),
+        );
       }
     } catch (error) {
       return outcomeOf(error);
@@ -51,20 +59,20 @@ export function publishing(publisher: Publisher, options: PublishingOptions = {}
 
 /** Derives the `dedupId` from the message's position, so that a rerun of the handler produces the same IDs. */
 function withGeneratedDedupId(
-  outgoing: OutgoingMessage,
+  outgoingMessage: OutgoingMessage,
   position: number,
   message: Message,
   context: Context,
   maxBytes: number,
 ): OutgoingMessage {
-  checkTypes(outgoing);
-  if (outgoing.attributes[ATTRIBUTE.dedupId] !== undefined) return outgoing;
+  checkTypes(outgoingMessage);
+  if (outgoingMessage.attributes[ATTRIBUTE.dedupId] !== undefined) return outgoingMessage;
   const incomingDedupId = message.attributes[ATTRIBUTE.dedupId];
-  const input =
+  const identityParts =
     incomingDedupId === undefined ? ['message ID', context.source, message.id] : ['dedupId', incomingDedupId];
-  const dedupId = hashOf(context.consumer, ...input, String(position));
+  const dedupId = hashOf(context.consumer, ...identityParts, String(position));
   const { message: messageWithDedupId, dropped } = annotate(
-    outgoing,
+    outgoingMessage,
     [{ [ATTRIBUTE.dedupId]: dedupId }],
     maxBytes,
   );

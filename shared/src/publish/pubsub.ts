@@ -102,7 +102,7 @@ export function pubsubPublisher(client: PubSub, options: PubsubPublisherOptions 
   );
   const timeoutMs = toMilliseconds(publishTimeout, 'publishTimeout');
   let connection: Promise<v1.PublisherClient> | undefined;
-  let closing: Promise<void> | undefined;
+  let closePromise: Promise<void> | undefined;
 
   const connect = (): Promise<v1.PublisherClient> => {
     if (connection === undefined) checkEmulator(client, log);
@@ -116,13 +116,13 @@ export function pubsubPublisher(client: PubSub, options: PubsubPublisherOptions 
     return connection;
   };
 
-  const send = async (messages: readonly OutgoingMessage[]): Promise<readonly string[]> => {
+  const sendMessages = async (messages: readonly OutgoingMessage[]): Promise<readonly string[]> => {
     const topic = messages[0]?.topic ?? '';
     try {
       const publisher = await connect();
       const name = topic.includes('/') ? topic : `projects/${client.projectId}/topics/${topic}`;
       const [response] = await publisher.publish(
-        { topic: name, messages: messages.map(toWire) },
+        { topic: name, messages: messages.map(toWireMessage) },
         callOptions,
       );
       return response.messageIds ?? [];
@@ -147,7 +147,7 @@ export function pubsubPublisher(client: PubSub, options: PubsubPublisherOptions 
       },
     },
   };
-  const batches = batching(send, {
+  const batcher = batching(sendMessages, {
     clock,
     timeoutMs,
     delayMs: toMilliseconds(batchDelay, 'batchDelay'),
@@ -157,38 +157,38 @@ export function pubsubPublisher(client: PubSub, options: PubsubPublisherOptions 
 
   const batchRequests = new Set<Promise<unknown>>();
   const assertOpen = (): void => {
-    if (closing !== undefined) throw new TransientError('PUBLISHER_CLOSED', 'The publisher is closed.');
+    if (closePromise !== undefined) throw new TransientError('PUBLISHER_CLOSED', 'The publisher is closed.');
   };
 
   return {
     async publish(message) {
       assertOpen();
       checkOutgoing(message, maxBytes);
-      return batches.publish(copyOf(withActiveTrace(message, maxBytes)));
+      return batcher.publish(copyOf(withActiveTrace(message, maxBytes)));
     },
-    // Bypasses `batches`, which splits a rejected request and continues after the rejected message.
+    // Bypasses `batcher`, which splits a rejected request and continues after the rejected message.
     async publishBatch(messages) {
       assertOpen();
       checkBatch(messages, maxBytes);
       if (messages.length === 0) return [];
-      const copies = withBatchTrace(messages, maxBytes).map(copyOf);
+      const messageCopies = withBatchTrace(messages, maxBytes).map(copyOf);
       const request = withTimeLimit(
         clock,
         timeoutMs,
-        () => send(copies),
+        () => sendMessages(messageCopies),
         () => publishTimeoutError(timeoutMs),
       );
       batchRequests.add(request);
       const ids = await request.finally(() => batchRequests.delete(request));
-      if (ids.length !== copies.length || ids.includes('')) throw unconfirmedError();
+      if (ids.length !== messageCopies.length || ids.includes('')) throw unconfirmedError();
       return ids;
     },
     close() {
-      closing ??= Promise.allSettled([batches.idle(), ...batchRequests]).then(async () => {
+      closePromise ??= Promise.allSettled([batcher.idle(), ...batchRequests]).then(async () => {
         const publisher = await connection?.catch(() => undefined);
         await publisher?.close();
       });
-      return closing;
+      return closePromise;
     },
   };
 }
@@ -214,10 +214,14 @@ export function pubsubClient(
 }
 
 function checkBatch(messages: readonly OutgoingMessage[], maxBytes: number): void {
-  const [first] = messages;
+  const [firstMessage] = messages;
   for (const message of messages) {
     checkOutgoing(message, maxBytes);
-    if (message.topic === first?.topic && (message.orderingKey ?? '') === (first.orderingKey ?? '')) continue;
+    if (
+      message.topic === firstMessage?.topic &&
+      (message.orderingKey ?? '') === (firstMessage.orderingKey ?? '')
+    )
+      continue;
     throw new PermanentError(
       'INVALID_MESSAGE',
       'The messages of a batch have different topics or ordering keys. Publish them in separate batches.',
@@ -227,9 +231,9 @@ function checkBatch(messages: readonly OutgoingMessage[], maxBytes: number): voi
 
 /** A batch is one request, so it gets no trace context if that would make the request too large. */
 function withBatchTrace(messages: readonly OutgoingMessage[], maxBytes: number): readonly OutgoingMessage[] {
-  const traced = messages.map((message) => withActiveTrace(message, maxBytes));
-  const bytes = traced.reduce((sum, message) => sum + messageBytes(message), 0);
-  return bytes > MAX_REQUEST_BYTES ? messages : traced;
+  const tracedMessages = messages.map((message) => withActiveTrace(message, maxBytes));
+  const bytes = tracedMessages.reduce((sum, message) => sum + messageBytes(message), 0);
+  return bytes > MAX_REQUEST_BYTES ? messages : tracedMessages;
 }
 
 /** Copies the message, because the caller may change it while it waits. An empty ordering key counts as none. */
@@ -240,7 +244,7 @@ function copyOf(message: OutgoingMessage): OutgoingMessage {
 }
 
 /** Omits the data field if the message has only attributes. */
-function toWire({ data, attributes, orderingKey }: OutgoingMessage): {
+function toWireMessage({ data, attributes, orderingKey }: OutgoingMessage): {
   data?: Uint8Array;
   attributes: Record<string, string>;
   orderingKey?: string;

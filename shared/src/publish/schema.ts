@@ -2,7 +2,7 @@
  * Preserves a topic's schema information when a message is republished. Pub/Sub writes it in reserved `googclient_`
  * attributes (https://cloud.google.com/pubsub/docs/schemas), so the toolkit copies it to `sourceSchema…` attributes.
  */
-import { ATTRIBUTE, without } from '../core/attributes.ts';
+import { ATTRIBUTE, omitAttributes } from '../core/attributes.ts';
 import type { Attributes } from '../core/message.ts';
 import { isObject } from '../core/options.ts';
 
@@ -56,7 +56,7 @@ export function schemaAttributes(attributes: Attributes): Attributes {
 }
 
 /** Removes the toolkit's schema attributes if Pub/Sub wrote a newer schema on the received message. */
-export const withoutOlderSchema = (attributes: Attributes, received: Attributes): Attributes =>
-  Object.keys(schemaAttributes(received)).length === 0
+export const withoutOlderSchema = (attributes: Attributes, receivedAttributes: Attributes): Attributes =>
+  Object.keys(schemaAttributes(receivedAttributes)).length === 0
     ? attributes
-    : without(attributes, Object.values(ATTRIBUTE_NAMES));
+    : omitAttributes(attributes, Object.values(ATTRIBUTE_NAMES));

@@ -20,13 +20,13 @@ export type PendingPublish = Readonly<{
 }>;
 
 /**
- * Settles every entry. `stop` is called if later entries must not be sent. It runs in the same tick as the
+ * Settles every entry. `stopSending` is called if later entries must not be sent. It runs in the same tick as the
  * rejections, so callers that retry immediately do so in message order.
  */
 export async function sendAll(
   send: Send,
   entries: readonly PendingPublish[],
-  stop: (failure: unknown) => void,
+  stopSending: (failure: unknown) => void,
 ): Promise<void> {
   if (entries.length === 0) return;
   try {
@@ -37,20 +37,20 @@ export async function sendAll(
       if (id === undefined || id === '') entry.reject((failure = unconfirmedError()));
       else entry.resolve(id);
     }
-    if (failure !== undefined) stop(failure);
+    if (failure !== undefined) stopSending(failure);
   } catch (error) {
     const isPermanent = error instanceof PermanentError;
     if (isPermanent && error.code === PUBLISH_REFUSED && entries.length > 1)
-      return sendIndividually(send, entries, stop);
+      return sendIndividually(send, entries, stopSending);
     for (const entry of entries) entry.reject(error);
-    if (!isPermanent) stop(error);
+    if (!isPermanent) stopSending(error);
   }
 }
 
 async function sendIndividually(
   send: Send,
   entries: readonly PendingPublish[],
-  stop: (failure: unknown) => void,
+  stopSending: (failure: unknown) => void,
 ): Promise<void> {
   let isStopped = false;
   for (const [index, entry] of entries.entries()) {
@@ -58,8 +58,9 @@ async function sendIndividually(
     if (entry.isAnswered()) continue;
     await sendAll(send, [entry], (failure) => {
       isStopped = true;
-      for (const later of entries.slice(index + 1)) later.reject(earlierPublishFailedError(failure));
-      stop(failure);
+      for (const laterEntry of entries.slice(index + 1))
+        laterEntry.reject(earlierPublishFailedError(failure));
+      stopSending(failure);
     });
   }
 }

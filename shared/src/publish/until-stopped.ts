@@ -5,7 +5,7 @@ import { publisher as aPublisher } from '../core/options.ts';
 import type { Publisher } from './publisher.ts';
 
 /**
- * Wraps a publisher so that pending and new publishes reject with TransientError `PUBLISH_STOPPED` after `stop` is
+ * Wraps a publisher so that pending and new publishes reject with TransientError `PUBLISH_STOPPED` after `stopSignal` is
  * aborted. A rejected message may still reach the topic.
  *
  * @internal
@@ -14,7 +14,7 @@ import type { Publisher } from './publisher.ts';
  * const publisher = untilStopped(pubsubPublisher(pubsub), end.signal);
  * process.once('SIGTERM', () => setTimeout(() => end.abort(), 6_000));
  */
-export function untilStopped(publisher: Publisher, stop: AbortSignal): Publisher {
+export function untilStopped(publisher: Publisher, stopSignal: AbortSignal): Publisher {
   aPublisher('publisher', publisher);
   const unlessStopped = <Result>(send: () => Promise<Result>): Promise<Result> =>
     new Promise((resolve, reject) => {
@@ -25,8 +25,8 @@ export function untilStopped(publisher: Publisher, stop: AbortSignal): Publisher
             'The process is shutting down, so the publish was not confirmed.',
           ),
         );
-      if (stop.aborted) return rejectAsStopped();
-      const removeListener = onAbort(stop, rejectAsStopped);
+      if (stopSignal.aborted) return rejectAsStopped();
+      const removeListener = onAbort(stopSignal, rejectAsStopped);
       send().then(resolve, reject).finally(removeListener);
     });
   const publishBatch = publisher.publishBatch?.bind(publisher);

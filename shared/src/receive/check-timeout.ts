@@ -9,11 +9,11 @@ import { traitsOf } from '../core/traits.ts';
  * to start a handler.
  */
 export function checkTimeout(handler: Handler, handlerTimeout: Duration): number {
-  const milliseconds = toMilliseconds(handlerTimeout, 'handlerTimeout');
-  const minimum = traitsOf(handler).minimumTime;
-  if (minimum === undefined || milliseconds > minimum.milliseconds) return milliseconds;
-  const expected =
-    `more than ${minimum.option} (${minimum.milliseconds} ms), ` +
+  const timeoutMs = toMilliseconds(handlerTimeout, 'handlerTimeout');
+  const minimumHandlerTime = traitsOf(handler).minimumTime;
+  if (minimumHandlerTime === undefined || timeoutMs > minimumHandlerTime.milliseconds) return timeoutMs;
+  const expectedText =
+    `more than ${minimumHandlerTime.option} (${minimumHandlerTime.milliseconds} ms), ` +
     'because no handler could start otherwise. Use at least twice that, to leave time for the store';
-  throw optionError('handlerTimeout', handlerTimeout, expected);
+  throw optionError('handlerTimeout', handlerTimeout, expectedText);
 }

@@ -63,7 +63,7 @@ export function cloudEventHandler(
   const { consumer, handlerTimeout = '50s', clock = systemClock(), log = consoleLog() } = options;
   checkTimeout(handler, handlerTimeout);
 
-  const read = (event: CloudEvent): Message => {
+  const readEventMessage = (event: CloudEvent): Message => {
     try {
       return messageFromEvent(event, clock.now());
     } catch (error) {
@@ -73,7 +73,7 @@ export function cloudEventHandler(
   };
 
   return async (event) => {
-    const message = read(event);
+    const message = readEventMessage(event);
     const outcome = await deliver(handler, message, {
       consumer,
       // Not the subscription, which gets a new name whenever Eventarc recreates the trigger.
@@ -81,7 +81,7 @@ export function cloudEventHandler(
       handlerTimeout,
       clock,
       log,
-      report: (result, traced) => logOutcome(message, result, traced),
+      report: (result, tracedLog) => logOutcome(message, result, tracedLog),
     });
     if (settle(outcome) === 'ack') return;
     const { code, error } = outcomeFields(message, outcome);

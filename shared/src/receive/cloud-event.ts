@@ -26,7 +26,7 @@ export const isStructuredEvent = (headers: Headers): boolean =>
   mediaType(headers).startsWith(STRUCTURED_EVENT_MEDIA_TYPE);
 
 export function readBinaryEvent(headers: Headers, rawBody: Uint8Array, nowMs: number): Message {
-  checkType(headers.get('ce-type'), 'Header ce-type');
+  checkEventType(headers.get('ce-type'), 'Header ce-type');
   const body = parseJson(rawBody);
   if (!isJsonObject(body))
     throw invalidBodyError('The body', 'of a CloudEvent is not a JSON object in UTF-8');
@@ -43,20 +43,21 @@ export function readStructuredEvent(headers: Headers, rawBody: Uint8Array, nowMs
   const event = parseJson(rawBody);
   if (!isJsonObject(event))
     throw invalidBodyError('The body', 'of a CloudEvent is not a JSON object in UTF-8');
-  checkType(event['type'], 'type');
+  checkEventType(event['type'], 'type');
   const eventMs = readTime(event['time'] ?? undefined, 'time');
   return readEnvelope(eventData(event), 'data.', { nowMs, eventMs });
 }
 
 function eventData(event: JsonObject): JsonObject {
-  const { data, data_base64: encoded } = event;
-  const value = encoded === undefined ? data : parseJson(decodeBase64(encoded, 'data_base64'));
+  const { data, data_base64: base64Data } = event;
+  const value = base64Data === undefined ? data : parseJson(decodeBase64(base64Data, 'data_base64'));
   if (isJsonObject(value)) return value;
-  if (encoded !== undefined) throw invalidBodyError('data_base64', 'does not contain a JSON object in UTF-8');
+  if (base64Data !== undefined)
+    throw invalidBodyError('data_base64', 'does not contain a JSON object in UTF-8');
   throw invalidBodyError('data', `is ${typeName(data)}. Expected: an object with a message`);
 }
 
-function checkType(type: unknown, path: string): void {
+function checkEventType(type: unknown, path: string): void {
   if (type !== PUBSUB_EVENT_TYPE)
     throw invalidBodyError(path, `is ${formatValue(type)}. Expected: ${PUBSUB_EVENT_TYPE}`);
 }

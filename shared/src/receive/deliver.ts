@@ -101,7 +101,7 @@ export async function deliver(handler: Handler, message: Message, options: Deliv
     const outcome =
       source === undefined
         ? retry(unknownSourceError(message))
-        : await run(handler, message, source, { ...options, clock, log });
+        : await runWithDeadline(handler, message, source, { ...options, clock, log });
     callReport(options, outcome, log);
     return outcome;
   });
@@ -110,17 +110,19 @@ export async function deliver(handler: Handler, message: Message, options: Deliv
 /** The usual mistake is to pass a function's event, whose failures would then be acknowledged. */
 function checkMessage(message: unknown): void {
   const attributes = propertyOf(message, 'attributes');
-  const fields = {
+  const validityByField = {
     id: typeof propertyOf(message, 'id') === 'string',
     data: types.isUint8Array(propertyOf(message, 'data')),
     attributes: typeof attributes === 'object' && attributes !== null,
     publishTime: types.isDate(propertyOf(message, 'publishTime')),
   };
-  const invalid = Object.entries(fields).flatMap(([field, isValid]) => (isValid ? [] : [field]));
-  if (invalid.length === 0) return;
+  const invalidFields = Object.entries(validityByField).flatMap(([field, isValid]) =>
+    isValid ? [] : [field],
+  );
+  if (invalidFields.length === 0) return;
   throw new ConfigError(
     'INVALID_OPTION',
-    `message is not a Message (missing or invalid: ${invalid.join(', ')}). ` +
+    `message is not a Message (missing or invalid: ${invalidFields.join(', ')}). ` +
       'Use cloudEventHandler for the event of a function, and fetchHandler or httpEndpoint for a push request.',
   );
 }
@@ -136,7 +138,12 @@ function callReport({ report }: DeliverOptions, outcome: Outcome, log: Log): voi
 
 type RunOptions = DeliverOptions & Readonly<{ clock: Clock; log: Log }>;
 
-function run(handler: Handler, message: Message, source: string, options: RunOptions): Promise<Outcome> {
+function runWithDeadline(
+  handler: Handler,
+  message: Message,
+  source: string,
+  options: RunOptions,
+): Promise<Outcome> {
   const { clock, consumer, log } = options;
   const timeoutMs = toMilliseconds(options.handlerTimeout, 'handlerTimeout');
   const controller = new AbortController();
@@ -150,20 +157,23 @@ function run(handler: Handler, message: Message, source: string, options: RunOpt
   });
   return new Promise((resolve) => {
     let hasEnded = false;
-    const end = (error: TransientError): void => {
+    const abortDelivery = (error: TransientError): void => {
       if (hasEnded) return;
       hasEnded = true;
       removeTimerAndListener();
       controller.abort(error);
       resolve(retry(error));
     };
-    const onStop = (): void => end(new TransientError('DELIVERY_STOPPED', 'The receiver is closing.'));
-    const cancel = clock.after(timeoutMs, () => {
-      end(new TransientError('HANDLER_TIMEOUT', `The handler took longer than ${options.handlerTimeout}.`));
+    const onStop = (): void =>
+      abortDelivery(new TransientError('DELIVERY_STOPPED', 'The receiver is closing.'));
+    const cancelTimer = clock.after(timeoutMs, () => {
+      abortDelivery(
+        new TransientError('HANDLER_TIMEOUT', `The handler took longer than ${options.handlerTimeout}.`),
+      );
     });
     const removeStopListener = options.stop && onAbort(options.stop, onStop);
     const removeTimerAndListener = (): void => {
-      cancel();
+      cancelTimer();
       removeStopListener?.();
     };
     // An abort listener is not called for a signal that is already aborted.

@@ -63,10 +63,10 @@ export function fetchHandler(
       ),
     maxBodyBytes: integer(1),
   });
-  const { token, maxBodyBytes = DEFAULT_MAX_BODY_BYTES, ...rest } = options;
-  const { clock = systemClock(), log = consoleLog() } = rest;
-  const endpoint = httpEndpoint(handler, { ...rest, clock, log });
-  const verify =
+  const { token, maxBodyBytes = DEFAULT_MAX_BODY_BYTES, ...endpointOptions } = options;
+  const { clock = systemClock(), log = consoleLog() } = endpointOptions;
+  const endpoint = httpEndpoint(handler, { ...endpointOptions, clock, log });
+  const verifyToken =
     token &&
     tokenVerifier(
       { audiences: [token.audience], serviceAccounts: [token.serviceAccount] },
@@ -83,7 +83,7 @@ export function fetchHandler(
     if (typeof propertyOf(propertyOf(request, 'headers'), 'get') !== 'function') {
       throw optionError('request', request, 'a Request of the Fetch API, such as c.req.raw in Hono');
     }
-    const verification = await verify?.(request.headers.get('authorization') ?? '');
+    const verification = await verifyToken?.(request.headers.get('authorization') ?? '');
     if (verification?.allowed === false) return reject(verification);
     const rawBody = await readBody(request, maxBodyBytes, clock);
     if (!(rawBody instanceof Uint8Array)) return reject(rawBody);
@@ -94,30 +94,33 @@ export function fetchHandler(
 }
 
 async function readBody(request: Request, maxBytes: number, clock: Clock): Promise<Uint8Array | Rejection> {
-  const tooLarge = { status: 413, reason: `The body exceeds maxBodyBytes (${maxBytes}).` };
-  if (Number(request.headers.get('content-length')) > maxBytes) return tooLarge;
+  const tooLargeRejection = { status: 413, reason: `The body exceeds maxBodyBytes (${maxBytes}).` };
+  if (Number(request.headers.get('content-length')) > maxBytes) return tooLargeRejection;
   if (request.bodyUsed)
     return { status: 500, reason: 'The body was already read. Remove the middleware that reads it.' };
-  const stop = new AbortController();
+  const timeoutController = new AbortController();
   const cancelTimer = clock.after(BODY_TIMEOUT_MS, () =>
-    stop.abort({ status: 408, reason: `The body did not arrive within ${BODY_TIMEOUT_MS / 1_000} seconds.` }),
+    timeoutController.abort({
+      status: 408,
+      reason: `The body did not arrive within ${BODY_TIMEOUT_MS / 1_000} seconds.`,
+    }),
   );
   const chunks: Uint8Array[] = [];
-  let size = 0;
+  let bodyBytes = 0;
   const sink = new WritableStream<Uint8Array>({
     write(chunk) {
-      size += chunk.length;
-      if (size > maxBytes) throw new RangeError(tooLarge.reason);
+      bodyBytes += chunk.length;
+      if (bodyBytes > maxBytes) throw new RangeError(tooLargeRejection.reason);
       chunks.push(chunk);
     },
   });
   try {
     // Cancelling the body would close the connection before the status is sent.
-    await request.body?.pipeTo(sink, { signal: stop.signal, preventCancel: true });
+    await request.body?.pipeTo(sink, { signal: timeoutController.signal, preventCancel: true });
     return Buffer.concat(chunks);
   } catch (error) {
-    if (size > maxBytes) return tooLarge;
-    if (stop.signal.aborted) return stop.signal.reason as Rejection;
+    if (bodyBytes > maxBytes) return tooLargeRejection;
+    if (timeoutController.signal.aborted) return timeoutController.signal.reason as Rejection;
     return { status: 400, reason: `Could not read the body: ${textOf(error)}` };
   } finally {
     cancelTimer();

@@ -5,11 +5,8 @@ import { checkJsonDepth } from '../input/json.ts';
 export type JsonObject = Readonly<Record<string, unknown>>;
 
 /** The error for a malformed delivery from Pub/Sub or Eventarc, which is dead-lettered. */
-export const invalidBodyError = (
-  firstPresentField: string,
-  problem: string,
-  cause?: unknown,
-): PermanentError => new PermanentError('INVALID_BODY', `${firstPresentField} ${problem}.`, { cause });
+export const invalidBodyError = (fieldPath: string, problem: string, cause?: unknown): PermanentError =>
+  new PermanentError('INVALID_BODY', `${fieldPath} ${problem}.`, { cause });
 
 /** The error for a request that is not a delivery, so there is no message to save. */
 export const notFromPubsubError = (problem: string): PermanentError =>

@@ -24,14 +24,14 @@ const MAX_BACKOFF_MS = 60_000;
 /** Long enough to survive an outage, but a revoked key must not stay valid forever. */
 const MAX_STALE_MS = 86_400_000;
 
-/** Reads Google's own keys. `address` is for tests; default: Google's. */
-export function googleKeys(address?: string): KeyReader {
+/** Reads Google's own keys. `keysUrl` is for tests; default: Google's. */
+export function googleKeys(keysUrl?: string): KeyReader {
   return async () => {
     // Each fetch uses a new client, because a client has its own cache.
     const client = new OAuth2Client({
       // The timeout covers the client's own retries too.
       transporterOptions: { signal: AbortSignal.timeout(READ_TIMEOUT_MS) },
-      ...(address !== undefined && { endpoints: { oauth2FederatedSignonPemCertsUrl: address } }),
+      ...(keysUrl !== undefined && { endpoints: { oauth2FederatedSignonPemCertsUrl: keysUrl } }),
     });
     const { certs, res } = await client.getFederatedSignonCertsAsync();
     const maxAge = /max-age=(\d{1,9})/.exec(res?.headers.get('cache-control') ?? '')?.[1];
@@ -42,48 +42,48 @@ export function googleKeys(address?: string): KeyReader {
 type CachedKeys = Readonly<{ certificates: Certificates; readAt: number; freshUntil: number }>;
 
 /** `monotonic` is in milliseconds. */
-export function createKeyCache(read: KeyReader, monotonic: () => number): KeySource {
-  let cached: CachedKeys | undefined;
+export function createKeyCache(readKeys: KeyReader, monotonic: () => number): KeySource {
+  let cachedKeys: CachedKeys | undefined;
   let pendingFetch: Promise<CachedKeys> | undefined;
-  let failures = 0;
+  let failureCount = 0;
   let backoffUntil = -Infinity;
 
-  const readOnce = async (): Promise<CachedKeys> => {
+  const fetchAndCache = async (): Promise<CachedKeys> => {
     try {
-      const { certificates, maxAgeMs } = await read();
+      const { certificates, maxAgeMs } = await readKeys();
       const readAt = monotonic();
-      failures = 0;
-      cached = { certificates, readAt, freshUntil: readAt + maxAgeMs };
-      return cached;
+      failureCount = 0;
+      cachedKeys = { certificates, readAt, freshUntil: readAt + maxAgeMs };
+      return cachedKeys;
     } catch (error) {
-      backoffUntil = monotonic() + Math.min(MIN_BACKOFF_MS * 2 ** failures, MAX_BACKOFF_MS);
-      failures += 1;
+      backoffUntil = monotonic() + Math.min(MIN_BACKOFF_MS * 2 ** failureCount, MAX_BACKOFF_MS);
+      failureCount += 1;
       throw error;
     } finally {
       pendingFetch = undefined;
     }
   };
-  const refresh = (): Promise<CachedKeys> => {
+  const refreshKeys = (): Promise<CachedKeys> => {
     if (pendingFetch !== undefined) return pendingFetch;
     if (monotonic() < backoffUntil)
       return Promise.reject(new Error('The previous fetch failed a moment ago.'));
-    pendingFetch = readOnce();
+    pendingFetch = fetchAndCache();
     return pendingFetch;
   };
   return async (keyId) => {
     const now = monotonic();
-    if (cached === undefined || now >= cached.freshUntil + MAX_STALE_MS)
-      return (await refresh()).certificates;
-    const { certificates, readAt, freshUntil } = cached;
+    if (cachedKeys === undefined || now >= cachedKeys.freshUntil + MAX_STALE_MS)
+      return (await refreshKeys()).certificates;
+    const { certificates, readAt, freshUntil } = cachedKeys;
     if (!Object.hasOwn(certificates, keyId)) {
       // A new key is fetched when its first token arrives.
-      return now - readAt < MIN_REFETCH_INTERVAL_MS && failures === 0
+      return now - readAt < MIN_REFETCH_INTERVAL_MS && failureCount === 0
         ? certificates
-        : (await refresh()).certificates;
+        : (await refreshKeys()).certificates;
     }
     if (now < freshUntil) return certificates;
-    return refresh().then(
-      (fresh) => fresh.certificates,
+    return refreshKeys().then(
+      (freshKeys) => freshKeys.certificates,
       () => certificates,
     );
   };

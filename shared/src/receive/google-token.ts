@@ -32,10 +32,10 @@ const MAX_CLOCK_SKEW_MS = 300_000;
 /** Returns a function that checks the value of an Authorization header and never rejects. */
 export function tokenVerifier(
   { audiences, serviceAccounts }: AcceptedTokens,
-  keys: KeyReader,
+  readKeys: KeyReader,
   clock: Pick<Clock, 'now' | 'monotonic'>,
 ): (authorization: string) => Promise<TokenVerification> {
-  const keysFor = createKeyCache(keys, () => clock.monotonic());
+  const keysFor = createKeyCache(readKeys, () => clock.monotonic());
   return async (authorization) => {
     const token = /^Bearer ([\w.~+/=-]+)$/i.exec(authorization)?.[1];
     if (token === undefined)

@@ -39,7 +39,7 @@ export type { HttpRequest } from './http-request.ts';
 /** The response for your server to send. A 2xx status acknowledges the message. */
 export type HttpResponse = Readonly<{ status: number; body: string }>;
 
-type DeadLetters = Readonly<{ publisher: Publisher; topic: string }>;
+type DeadLetterTarget = Readonly<{ publisher: Publisher; topic: string }>;
 
 export type HttpEndpointOptions = Readonly<{
   /** The name of your function or subscriber. Each consumer has its own stored records. */
@@ -106,9 +106,9 @@ export function httpEndpoint(
   checkOptions<HttpEndpointOptions>(options, ENDPOINT_SHAPE);
   const { clock = systemClock(), log = consoleLog() } = options;
   checkTimeout(handler, options.handlerTimeout);
-  const { publisher, deadLetterTopic, ...rest } = options;
+  const { publisher, deadLetterTopic, ...otherOptions } = options;
   const deadLetters = deadLettersOf(publisher, deadLetterTopic);
-  const deliveryOptions = { ...rest, clock, log };
+  const deliveryOptions = { ...otherOptions, clock, log };
 
   return async (request) => {
     if (request.method !== 'POST') {
@@ -131,7 +131,7 @@ export function httpEndpoint(
   };
 }
 
-function deadLettersOf(publisher?: Publisher, topic?: string): DeadLetters | undefined {
+function deadLettersOf(publisher?: Publisher, topic?: string): DeadLetterTarget | undefined {
   if (publisher !== undefined && topic !== undefined) return { publisher, topic };
   if (publisher === undefined && topic === undefined) return undefined;
   if (topic === undefined) throw optionError('deadLetterTopic', topic, 'a topic, because publisher is set');
@@ -139,7 +139,7 @@ function deadLettersOf(publisher?: Publisher, topic?: string): DeadLetters | und
 }
 
 type MalformedRequestOptions = Readonly<{
-  deadLetters: DeadLetters | undefined;
+  deadLetters: DeadLetterTarget | undefined;
   log: Log;
   consumer: string;
   source?: string;
@@ -175,13 +175,15 @@ async function handleMalformedRequest(
       deadLetterId: messageId,
     });
     return jsonResponse(200, { deadLetterReason: code, deadLetterError: reason, deadLetterId: messageId });
-  } catch (failure) {
+  } catch (publishError) {
     log.error('Could not publish the dead letter of a malformed delivery.', {
-      code: codeOf(failure),
-      error: textOf(failure),
+      code: codeOf(publishError),
+      error: textOf(publishError),
       deadLetterError: reason,
     });
-    return jsonResponse(503, { error: `${reason} Could not publish the dead letter: ${textOf(failure)}` });
+    return jsonResponse(503, {
+      error: `${reason} Could not publish the dead letter: ${textOf(publishError)}`,
+    });
   }
 }
 

@@ -40,9 +40,9 @@ export function createNackBackoff(retry: RetryPauses, maxHoldMs: number): NackBa
       countsById.delete(messageId);
       const isNoOutcome = codeOf(outcome.error) === 'NO_OUTCOME';
       countsById.set(messageId, { failures: failures + 1, noOutcomes: isNoOutcome ? noOutcomes + 1 : 0 });
-      for (const oldest of countsById.keys()) {
+      for (const oldestId of countsById.keys()) {
         if (countsById.size <= MAX_TRACKED_MESSAGES) break;
-        countsById.delete(oldest);
+        countsById.delete(oldestId);
       }
       const exponentialMs = exponentialBackoffMs(failures + 1, { minMs, maxMs });
       return Math.max(0, Math.min(Math.max(exponentialMs, requestedDelayMs(outcome)), limitMs));

@@ -13,13 +13,13 @@ export type PublishTime = Pick<Message, 'publishTime' | 'assumedPublishTime'>;
 const MAX_FUTURE_MS = 86_400_000;
 
 /**
- * `candidates` are the message's publish time and then the event's time, in milliseconds since the epoch. `nowMs` is
+ * `candidateTimesMs` are the message's publish time and then the event's time, in milliseconds since the epoch. `nowMs` is
  * the arrival time. If no candidate is usable, each redelivery restarts a `delay`.
  */
-export function publishTimeOf(candidates: readonly (number | undefined)[], nowMs: number): PublishTime {
-  const usableTimeMs = candidates.find((time) => isSet(time) && time <= nowMs + MAX_FUTURE_MS);
+export function publishTimeOf(candidateTimesMs: readonly (number | undefined)[], nowMs: number): PublishTime {
+  const usableTimeMs = candidateTimesMs.find((time) => isSet(time) && time <= nowMs + MAX_FUTURE_MS);
   if (usableTimeMs !== undefined) return { publishTime: new Date(usableTimeMs) };
-  const isTooFarInFuture = candidates.some(isSet);
+  const isTooFarInFuture = candidateTimesMs.some(isSet);
   return { publishTime: new Date(nowMs), assumedPublishTime: isTooFarInFuture ? 'too far ahead' : 'not set' };
 }
 

@@ -19,7 +19,7 @@ import { slotQueue } from './slot-queue.ts';
 
 type Dispatcher = Readonly<{
   /** Queues a message for a handler's slot, or nacks it if the receiver is closing. */
-  dispatch(received: ClientMessage): void;
+  dispatch(clientMessage: ClientMessage): void;
   /** Nacks the messages whose handlers have not started. */
   nackQueued(): void;
   /** Resolves when the deliveries that have started so far are acked or nacked. */
@@ -51,12 +51,12 @@ export function pubsubDispatcher(
   const queue = slotQueue<ClientMessage>(
     clock,
     maxExtensionMs,
-    (received) => void ackOrNack(received, false, log),
+    (clientMessage) => void ackOrNack(clientMessage, false, log),
   );
   /** Deliveries that have started and are not yet acked or nacked. */
-  const inFlight = new Set<Promise<void>>();
-  let running = 0;
-  const handlerStop = new AbortController();
+  const inFlightDeliveries = new Set<Promise<void>>();
+  let runningCount = 0;
+  const handlerController = new AbortController();
   const waits = retryWaits({
     clock,
     log,
@@ -64,69 +64,73 @@ export function pubsubDispatcher(
     subscription: () => subscriptionNameOf(subscription),
     stop,
   });
-  const state: ReceiverState = { concurrency, closing: stop };
+  const receiverState: ReceiverState = { concurrency, closing: stop };
   const handlerWithReceiverState: Handler = (message, context) =>
-    handler(message, Object.assign(context, { [RECEIVER_STATE_KEY]: state }));
+    handler(message, Object.assign(context, { [RECEIVER_STATE_KEY]: receiverState }));
 
   /** Never rejects. */
-  const runHandler = async (received: ClientMessage): Promise<Outcome> => {
+  const runHandler = async (clientMessage: ClientMessage): Promise<Outcome> => {
     try {
-      const message = toMessage(received, subscriptionNameOf(subscription), clock.now());
+      const message = toMessage(clientMessage, subscriptionNameOf(subscription), clock.now());
       return await deliver(handlerWithReceiverState, message, {
         consumer,
         clock,
         log,
         handlerTimeout,
-        stop: handlerStop.signal,
-        isLastTry: backoff.noOutcomes(received.id) >= MAX_MISSING_OUTCOMES - 1,
-        report: (outcome, traced) => logOutcome(message, outcome, traced),
+        stop: handlerController.signal,
+        isLastTry: backoff.noOutcomes(clientMessage.id) >= MAX_MISSING_OUTCOMES - 1,
+        report: (outcome, tracedLog) => logOutcome(message, outcome, tracedLog),
         ...(source !== undefined && { source }),
       });
     } catch (error) {
-      log.error('A delivery failed.', { messageId: received.id, code: codeOf(error), error: textOf(error) });
+      log.error('A delivery failed.', {
+        messageId: clientMessage.id,
+        code: codeOf(error),
+        error: textOf(error),
+      });
       return { kind: 'retry', error };
     }
   };
   /** Runs the handler and waits out the backoff after a failure. Returns whether to ack. */
-  const attempt = async (received: ClientMessage, freeSlot: () => void): Promise<boolean> => {
+  const attemptDelivery = async (clientMessage: ClientMessage, freeSlot: () => void): Promise<boolean> => {
     const leaseEndsMs = clock.monotonic() + maxExtensionMs;
-    const outcome = await runHandler(received);
+    const outcome = await runHandler(clientMessage);
     if (settle(outcome) === 'ack') {
-      backoff.forget(received.id);
+      backoff.forget(clientMessage.id);
       return true;
     }
     if (isClosing()) return false;
-    const failed = toFailedOutcome(outcome);
-    const pauseMs = backoff.failed(received.id, failed, leaseEndsMs - clock.monotonic());
-    if (backoff.noOutcomes(received.id) >= MAX_MISSING_OUTCOMES) stopReceiver(received.id);
-    else await waits.wait(received, { pauseMs, askedMs: requestedDelayMs(failed) }, freeSlot);
+    const failedOutcome = toFailedOutcome(outcome);
+    const pauseMs = backoff.failed(clientMessage.id, failedOutcome, leaseEndsMs - clock.monotonic());
+    if (backoff.noOutcomes(clientMessage.id) >= MAX_MISSING_OUTCOMES) stopReceiver(clientMessage.id);
+    else await waits.wait(clientMessage, { pauseMs, askedMs: requestedDelayMs(failedOutcome) }, freeSlot);
     return false;
   };
-  const handle = async (received: ClientMessage): Promise<void> => {
+  const handleMessage = async (clientMessage: ClientMessage): Promise<void> => {
     let hasSlot = true;
     const freeSlot = (): void => {
       if (!hasSlot) return;
       hasSlot = false;
-      running -= 1;
+      runningCount -= 1;
       fillSlots();
     };
-    running += 1;
-    const shouldAck = await (waits.resume(received, freeSlot)?.then(() => false) ??
-      attempt(received, freeSlot));
-    await ackOrNack(received, shouldAck, log);
+    runningCount += 1;
+    const shouldAck = await (waits.resume(clientMessage, freeSlot)?.then(() => false) ??
+      attemptDelivery(clientMessage, freeSlot));
+    await ackOrNack(clientMessage, shouldAck, log);
     freeSlot();
   };
   const fillSlots = (): void => {
-    while (running < concurrency) {
+    while (runningCount < concurrency) {
       const next = queue.shift();
       if (next === undefined) return;
-      const done = handle(next).finally(() => inFlight.delete(done));
-      inFlight.add(done);
+      const deliveryPromise = handleMessage(next).finally(() => inFlightDeliveries.delete(deliveryPromise));
+      inFlightDeliveries.add(deliveryPromise);
     }
   };
-  const dispatch = (received: ClientMessage): void => {
-    if (isClosing()) return void ackOrNack(received, false, log);
-    queue.push(received);
+  const dispatch = (clientMessage: ClientMessage): void => {
+    if (isClosing()) return void ackOrNack(clientMessage, false, log);
+    queue.push(clientMessage);
     fillSlots();
   };
   /** Stops the receiver, because the handler has a bug that would affect other messages too. */
@@ -148,9 +152,9 @@ export function pubsubDispatcher(
   return {
     dispatch,
     nackQueued: () => queue.evictAll(),
-    settled: () => Promise.all(inFlight),
-    running: () => running,
-    abortHandlers: () => handlerStop.abort(),
+    settled: () => Promise.all(inFlightDeliveries),
+    running: () => runningCount,
+    abortHandlers: () => handlerController.abort(),
   };
 }
 

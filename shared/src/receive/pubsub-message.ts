@@ -8,13 +8,13 @@ import { deliveryFields } from './envelope.ts';
 import { publishTimeOf } from './publish-time.ts';
 
 /** Acks or nacks a message. It waits for Pub/Sub's confirmation only on an exactly-once subscription. */
-export async function ackOrNack(received: ClientMessage, shouldAck: boolean, log: Log): Promise<void> {
+export async function ackOrNack(clientMessage: ClientMessage, shouldAck: boolean, log: Log): Promise<void> {
   try {
-    await (shouldAck ? received.ackWithResponse() : received.nackWithResponse());
-    if (!shouldAck) releaseNacked(received);
+    await (shouldAck ? clientMessage.ackWithResponse() : clientMessage.nackWithResponse());
+    if (!shouldAck) releaseNacked(clientMessage);
   } catch (error) {
     log.warn('Pub/Sub rejected an ack or nack, so the message will be redelivered.', {
-      messageId: received.id,
+      messageId: clientMessage.id,
       answer: shouldAck ? 'ack' : 'nack',
       code: clientErrorCode(error),
       error: textOf(error),
@@ -23,17 +23,17 @@ export async function ackOrNack(received: ClientMessage, shouldAck: boolean, log
 }
 
 /** `nowMs` is the arrival time, which replaces a missing publish time. */
-export function toMessage(received: ClientMessage, subscription: string, nowMs: number): Message {
-  const { id, orderingKey, publishTime } = received;
+export function toMessage(clientMessage: ClientMessage, subscription: string, nowMs: number): Message {
+  const { id, orderingKey, publishTime } = clientMessage;
   const hasSubMillisecond = publishTime.getMicroseconds() > 0 || publishTime.getNanoseconds() > 0;
   return {
     id,
-    data: Buffer.from(received.data),
-    attributes: { ...received.attributes },
+    data: Buffer.from(clientMessage.data),
+    attributes: { ...clientMessage.attributes },
     // The client reports a missing time as the epoch or as an invalid date.
     ...publishTimeOf([publishTime.getTime() + (hasSubMillisecond ? 1 : 0)], nowMs),
     ...(orderingKey !== undefined && orderingKey !== '' && { orderingKey }),
-    ...deliveryFields(received.deliveryAttempt, subscription),
+    ...deliveryFields(clientMessage.deliveryAttempt, subscription),
   };
 }
 

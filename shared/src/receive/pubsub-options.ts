@@ -114,7 +114,7 @@ export function resolveSettings(handler: Handler, options: ReceiveOptions): Rece
   const { maxExtension = '60m', closeTimeout = '30s', reopenAfter = '5s', retry = {} } = options;
   const { drainOnSigterm = true } = options;
   const closeTimeoutMs = toMilliseconds(closeTimeout, 'closeTimeout');
-  const reopenMs = toMilliseconds(reopenAfter, 'reopenAfter');
+  const reopenDelayMs = toMilliseconds(reopenAfter, 'reopenAfter');
   const maxExtensionMs = toMilliseconds(maxExtension, 'maxExtension');
   const timeoutMs = checkTimeout(handler, handlerTimeout);
   checkAtMost(
@@ -136,6 +136,6 @@ export function resolveSettings(handler: Handler, options: ReceiveOptions): Rece
     maxExtensionMs,
     closeTimeoutMs,
     drainOnSigterm,
-    reopenMs,
+    reopenMs: reopenDelayMs,
   };
 }

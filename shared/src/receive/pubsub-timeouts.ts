@@ -49,7 +49,7 @@ export async function subscriptionWindows(
   return { ...subscriptionTimeoutsOf(metadata), ...(hasSnapshots !== undefined && { hasSnapshots }) };
 }
 
-type Metadata = Readonly<{
+type SubscriptionMetadata = Readonly<{
   ackDeadlineSeconds?: number | null;
   messageRetentionDuration?: ProtoDuration | null;
   topicMessageRetentionDuration?: ProtoDuration | null;
@@ -66,7 +66,10 @@ type Metadata = Readonly<{
 /** Pub/Sub's default for a dead-letter policy: https://cloud.google.com/pubsub/docs/dead-letter-topics */
 const DEFAULT_MAX_DELIVERY_ATTEMPTS = 5;
 
-function subscriptionTimeoutsOf({ ackDeadlineSeconds, ...metadata }: Metadata): SubscriptionWindows {
+function subscriptionTimeoutsOf({
+  ackDeadlineSeconds,
+  ...metadata
+}: SubscriptionMetadata): SubscriptionWindows {
   const messageRetentionMs = durationToMs(metadata.messageRetentionDuration);
   const topicRetentionMs = durationToMs(metadata.topicMessageRetentionDuration);
   const policy = metadata.deadLetterPolicy;

@@ -61,11 +61,11 @@ export function receive(subscription: Subscription, handler: Handler, options: R
     throw new ConfigError('SUBSCRIPTION_IN_USE', text);
   }
 
-  const stop = new AbortController();
-  let closing: Promise<void> | undefined;
+  const stopController = new AbortController();
+  let closePromise: Promise<void> | undefined;
   const dispatcher = pubsubDispatcher(subscription, handler, settings, {
-    isClosing: () => closing !== undefined,
-    stop: stop.signal,
+    isClosing: () => closePromise !== undefined,
+    stop: stopController.signal,
     close: () => void close(),
   });
   const onError = (error: unknown): void =>
@@ -75,9 +75,9 @@ export function receive(subscription: Subscription, handler: Handler, options: R
       error: textWithAdvice(error, subscription.pubsub),
     });
   const onClose = (): void => {
-    if (closing !== undefined) return;
-    void sleep(clock, reopenMs, stop.signal).then(() => {
-      if (closing === undefined) subscription.open();
+    if (closePromise !== undefined) return;
+    void sleep(clock, reopenMs, stopController.signal).then(() => {
+      if (closePromise === undefined) subscription.open();
     });
   };
 
@@ -89,15 +89,15 @@ export function receive(subscription: Subscription, handler: Handler, options: R
   subscription.on('message', dispatcher.dispatch);
 
   const shutDown = async (): Promise<void> => {
-    stop.abort();
+    stopController.abort();
     dispatcher.nackQueued();
-    const cancel = clock.after(closeTimeoutMs, () => {
+    const cancelAbortTimer = clock.after(closeTimeoutMs, () => {
       log.warn('closeTimeout has passed, so the running handlers are aborted.', {
         handlers: dispatcher.running(),
       });
       dispatcher.abortHandlers();
     });
-    const drain = async (): Promise<void> => {
+    const drainSubscription = async (): Promise<void> => {
       // Ends the stream immediately, then waits until every message in flight is acked or nacked.
       await drainAndClose(subscription, dispatcher.settled).catch(onError);
       await dispatcher.settled();
@@ -105,15 +105,20 @@ export function receive(subscription: Subscription, handler: Handler, options: R
     // While Pub/Sub is down, the client retries an ack for minutes.
     const timeoutError = (): Error =>
       new Error('Pub/Sub did not confirm the last acks, so their messages may be redelivered.');
-    await withTimeLimit(clock, closeTimeoutMs + CLIENT_CLOSE_TIMEOUT_MS, drain, timeoutError).catch(onError);
-    cancel();
+    await withTimeLimit(
+      clock,
+      closeTimeoutMs + CLIENT_CLOSE_TIMEOUT_MS,
+      drainSubscription,
+      timeoutError,
+    ).catch(onError);
+    cancelAbortTimer();
     subscription.off('message', dispatcher.dispatch);
     subscription.off('close', onClose);
     removeSignalListeners();
   };
   const close = (): Promise<void> => {
-    closing ??= Promise.resolve().then(shutDown);
-    return closing;
+    closePromise ??= Promise.resolve().then(shutDown);
+    return closePromise;
   };
   const removeSignalListeners = settings.drainOnSigterm ? drainOnSigterm(close) : (): void => {};
   return { close };

@@ -18,10 +18,10 @@ export function readPush(request: HttpRequest, nowMs: number): Message {
   const { rawBody } = request;
   // Checked first, because an unwrapped message may have an attribute named ce-type.
   if (isUnwrapped(headers)) {
-    const wrapped = findWrappedPush(headers, rawBody);
-    return wrapped === undefined
+    const wrappedPush = findWrappedPush(headers, rawBody);
+    return wrappedPush === undefined
       ? readUnwrapped(headers, rawBody, nowMs)
-      : readEnvelope(wrapped, '', { nowMs });
+      : readEnvelope(wrappedPush, '', { nowMs });
   }
   if (isStructuredEvent(headers)) return readStructuredEvent(headers, rawBody, nowMs);
   if (isBinaryEvent(headers)) return readBinaryEvent(headers, rawBody, nowMs);
@@ -44,9 +44,9 @@ function findWrappedPush(headers: Headers, rawBody: Uint8Array): JsonObject | un
 }
 
 function describeUnknownBody(rawBody: Uint8Array, body: unknown): string {
-  const expected =
+  const expectedText =
     'Expected: a Pub/Sub push {"message":{…},"subscription":"…"} or a CloudEvent that contains one.';
-  if (rawBody.length === 0) return `The body is empty. ${expected}`;
-  if (isJsonObject(body)) return `The body is JSON without a "message". ${expected}`;
-  return `The body is not a JSON object. ${expected} For an unwrapped push, enable write_metadata.`;
+  if (rawBody.length === 0) return `The body is empty. ${expectedText}`;
+  if (isJsonObject(body)) return `The body is JSON without a "message". ${expectedText}`;
+  return `The body is not a JSON object. ${expectedText} For an unwrapped push, enable write_metadata.`;
 }

@@ -38,11 +38,11 @@ const MAX_TRACKED_MESSAGES = 10_000;
 const WARNING_INTERVAL_MS = 60_000;
 
 export function retryWaits({ clock, log, maxWaiting, subscription, stop }: Options): RetryWaits {
-  const nackedEarly = new Map<string, Readonly<{ atMs: number; dueMs: number }>>();
-  let waitingWithoutSlot = 0;
+  const earlyNacksById = new Map<string, Readonly<{ atMs: number; dueMs: number }>>();
+  let slotlessWaitCount = 0;
   let lastWarningMs = -Infinity;
 
-  const warn = (): void => {
+  const warnOfEarlyNacks = (): void => {
     if (clock.monotonic() - lastWarningMs < WARNING_INTERVAL_MS) return;
     lastWarningMs = clock.monotonic();
     log.warn(
@@ -59,27 +59,27 @@ export function retryWaits({ clock, log, maxWaiting, subscription, stop }: Optio
     releaseSlot: () => void,
   ): Promise<void> => {
     const remainingMs = dueMs - clock.monotonic();
-    if (waitingWithoutSlot < maxWaiting) {
-      waitingWithoutSlot += 1;
+    if (slotlessWaitCount < maxWaiting) {
+      slotlessWaitCount += 1;
       releaseSlot();
       await sleep(clock, remainingMs, stop);
-      waitingWithoutSlot -= 1;
+      slotlessWaitCount -= 1;
       return;
     }
     if (remainingMs <= maxWaitInSlotMs) return sleep(clock, remainingMs, stop);
-    warn();
+    warnOfEarlyNacks();
     if (maxWaitInSlotMs > 0) await sleep(clock, maxWaitInSlotMs, stop);
-    nackedEarly.set(id, { atMs: clock.monotonic(), dueMs });
-    const [oldest = id] = nackedEarly.keys();
-    if (nackedEarly.size > MAX_TRACKED_MESSAGES) nackedEarly.delete(oldest);
+    earlyNacksById.set(id, { atMs: clock.monotonic(), dueMs });
+    const [oldestId = id] = earlyNacksById.keys();
+    if (earlyNacksById.size > MAX_TRACKED_MESSAGES) earlyNacksById.delete(oldestId);
   };
 
   return {
     wait: ({ id }, { pauseMs, askedMs }, releaseSlot) =>
       waitUntil(id, clock.monotonic() + pauseMs, askedMs > MAX_SLOT_DELAY_MS ? 0 : Infinity, releaseSlot),
     resume({ id, deliveryAttempt = 0 }, releaseSlot) {
-      const earlyNack = nackedEarly.get(id);
-      nackedEarly.delete(id);
+      const earlyNack = earlyNacksById.get(id);
+      earlyNacksById.delete(id);
       if (earlyNack === undefined || earlyNack.dueMs <= clock.monotonic()) return undefined;
       if (clock.monotonic() - earlyNack.atMs >= MIN_REDELIVERY_MS)
         return waitUntil(id, earlyNack.dueMs, 0, releaseSlot);

@@ -15,21 +15,22 @@ export function slotQueue<Item>(
   evict: (item: Item) => void,
 ): SlotQueue<Item> {
   const entries: Readonly<{ item: Item; untilMs: number }>[] = [];
-  let cancel: Cancel | undefined;
+  let cancelTimer: Cancel | undefined;
   const scheduleEviction = (): void => {
-    cancel?.();
-    const [oldest] = entries;
-    cancel = oldest && clock.after(oldest.untilMs - clock.monotonic(), () => evictDue(clock.monotonic()));
+    cancelTimer?.();
+    const [oldestEntry] = entries;
+    cancelTimer =
+      oldestEntry && clock.after(oldestEntry.untilMs - clock.monotonic(), () => evictDue(clock.monotonic()));
   };
   const evictDue = (nowMs: number): void => {
-    const due = entries.splice(0, entries.findLastIndex(({ untilMs }) => untilMs <= nowMs) + 1);
-    for (const { item } of due) evict(item);
+    const dueEntries = entries.splice(0, entries.findLastIndex(({ untilMs }) => untilMs <= nowMs) + 1);
+    for (const { item } of dueEntries) evict(item);
     scheduleEviction();
   };
   return {
     push(item) {
       entries.push({ item, untilMs: clock.monotonic() + maxWaitMs });
-      if (cancel === undefined) scheduleEviction();
+      if (cancelTimer === undefined) scheduleEviction();
     },
     shift: () => entries.shift()?.item,
     evictAll: () => evictDue(Infinity),

@@ -64,7 +64,7 @@ const STEP_KINDS: readonly string[] = [
   'pivot',
   'retriable',
 ] satisfies readonly StepKind[];
-const ACTIONS: readonly string[] = ['do', 'undo', 'withdraw'] satisfies readonly Action[];
+const COMMAND_ACTIONS: readonly string[] = ['do', 'undo', 'withdraw'] satisfies readonly Action[];
 const OPERATOR_ACTIONS: readonly string[] = ['cancel', 'retry', 'settle'] satisfies readonly OperatorAction[];
 
 const OUTCOMES_BY_ACTION: Readonly<Record<Action, readonly string[]>> = {
@@ -83,7 +83,7 @@ const MAX_QUOTED_LENGTH = 60;
 /** Throws PermanentError `INVALID_ATTRIBUTE` if the message is not a valid command. */
 export function parseCommand({ attributes }: Pick<Message, 'attributes'>): Command {
   const { sagaAction, sagaKind, sagaKnown, replyTo } = SAGA_ATTRIBUTE;
-  const action = readEnumAttribute(attributes, sagaAction, ACTIONS) as Action;
+  const action = readEnumAttribute(attributes, sagaAction, COMMAND_ACTIONS) as Action;
   const knownAttribute = attributes[sagaKnown];
   if (knownAttribute !== undefined && knownAttribute !== 'true')
     throw invalidAttributeError(sagaKnown, knownAttribute, '"true" or no value');
@@ -104,7 +104,7 @@ export function parseOrchestratorMessage({ attributes }: Pick<Message, 'attribut
   const action = readEnumAttribute(attributes, sagaAction, [
     'start',
     'tick',
-    ...ACTIONS,
+    ...COMMAND_ACTIONS,
     ...OPERATOR_ACTIONS,
   ]);
   if (action === 'start') {
@@ -175,21 +175,21 @@ function readIntegerAttribute(attributes: Attributes, name: string): number {
   return Number(value);
 }
 
-function readEnumAttribute(attributes: Attributes, name: string, accepted: readonly string[]): string {
+function readEnumAttribute(attributes: Attributes, name: string, acceptedValues: readonly string[]): string {
   const value = attributes[name];
-  if (value === undefined || !accepted.includes(value))
-    throw invalidAttributeError(name, value, `one of ${accepted.join(', ')}`);
+  if (value === undefined || !acceptedValues.includes(value))
+    throw invalidAttributeError(name, value, `one of ${acceptedValues.join(', ')}`);
   return value;
 }
 
-function invalidAttributeError(name: string, value: unknown, accepted: string): PermanentError {
-  const truncated =
+function invalidAttributeError(name: string, value: unknown, expectedText: string): PermanentError {
+  const truncatedValue =
     typeof value === 'string' && value.length > MAX_QUOTED_LENGTH
       ? `${value.slice(0, MAX_QUOTED_LENGTH)}…`
       : value;
-  const description = typeof value === 'string' ? JSON.stringify(truncated) : `of type ${typeof value}`;
+  const description = typeof value === 'string' ? JSON.stringify(truncatedValue) : `of type ${typeof value}`;
   return new PermanentError(
     'INVALID_ATTRIBUTE',
-    `Attribute ${name} is ${description}. Expected: ${accepted}.`,
+    `Attribute ${name} is ${description}. Expected: ${expectedText}.`,
   );
 }

@@ -87,7 +87,7 @@ export function correlated<Tx>(
   });
   const { traces, records } = options;
 
-  const handle =
+  const wrapHandler =
     (handler: CorrelatedHandler<Tx>): InboxHandler<Tx> =>
     async (message, context) => {
       const { transaction, consumer } = context;
@@ -97,7 +97,7 @@ export function correlated<Tx>(
       const isFirstMessage = causationId === undefined && !(await traces.isKnownIn(transaction, id));
       let end: TraceEnd | undefined;
 
-      const step = async (name: string): Promise<Part> => {
+      const readStep = async (name: string): Promise<Part> => {
         const checkStepRecords = required(port(['readIn', 'writeIn'], 'step records'));
         checkStepRecords('records', records);
         const ref = { consumer, saga: 'choreography', id, step: name };
@@ -113,7 +113,7 @@ export function correlated<Tx>(
       };
       const correlation: Correlation = {
         id,
-        step,
+        step: readStep,
         end(ending) {
           oneOf('completed', 'compensated')('how', ending);
           end = ending;
@@ -136,12 +136,12 @@ export function correlated<Tx>(
       });
       return ack(
         reason,
-        publish.map((outgoing) => withCorrelation(outgoing, id, fitAttributeValue(dedupId))),
+        publish.map((outgoingMessage) => withCorrelation(outgoingMessage, id, fitAttributeValue(dedupId))),
       );
     };
   return (handler) => {
     callable('handler', handler);
-    return handle(handler);
+    return wrapHandler(handler);
   };
 }
 
@@ -151,12 +151,16 @@ function stateOf(record: StepRecord | undefined): Part['state'] {
 }
 
 /** Attributes that the handler has set take precedence. */
-const withCorrelation = (outgoing: OutgoingMessage, id: string, causationId: string): OutgoingMessage => ({
-  ...outgoing,
+const withCorrelation = (
+  outgoingMessage: OutgoingMessage,
+  id: string,
+  causationId: string,
+): OutgoingMessage => ({
+  ...outgoingMessage,
   attributes: {
     [SAGA_ATTRIBUTE.correlationId]: id,
     [SAGA_ATTRIBUTE.causationId]: causationId,
-    ...outgoing.attributes,
+    ...outgoingMessage.attributes,
   },
 });
 

@@ -105,26 +105,28 @@ const MAX_HISTORY_ENTRIES = 100;
  */
 export function decide(
   definition: SagaDefinition,
-  stored: Instance | undefined,
+  storedInstance: Instance | undefined,
   event: SagaEvent,
   nowMs: number,
 ): Decision {
-  checkArguments(definition, stored, event);
-  if (event.kind === 'start') return startSaga(definition, stored, event, nowMs);
-  if (stored === undefined) return noChange('unknown');
-  const earlierCall = stored.history.find(({ id, answer }) => answer !== undefined && id === event.id);
+  checkArguments(definition, storedInstance, event);
+  if (event.kind === 'start') return startSaga(definition, storedInstance, event, nowMs);
+  if (storedInstance === undefined) return noChange('unknown');
+  const earlierCall = storedInstance.history.find(
+    ({ id, answer }) => answer !== undefined && id === event.id,
+  );
   if (earlierCall !== undefined) return noChange(earlierCall.answer as SagaAnswer);
-  if (isStale(stored, event, nowMs)) return noChange('stale');
-  return applyEvent(definition, stored, event, nowMs);
+  if (isStale(storedInstance, event, nowMs)) return noChange('stale');
+  return applyEvent(definition, storedInstance, event, nowMs);
 }
 
-function checkArguments(definition: unknown, stored: unknown, event: unknown): void {
+function checkArguments(definition: unknown, storedInstance: unknown, event: unknown): void {
   isObject('definition', definition);
   const checkList = listOf(() => undefined);
   checkList('definition.plan', propertyOf(definition, 'plan'));
-  if (stored !== undefined) {
-    isObject('instance', stored);
-    checkList('instance.history', propertyOf(stored, 'history'));
+  if (storedInstance !== undefined) {
+    isObject('instance', storedInstance);
+    checkList('instance.history', propertyOf(storedInstance, 'history'));
   }
   isObject('event', event);
 }
@@ -137,19 +139,19 @@ const noChange = (answer: SagaAnswer): Decision => ({ answer, commands: [] });
  */
 const MAX_REDELIVERY_AGE_MS = 32 * 86_400_000;
 
-function decideRepeatedStart(stored: Instance, body: string, nowMs: number): Decision {
-  const isIdReused = isEnded(stored) && nowMs - stored.atMs > MAX_REDELIVERY_AGE_MS;
-  return noChange(stored.startHash === hashOf(body) && !isIdReused ? 'stale' : 'conflict');
+function decideRepeatedStart(storedInstance: Instance, body: string, nowMs: number): Decision {
+  const isIdReused = isEnded(storedInstance) && nowMs - storedInstance.atMs > MAX_REDELIVERY_AGE_MS;
+  return noChange(storedInstance.startHash === hashOf(body) && !isIdReused ? 'stale' : 'conflict');
 }
 
 function startSaga(
   definition: SagaDefinition,
-  stored: Instance | undefined,
+  storedInstance: Instance | undefined,
   event: Extract<SagaEvent, { kind: 'start' }>,
   nowMs: number,
 ): Decision {
   const { ref, body } = event;
-  if (stored !== undefined) return decideRepeatedStart(stored, body, nowMs);
+  if (storedInstance !== undefined) return decideRepeatedStart(storedInstance, body, nowMs);
   const { plan, version, deadlineMs } = definition;
   // What the starting transaction has done is done, whichever group it is in.
   const initiallyDoneSteps = plan.filter(({ kind }) => kind === 'begun').map(({ name }) => name);
@@ -170,13 +172,13 @@ function startSaga(
   return applyEvent(definition, newInstance, event, nowMs);
 }
 
-function isStale(stored: Instance, event: SagaEvent, nowMs: number): boolean {
-  if (isEnded(stored)) return true;
-  if (event.kind === 'tick') return event.arm !== stored.arm;
+function isStale(storedInstance: Instance, event: SagaEvent, nowMs: number): boolean {
+  if (isEnded(storedInstance)) return true;
+  if (event.kind === 'tick') return event.arm !== storedInstance.arm;
   if (event.kind === 'sweep')
-    return stored.wakeAtMs === undefined || stored.wakeAtMs + SWEEP_GRACE_MS > nowMs;
+    return storedInstance.wakeAtMs === undefined || storedInstance.wakeAtMs + SWEEP_GRACE_MS > nowMs;
   // A reply to any attempt counts, as long as the step is waiting for this action.
-  return event.kind === 'reply' && !isReplyAwaited(stored, event);
+  return event.kind === 'reply' && !isReplyAwaited(storedInstance, event);
 }
 
 function isReplyAwaited(
@@ -185,17 +187,27 @@ function isReplyAwaited(
 ): boolean {
   const awaitedAction = awaitedActionOf(stepOf(steps, step));
   // While the pivot is being withdrawn, a late reply to its `do` also gives the outcome.
-  const matchesAction = awaitedAction === action || (awaitedAction === 'withdraw' && action === 'do');
-  return matchesAction && (state === 'compensating') === (action === 'undo');
+  const isMatchingAction = awaitedAction === action || (awaitedAction === 'withdraw' && action === 'do');
+  return isMatchingAction && (state === 'compensating') === (action === 'undo');
 }
 
-function applyEvent(definition: SagaDefinition, stored: Instance, event: SagaEvent, nowMs: number): Decision {
-  const draft = createDraft(definition, stored, nowMs, event.kind === 'cancel' || event.kind === 'settle');
+function applyEvent(
+  definition: SagaDefinition,
+  storedInstance: Instance,
+  event: SagaEvent,
+  nowMs: number,
+): Decision {
+  const draft = createDraft(
+    definition,
+    storedInstance,
+    nowMs,
+    event.kind === 'cancel' || event.kind === 'settle',
+  );
   try {
-    const result = dispatchEvent(draft, stored, event);
+    const result = dispatchEvent(draft, storedInstance, event);
     advance(draft);
     const next = scheduleTimer(
-      appendHistory(applyDraft(stored, draft), event, result, nowMs),
+      appendHistory(applyDraft(storedInstance, draft), event, result, nowMs),
       event.kind,
       nowMs,
     );
@@ -207,7 +219,7 @@ function applyEvent(definition: SagaDefinition, stored: Instance, event: SagaEve
     return { answer: result, commands: draft.commands, ...next, instance: shrinkToFit(next.instance) };
   } catch (error) {
     const failedInstance = appendHistory(
-      { ...withFailure(stored, event, error), atMs: nowMs },
+      { ...withFailure(storedInstance, event, error), atMs: nowMs },
       event,
       'failed',
       nowMs,
@@ -223,16 +235,20 @@ function applyEvent(definition: SagaDefinition, stored: Instance, event: SagaEve
  * and postpones the next sweep tick. The instance's own timer stays valid.
  */
 export function decideWithoutDefinition(
-  stored: Instance,
+  storedInstance: Instance,
   event: SagaEvent,
   nowMs: number,
   problem: Error,
 ): Decision | undefined {
-  if (event.kind === 'start') return decideRepeatedStart(stored, event.body, nowMs);
-  if (isStale(stored, event, nowMs)) return noChange('stale');
+  if (event.kind === 'start') return decideRepeatedStart(storedInstance, event.body, nowMs);
+  if (isStale(storedInstance, event, nowMs)) return noChange('stale');
   if (event.kind !== 'sweep') return undefined;
-  const parked = withFailure(stored, event, problem);
-  const instance = shrinkToFit({ ...parked, wakeAtMs: nextDueMs(parked, nowMs), atMs: nowMs });
+  const parkedInstance = withFailure(storedInstance, event, problem);
+  const instance = shrinkToFit({
+    ...parkedInstance,
+    wakeAtMs: nextDueMs(parkedInstance, nowMs),
+    atMs: nowMs,
+  });
   return { answer: 'failed', commands: [], instance };
 }
 
@@ -240,13 +256,16 @@ export function decideWithoutDefinition(
  * A failure while applying a reply is stored on its step, where it stays until a reply succeeds. The instance's
  * `failure` would already be cleared by the next tick.
  */
-function withFailure(stored: Instance, event: SagaEvent, error: unknown): Instance {
+function withFailure(storedInstance: Instance, event: SagaEvent, error: unknown): Instance {
   const text = truncateText(textOf(error), MAX_TEXT_BYTES);
   if (event.kind !== 'reply')
-    return { ...stored, failure: { text, times: (stored.failure?.times ?? 0) + 1 } };
+    return { ...storedInstance, failure: { text, times: (storedInstance.failure?.times ?? 0) + 1 } };
   return {
-    ...stored,
-    steps: { ...stored.steps, [event.step]: { ...stepOf(stored.steps, event.step), problem: text } },
+    ...storedInstance,
+    steps: {
+      ...storedInstance.steps,
+      [event.step]: { ...stepOf(storedInstance.steps, event.step), problem: text },
+    },
   };
 }
 
@@ -269,7 +288,7 @@ function applyDraft({ failure: _failure, reason: _reason, ...rest }: Instance, d
   };
 }
 
-function dispatchEvent(draft: Draft, stored: Instance, event: SagaEvent): SagaAnswer {
+function dispatchEvent(draft: Draft, storedInstance: Instance, event: SagaEvent): SagaAnswer {
   switch (event.kind) {
     case 'start':
       return 'started';
@@ -278,46 +297,46 @@ function dispatchEvent(draft: Draft, stored: Instance, event: SagaEvent): SagaAn
       return 'moved';
     case 'tick':
     case 'sweep':
-      applyTimeouts(draft, stored);
+      applyTimeouts(draft, storedInstance);
       return 'moved';
     case 'cancel':
       return cancel(draft);
     case 'retry':
       return retryNow(draft);
     case 'settle':
-      return settle(draft, stored, event);
+      return settle(draft, storedInstance, event);
   }
 }
 
 function applyReply(draft: Draft, event: Extract<SagaEvent, { kind: 'reply' }>): void {
   const { step, action, outcome, reply, code = '' } = event;
-  const plan = draft.plan.find(({ name }) => name === step);
-  if (plan === undefined) return;
+  const stepPlan = draft.plan.find(({ name }) => name === step);
+  if (stepPlan === undefined) return;
   const rejectionReason = `${step}: ${outcome}${code === '' ? '' : ` ${code}`}`;
   if (action === 'undo') {
     if (outcome === 'undone') closeStep(draft, step, 'undone');
     else parkStep(draft, step, outcome === 'missing' ? 'RECORD_MISSING' : `UNDO_REFUSED ${code}`.trim());
-  } else if (outcome === 'done') completeStep(draft, plan, reply);
+  } else if (outcome === 'done') completeStep(draft, stepPlan, reply);
   // A retriable step must eventually succeed, so it is parked and retried.
-  else if (plan.kind === 'retriable') parkStep(draft, step, `REFUSED ${code}`.trim());
-  else rejectStep(draft, plan, rejectionReason);
+  else if (stepPlan.kind === 'retriable') parkStep(draft, step, `REFUSED ${code}`.trim());
+  else rejectStep(draft, stepPlan, rejectionReason);
 }
 
 /** Handles a tick: checks the deadline first, and then each step's reply timeout. */
-function applyTimeouts(draft: Draft, stored: Instance): void {
+function applyTimeouts(draft: Draft, storedInstance: Instance): void {
   const { nowMs } = draft;
-  const { deadlineAtMs = Infinity } = stored;
+  const { deadlineAtMs = Infinity } = storedInstance;
   if (draft.state === 'running' && deadlineAtMs <= nowMs) abort(draft, 'DEADLINE');
-  for (const plan of draft.plan) {
-    const step = stepOf(draft.steps, plan.name);
+  for (const stepPlan of draft.plan) {
+    const step = stepOf(draft.steps, stepPlan.name);
     // A command that this same event sent is not due yet.
     if (awaitedActionOf(step) === undefined || step.sentAtMs === 'commit' || resendDueMs(step, nowMs) > nowMs)
       continue;
     // A parked step has not simply timed out, so its attempts are not limited.
     const hasAttemptLimit =
-      step.status === 'doing' && plan.kind !== 'retriable' && step.problem === undefined;
-    if (hasAttemptLimit && step.attempt >= plan.attempts) abort(draft, `${plan.name}: TIMED_OUT`);
-    else resendCommand(draft, plan);
+      step.status === 'doing' && stepPlan.kind !== 'retriable' && step.problem === undefined;
+    if (hasAttemptLimit && step.attempt >= stepPlan.attempts) abort(draft, `${stepPlan.name}: TIMED_OUT`);
+    else resendCommand(draft, stepPlan);
   }
 }
 

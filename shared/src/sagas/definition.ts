@@ -158,14 +158,14 @@ export function defineSaga<Data>(name: string, options: SagaOptions): OpenStage<
 }
 
 type AnyStep = StepFunctions & Readonly<{ topic: string; replyTimeout?: Duration; maxAttempts?: number }>;
-type Kind = Exclude<StepKind, 'begun'>;
+type DeclaredStepKind = Exclude<StepKind, 'begun'>;
 
 /**
  * Every method exists at run time, so JavaScript callers get a clear error. The types expose only the methods that may
  * follow.
  */
 function createBuilder<Start, Data>(definition: SagaDefinition): CompensableStage<Start, Data> {
-  const addSteps = <Next>(kind: Kind, steps: Readonly<Record<string, unknown>>) =>
+  const addSteps = <Next>(kind: DeclaredStepKind, steps: Readonly<Record<string, unknown>>) =>
     createBuilder<Start, Next>(appendGroup(definition, kind, steps));
   return {
     ...definition,
@@ -185,23 +185,23 @@ function createBuilder<Start, Data>(definition: SagaDefinition): CompensableStag
 
 function appendGroup(
   definition: SagaDefinition,
-  kind: Kind,
+  kind: DeclaredStepKind,
   steps: Readonly<Record<string, unknown>>,
 ): SagaDefinition {
   const { plan, functions } = definition;
-  const group = (plan.at(-1)?.group ?? -1) + 1;
+  const groupIndex = (plan.at(-1)?.group ?? -1) + 1;
   checkStepOrder(definition, kind, Object.keys(steps)[0] ?? '');
   const newSteps = Object.entries(steps).map(([name, step]) => {
     if (Object.hasOwn(functions, name)) throw optionError('name', name, 'a name that no other step has');
     checkStep(name, kind, step);
-    return planOf(name, kind, step as AnyStep, group);
+    return planOf(name, kind, step as AnyStep, groupIndex);
   });
   if (plan.length + newSteps.length > MAX_STEPS)
     throw optionError('steps', plan.length + newSteps.length, `at most ${MAX_STEPS}`);
   return { ...definition, plan: [...plan, ...newSteps], functions: { ...functions, ...functionsOf(steps) } };
 }
 
-function checkStepOrder({ plan }: SagaDefinition, kind: Kind, name: string): void {
+function checkStepOrder({ plan }: SagaDefinition, kind: DeclaredStepKind, name: string): void {
   const lastStep = plan.at(-1);
   const isAfterPivot = lastStep?.kind === 'retriable' || lastStep?.kind === 'pivot';
   if (lastStep === undefined || !isAfterPivot || kind === 'retriable') return;
@@ -214,7 +214,7 @@ function checkStepOrder({ plan }: SagaDefinition, kind: Kind, name: string): voi
 
 const COMMON_STEP_SHAPE = { topic: required(text), replied: callable, replyTimeout: checkDurationUpTo28Days };
 
-function checkStep(name: string, kind: Kind, step: unknown): void {
+function checkStep(name: string, kind: DeclaredStepKind, step: unknown): void {
   const requiredFunction = required(callable);
   isObject(name, step);
   if (kind === 'pivot') {
@@ -238,17 +238,17 @@ function checkStep(name: string, kind: Kind, step: unknown): void {
       when: callable,
     };
     checkOptions<CompensableStep<unknown>>(step, shape, name);
-    const { do: run, when, replied } = step as CompensableStep<unknown>;
+    const { do: doFunction, when, replied } = step as CompensableStep<unknown>;
     const hookRequiringDo = when === undefined ? replied : when;
-    if (run === undefined && hookRequiringDo !== undefined)
-      throw optionError(`${name}.do`, run, 'a function, because the step has "when" or "replied"');
+    if (doFunction === undefined && hookRequiringDo !== undefined)
+      throw optionError(`${name}.do`, doFunction, 'a function, because the step has "when" or "replied"');
   }
 }
 
-const planOf = (name: string, kind: Kind, step: AnyStep, group: number): StepPlan => ({
+const planOf = (name: string, kind: DeclaredStepKind, step: AnyStep, groupIndex: number): StepPlan => ({
   name,
   kind: kind === 'compensable' && step.do === undefined ? 'begun' : kind,
-  group,
+  group: groupIndex,
   topic: step.topic,
   timeoutMs: toMilliseconds(step.replyTimeout ?? DEFAULT_REPLY_TIMEOUT, `${name}.replyTimeout`),
   attempts: step.maxAttempts ?? DEFAULT_MAX_ATTEMPTS,

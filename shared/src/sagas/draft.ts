@@ -50,9 +50,9 @@ export const statusOf = ({ steps }: Pick<Draft, 'steps'>, name: string): StepSta
 
 /** Groups in the order in which they run. */
 export function groupsOf(plan: Instance['plan']): readonly (readonly StepPlan[])[] {
-  const groups: StepPlan[][] = [];
-  for (const step of plan) (groups[step.group] ??= []).push(step);
-  return groups;
+  const stepGroups: StepPlan[][] = [];
+  for (const step of plan) (stepGroups[step.group] ??= []).push(step);
+  return stepGroups;
 }
 
 /** Calls one of a step's functions and lets its errors through. */
@@ -177,8 +177,8 @@ function queueCommand(draft: Draft, { name, topic, kind }: StepPlan, action: Act
     parkStep(draft, name, truncateText(`${NOT_SENT_PREFIX} ${textOf(error)}`, MAX_TEXT_BYTES));
     return;
   }
-  const keepsProblem = problem !== undefined && !problem.startsWith(NOT_SENT_PREFIX);
-  draft.steps[name] = { ...step, body, ...(keepsProblem && { problem }) };
+  const shouldKeepProblem = problem !== undefined && !problem.startsWith(NOT_SENT_PREFIX);
+  draft.steps[name] = { ...step, body, ...(shouldKeepProblem && { problem }) };
   draft.commands.push({
     step: name,
     topic,
@@ -191,7 +191,7 @@ function queueCommand(draft: Draft, { name, topic, kind }: StepPlan, action: Act
 }
 
 function checkCommandSize({ commands }: Draft, body: string): void {
-  const usedBytes = commands.reduce((sum, queued) => sum + byteLength(queued.body), 0);
+  const usedBytes = commands.reduce((sum, queuedCommand) => sum + byteLength(queuedCommand.body), 0);
   checkBytes('The command', body, Math.min(MAX_COMMAND_BYTES, MAX_COMMIT_BYTES - usedBytes));
 }
 

@@ -36,11 +36,11 @@ export const cancel = (draft: Draft): AbortResult => abort(draft, 'CANCELLED');
 
 /** Resends every unanswered command and clears its problem. A new rejection parks the step again. */
 export function retryNow(draft: Draft): OperatorResult {
-  for (const plan of draft.plan) {
-    const { problem: _cleared, ...step } = stepOf(draft.steps, plan.name);
+  for (const stepPlan of draft.plan) {
+    const { problem: _cleared, ...step } = stepOf(draft.steps, stepPlan.name);
     if (awaitedActionOf(step) === undefined) continue;
-    draft.steps[plan.name] = step;
-    resendCommand(draft, plan);
+    draft.steps[stepPlan.name] = step;
+    resendCommand(draft, stepPlan);
   }
   return 'retried';
 }
@@ -48,16 +48,16 @@ export function retryNow(draft: Draft): OperatorResult {
 /** Records a step's outcome that an operator has determined by hand. */
 export function settle(
   draft: Draft,
-  stored: Instance,
+  storedInstance: Instance,
   { step, outcome, reason, reply = '' }: Extract<OperatorEvent, { kind: 'settle' }>,
 ): OperatorResult {
-  if (!isParked(stored)) return 'notParked';
-  const plan = draft.plan.find(({ name }) => name === step);
+  if (!isParked(storedInstance)) return 'notParked';
+  const stepPlan = draft.plan.find(({ name }) => name === step);
   const { status } = stepOf(draft.steps, step);
-  if (plan === undefined || !canSettleAs({ kind: plan.kind, status }, outcome)) return 'notOpen';
+  if (stepPlan === undefined || !canSettleAs({ kind: stepPlan.kind, status }, outcome)) return 'notOpen';
   if (outcome === 'undone') closeStep(draft, step, 'undone');
-  else if (outcome === 'done') completeStep(draft, plan, reply);
-  else rejectStep(draft, plan, `${step}: ${reason}`);
+  else if (outcome === 'done') completeStep(draft, stepPlan, reply);
+  else rejectStep(draft, stepPlan, `${step}: ${reason}`);
   return 'settled';
 }
 

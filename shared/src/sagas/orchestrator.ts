@@ -82,49 +82,59 @@ export function createOrchestratorWith<Tx>(
   const topic = resolveTopicOption('topic', options.topic, { projectId: options.projectId, store });
   const definitionOf = createDefinitionLookup(sagas);
 
-  const handle = async (
+  const handleSagaMessage = async (
     message: Message,
     context: InboxContext<Tx>,
-    incoming: OrchestratorMessage,
+    parsedMessage: OrchestratorMessage,
   ): Promise<Outcome> => {
-    const ref: SagaRef = { consumer: context.consumer, saga: incoming.saga, id: incoming.id };
-    const event = eventOf(incoming, ref, message);
-    const { instance: stored, nowMs } = await store.readIn(context.transaction, ref);
-    if (stored === undefined && incoming.action !== 'start') return handleMissingInstance(incoming);
-    if (stored === undefined && event.kind === 'start') checkStartData(event.body);
-    const version = stored?.version ?? (incoming.action === 'start' ? incoming.version : undefined);
-    const definition = definitionOf(incoming.saga, version);
+    const ref: SagaRef = { consumer: context.consumer, saga: parsedMessage.saga, id: parsedMessage.id };
+    const event = eventOf(parsedMessage, ref, message);
+    const { instance: storedInstance, nowMs } = await store.readIn(context.transaction, ref);
+    if (storedInstance === undefined && parsedMessage.action !== 'start')
+      return handleMissingInstance(parsedMessage);
+    if (storedInstance === undefined && event.kind === 'start') checkStartData(event.body);
+    const version =
+      storedInstance?.version ?? (parsedMessage.action === 'start' ? parsedMessage.version : undefined);
+    const definition = definitionOf(parsedMessage.saga, version);
     const decision =
       definition === undefined
-        ? stored && decideWithoutDefinition(stored, event, nowMs, unknownVersionError(incoming.saga, version))
-        : stateMachine(definition, stored, event, nowMs);
+        ? storedInstance &&
+          decideWithoutDefinition(
+            storedInstance,
+            event,
+            nowMs,
+            unknownVersionError(parsedMessage.saga, version),
+          )
+        : stateMachine(definition, storedInstance, event, nowMs);
     const shouldRetryElsewhere =
       definition === undefined &&
       decision?.answer === 'failed' &&
       ageOf(message, nowMs) < UNKNOWN_VERSION_RETRY_MS;
     if (decision === undefined || shouldRetryElsewhere)
-      return retry(unknownVersionError(incoming.saga, version), backoffByAge(message, nowMs));
+      return retry(unknownVersionError(parsedMessage.saga, version), backoffByAge(message, nowMs));
     if (decision.answer === 'conflict') {
-      const text = `Instance ${identifierHash(incoming.id)} of ${incoming.saga} was already started with different data, or ended more than 32 days ago.`;
+      const text = `Instance ${identifierHash(parsedMessage.id)} of ${parsedMessage.saga} was already started with different data, or ended more than 32 days ago.`;
       throw new PermanentError('SAGA_ID_CONFLICT', `${text} Use a new sagaId.`);
     }
     if (decision.instance === undefined) return ack('stale');
-    if (incoming.action === 'tick' && (parseDeliveryOptions(message).deliverAtMs ?? 0) > nowMs)
+    if (parsedMessage.action === 'tick' && (parseDeliveryOptions(message).deliverAtMs ?? 0) > nowMs)
       return retryEarlyTimer();
     store.writeIn(context.transaction, decision.instance);
-    context.afterCommit(() => reportCommitted(stored, decision, context));
+    context.afterCommit(() => reportCommitted(storedInstance, decision, context));
     return ack('handled', messagesOf(decision, ref, topic, event.id));
   };
 
   return async (message, context) => {
-    const incoming = parseOrchestratorMessage(message);
-    const isReply = 'step' in incoming;
+    const parsedMessage = parseOrchestratorMessage(message);
+    const isReply = 'step' in parsedMessage;
     // An unknown saga name is untrusted input, and span names must have low cardinality.
-    const isKnownSaga = definitionOf(incoming.saga, undefined) !== undefined;
-    const name = `saga ${isKnownSaga ? incoming.saga : 'unknown'} ${isReply ? 'reply' : incoming.action}`;
-    const spanFields = { consumer: context.consumer, saga: incoming.saga, id: incoming.id };
-    return withSagaSpan(name, { ...spanFields, ...(isReply && { step: incoming.step }) }, () =>
-      handle(message, context, incoming).catch((error: unknown) => dropSweepTick(incoming, context, error)),
+    const isKnownSaga = definitionOf(parsedMessage.saga, undefined) !== undefined;
+    const name = `saga ${isKnownSaga ? parsedMessage.saga : 'unknown'} ${isReply ? 'reply' : parsedMessage.action}`;
+    const spanFields = { consumer: context.consumer, saga: parsedMessage.saga, id: parsedMessage.id };
+    return withSagaSpan(name, { ...spanFields, ...(isReply && { step: parsedMessage.step }) }, () =>
+      handleSagaMessage(message, context, parsedMessage).catch((error: unknown) =>
+        dropSweepTick(parsedMessage, context, error),
+      ),
     );
   };
 }
@@ -135,43 +145,43 @@ function createDefinitionLookup(
 ): (saga: string, version: number | undefined) => SagaDefinition | undefined {
   const checkDefinition = port([], 'a saga, for example defineSaga(name, options).compensable(…)');
   listOf(checkDefinition, 'an array of sagas')('sagas', sagas);
-  const byName = new Map<string, Map<number, SagaDefinition>>();
+  const definitionsByName = new Map<string, Map<number, SagaDefinition>>();
   for (const [index, saga] of sagas.entries()) {
     const { name, version, plan } = saga;
     if (!Array.isArray(plan) || plan.length === 0)
       throw optionError(`sagas[${index}]`, saga, 'a saga with at least one step');
-    const versions = byName.get(name) ?? new Map<number, SagaDefinition>();
-    if (versions.has(version))
+    const definitionsByVersion = definitionsByName.get(name) ?? new Map<number, SagaDefinition>();
+    if (definitionsByVersion.has(version))
       throw optionError(`sagas[${index}]`, `${name} ${version}`, 'one definition for each name and version');
-    byName.set(name, versions.set(version, saga));
+    definitionsByName.set(name, definitionsByVersion.set(version, saga));
   }
   return (saga, version) => {
-    const versions = byName.get(saga);
-    return versions?.get(version ?? Math.max(...versions.keys()));
+    const definitionsByVersion = definitionsByName.get(saga);
+    return definitionsByVersion?.get(version ?? Math.max(...definitionsByVersion.keys()));
   };
 }
 
-function eventOf(incoming: OrchestratorMessage, ref: SagaRef, message: Message): SagaEvent {
+function eventOf(parsedMessage: OrchestratorMessage, ref: SagaRef, message: Message): SagaEvent {
   const dedupId = message.attributes[ATTRIBUTE.dedupId];
   const id = dedupId === undefined ? {} : { id: dedupId };
-  switch (incoming.action) {
+  switch (parsedMessage.action) {
     case 'start':
       return { ...id, kind: 'start', ref, body: readJsonText(message) };
     case 'tick':
-      return incoming.arm === SWEEP_TIMER_MARKER
+      return parsedMessage.arm === SWEEP_TIMER_MARKER
         ? { ...id, kind: 'sweep' }
-        : { ...id, kind: 'tick', arm: incoming.arm };
+        : { ...id, kind: 'tick', arm: parsedMessage.arm };
     case 'cancel':
     case 'retry':
-      return { ...id, kind: incoming.action };
+      return { ...id, kind: parsedMessage.action };
     case 'settle':
       return { ...id, kind: 'settle', ...parseSettle(readJsonText(message)) };
     case 'do':
     case 'undo':
     case 'withdraw': {
-      const { step, action, outcome, code } = incoming;
-      const reply = { step, action, outcome, reply: readJsonText(message) };
-      return { ...id, kind: 'reply', ...reply, ...(code !== undefined && { code }) };
+      const { step, action, outcome, code } = parsedMessage;
+      const replyFields = { step, action, outcome, reply: readJsonText(message) };
+      return { ...id, kind: 'reply', ...replyFields, ...(code !== undefined && { code }) };
     }
   }
 }
@@ -197,19 +207,19 @@ function retryEarlyTimer(): Outcome {
 
 /** Every sweep sends a new tick, so retrying the ticks of an unreadable instance would multiply them. Rethrows other errors. */
 function dropSweepTick(
-  incoming: OrchestratorMessage,
+  parsedMessage: OrchestratorMessage,
   { log }: Pick<Context, 'log'>,
   error: unknown,
 ): Outcome {
   if (
-    incoming.action !== 'tick' ||
-    incoming.arm !== SWEEP_TIMER_MARKER ||
+    parsedMessage.action !== 'tick' ||
+    parsedMessage.arm !== SWEEP_TIMER_MARKER ||
     codeOf(error) !== 'UNREADABLE_SAGA'
   )
     throw error;
   const fields = {
-    saga: incoming.saga,
-    instance: identifierHash(incoming.id),
+    saga: parsedMessage.saga,
+    instance: identifierHash(parsedMessage.id),
     code: codeOf(error),
     error: textOf(error),
   };

@@ -107,8 +107,11 @@ export function outsideParticipant<Tx>(records: StepRecords<Tx>, options: Outsid
   /**
    * Calls the service and records the result. Returns undefined if the step has no `call` or its record has changed.
    */
-  const callService = async (received: ReceivedCommand, bodyText: string): Promise<StepReply | undefined> => {
-    const { ref, command, context } = received;
+  const callService = async (
+    receivedCommand: ReceivedCommand,
+    bodyText: string,
+  ): Promise<StepReply | undefined> => {
+    const { ref, command, context } = receivedCommand;
     const call = options.steps[ref.step]?.call;
     if (call === undefined) return undefined;
     const stepResult = await call(parseSagaJson(bodyText), { ...context, saga: sagaStepOf(command) });
@@ -140,9 +143,9 @@ export function outsideParticipant<Tx>(records: StepRecords<Tx>, options: Outsid
   };
 
   /** Decides the next action and records it in one transaction. */
-  const recordNextAction = (received: ReceivedCommand, bodyText: string): Promise<NextAction> =>
-    records.change<NextAction>(received.ref, (record) => {
-      const { ref, command } = received;
+  const recordNextAction = (receivedCommand: ReceivedCommand, bodyText: string): Promise<NextAction> =>
+    records.change<NextAction>(receivedCommand.ref, (record) => {
+      const { ref, command } = receivedCommand;
       const decision = decideStep(ref, command, record);
       if (decision.kind === 'say') {
         const { answer, record: newRecord } = decision;
@@ -167,17 +170,19 @@ export function outsideParticipant<Tx>(records: StepRecords<Tx>, options: Outsid
     });
 
   const computeReply = async (
-    received: ReceivedCommand,
+    receivedCommand: ReceivedCommand,
     bodyText: string,
   ): Promise<StepReply | 'unknown'> => {
     for (let round = 0; round < MAX_RECORD_READS; round += 1) {
-      const next = await recordNextAction(received, bodyText);
+      const next = await recordNextAction(receivedCommand, bodyText);
       if (next.kind === 'unknown') return next.kind;
       if (next.kind === 'say') return next.answer;
       const result =
-        next.kind === 'refund' ? await runRefund(received) : await callService(received, next.body);
+        next.kind === 'refund'
+          ? await runRefund(receivedCommand)
+          : await callService(receivedCommand, next.body);
       // An undo or a withdrawal needs another round, now that the call's result is recorded.
-      const isFinalReply = next.kind === 'refund' || received.command.action === 'do';
+      const isFinalReply = next.kind === 'refund' || receivedCommand.command.action === 'do';
       if (result !== undefined && isFinalReply) return result;
     }
     throw new TransientError(
@@ -187,11 +192,11 @@ export function outsideParticipant<Tx>(records: StepRecords<Tx>, options: Outsid
   };
 
   return async (message: Message, context) => {
-    const received = { ...readCommand(message, context, allowedTopics), context };
-    const { command } = received;
+    const receivedCommand = { ...readCommand(message, context, allowedTopics), context };
+    const { command } = receivedCommand;
     return observeStep(command, context, options.steps, async () => {
-      const answer = await computeReply(received, readJsonText(message));
-      return answer === 'unknown' ? retryUnknownStep(command) : ackWithReply(message, command, answer);
+      const stepReply = await computeReply(receivedCommand, readJsonText(message));
+      return stepReply === 'unknown' ? retryUnknownStep(command) : ackWithReply(message, command, stepReply);
     });
   };
 }

@@ -140,10 +140,10 @@ export function participant<Tx>(records: StepRecords<Tx>, options: ParticipantOp
   const allowedTopics = checkParticipant(options, ['do', 'undo'], records);
 
   const runStep = async (
-    received: ReceivedCommand<Tx>,
+    receivedCommand: ReceivedCommand<Tx>,
     functionName: 'do' | 'undo',
   ): Promise<Readonly<{ answer: StepReply; record?: StepRecord }> | undefined> => {
-    const { ref, command, body, context } = received;
+    const { ref, command, body, context } = receivedCommand;
     const step = options.steps[ref.step]?.[functionName];
     if (step === undefined) return undefined;
     const afterCommitCallbacks: (() => void)[] = [];
@@ -151,33 +151,36 @@ export function participant<Tx>(records: StepRecords<Tx>, options: ParticipantOp
       const stepResult = await step(body, {
         ...context,
         transaction,
-        afterCommit: (call) => void afterCommitCallbacks.push(call),
+        afterCommit: (callback) => void afterCommitCallbacks.push(callback),
         saga: sagaStepOf(command),
       });
       const result = parseStepResult(stepResult, functionName, ref.step);
       return { result, isKept: result.answer.outcome !== 'refused' };
     });
     // A rejection discards the step's writes, so its `afterCommit` callbacks are discarded too.
-    if (answer.outcome !== 'refused') for (const call of afterCommitCallbacks) context.afterCommit(call);
+    if (answer.outcome !== 'refused')
+      for (const callback of afterCommitCallbacks) context.afterCommit(callback);
     // An undo or a retriable step will be retried, so its rejection is sent but not recorded.
     const shouldRecord =
       answer.outcome !== 'refused' || (functionName === 'do' && command.kind !== 'retriable');
     return { answer, ...(shouldRecord && { record: { ref, state, ...replyFieldsOf(answer) } }) };
   };
 
-  const handle = async (message: Message, received: ReceivedCommand<Tx>): Promise<Outcome> => {
-    const { ref, command, context } = received;
+  const handleCommand = async (message: Message, receivedCommand: ReceivedCommand<Tx>): Promise<Outcome> => {
+    const { ref, command, context } = receivedCommand;
     const decision = decideStep(ref, command, await records.readIn(context.transaction, ref));
     if (decision.kind === 'repeat') return retryOutsideParticipantStep(ref.step);
-    const result = decision.kind === 'run' ? await runStep(received, decision.what) : decision;
+    const result = decision.kind === 'run' ? await runStep(receivedCommand, decision.what) : decision;
     if (result === undefined) return retryUnknownStep(command);
     if (result.record !== undefined) records.writeIn(context.transaction, result.record);
     return ackWithReply(message, command, result.answer);
   };
 
   return async (message, context) => {
-    const received = receiveCommand<Tx>(message, context, allowedTopics);
-    return observeStep(received.command, context, options.steps, () => handle(message, received));
+    const receivedCommand = receiveCommand<Tx>(message, context, allowedTopics);
+    return observeStep(receivedCommand.command, context, options.steps, () =>
+      handleCommand(message, receivedCommand),
+    );
   };
 }
 
@@ -216,13 +219,13 @@ export function readCommand(
   { consumer }: Pick<Context, 'consumer'>,
   { topics, project }: AllowedReplyTopics,
 ): Readonly<{ ref: StepRef; command: Command; body: unknown }> {
-  const parsed = parseCommand(message);
-  const replyTo = toFullTopicName(parsed.replyTo, project);
+  const parsedCommand = parseCommand(message);
+  const replyTo = toFullTopicName(parsedCommand.replyTo, project);
   if (replyTo === undefined || !topics.includes(replyTo)) {
-    const text = `The command's reply topic ${JSON.stringify(parsed.replyTo.slice(0, 100))} is not in this participant's replyTo option.`;
+    const text = `The command's reply topic ${JSON.stringify(parsedCommand.replyTo.slice(0, 100))} is not in this participant's replyTo option.`;
     throw new PermanentError('SAGA_REPLY_TOPIC_REFUSED', `${text} Allowed topics: ${topics.join(', ')}.`);
   }
-  const command = { ...parsed, replyTo };
+  const command = { ...parsedCommand, replyTo };
   const { saga, id, step } = command;
   return { ref: { consumer, saga, id, step }, command, body: parseSagaJson(readJsonText(message)) };
 }
@@ -266,10 +269,10 @@ function parseStepResult(
   if (kind === 'done' && functionName === 'do') return { answer: { outcome: 'done', reply }, state: 'done' };
   if (kind === 'undone' && functionName === 'undo')
     return { answer: { outcome: 'undone', reply }, state: 'undone' };
-  const expected = functionName === 'do' ? 'done() or refused(code)' : 'undone() or refused(code)';
+  const expectedText = functionName === 'do' ? 'done() or refused(code)' : 'undone() or refused(code)';
   throw new TransientError(
     'NO_OUTCOME',
-    `The "${functionName}" function of step ${step} did not return a valid result. Return ${expected}.`,
+    `The "${functionName}" function of step ${step} did not return a valid result. Return ${expectedText}.`,
   );
 }
 

@@ -13,9 +13,10 @@ export function advance(draft: Draft): void {
 }
 
 function runNextSteps(draft: Draft): void {
-  for (const group of groupsOf(draft.plan)) {
-    for (const plan of group) if (statusOf(draft, plan.name) === 'idle') startStep(draft, plan);
-    if (group.some(({ name }) => !isDoneOrSkipped(draft, name))) return;
+  for (const stepGroup of groupsOf(draft.plan)) {
+    for (const stepPlan of stepGroup)
+      if (statusOf(draft, stepPlan.name) === 'idle') startStep(draft, stepPlan);
+    if (stepGroup.some(({ name }) => !isDoneOrSkipped(draft, name))) return;
   }
   draft.state = 'completed';
 }
@@ -23,27 +24,27 @@ function runNextSteps(draft: Draft): void {
 const isDoneOrSkipped = (draft: Draft, name: string): boolean =>
   ['done', 'skipped'].includes(statusOf(draft, name));
 
-function startStep(draft: Draft, plan: StepPlan): void {
-  const { name } = plan;
+function startStep(draft: Draft, stepPlan: StepPlan): void {
+  const { name } = stepPlan;
   const hasCondition = draft.definition.functions[name]?.when !== undefined;
   if (hasCondition && !callStepFunction(draft, name, 'when'))
     draft.steps[name] = { status: 'skipped', attempt: 0 };
-  else sendCommand(draft, plan, 'do');
+  else sendCommand(draft, stepPlan, 'do');
 }
 
 /** Undoes the groups in reverse order, and waits for each before it starts the previous group. */
 function undoNextSteps(draft: Draft): void {
-  for (const group of groupsOf(draft.plan).toReversed()) {
-    for (const plan of group) undoStep(draft, plan);
-    if (group.some(({ name }) => statusOf(draft, name) === 'undoing')) return;
+  for (const stepGroup of groupsOf(draft.plan).toReversed()) {
+    for (const stepPlan of stepGroup) undoStep(draft, stepPlan);
+    if (stepGroup.some(({ name }) => statusOf(draft, name) === 'undoing')) return;
   }
   draft.state = 'compensated';
 }
 
-function undoStep(draft: Draft, plan: StepPlan): void {
-  const status = statusOf(draft, plan.name);
+function undoStep(draft: Draft, stepPlan: StepPlan): void {
+  const status = statusOf(draft, stepPlan.name);
   // A step without a reply is undone too, because only the participant's record shows whether it ran.
-  if (status === 'done' || status === 'doing') sendCommand(draft, plan, 'undo');
+  if (status === 'done' || status === 'doing') sendCommand(draft, stepPlan, 'undo');
 }
 
 function compensate(draft: Draft, reason: string): void {

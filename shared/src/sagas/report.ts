@@ -50,15 +50,15 @@ export function withSagaSpan(
   });
 }
 
-/** Reports an event after its commit is confirmed. `previous` is the instance before the event. */
+/** Reports an event after its commit is confirmed. `previousInstance` is the instance before the event. */
 export function reportCommitted(
-  previous: Instance | undefined,
+  previousInstance: Instance | undefined,
   { instance, answer, commands }: Decision,
   context: Pick<Context, 'consumer' | 'log'>,
 ): void {
   if (instance === undefined) return;
   const { state, reason, ref } = instance;
-  reportMetrics(previous, { instance, commands }, context.consumer);
+  reportMetrics(previousInstance, { instance, commands }, context.consumer);
   const fields = { saga: ref.saga, instance: identifierHash(ref.id), state, answer };
   const { log } = context;
   if (isParked(instance)) {
@@ -70,14 +70,14 @@ export function reportCommitted(
 }
 
 function reportMetrics(
-  previous: Instance | undefined,
+  previousInstance: Instance | undefined,
   { instance, commands }: Required<Pick<Decision, 'instance' | 'commands'>>,
   consumer: string,
 ): void {
   const metricAttributes: Attributes = { [ATTR.consumer]: consumer, [ATTR.saga]: instance.ref.saga };
-  if (previous === undefined) count('sagasStarted', metricAttributes);
+  if (previousInstance === undefined) count('sagasStarted', metricAttributes);
   if (isEnded(instance)) count('sagasEnded', { ...metricAttributes, [ATTR.answer]: instance.state });
-  if (isParked(instance) && (previous === undefined || !isParked(previous)))
+  if (isParked(instance) && (previousInstance === undefined || !isParked(previousInstance)))
     count('sagasParked', metricAttributes);
   for (const { step, action, attempt } of commands) {
     const attemptLabel = attempt === 1 ? 'first' : 'again';
@@ -110,8 +110,8 @@ export async function reportOldestUnfinished(
   try {
     for (const [state, query] of Object.entries(UNFINISHED_QUERIES)) {
       const { items } = await store.list({ consumer, ...query, limit: 1 });
-      const [oldest] = items;
-      const ageMs = oldest === undefined ? 0 : Math.max(0, nowMs - oldest.startedAtMs);
+      const [oldestInstance] = items;
+      const ageMs = oldestInstance === undefined ? 0 : Math.max(0, nowMs - oldestInstance.startedAtMs);
       gauge('openSagas', ageMs / 1_000, { [ATTR.consumer]: consumer, [ATTR.answer]: state });
     }
   } catch (error) {

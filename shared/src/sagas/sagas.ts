@@ -126,7 +126,7 @@ export type Sagas = Readonly<{
 const DEFAULT_PAGE_SIZE = 100;
 const MAX_PAGE_SIZE = 500;
 const POLL_BACKOFF: BackoffRange = { minMs: 100, maxMs: 2_000 };
-const STATES = [
+const SAGA_STATES = [
   'running',
   'compensating',
   'completed',
@@ -179,14 +179,14 @@ export function sagas(store: Pick<SagaStore<never>, 'read' | 'list'>, options: S
     if (existingResult !== undefined) return { call, answer: existingResult };
     await publisher.publish(operatorMessage(ref, action, body, topic, call));
     const deadline = clock.monotonic() + timeoutMs;
-    for (let polls = 1; ; polls += 1) {
+    for (let pollCount = 1; ; pollCount += 1) {
       const result = await readResult();
       if (result !== undefined) return { call, answer: result };
       if (clock.monotonic() >= deadline) {
         const text = `The orchestrator did not respond to ${action} within ${timeoutMs} ms. Check that it is running, and try again with the call ID "${call}".`;
         throw new TransientError('SAGA_NO_ANSWER', text);
       }
-      await sleep(clock, exponentialBackoffMs(polls, POLL_BACKOFF));
+      await sleep(clock, exponentialBackoffMs(pollCount, POLL_BACKOFF));
     }
   };
 
@@ -200,7 +200,7 @@ export function sagas(store: Pick<SagaStore<never>, 'read' | 'list'>, options: S
     async list(callOptions = {}) {
       checkOptions<SagaListOptions>(callOptions, {
         saga: text,
-        state: oneOf(...STATES),
+        state: oneOf(...SAGA_STATES),
         parked: flag,
         version: integer(1),
         olderThan: duration,
@@ -220,11 +220,11 @@ export function sagas(store: Pick<SagaStore<never>, 'read' | 'list'>, options: S
       return { sagas: items.map(viewOf), ...(next !== undefined && { nextPageToken: next }) };
     },
     async cancel(saga, id, callOptions = {}) {
-      checkCall(saga, id, callOptions);
+      checkCallArguments(saga, id, callOptions);
       return sendOperatorCall(saga, id, 'cancel', '', callOptions);
     },
     async retry(saga, id, callOptions = {}) {
-      checkCall(saga, id, callOptions);
+      checkCallArguments(saga, id, callOptions);
       return sendOperatorCall(saga, id, 'retry', '', callOptions);
     },
     async settle(saga, id, step, callOptions) {
@@ -246,7 +246,7 @@ export function sagas(store: Pick<SagaStore<never>, 'read' | 'list'>, options: S
   };
 }
 
-function checkCall(saga: string, id: string, callOptions: CallOptions): void {
+function checkCallArguments(saga: string, id: string, callOptions: CallOptions): void {
   text('saga', saga);
   text('id', id);
   checkOptions<CallOptions>(callOptions, { call: text });

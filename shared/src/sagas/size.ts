@@ -48,15 +48,15 @@ export function checkStateSize(instance: Instance, maxBytes: number): void {
 
 /** Drops non-essential parts until the instance fits. The latest history entry stays: an operator reads the result there. */
 export function shrinkToFit(instance: Instance): Instance {
-  let shrunk = instance;
-  for (const shrink of [withoutBodies, withoutUnneededReplies, withShortTexts]) {
-    if (storedBytes(shrunk) <= MAX_INSTANCE_BYTES) return shrunk;
-    shrunk = shrink(shrunk);
+  let shrunkInstance = instance;
+  for (const shrinkInstance of [withoutBodies, withoutUnneededReplies, withShortTexts]) {
+    if (storedBytes(shrunkInstance) <= MAX_INSTANCE_BYTES) return shrunkInstance;
+    shrunkInstance = shrinkInstance(shrunkInstance);
   }
-  const history = [...shrunk.history];
-  let excessBytes = storedBytes(shrunk) - MAX_INSTANCE_BYTES;
+  const history = [...shrunkInstance.history];
+  let excessBytes = storedBytes(shrunkInstance) - MAX_INSTANCE_BYTES;
   while (excessBytes > 0 && history.length > 1) excessBytes -= byteLength(JSON.stringify(history.shift()));
-  return { ...shrunk, history };
+  return { ...shrunkInstance, history };
 }
 
 const totalBytes = (texts: readonly (string | undefined)[]): number =>
@@ -91,9 +91,9 @@ const withoutUnneededReplies = (instance: Instance): Instance =>
 
 const withShortTexts = (instance: Instance): Instance => ({
   ...instance,
-  ...(instance.reason !== undefined && { reason: shorten(instance.reason) }),
-  history: instance.history.map((entry) => ({ ...entry, event: shorten(entry.event) })),
+  ...(instance.reason !== undefined && { reason: shortenText(instance.reason) }),
+  history: instance.history.map((entry) => ({ ...entry, event: shortenText(entry.event) })),
 });
 
-const shorten = (text: string): string =>
+const shortenText = (text: string): string =>
   byteLength(text) <= MAX_TEXT_BYTES ? text : `${truncateText(text, MAX_TEXT_BYTES - 3)}…`;

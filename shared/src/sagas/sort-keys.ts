@@ -41,12 +41,15 @@ export function listRange({ consumer, state, parked }: SagaQuery): Range {
   const matchingGroups = STATE_GROUPS.map((stateGroup, index) => ({ bucket: stateGroup, index })).filter(
     ({ bucket }) => stateGroupMatches(bucket, state, parked),
   );
-  const [first, last] = [matchingGroups[0]?.index ?? 0, matchingGroups.at(-1)?.index ?? 0];
+  const [firstGroupIndex, lastGroupIndex] = [
+    matchingGroups[0]?.index ?? 0,
+    matchingGroups.at(-1)?.index ?? 0,
+  ];
   const consumerHash = hashOf(consumer);
   return {
     field: 'byState',
-    from: `${consumerHash}/${first}/`,
-    to: `${consumerHash}/${last}/${MAX_CODE_POINT}`,
+    from: `${consumerHash}/${firstGroupIndex}/`,
+    to: `${consumerHash}/${lastGroupIndex}/${MAX_CODE_POINT}`,
   };
 }
 

@@ -63,7 +63,7 @@ export type StepRecords<Tx> = Readonly<{
    */
   buffered<Result>(
     transaction: Tx,
-    work: (own: Tx) => Promise<Readonly<{ result: Result; isKept: boolean }>>,
+    work: (bufferedTransaction: Tx) => Promise<Readonly<{ result: Result; isKept: boolean }>>,
   ): Promise<Result>;
   /**
    * Reads the record, applies `rule` and writes the result, in a transaction of its own. The rule may run several

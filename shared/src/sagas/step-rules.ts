@@ -75,10 +75,10 @@ function replyFromRecord(
   { state, reply, code }: StepRecord & Readonly<{ state: SettledState }>,
 ): StepDecision {
   const outcome = outcomes[state];
-  const includesStoredReply = outcome === 'done' || outcome === 'undone' || outcome === 'refused';
+  const shouldIncludeReply = outcome === 'done' || outcome === 'undone' || outcome === 'refused';
   const hasCode = outcome === 'refused' && code !== undefined;
   return {
     kind: 'say',
-    answer: { outcome, reply: includesStoredReply ? reply : '', ...(hasCode && { code }) },
+    answer: { outcome, reply: shouldIncludeReply ? reply : '', ...(hasCode && { code }) },
   };
 }

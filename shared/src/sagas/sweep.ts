@@ -34,7 +34,7 @@ export type SagaSweepOptions = Readonly<{
 }>;
 
 /** The maximum number of concurrent publishes. */
-const CONCURRENCY = 8;
+const PUBLISH_CONCURRENCY = 8;
 const PAGE_SIZE = 100;
 
 /**
@@ -60,14 +60,14 @@ export function sweepSagas(
 
   return async (context) => {
     sweepContext('context', context);
-    const total: Tally = { due: 0, done: 0, failed: 0, isWhole: true };
+    const sweepTotals: Tally = { due: 0, done: 0, failed: 0, isWhole: true };
     const { consumer, deadline, signal, log } = context;
     const shouldStop = (): boolean => clock.monotonic() >= deadline || signal.aborted;
 
     let hasReportedStall = false;
 
     const replaceTimer = async ({ ref, wakeAtMs }: DueInstance): Promise<void> => {
-      total.due += 1;
+      sweepTotals.due += 1;
       if (!hasReportedStall && clock.now() - wakeAtMs > STALLED_AFTER_MS) {
         hasReportedStall = true;
         const text = 'A saga timer is over ten minutes late. Check that the orchestrator receives its topic.';
@@ -75,43 +75,43 @@ export function sweepSagas(
       }
       try {
         await publisher.publish(sweepMessage(ref, topic, randomUUID()));
-        total.done += 1;
+        sweepTotals.done += 1;
         log.warn('A saga timer was overdue, so the sweep sent a replacement.', {
           event: 'saga_woken',
           saga: ref.saga,
           instance: identifierHash(ref.id),
         });
       } catch (error) {
-        total.failed += 1;
+        sweepTotals.failed += 1;
         const fields = { saga: ref.saga, code: codeOf(error), error: textOf(error) };
         log.warn('Could not replace a saga timer. The next sweep will try again.', fields);
       }
     };
     const shards = Array.from({ length: store.shards }, (_, shard) => shard).values();
-    const shardWorkerCount = Math.min(CONCURRENCY, store.shards);
+    const shardWorkerCount = Math.min(PUBLISH_CONCURRENCY, store.shards);
     // A store with few shards (Postgres has one) gets the same concurrency within each page.
     const replaceTimers = async (items: readonly DueInstance[]): Promise<void> => {
-      const remaining = items.values();
+      const remainingInstances = items.values();
       const replaceRemainingTimers = async (): Promise<void> => {
-        for (const item of remaining) if (!shouldStop()) await replaceTimer(item);
+        for (const item of remainingInstances) if (!shouldStop()) await replaceTimer(item);
       };
       await Promise.all(
-        Array.from({ length: Math.floor(CONCURRENCY / shardWorkerCount) }, replaceRemainingTimers),
+        Array.from({ length: Math.floor(PUBLISH_CONCURRENCY / shardWorkerCount) }, replaceRemainingTimers),
       );
     };
     const sweepShards = async (): Promise<void> => {
       for (const shard of shards) {
-        for (let after: string | undefined; !shouldStop(); ) {
-          const page = await store.due(consumer, shard, SWEEP_GRACE_MS, PAGE_SIZE, after);
+        for (let pageCursor: string | undefined; !shouldStop(); ) {
+          const page = await store.due(consumer, shard, SWEEP_GRACE_MS, PAGE_SIZE, pageCursor);
           await replaceTimers(page.items);
-          after = page.next;
-          if (after === undefined) break;
+          pageCursor = page.next;
+          if (pageCursor === undefined) break;
         }
       }
     };
     await Promise.all(Array.from({ length: shardWorkerCount }, sweepShards));
-    total.isWhole = !shouldStop();
-    if (total.isWhole) await reportOldestUnfinished(store, context, clock.now());
-    return total;
+    sweepTotals.isWhole = !shouldStop();
+    if (sweepTotals.isWhole) await reportOldestUnfinished(store, context, clock.now());
+    return sweepTotals;
   };
 }

@@ -50,10 +50,10 @@ export function nextDueMs(instance: Instance, nowMs: number): number {
   const resendTimes = waitingSteps.map((step) => resendDueMs(step, nowMs));
   // The deadline no longer matters once the pivot is being withdrawn or is done.
   const isWithdrawing = waitingSteps.some(({ status }) => status === 'withdrawing');
-  const deadlineApplies = state === 'running' && !isWithdrawing && !isPastPointOfNoReturn(instance);
+  const isDeadlineActive = state === 'running' && !isWithdrawing && !isPastPointOfNoReturn(instance);
   return Math.min(
     ...resendTimes,
-    deadlineApplies ? (deadlineAtMs ?? Infinity) : Infinity,
+    isDeadlineActive ? (deadlineAtMs ?? Infinity) : Infinity,
     nowMs + MAX_WAKE_INTERVAL_MS,
   );
 }

@@ -23,11 +23,11 @@ export function resolveTopicOption(
   const project = projectId ?? store.project?.();
   const fullName = toFullTopicName(topic, project);
   if (fullName !== undefined) return fullName;
-  const expected =
+  const expectedText =
     project === undefined
       ? 'projects/PROJECT/topics/ID, or a topic ID together with the projectId option, because the store has no project ID yet'
       : 'a topic ID or projects/PROJECT/topics/ID';
-  throw optionError(path, topic, expected);
+  throw optionError(path, topic, expectedText);
 }
 
 /** Returns the full name, or undefined for an invalid name or a short ID without a project. */

@@ -65,8 +65,8 @@ export const traceRowId = ({ correlationId, consumer, dedupId }: TraceRow): stri
 /** Sorts by commit time, and by ID within one millisecond, so that the order is stable. */
 export const sortByCommitTime = (rows: readonly TraceRow[]): readonly TraceRow[] =>
   rows.toSorted((left, right) => {
-    const [first, second] = [Number(left.atMs), Number(right.atMs)];
-    if (first !== second) return first - second;
+    const [leftMs, rightMs] = [Number(left.atMs), Number(right.atMs)];
+    if (leftMs !== rightMs) return leftMs - rightMs;
     return traceRowId(left) < traceRowId(right) ? -1 : 1;
   });
 

@@ -85,11 +85,11 @@ export function sagaTraces(store: Pick<TraceStore<never>, 'read' | 'open'>): Tra
       });
       const { olderThan, pageSize = DEFAULT_PAGE_SIZE, pageToken } = options;
       const { items, next } = await store.open(toMilliseconds(olderThan, 'olderThan'), pageSize, pageToken);
-      const open = items.map(({ correlationId, beganAtMs = 0 }) => ({
+      const openTraces = items.map(({ correlationId, beganAtMs = 0 }) => ({
         correlationId,
         beganAt: new Date(beganAtMs),
       }));
-      return { open, ...(next !== undefined && { nextPageToken: next }) };
+      return { open: openTraces, ...(next !== undefined && { nextPageToken: next }) };
     },
   };
 }
@@ -97,18 +97,18 @@ export function sagaTraces(store: Pick<TraceStore<never>, 'read' | 'open'>): Tra
 /** Builds the tree by causation. Each row appears once, even if the causes form a cycle. */
 function treeOf(rows: readonly TraceRow[]): readonly TraceNode[] {
   const tracedIds = new Set(rows.map(({ dedupId }) => dedupId));
-  const visited = new Set<TraceRow>();
+  const visitedRows = new Set<TraceRow>();
   const nodeOf = (row: TraceRow): TraceNode => {
-    visited.add(row);
+    visitedRows.add(row);
     const causedRows = rows.filter(
-      (candidate) => candidate.causationId === row.dedupId && !visited.has(candidate),
+      (candidate) => candidate.causationId === row.dedupId && !visitedRows.has(candidate),
     );
     const { consumer, dedupId, outcome, sent, atMs } = row;
-    const children = causedRows.filter((candidate) => !visited.has(candidate)).map(nodeOf);
+    const children = causedRows.filter((candidate) => !visitedRows.has(candidate)).map(nodeOf);
     return { consumer, dedupId, outcome, sent, at: new Date(Number(atMs)), caused: children };
   };
-  const roots = rows.filter(({ causationId }) => causationId === undefined || !tracedIds.has(causationId));
-  const trees = roots.map(nodeOf);
-  for (const row of rows) if (!visited.has(row)) trees.push(nodeOf(row));
+  const rootRows = rows.filter(({ causationId }) => causationId === undefined || !tracedIds.has(causationId));
+  const trees = rootRows.map(nodeOf);
+  for (const row of rows) if (!visitedRows.has(row)) trees.push(nodeOf(row));
   return trees;
 }

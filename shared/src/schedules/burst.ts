@@ -44,9 +44,9 @@ export const joinBurst =
   (entry, nowMs) => {
     const isSameVersion = entry !== undefined && compareVersions(request.version, entry.version) === 0;
     if (isSameVersion && entry.state !== 'refused') return decideRedelivery(entry);
-    const recentlySeen = (entry?.burst?.seen ?? []).filter(({ atMs }) => nowMs - atMs < SEEN_RETENTION_MS);
-    const otherMessages = recentlySeen.filter(({ id }) => id !== arrival.copyId);
-    const isCopy = otherMessages.length < recentlySeen.length;
+    const recentMessages = (entry?.burst?.seen ?? []).filter(({ atMs }) => nowMs - atMs < SEEN_RETENTION_MS);
+    const otherMessages = recentMessages.filter(({ id }) => id !== arrival.copyId);
+    const isCopy = otherMessages.length < recentMessages.length;
     const arrivalRecord = arrival.copyId === undefined ? [] : [{ id: arrival.copyId, atMs: nowMs }];
     if (entry !== undefined && !isSameVersion) {
       // Desk also resends late copies of older messages, and their positions are too high.
@@ -55,8 +55,10 @@ export const joinBurst =
       if (!isNewer(arrival, entry)) {
         if (isCopy || arrivalRecord.length === 0) return { answer: 'stale' };
         // An older message is recorded too, because its copy can have a later publish time.
-        const seen = recentlySeen.toSpliced(-1, 0, ...arrivalRecord).slice(-MAX_REMEMBERED_MESSAGES);
-        return { answer: 'stale', entry: { ...entry, burst: { ...burstOf(entry), seen } } };
+        const seenMessages = recentMessages
+          .toSpliced(-1, 0, ...arrivalRecord)
+          .slice(-MAX_REMEMBERED_MESSAGES);
+        return { answer: 'stale', entry: { ...entry, burst: { ...burstOf(entry), seen: seenMessages } } };
       }
     }
     const seen = [...otherMessages, ...arrivalRecord].slice(-MAX_REMEMBERED_MESSAGES);
@@ -74,8 +76,8 @@ export const joinBurst =
       burst,
     };
     // A burst that is being delivered is not replaced: its run still needs the payload, and releases it.
-    const replaced = entry?.state === 'firing' ? {} : replacementEffects(entry);
-    return { answer: { kind: 'enqueue', entry: newEntry }, entry: newEntry, ...replaced };
+    const replacementFields = entry?.state === 'firing' ? {} : replacementEffects(entry);
+    return { answer: { kind: 'enqueue', entry: newEntry }, entry: newEntry, ...replacementFields };
   };
 
 /** Whether the message has arrived before, and another message of its key is newer. */
@@ -98,19 +100,19 @@ function isNewer({ position, rank, firstPublishMs }: Arrival, entry: Entry): boo
 }
 
 /** A message that wins by its rank may have the earlier time. It is moved, so that a key's positions only grow. */
-const positionAfter = (arrivalPosition: Version, previous: Version | undefined): Version =>
-  previous === undefined || compareVersions(arrivalPosition, previous) >= 0
+const positionAfter = (arrivalPosition: Version, previousPosition: Version | undefined): Version =>
+  previousPosition === undefined || compareVersions(arrivalPosition, previousPosition) >= 0
     ? arrivalPosition
-    : { ...arrivalPosition, atMs: previous.atMs + 1 };
+    : { ...arrivalPosition, atMs: previousPosition.atMs + 1 };
 
 /** Changes only attributes that the message had room for, so its size stays the same. */
 function withDueTime(delayed: Delayed, dueTimeMs: number, ageStartMs: number, position: Version): Delayed {
   const { attributes } = delayed.message;
-  const times = {
+  const timeAttributes = {
     [ATTRIBUTE.deliveredAfter]: new Date(ageStartMs).toISOString(),
     ...debounceTimeAttribute(position.atMs),
   };
-  const existingTimes = Object.entries(times).filter(([name]) => name in attributes);
+  const existingTimes = Object.entries(timeAttributes).filter(([name]) => name in attributes);
   const message = { ...delayed.message, attributes: { ...attributes, ...Object.fromEntries(existingTimes) } };
   return { ...delayed, dueTimeMs, scheduleTimeMs: dueTimeMs, message };
 }
@@ -128,8 +130,8 @@ export const startedBurstRef = (
 /** The position of a returning message lies in this range. Both ends are equal if it has `debounceTime`. */
 export type PositionRange = Readonly<{ earliest: Version; latest: Version }>;
 
-export const hasNewerBurstStarted = (started: Entry | undefined, { latest }: PositionRange): boolean =>
-  started !== undefined && compareVersions(latest, started.version) < 0;
+export const hasNewerBurstStarted = (startedEntry: Entry | undefined, { latest }: PositionRange): boolean =>
+  startedEntry !== undefined && compareVersions(latest, startedEntry.version) < 0;
 
 type Lease = Readonly<{ token: string; leaseMs: number }>;
 
@@ -152,7 +154,7 @@ export const startBurst =
       return { answer: 'busy' };
     const version =
       entry && compareVersions(entry.version, range.earliest) > 0 ? entry.version : range.earliest;
-    const started = {
+    const startedEntry = {
       ref,
       version,
       state: 'delivered',
@@ -160,7 +162,7 @@ export const startBurst =
       attempt: 0,
       atMs: nowMs,
     } as const;
-    return { answer: 'started', entry: withLease(started, lease, nowMs) };
+    return { answer: 'started', entry: withLease(startedEntry, lease, nowMs) };
   };
 
 export const renewBurst =

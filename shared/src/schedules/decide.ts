@@ -143,10 +143,10 @@ export const move =
     if (entry?.generation !== from || entry.state === 'cancelled') return { answer: 'superseded' };
     if (entry.state === 'firing' || entry.delayed === undefined || delayed === undefined)
       return { answer: 'tooLate' };
-    const moved = createEntry({ ...entry, generation, delayed }, 'unscheduled', nowMs, entry);
+    const movedEntry = createEntry({ ...entry, generation, delayed }, 'unscheduled', nowMs, entry);
     // No process is about to create its task, so the sweep need not wait the grace that a program gets.
     const atMs = nowMs - times.unscheduledGraceMs;
-    return { answer: 'moved', entry: { ...moved, atMs }, ...releasedBy(entry.delayed) };
+    return { answer: 'moved', entry: { ...movedEntry, atMs }, ...releasedBy(entry.delayed) };
   };
 
 /** Records that the task exists, unless the entry was replaced, canceled or fired in the meantime. */
@@ -182,17 +182,17 @@ export const fire =
  * messages arrive faster than a task is dispatched would replace every task, and never be delivered.
  */
 export const fireTask =
-  (task: Delayed, run: Parameters<typeof fire>[0]): Rule<Delayed | 'busy' | 'drop'> =>
+  (task: Delayed, publishRun: Parameters<typeof fire>[0]): Rule<Delayed | 'busy' | 'drop'> =>
   (entry, nowMs) => {
-    const burst = entry?.burstDeadlineMs === undefined ? undefined : entry;
-    const current = burst?.generation === run.generation ? undefined : burst?.delayed;
-    const isDue = current?.topic === task.topic && current.dueTimeMs <= task.dueTimeMs;
-    const target = isDue ? current : task;
-    const generation = target.entry?.generation ?? run.generation;
-    const { answer, ...rest } = fire({ ...run, generation })(entry, nowMs);
-    if (answer === 'fire') return { ...rest, answer: target };
+    const burstEntry = entry?.burstDeadlineMs === undefined ? undefined : entry;
+    const currentDelayed = burstEntry?.generation === publishRun.generation ? undefined : burstEntry?.delayed;
+    const isDue = currentDelayed?.topic === task.topic && currentDelayed.dueTimeMs <= task.dueTimeMs;
+    const delayedToFire = isDue ? currentDelayed : task;
+    const generation = delayedToFire.entry?.generation ?? publishRun.generation;
+    const { answer, ...rest } = fire({ ...publishRun, generation })(entry, nowMs);
+    if (answer === 'fire') return { ...rest, answer: delayedToFire };
     // A dropped task releases its payload, which another task of its burst may still be loading.
-    if (task.payload !== undefined && isInFlight(burst, nowMs)) return { answer: 'busy' };
+    if (task.payload !== undefined && isInFlight(burstEntry, nowMs)) return { answer: 'busy' };
     // The current message has its own task, so this one need not be retried.
     return { answer: isDue ? 'drop' : answer };
   };
@@ -201,10 +201,10 @@ export const fireTask =
 export const markDelivered =
   ({ generation, token }: PublishAttempt): Rule<'delivered' | 'movedOn'> =>
   (entry, nowMs) => {
-    const inFlight = (entry?.inFlight ?? []).filter((run) => run.token !== token);
+    const inFlightLeases = (entry?.inFlight ?? []).filter((publishRun) => publishRun.token !== token);
     // The schedule was replaced during the publish, which has now ended.
-    if (entry?.inFlight?.some((run) => run.token === token)) {
-      return { answer: 'movedOn', entry: { ...entry, inFlight } };
+    if (entry?.inFlight?.some((publishRun) => publishRun.token === token)) {
+      return { answer: 'movedOn', entry: { ...entry, inFlight: inFlightLeases } };
     }
     const holdsLease = entry?.generation === generation && entry.firing?.token === token;
     if (!holdsLease || entry.state !== 'firing') return { answer: 'movedOn' };
@@ -243,8 +243,8 @@ export const reopen: Rule<Readonly<{ kind: 'reopened'; entry: Entry }> | 'notRef
   if (entry?.state !== 'refused' || entry.delayed === undefined) return { answer: 'notRefused' };
   // Use a new task name, because the queue may remember the rejected one.
   const attempt = entry.attempt + 1;
-  const reopened: Entry = { ...entry, state: 'unscheduled', attempt, atMs: nowMs };
-  return { answer: { kind: 'reopened', entry: reopened }, entry: reopened };
+  const reopenedEntry: Entry = { ...entry, state: 'unscheduled', attempt, atMs: nowMs };
+  return { answer: { kind: 'reopened', entry: reopenedEntry }, entry: reopenedEntry };
 };
 
 /** Recovers an overdue entry. A lost task gets a new name. An unconfirmed task keeps its name, because it may exist. */
@@ -265,19 +265,19 @@ export const recordFailedSweep =
     // `recover` has already postponed an entry whose task was lost.
     if (entry?.state !== 'unscheduled' || (sweepAtMs(entry, times) ?? nowMs) > nowMs)
       return { answer: 'movedOn' };
-    const tried = { times: (entry.tried?.times ?? 0) + 1, atMs: nowMs };
-    return { answer: 'marked', entry: { ...entry, tried } };
+    const failedSweeps = { times: (entry.tried?.times ?? 0) + 1, atMs: nowMs };
+    return { answer: 'marked', entry: { ...entry, tried: failedSweeps } };
   };
 
 export function createEntry(
   { ref, version, generation, delayed }: NewSchedule,
   state: 'scheduled' | 'unscheduled',
   nowMs: number,
-  previous?: Entry,
+  previousEntry?: Entry,
 ): Entry & Readonly<{ delayed: Delayed }> {
-  const inFlight = previous === undefined ? [] : leasesToCarryOver(previous, nowMs);
+  const inFlightLeases = previousEntry === undefined ? [] : leasesToCarryOver(previousEntry, nowMs);
   const newEntry = { ref, version, state, generation, attempt: 0, dueTimeMs: delayed.dueTimeMs, delayed };
-  return { ...newEntry, ...(inFlight.length > 0 && { inFlight }), atMs: nowMs };
+  return { ...newEntry, ...(inFlightLeases.length > 0 && { inFlight: inFlightLeases }), atMs: nowMs };
 }
 
 function cancelEntry(

@@ -140,8 +140,8 @@ export const forwardedVersionId = (firstId: string, currentId: string): string =
 
 /** Whether a forwarded message with another first ID wrote this version. The version of a retry has no first ID. */
 export function hasOtherFirstId({ id }: Version, firstId: string): boolean {
-  const [first, current] = [id.slice(0, ID_DIGITS), id.slice(ID_DIGITS)];
-  return id.length === 2 * ID_DIGITS && first !== current && first !== padId(firstId);
+  const [storedFirstId, storedCurrentId] = [id.slice(0, ID_DIGITS), id.slice(ID_DIGITS)];
+  return id.length === 2 * ID_DIGITS && storedFirstId !== storedCurrentId && storedFirstId !== padId(firstId);
 }
 
 /** Returns the version that a change must exceed. */
@@ -180,8 +180,8 @@ export function leasesToCarryOver(entry: Entry, nowMs: number): readonly Publish
 
 const MAX_DOUBLINGS = 7;
 
-const backoffMs = (minMs: number, times: number): number =>
-  exponentialBackoffMs(times + 1, { minMs, maxMs: minMs * 2 ** MAX_DOUBLINGS });
+const backoffMs = (minMs: number, attemptCount: number): number =>
+  exponentialBackoffMs(attemptCount + 1, { minMs, maxMs: minMs * 2 ** MAX_DOUBLINGS });
 
 /** Returns the time at which the sweep must check the entry, or undefined if it has ended. */
 export function sweepAtMs(entry: Entry, times: LedgerTimes): number | undefined {

@@ -28,8 +28,8 @@ export function lazyLedger(load: () => Promise<Ledger>, options: LazyLedgerOptio
   checkOptions<LazyLedgerOptions>(options, { times: isObject, shards: shardCount });
   const { times = LEDGER_TIMES, shards = DEFAULT_SHARDS } = options;
   const getLedger = loadOnce(load);
-  const check: MigrationCheck = async (consumer) => findUnmigrated(await getLedger(), consumer);
-  return withMigrationCheck<Ledger>(check, {
+  const checkMigration: MigrationCheck = async (consumer) => findUnmigrated(await getLedger(), consumer);
+  return withMigrationCheck<Ledger>(checkMigration, {
     times,
     shards,
     change: async (id, rule) => (await getLedger()).change(id, rule),

@@ -33,7 +33,7 @@ export type MemoryLedgerOptions = Readonly<{
   shards?: number;
 }>;
 
-type Row = Readonly<{ entry: Entry; revision: number }>;
+type LedgerRow = Readonly<{ entry: Entry; revision: number }>;
 
 const MAX_ATTEMPTS = 5;
 
@@ -56,43 +56,43 @@ export function memoryLedger(options: MemoryLedgerOptions = {}): MemoryLedger {
     times: objectOf(TIMES_SHAPE),
     shards: shardCount,
   });
-  const { clock = systemClock(), times: given = {}, shards = DEFAULT_SHARDS } = options;
-  const times = { ...LEDGER_TIMES, ...given };
-  const rows = new Map<string, Row>();
-  let revisions = 0;
+  const { clock = systemClock(), times: timeOverrides = {}, shards = DEFAULT_SHARDS } = options;
+  const times = { ...LEDGER_TIMES, ...timeOverrides };
+  const rows = new Map<string, LedgerRow>();
+  let lastRevision = 0;
 
-  const findUnexpiredRow = (id: string): Row | undefined => {
-    const stored = rows.get(id);
-    if (stored === undefined) return undefined;
-    if ((expiresAtMs(stored.entry, times) ?? Infinity) > clock.now()) return stored;
+  const findUnexpiredRow = (id: string): LedgerRow | undefined => {
+    const storedRow = rows.get(id);
+    if (storedRow === undefined) return undefined;
+    if ((expiresAtMs(storedRow.entry, times) ?? Infinity) > clock.now()) return storedRow;
     rows.delete(id);
     return undefined;
   };
-  const write = (id: string, entry: Entry): void => {
-    revisions += 1;
-    rows.set(id, { entry, revision: revisions });
+  const writeEntry = (id: string, entry: Entry): void => {
+    lastRevision += 1;
+    rows.set(id, { entry, revision: lastRevision });
   };
   const readEntry = (id: string): EntryRead => ({ entry: findUnexpiredRow(id)?.entry, nowMs: clock.now() });
 
   /** Sorts by bytes, as Firestore sorts strings. */
-  const queryRange = ({ field, from, to }: Range, limit: number, after = ''): Page<[string, Row]> => {
-    const [low, high, cursor] = [from, to, after].map((text) => Buffer.from(text)) as [
+  const queryRange = ({ field, from, to }: Range, limit: number, after = ''): Page<[string, LedgerRow]> => {
+    const [lowerBound, upperBound, cursor] = [from, to, after].map((text) => Buffer.from(text)) as [
       Buffer,
       Buffer,
       Buffer,
     ];
-    const matches: { at: Buffer; text: string; item: [string, Row] }[] = [];
+    const matchingRows: { at: Buffer; text: string; item: [string, LedgerRow] }[] = [];
     for (const item of rows) {
       const text = sortKeys(item[0], item[1].entry, times, shards)[field];
       const keyBytes = Buffer.from(text ?? '');
-      if (text === null || keyBytes.compare(low) < 0 || keyBytes.compare(high) >= 0) continue;
-      if (after === '' || keyBytes.compare(cursor) > 0) matches.push({ at: keyBytes, text, item });
+      if (text === null || keyBytes.compare(lowerBound) < 0 || keyBytes.compare(upperBound) >= 0) continue;
+      if (after === '' || keyBytes.compare(cursor) > 0) matchingRows.push({ at: keyBytes, text, item });
     }
-    matches.sort((left, right) => left.at.compare(right.at));
-    const page = matches.slice(0, limit);
+    matchingRows.sort((left, right) => left.at.compare(right.at));
+    const page = matchingRows.slice(0, limit);
     const next = page.at(-1)?.text;
     const items = page.map(({ item }) => item);
-    return { items, ...(matches.length > limit && next !== undefined && { next }) };
+    return { items, ...(matchingRows.length > limit && next !== undefined && { next }) };
   };
 
   return {
@@ -101,7 +101,7 @@ export function memoryLedger(options: MemoryLedgerOptions = {}): MemoryLedger {
     async change(id, rule) {
       const { entry, nowMs } = readEntry(id);
       const decision = rule(entry, nowMs);
-      if (decision.entry !== undefined) write(id, decision.entry);
+      if (decision.entry !== undefined) writeEntry(id, decision.entry);
       return decision;
     },
     async read(id) {
@@ -110,12 +110,12 @@ export function memoryLedger(options: MemoryLedgerOptions = {}): MemoryLedger {
     shards,
     async due(consumer, shard, limit, after) {
       const { items, ...rest } = queryRange(dueRange(consumer, shard, clock.now()), limit, after);
-      const due = items.map(([id, { entry, revision }]) => ({
+      const dueEntries = items.map(([id, { entry, revision }]) => ({
         id,
         version: String(revision),
         dueMs: sweepAtMs(entry, times) ?? 0,
       }));
-      return { items: due, ...rest };
+      return { items: dueEntries, ...rest };
     },
     // In-memory entries are never unreadable.
     defer: async () => {},
@@ -149,7 +149,7 @@ export function memoryLedger(options: MemoryLedgerOptions = {}): MemoryLedger {
           [...transaction.reads].some(([id, revision]) => (findUnexpiredRow(id)?.revision ?? 0) !== revision)
         )
           continue;
-        for (const [id, entry] of transaction.writes) write(id, entry);
+        for (const [id, entry] of transaction.writes) writeEntry(id, entry);
         return result;
       }
       throw new TransientError(
@@ -160,5 +160,5 @@ export function memoryLedger(options: MemoryLedgerOptions = {}): MemoryLedger {
   };
 }
 
-const toMapEntries = (id: string, stored: Row | undefined): [string, Entry][] =>
-  stored === undefined ? [] : [[id, stored.entry]];
+const toMapEntries = (id: string, storedRow: LedgerRow | undefined): [string, Entry][] =>
+  storedRow === undefined ? [] : [[id, storedRow.entry]];

@@ -162,15 +162,15 @@ export function schedules<Transaction extends object>(
     payloads: somePayloads,
   });
   const { clock = systemClock(), consumer, source, topic, payloads } = options;
-  const { maxTaskBytes: asked = MAX_TASK_BYTES } = options;
-  const maxTaskBytes = Math.min(asked, MAX_ENTRY_BYTES);
+  const { maxTaskBytes: requestedMaxBytes = MAX_TASK_BYTES } = options;
+  const maxTaskBytes = Math.min(requestedMaxBytes, MAX_ENTRY_BYTES);
   checkAboveOverhead(maxTaskBytes, queue);
   const identitiesByTransaction = new WeakMap<Transaction, Map<string, ChangeIdentity>>();
 
   const refOf = (key: string): ScheduleRef => {
-    const isKey =
+    const isValidKey =
       typeof key === 'string' && key !== '' && byteLength(key) <= MAX_KEY_BYTES && key.isWellFormed();
-    if (isKey) return { consumer, source, key };
+    if (isValidKey) return { consumer, source, key };
     throw new PermanentError(
       'INVALID_MESSAGE',
       `The schedule key is ${formatValue(key)}. Expected: a well-formed string of 1 to ${MAX_KEY_BYTES} bytes.`,
@@ -189,20 +189,20 @@ export function schedules<Transaction extends object>(
   };
   const delayedOf = ({ version, generation }: ChangeIdentity, id: string, parts: ScheduleParts) => {
     const message = outgoing(topic, parts, { clock: { now: () => version.atMs } });
-    const received = {
+    const receivedMessage = {
       ...message,
       id: generation,
       data: Buffer.from(message.data),
       publishTime: new Date(version.atMs),
     };
-    const { scheduleKey, sequence, deliverAtMs = version.atMs } = parseDeliveryOptions(received);
+    const { scheduleKey, sequence, deliverAtMs = version.atMs } = parseDeliveryOptions(receivedMessage);
     if (scheduleKey !== undefined || sequence !== undefined) {
       const text = 'The message of a schedule cannot have scheduleKey or sequence. Remove the attribute.';
       throw new PermanentError('INVALID_MESSAGE', text);
     }
-    const dedupId = dedupIdOf(received, { source });
+    const dedupId = dedupIdOf(receivedMessage, { source });
     const delayedParts = { key: id, topic, dueTimeMs: deliverAtMs, dedupId, entry: { id, generation } };
-    return composeDelayed(received, delayedParts);
+    return composeDelayed(receivedMessage, delayedParts);
   };
   const createTask = async (id: string, entry: Entry): Promise<void> => {
     try {
@@ -227,9 +227,9 @@ export function schedules<Transaction extends object>(
     isObject('transaction', transaction);
     const ref = refOf(key);
     const id = entryId(ref);
-    const { entry: found, nowMs } = await ledger.readIn(transaction, id);
+    const { entry: existingEntry, nowMs } = await ledger.readIn(transaction, id);
     const identity = identityFor(transaction, id, () => ({
-      version: versionAfter(found, nowMs, randomUUID()),
+      version: versionAfter(existingEntry, nowMs, randomUUID()),
       generation: randomUUID(),
     }));
     let isUsed = false;
@@ -246,29 +246,31 @@ export function schedules<Transaction extends object>(
       return decision;
     };
     return {
-      found: found && viewOf(found),
+      found: existingEntry && viewOf(existingEntry),
       async put(parts) {
         markUsed();
         const { delayed, plain } = delayedOf(identity, id, parts);
-        const rule = (content: Delayed) =>
-          scheduleInTransaction({ ref, ...identity, delayed: content })(found, nowMs);
-        if (rule(delayed).entry === undefined) {
-          const { answer } = rule(delayed);
+        const decideSchedule = (content: Delayed) =>
+          scheduleInTransaction({ ref, ...identity, delayed: content })(existingEntry, nowMs);
+        if (decideSchedule(delayed).entry === undefined) {
+          const { answer } = decideSchedule(delayed);
           const isUnscheduledRerun =
-            found?.generation === identity.generation && found.state === 'unscheduled';
+            existingEntry?.generation === identity.generation && existingEntry.state === 'unscheduled';
           return {
             answer,
-            afterCommit: createAfterCommit(id, answer, isUnscheduledRerun ? found : undefined),
+            afterCommit: createAfterCommit(id, answer, isUnscheduledRerun ? existingEntry : undefined),
           };
         }
         const { answer, entry, released } = writeDecision(
-          rule(await offload(delayed, { queue, payloads, maxTaskBytes, plain })),
+          decideSchedule(await offload(delayed, { queue, payloads, maxTaskBytes, plain })),
         );
         return { answer, afterCommit: createAfterCommit(id, answer, entry, released) };
       },
       cancel() {
         markUsed();
-        const { answer, released } = writeDecision(cancelInTransaction({ ref, ...identity })(found, nowMs));
+        const { answer, released } = writeDecision(
+          cancelInTransaction({ ref, ...identity })(existingEntry, nowMs),
+        );
         return { answer, afterCommit: createAfterCommit(id, answer, undefined, released) };
       },
     };

@@ -40,11 +40,11 @@ export const pendingRange = (consumer: string): Range => ({
 });
 
 export function listRange({ consumer, source, prefix, beforeMs }: ListQuery): Range {
-  const base = scopeOf(consumer, source);
+  const scopeHash = scopeOf(consumer, source);
   if (prefix === '' && beforeMs !== undefined) {
-    return { field: 'byDueTime', from: `${base}/`, to: `${base}/${sortableMs(beforeMs)}` };
+    return { field: 'byDueTime', from: `${scopeHash}/`, to: `${scopeHash}/${sortableMs(beforeMs)}` };
   }
-  return { field: 'byKey', from: `${base}/${prefix}`, to: `${base}/${prefix}${MAX_CODE_POINT}` };
+  return { field: 'byKey', from: `${scopeHash}/${prefix}`, to: `${scopeHash}/${prefix}${MAX_CODE_POINT}` };
 }
 
 /** Applies the due-time filter, which a key range cannot express. */

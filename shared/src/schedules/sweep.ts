@@ -4,7 +4,7 @@
  *
  * Sweeps can run concurrently, because each entry is checked in its own transaction.
  */
-import { forEachAtMost } from '../async/pool.ts';
+import { forEachWithConcurrency } from '../async/pool.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { codeOf, PermanentError, textOf } from '../core/errors.ts';
 import type { TaskQueue } from '../tasks/task-queue.ts';
@@ -43,7 +43,7 @@ class TaskRejectedError extends Error {
 }
 
 /** Concurrent entries, the page size across all shards, and the minimum page size per shard. */
-const CONCURRENCY = 8;
+const SWEEP_CONCURRENCY = 8;
 const TOTAL_PAGE_SIZE = 200;
 const MIN_PAGE_SIZE = 10;
 /** No entry starts this close to the deadline, because an interrupted call costs it an attempt and doubles its wait. */
@@ -117,17 +117,21 @@ export function sweepSchedules(
       context.log.warn('Could not postpone a failed schedule.', fields);
     }
   };
-  const sweepEntry = async (item: DueEntry, context: SweepContext, total: SweepTotals): Promise<void> => {
+  const sweepEntry = async (
+    item: DueEntry,
+    context: SweepContext,
+    sweepTotals: SweepTotals,
+  ): Promise<void> => {
     const { id } = item;
-    total.due += 1;
+    sweepTotals.due += 1;
     try {
-      if (await recoverEntry(id, context)) total.done += 1;
+      if (await recoverEntry(id, context)) sweepTotals.done += 1;
     } catch (error) {
       if (error instanceof TaskRejectedError && (await tryMarkRejected(id, error, context))) {
-        total.refused += 1;
+        sweepTotals.refused += 1;
         return;
       }
-      total.failed += 1;
+      sweepTotals.failed += 1;
       const reason = error instanceof TaskRejectedError ? error.cause : error;
       await postponeEntry(item, reason, context);
       const fields = { entry: id, code: codeOf(reason), error: textOf(reason) };
@@ -138,7 +142,7 @@ export function sweepSchedules(
 
   return async (context) => {
     sweepContext('context', context);
-    const total: SweepTotals = { due: 0, done: 0, failed: 0, isWhole: false, refused: 0 };
+    const sweepTotals: SweepTotals = { due: 0, done: 0, failed: 0, isWhole: false, refused: 0 };
     const latestStartMs = Math.max(
       context.deadline - DEADLINE_MARGIN_MS,
       (clock.monotonic() + context.deadline) / 2,
@@ -148,11 +152,12 @@ export function sweepSchedules(
     /** The cursor of each shard that has more pages. */
     const cursors = new Map<number, string | undefined>();
     for (let shard = 0; shard < ledger.shards; shard += 1) cursors.set(shard, undefined);
-    const limit = Math.max(Math.ceil(TOTAL_PAGE_SIZE / ledger.shards), MIN_PAGE_SIZE);
+    const shardPageSize = Math.max(Math.ceil(TOTAL_PAGE_SIZE / ledger.shards), MIN_PAGE_SIZE);
     do {
       const pages = await Promise.all(
         [...cursors].map(
-          async ([shard, after]) => [shard, await ledger.due(context.consumer, shard, limit, after)] as const,
+          async ([shard, after]) =>
+            [shard, await ledger.due(context.consumer, shard, shardPageSize, after)] as const,
         ),
       );
       // The entries that have waited longest come first, across all shards.
@@ -160,18 +165,23 @@ export function sweepSchedules(
         .flatMap(([, page]) => page.items)
         .toSorted((left, right) => left.dueMs - right.dueMs);
       listedCount += items.length;
-      await forEachAtMost(CONCURRENCY, items, (item) => sweepEntry(item, context, total), shouldStop);
+      await forEachWithConcurrency(
+        SWEEP_CONCURRENCY,
+        items,
+        (item) => sweepEntry(item, context, sweepTotals),
+        shouldStop,
+      );
       for (const [shard, { next }] of pages) {
         if (next === undefined) cursors.delete(shard);
         else cursors.set(shard, next);
       }
     } while (cursors.size > 0 && !shouldStop());
-    total.isWhole = cursors.size === 0 && total.due === listedCount;
+    sweepTotals.isWhole = cursors.size === 0 && sweepTotals.due === listedCount;
     if (isMeasured()) {
-      const pending = await ledger.pending(context.consumer);
-      gauge('pendingSchedules', pending, { [ATTR.consumer]: context.consumer });
+      const pendingCount = await ledger.pending(context.consumer);
+      gauge('pendingSchedules', pendingCount, { [ATTR.consumer]: context.consumer });
     }
     await logUnmigrated(ledger, context.log, context.consumer);
-    return total;
+    return sweepTotals;
   };
 }

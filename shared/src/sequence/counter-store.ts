@@ -23,7 +23,7 @@ export type CounterStore = Readonly<{
 }>;
 
 /** Must exceed the number of concurrent requests for a key. Each process sends one at a time. */
-const REMEMBERED_REQUESTS = 50;
+const MAX_RECENT_REQUESTS = 50;
 
 export type Counter = Readonly<{
   epoch: string;
@@ -45,7 +45,7 @@ export function applyNumberRequest(
     counter: {
       epoch,
       next: next + request.count,
-      requests: [...requests, { id: request.id, first: next }].slice(-REMEMBERED_REQUESTS),
+      requests: [...requests, { id: request.id, first: next }].slice(-MAX_RECENT_REQUESTS),
     },
   };
 }

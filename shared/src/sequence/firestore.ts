@@ -29,7 +29,7 @@ export type FirestoreCountersOptions = CallOptions &
     scope?: string;
   }>;
 
-const VERSION = 1;
+const FORMAT_VERSION = 1;
 
 /** Where the counter of a key is stored. */
 export function counterDocuments(
@@ -98,7 +98,7 @@ export function firestoreCounters(
       let confirmedRange: NumberRange | undefined;
       let hasSentWrite = false;
       let isWriteUnconfirmed = false;
-      let runs = 0;
+      let transactionRunCount = 0;
       try {
         return await calls.transaction('taking of sequence numbers', async (checkDeadline) => {
           for (
@@ -116,8 +116,8 @@ export function firestoreCounters(
           return firestore.runTransaction(
             async (transaction) => {
               checkDeadline();
-              hasSeenContention ||= runs > 0;
-              runs += 1;
+              hasSeenContention ||= transactionRunCount > 0;
+              transactionRunCount += 1;
               isWriteUnconfirmed = hasSentWrite;
               const snapshot = await transaction.get(document);
               const { range, counter } = applyNumberRequest(
@@ -153,17 +153,21 @@ export function counterOf(
 ): Counter | undefined {
   if (data === undefined) return undefined;
   const { v, next, epoch, requests = [] } = data;
-  if (v === VERSION && Number.isSafeInteger(next) && typeof epoch === 'string') {
+  if (v === FORMAT_VERSION && Number.isSafeInteger(next) && typeof epoch === 'string') {
     return { epoch, next: next as number, requests: requests as Counter['requests'] };
   }
   throw new TransientError(
     'UNREADABLE_COUNTER',
-    `Document ${path} is not a valid counter. Expected: v = ${VERSION}, an integer "next" and a string "epoch".`,
+    `Document ${path} is not a valid counter. Expected: v = ${FORMAT_VERSION}, an integer "next" and a string "epoch".`,
   );
 }
 
 const updateFields = (counter: Counter) => ({ next: counter.next, requests: storedRequests(counter) });
-const createFields = (counter: Counter) => ({ v: VERSION, epoch: counter.epoch, ...updateFields(counter) });
+const createFields = (counter: Counter) => ({
+  v: FORMAT_VERSION,
+  epoch: counter.epoch,
+  ...updateFields(counter),
+});
 
 const storedRequests = (counter: Counter): Readonly<{ id: string; first: number }>[] =>
   counter.requests.map((request) => ({ ...request }));

@@ -84,10 +84,10 @@ export function sequencer(counters: CounterStore, options: SequencerOptions = {}
   port(['take'], 'a counter store, for example firestoreCounters(firestore)')('counters', counters);
   checkOptions<SequencerOptions>(options, { maxAttempts: integer(1), newId: callable });
   const { maxAttempts = 3, newId = randomUUID } = options;
-  const take = keyedBatch<number, Numbered>({
+  const takeNumbers = keyedBatch<number, Numbered>({
     async run(key, counts) {
-      const total = counts.reduce((sum, count) => sum + count, 0);
-      const { first, epoch } = await takeRange(counters, key, total, maxAttempts, newId);
+      const totalCount = counts.reduce((sum, count) => sum + count, 0);
+      const { first, epoch } = await takeRange(counters, key, totalCount, maxAttempts, newId);
       let number = first;
       return counts.map((count) => {
         number += count;
@@ -95,9 +95,9 @@ export function sequencer(counters: CounterStore, options: SequencerOptions = {}
       });
     },
   });
-  const reserve = async (key: string, count: number): Promise<Numbered> => {
+  const reserveNumbers = async (key: string, count: number): Promise<Numbered> => {
     checkSequenceKey(key);
-    return take(key, count);
+    return takeNumbers(key, count);
   };
 
   const numberBatch = async (
@@ -111,21 +111,23 @@ export function sequencer(counters: CounterStore, options: SequencerOptions = {}
     for (const message of messages) {
       // The original is checked too, because the added attributes would make an empty message look valid.
       checkOutgoing(message);
-      const worstCase = withNumber(message, longestPosition);
-      checkOutgoing(worstCase);
-      parseDeliveryOptions({ ...worstCase, publishTime: new Date() });
+      const worstCaseMessage = withNumber(message, longestPosition);
+      checkOutgoing(worstCaseMessage);
+      parseDeliveryOptions({ ...worstCaseMessage, publishTime: new Date() });
     }
     if (messages.length === 0) return [];
-    const first = await reserve(key, messages.length);
-    return messages.map((message, index) => withNumber(message, { ...first, number: first.number + index }));
+    const firstPosition = await reserveNumbers(key, messages.length);
+    return messages.map((message, index) =>
+      withNumber(message, { ...firstPosition, number: firstPosition.number + index }),
+    );
   };
   const number = async (key: string, message: OutgoingMessage): Promise<OutgoingMessage> => {
-    const [numbered] = await numberBatch(key, [message]);
-    return numbered ?? message;
+    const [numberedMessage] = await numberBatch(key, [message]);
+    return numberedMessage ?? message;
   };
 
   return {
-    next: (key) => reserve(key, 1),
+    next: (key) => reserveNumbers(key, 1),
     number,
     numberBatch,
     async publish(publisher, key, message) {
@@ -134,8 +136,8 @@ export function sequencer(counters: CounterStore, options: SequencerOptions = {}
     },
     async publishBatch(publisher, key, messages) {
       aPublisher('publisher', publisher);
-      const numbered = await numberBatch(key, messages);
-      const results = await Promise.allSettled(numbered.map((message) => publisher.publish(message)));
+      const numberedMessages = await numberBatch(key, messages);
+      const results = await Promise.allSettled(numberedMessages.map((message) => publisher.publish(message)));
       return results.map((result) => {
         if (result.status === 'rejected') throw result.reason;
         return result.value;

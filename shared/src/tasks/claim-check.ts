@@ -36,8 +36,8 @@ export async function offload(delayed: Delayed, encoding: TaskEncoding): Promise
 
 /** Returns the task, after storing its payload if necessary. Throws the errors of `offload`. */
 export async function encodeTask(delayed: Delayed, encoding: TaskEncoding): Promise<Task> {
-  const encoded = await encodeOrOffload(delayed, encoding);
-  return taskFor(encoded.delayed, encoded.body);
+  const encodedTask = await encodeOrOffload(delayed, encoding);
+  return taskFor(encodedTask.delayed, encodedTask.body);
 }
 
 /**
@@ -67,29 +67,33 @@ export const withinLimit = (delayed: Delayed, encoding: TaskEncoding): Delayed |
   encodeInline(delayed, encoding)?.delayed;
 
 /** Returns the reference that the payload has, or would have, for `owner`. */
-export const payloadRefOf = (delayed: Delayed, owner: string, plain: Message = delayed.message): PayloadRef =>
-  payloadRef(owner, encodeMessage(plain));
+export const payloadRefOf = (
+  delayed: Delayed,
+  owner: string,
+  untracedMessage: Message = delayed.message,
+): PayloadRef => payloadRef(owner, encodeMessage(untracedMessage));
 
 type EncodedTask = Readonly<{ delayed: Delayed; body: Buffer }>;
 
 function encodeInline(delayed: Delayed, encoding: TaskEncoding): EncodedTask | undefined {
   const { plain = delayed.message } = encoding;
-  const unchanged = encodeWithinLimit(delayed, encoding);
-  if (unchanged !== undefined || plain === delayed.message || delayed.payload !== undefined) return unchanged;
+  const unchangedTask = encodeWithinLimit(delayed, encoding);
+  if (unchangedTask !== undefined || plain === delayed.message || delayed.payload !== undefined)
+    return unchangedTask;
   return encodeWithinLimit({ ...delayed, message: plain }, encoding);
 }
 
 async function encodeOrOffload(delayed: Delayed, encoding: TaskEncoding): Promise<EncodedTask> {
   const { payloads, plain = delayed.message, owner = payloadOwnerOf(delayed) } = encoding;
-  const inline = encodeInline(delayed, encoding);
-  if (inline !== undefined) return inline;
+  const inlineTask = encodeInline(delayed, encoding);
+  if (inlineTask !== undefined) return inlineTask;
   if (delayed.payload !== undefined) throw tooLargeError(delayed, encoding);
   if (payloads === undefined) throw tooLargeError({ ...delayed, message: plain }, encoding);
   const payload = await payloads.put(owner, encodeMessage(plain), delayed.dueTimeMs);
   const withPayloadRef = { ...delayed, payload };
-  const encoded = encodeWithinLimit(withPayloadRef, encoding);
-  if (encoded === undefined) throw tooLargeError(withPayloadRef, encoding);
-  return encoded;
+  const encodedTask = encodeWithinLimit(withPayloadRef, encoding);
+  if (encodedTask === undefined) throw tooLargeError(withPayloadRef, encoding);
+  return encodedTask;
 }
 
 /** Returns undefined if the task would be too large. Oversized data is rejected before encoding. */
@@ -101,15 +105,16 @@ function encodeWithinLimit(delayed: Delayed, { queue, maxTaskBytes }: TaskEncodi
 }
 
 /** Adds the trace context of the delivery that created the task, if it fits. */
-function withTrace(message: Message, envelope: Attributes): Attributes {
-  const parent = envelope[ATTRIBUTE.traceparent];
-  const state = envelope[ATTRIBUTE.tracestate];
-  if (parent === undefined || parent === message.attributes[ATTRIBUTE.traceparent]) return message.attributes;
-  const { [ATTRIBUTE.tracestate]: _replaced, ...others } = message.attributes;
+function withTrace(message: Message, taskAttributes: Attributes): Attributes {
+  const traceParent = taskAttributes[ATTRIBUTE.traceparent];
+  const traceState = taskAttributes[ATTRIBUTE.tracestate];
+  if (traceParent === undefined || traceParent === message.attributes[ATTRIBUTE.traceparent])
+    return message.attributes;
+  const { [ATTRIBUTE.tracestate]: _replaced, ...otherAttributes } = message.attributes;
   const attributes = {
-    ...others,
-    [ATTRIBUTE.traceparent]: parent,
-    ...(state !== undefined && { [ATTRIBUTE.tracestate]: state }),
+    ...otherAttributes,
+    [ATTRIBUTE.traceparent]: traceParent,
+    ...(traceState !== undefined && { [ATTRIBUTE.tracestate]: traceState }),
   };
   const hasRoom =
     Object.keys(attributes).length <= LIMITS.attributes &&

@@ -15,8 +15,8 @@ export const isRetryableStatus = (error: unknown): boolean => RETRYABLE_STATUSES
 /** An unknown status is transient, so that no message is dead-lettered by mistake. */
 export function translateError(error: unknown, queue: string): PermanentError | TransientError {
   if (error instanceof TransientError) return error;
-  const { fault, code, text: what } = classifyServiceError('cloudTasks', error);
-  const text = `${queue} ${what}: ${textOf(error)}`;
+  const { fault, code, text: description } = classifyServiceError('cloudTasks', error);
+  const text = `${queue} ${description}: ${textOf(error)}`;
   return fault === 'message'
     ? new PermanentError(code, text, { cause: error })
     : new TransientError(code, text, { cause: error });

@@ -17,9 +17,9 @@ export type TaskCreator = Readonly<{
 }>;
 
 type CreatorOptions = Readonly<{ projectId?: string; emulatorHost?: string | undefined }>;
-type Address = Readonly<{ host: string; port: number }>;
+type EmulatorAddress = Readonly<{ host: string; port: number }>;
 
-type Stub = ClientStub & {
+type CloudTasksStub = ClientStub & {
   createTask(
     request: CreateTaskRequest,
     metadata: grpc.Metadata,
@@ -27,16 +27,16 @@ type Stub = ClientStub & {
     callback: (error: Error | null) => void,
   ): void;
 };
-type Services = Readonly<{ google: { cloud: { tasks: { v2: { CloudTasks: typeof ClientStub } } } } }>;
+type ProtoServices = Readonly<{ google: { cloud: { tasks: { v2: { CloudTasks: typeof ClientStub } } } } }>;
 
 const DEFAULT_UNIVERSE = 'googleapis.com';
-const SCOPES = ['https://www.googleapis.com/auth/cloud-platform'];
+const OAUTH_SCOPES = ['https://www.googleapis.com/auth/cloud-platform'];
 
 /** The clients of emulators, whose tasks may also call `http` URLs. */
 export const emulatorClients: WeakSet<object> = new WeakSet();
 
 /** Validates a client's options, and returns the emulator's address if there is one. */
-export function emulatorOf(options: CreatorOptions): Address | undefined {
+export function emulatorOf(options: CreatorOptions): EmulatorAddress | undefined {
   checkOptions<{ projectId: string; emulatorHost: string }>(options, {
     projectId: text,
     emulatorHost: address,
@@ -54,15 +54,15 @@ export function taskCreator(options: CreatorOptions): TaskCreator {
 
 /** It has the shape of a generated client, so that `preventCredentialCrash` classifies and forgets a failure to find credentials. */
 class GrpcTaskCreator implements TaskCreator {
-  stub: Promise<Stub> | undefined;
-  readonly #connect: () => Promise<Stub>;
+  stub: Promise<CloudTasksStub> | undefined;
+  readonly #connect: () => Promise<CloudTasksStub>;
   #isClosed = false;
 
-  constructor(connectStub: () => Promise<Stub>) {
+  constructor(connectStub: () => Promise<CloudTasksStub>) {
     this.#connect = connectStub;
   }
 
-  initialize(): Promise<Stub> {
+  initialize(): Promise<CloudTasksStub> {
     return (this.stub ??= this.#connect());
   }
 
@@ -84,10 +84,13 @@ class GrpcTaskCreator implements TaskCreator {
   }
 }
 
-async function connect(projectId: string | undefined, emulator: Address | undefined): Promise<Stub> {
+async function connect(
+  projectId: string | undefined,
+  emulator: EmulatorAddress | undefined,
+): Promise<CloudTasksStub> {
   const universeDomain = process.env['GOOGLE_CLOUD_UNIVERSE_DOMAIN'] ?? DEFAULT_UNIVERSE;
   const servicePath = `cloudtasks.${universeDomain}`;
-  const channel =
+  const channelOptions =
     emulator === undefined
       ? { servicePath, port: 443, universeDomain, ...GRPC_KEEPALIVE }
       : {
@@ -97,13 +100,14 @@ async function connect(projectId: string | undefined, emulator: Address | undefi
           // Without it, google-gax searches for credentials to learn their universe.
           universeDomain: DEFAULT_UNIVERSE,
         };
-  const gax = new GrpcClient({ ...channel, ...(projectId !== undefined && { projectId }) });
+  const grpcClient = new GrpcClient({ ...channelOptions, ...(projectId !== undefined && { projectId }) });
   // The settings of Google's generated clients.
-  Object.assign(gax.auth, {
+  Object.assign(grpcClient.auth, {
     useJWTAccessWithScope: true,
     defaultServicePath: servicePath,
-    defaultScopes: SCOPES,
+    defaultScopes: OAUTH_SCOPES,
   });
-  const { CloudTasks } = (gax.loadProtoJSON(CREATE_TASK_PROTO) as unknown as Services).google.cloud.tasks.v2;
-  return (await gax.createStub(CloudTasks, channel, emulator !== undefined)) as Stub;
+  const { CloudTasks } = (grpcClient.loadProtoJSON(CREATE_TASK_PROTO) as unknown as ProtoServices).google
+    .cloud.tasks.v2;
+  return (await grpcClient.createStub(CloudTasks, channelOptions, emulator !== undefined)) as CloudTasksStub;
 }

@@ -4,46 +4,48 @@
  */
 import type { protobuf } from 'google-gax';
 
-const field = (id: number, type: string): protobuf.IField => ({ id, type });
-const stringMap = (id: number): protobuf.IMapField => ({ id, keyType: 'string', type: 'string' });
+const protoField = (id: number, type: string): protobuf.IField => ({ id, type });
+const stringMapField = (id: number): protobuf.IMapField => ({ id, keyType: 'string', type: 'string' });
 
-const V2: Record<string, protobuf.AnyNestedObject> = {
+const V2_DEFINITIONS: Record<string, protobuf.AnyNestedObject> = {
   CloudTasks: {
     methods: { CreateTask: { requestType: 'CreateTaskRequest', responseType: 'Task', comment: '' } },
   },
-  CreateTaskRequest: { fields: { parent: field(1, 'string'), task: field(2, 'Task') } },
+  CreateTaskRequest: { fields: { parent: protoField(1, 'string'), task: protoField(2, 'Task') } },
   Task: {
     fields: {
-      name: field(1, 'string'),
-      appEngineHttpRequest: field(2, 'AppEngineHttpRequest'),
-      httpRequest: field(3, 'HttpRequest'),
-      scheduleTime: field(4, 'Timestamp'),
+      name: protoField(1, 'string'),
+      appEngineHttpRequest: protoField(2, 'AppEngineHttpRequest'),
+      httpRequest: protoField(3, 'HttpRequest'),
+      scheduleTime: protoField(4, 'Timestamp'),
     },
   },
   AppEngineHttpRequest: {
     fields: {
-      httpMethod: field(1, 'HttpMethod'),
-      appEngineRouting: field(2, 'AppEngineRouting'),
-      relativeUri: field(3, 'string'),
-      headers: stringMap(4),
-      body: field(5, 'bytes'),
+      httpMethod: protoField(1, 'HttpMethod'),
+      appEngineRouting: protoField(2, 'AppEngineRouting'),
+      relativeUri: protoField(3, 'string'),
+      headers: stringMapField(4),
+      body: protoField(5, 'bytes'),
     },
   },
-  AppEngineRouting: { fields: { service: field(1, 'string') } },
+  AppEngineRouting: { fields: { service: protoField(1, 'string') } },
   HttpRequest: {
     fields: {
-      url: field(1, 'string'),
-      httpMethod: field(2, 'HttpMethod'),
-      headers: stringMap(3),
-      body: field(4, 'bytes'),
-      oidcToken: field(6, 'OidcToken'),
+      url: protoField(1, 'string'),
+      httpMethod: protoField(2, 'HttpMethod'),
+      headers: stringMapField(3),
+      body: protoField(4, 'bytes'),
+      oidcToken: protoField(6, 'OidcToken'),
     },
   },
-  OidcToken: { fields: { serviceAccountEmail: field(1, 'string'), audience: field(2, 'string') } },
+  OidcToken: { fields: { serviceAccountEmail: protoField(1, 'string'), audience: protoField(2, 'string') } },
   HttpMethod: { values: { HTTP_METHOD_UNSPECIFIED: 0, POST: 1 } },
-  Timestamp: { fields: { seconds: field(1, 'int64'), nanos: field(2, 'int32') } },
+  Timestamp: { fields: { seconds: protoField(1, 'int64'), nanos: protoField(2, 'int32') } },
 };
 
 export const CREATE_TASK_PROTO: protobuf.INamespace = {
-  nested: { google: { nested: { cloud: { nested: { tasks: { nested: { v2: { nested: V2 } } } } } } } },
+  nested: {
+    google: { nested: { cloud: { nested: { tasks: { nested: { v2: { nested: V2_DEFINITIONS } } } } } } },
+  },
 };

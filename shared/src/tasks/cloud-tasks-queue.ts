@@ -58,7 +58,7 @@ export type CloudTasksOptions = Readonly<{
 }>;
 
 const REPUBLISH_PATH = '/republish';
-const HEADERS = { 'Content-Type': 'application/octet-stream' };
+const TASK_HEADERS = { 'Content-Type': 'application/octet-stream' };
 /** An upper estimate of a stored task's framing and timestamps. */
 const TASK_FRAMING_BYTES = 256;
 const TASK_NAME_BYTES = 43;
@@ -97,22 +97,26 @@ export function cloudTasksQueue(client: TaskCreator, options: CloudTasksOptions)
         ...buildRequest(body),
       };
       const callDeadline = deadline - DEADLINE_MARGIN_MS;
-      const until = Math.min(clock.monotonic() + retryTimeoutMs, callDeadline - MIN_CALL_TIMEOUT_MS);
+      const retryUntilMs = Math.min(clock.monotonic() + retryTimeoutMs, callDeadline - MIN_CALL_TIMEOUT_MS);
       try {
-        await retryTransient(clock, { until, signal, isMomentary: isRetryableStatus, random }, () => {
-          const limitMs = Math.min(
-            callTimeoutMs,
-            Math.max(callDeadline - clock.monotonic(), MIN_CALL_TIMEOUT_MS),
-          );
-          // The client's timeout does not cover credential lookup, so add a second timeout.
-          const call = client.createTask({ parent: queue, task }, { timeout: limitMs });
-          return withTimeLimit(
-            clock,
-            limitMs,
-            () => call,
-            () => timeoutError(`createTask in ${queue}`, limitMs),
-          );
-        });
+        await retryTransient(
+          clock,
+          { until: retryUntilMs, signal, isMomentary: isRetryableStatus, random },
+          () => {
+            const limitMs = Math.min(
+              callTimeoutMs,
+              Math.max(callDeadline - clock.monotonic(), MIN_CALL_TIMEOUT_MS),
+            );
+            // The client's timeout does not cover credential lookup, so add a second timeout.
+            const createPromise = client.createTask({ parent: queue, task }, { timeout: limitMs });
+            return withTimeLimit(
+              clock,
+              limitMs,
+              () => createPromise,
+              () => timeoutError(`createTask in ${queue}`, limitMs),
+            );
+          },
+        );
         return 'created';
       } catch (error) {
         if (isAlreadyExists(error)) return 'exists';
@@ -160,28 +164,31 @@ const checkTaskTarget: Check = (path, value) => {
       path,
     );
   }
-  const service = objectOf<{ service: string }>({ service: text });
-  checkOptions<{ appEngine: object }>(value, { appEngine: required(service) }, path);
+  const checkAppEngineTarget = objectOf<{ service: string }>({ service: text });
+  checkOptions<{ appEngine: object }>(value, { appEngine: required(checkAppEngineTarget) }, path);
 };
 
-function createRequestBuilder(target: TaskTarget, isLocal: boolean): (body: Uint8Array | string) => object {
-  const common = { httpMethod: 'POST', headers: HEADERS } as const;
+function createRequestBuilder(
+  target: TaskTarget,
+  isEmulator: boolean,
+): (body: Uint8Array | string) => object {
+  const commonFields = { httpMethod: 'POST', headers: TASK_HEADERS } as const;
   if ('appEngine' in target) {
     const { service } = target.appEngine;
     const appEngineRouting = service === undefined ? {} : { service };
     return (body) => ({
-      appEngineHttpRequest: { ...common, relativeUri: REPUBLISH_PATH, appEngineRouting, body },
+      appEngineHttpRequest: { ...commonFields, relativeUri: REPUBLISH_PATH, appEngineRouting, body },
     });
   }
-  const url = urlOf(target.url, isLocal);
+  const url = urlOf(target.url, isEmulator);
   const oidcToken = { serviceAccountEmail: target.serviceAccount, audience: target.audience ?? target.url };
-  return (body) => ({ httpRequest: { ...common, url, oidcToken, body } });
+  return (body) => ({ httpRequest: { ...commonFields, url, oidcToken, body } });
 }
 
 /** Cloud Tasks rejects a task with a token and an `http` URL, which would dead-letter every delayed message. */
-function urlOf(text: string, isLocal: boolean): string {
+function urlOf(text: string, isEmulator: boolean): string {
   const url = URL.parse(text);
-  const isAllowedProtocol = url?.protocol === 'https:' || (isLocal && url?.protocol === 'http:');
+  const isAllowedProtocol = url?.protocol === 'https:' || (isEmulator && url?.protocol === 'http:');
   if (url === null || !isAllowedProtocol) {
     throw optionError('target.url', text, 'an https URL. An http URL requires a client with emulatorHost');
   }

@@ -41,10 +41,10 @@ export function cloudTasksClient(
   googlePackage ??= loadGooglePackage();
   if ('error' in googlePackage) return toCreateTaskOnlyClient(taskCreator(options), googlePackage.error);
   const { Client } = googlePackage;
-  const { emulatorHost: _parsed, ...project } = options;
-  if (emulator === undefined) return new Client({ ...project, ...GRPC_KEEPALIVE });
+  const { emulatorHost: _parsed, ...projectOptions } = options;
+  if (emulator === undefined) return new Client({ ...projectOptions, ...GRPC_KEEPALIVE });
   const { host, port } = emulator;
-  const client = new Client({ ...project, apiEndpoint: host, port, ...plaintextChannel(Client) });
+  const client = new Client({ ...projectOptions, apiEndpoint: host, port, ...plaintextChannel(Client) });
   emulatorClients.add(client);
   return client;
 }
@@ -57,9 +57,9 @@ let googlePackage: GooglePackage | undefined;
 /** A static import would crash a bundle as it loads. Only a bundle has `require`, which reaches external packages. */
 function loadGooglePackage(): GooglePackage {
   try {
-    const loaded: unknown =
+    const tasksModule: unknown =
       typeof require === 'function' ? require('@google-cloud/tasks') : requireAsImported();
-    return { Client: (loaded as typeof Tasks).CloudTasksClient };
+    return { Client: (tasksModule as typeof Tasks).CloudTasksClient };
   } catch (error) {
     return { error };
   }
@@ -67,16 +67,16 @@ function loadGooglePackage(): GooglePackage {
 
 /** Prefers the build that `import` loads, so that a client is an instance of the class that the program imports. */
 function requireAsImported(): unknown {
-  const load = createRequire(import.meta.url);
+  const requireModule = createRequire(import.meta.url);
   try {
-    return load(fileURLToPath(import.meta.resolve('@google-cloud/tasks')));
+    return requireModule(fileURLToPath(import.meta.resolve('@google-cloud/tasks')));
   } catch {
-    return load('@google-cloud/tasks');
+    return requireModule('@google-cloud/tasks');
   }
 }
 
 /** The names of Google's calls and path helpers, such as `getQueue` and `queuePath`. */
-const GOOGLE_METHOD = /Queue|Task|Project|Location|IamP|Path$/;
+const GOOGLE_METHOD_PATTERN = /Queue|Task|Project|Location|IamP|Path$/;
 
 function toCreateTaskOnlyClient(creator: TaskCreator, cause: unknown): CloudTasksClient {
   const methods: TaskCreator = {
@@ -85,7 +85,7 @@ function toCreateTaskOnlyClient(creator: TaskCreator, cause: unknown): CloudTask
   };
   const client = new Proxy(methods, {
     get(target, name): unknown {
-      if (name in target || !GOOGLE_METHOD.test(String(name))) return Reflect.get(target, name);
+      if (name in target || !GOOGLE_METHOD_PATTERN.test(String(name))) return Reflect.get(target, name);
       const text = `${String(name)} needs @google-cloud/tasks, which could not be loaded.`;
       const advice =
         'In a bundle, mark it as external: --external:@google-cloud/tasks in esbuild, "externals" in webpack or "serverExternalPackages" in Next.js.';

@@ -1,7 +1,7 @@
 /**
  * Builds a task's content from a received message. Apart from the trace context, it is the same for every redelivery.
  */
-import { asksForDelay, ATTRIBUTE, without } from '../core/attributes.ts';
+import { asksForDelay, ATTRIBUTE, omitAttributes } from '../core/attributes.ts';
 import type { Context } from '../core/handler.ts';
 import { hashOf } from '../core/hash.ts';
 import type { Message } from '../core/message.ts';
@@ -23,12 +23,15 @@ const DELAY_ATTRIBUTES = [ATTRIBUTE.delay, ATTRIBUTE.deliverAt];
  */
 export function withDelayApplied(message: Message, { hasExpiry }: Pick<Context, 'hasExpiry'>): Message {
   if (DELAY_ATTRIBUTES.every((name) => message.attributes[name] === undefined)) return message;
-  const attributes = without(message.attributes, DELAY_ATTRIBUTES);
+  const attributes = omitAttributes(message.attributes, DELAY_ATTRIBUTES);
   const dueMs = dueMsOf(message);
   if (dueMs === undefined || (!hasExpiry && dueMs <= firstPublishMsOf(message)))
     return { ...message, attributes };
-  const due = { [ATTRIBUTE.deliveredAfter]: new Date(dueMs).toISOString() };
-  return { ...message, attributes: annotateIfRoom(outgoing('-', message, attributes), [due]).attributes };
+  const dueTimeAttribute = { [ATTRIBUTE.deliveredAfter]: new Date(dueMs).toISOString() };
+  return {
+    ...message,
+    attributes: annotateIfRoom(outgoing('-', message, attributes), [dueTimeAttribute]).attributes,
+  };
 }
 
 /**
@@ -40,9 +43,9 @@ export function composeDue(
   dedupId: string,
   context: Pick<Context, 'hasExpiry'>,
 ): Readonly<{ message: Message; dropped: readonly string[] }> {
-  const due = withDedupId(withDelayApplied(message, context), dedupId);
-  const dropped = due.attributes[ATTRIBUTE.dedupId] === undefined ? [ATTRIBUTE.dedupId] : [];
-  return { message: due, dropped };
+  const dueMessage = withDedupId(withDelayApplied(message, context), dedupId);
+  const droppedAttributes = dueMessage.attributes[ATTRIBUTE.dedupId] === undefined ? [ATTRIBUTE.dedupId] : [];
+  return { message: dueMessage, dropped: droppedAttributes };
 }
 
 export type DelayedParts = Readonly<{
@@ -66,24 +69,31 @@ export function composeDelayed(
   // A schedule without a delay was due at its first publish, even if it has been forwarded or retried since.
   const isDelayed = asksForDelay(message.attributes) || ATTRIBUTE.deliverAt in message.attributes;
   const ageStartMs = isDelayed ? dueTimeMs : (dueMsOf(message) ?? firstPublishMsOf(message));
-  const { message: required, dropped } = addToolkitAttributes(
+  const { message: annotatedMessage, dropped } = addToolkitAttributes(
     message,
     dedupId,
     Math.min(ageStartMs, dueTimeMs),
   );
-  const { attributes } = annotateIfRoom(required, [
+  const { attributes } = annotateIfRoom(annotatedMessage, [
     debounceMs === undefined ? {} : debounceTimeAttribute(debounceMs),
     firstIdAttribute(message, dedupId),
   ]);
-  const plain = { ...message, attributes };
+  const untracedMessage = { ...message, attributes };
   // The next hop reads its trace context from these attributes.
-  const traced = {
-    ...plain,
-    attributes: withTraceContext({ ...plain, topic }, message.attributes).attributes,
+  const tracedMessage = {
+    ...untracedMessage,
+    attributes: withTraceContext({ ...untracedMessage, topic }, message.attributes).attributes,
   };
-  const start = { attempt: 0, hop: 0, scheduleTimeMs: dueTimeMs };
-  const delayed = { key, topic, dueTimeMs, ...start, ...(entry !== undefined && { entry }), message: traced };
-  return { delayed, plain, dropped };
+  const firstAttemptFields = { attempt: 0, hop: 0, scheduleTimeMs: dueTimeMs };
+  const delayed = {
+    key,
+    topic,
+    dueTimeMs,
+    ...firstAttemptFields,
+    ...(entry !== undefined && { entry }),
+    message: tracedMessage,
+  };
+  return { delayed, plain: untracedMessage, dropped };
 }
 
 /**
@@ -96,7 +106,7 @@ function addToolkitAttributes(message: Message, dedupId: string, dueTimeMs: numb
   // An overdue message keeps the fresh age that Desk gave it. A later due time also moves it for debounce.
   const appliedMs = parseTimestamp(attributes[ATTRIBUTE.deliveredAfter] ?? '') ?? 0;
   const hasFreshAge = ATTRIBUTE.debounceTime in attributes && appliedMs > dueTimeMs;
-  const publisherAttributes = without(withoutReservedAttributes(attributes), [
+  const publisherAttributes = omitAttributes(withoutReservedAttributes(attributes), [
     ...(hasFreshAge ? [] : [ATTRIBUTE.debounceTime]),
     ...DELAY_ATTRIBUTES,
     ATTRIBUTE.deliveredAfter,

@@ -33,53 +33,55 @@ const MAX_SCHEDULE_AHEAD_MS = 720 * 3_600_000;
 export function memoryTasks(options: Readonly<{ clock?: Clock }> = {}): MemoryTasks {
   checkOptions<{ clock: Clock }>(options, { clock: aClock });
   const { clock = systemClock() } = options;
-  const created: Task[] = [];
-  const names = new Set<string>();
-  const pending = new Set<Task>();
-  const failures = new Map<number, 'refused' | 'reply lost'>();
-  let calls = 0;
-  let target: Readonly<{ dispatch: Dispatch; backoffMs: number }> | undefined;
+  const createdTasks: Task[] = [];
+  const taskNames = new Set<string>();
+  const pendingTasks = new Set<Task>();
+  const faultsByCall = new Map<number, 'refused' | 'reply lost'>();
+  let callCount = 0;
+  let dispatchTarget: Readonly<{ dispatch: Dispatch; backoffMs: number }> | undefined;
 
-  const scheduleDispatch = (task: Task, milliseconds: number, retryCount: number): void => {
-    clock.after(milliseconds, () => {
+  const scheduleDispatch = (task: Task, delayMs: number, retryCount: number): void => {
+    clock.after(delayMs, () => {
       // A dispatch that throws is retried, like a broken connection.
-      void run(task, retryCount).catch(() => scheduleDispatch(task, target?.backoffMs ?? 0, retryCount + 1));
+      void dispatchTask(task, retryCount).catch(() =>
+        scheduleDispatch(task, dispatchTarget?.backoffMs ?? 0, retryCount + 1),
+      );
     });
   };
-  const run = async (task: Task, retryCount: number): Promise<void> => {
-    if (target === undefined) return;
-    const { status } = await target.dispatch(task, retryCount);
-    if (status >= 200 && status <= 299) pending.delete(task);
-    else scheduleDispatch(task, target.backoffMs, retryCount + 1);
+  const dispatchTask = async (task: Task, retryCount: number): Promise<void> => {
+    if (dispatchTarget === undefined) return;
+    const { status } = await dispatchTarget.dispatch(task, retryCount);
+    if (status >= 200 && status <= 299) pendingTasks.delete(task);
+    else scheduleDispatch(task, dispatchTarget.backoffMs, retryCount + 1);
   };
-  const store = (task: Task): 'created' | 'exists' => {
-    if (names.has(task.name)) return 'exists';
+  const storeTask = (task: Task): 'created' | 'exists' => {
+    if (taskNames.has(task.name)) return 'exists';
     if (task.scheduleTimeMs > clock.now() + MAX_SCHEDULE_AHEAD_MS) {
       throw new PermanentError('TASK_REFUSED', 'The schedule time is more than 30 days ahead.');
     }
-    names.add(task.name);
-    created.push(task);
-    pending.add(task);
-    if (target !== undefined) scheduleDispatch(task, task.scheduleTimeMs - clock.now(), 0);
+    taskNames.add(task.name);
+    createdTasks.push(task);
+    pendingTasks.add(task);
+    if (dispatchTarget !== undefined) scheduleDispatch(task, task.scheduleTimeMs - clock.now(), 0);
     return 'created';
   };
 
   return {
     overheadBytes: 0,
-    created,
-    pending: () => pending.size,
-    calls: () => calls,
-    failOn: (call, failureKind) => void failures.set(call, failureKind),
+    created: createdTasks,
+    pending: () => pendingTasks.size,
+    calls: () => callCount,
+    failOn: (call, failureKind) => void faultsByCall.set(call, failureKind),
     dispatchTo(dispatch, backoffMs = 1_000) {
-      target = { dispatch, backoffMs };
-      for (const task of pending) scheduleDispatch(task, task.scheduleTimeMs - clock.now(), 0);
+      dispatchTarget = { dispatch, backoffMs };
+      for (const task of pendingTasks) scheduleDispatch(task, task.scheduleTimeMs - clock.now(), 0);
     },
     async create(task) {
-      calls += 1;
-      const failure = failures.get(calls);
-      const result = failure === 'refused' ? undefined : store(task);
+      callCount += 1;
+      const failure = faultsByCall.get(callCount);
+      const result = failure === 'refused' ? undefined : storeTask(task);
       if (result === undefined || failure !== undefined) {
-        throw new TransientError('TASK_QUEUE_UNAVAILABLE', `createTask ${calls}: ${failure}`);
+        throw new TransientError('TASK_QUEUE_UNAVAILABLE', `createTask ${callCount}: ${failure}`);
       }
       return result;
     },

@@ -34,8 +34,8 @@ export function severalQueues(queues: readonly NamedQueue[]): TaskQueue {
     objectOf<NamedQueue>({ name: required(text), queue: required(aQueue) }),
     'an array of { name, queue } objects',
   )('queues', queues);
-  const [first, ...others] = queues;
-  if (first === undefined) {
+  const [firstQueue, ...otherQueues] = queues;
+  if (firstQueue === undefined) {
     throw optionError('queues', queues, 'at least one queue');
   }
   const names = queues.map(({ name }) => name);
@@ -47,20 +47,24 @@ export function severalQueues(queues: readonly NamedQueue[]): TaskQueue {
       'a unique name',
     );
   }
-  if (others.length === 0) return first.queue;
+  if (otherQueues.length === 0) return firstQueue.queue;
   return {
     // A task must fit into any of the queues.
     overheadBytes: Math.max(...queues.map(({ queue }) => queue.overheadBytes)),
-    create: (task, limits) => selectQueue(task.name, first, others).queue.create(task, limits),
+    create: (task, limits) => selectQueue(task.name, firstQueue, otherQueues).queue.create(task, limits),
   };
 }
 
-function selectQueue(taskName: string, first: NamedQueue, others: readonly NamedQueue[]): NamedQueue {
-  let best = first;
-  let bestWeight = hashOf(first.name, taskName);
-  for (const candidate of others) {
+function selectQueue(
+  taskName: string,
+  firstQueue: NamedQueue,
+  otherQueues: readonly NamedQueue[],
+): NamedQueue {
+  let bestQueue = firstQueue;
+  let bestWeight = hashOf(firstQueue.name, taskName);
+  for (const candidate of otherQueues) {
     const candidateWeight = hashOf(candidate.name, taskName);
-    if (candidateWeight > bestWeight) [best, bestWeight] = [candidate, candidateWeight];
+    if (candidateWeight > bestWeight) [bestQueue, bestWeight] = [candidate, candidateWeight];
   }
-  return best;
+  return bestQueue;
 }

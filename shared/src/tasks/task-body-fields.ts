@@ -6,9 +6,9 @@ import { PermanentError } from '../core/errors.ts';
 import type { Message } from '../core/message.ts';
 import type { PayloadRef } from '../payload/payload-store.ts';
 
-type Header = Readonly<Record<string, unknown>>;
+type TaskHeader = Readonly<Record<string, unknown>>;
 
-export function parseHeader(json: string): Header {
+export function parseHeader(json: string): TaskHeader {
   let header: unknown;
   try {
     header = JSON.parse(json);
@@ -18,7 +18,7 @@ export function parseHeader(json: string): Header {
   return asObject(header, 'The task header');
 }
 
-export function readString(header: Header, name: string): string {
+export function readString(header: TaskHeader, name: string): string {
   const value = header[name];
   if (typeof value !== 'string' || value === '')
     throw unreadableTaskError(`The task field ${name} is not a non-empty string.`);
@@ -29,32 +29,32 @@ export function readString(header: Header, name: string): string {
  * Validates a document ID, because Firestore would reject an invalid one on every retry. A hash can begin with two
  * underscores, but an ID cannot have them at both ends (https://cloud.google.com/firestore/quotas#limits).
  */
-function name(header: Header, fieldName: string): string {
+function name(header: TaskHeader, fieldName: string): string {
   const id = readString(header, 'id');
   if (!/^[\w-]{1,500}$/.test(id) || /^__.*__$/.test(id))
     throw unreadableTaskError(`The task's ${fieldName} has an invalid ID.`);
   return id;
 }
 
-export function readInteger(header: Header, name: string): number {
+export function readInteger(header: TaskHeader, name: string): number {
   const value = header[name];
   if (!Number.isSafeInteger(value)) throw unreadableTaskError(`The task field ${name} is not an integer.`);
   return Number(value);
 }
 
 /** Reads a time in milliseconds. A task in a queue can hold a fraction, which is rounded up so that nothing is early. */
-export function readTimeMs(header: Header, name: string): number {
+export function readTimeMs(header: TaskHeader, name: string): number {
   const value = header[name];
   return readInteger({ [name]: typeof value === 'number' ? Math.ceil(value) : value }, name);
 }
 
-export function readEntryRef(header: Header): { entry?: Readonly<{ id: string; generation: string }> } {
+export function readEntryRef(header: TaskHeader): { entry?: Readonly<{ id: string; generation: string }> } {
   if (header['entry'] === undefined) return {};
   const entry = asObject(header['entry'], 'The task field entry');
   return { entry: { id: name(entry, 'entry'), generation: readString(entry, 'generation') } };
 }
 
-export function readPayloadRef(header: Header): { payload?: PayloadRef } {
+export function readPayloadRef(header: TaskHeader): { payload?: PayloadRef } {
   if (header['payload'] === undefined) return {};
   const payload = asObject(header['payload'], 'The task field payload');
   const bytes = readInteger(payload, 'bytes');
@@ -81,10 +81,10 @@ export function checkMessage(message: Message): Message {
   return message;
 }
 
-function asObject(value: unknown, description: string): Header {
+function asObject(value: unknown, description: string): TaskHeader {
   if (typeof value !== 'object' || value === null)
     throw unreadableTaskError(`${description} is not an object.`);
-  return value as Header;
+  return value as TaskHeader;
 }
 
 export const unreadableTaskError = (message: string): PermanentError =>

@@ -69,8 +69,8 @@ const ENVELOPE_ATTRIBUTES: readonly string[] = [
  */
 export function taskFor(delayed: Delayed, body: Uint8Array = encodeDelayed(delayed)): Task {
   const { key, topic, dueTimeMs, attempt, hop, entry } = delayed;
-  const parts = [key, topic, String(Math.ceil(dueTimeMs)), String(attempt), String(hop)];
-  const name = hashOf(...parts, ...(entry === undefined ? [] : [entry.generation]));
+  const nameParts = [key, topic, String(Math.ceil(dueTimeMs)), String(attempt), String(hop)];
+  const name = hashOf(...nameParts, ...(entry === undefined ? [] : [entry.generation]));
   return { name, scheduleTimeMs: Math.ceil(delayed.scheduleTimeMs), body };
 }
 
@@ -103,9 +103,9 @@ export function decodeDelayed(bytes: Uint8Array): Delayed {
       `The task does not begin with format version ${INLINE_VERSION} or ${REFERENCE_VERSION}.`,
     );
   }
-  const end = PREFIX_BYTES + buffer.readUInt32BE(1);
-  if (end > buffer.length) throw unreadableTaskError('The task body is truncated.');
-  const header = parseHeader(buffer.toString('utf8', PREFIX_BYTES, end));
+  const headerEnd = PREFIX_BYTES + buffer.readUInt32BE(1);
+  if (headerEnd > buffer.length) throw unreadableTaskError('The task body is truncated.');
+  const header = parseHeader(buffer.toString('utf8', PREFIX_BYTES, headerEnd));
   return {
     key: readString(header, 'key'),
     topic: readString(header, 'topic'),
@@ -118,7 +118,7 @@ export function decodeDelayed(bytes: Uint8Array): Delayed {
     attempt: readInteger(header, 'attempt'),
     hop: readInteger(header, 'hop'),
     ...(version === REFERENCE_VERSION && { ...readEntryRef(header), ...readPayloadRef(header) }),
-    message: checkMessage(decodeMessage(buffer.subarray(end))),
+    message: checkMessage(decodeMessage(buffer.subarray(headerEnd))),
   };
 }
 
@@ -129,7 +129,7 @@ export function decodeDelayed(bytes: Uint8Array): Delayed {
  */
 function encodeHeader(delayed: Delayed): string {
   const { entry, payload } = delayed;
-  const stored: Readonly<Record<keyof Delayed, object>> = {
+  const storedFields: Readonly<Record<keyof Delayed, object>> = {
     key: { key: delayed.key },
     topic: { topic: delayed.topic },
     dueTimeMs: { dueTimeMs: Math.ceil(delayed.dueTimeMs) },
@@ -142,7 +142,7 @@ function encodeHeader(delayed: Delayed): string {
     message: {},
   };
   const header = {};
-  for (const property of Object.keys(delayed)) Object.assign(header, stored[property as keyof Delayed]);
+  for (const property of Object.keys(delayed)) Object.assign(header, storedFields[property as keyof Delayed]);
   return JSON.stringify(header);
 }
 

@@ -26,10 +26,10 @@ type Headers = Readonly<Record<string, string | readonly string[] | undefined>>;
  */
 export function taskHeaders(headers: Headers): TaskHeaders {
   isObject('headers', headers);
-  const eta = readNumberHeader(headers, 'tasketa', /^[0-9]{1,12}(\.[0-9]+)?$/);
+  const etaSeconds = readNumberHeader(headers, 'tasketa', /^[0-9]{1,12}(\.[0-9]+)?$/);
   const retryCount = readNumberHeader(headers, 'taskretrycount', /^[0-9]{1,9}$/);
   return {
-    ...(eta !== undefined && { etaMs: Math.round(eta * 1_000) }),
+    ...(etaSeconds !== undefined && { etaMs: Math.round(etaSeconds * 1_000) }),
     ...(retryCount !== undefined && { retryCount }),
   };
 }

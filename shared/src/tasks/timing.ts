@@ -35,12 +35,13 @@ export type AgreedTime = Readonly<{
  * latest publish time seen. It lags while no messages arrive, and is ahead only if both clocks are.
  */
 export function agreedTime(clock: Pick<Clock, 'now'>): AgreedTime {
-  let latestMs: number | undefined;
+  let latestPublishMs: number | undefined;
   return {
     saw({ publishTime, assumedPublishTime }) {
-      if (assumedPublishTime === undefined) latestMs = Math.max(latestMs ?? -Infinity, publishTime.getTime());
+      if (assumedPublishTime === undefined)
+        latestPublishMs = Math.max(latestPublishMs ?? -Infinity, publishTime.getTime());
     },
-    nowMs: () => (latestMs === undefined ? undefined : Math.min(latestMs, clock.now())),
+    nowMs: () => (latestPublishMs === undefined ? undefined : Math.min(latestPublishMs, clock.now())),
   };
 }
 
@@ -48,7 +49,7 @@ export function agreedTime(clock: Pick<Clock, 'now'>): AgreedTime {
 export const scheduleTimeFor = (dueTimeMs: number, nowMs: number): number =>
   Math.min(dueTimeMs, nowMs + MAX_HOP_MS);
 
-export type Step =
+export type DispatchStep =
   | Readonly<{ kind: 'publish' }>
   /** Check again after this time. */
   | Readonly<{ kind: 'wait'; milliseconds: number }>
@@ -68,7 +69,7 @@ export type DispatchTimes = Readonly<{
  * Only a final task, whose schedule time is the due time, can publish. A hop always creates another task, even if the
  * local clock shows that the message is due.
  */
-export function nextStep({ dueTimeMs, scheduleTimeMs, etaMs, nowMs }: DispatchTimes): Step {
+export function nextStep({ dueTimeMs, scheduleTimeMs, etaMs, nowMs }: DispatchTimes): DispatchStep {
   if (scheduleTimeMs !== dueTimeMs) return { kind: 'reschedule', restMs: 0 };
   // The queue ran the task early, for example on an operator's request. Reschedule it, so that the local clock does not
   // decide alone.

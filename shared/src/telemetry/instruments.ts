@@ -60,30 +60,30 @@ const instrumentsByProvider = new WeakMap<MeterProvider, Instruments | 'no meter
 
 export function count(name: CounterName, attributes: Attributes, amount = 1): void {
   ignoreSdkErrors(() => {
-    const counters = instruments()?.counters;
+    const counters = getInstruments()?.counters;
     if (counters === undefined) return;
-    let cached = counters.get(name);
-    if (cached === undefined) {
-      const { name: full, ...options } = COUNTERS[name];
-      cached = namesOf(name, full).map((metricName) =>
+    let cachedCounters = counters.get(name);
+    if (cachedCounters === undefined) {
+      const { name: fullName, ...options } = COUNTERS[name];
+      cachedCounters = namesOf(name, fullName).map((metricName) =>
         metrics.getMeter(LIBRARY).createCounter(metricName, options),
       );
-      counters.set(name, cached);
+      counters.set(name, cachedCounters);
     }
-    for (const counter of cached) counter.add(amount, attributes);
+    for (const counter of cachedCounters) counter.add(amount, attributes);
   });
 }
 
 export function record(name: HistogramName, milliseconds: number, attributes: Attributes): void {
   ignoreSdkErrors(() => {
-    const histograms = instruments()?.histograms;
-    const cached = histograms?.get(name);
+    const histograms = getInstruments()?.histograms;
+    const cachedHistogram = histograms?.get(name);
     const value = Math.max(0, milliseconds) / 1_000;
-    if (cached !== undefined) return cached.record(value, attributes);
+    if (cachedHistogram !== undefined) return cachedHistogram.record(value, attributes);
     if (histograms === undefined) return;
-    const { name: full, ...rest } = HISTOGRAMS[name];
+    const { name: fullName, ...rest } = HISTOGRAMS[name];
     const options = { ...rest, advice: { explicitBucketBoundaries: BUCKET_BOUNDARIES } };
-    const histogram = metrics.getMeter(LIBRARY).createHistogram(full, options);
+    const histogram = metrics.getMeter(LIBRARY).createHistogram(fullName, options);
     histograms.set(name, histogram);
     histogram.record(value, attributes);
   });
@@ -92,20 +92,20 @@ export function record(name: HistogramName, milliseconds: number, attributes: At
 /** Records the current value of a gauge. */
 export function gauge(name: GaugeName, value: number, attributes: Attributes): void {
   ignoreSdkErrors(() => {
-    const gauges = instruments()?.gauges;
+    const gauges = getInstruments()?.gauges;
     if (gauges === undefined) return;
-    const { name: full, ...options } = GAUGES[name];
-    const cached =
+    const { name: fullName, ...options } = GAUGES[name];
+    const cachedGauges =
       gauges.get(name) ??
-      namesOf(name, full).map((each) => metrics.getMeter(LIBRARY).createGauge(each, options));
-    gauges.set(name, cached);
-    for (const each of cached) each.record(value, attributes);
+      namesOf(name, fullName).map((each) => metrics.getMeter(LIBRARY).createGauge(each, options));
+    gauges.set(name, cachedGauges);
+    for (const each of cachedGauges) each.record(value, attributes);
   });
 }
 
-function namesOf(metric: CounterName | GaugeName, current: string): readonly string[] {
-  const deprecated = DEPRECATED_NAMES[metric];
-  return deprecated === undefined ? [current] : [current, deprecated];
+function namesOf(metric: CounterName | GaugeName, currentName: string): readonly string[] {
+  const deprecatedName = DEPRECATED_NAMES[metric];
+  return deprecatedName === undefined ? [currentName] : [currentName, deprecatedName];
 }
 
 export function ignoreSdkErrors(work: () => void): void {
@@ -119,19 +119,21 @@ export function ignoreSdkErrors(work: () => void): void {
 /** Returns true if a metrics SDK is registered. Check it before a measurement that is expensive to take. */
 export function isMeasured(): boolean {
   try {
-    return instruments() !== undefined;
+    return getInstruments() !== undefined;
   } catch {
     return false;
   }
 }
 
-function instruments(): Instruments | undefined {
+function getInstruments(): Instruments | undefined {
   const provider = metrics.getMeterProvider();
-  let cached = instrumentsByProvider.get(provider);
-  if (cached === undefined) {
+  let cachedInstruments = instrumentsByProvider.get(provider);
+  if (cachedInstruments === undefined) {
     const isNoop = provider.getMeter(LIBRARY) === createNoopMeter();
-    cached = isNoop ? 'no meter' : { counters: new Map(), histograms: new Map(), gauges: new Map() };
-    instrumentsByProvider.set(provider, cached);
+    cachedInstruments = isNoop
+      ? 'no meter'
+      : { counters: new Map(), histograms: new Map(), gauges: new Map() };
+    instrumentsByProvider.set(provider, cachedInstruments);
   }
-  return cached === 'no meter' ? undefined : cached;
+  return cachedInstruments === 'no meter' ? undefined : cachedInstruments;
 }

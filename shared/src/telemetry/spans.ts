@@ -48,19 +48,19 @@ export function untraced<Value>(work: () => Value): Value {
 
 /** Returns the active context without the effect of `untraced`. */
 function tracedContext(): Context {
-  const active = contexts.active();
-  return active.getValue(UNTRACED_KEY) === true
-    ? active.deleteValue(SUPPRESS_TRACING_KEY).deleteValue(UNTRACED_KEY)
-    : active;
+  const activeContext = contexts.active();
+  return activeContext.getValue(UNTRACED_KEY) === true
+    ? activeContext.deleteValue(SUPPRESS_TRACING_KEY).deleteValue(UNTRACED_KEY)
+    : activeContext;
 }
 
-/** Runs `work` in a span. `parts` is called only if a tracer is registered, which keeps the untraced path cheap. */
+/** Runs `work` in a span. `getSpanParts` is called only if a tracer is registered, which keeps the untraced path cheap. */
 export function inSpan<Value>(
-  parts: () => SpanParts,
+  getSpanParts: () => SpanParts,
   remoteParent: SpanContext | undefined,
   work: (span: Span) => Promise<Value>,
 ): Promise<Value> {
-  if (isTracing()) return runInSpan(parts, remoteParent, work);
+  if (isTracing()) return runInSpan(getSpanParts, remoteParent, work);
   return work(remoteParent === undefined ? NO_SPAN : trace.wrapSpanContext(remoteParent));
 }
 
@@ -75,20 +75,20 @@ export function isTracing(): boolean {
 }
 
 async function runInSpan<Value>(
-  parts: () => SpanParts,
+  getSpanParts: () => SpanParts,
   remoteParent: SpanContext | undefined,
   work: (span: Span) => Promise<Value>,
 ): Promise<Value> {
   let span: Span = NO_SPAN;
   let result: Promise<Value> | undefined;
   // The async wrapper keeps a synchronous throw in `work` from looking like an SDK failure, which would run it twice.
-  const run = (): Promise<Value> => (result ??= (async () => work(span))());
+  const runWorkOnce = (): Promise<Value> => (result ??= (async () => work(span))());
   ignoreSdkErrors(() => {
-    span = startSpan(parts(), remoteParent);
-    void contexts.with(trace.setSpan(tracedContext(), span), run).catch(() => {});
+    span = startSpan(getSpanParts(), remoteParent);
+    void contexts.with(trace.setSpan(tracedContext(), span), runWorkOnce).catch(() => {});
   });
   try {
-    return await run();
+    return await runWorkOnce();
   } finally {
     ignoreSdkErrors(() => span.end());
   }
@@ -135,12 +135,12 @@ function startSpan(
   { name, kind = SpanKind.INTERNAL, attributes = {} }: SpanParts,
   remoteParent: SpanContext | undefined,
 ): Span {
-  const active = tracedContext();
+  const activeContext = tracedContext();
   if (remoteParent === undefined)
-    return trace.getTracer(LIBRARY).startSpan(name, { kind, attributes }, active);
-  const enclosingSpan = trace.getSpanContext(active);
+    return trace.getTracer(LIBRARY).startSpan(name, { kind, attributes }, activeContext);
+  const enclosingSpan = trace.getSpanContext(activeContext);
   const links: Link[] =
     enclosingSpan !== undefined && isSpanContextValid(enclosingSpan) ? [{ context: enclosingSpan }] : [];
-  const parent = trace.setSpanContext(active ?? ROOT_CONTEXT, remoteParent);
-  return trace.getTracer(LIBRARY).startSpan(name, { kind, attributes, links }, parent);
+  const parentContext = trace.setSpanContext(activeContext ?? ROOT_CONTEXT, remoteParent);
+  return trace.getTracer(LIBRARY).startSpan(name, { kind, attributes, links }, parentContext);
 }

@@ -48,8 +48,8 @@ export function observeDelivery(
     const startMs = clock.monotonic();
     const outcome = await work(withTraceFields(contextOf(span), log));
     if (isMeasured()) {
-      const failure = outcome.kind === 'ack' ? {} : { 'error.type': errorType(outcome.error) };
-      record('process', clock.monotonic() - startMs, { ...operationAttributes(), ...failure });
+      const errorAttributes = outcome.kind === 'ack' ? {} : { 'error.type': errorType(outcome.error) };
+      record('process', clock.monotonic() - startMs, { ...operationAttributes(), ...errorAttributes });
     }
     recordOutcome(span, 'delivery', consumer, outcome);
     recordFault(consumer, outcome);
@@ -63,7 +63,7 @@ export function observeStage(
   handler: Handler,
 ): Handler {
   const name = capability.replace('_', ' ');
-  const observed: Handler = (message, context) =>
+  const observedHandler: Handler = (message, context) =>
     inSpan(
       () => ({ name, attributes: { [ATTR.consumer]: context.consumer } }),
       undefined,
@@ -78,7 +78,7 @@ export function observeStage(
         }
       },
     );
-  return (message, context) => (isObserved() ? observed : handler)(message, context);
+  return (message, context) => (isObserved() ? observedHandler : handler)(message, context);
 }
 
 /** A held message runs during another message's delivery. It continues its own trace and links to that delivery. */
@@ -111,25 +111,25 @@ export function observeRepublish(
   });
 }
 
-/** Observes a publish and adds the trace context to the attributes. `received` is the message that caused it. */
+/** Observes a publish and adds the trace context to the attributes. `receivedMessage` is the message that caused it. */
 export function observePublish(
-  outgoing: OutgoingMessage,
-  received: Message,
+  outgoingMessage: OutgoingMessage,
+  receivedMessage: Message,
   maxBytes: number,
   publish: (outgoing: OutgoingMessage) => Promise<string>,
 ): Promise<string> {
   const spanParts = (): SpanParts => ({
-    name: `send ${shortName(outgoing.topic)}`,
+    name: `send ${shortName(outgoingMessage.topic)}`,
     kind: SpanKind.PRODUCER,
     attributes: {
       ...SYSTEM_ATTRIBUTES,
       'messaging.operation.name': 'send',
       'messaging.operation.type': 'send',
-      'messaging.destination.name': shortName(outgoing.topic),
+      'messaging.destination.name': shortName(outgoingMessage.topic),
     },
   });
   return inSpan(spanParts, undefined, async () =>
-    publish(withTraceContext(outgoing, received.attributes, maxBytes)),
+    publish(withTraceContext(outgoingMessage, receivedMessage.attributes, maxBytes)),
   );
 }
 

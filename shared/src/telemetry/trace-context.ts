@@ -16,44 +16,44 @@ import { type Attributes, byteLength, fitsLimits, LIMITS, type OutgoingMessage }
 const GOOGLE_TRACEPARENT_ATTRIBUTE = 'googclient_traceparent';
 
 /** https://www.w3.org/TR/trace-context/#traceparent-header; a later version may have more fields at the end. */
-const TRACEPARENT = /^(?!ff)([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})(-.*)?$/;
+const TRACEPARENT_PATTERN = /^(?!ff)([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})(-.*)?$/;
 
 /** Returns the span that published the message. An invalid trace context is ignored, so it never fails a message. */
 export function remoteContext(attributes: Attributes): SpanContext | undefined {
-  const googleContext = parse(attributes[GOOGLE_TRACEPARENT_ATTRIBUTE]);
+  const googleContext = parseTraceparent(attributes[GOOGLE_TRACEPARENT_ATTRIBUTE]);
   if (googleContext !== undefined) return googleContext;
-  const context = parse(attributes[ATTRIBUTE.traceparent]);
-  const state = attributes[ATTRIBUTE.tracestate];
-  if (context === undefined || state === undefined || state === '') return context;
-  return { ...context, traceState: createTraceState(state) };
+  const context = parseTraceparent(attributes[ATTRIBUTE.traceparent]);
+  const traceState = attributes[ATTRIBUTE.tracestate];
+  if (context === undefined || traceState === undefined || traceState === '') return context;
+  return { ...context, traceState: createTraceState(traceState) };
 }
 
 /**
- * Returns `outgoing` with the active span as its trace context. If no span is active, the context of `received` is
+ * Returns `outgoing` with the active span as its trace context. If no span is active, the context of `receivedAttributes` is
  * used. The message is returned unchanged if its author set a trace context, or if it has no room for one.
  */
 export function withTraceContext(
   outgoing: OutgoingMessage,
-  received: Attributes = {},
+  receivedAttributes: Attributes = {},
   maxBytes: number = LIMITS.messageBytes,
 ): OutgoingMessage {
   const existingTraceparent = outgoing.attributes[ATTRIBUTE.traceparent];
   const isSetByAuthor =
-    existingTraceparent !== undefined && existingTraceparent !== received[ATTRIBUTE.traceparent];
+    existingTraceparent !== undefined && existingTraceparent !== receivedAttributes[ATTRIBUTE.traceparent];
   if (isSetByAuthor) return outgoing;
-  const active = activeContext();
-  if (active === undefined && existingTraceparent !== undefined) return outgoing;
-  const context = active ?? remoteContext(received);
+  const activeSpanContext = activeContext();
+  if (activeSpanContext === undefined && existingTraceparent !== undefined) return outgoing;
+  const context = activeSpanContext ?? remoteContext(receivedAttributes);
   if (context === undefined) return outgoing;
-  const { [ATTRIBUTE.tracestate]: _replaced, ...others } = outgoing.attributes;
-  const withoutState = { ...others, [ATTRIBUTE.traceparent]: format(context) };
-  const state = context.traceState?.serialize() ?? '';
-  const isStateKept = state !== '' && byteLength(state) <= LIMITS.attributeValueBytes;
-  const candidates = [
-    ...(isStateKept ? [{ ...withoutState, [ATTRIBUTE.tracestate]: state }] : []),
-    withoutState,
+  const { [ATTRIBUTE.tracestate]: _replaced, ...otherAttributes } = outgoing.attributes;
+  const attributesWithoutState = { ...otherAttributes, [ATTRIBUTE.traceparent]: formatTraceparent(context) };
+  const traceState = context.traceState?.serialize() ?? '';
+  const isStateKept = traceState !== '' && byteLength(traceState) <= LIMITS.attributeValueBytes;
+  const attributeCandidates = [
+    ...(isStateKept ? [{ ...attributesWithoutState, [ATTRIBUTE.tracestate]: traceState }] : []),
+    attributesWithoutState,
   ];
-  const messageWithinLimits = candidates
+  const messageWithinLimits = attributeCandidates
     .map((attributes) => ({ ...outgoing, attributes }))
     .find((candidate) => fitsLimits(candidate, maxBytes));
   return messageWithinLimits ?? outgoing;
@@ -71,17 +71,17 @@ const RESERVED_CAPACITY = { attributes: 20, bytes: 8_192 };
  */
 export function withActiveTrace(message: OutgoingMessage, maxBytes: number): OutgoingMessage {
   if (message.attributes[ATTRIBUTE.tracestate] !== undefined) return message;
-  const traced = withTraceContext(message, {}, maxBytes - RESERVED_CAPACITY.bytes);
-  if (traced === message) return message;
-  return Object.keys(traced.attributes).length > LIMITS.attributes - RESERVED_CAPACITY.attributes
+  const tracedMessage = withTraceContext(message, {}, maxBytes - RESERVED_CAPACITY.bytes);
+  if (tracedMessage === message) return message;
+  return Object.keys(tracedMessage.attributes).length > LIMITS.attributes - RESERVED_CAPACITY.attributes
     ? message
-    : traced;
+    : tracedMessage;
 }
 
 /** Returns the active span as a `traceparent` string, for storing in a record such as a job. */
 export function activeTraceparent(): string | undefined {
   const context = activeContext();
-  return context && format(context);
+  return context && formatTraceparent(context);
 }
 
 function activeContext(): SpanContext | undefined {
@@ -93,15 +93,15 @@ function activeContext(): SpanContext | undefined {
   }
 }
 
-function parse(value: string | undefined): SpanContext | undefined {
-  const match = value === undefined ? null : TRACEPARENT.exec(value);
+function parseTraceparent(value: string | undefined): SpanContext | undefined {
+  const match = value === undefined ? null : TRACEPARENT_PATTERN.exec(value);
   if (match === null) return undefined;
-  const [, version, traceId = '', spanId = '', flags = '00', rest] = match;
-  if (version === '00' && rest !== undefined) return undefined;
+  const [, version, traceId = '', spanId = '', flags = '00', extraFields] = match;
+  if (version === '00' && extraFields !== undefined) return undefined;
   // Only the first bit is defined (sampled).
   const context = { traceId, spanId, traceFlags: Number.parseInt(flags, 16) & 1, isRemote: true };
   return isSpanContextValid(context) ? context : undefined;
 }
 
-const format = ({ traceId, spanId, traceFlags }: SpanContext): string =>
+const formatTraceparent = ({ traceId, spanId, traceFlags }: SpanContext): string =>
   `00-${traceId}-${spanId}-${(traceFlags & 1) === 1 ? '01' : '00'}`;

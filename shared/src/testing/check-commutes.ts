@@ -24,7 +24,7 @@ export type CommutesOptions<Tx> = Readonly<{
   observe(): Promise<unknown>;
 }>;
 
-type Call = Readonly<{ action: 'do' | 'undo'; saga: number }>;
+type StepCall = Readonly<{ action: 'do' | 'undo'; saga: number }>;
 
 /** The number of call orders grows quickly: 19 for two sagas, 271 for three and 7,365 for four. */
 const MAX_BODIES = 3;
@@ -57,28 +57,31 @@ export async function checkCommutes<Tx>(
     transact: required(callable),
     observe: required(callable),
   });
-  const sagas = [...options.bodies.keys()];
-  const firstResultByCompletedSagas = new Map<string, Readonly<{ order: readonly Call[]; data: unknown }>>();
-  const neverCompletedSagas = new Set(sagas);
-  const orders: (readonly Call[])[] = [[]];
+  const sagaIndices = [...options.bodies.keys()];
+  const firstResultByCompletedSagas = new Map<
+    string,
+    Readonly<{ order: readonly StepCall[]; data: unknown }>
+  >();
+  const neverCompletedSagas = new Set(sagaIndices);
+  const callOrders: (readonly StepCall[])[] = [[]];
   let comparedCount = 0;
-  for (const order of orders) {
+  for (const order of callOrders) {
     if (!(await runOrder(step, options, order))) continue;
     comparedCount += 1;
     const callCountOf = (saga: number): number => order.filter((call) => call.saga === saga).length;
-    const done = sagas.filter((saga) => callCountOf(saga) === 1);
-    for (const saga of done) neverCompletedSagas.delete(saga);
-    const current = { order, data: await options.observe() };
-    const first = firstResultByCompletedSagas.get(done.join()) ?? current;
-    firstResultByCompletedSagas.set(done.join(), first);
-    if (!isDeepStrictEqual(first.data, current.data)) {
-      const lines = [first, current].map(
+    const completedSagas = sagaIndices.filter((saga) => callCountOf(saga) === 1);
+    for (const saga of completedSagas) neverCompletedSagas.delete(saga);
+    const currentResult = { order, data: await options.observe() };
+    const firstResult = firstResultByCompletedSagas.get(completedSagas.join()) ?? currentResult;
+    firstResultByCompletedSagas.set(completedSagas.join(), firstResult);
+    if (!isDeepStrictEqual(firstResult.data, currentResult.data)) {
+      const lines = [firstResult, currentResult].map(
         (item) => `  ${formatOrder(item.order)} leaves ${inspect(item.data, { depth: null })}`,
       );
       fail(['The step does not commute. These orders leave different data:', ...lines].join('\n'));
     }
-    for (const saga of sagas.filter((item) => callCountOf(item) < 2))
-      orders.push([...order, { action: callCountOf(saga) === 0 ? 'do' : 'undo', saga }]);
+    for (const saga of sagaIndices.filter((item) => callCountOf(item) < 2))
+      callOrders.push([...order, { action: callCountOf(saga) === 0 ? 'do' : 'undo', saga }]);
   }
   for (const saga of neverCompletedSagas)
     fail(`The step refuses bodies[${saga}] in every order. Use a body that the step accepts.`);
@@ -94,7 +97,7 @@ function checkBodies(path: string, value: unknown): void {
 async function runOrder<Tx>(
   step: ParticipantStep<Tx>,
   options: CommutesOptions<Tx>,
-  order: readonly Call[],
+  order: readonly StepCall[],
 ): Promise<boolean> {
   const rollbackError = new Error('the step refused');
   await options.reset();
@@ -120,7 +123,7 @@ async function runOrder<Tx>(
   return true;
 }
 
-const formatOrder = (order: readonly Call[]): string =>
+const formatOrder = (order: readonly StepCall[]): string =>
   order.map(({ action, saga }) => `${action}(bodies[${saga}])`).join(', ') || 'reset()';
 
 function fail(message: string): never {

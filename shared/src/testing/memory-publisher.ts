@@ -19,19 +19,20 @@ export type MemoryPublisher = Publisher &
  * publisher.failOn(1, 'reply lost');
  */
 export function memoryPublisher(): MemoryPublisher {
-  const published: OutgoingMessage[] = [];
-  const failures = new Map<number, 'refused' | 'reply lost'>();
-  let calls = 0;
+  const publishedMessages: OutgoingMessage[] = [];
+  const faultsByCall = new Map<number, 'refused' | 'reply lost'>();
+  let callCount = 0;
   return {
-    published,
-    failOn: (call, failureKind) => void failures.set(call, failureKind),
+    published: publishedMessages,
+    failOn: (call, failureKind) => void faultsByCall.set(call, failureKind),
     async publish(message) {
-      calls += 1;
+      callCount += 1;
       checkOutgoing(message);
-      const failure = failures.get(calls);
-      if (failure !== 'refused') published.push(message);
-      if (failure !== undefined) throw new TransientError('PUBLISH_FAILED', `publish ${calls}: ${failure}`);
-      return String(published.length);
+      const failure = faultsByCall.get(callCount);
+      if (failure !== 'refused') publishedMessages.push(message);
+      if (failure !== undefined)
+        throw new TransientError('PUBLISH_FAILED', `publish ${callCount}: ${failure}`);
+      return String(publishedMessages.length);
     },
   };
 }

@@ -1,5 +1,5 @@
 /** Reads messages from a file, so that you can test a fix with the messages that failed. */
-import { ATTRIBUTE, without } from '../core/attributes.ts';
+import { ATTRIBUTE, omitAttributes } from '../core/attributes.ts';
 import { optionError, describedOptionError, textOf } from '../core/errors.ts';
 import { InputError, jsonLines, readText } from '../input/index.ts';
 import type { Message } from '../core/message.ts';
@@ -70,5 +70,5 @@ function messageOf(value: unknown, line: number): Message {
   const message = readEnvelope({ message: { messageId: `line-${line}`, ...fields } }, '', {
     nowMs: START_MS,
   });
-  return { ...message, attributes: without(message.attributes, DEAD_LETTER_ATTRIBUTES) };
+  return { ...message, attributes: omitAttributes(message.attributes, DEAD_LETTER_ATTRIBUTES) };
 }

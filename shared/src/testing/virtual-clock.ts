@@ -41,61 +41,65 @@ const DEFAULT_TIME_LIMIT_MS = 3_600_000;
 export function virtualClock(startMs: number = START_MS): VirtualClock {
   let elapsedMs = 0;
   let suspendedMs = 0;
-  let order = 0;
+  let nextTimerOrder = 0;
   const timers = new Set<Timer>();
 
   const earliestTimer = (): Timer | undefined => {
-    let first: Timer | undefined;
+    let earliestSoFar: Timer | undefined;
     for (const timer of timers) {
-      if (first === undefined || timer.at < first.at || (timer.at === first.at && timer.order < first.order))
-        first = timer;
+      if (
+        earliestSoFar === undefined ||
+        timer.at < earliestSoFar.at ||
+        (timer.at === earliestSoFar.at && timer.order < earliestSoFar.order)
+      )
+        earliestSoFar = timer;
     }
-    return first;
+    return earliestSoFar;
   };
-  const fire = async (timer: Timer): Promise<void> => {
+  const fireTimer = async (timer: Timer): Promise<void> => {
     timers.delete(timer);
     elapsedMs = Math.max(elapsedMs, timer.at);
     timer.callback();
     await flushPromises();
   };
   const advance = async (milliseconds: number): Promise<void> => {
-    const end = elapsedMs + milliseconds;
+    const endMs = elapsedMs + milliseconds;
     await flushPromises();
-    for (let timer = earliestTimer(); timer !== undefined && timer.at <= end; timer = earliestTimer())
-      await fire(timer);
-    elapsedMs = Math.max(elapsedMs, end);
+    for (let timer = earliestTimer(); timer !== undefined && timer.at <= endMs; timer = earliestTimer())
+      await fireTimer(timer);
+    elapsedMs = Math.max(elapsedMs, endMs);
   };
 
   return {
     now: () => startMs + elapsedMs + suspendedMs,
     monotonic: () => elapsedMs,
     after(milliseconds, callback) {
-      const timer = { at: elapsedMs + Math.max(milliseconds, 0), order: order++, callback };
+      const timer = { at: elapsedMs + Math.max(milliseconds, 0), order: nextTimerOrder++, callback };
       timers.add(timer);
       return () => void timers.delete(timer);
     },
     advance,
     async runToIdle(limitMs = DEFAULT_TIME_LIMIT_MS) {
-      const end = elapsedMs + limitMs;
+      const endMs = elapsedMs + limitMs;
       await flushPromises();
-      for (let timer = earliestTimer(); timer !== undefined && timer.at <= end; timer = earliestTimer())
-        await fire(timer);
+      for (let timer = earliestTimer(); timer !== undefined && timer.at <= endMs; timer = earliestTimer())
+        await fireTimer(timer);
     },
     async until(done, limitMs = DEFAULT_TIME_LIMIT_MS) {
-      const end = elapsedMs + limitMs;
-      let finished = false;
-      const finish = (): void => {
-        finished = true;
+      const endMs = elapsedMs + limitMs;
+      let isFinished = false;
+      const markFinished = (): void => {
+        isFinished = true;
       };
-      done.then(finish, finish);
+      done.then(markFinished, markFinished);
       await flushPromises();
-      while (!finished) {
+      while (!isFinished) {
         const timer = earliestTimer();
-        if (timer === undefined || timer.at > end)
+        if (timer === undefined || timer.at > endMs)
           throw new Error(
             'The promise is still pending, and the virtual clock has no timer that could settle it.',
           );
-        await fire(timer);
+        await fireTimer(timer);
       }
       return done;
     },

@@ -5,44 +5,50 @@
  * sees part of it. It fits in memory, because the first release wrote it in one commit too.
  */
 import type { DocumentData, QueryDocumentSnapshot } from '@google-cloud/firestore';
-import { forEachAtMost } from '../async/pool.ts';
+import { forEachWithConcurrency } from '../async/pool.ts';
 import { newRowFields } from '../outbox/firestore/rows.ts';
 import { type OutboxTarget, topicOf } from './firestore-outbox.ts';
-import { CONCURRENCY, convert, type UpgradeResult, type UpgradeRun } from './firestore-run.ts';
+import { UPGRADE_CONCURRENCY, convert, type UpgradeResult, type UpgradeRun } from './firestore-run.ts';
 import { LIBRARY_SDK } from './firestore-sdk.ts';
 
 type DeliveryRows = readonly [QueryDocumentSnapshot, ...QueryDocumentSnapshot[]];
 
 export function upgradeInboxRows(run: UpgradeRun, collection: string, target: OutboxTarget): Promise<void> {
-  const groups = groupRows(run.scan(run.firestore.collection(collection)));
-  return forEachAtMost(CONCURRENCY, groups, (group) =>
-    run.attempt('inboxRows', group[0].ref.path, () => moveGroup(run, group, target), group.length),
+  const rowGroups = groupRows(run.scan(run.firestore.collection(collection)));
+  return forEachWithConcurrency(UPGRADE_CONCURRENCY, rowGroups, (rowGroup) =>
+    run.attempt('inboxRows', rowGroup[0].ref.path, () => moveGroup(run, rowGroup, target), rowGroup.length),
   );
 }
 
 /** A row's ID is `<claim key>.<owner hash>.<position>`. Returns an empty string for an ID without a dot. */
-const groupOf = (id: string): string => id.slice(0, Math.max(0, id.lastIndexOf('.')));
+const groupIdOf = (id: string): string => id.slice(0, Math.max(0, id.lastIndexOf('.')));
 
 async function* groupRows(rows: AsyncIterable<QueryDocumentSnapshot>): AsyncIterable<DeliveryRows> {
-  let group: [...DeliveryRows] | undefined;
+  let rowGroup: [...DeliveryRows] | undefined;
   for await (const row of rows) {
-    const name = groupOf(row.id);
-    if (group !== undefined && name !== '' && name === groupOf(group[0].id)) {
-      group.push(row);
+    const name = groupIdOf(row.id);
+    if (rowGroup !== undefined && name !== '' && name === groupIdOf(rowGroup[0].id)) {
+      rowGroup.push(row);
       continue;
     }
-    if (group !== undefined) yield group;
-    group = [row];
+    if (rowGroup !== undefined) yield rowGroup;
+    rowGroup = [row];
   }
-  if (group !== undefined) yield group;
+  if (rowGroup !== undefined) yield rowGroup;
 }
 
-async function moveGroup(run: UpgradeRun, group: DeliveryRows, target: OutboxTarget): Promise<UpgradeResult> {
+async function moveGroup(
+  run: UpgradeRun,
+  rowGroup: DeliveryRows,
+  target: OutboxTarget,
+): Promise<UpgradeResult> {
   const rows = run.firestore.collection(target.rows);
   await run.commit((batch) => {
-    for (const [index, document] of group.entries()) {
-      const position = { index, count: group.length };
-      const fields = convert(document, [1], (old) => rowFields(document.id, old, position, target));
+    for (const [index, document] of rowGroup.entries()) {
+      const position = { index, count: rowGroup.length };
+      const fields = convert(document, [1], (oldFields) =>
+        rowFields(document.id, oldFields, position, target),
+      );
       batch.create(rows.doc(document.id), fields);
       batch.delete(document.ref, { lastUpdateTime: document.updateTime });
     }
@@ -52,16 +58,16 @@ async function moveGroup(run: UpgradeRun, group: DeliveryRows, target: OutboxTar
 
 function rowFields(
   id: string,
-  old: DocumentData,
+  oldFields: DocumentData,
   position: Readonly<{ index: number; count: number }>,
   { project, shards }: OutboxTarget,
 ): DocumentData {
-  const { state, message, createdAt } = old;
-  const group = groupOf(id);
-  if (group === '' || state !== 'pending' || !(message instanceof Uint8Array)) {
+  const { state, message, createdAt } = oldFields;
+  const groupId = groupIdOf(id);
+  if (groupId === '' || state !== 'pending' || !(message instanceof Uint8Array)) {
     throw new Error('it is not a pending inbox row with a message');
   }
-  const row = { id, topic: topicOf(old, project), message, group };
+  const row = { id, topic: topicOf(oldFields, project), message, group: groupId };
   return {
     ...newRowFields(LIBRARY_SDK, row, { ...position, lease: undefined, shards }),
     ...(createdAt !== undefined && { createdAt }),

@@ -19,32 +19,32 @@ const toSortable = (time: unknown): unknown =>
 
 /** The state's `held` is 0, because the old document has no count. */
 export const decodeOldStream = (document: QueryDocumentSnapshot): OldStream =>
-  convert(document, OLD_VERSIONS, (old) => {
-    const { consumer, key, last, run, halted } = old;
+  convert(document, OLD_VERSIONS, (oldFields) => {
+    const { consumer, key, last, run, halted } = oldFields;
     if (typeof consumer !== 'string' || typeof key !== 'string' || hashOf(consumer, key) !== document.id) {
       throw new Error('its consumer and key do not match its ID');
     }
     const hashes = typeof run?.behind === 'string' ? [run.hash, ...run.behind.split(' ')] : [run?.hash];
-    const renamed = {
-      ...old,
+    const renamedFields = {
+      ...oldFields,
       v: 3,
       commit: 'upgrade',
       held: 0,
       suspectsTo: 0,
       // The numbers that may have been running when the lease's owner stopped.
       leaseTo: Math.max(last + 1, run ? run.number + hashes.length - 1 : 0),
-      epoch: old['epoch'] ?? null,
-      repairedAt: old['repairedAt'] ?? null,
-      readyAt: toSortable(old['readyAt']),
-      waitingSince: toSortable(old['waitingSince']),
+      epoch: oldFields['epoch'] ?? null,
+      repairedAt: oldFields['repairedAt'] ?? null,
+      readyAt: toSortable(oldFields['readyAt']),
+      waitingSince: toSortable(oldFields['waitingSince']),
       blocked: halted ? { ...halted, at: toSortable(halted.at) } : null,
       run: run && { number: run.number, hashes: typeof run.hash === 'string' ? hashes.join(' ') : null },
-      recentHashes: old['ring'],
+      recentHashes: oldFields['ring'],
     };
-    return { consumer, key, state: streamState({ ref: document.ref, data: () => renamed }) };
+    return { consumer, key, state: streamState({ ref: document.ref, data: () => renamedFields }) };
   });
 
 export const decodeOldHeld = (document: QueryDocumentSnapshot): HeldMessage =>
-  convert(document, OLD_VERSIONS, (old) =>
-    heldMessage({ ref: document.ref, data: () => ({ ...old, v: 3 }) }),
+  convert(document, OLD_VERSIONS, (oldFields) =>
+    heldMessage({ ref: document.ref, data: () => ({ ...oldFields, v: 3 }) }),
   );

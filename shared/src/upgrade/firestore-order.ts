@@ -18,7 +18,7 @@ import {
   FieldValue,
   type QueryDocumentSnapshot,
 } from '@google-cloud/firestore';
-import { forEachAtMost } from '../async/pool.ts';
+import { forEachWithConcurrency } from '../async/pool.ts';
 import { hashOf } from '../core/hash.ts';
 import { heldFields, millisOf, newStreamFields } from '../order/firestore/documents.ts';
 import { shardOf } from '../order/firestore/lists.ts';
@@ -27,14 +27,14 @@ import type { StreamRef } from '../order/stream-store.ts';
 import { selectFields } from '../firestore/select.ts';
 import { countMatches, dataOf, fieldOf } from '../firestore/values.ts';
 import { decodeOldHeld, decodeOldStream } from './firestore-order-documents.ts';
-import { CONCURRENCY, type UpgradeResult, type UpgradeRun } from './firestore-run.ts';
+import { UPGRADE_CONCURRENCY, type UpgradeResult, type UpgradeRun } from './firestore-run.ts';
 import { UpgradeProblem } from './report.ts';
 import { LIBRARY_SDK } from './firestore-sdk.ts';
 
 type OrderTarget = Readonly<{ collection: string; shards: number; sources: ReadonlyMap<string, string> }>;
 type MoveContext = UpgradeRun & OrderTarget;
 
-/** Small, because `CONCURRENCY` streams each keep a page of held messages in memory. */
+/** Small, because `UPGRADE_CONCURRENCY` streams each keep a page of held messages in memory. */
 const HELD_PAGE_SIZE = 20;
 const HELD_CONCURRENCY = 8;
 
@@ -42,16 +42,21 @@ export async function upgradeOrder(run: UpgradeRun, target: OrderTarget): Promis
   const context = { ...run, ...target };
   const counts = run.report.counts.orderStreams;
   const consumers = run.firestore.collection(target.collection);
-  for (const parent of await run.read('list of consumers', () => consumers.listDocuments())) {
+  for (const consumerDocument of await run.read('list of consumers', () => consumers.listDocuments())) {
     const countsBefore = { ...counts };
-    await forEachAtMost(CONCURRENCY, run.scan(parent.collection(`${target.collection}-keys`)), (old) =>
-      run.attempt('orderStreams', old.ref.path, () =>
-        old.get('v') === 'moved' ? finishMove(context, old) : moveStream(context, parent, old),
-      ),
+    await forEachWithConcurrency(
+      UPGRADE_CONCURRENCY,
+      run.scan(consumerDocument.collection(`${target.collection}-keys`)),
+      (oldStream) =>
+        run.attempt('orderStreams', oldStream.ref.path, () =>
+          oldStream.get('v') === 'moved'
+            ? finishMove(context, oldStream)
+            : moveStream(context, consumerDocument, oldStream),
+        ),
     );
     const hasOldStreams = counts.upgraded + counts.current > countsBefore.upgraded + countsBefore.current;
     if (hasOldStreams && counts.failed === countsBefore.failed) {
-      await run.commit((batch) => batch.set(parent, { upgraded: true }, { merge: true }));
+      await run.commit((batch) => batch.set(consumerDocument, { upgraded: true }, { merge: true }));
     }
   }
 }
@@ -61,66 +66,74 @@ const heldCollectionOf = ({ collection }: MoveContext, stream: DocumentReference
 
 async function moveStream(
   context: MoveContext,
-  parent: DocumentReference,
-  old: QueryDocumentSnapshot,
+  consumerDocument: DocumentReference,
+  oldStream: QueryDocumentSnapshot,
 ): Promise<UpgradeResult> {
-  const { consumer, key, state } = decodeOldStream(old);
+  const { consumer, key, state } = decodeOldStream(oldStream);
   const source = context.sources.get(consumer);
   if (source === undefined) {
     throw new UpgradeProblem(
       'NO_SUBSCRIPTION',
       `The streams of consumer "${consumer}" do not record their subscription. Pass ${consumer}=SUBSCRIPTION, or ${consumer}= if its streams span all subscriptions.`,
-      parent.path,
+      consumerDocument.path,
     );
   }
-  const stream = parent.collection(`${context.collection}-streams`).doc(hashOf(consumer, source, key));
-  const existing = await context.read('read of a stream', () => stream.get());
-  if (existing.exists) {
+  const stream = consumerDocument
+    .collection(`${context.collection}-streams`)
+    .doc(hashOf(consumer, source, key));
+  const existingStream = await context.read('read of a stream', () => stream.get());
+  if (existingStream.exists) {
     // The last commit of a killed run may have been applied after this run read the page.
-    const latest = await context.read('read of a stream', () => old.ref.get());
-    if (latest.get('v') === 'moved') return finishMove(context, latest as QueryDocumentSnapshot);
-    throw streamRestartedProblem(key, state.last, fieldOf(existing, 'last'), stream);
+    const latestOldStream = await context.read('read of a stream', () => oldStream.ref.get());
+    if (latestOldStream.get('v') === 'moved')
+      return finishMove(context, latestOldStream as QueryDocumentSnapshot);
+    throw streamRestartedProblem(key, state.last, fieldOf(existingStream, 'last'), stream);
   }
 
-  const oldHeldCount = await validateHeld(context, old.ref, source);
-  if (oldHeldCount > 0) await copyHeld(context, old.ref, stream);
+  const oldHeldCount = await validateHeld(context, oldStream.ref, source);
+  if (oldHeldCount > 0) await copyHeld(context, oldStream.ref, stream);
   // Includes the messages of a restarted stream whose document the operator has deleted.
   const heldQuery = heldCollectionOf(context, stream).where('number', '>', state.last);
-  const held = await context.read('count of held messages', () => countMatches(heldQuery));
-  const needsSweep = held > oldHeldCount && state.blocked === null;
-  const readyAt = state.readyAt ?? (needsSweep ? millisOf(old.readTime) : null);
+  const heldCount = await context.read('count of held messages', () => countMatches(heldQuery));
+  const needsSweep = heldCount > oldHeldCount && state.blocked === null;
+  const readyAt = state.readyAt ?? (needsSweep ? millisOf(oldStream.readTime) : null);
 
   const shard = shardOf(stream.id, context.shards);
-  const fields = streamDocument({ consumer, source, key }, { ...state, held, readyAt }, old, shard);
+  const fields = streamDocument(
+    { consumer, source, key },
+    { ...state, held: heldCount, readyAt },
+    oldStream,
+    shard,
+  );
   const movedMarker = { v: 'moved', source, ...(oldHeldCount > 0 && { hasHeld: true }) };
   await context.commit((batch) =>
-    batch.create(stream, fields).update(old.ref, movedMarker, { lastUpdateTime: old.updateTime }),
+    batch.create(stream, fields).update(oldStream.ref, movedMarker, { lastUpdateTime: oldStream.updateTime }),
   );
   context.report.counts.heldMessages.upgraded += oldHeldCount;
-  if (oldHeldCount > 0) await deleteOldHeld(context, old.ref);
+  if (oldHeldCount > 0) await deleteOldHeld(context, oldStream.ref);
   return 'upgraded';
 }
 
 function streamDocument(
   ref: StreamRef,
   state: StreamState,
-  old: QueryDocumentSnapshot,
+  oldStream: QueryDocumentSnapshot,
   shard: string,
 ): DocumentData {
   const lease = state.lease && {
     owner: state.lease.owner,
-    lengthMs: Number(old.get('leaseMs')),
+    lengthMs: Number(oldStream.get('leaseMs')),
     to: state.lease.to,
   };
   return {
     ...newStreamFields(LIBRARY_SDK, ref, state, { commit: state.commit, lease }, shard),
     // The lease keeps its original end instead of starting again at this commit.
-    ...(lease !== null && { leasedAt: old.get('leasedAt') }),
+    ...(lease !== null && { leasedAt: oldStream.get('leasedAt') }),
   };
 }
 
-async function finishMove(context: MoveContext, old: QueryDocumentSnapshot): Promise<UpgradeResult> {
-  const { consumer, source, hasHeld } = dataOf(old);
+async function finishMove(context: MoveContext, oldStream: QueryDocumentSnapshot): Promise<UpgradeResult> {
+  const { consumer, source, hasHeld } = dataOf(oldStream);
   const requestedSource = context.sources.get(consumer);
   if (requestedSource !== undefined && requestedSource !== source) {
     throw new UpgradeProblem(
@@ -128,44 +141,54 @@ async function finishMove(context: MoveContext, old: QueryDocumentSnapshot): Pro
       `An earlier run moved this stream with ${consumer}=${source}, and a stream moves only once. If that pair was wrong, restore the order collection from your backup.`,
     );
   }
-  if (hasHeld === true) await deleteOldHeld(context, old.ref);
+  if (hasHeld === true) await deleteOldHeld(context, oldStream.ref);
   return 'current';
 }
 
 /** Returns the number of held messages. They record their subscription, which exposes a mistyped pair. */
-async function validateHeld(context: MoveContext, old: DocumentReference, source: string): Promise<number> {
-  let count = 0;
-  for await (const document of context.scan(heldCollectionOf(context, old), HELD_PAGE_SIZE)) {
-    const held = decodeOldHeld(document);
-    if (source !== '' && held.source !== source) {
+async function validateHeld(
+  context: MoveContext,
+  oldStream: DocumentReference,
+  source: string,
+): Promise<number> {
+  let heldCount = 0;
+  for await (const document of context.scan(heldCollectionOf(context, oldStream), HELD_PAGE_SIZE)) {
+    const oldHeldMessage = decodeOldHeld(document);
+    if (source !== '' && oldHeldMessage.source !== source) {
       throw new UpgradeProblem(
         'OTHER_SUBSCRIPTION',
-        `This stream holds a message from "${held.source}", but you passed "${source}". Correct the pair, or pass CONSUMER= if the consumer's streams span several subscriptions.`,
+        `This stream holds a message from "${oldHeldMessage.source}", but you passed "${source}". Correct the pair, or pass CONSUMER= if the consumer's streams span several subscriptions.`,
       );
     }
-    count += 1;
+    heldCount += 1;
   }
-  return count;
+  return heldCount;
 }
 
-const copyHeld = (context: MoveContext, old: DocumentReference, stream: DocumentReference): Promise<void> =>
-  forEachAtMost(
+const copyHeld = (
+  context: MoveContext,
+  oldStream: DocumentReference,
+  stream: DocumentReference,
+): Promise<void> =>
+  forEachWithConcurrency(
     HELD_CONCURRENCY,
-    context.scan(heldCollectionOf(context, old), HELD_PAGE_SIZE),
+    context.scan(heldCollectionOf(context, oldStream), HELD_PAGE_SIZE),
     (document) => {
-      const held = decodeOldHeld(document);
-      const copy = heldCollectionOf(context, stream).doc(hashOf(stream.id, String(held.number)));
-      return context.commit((batch) => batch.set(copy, heldFields(held)));
+      const oldHeldMessage = decodeOldHeld(document);
+      const targetDocument = heldCollectionOf(context, stream).doc(
+        hashOf(stream.id, String(oldHeldMessage.number)),
+      );
+      return context.commit((batch) => batch.set(targetDocument, heldFields(oldHeldMessage)));
     },
   );
 
-async function deleteOldHeld(context: MoveContext, old: DocumentReference): Promise<void> {
-  await forEachAtMost(
+async function deleteOldHeld(context: MoveContext, oldStream: DocumentReference): Promise<void> {
+  await forEachWithConcurrency(
     HELD_CONCURRENCY,
-    context.scan(selectFields(heldCollectionOf(context, old))),
+    context.scan(selectFields(heldCollectionOf(context, oldStream))),
     ({ ref }) => context.commit((batch) => batch.delete(ref)),
   );
-  await context.commit((batch) => batch.update(old, { hasHeld: FieldValue.delete() }));
+  await context.commit((batch) => batch.update(oldStream, { hasHeld: FieldValue.delete() }));
 }
 
 const streamRestartedProblem = (

@@ -19,9 +19,9 @@ export const upgradeOutboxRows = (run: UpgradeRun, { rows, project, shards }: Ou
     kind: 'outboxRows',
     collection: run.firestore.collection(rows),
     oldVersions: [1, 2],
-    update(old, { id }) {
-      const row = rowOfFields(id, { ...old, v: 3, topic: topicOf(old, project) });
-      if ((old['v'] === 2) !== (row.payload !== undefined)) {
+    update(oldFields, { id }) {
+      const row = rowOfFields(id, { ...oldFields, v: 3, topic: topicOf(oldFields, project) });
+      if ((oldFields['v'] === 2) !== (row.payload !== undefined)) {
         throw new Error('its payload reference does not match its format version');
       }
       const { v, topic, pendingAt } = newRowFields(LIBRARY_SDK, row, {
@@ -31,7 +31,7 @@ export const upgradeOutboxRows = (run: UpgradeRun, { rows, project, shards }: Ou
         shards,
       });
       // `pendingAt` is the commit time, because the relays' lower bound may have passed the old time.
-      return { v, topic, ...(old['state'] === 'pending' && { pendingAt }) };
+      return { v, topic, ...(oldFields['state'] === 'pending' && { pendingAt }) };
     },
   });
 
@@ -42,10 +42,10 @@ export const upgradeOutboxStreams = (run: UpgradeRun, collection: string): Promi
     oldVersions: [1],
     // The relays' lower bound has the same format in every release.
     skip: 'bound',
-    update(old, { id }) {
-      const { key, epoch, halted, haltedAt, leasedAt, leaseMs } = old;
+    update(oldFields, { id }) {
+      const { key, epoch, halted, haltedAt, leasedAt, leaseMs } = oldFields;
       if (typeof key !== 'string' || typeof epoch !== 'string') throw new Error('it has no key or no epoch');
-      const state = streamStateOf(id, { ...old, v: 2, blocked: halted });
+      const state = streamStateOf(id, { ...oldFields, v: 2, blocked: halted });
       return {
         ...streamFields(LIBRARY_SDK, { key, epoch }, { ...state, leaseMs: Number(leaseMs) }),
         leasedAt: leasedAt ?? null,

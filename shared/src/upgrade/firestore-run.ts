@@ -13,7 +13,7 @@ import {
   type QueryDocumentSnapshot,
   type WriteBatch,
 } from '@google-cloud/firestore';
-import { forEachAtMost } from '../async/pool.ts';
+import { forEachWithConcurrency } from '../async/pool.ts';
 import { textOf } from '../core/errors.ts';
 import { boundedCalls } from '../firestore/calls.ts';
 import { checkedFirestore } from '../firestore/client-sdk.ts';
@@ -23,7 +23,7 @@ import { addProblem, type DocumentKind, UpgradeProblem, type UpgradeReport } fro
 
 /** A document can be 1 MiB, so the page size bounds memory. */
 const PAGE_SIZE = 100;
-export const CONCURRENCY = 16;
+export const UPGRADE_CONCURRENCY = 16;
 /** https://grpc.io/docs/guides/status-codes/ */
 const GRPC_INVALID_ARGUMENT = 3;
 
@@ -37,9 +37,14 @@ export type UpgradeRun = Readonly<{
   /** Yields the query's documents in ID order and keeps one page in memory. */
   scan(query: Query, pageSize?: number): AsyncIterable<QueryDocumentSnapshot>;
   /** Commits the writes atomically, unless this is a dry run. Throws UpgradeProblem if Firestore rejects them. */
-  commit(write: (batch: WriteBatch) => unknown): Promise<void>;
-  /** Counts `size` documents under the outcome of `work`. Records an UpgradeProblem and rethrows other errors. */
-  attempt(kind: DocumentKind, path: string, work: () => Promise<UpgradeResult>, size?: number): Promise<void>;
+  commit(addWrites: (batch: WriteBatch) => unknown): Promise<void>;
+  /** Counts `documentCount` documents under the outcome of `work`. Records an UpgradeProblem and rethrows other errors. */
+  attempt(
+    kind: DocumentKind,
+    path: string,
+    work: () => Promise<UpgradeResult>,
+    documentCount?: number,
+  ): Promise<void>;
 }>;
 
 export function startRun(
@@ -54,19 +59,19 @@ export function startRun(
     read: (name, work) => calls.call(name, work),
 
     async *scan(query, pageSize = PAGE_SIZE) {
-      const first = query.orderBy(FieldPath.documentId()).limit(pageSize);
-      for (let next: Query | undefined = first; next !== undefined; ) {
-        const page: Query = next;
-        const { docs } = limitResults(pageSize, await calls.call('read of a page', () => page.get()));
-        const last = docs[pageSize - 1];
-        next = last && first.startAfter(last.id);
+      const firstPageQuery = query.orderBy(FieldPath.documentId()).limit(pageSize);
+      for (let next: Query | undefined = firstPageQuery; next !== undefined; ) {
+        const pageQuery: Query = next;
+        const { docs } = limitResults(pageSize, await calls.call('read of a page', () => pageQuery.get()));
+        const lastDocument = docs[pageSize - 1];
+        next = lastDocument && firstPageQuery.startAfter(lastDocument.id);
         yield* docs;
       }
     },
 
-    async commit(write) {
+    async commit(addWrites) {
       const batch = firestore.batch();
-      write(batch);
+      addWrites(batch);
       if (report.dryRun) return;
       try {
         await calls.call('commit of an upgrade', () => batch.commit());
@@ -75,13 +80,13 @@ export function startRun(
       }
     },
 
-    async attempt(kind, path, work, size = 1) {
+    async attempt(kind, path, work, documentCount = 1) {
       try {
         const outcome = await work();
-        report.counts[kind][outcome] += size;
+        report.counts[kind][outcome] += documentCount;
       } catch (error) {
         if (!(error instanceof UpgradeProblem)) throw error;
-        report.counts[kind].failed += size;
+        report.counts[kind].failed += documentCount;
         addProblem(report, { path: error.path ?? path, code: error.code, message: error.message });
       }
       onProgress(kind);
@@ -134,7 +139,7 @@ export function upgradeInPlace(
     update(data: DocumentData, document: QueryDocumentSnapshot): DocumentData;
   }>,
 ): Promise<void> {
-  return forEachAtMost(CONCURRENCY, run.scan(step.collection), async (document) => {
+  return forEachWithConcurrency(UPGRADE_CONCURRENCY, run.scan(step.collection), async (document) => {
     if (document.id === step.skip) return;
     await run.attempt(step.kind, document.ref.path, async () => {
       const version: unknown = fieldOf(document, 'v');

@@ -14,16 +14,22 @@ export const upgradeSchedules = (run: UpgradeRun, collection: string, shards: nu
     kind: 'schedules',
     collection: run.firestore.collection(collection),
     oldVersions: [1],
-    update(old, { id, ref }) {
-      const renamed = { ...old, v: 2, dueAt: old['instantAt'], inFlight: old['underWay'], tried: null };
-      const entry = entryOf({ ref, data: () => renamed });
+    update(oldFields, { id, ref }) {
+      const renamedFields = {
+        ...oldFields,
+        v: 2,
+        dueAt: oldFields['instantAt'],
+        inFlight: oldFields['underWay'],
+        tried: null,
+      };
+      const entry = entryOf({ ref, data: () => renamedFields });
       if (entry === undefined) throw new Error('it has no fields');
-      const sweepMs = OLD_SWEEP_KEY_PATTERN.exec(String(old['sweep']))?.[1];
+      const sweepMs = OLD_SWEEP_KEY_PATTERN.exec(String(oldFields['sweep']))?.[1];
       return {
         ...fieldsOf(LIBRARY_SDK, id, entry, LEDGER_TIMES, shards),
         // The stored times reflect the writer's `lostAfter` and `retention`, which the upgrade does not know.
         ...(sweepMs !== undefined && { sweep: dueIndexKey(id, entry.ref.consumer, Number(sweepMs), shards) }),
-        ...(old['expiresAt'] !== undefined && { expiresAt: old['expiresAt'] }),
+        ...(oldFields['expiresAt'] !== undefined && { expiresAt: oldFields['expiresAt'] }),
         instantAt: FieldValue.delete(),
         underWay: FieldValue.delete(),
         byInstant: FieldValue.delete(),

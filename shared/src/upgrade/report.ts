@@ -18,7 +18,7 @@ export type ProblemCode =
   | 'OTHER_SUBSCRIPTION'
   | 'STREAM_RESTARTED';
 
-type Problem = Readonly<{ path: string; code: ProblemCode; message: string }>;
+type ReportedProblem = Readonly<{ path: string; code: ProblemCode; message: string }>;
 
 export type UpgradeReport = Readonly<{
   dryRun: boolean;
@@ -29,7 +29,7 @@ export type UpgradeReport = Readonly<{
     >
   >;
   /** At most `MAX_PROBLEMS`. The `failed` counts are always complete. */
-  problems: Problem[];
+  problems: ReportedProblem[];
 }>;
 
 /** Keeps memory flat if every document has the same problem. */
@@ -65,7 +65,7 @@ export const emptyReport = (dryRun: boolean): UpgradeReport => ({
 });
 
 /** A problem that several documents share, such as a missing subscription, is listed once. */
-export function addProblem({ problems }: UpgradeReport, problem: Problem): void {
+export function addProblem({ problems }: UpgradeReport, problem: ReportedProblem): void {
   if (problems.length < MAX_PROBLEMS && !problems.some(({ path }) => path === problem.path)) {
     problems.push(problem);
   }

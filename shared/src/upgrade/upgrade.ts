@@ -13,7 +13,7 @@ import { type UpgradeRun, startRun } from './firestore-run.ts';
 import { upgradeSchedules } from './firestore-schedules.ts';
 import { type Counts, emptyReport, type DocumentKind, type UpgradeReport } from './report.ts';
 
-type Optional<Name extends string, Value> = Readonly<Partial<Record<Name, Value | undefined>>>;
+type OptionalRecord<Name extends string, Value> = Readonly<Partial<Record<Name, Value | undefined>>>;
 
 export type UpgradeOptions = Readonly<{
   /** The Pub/Sub project of stored short topic names. */
@@ -21,8 +21,8 @@ export type UpgradeOptions = Readonly<{
   /** The source of each consumer's ordered streams. An empty source means consumer scope. */
   sources: ReadonlyMap<string, string>;
   prefix?: string;
-  collections?: Optional<'schedules' | 'outboxRows' | 'outboxStreams' | 'inboxRows' | 'order', string>;
-  shards?: Optional<'schedules' | 'outbox' | 'order', number>;
+  collections?: OptionalRecord<'schedules' | 'outboxRows' | 'outboxStreams' | 'inboxRows' | 'order', string>;
+  shards?: OptionalRecord<'schedules' | 'outbox' | 'order', number>;
   dryRun?: boolean;
   /** Called after each document, inbox group or stream. */
   onProgress?: (kind: DocumentKind, counts: Readonly<Counts>) => void;
@@ -35,21 +35,21 @@ export async function upgrade(
 ): Promise<UpgradeReport> {
   const { project, sources, prefix = 'pubsub-guarantees', collections = {}, shards = {} } = options;
   const report = emptyReport(options.dryRun ?? false);
-  const run = startRun(firestore, report, (kind) => options.onProgress?.(kind, report.counts[kind]));
-  const outbox = {
+  const upgradeRun = startRun(firestore, report, (kind) => options.onProgress?.(kind, report.counts[kind]));
+  const outboxTarget = {
     rows: collections.outboxRows ?? `${prefix}-outbox-rows`,
     project,
     shards: shards.outbox ?? DEFAULT_SHARDS,
   };
   await upgradeSchedules(
-    run,
+    upgradeRun,
     collections.schedules ?? `${prefix}-schedules`,
     shards.schedules ?? DEFAULT_SHARDS,
   );
-  await upgradeOutboxStreams(run, collections.outboxStreams ?? `${prefix}-outbox-streams`);
-  await upgradeOutboxRows(run, outbox);
-  await upgradeInboxRows(run, collections.inboxRows ?? `${prefix}-outbox`, outbox);
-  await upgradeOrder(run, {
+  await upgradeOutboxStreams(upgradeRun, collections.outboxStreams ?? `${prefix}-outbox-streams`);
+  await upgradeOutboxRows(upgradeRun, outboxTarget);
+  await upgradeInboxRows(upgradeRun, collections.inboxRows ?? `${prefix}-outbox`, outboxTarget);
+  await upgradeOrder(upgradeRun, {
     collection: collections.order ?? `${prefix}-order`,
     shards: shards.order ?? DEFAULT_SHARDS,
     sources,

@@ -9,7 +9,7 @@ import { startFirestore, systemClock } from 'pubsub-guarantees-emulator';
 import type { StreamsRequest } from '#shared/cli/firestore-streams.ts';
 import { readCommandLine } from '#shared/fixtures/command-line.ts';
 import { runStreams } from '#shared/cli/run-streams.ts';
-import { outputOf } from '#shared/cli/usage.ts';
+import { formatOutput } from '#shared/cli/usage.ts';
 import { PermanentError } from '#shared/core/errors.ts';
 import { compose } from '#shared/core/compose.ts';
 import { silent } from '#shared/core/log.ts';
@@ -50,7 +50,7 @@ async function deliver(consumer: string, source: string, number: number): Promis
 /** Returns the output of a command. Runs it in this process, because starting a process takes a second. */
 async function orders(command: string, more: Readonly<Record<string, string>> = {}): Promise<string> {
   const line = readCommandLine<StreamsRequest>(['orders', ...command.split(' ')], { ...env, ...more });
-  return outputOf(await runStreams(streams, line, line.command), line.json);
+  return formatOutput(await runStreams(streams, line, line.command), line.json);
 }
 
 const runProcess = (command: string): Promise<{ stdout: string; stderr: string }> =>

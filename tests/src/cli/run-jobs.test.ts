@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { readCommandLine } from '#shared/fixtures/command-line.ts';
-import type { Database } from '#shared/cli/database-options.ts';
+import type { DatabaseLocation } from '#shared/cli/database-options.ts';
 import { openJobs } from '#shared/cli/postgres-jobs.ts';
 import { type JobsCommand, runJobs } from '#shared/cli/run-jobs.ts';
 import type { CommandOutput } from '#shared/cli/usage.ts';
@@ -61,7 +61,10 @@ if (binaries === undefined) {
         });
       });
     const run = async (...args: string[]): Promise<CommandOutput> => {
-      const line = readCommandLine<Database & { command: JobsCommand }>(['jobs', ...args], environment);
+      const line = readCommandLine<DatabaseLocation & { command: JobsCommand }>(
+        ['jobs', ...args],
+        environment,
+      );
       assert.ok(line.command.kind !== 'work');
       const { close, ...ports } = await openJobs(line);
       try {

@@ -11,8 +11,8 @@ import {
   DEDUPLICATING_KINDS,
   COMBINATION_RULES,
   DELAYING_KINDS,
-  evaluate,
-  flatten,
+  evaluateRules,
+  flattenKeys,
   FORWARDING_KINDS,
   ORDERING_KINDS,
   consumerWarnings,
@@ -60,7 +60,7 @@ const SAMPLES: Readonly<Record<string, string>> = {
   'latest.retention': '1d',
 };
 
-const KEYS = new Map(flatten(SUBSCRIBER_OPTIONS));
+const KEYS = new Map(flattenKeys(SUBSCRIBER_OPTIONS));
 const parentOf = (path: string): string => path.split('.')[0] ?? path;
 const requiredKeysOf = (path: string): readonly string[] =>
   [...KEYS].flatMap(([each, { required }]) => (required && parentOf(each) === path ? [each] : []));
@@ -101,7 +101,7 @@ type Choice = Readonly<{ kind: string; options: readonly string[] }>;
 function choose(kind: string, wanted: readonly string[]): Choice {
   const options = OPTIONS.filter((option) => wanted.some((path) => [path, parentOf(path)].includes(option)));
   const consumer = { kind, ...entryOf(options) };
-  const missing = COMBINATION_RULES.filter((rule) => evaluate([rule], consumer).length > 0)
+  const missing = COMBINATION_RULES.filter((rule) => evaluateRules([rule], consumer).length > 0)
     .flatMap(({ unless = [] }) => unless.slice(0, 1).map((condition) => parseCondition(condition).path))
     .filter((path) => !wanted.includes(path));
   return missing.length === 0 ? { kind, options } : choose(kind, [...options, ...missing]);

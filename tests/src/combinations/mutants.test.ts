@@ -1,6 +1,6 @@
 /** Each mutant hides one property of a message from a stage that needs it: its age, version, identity or route. */
 import fc from 'fast-check';
-import { ATTRIBUTE, without } from '#shared/core/attributes.ts';
+import { ATTRIBUTE, omitAttributes } from '#shared/core/attributes.ts';
 import type { Entry } from '#shared/schedules/entry.ts';
 import { catchMutants } from '../engine/catch-mutants.ts';
 import { generateCases } from './cases.ts';
@@ -22,7 +22,7 @@ const reading = (change: (entry: Entry) => Entry | undefined): Way => ({
 const hiding = (subscription: 'reader' | 'reader-return', ...names: readonly string[]): Way => ({
   received: (message) =>
     message.subscription?.endsWith(`/${subscription}`)
-      ? { ...message, attributes: without(message.attributes, names) }
+      ? { ...message, attributes: omitAttributes(message.attributes, names) }
       : message,
 });
 

@@ -1,7 +1,7 @@
 /** Starts the real subscriber, function and republisher from a topology, on the clients of a simulated process. */
 import type { DerivedFunction, Topology } from '../../../emulator/src/config-loader/index.ts';
 import { readConfig } from '../../../functions/src/config.ts';
-import { pipeline } from '../../../functions/src/pipelines.ts';
+import { createPipeline } from '../../../functions/src/pipelines.ts';
 import { runSweeps } from '../../../functions/src/sweeping.ts';
 import { Background } from '#shared/app/background.ts';
 import type { Stores } from '#shared/app/firestore-stores.ts';
@@ -54,7 +54,7 @@ export function functionProgram({ kind, variables }: DerivedFunction) {
   const { consumer, source, timeout: handlerTimeout } = config;
   return async (instance: Instance): Promise<Receiver> => {
     const { clock } = instance;
-    const { handler, sweeps } = await pipeline(config, {
+    const { handler, sweeps } = await createPipeline(config, {
       ...instance,
       ledger: config.delay && instance.ledger,
       versions: instance.latest,

@@ -7,7 +7,7 @@ import { codeOf } from '#shared/core/errors.ts';
 import { claimed, request } from '#shared/contracts/dedup/store.ts';
 import { isWriteRejected } from '#shared/firestore/errors.ts';
 import { firestoreClaims } from '#shared/dedup/firestore/index.ts';
-import { documentTurns } from '#shared/firestore/batched-documents.ts';
+import { createBatchedDocuments } from '#shared/firestore/batched-documents.ts';
 
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
@@ -33,7 +33,7 @@ async function bed(t: TestContext) {
     return found;
   };
   calls();
-  return { firestore, plan, calls, turns: documentTurns(firestore.collection('claims')) };
+  return { firestore, plan, calls, turns: createBatchedDocuments(firestore.collection('claims')) };
 }
 
 const endings = (settled: readonly PromiseSettledResult<unknown>[]): unknown[] =>

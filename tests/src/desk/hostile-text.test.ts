@@ -18,7 +18,7 @@ import { runJobs } from '#shared/cli/run-jobs.ts';
 import { runOutbox } from '#shared/cli/run-outbox.ts';
 import { runSagas } from '#shared/cli/run-sagas.ts';
 import { runStreams } from '#shared/cli/run-streams.ts';
-import { outputOf } from '#shared/cli/usage.ts';
+import { formatOutput } from '#shared/cli/usage.ts';
 import type { PlanReport } from '#shared/desk/actions/plan-report.ts';
 import { parseDescription } from '#shared/desk/core/description.ts';
 import { type Desk, selectConsumer } from '#shared/desk/core/desk.ts';
@@ -194,7 +194,7 @@ async function commandsOf(
       if (json && !isFile) JSON.parse(output);
       outputs.set(place, output);
     };
-    for (const [command, printed] of Object.entries(answers)) keep(command, outputOf(printed, json));
+    for (const [command, printed] of Object.entries(answers)) keep(command, formatOutput(printed, json));
     for (const [place, { action: name, input }] of calls) {
       let output = '';
       const write = (text: string | Uint8Array): void => void (output += String(text));

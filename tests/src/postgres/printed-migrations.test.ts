@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { COMMANDS } from '#shared/cli/commands.ts';
 import { parseCommandLine } from '#shared/cli/parser.ts';
-import { outputOf, type CommandOutput } from '#shared/cli/usage.ts';
+import { formatOutput, type CommandOutput } from '#shared/cli/usage.ts';
 import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
 
 const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
@@ -24,7 +24,7 @@ const LINES = [
 async function cli(args: readonly string[]): Promise<string> {
   const parsed = parseCommandLine(COMMANDS, args, {});
   assert.ok(typeof parsed !== 'string');
-  return outputOf((await parsed.command.run(parsed.request)) as CommandOutput, false);
+  return formatOutput((await parsed.command.run(parsed.request)) as CommandOutput, false);
 }
 
 test('the SQL from migrate --print creates and upgrades the same schemas as migrate', {

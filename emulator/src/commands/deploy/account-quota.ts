@@ -2,10 +2,14 @@
 const MAX_SERVICE_ACCOUNTS = 100;
 
 /** Returns a warning if a plan would exceed the default quota. It is not an error, because a project can have more. */
-export function warnAboutAccounts(project: string, existing: number, added: number): readonly string[] {
-  const total = existing + added;
-  if (added === 0 || total <= MAX_SERVICE_ACCOUNTS) return [];
+export function warnAboutAccounts(
+  project: string,
+  existingCount: number,
+  addedCount: number,
+): readonly string[] {
+  const totalAccounts = existingCount + addedCount;
+  if (addedCount === 0 || totalAccounts <= MAX_SERVICE_ACCOUNTS) return [];
   return [
-    `Warning: ${project} would have ${total} service accounts, and Google's default quota is ${MAX_SERVICE_ACCOUNTS}. Request a higher "Service Account Count" quota before you apply this plan.`,
+    `Warning: ${project} would have ${totalAccounts} service accounts, and Google's default quota is ${MAX_SERVICE_ACCOUNTS}. Request a higher "Service Account Count" quota before you apply this plan.`,
   ];
 }

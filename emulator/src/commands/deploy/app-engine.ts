@@ -4,8 +4,12 @@ import type { GoogleProject } from './google-project.ts';
 import { plannedCreations, type Plan } from './plan.ts';
 import { regionOfLocation } from './regions.ts';
 
-type Version = Readonly<{ id: string; createTime?: string; envVariables?: Readonly<Record<string, string>> }>;
-type Service = Readonly<{ split?: Readonly<{ allocations?: Readonly<Record<string, number>> }> }>;
+type AppEngineVersion = Readonly<{
+  id: string;
+  createTime?: string;
+  envVariables?: Readonly<Record<string, string>>;
+}>;
+type AppEngineService = Readonly<{ split?: Readonly<{ allocations?: Readonly<Record<string, number>> }> }>;
 
 /** The number of idle versions to keep for rollback. An app may have 210 versions in total. */
 const RETAINED_IDLE_VERSIONS = 4;
@@ -14,14 +18,14 @@ const RETAINED_IDLE_VERSIONS = 4;
  * Recognizes a republisher by two variables that it requires in every release. The `doctor` command and the gcloud
  * script use the same rule.
  */
-const isRepublisher = ({ envVariables: variables = {} }: Pick<Version, 'envVariables'>): boolean =>
+const isRepublisher = ({ envVariables: variables = {} }: Pick<AppEngineVersion, 'envVariables'>): boolean =>
   'ALLOWED_TOPICS' in variables && 'DEAD_LETTER_TOPIC' in variables;
 
 /**
  * Matches a republisher, or the placeholder (`PUBSUB_GUARANTEES_STUB`) that Terraform deploys as a new app's default
  * service.
  */
-export const isToolkitVersion = (version: Pick<Version, 'envVariables'>): boolean =>
+export const isToolkitVersion = (version: Pick<AppEngineVersion, 'envVariables'>): boolean =>
   isRepublisher(version) || version.envVariables?.['PUBSUB_GUARANTEES_STUB'] !== undefined;
 
 const servicePath = (google: GoogleProject, service: string): string =>
@@ -31,13 +35,13 @@ const servicePath = (google: GoogleProject, service: string): string =>
 async function readVersions(
   google: GoogleProject,
   service: string,
-): Promise<Readonly<Record<'serving' | 'idle', readonly Version[]>>> {
+): Promise<Readonly<Record<'serving' | 'idle', readonly AppEngineVersion[]>>> {
   const path = servicePath(google, service);
   const [serviceInfo, versions = []] = await Promise.all([
-    google.get<Service>('appengine', path),
-    google.list<Version>('appengine', `${path}/versions?view=FULL`, 'versions'),
+    google.get<AppEngineService>('appengine', path),
+    google.list<AppEngineVersion>('appengine', `${path}/versions?view=FULL`, 'versions'),
   ]);
-  const hasTraffic = ({ id }: Version) => (serviceInfo?.split?.allocations?.[id] ?? 0) > 0;
+  const hasTraffic = ({ id }: AppEngineVersion) => (serviceInfo?.split?.allocations?.[id] ?? 0) > 0;
   return { serving: versions.filter(hasTraffic), idle: versions.filter((each) => !hasTraffic(each)) };
 }
 
@@ -47,25 +51,25 @@ export async function checkAppEngine(
   config: DeployTarget['config'],
   plan: Plan,
 ): Promise<void> {
-  const movesTraffic = (plan.resource_changes ?? []).some(
+  const isMovingTraffic = (plan.resource_changes ?? []).some(
     ({ type, change: { actions } }) =>
       type === 'google_app_engine_service_split_traffic' &&
       (actions.includes('create') || actions.includes('update')),
   );
-  if (!movesTraffic || plannedCreations(plan, 'google_app_engine_application').length > 0) return;
+  if (!isMovingTraffic || plannedCreations(plan, 'google_app_engine_application').length > 0) return;
   const { project, region, republisher } = config;
   const configError = (problem: string) => new Error(`${config.locate(['republisher'])}: ${problem}`);
-  const useCloudRun = 'set `republisher: { image: … }` to use Cloud Run';
+  const cloudRunHint = 'set `republisher: { image: … }` to use Cloud Run';
   const app = await google.get<{ locationId: string }>('appengine', `apps/${project}`);
   if (app === undefined) {
     throw configError(
-      `delayed messages need an App Engine app, but ${project} has none or appengine.googleapis.com is disabled. Set \`republisher: { createApp: true, service: republisher }\` (the app and its region are permanent), or ${useCloudRun}.`,
+      `delayed messages need an App Engine app, but ${project} has none or appengine.googleapis.com is disabled. Set \`republisher: { createApp: true, service: republisher }\` (the app and its region are permanent), or ${cloudRunHint}.`,
     );
   }
   const location = regionOfLocation(app.locationId);
   if (location !== region) {
     throw configError(
-      `the App Engine app is in ${location}. Set \`region: ${location}\`, or ${useCloudRun}.`,
+      `the App Engine app is in ${location}. Set \`region: ${location}\`, or ${cloudRunHint}.`,
     );
   }
   const foreignVersion = (await readVersions(google, republisher.service)).serving.find(
@@ -76,10 +80,13 @@ export async function checkAppEngine(
       `the App Engine service "${republisher.service}" serves the version "${foreignVersion.id}", which is not a republisher. Deploying would take its traffic. Set \`republisher.service\` to an unused name.`,
     );
   }
-  const createsDefault = plannedCreations(plan, 'google_app_engine_standard_app_version').some(
+  const isCreatingDefaultService = plannedCreations(plan, 'google_app_engine_standard_app_version').some(
     ({ change }) => change.after?.['service'] === 'default',
   );
-  if (!createsDefault && (await google.get('appengine', servicePath(google, 'default'))) === undefined) {
+  if (
+    !isCreatingDefaultService &&
+    (await google.get('appengine', servicePath(google, 'default'))) === undefined
+  ) {
     throw configError(
       'the first App Engine service must be "default". Set `republisher: { service: default }`.',
     );

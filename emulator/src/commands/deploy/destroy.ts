@@ -13,14 +13,14 @@ export const RETAINED_DESCRIPTIONS = {
   topic: (name: string): string => `the topic ${name}, which the file marks as existing`,
 } as const;
 
-export async function destroy(deployer: Deployer, target: DeployTarget, dryRun: boolean): Promise<number> {
+export async function destroy(deployer: Deployer, target: DeployTarget, isDryRun: boolean): Promise<number> {
   const { project } = target.config;
   const removal = await deployer.proposeRemoval(target);
   if (removal === undefined) {
     print(`\nNothing was found to remove in ${project}.`);
     return 0;
   }
-  const retained = [
+  const retainedResources = [
     ...removal.queues.map(
       (name) => `the emptied queue ${name}, because Cloud Tasks blocks a deleted name for days`,
     ),
@@ -29,8 +29,8 @@ export async function destroy(deployer: Deployer, target: DeployTarget, dryRun: 
   print(`\nPlan to remove the deployment from ${project}:`);
   printList('Lost for good:', describeLosses(removal));
   printList('Also deleted:', removal.others);
-  printList('Kept:', retained);
-  if (dryRun) {
+  printList('Kept:', retainedResources);
+  if (isDryRun) {
     print('\nDry run: nothing was changed.');
     return 0;
   }
@@ -57,10 +57,10 @@ function explainCancellation(typedProjectId: string): string {
 }
 
 function describeLosses({ subscriptions, topics, queues, database }: RemovalProposal): readonly string[] {
-  const contents = (name: string) =>
+  const describeContents = (name: string) =>
     name.endsWith('-dead-letters') ? 'dead letters' : 'unacknowledged messages';
   return [
-    ...subscriptions.toSorted().map((name) => `subscription ${name}: its ${contents(name)}`),
+    ...subscriptions.toSorted().map((name) => `subscription ${name}: its ${describeContents(name)}`),
     ...queues.map(
       (name) => `queue ${name}: ${name === 'wake' ? 'its stream retries' : 'its delayed messages'}`,
     ),

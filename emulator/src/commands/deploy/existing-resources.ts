@@ -48,7 +48,7 @@ export async function findLeftovers(
   plan: Plan,
   stateName: string,
 ): Promise<readonly TerraformImport[]> {
-  const lookUps = Object.entries(RESOURCE_KINDS).flatMap(([type, { api, path, isLeftover }]) =>
+  const resourceLookups = Object.entries(RESOURCE_KINDS).flatMap(([type, { api, path, isLeftover }]) =>
     plannedCreations(plan, type).map(async (resource) => {
       const id = `projects/${google.id}/${path(resource)}`;
       const existingResource = await google.get<ExistingResource>(api, id);
@@ -62,9 +62,9 @@ export async function findLeftovers(
       };
     }),
   );
-  const existing = (await Promise.all(lookUps)).flat();
-  const conflicts = existing.filter(({ isLeftover }) => isLeftover !== true);
-  if (conflicts.length === 0) return existing;
+  const existingResources = (await Promise.all(resourceLookups)).flat();
+  const conflicts = existingResources.filter(({ isLeftover }) => isLeftover !== true);
+  if (conflicts.length === 0) return existingResources;
   throw new Error(
     [
       `These resources exist in ${google.id} but not in the Terraform state, so nothing was deployed:`,
@@ -77,8 +77,8 @@ export async function findLeftovers(
 }
 
 export async function checkAccountQuota(google: GoogleProject, plan: Plan): Promise<readonly string[]> {
-  const added = plannedCreations(plan, 'google_service_account').length;
+  const newAccountCount = plannedCreations(plan, 'google_service_account').length;
   const path = `projects/${google.id}/serviceAccounts?pageSize=100`;
-  const existing = added === 0 ? [] : await google.list('iam', path, 'accounts');
-  return warnAboutAccounts(google.id, existing?.length ?? 0, added);
+  const existingAccounts = newAccountCount === 0 ? [] : await google.list('iam', path, 'accounts');
+  return warnAboutAccounts(google.id, existingAccounts?.length ?? 0, newAccountCount);
 }

@@ -45,17 +45,17 @@ export function checkGcloudSupport(config: Config): void {
     const alternative = 'create it yourself and set `existing: true`';
     reportUnsupported(['topics', name], `create the topic "${name}", which no function uses`, alternative);
   }
-  for (const each of functions) {
-    for (const [variable, value] of configuredVariables(config, each)) {
-      const keys = ['functions', each.name, 'env', variable];
+  for (const derivedFunction of functions) {
+    for (const [variable, value] of configuredVariables(config, derivedFunction)) {
+      const keys = ['functions', derivedFunction.name, 'env', variable];
       if ((FIXED_VARIABLES[variable] ?? value) !== value) reportUnsupported(keys, `change ${variable}`);
       else if (UNSUPPORTED_CHARACTERS.test(value))
         reportUnsupported(keys, `pass a semicolon or a control character in ${variable}`);
     }
-    for (const { keys, value } of policySettings(config.functions[each.name] ?? {})) {
+    for (const { keys, value } of policySettings(config.functions[derivedFunction.name] ?? {})) {
       if (UNSUPPORTED_CHARACTERS.test(value))
         reportUnsupported(
-          ['functions', each.name, ...keys],
+          ['functions', derivedFunction.name, ...keys],
           `pass a semicolon or a control character in ${keys.join('.')}`,
         );
     }
@@ -72,7 +72,7 @@ const configuredVariables = (
     ([variable]) => variable === 'SAGA_MODULE' || variable in (config.functions[name]?.env ?? {}),
   );
 
-function instanceLimit(config: Config, name: string): readonly string[] {
+function maxInstancesFlags(config: Config, name: string): readonly string[] {
   const limit = config.functions[name]?.maxInstances;
   return limit === undefined ? [] : [`--max-instances=${name}:${limit}`];
 }
@@ -95,15 +95,17 @@ export function gcloudArguments(config: Config, packagesFolder: string): string[
     ...(config.desk ? ['--desk'] : []),
     ...(alerts === false ? ['--no-monitoring'] : []),
     ...(channels.length > 0 ? [`--notification-channels=${channels.join(',')}`] : []),
-    ...functions.flatMap((each) => [
-      `--function=${each.name}:${each.kind}:${each.from}:${each.targets.join(',')}`,
-      ...(each.outboxTopics === undefined ? [] : [`--outbox=${each.name}:${each.outboxTopics.join(',')}`]),
-      ...instanceLimit(config, each.name),
-      ...configuredVariables(config, each)
+    ...functions.flatMap((derivedFunction) => [
+      `--function=${derivedFunction.name}:${derivedFunction.kind}:${derivedFunction.from}:${derivedFunction.targets.join(',')}`,
+      ...(derivedFunction.outboxTopics === undefined
+        ? []
+        : [`--outbox=${derivedFunction.name}:${derivedFunction.outboxTopics.join(',')}`]),
+      ...maxInstancesFlags(config, derivedFunction.name),
+      ...configuredVariables(config, derivedFunction)
         .filter(([variable]) => variable !== 'OUTBOX' && !(variable in FIXED_VARIABLES))
-        .map(([variable, value]) => `--env=${each.name}:${variable}=${value}`),
-      ...policySettings(config.functions[each.name] ?? {}).map(
-        ({ variable, value }) => `--env=${each.name}:${variable}=${value}`,
+        .map(([variable, value]) => `--env=${derivedFunction.name}:${variable}=${value}`),
+      ...policySettings(config.functions[derivedFunction.name] ?? {}).map(
+        ({ variable, value }) => `--env=${derivedFunction.name}:${variable}=${value}`,
       ),
     ]),
   ];

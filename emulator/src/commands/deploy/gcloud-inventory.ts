@@ -5,10 +5,10 @@ import type { DeployTarget } from './deployer.ts';
 import type { GcloudProject } from './gcloud-project.ts';
 import type { DeploymentLayout } from './losses.ts';
 
-type Resource = Readonly<{ name: string; labels?: Readonly<Record<string, string>> }>;
-type Subscription = Resource & Readonly<{ topic: string }>;
+type LabeledResource = Readonly<{ name: string; labels?: Readonly<Record<string, string>> }>;
+type Subscription = LabeledResource & Readonly<{ topic: string }>;
 
-export type CloudFunction = Resource &
+export type CloudFunction = LabeledResource &
   Readonly<{
     buildConfig?: Readonly<{ entryPoint?: string }>;
     serviceConfig?: Readonly<{ environmentVariables?: Readonly<Record<string, string>> }>;
@@ -22,7 +22,7 @@ export type Inventory = Readonly<{
   /** Keyed by subscription ID. `topic` is also an ID. */
   subscriptions: ReadonlyMap<string, Subscription>;
   /** Keyed by topic ID. */
-  topics: ReadonlyMap<string, Resource>;
+  topics: ReadonlyMap<string, LabeledResource>;
 }>;
 
 export const EMPTY_INVENTORY: Inventory = {
@@ -39,7 +39,7 @@ export async function readInventory(project: GcloudProject): Promise<Inventory> 
   const [functions, subscriptions, topics] = await Promise.all([
     project.list<CloudFunction>('cloudfunctions', 'functions', 'list', '--v2'),
     project.list<Subscription>('pubsub', 'pubsub', 'subscriptions', 'list'),
-    project.list<Resource>('pubsub', 'pubsub', 'topics', 'list'),
+    project.list<LabeledResource>('pubsub', 'pubsub', 'topics', 'list'),
   ]);
   const isToolkitFunction = (each: CloudFunction) =>
     variablesOf(each)['SOURCE_SUBSCRIPTION'] === `${basename(each.name)}-push`;
@@ -67,12 +67,12 @@ export const hasSubscriptions = (
 
 export function assertNotManagedByTerraform(
   resourceType: string,
-  resources: readonly (Resource | undefined)[],
+  resources: readonly (LabeledResource | undefined)[],
   remedy = 'Deploy without --with gcloud.',
 ): void {
-  const managed = resources.find((each) => each?.labels?.['goog-terraform-provisioned'] === 'true');
-  if (managed !== undefined)
-    throw new Error(`Terraform manages the ${resourceType} "${basename(managed.name)}". ${remedy}`);
+  const managedResource = resources.find((each) => each?.labels?.['goog-terraform-provisioned'] === 'true');
+  if (managedResource !== undefined)
+    throw new Error(`Terraform manages the ${resourceType} "${basename(managedResource.name)}". ${remedy}`);
 }
 
 export function layoutOf(
@@ -101,41 +101,43 @@ const returnSettingsOf = (variables: Readonly<Record<string, string>>) => ({
 });
 
 /**
- * Builds the layout that is currently deployed. A project-wide setting, such as the region, comes from `desired` unless
+ * Builds the layout that is currently deployed. A project-wide setting, such as the region, comes from `desiredLayout` unless
  * a deployed function has a different value.
  */
 export function deployedLayout(
   { functions, subscriptions }: Pick<Inventory, 'functions' | 'subscriptions'>,
-  desired: DeploymentLayout,
+  desiredLayout: DeploymentLayout,
 ): DeploymentLayout {
-  const findDifferingValue = (read: (each: CloudFunction) => string | undefined, value: string | null) =>
-    functions.map(read).find((deployedValue) => deployedValue !== undefined && deployedValue !== value);
-  const entries = new Map<string, DeploymentLayout['functions'][string]>();
+  const findDifferingValue = (readValue: (each: CloudFunction) => string | undefined, value: string | null) =>
+    functions.map(readValue).find((deployedValue) => deployedValue !== undefined && deployedValue !== value);
+  const functionLayouts = new Map<string, DeploymentLayout['functions'][string]>();
   // A subscription outlives its function after `gcloud.sh --destroy`, and still holds messages.
-  for (const [name, each] of Object.entries(desired.functions)) {
+  for (const [name, each] of Object.entries(desiredLayout.functions)) {
     const from = subscriptions.get(`${name}-push`)?.topic;
-    if (from !== undefined) entries.set(name, { ...each, from });
+    if (from !== undefined) functionLayouts.set(name, { ...each, from });
   }
   for (const each of functions) {
     const name = basename(each.name);
     const { DEDUP_STORE: store = 'firestore', TARGET_TOPIC: to = null } = variablesOf(each);
-    entries.set(name, {
+    functionLayouts.set(name, {
       kind: `${each.buildConfig?.entryPoint}${store === 'firestore' ? '' : ` on ${store}`}`,
-      from: subscriptions.get(`${name}-push`)?.topic ?? desired.functions[name]?.from ?? '',
+      from: subscriptions.get(`${name}-push`)?.topic ?? desiredLayout.functions[name]?.from ?? '',
       to,
       ...returnSettingsOf(variablesOf(each)),
     });
   }
   return {
-    ...desired,
-    region: findDifferingValue(regionOf, desired.region) ?? desired.region,
+    ...desiredLayout,
+    region: findDifferingValue(regionOf, desiredLayout.region) ?? desiredLayout.region,
     database:
-      findDifferingValue((each) => variablesOf(each)['FIRESTORE_DATABASE'], desired.database) ??
-      desired.database,
+      findDifferingValue((each) => variablesOf(each)['FIRESTORE_DATABASE'], desiredLayout.database) ??
+      desiredLayout.database,
     prefix:
-      findDifferingValue((each) => variablesOf(each)['COLLECTION_PREFIX'], desired.prefix) ?? desired.prefix,
-    republisher: findDifferingValue(republisherOf, desired.republisher) ?? desired.republisher,
-    functions: Object.fromEntries(entries),
+      findDifferingValue((each) => variablesOf(each)['COLLECTION_PREFIX'], desiredLayout.prefix) ??
+      desiredLayout.prefix,
+    republisher:
+      findDifferingValue(describeRepublisher, desiredLayout.republisher) ?? desiredLayout.republisher,
+    functions: Object.fromEntries(functionLayouts),
   };
 }
 
@@ -143,12 +145,12 @@ export function deployedLayout(
  * Describes a function's republisher. Queues other than `delay` are included, because the new republisher would reject
  * their tasks.
  */
-function republisherOf(each: CloudFunction): string | undefined {
-  const { DELAY_QUEUES: queues, REPUBLISHER_SERVICE: service } = variablesOf(each);
+function describeRepublisher(cloudFunction: CloudFunction): string | undefined {
+  const { DELAY_QUEUES: queues, REPUBLISHER_SERVICE: service } = variablesOf(cloudFunction);
   if (queues === undefined) return undefined;
-  const ids = queues.split(',').map((queue) => basename(queue));
+  const queueIds = queues.split(',').map((queue) => basename(queue));
   const platform = service === undefined ? 'Cloud Run' : `App Engine service ${service}`;
-  return ids.join() === 'delay' ? platform : `${platform}, queues ${ids.join(', ')}`;
+  return queueIds.join() === 'delay' ? platform : `${platform}, queues ${queueIds.join(', ')}`;
 }
 
 /** Keyed by the part of the email address before the @. */

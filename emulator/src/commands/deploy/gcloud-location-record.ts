@@ -13,41 +13,44 @@ import { print, shortPath } from './run-tool.ts';
 type Config = DeployTarget['config'];
 type DeployLocation = Pick<Config, 'project' | 'region'>;
 
-function fileOf(config: Config): string {
+function locationRecordPath(config: Config): string {
   const { dir, name } = parse(config.path);
   return join(dir, `${name}.gcloud.json`);
 }
 
 export function recordLocation(config: Config): void {
-  const file = fileOf(config);
+  const file = locationRecordPath(config);
   if (!existsSync(file))
     print(`Commit ${shortPath(file)}. It lets deploy detect a changed project or region.`);
   writeFileSync(file, `${JSON.stringify({ project: config.project, region: config.region }, null, 2)}\n`);
 }
 
-export const hasLocationRecord = (config: Config): boolean => existsSync(fileOf(config));
+export const hasLocationRecord = (config: Config): boolean => existsSync(locationRecordPath(config));
 
-export const deleteLocationRecord = (config: Config): void => rmSync(fileOf(config), { force: true });
+export const deleteLocationRecord = (config: Config): void =>
+  rmSync(locationRecordPath(config), { force: true });
 
 /** Throws if the file was deployed to another project or region, and that deployment has subscriptions. */
 export async function checkLocationUnchanged(config: Config): Promise<void> {
-  const file = fileOf(config);
+  const file = locationRecordPath(config);
   if (!existsSync(file)) return;
-  const recorded = readLocationRecord(file);
-  const key = (['project', 'region'] as const).find((each) => recorded[each] !== config[each]);
-  if (key === undefined) return;
-  const change = `${config.locate([key])}: The ${key} changes from "${recorded[key]}" to "${config[key]}".`;
-  const inventory = await readInventory(new GcloudProject(recorded.project)).catch((cause: unknown) => {
-    throw new Error(
-      `${change} If the deployment in ${recorded.project} is gone, delete ${shortPath(file)}. It could not be read: ${(cause as Error).message}`,
-      { cause },
-    );
-  });
+  const recordedLocation = readLocationRecord(file);
+  const changedKey = (['project', 'region'] as const).find((each) => recordedLocation[each] !== config[each]);
+  if (changedKey === undefined) return;
+  const changeMessage = `${config.locate([changedKey])}: The ${changedKey} changes from "${recordedLocation[changedKey]}" to "${config[changedKey]}".`;
+  const inventory = await readInventory(new GcloudProject(recordedLocation.project)).catch(
+    (cause: unknown) => {
+      throw new Error(
+        `${changeMessage} If the deployment in ${recordedLocation.project} is gone, delete ${shortPath(file)}. It could not be read: ${(cause as Error).message}`,
+        { cause },
+      );
+    },
+  );
   if (!hasSubscriptions(inventory, config)) return;
   throw new Error(
-    `${change} Waiting messages and deduplication records would stay behind, so nothing was changed.\n` +
-      `Restore "${recorded[key]}". To move, deploy a second config file to another project and let this deployment drain, or first remove it with --destroy.` +
-      (key === 'project' ? ` To use this file for both projects, delete ${shortPath(file)}.` : ''),
+    `${changeMessage} Waiting messages and deduplication records would stay behind, so nothing was changed.\n` +
+      `Restore "${recordedLocation[changedKey]}". To move, deploy a second config file to another project and let this deployment drain, or first remove it with --destroy.` +
+      (changedKey === 'project' ? ` To use this file for both projects, delete ${shortPath(file)}.` : ''),
   );
 }
 

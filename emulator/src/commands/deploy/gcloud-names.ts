@@ -61,7 +61,9 @@ export function namesOf(config: Config, accounts: Accounts): ResourceNames {
 
 /** Returns the topics in the config file. `used` lists the topics that the script creates. */
 export function topicsOf(config: Config): Readonly<Record<'used' | 'existing', readonly string[]>> {
-  const existing = Object.keys(config.topics).filter((name) => config.topics[name]?.existing);
-  const used = new Set(deriveTopology(config).functions.flatMap(({ from, targets }) => [from, ...targets]));
-  return { used: [...used].filter((name) => !existing.includes(name)), existing };
+  const existingTopics = Object.keys(config.topics).filter((name) => config.topics[name]?.existing);
+  const usedTopics = new Set(
+    deriveTopology(config).functions.flatMap(({ from, targets }) => [from, ...targets]),
+  );
+  return { used: [...usedTopics].filter((name) => !existingTopics.includes(name)), existing: existingTopics };
 }

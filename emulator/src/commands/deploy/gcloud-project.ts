@@ -49,11 +49,11 @@ export class GcloudProject {
   }
 
   async appVersions(service: string, selection: 'all' | 'serving'): Promise<readonly AppVersion[]> {
-    const flag = `--service=${service}`;
-    const filter = selection === 'serving' ? ['--filter=traffic_split>0'] : [];
+    const serviceFlag = `--service=${service}`;
+    const filterFlags = selection === 'serving' ? ['--filter=traffic_split>0'] : [];
     const versions: AppVersion[] = [];
     for (const id of (
-      await this.rows('appengine', 'id', 'app', 'versions', 'list', flag, ...filter)
+      await this.rows('appengine', 'id', 'app', 'versions', 'list', serviceFlag, ...filterFlags)
     ).flat()) {
       // A list of versions omits their variables.
       const variables = await this.run(
@@ -61,11 +61,13 @@ export class GcloudProject {
         'versions',
         'describe',
         id,
-        flag,
+        serviceFlag,
         '--format=value(envVariables)',
       );
-      const names = variables.split(';').map((entry) => [entry.trim().split('=')[0] ?? '', ''] as const);
-      versions.push({ id, isOurs: isToolkitVersion({ envVariables: Object.fromEntries(names) }) });
+      const variableEntries = variables
+        .split(';')
+        .map((entry) => [entry.trim().split('=')[0] ?? '', ''] as const);
+      versions.push({ id, isOurs: isToolkitVersion({ envVariables: Object.fromEntries(variableEntries) }) });
     }
     return versions;
   }

@@ -40,13 +40,13 @@ export async function proposeRemoval({
   await checkLocationUnchanged(config);
   const project = new GcloudProject(config.project);
   const [inventory, accounts] = await Promise.all([readInventory(project), listAccounts(project)]);
-  const names = namesOf(config, accounts);
-  const functions = findFunctions(config, inventory, names);
-  const subscriptions = names.subscriptions.filter((name) => inventory.subscriptions.has(name));
-  const derivedTopics = names.topics.filter((name) => inventory.topics.has(name));
+  const resourceNames = namesOf(config, accounts);
+  const functions = findFunctions(config, inventory, resourceNames);
+  const subscriptions = resourceNames.subscriptions.filter((name) => inventory.subscriptions.has(name));
+  const derivedTopics = resourceNames.topics.filter((name) => inventory.topics.has(name));
   // The file's topics, the database and the build account do not prove a gcloud deployment, because Terraform may have
   // created them.
-  const hasAccounts = names.accounts.some(
+  const hasAccounts = resourceNames.accounts.some(
     (id) => accounts.has(id) && (id !== BUILD_ACCOUNT || hasLocationRecord(config)),
   );
   if (functions.length + subscriptions.length + derivedTopics.length === 0 && !hasAccounts) return undefined;
@@ -62,19 +62,19 @@ export async function proposeRemoval({
     topics.map((name) => inventory.topics.get(name)),
     'Mark it with `existing: true` to keep it.',
   );
-  const [parts, queues, database, app] = await Promise.all([
-    findDeletableResources(project, config, names),
-    findQueues(project, config, names),
+  const [deletableResources, queues, database, app] = await Promise.all([
+    findDeletableResources(project, config, resourceNames),
+    findQueues(project, config, resourceNames),
     findDatabase(project, config),
-    names.hasRepublisher ? findApp(project, config) : { parts: [], kept: [] },
+    resourceNames.hasRepublisher ? findApp(project, config) : { parts: [], kept: [] },
   ]);
 
-  const apply = async (): Promise<void> => {
+  const applyRemoval = async (): Promise<void> => {
     const packages = await writePackages();
     // Passes `default`, because the script would delete any other service, even if it has the user's own versions.
     const options = {
       ...config,
-      desk: names.hasDesk,
+      desk: resourceNames.hasDesk,
       republisher: { ...config.republisher, service: 'default' },
     };
     print('Removing the functions, accounts and grants. This takes some minutes…');
@@ -96,8 +96,11 @@ export async function proposeRemoval({
     }
     for (const name of subscriptions) await project.run('pubsub', 'subscriptions', 'delete', name);
     for (const name of topics) await project.run('pubsub', 'topics', 'delete', name);
-    await removeProjectGrants(project, names);
-    for (const { command } of [...app.parts, ...(await findDeletableResources(project, config, names))]) {
+    await removeProjectGrants(project, resourceNames);
+    for (const { command } of [
+      ...app.parts,
+      ...(await findDeletableResources(project, config, resourceNames)),
+    ]) {
       await project.runIfPresent(...command);
     }
     deleteLocationRecord(config);
@@ -114,20 +117,22 @@ export async function proposeRemoval({
     database: database.deleted,
     others: [
       ...functions.map((name) => `function ${name}`),
-      ...[...app.parts, ...parts].map(({ title }) => title),
+      ...[...app.parts, ...deletableResources].map(({ title }) => title),
     ],
     kept: [
       ...queues.kept,
       ...database.kept,
       ...existing.filter((name) => inventory.topics.has(name)).map(RETAINED_DESCRIPTIONS.topic),
-      ...(names.functions.some((name) => name !== 'desk-worker' && !Object.hasOwn(config.functions, name))
+      ...(resourceNames.functions.some(
+        (name) => name !== 'desk-worker' && !Object.hasOwn(config.functions, name),
+      )
         ? ['any topic that only a retired function used, because the file no longer names it']
         : []),
       ...app.kept,
       RETAINED_DESCRIPTIONS.apis,
     ],
     apply: async () =>
-      apply().catch((cause: unknown) => {
+      applyRemoval().catch((cause: unknown) => {
         throw new Error(
           `${(cause as Error).message}\nThe removal stopped. Fix this error and repeat the command to continue.`,
           { cause },
@@ -137,9 +142,13 @@ export async function proposeRemoval({
 }
 
 /** Throws if the file does not describe the deployed functions, because it would then name the wrong resources. */
-function findFunctions(config: Config, inventory: Inventory, names: ResourceNames): readonly string[] {
+function findFunctions(
+  config: Config,
+  inventory: Inventory,
+  resourceNames: ResourceNames,
+): readonly string[] {
   const sameNameFunctions = inventory.otherFunctions.filter(
-    (each) => regionOf(each) === config.region && names.functions.includes(basename(each.name)),
+    (each) => regionOf(each) === config.region && resourceNames.functions.includes(basename(each.name)),
   );
   const functions = [...inventory.functions, ...sameNameFunctions];
   assertNotManagedByTerraform('function', functions);
@@ -168,9 +177,9 @@ function findFunctions(config: Config, inventory: Inventory, names: ResourceName
 async function findDeletableResources(
   project: GcloudProject,
   config: Config,
-  names: ResourceNames,
+  resourceNames: ResourceNames,
 ): Promise<readonly DeletableResource[]> {
-  const location = `--location=${config.region}`;
+  const locationFlag = `--location=${config.region}`;
   const findMonitoringResources = async (
     resourceType: string,
     gcloudCommandPrefix: readonly string[],
@@ -190,7 +199,7 @@ async function findDeletableResources(
     );
   };
   const [jobs, alerts, dashboards, accounts] = await Promise.all([
-    project.ids('cloudscheduler', 'scheduler', 'jobs', 'list', location),
+    project.ids('cloudscheduler', 'scheduler', 'jobs', 'list', locationFlag),
     findMonitoringResources('alert', ['alpha', 'monitoring', 'policies'], (title) =>
       title.startsWith(`${PRODUCT_NAME}: `),
     ),
@@ -198,16 +207,16 @@ async function findDeletableResources(
     listAccounts(project),
   ]);
   return [
-    ...names.functions
+    ...resourceNames.functions
       .map((name) => `${name}-sweep`)
       .filter((job) => jobs.includes(job))
       .map((job) => ({
         title: `Scheduler job ${job}`,
-        command: ['scheduler', 'jobs', 'delete', job, location],
+        command: ['scheduler', 'jobs', 'delete', job, locationFlag],
       })),
     ...alerts,
     ...dashboards,
-    ...names.accounts.flatMap((id) => {
+    ...resourceNames.accounts.flatMap((id) => {
       const email = accounts.get(id)?.email;
       return email === undefined
         ? []
@@ -224,12 +233,12 @@ async function findQueues(project: GcloudProject, config: Config, { hasRepublish
     'list',
     `--location=${config.region}`,
   );
-  const isUsed = { delay: hasRepublisher, wake: deriveTopology(config).queues.wake !== undefined };
+  const isQueueUsed = { delay: hasRepublisher, wake: deriveTopology(config).queues.wake !== undefined };
   const queues = (['delay', 'wake'] as const).filter((name) => existingIds.includes(name));
   return {
-    emptied: queues.filter((name) => isUsed[name]),
+    emptied: queues.filter((name) => isQueueUsed[name]),
     kept: queues
-      .filter((name) => !isUsed[name])
+      .filter((name) => !isQueueUsed[name])
       .map((name) => `the queue ${name}, which the file does not use`),
   };
 }
@@ -271,10 +280,10 @@ async function findApp(project: GcloudProject, { republisher: { service } }: Con
 }
 
 /** Removes all remaining grants, because the script removes only those that the current config file needs. */
-async function removeProjectGrants(project: GcloudProject, names: ResourceNames): Promise<void> {
+async function removeProjectGrants(project: GcloudProject, resourceNames: ResourceNames): Promise<void> {
   // A domain-scoped project, example.com:shop, is written shop.example.com in addresses.
   const domain = `${project.id.split(':').toReversed().join('.')}.iam.gserviceaccount.com`;
-  const emails = new Set(names.accounts.map((id) => `${id}@${domain}`));
+  const emails = new Set(resourceNames.accounts.map((id) => `${id}@${domain}`));
   const command = ['projects', 'get-iam-policy', project.id, '--flatten=bindings[].members'];
   for (const [role, member = ''] of await project.rows(
     'cloudresourcemanager',

@@ -32,22 +32,29 @@ export const GCLOUD_DEPLOYER: Deployer = {
   hasCredentials: hasGcloudCredentials,
   login: 'Run `gcloud auth login`, or set CLOUDSDK_AUTH_ACCESS_TOKEN.',
   check: checkGcloudSupport,
-  propose,
+  propose: proposeDeployment,
   proposeRemoval,
 };
 
-async function propose({ config, folder, offline, writePackages }: DeployTarget): Promise<DeployProposal> {
+async function proposeDeployment({
+  config,
+  folder,
+  offline,
+  writePackages,
+}: DeployTarget): Promise<DeployProposal> {
   const topology = deriveTopology(config);
   const project = new GcloudProject(config.project);
   const { env } = project;
   const inventory = offline ? EMPTY_INVENTORY : await readAndCheckInventory(project, config);
-  const isNew = !hasSubscriptions(inventory, config);
-  if (isNew && !offline) await checkRegion(config, locationsOf(project));
+  const isFirstDeployment = !hasSubscriptions(inventory, config);
+  if (isFirstDeployment && !offline) await checkRegion(config, locationsOf(project));
   // A first deployment that failed in another region may have left a function, which has never received a message.
-  const abandonedFunctions = inventory.functions.filter((each) => isNew && regionOf(each) !== config.region);
+  const abandonedFunctions = inventory.functions.filter(
+    (each) => isFirstDeployment && regionOf(each) !== config.region,
+  );
   const functions = inventory.functions.filter((each) => !abandonedFunctions.includes(each));
   const desiredLayout = layoutOf(config, topology);
-  const deployed = deployedLayout({ ...inventory, functions }, desiredLayout);
+  const currentLayout = deployedLayout({ ...inventory, functions }, desiredLayout);
 
   const packages = await writePackages();
   const scriptArguments = [packages.script, ...gcloudArguments(config, packages.folder)];
@@ -64,7 +71,7 @@ async function propose({ config, folder, offline, writePackages }: DeployTarget)
   );
   const summary = [
     ...topology.functions.map(({ name, kind, from, targets }) => {
-      const verb = Object.hasOwn(deployed.functions, name) ? 'update' : 'create';
+      const verb = Object.hasOwn(currentLayout.functions, name) ? 'update' : 'create';
       return `  ${verb}  function ${name} (${kind}): ${from} → ${targets.join(', ')}`;
     }),
     ...movedFunctions.map(({ subscription }) => `  replace subscription ${subscription}`),
@@ -77,7 +84,7 @@ async function propose({ config, folder, offline, writePackages }: DeployTarget)
       : [`  deploy  republisher (${desiredLayout.republisher}) and queue delay`]),
     `  create or update their topics, subscriptions, accounts, APIs${config.alerts === false ? '' : ', alerts'} and the database ${desiredLayout.database}`,
   ];
-  const apply = async (): Promise<DeployResult> => {
+  const applyDeployment = async (): Promise<DeployResult> => {
     recordLocation(config);
     for (const each of abandonedFunctions) await deleteFunction(project, each, inventory);
     for (const { subscription } of movedFunctions)
@@ -95,7 +102,13 @@ async function propose({ config, folder, offline, writePackages }: DeployTarget)
       description: await runTool('bash', [...scriptArguments, '--describe'], { env }),
     };
   };
-  return { summary, losses: compareLayouts(deployed, desiredLayout), notes, details: commandsFile, apply };
+  return {
+    summary,
+    losses: compareLayouts(currentLayout, desiredLayout),
+    notes,
+    details: commandsFile,
+    apply: applyDeployment,
+  };
 }
 
 /** Returns the project's inventory. Throws if the file cannot be deployed there. */
@@ -113,8 +126,8 @@ async function readAndCheckInventory(
     );
   }
   const service = deriveTopology(config).republisher?.service;
-  const serving = service === undefined ? [] : await project.appVersions(service, 'serving');
-  const foreignVersion = serving.find(({ isOurs }) => !isOurs);
+  const servingVersions = service === undefined ? [] : await project.appVersions(service, 'serving');
+  const foreignVersion = servingVersions.find(({ isOurs }) => !isOurs);
   if (foreignVersion !== undefined) {
     throw new Error(
       `${config.locate(['republisher'])}: the App Engine service "${service}" runs another program (version ${foreignVersion.id}), and the republisher would take its traffic. Set \`republisher: { service: NAME }\` to an unused name.`,
@@ -124,12 +137,12 @@ async function readAndCheckInventory(
 }
 
 async function checkAccountQuota(project: GcloudProject, commands: string): Promise<readonly string[]> {
-  const existing = await listAccounts(project);
+  const existingAccounts = await listAccounts(project);
   const accountsToCreate = commands.match(/(?<=^gcloud iam service-accounts create )\S+/gm) ?? [];
   return warnAboutAccounts(
     project.id,
-    existing.size,
-    accountsToCreate.filter((id) => !existing.has(id)).length,
+    existingAccounts.size,
+    accountsToCreate.filter((id) => !existingAccounts.has(id)).length,
   );
 }
 
@@ -148,14 +161,20 @@ const locationsOf =
 /** Deletes the function last, so that a rerun after an interruption still finds it. */
 async function deleteFunction(
   project: GcloudProject,
-  each: CloudFunction,
+  cloudFunction: CloudFunction,
   { subscriptions }: Inventory,
 ): Promise<void> {
-  const name = basename(each.name);
+  const name = basename(cloudFunction.name);
   print(`Deleting the function ${name}…`);
   for (const subscription of [`${name}-push`, `${name}-return`]) {
     if (subscriptions.has(subscription)) await project.run('pubsub', 'subscriptions', 'delete', subscription);
   }
-  await project.runIfPresent('scheduler', 'jobs', 'delete', `${name}-sweep`, `--location=${regionOf(each)}`);
-  await project.run('functions', 'delete', name, '--gen2', `--region=${regionOf(each)}`);
+  await project.runIfPresent(
+    'scheduler',
+    'jobs',
+    'delete',
+    `${name}-sweep`,
+    `--location=${regionOf(cloudFunction)}`,
+  );
+  await project.run('functions', 'delete', name, '--gen2', `--region=${regionOf(cloudFunction)}`);
 }

@@ -15,10 +15,10 @@ const APIS = {
 } as const;
 
 export type Api = keyof typeof APIS;
-type Resource = Readonly<Record<string, unknown>>;
+type ApiResource = Readonly<Record<string, unknown>>;
 type ApiError = Readonly<{ message?: string; details?: readonly Readonly<{ reason?: string }>[] }>;
 type Operation = Readonly<{ name?: string; done?: boolean; error?: ApiError }>;
-type Method = 'GET' | 'POST' | 'PATCH' | 'DELETE';
+type HttpMethod = 'GET' | 'POST' | 'PATCH' | 'DELETE';
 
 const POLL_INTERVAL_MS = 2000;
 const MAX_POLLS = 300;
@@ -32,7 +32,7 @@ export class GoogleProject {
   }
 
   /** Returns undefined if the resource does not exist or its API is disabled, as in a new project. */
-  async get<T = Resource>(api: Api, path: string): Promise<T | undefined> {
+  async get<T = ApiResource>(api: Api, path: string): Promise<T | undefined> {
     return (await this.request('GET', api, path)) as T | undefined;
   }
 
@@ -51,10 +51,11 @@ export class GoogleProject {
   }
 
   /** Changes a resource and waits for the operation, if there is one. Does nothing if the resource does not exist. */
-  async change(method: Exclude<Method, 'GET'>, api: Api, path: string, body?: object): Promise<void> {
+  async change(method: Exclude<HttpMethod, 'GET'>, api: Api, path: string, body?: object): Promise<void> {
     let operation: Operation | undefined = await this.request(method, api, path, body);
-    for (let polls = 0; operation?.name?.includes('/operations/') && !operation.done; polls++) {
-      if (polls === MAX_POLLS) throw new Error(`The change of ${path} has not finished. Try again later.`);
+    for (let pollCount = 0; operation?.name?.includes('/operations/') && !operation.done; pollCount++) {
+      if (pollCount === MAX_POLLS)
+        throw new Error(`The change of ${path} has not finished. Try again later.`);
       await sleep(POLL_INTERVAL_MS);
       operation = await this.get<Operation>(api, operation.name);
     }
@@ -62,14 +63,14 @@ export class GoogleProject {
   }
 
   /** Returns undefined if the resource does not exist, or if a read finds its API disabled. */
-  async request(method: Method, api: Api, path: string, data?: object): Promise<Resource | undefined> {
+  async request(method: HttpMethod, api: Api, path: string, data?: object): Promise<ApiResource | undefined> {
     const [name, version] = APIS[api];
     const endpoint =
       process.env[`GOOGLE_${name}_CUSTOM_ENDPOINT`] ?? `https://${api}.googleapis.com/${version}/`;
     const headers = { authorization: `Bearer ${await this.#getToken?.()}` };
     // Unlike fetch, gaxios uses HTTPS_PROXY, as Terraform does.
     const response = await gaxios
-      .request<Resource | null>({
+      .request<ApiResource | null>({
         url: `${endpoint}${path}`,
         method,
         headers,
@@ -83,13 +84,13 @@ export class GoogleProject {
     const body = response.data ?? {};
     if (response.status === 200) return body;
     const { message = response.statusText, details = [] } = (body['error'] ?? {}) as ApiError;
-    const isDisabled = details.some(({ reason }) => reason === 'SERVICE_DISABLED');
-    if (response.status === 404 || (isDisabled && method === 'GET')) return undefined;
-    const advice: Readonly<Record<number, string>> = {
+    const isApiDisabled = details.some(({ reason }) => reason === 'SERVICE_DISABLED');
+    if (response.status === 404 || (isApiDisabled && method === 'GET')) return undefined;
+    const adviceByStatus: Readonly<Record<number, string>> = {
       401: 'Renew your credentials: gcloud auth application-default login',
       403: 'Check the project ID and your roles on the project.',
     };
     const verb = method === 'GET' ? 'read' : 'change';
-    throw new Error(`Cannot ${verb} ${path}: ${message}\n${advice[response.status] ?? 'Try again.'}`);
+    throw new Error(`Cannot ${verb} ${path}: ${message}\n${adviceByStatus[response.status] ?? 'Try again.'}`);
   }
 }

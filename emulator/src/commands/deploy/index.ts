@@ -54,9 +54,9 @@ export async function runDeploy(options: DeployOptions): Promise<number> {
   const config = loadConfig(options.config);
   deployer.check?.(config);
   if (!isDestroy) await checkConfig(config);
-  const missing = (['project', 'region'] as const).filter((key) => config[key] === undefined);
+  const missingKeys = (['project', 'region'] as const).filter((key) => config[key] === undefined);
   const missingPrerequisites = [
-    ...missing.map(
+    ...missingKeys.map(
       (key) =>
         `${shortPath(config.path)} does not set \`${key}\`. Add a line such as "${key}: ${EXAMPLE_VALUES[key]}".`,
     ),
@@ -81,7 +81,7 @@ export async function runDeploy(options: DeployOptions): Promise<number> {
     if (target.offline) await printNextSteps(target.config, missingPrerequisites);
     return 0;
   }
-  if (!options.yes && proposal.summary.length > 0 && !(await confirm(target.config.project))) {
+  if (!options.yes && proposal.summary.length > 0 && !(await confirmPlan(target.config.project))) {
     print('Cancelled. Nothing was changed.');
     return 1;
   }
@@ -109,7 +109,7 @@ function checkPlan(file: string, retiredNames: readonly string[]): number {
   return 0;
 }
 
-function createTarget(config: Config, offline: boolean): DeployTarget {
+function createTarget(config: Config, isOffline: boolean): DeployTarget {
   // The topology has placeholders for a missing project or region.
   const { project, region } = deriveTopology(config);
   const folder = join(createWorkFolder(config), 'deploy', parse(config.path).name);
@@ -117,12 +117,15 @@ function createTarget(config: Config, offline: boolean): DeployTarget {
   return {
     config: { ...config, project, region },
     folder,
-    offline,
+    offline: isOffline,
     writePackages: async () => {
       print('Packaging…');
-      const out = join(folder, 'packages');
-      rmSync(out, { recursive: true, force: true });
-      return { folder: out, ...(await writeDeployment({ out, sagas: sagaFiles(config) })) };
+      const packagesFolder = join(folder, 'packages');
+      rmSync(packagesFolder, { recursive: true, force: true });
+      return {
+        folder: packagesFolder,
+        ...(await writeDeployment({ out: packagesFolder, sagas: sagaFiles(config) })),
+      };
     },
   };
 }
@@ -165,33 +168,35 @@ async function printNextSteps(
   print(['\nBefore you deploy:', ...steps.map((step) => `  - ${step}`)].join('\n'));
 }
 
-const confirm = async (project: string): Promise<boolean> =>
+const confirmPlan = async (project: string): Promise<boolean> =>
   /^y(es)?$/i.test(await promptLine(`\nApply this plan to ${project}? [y/N] `));
 
 async function verifyAndReportDeployment(
-  deployed: DeployResult,
+  deployResult: DeployResult,
   { folder }: DeployTarget,
   { doctor }: DeployOptions,
 ): Promise<number> {
-  const description = join(folder, 'guarantees.json');
-  writeFileSync(description, deployed.description);
-  const code = await runDoctor(doctor, description);
-  const account = deployed.serviceAccount === undefined ? '' : ` as ${deployed.serviceAccount}`;
-  print(`\nRun your own code${account} with these variables:`);
-  for (const [name, value] of Object.entries(deployed.environment)) print(`  ${name}=${shellWord(value)}`);
-  if (code !== 0) print('\nThe deployment was applied, but the doctor did not pass. See its report above.');
-  return code;
+  const descriptionFile = join(folder, 'guarantees.json');
+  writeFileSync(descriptionFile, deployResult.description);
+  const doctorExitCode = await runDoctor(doctor, descriptionFile);
+  const accountSuffix = deployResult.serviceAccount === undefined ? '' : ` as ${deployResult.serviceAccount}`;
+  print(`\nRun your own code${accountSuffix} with these variables:`);
+  for (const [name, value] of Object.entries(deployResult.environment))
+    print(`  ${name}=${shellWord(value)}`);
+  if (doctorExitCode !== 0)
+    print('\nThe deployment was applied, but the doctor did not pass. See its report above.');
+  return doctorExitCode;
 }
 
-async function runDoctor(doctor: DeployOptions['doctor'], description: string): Promise<number> {
-  const command = `npx pubsub-guarantees desk doctor --config ${shellWord(shortPath(description))}`;
+async function runDoctor(doctor: DeployOptions['doctor'], descriptionFile: string): Promise<number> {
+  const command = `npx pubsub-guarantees desk doctor --config ${shellWord(shortPath(descriptionFile))}`;
   if (findDefaultCredentials() === undefined) {
     print('\nDeployed. The doctor was skipped, because it needs application default credentials. To run it:');
     print(`  gcloud auth application-default login\n  ${command}`);
     return 0;
   }
   print(`\nDeployed. Checking the result with: ${command}`);
-  return doctor(description).catch((error: unknown) => {
+  return doctor(descriptionFile).catch((error: unknown) => {
     print(`The doctor could not run: ${error instanceof Error ? error.message : String(error)}`);
     return 1;
   });

@@ -36,23 +36,27 @@ export type MessageLossRisk = Readonly<{
 
 const DRAIN_ADVICE = 'Restore it, deploy any replacement beside it under a new name, and let it drain.';
 
-/** `after` is undefined if the whole deployment is removed. */
+/** `newLayout` is undefined if the whole deployment is removed. */
 export function compareLayouts(
-  before: DeploymentLayout,
-  after: DeploymentLayout | undefined,
+  oldLayout: DeploymentLayout,
+  newLayout: DeploymentLayout | undefined,
 ): readonly MessageLossRisk[] {
   return [
-    ...(after === undefined ? [] : compareSettings(before, after)),
-    ...Object.entries(before.functions).flatMap(([name, previous]) =>
-      lossesOf('Function', name, functionChanges(previous, lookUp(after?.functions, name))),
+    ...(newLayout === undefined ? [] : compareSettings(oldLayout, newLayout)),
+    ...Object.entries(oldLayout.functions).flatMap(([name, previousLayout]) =>
+      lossesOf('Function', name, functionChanges(previousLayout, getOwnEntry(newLayout?.functions, name))),
     ),
-    ...Object.entries(before.subscribers).flatMap(([name, previous]) =>
-      lossesOf('Subscriber', name, subscriberChanges(previous, lookUp(after?.subscribers, name))),
+    ...Object.entries(oldLayout.subscribers).flatMap(([name, previousLayout]) =>
+      lossesOf(
+        'Subscriber',
+        name,
+        subscriberChanges(previousLayout, getOwnEntry(newLayout?.subscribers, name)),
+      ),
     ),
   ];
 }
 
-const lookUp = <T>(record: Readonly<Record<string, T>> | undefined, name: string): T | undefined =>
+const getOwnEntry = <T>(record: Readonly<Record<string, T>> | undefined, name: string): T | undefined =>
   record !== undefined && Object.hasOwn(record, name) ? record[name] : undefined;
 
 const lossesOf = (
@@ -68,23 +72,31 @@ const REMOVED_MESSAGE =
 const LOSES_DEBOUNCE_MESSAGE =
   'loses `debounce`. The last message of each open burst is already acknowledged, and might never be delivered.';
 
-const sourceChange = (from: string, to: string): string =>
+const describeSourceChange = (from: string, to: string): string =>
   `changes its source from "${from}" to "${to}". Its subscription would be replaced and the backlog lost.`;
 
-function functionChanges(before: FunctionLayout, after: FunctionLayout | undefined): readonly string[] {
-  if (after === undefined) return [REMOVED_MESSAGE];
-  const changes = before.from === after.from ? [] : [sourceChange(before.from, after.from)];
-  if (before.kind !== after.kind) {
+function functionChanges(
+  oldLayout: FunctionLayout,
+  newLayout: FunctionLayout | undefined,
+): readonly string[] {
+  if (newLayout === undefined) return [REMOVED_MESSAGE];
+  const changes =
+    oldLayout.from === newLayout.from ? [] : [describeSourceChange(oldLayout.from, newLayout.from)];
+  if (oldLayout.kind !== newLayout.kind) {
     changes.push(
-      `changes its kind from ${before.kind} to ${after.kind}. The new kind would not finish the messages that the old kind has stored.`,
+      `changes its kind from ${oldLayout.kind} to ${newLayout.kind}. The new kind would not finish the messages that the old kind has stored.`,
     );
-  } else if (before.kind === 'delay' && typeof before.to === 'string' && before.to !== after.to) {
+  } else if (
+    oldLayout.kind === 'delay' &&
+    typeof oldLayout.to === 'string' &&
+    oldLayout.to !== newLayout.to
+  ) {
     changes.push(
-      `changes its target from "${before.to}" to "${after.to}". Delayed messages that wait for the old target would become dead letters.`,
+      `changes its target from "${oldLayout.to}" to "${newLayout.to}". Delayed messages that wait for the old target would become dead letters.`,
     );
   }
-  if (before.debounces === true && after.debounces !== true) changes.push(LOSES_DEBOUNCE_MESSAGE);
-  else if (before.returns === true && after.returns !== true) {
+  if (oldLayout.debounces === true && newLayout.debounces !== true) changes.push(LOSES_DEBOUNCE_MESSAGE);
+  else if (oldLayout.returns === true && newLayout.returns !== true) {
     changes.push(
       'loses its last policy, and with it the return topic. The messages that it has delayed could not return to it.',
     );
@@ -93,16 +105,18 @@ function functionChanges(before: FunctionLayout, after: FunctionLayout | undefin
 }
 
 function subscriberChanges(
-  before: DeploymentLayout['subscribers'][string],
-  after: DeploymentLayout['subscribers'][string] | undefined,
+  oldLayout: DeploymentLayout['subscribers'][string],
+  newLayout: DeploymentLayout['subscribers'][string] | undefined,
 ): readonly string[] {
-  if (after === undefined) return [REMOVED_MESSAGE];
-  const changes = before.topic === after.topic ? [] : [sourceChange(before.topic, after.topic)];
-  if (before.debounce !== undefined && after.debounce === undefined) changes.push(LOSES_DEBOUNCE_MESSAGE);
-  else if (before.later && !after.later && after.debounce === undefined) {
+  if (newLayout === undefined) return [REMOVED_MESSAGE];
+  const changes =
+    oldLayout.topic === newLayout.topic ? [] : [describeSourceChange(oldLayout.topic, newLayout.topic)];
+  if (oldLayout.debounce !== undefined && newLayout.debounce === undefined)
+    changes.push(LOSES_DEBOUNCE_MESSAGE);
+  else if (oldLayout.later && !newLayout.later && newLayout.debounce === undefined) {
     changes.push('loses `later`. The messages that it has delayed could not return to it.');
   }
-  if (before.inOrder && !after.inOrder) {
+  if (oldLayout.inOrder && !newLayout.inOrder) {
     changes.push(
       'loses `inOrder`. Messages that wait for an earlier one are already acknowledged, so they would never be processed.',
     );
@@ -110,17 +124,20 @@ function subscriberChanges(
   return changes;
 }
 
-function compareSettings(before: DeploymentLayout, after: DeploymentLayout): readonly MessageLossRisk[] {
+function compareSettings(
+  oldLayout: DeploymentLayout,
+  newLayout: DeploymentLayout,
+): readonly MessageLossRisk[] {
   const losses: MessageLossRisk[] = (['project', 'region', 'database', 'prefix'] as const)
-    .filter((key) => before[key] !== after[key])
+    .filter((key) => oldLayout[key] !== newLayout[key])
     .map((key) => ({
-      problem: `The ${key} changes from "${before[key]}" to "${after[key]}". Waiting messages and deduplication records would stay behind.`,
-      remedy: `Restore "${before[key]}". To move, deploy a second config file to another project and let this deployment drain. To start again and lose its data, run \`deploy --destroy\` with the restored file.`,
+      problem: `The ${key} changes from "${oldLayout[key]}" to "${newLayout[key]}". Waiting messages and deduplication records would stay behind.`,
+      remedy: `Restore "${oldLayout[key]}". To move, deploy a second config file to another project and let this deployment drain. To start again and lose its data, run \`deploy --destroy\` with the restored file.`,
     }));
-  if (before.republisher !== null && before.republisher !== after.republisher) {
+  if (oldLayout.republisher !== null && oldLayout.republisher !== newLayout.republisher) {
     losses.push({
       name: 'republisher',
-      problem: `The republisher (${before.republisher}) ${after.republisher === null ? 'is removed, because nothing delays any more' : `moves to ${after.republisher}`}. Delayed messages that are waiting would not be delivered.`,
+      problem: `The republisher (${oldLayout.republisher}) ${newLayout.republisher === null ? 'is removed, because nothing delays any more' : `moves to ${newLayout.republisher}`}. Delayed messages that are waiting would not be delivered.`,
       remedy: 'Keep it until the queue "delay" is empty.',
     });
   }
@@ -132,23 +149,30 @@ export function requireNoLoss(
   losses: readonly MessageLossRisk[],
   retiredNames: readonly string[],
 ): readonly MessageLossRisk[] {
-  const remaining = losses.filter(
+  const unacceptedLosses = losses.filter(
     ({ name, follows }) => !retiredNames.some((each) => each === name || each === follows),
   );
-  if (remaining.length > 0) throw new Error(explainLosses(remaining, losses));
-  const unused = retiredNames.find((name) => !losses.some((loss) => loss.name === name));
-  if (unused !== undefined) {
+  if (unacceptedLosses.length > 0) throw new Error(explainLosses(unacceptedLosses, losses));
+  const unmatchedName = retiredNames.find((name) => !losses.some((loss) => loss.name === name));
+  if (unmatchedName !== undefined) {
     throw new Error(
-      `--retire ${unused} matches nothing that this deployment removes. Change the config file first, or omit the option.`,
+      `--retire ${unmatchedName} matches nothing that this deployment removes. Change the config file first, or omit the option.`,
     );
   }
   return losses;
 }
 
-function explainLosses(remaining: readonly MessageLossRisk[], allLosses: readonly MessageLossRisk[]): string {
+function explainLosses(
+  unacceptedLosses: readonly MessageLossRisk[],
+  allLosses: readonly MessageLossRisk[],
+): string {
   const lines = ['This change could lose messages, so nothing was deployed.'];
-  for (const group of Map.groupBy(remaining, (loss) => loss.name ?? loss.problem).values()) {
-    lines.push('', ...group.map(({ problem }) => `  ${problem}`), `  Instead: ${group[0]?.remedy}`);
+  for (const relatedLosses of Map.groupBy(unacceptedLosses, (loss) => loss.name ?? loss.problem).values()) {
+    lines.push(
+      '',
+      ...relatedLosses.map(({ problem }) => `  ${problem}`),
+      `  Instead: ${relatedLosses[0]?.remedy}`,
+    );
   }
   if (allLosses.every(({ name }) => name !== undefined)) {
     const options = [...new Set(allLosses.map(({ name, follows }) => `--retire ${follows ?? name}`))].join(

@@ -36,13 +36,15 @@ const DELETION_CONSEQUENCES: Readonly<Record<string, string>> = {
  * Resources that are safe to delete: a lost wake-up only causes a delay, and no message depends on the build and sweep
  * accounts.
  */
-const SAFE_TO_DELETE = /\bmodule\.(wake_queue|sweeps)\[|\.google_service_account\.build\b/;
+const SAFE_DELETION_PATTERN = /\bmodule\.(wake_queue|sweeps)\[|\.google_service_account\.build\b/;
 
 /** The changes that delete or replace a resource that messages depend on. */
 export const riskyRemovals = ({ resource_changes: changes = [] }: Plan): readonly ResourceChange[] =>
   changes.filter(
     ({ address, type, change }) =>
-      type in DELETION_CONSEQUENCES && change.actions.includes('delete') && !SAFE_TO_DELETE.test(address),
+      type in DELETION_CONSEQUENCES &&
+      change.actions.includes('delete') &&
+      !SAFE_DELETION_PATTERN.test(address),
   );
 
 export const plannedCreations = (
@@ -113,15 +115,16 @@ export function findLosses(plan: Plan): readonly MessageLossRisk[] {
   // A new project, region or database replaces nearly everything. One line explains that better than a list.
   if (layoutLosses.some(({ name }) => name === undefined)) return layoutLosses;
   const explainedNames = new Set(layoutLosses.map(({ name }) => name));
-  const removed = riskyRemovals(plan).map((resource) => {
+  const removalLosses = riskyRemovals(plan).map((resource) => {
     // Desk has a subscription on the dead letters of each function and subscriber, and of the republisher.
-    const follows = /\.google_pubsub_subscription\.store\["([^"]+)"\]$/.exec(resource.address)?.[1];
+    const causingConsumer = /\.google_pubsub_subscription\.store\["([^"]+)"\]$/.exec(resource.address)?.[1];
     return {
       ...lossOfRemoval(resource),
-      ...(follows !== undefined && explainedNames.has(follows) && { follows }),
+      ...(causingConsumer !== undefined &&
+        explainedNames.has(causingConsumer) && { follows: causingConsumer }),
     };
   });
-  return [...layoutLosses, ...removed.filter(({ name }) => !explainedNames.has(name))];
+  return [...layoutLosses, ...removalLosses.filter(({ name }) => !explainedNames.has(name))];
 }
 
 const RESOURCE_LABELS: Readonly<Record<string, string>> = {
@@ -139,7 +142,7 @@ const RESOURCE_LABELS: Readonly<Record<string, string>> = {
 };
 
 /** Labels for resource types that the summary counts instead of listing by name. The first matching pattern applies. */
-const COUNTED_GROUPS: readonly (readonly [RegExp, string])[] = [
+const COUNTED_TYPE_LABELS: readonly (readonly [RegExp, string])[] = [
   [/_iam_/, 'IAM grants and roles'],
   [/^google_firestore_/, 'index and TTL settings'],
   [/^google_(monitoring|logging)_/, 'alerts and dashboards'],
@@ -147,7 +150,7 @@ const COUNTED_GROUPS: readonly (readonly [RegExp, string])[] = [
   [/./, 'supporting resources'],
 ];
 
-const VERBS: Readonly<Record<string, string>> = {
+const VERB_BY_ACTIONS: Readonly<Record<string, string>> = {
   create: 'create',
   update: 'update',
   delete: 'delete',
@@ -155,7 +158,7 @@ const VERBS: Readonly<Record<string, string>> = {
   'create,delete': 'replace',
 };
 
-const verbOf = ({ change }: ResourceChange): string | undefined => VERBS[change.actions.join()];
+const verbOf = ({ change }: ResourceChange): string | undefined => VERB_BY_ACTIONS[change.actions.join()];
 
 export const pendingChanges = (plan: Plan): readonly ResourceChange[] =>
   (plan.resource_changes ?? []).filter((resource) => verbOf(resource) !== undefined);
@@ -167,7 +170,10 @@ export function describeResource(resource: ResourceChange): Readonly<{ text: str
     resource.type === 'google_app_engine_application' && verbOf(resource) === 'delete';
   const label = isOnlyRemovedFromState ? undefined : RESOURCE_LABELS[resource.type];
   if (label === undefined) {
-    return { text: COUNTED_GROUPS.find(([type]) => type.test(resource.type))?.[1] ?? '', isNamed: false };
+    return {
+      text: COUNTED_TYPE_LABELS.find(([type]) => type.test(resource.type))?.[1] ?? '',
+      isNamed: false,
+    };
   }
   const name = nameOf(resource);
   return { text: name === resource.address ? label : `${label} ${name}`, isNamed: true };
@@ -180,13 +186,15 @@ export const withCounts = (texts: readonly string[]): readonly string[] =>
 /** Returns the lines of a short plan, or no lines if nothing changes. */
 export function summarize(plan: Plan): readonly string[] {
   const changes = pendingChanges(plan);
-  const line = (resource: ResourceChange) =>
+  const formatChangeLine = (resource: ResourceChange) =>
     `  ${verbOf(resource)?.padEnd(8)}${describeResource(resource).text}`;
   const namedChanges = changes.filter((each) => describeResource(each).isNamed);
-  const groups = [...Map.groupBy(namedChanges, (resource) => ownerOf(resource) ?? 'Shared')];
-  const counts = withCounts(changes.filter((each) => !describeResource(each).isNamed).map(line));
+  const changesByOwner = [...Map.groupBy(namedChanges, (resource) => ownerOf(resource) ?? 'Shared')];
+  const countLines = withCounts(
+    changes.filter((each) => !describeResource(each).isNamed).map(formatChangeLine),
+  );
   return [
-    ...groups.flatMap(([owner, resources]) => [`${owner}:`, ...resources.map(line)]),
-    ...(counts.length === 0 ? [] : ['Other:', ...counts]),
+    ...changesByOwner.flatMap(([owner, resources]) => [`${owner}:`, ...resources.map(formatChangeLine)]),
+    ...(countLines.length === 0 ? [] : ['Other:', ...countLines]),
   ];
 }

@@ -42,11 +42,11 @@ const SCHEDULER_REGIONS: readonly string[] = [
 export const regionOfLocation = (location: string): string =>
   location.replace(/^(europe-west|us-central)$/, '$&1');
 
-type Service = Readonly<{ api: RegionalApi; title: string; regions: readonly string[] }>;
+type RegionalService = Readonly<{ api: RegionalApi; title: string; regions: readonly string[] }>;
 
-function neededServices(config: DeployTarget['config']): readonly Service[] {
+function neededServices(config: DeployTarget['config']): readonly RegionalService[] {
   const { functions, queues, republisher } = deriveTopology(config);
-  const services: Service[] = [];
+  const services: RegionalService[] = [];
   if (queues.delay !== undefined || queues.wake !== undefined) {
     services.push({ api: 'cloudtasks', title: 'Cloud Tasks', regions: TASKS_REGIONS });
   }
@@ -72,20 +72,20 @@ export async function checkRegion(
 ): Promise<void> {
   const { project, region } = config;
   const services = neededServices(config);
-  const missing: Service[] = [];
+  const missingServices: RegionalService[] = [];
   for (const service of services.filter(({ regions }) => !regions.includes(region))) {
     const liveLocations = (await listLocations(service.api)) ?? [];
-    if (!liveLocations.map(regionOfLocation).includes(region)) missing.push(service);
+    if (!liveLocations.map(regionOfLocation).includes(region)) missingServices.push(service);
   }
-  if (missing.length === 0) return;
+  if (missingServices.length === 0) return;
   const usableRegions = SCHEDULER_REGIONS.filter((each) =>
     services.every(({ regions }) => regions.includes(each)),
   );
   const nearbyRegions = usableRegions.filter((each) => each.split('-')[0] === region.split('-')[0]);
-  const titles = new Intl.ListFormat('en').format(missing.map(({ title }) => title));
-  const apis = missing.map(({ api }) => `${api}.googleapis.com`).join(' ');
+  const serviceTitles = new Intl.ListFormat('en').format(missingServices.map(({ title }) => title));
+  const apis = missingServices.map(({ api }) => `${api}.googleapis.com`).join(' ');
   throw new Error(
-    `${config.locate(['region'])}: this file needs ${titles}, which ${region} does not have. Use one of: ${(nearbyRegions.length > 0 ? nearbyRegions : usableRegions).toSorted().join(', ')}.\n` +
+    `${config.locate(['region'])}: this file needs ${serviceTitles}, which ${region} does not have. Use one of: ${(nearbyRegions.length > 0 ? nearbyRegions : usableRegions).toSorted().join(', ')}.\n` +
       `If Google has added the region recently, enable the APIs so that deploy can ask them: gcloud services enable ${apis} --project=${project}`,
   );
 }

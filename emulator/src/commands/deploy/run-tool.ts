@@ -31,8 +31,8 @@ export async function runTool(
   args: readonly string[],
   { visible = false, onLine, ...options }: ToolOptions,
 ): Promise<string> {
-  const output = visible ? 'inherit' : 'pipe';
-  const child = spawn(command, args, { ...options, stdio: ['ignore', output, output] });
+  const stdioMode = visible ? 'inherit' : 'pipe';
+  const child = spawn(command, args, { ...options, stdio: ['ignore', stdioMode, stdioMode] });
   if (onLine !== undefined && child.stdout !== null) createInterface(child.stdout).on('line', onLine);
   // Terraform needs time to save its state. The terminal sends it Ctrl-C directly, and a second signal would abort it.
   const ignoreSigint = () => {};

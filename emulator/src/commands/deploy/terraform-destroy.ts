@@ -11,7 +11,7 @@ import { RETAINED_DESCRIPTIONS } from './destroy.ts';
 import { GoogleProject } from './google-project.ts';
 import { describeResource, nameOf, pendingChanges, type Plan, withCounts } from './plan.ts';
 import { TerraformRoot } from './terraform-root.ts';
-import { locateState, type StateResource, valuesOf } from './terraform-state.ts';
+import { locateState, type StateResource, attributeValues } from './terraform-state.ts';
 import { print } from './run-tool.ts';
 
 /**
@@ -65,11 +65,11 @@ export async function proposeRemoval({ config, folder }: DeployTarget): Promise<
   const { services, ...removalSummary } = await describeRemoval(google, config, resources, plan);
 
   const purgeQueues = async (): Promise<void> => {
-    for (const id of valuesOf(resources, 'google_cloud_tasks_queue', 'id')) {
+    for (const id of attributeValues(resources, 'google_cloud_tasks_queue', 'id')) {
       await google.change('POST', 'cloudtasks', `${id}:purge`, {});
     }
   };
-  const apply = async (): Promise<void> => {
+  const applyRemoval = async (): Promise<void> => {
     // These steps come first, because a repeated run finds nothing in the state after the apply.
     print('Deleting the messages and records, and then the other resources…');
     await purgeQueues();
@@ -79,13 +79,18 @@ export async function proposeRemoval({ config, folder }: DeployTarget): Promise<
     // The functions could add tasks until they were deleted.
     await purgeQueues();
   };
-  return { ...removalSummary, apply };
+  return { ...removalSummary, apply: applyRemoval };
 }
 
 async function deleteDatabase(google: GoogleProject, name: string): Promise<void> {
   const path = `projects/${google.id}/databases/${name}`;
-  const unprotected = { deleteProtectionState: 'DELETE_PROTECTION_DISABLED' };
-  await google.change('PATCH', 'firestore', `${path}?updateMask=deleteProtectionState`, unprotected);
+  const disableProtectionPatch = { deleteProtectionState: 'DELETE_PROTECTION_DISABLED' };
+  await google.change(
+    'PATCH',
+    'firestore',
+    `${path}?updateMask=deleteProtectionState`,
+    disableProtectionPatch,
+  );
   // Like gcloud, this does not wait. The operation lasts until Google has erased every document.
   await google.request('DELETE', 'firestore', path);
 }
@@ -97,25 +102,31 @@ async function describeRemoval(
   resources: readonly StateResource[],
   plan: Plan,
 ): Promise<Omit<RemovalProposal, 'apply'> & Readonly<{ services: readonly string[] }>> {
-  const deleted = pendingChanges(plan);
-  const namesOf = (type: string) => deleted.filter((each) => each.type === type).map(nameOf);
-  const subscriptions = namesOf('google_pubsub_subscription');
-  const [database] = valuesOf(resources, 'google_firestore_database', 'name');
+  const deletedResources = pendingChanges(plan);
+  const deletedNamesOf = (type: string) => deletedResources.filter((each) => each.type === type).map(nameOf);
+  const subscriptions = deletedNamesOf('google_pubsub_subscription');
+  const [database] = attributeValues(resources, 'google_firestore_database', 'name');
   const topics = await Promise.all(
-    namesOf('google_pubsub_topic')
+    deletedNamesOf('google_pubsub_topic')
       .toSorted()
       .map(async (name) => {
         const path = `projects/${google.id}/topics/${encodeURIComponent(name)}/subscriptions`;
-        const attached = (await google.list<string>('pubsub', path, 'subscriptions')) ?? [];
-        const inProject = (id: string) => (id.startsWith(`projects/${google.id}/`) ? basename(id) : id);
-        return { name, detached: attached.map(inProject).filter((each) => !subscriptions.includes(each)) };
+        const attachedSubscriptions = (await google.list<string>('pubsub', path, 'subscriptions')) ?? [];
+        const shortenIfInProject = (id: string) =>
+          id.startsWith(`projects/${google.id}/`) ? basename(id) : id;
+        return {
+          name,
+          detached: attachedSubscriptions
+            .map(shortenIfInProject)
+            .filter((each) => !subscriptions.includes(each)),
+        };
       }),
   );
-  const otherDeletions = deleted
+  const otherDeletions = deletedResources
     .filter(({ type }) => !/^google_pubsub_(subscription|topic)$/.test(type))
     .map(describeResource);
 
-  const appServices = valuesOf(resources, 'google_app_engine_standard_app_version', 'service');
+  const appServices = attributeValues(resources, 'google_app_engine_standard_app_version', 'service');
   const canDelete = await Promise.all(appServices.map(async (service) => canDeleteService(google, service)));
   const services = appServices.filter((_, index) => canDelete[index]);
   const hasApp =
@@ -123,7 +134,7 @@ async function describeRemoval(
   return {
     subscriptions,
     topics,
-    queues: valuesOf(resources, 'google_cloud_tasks_queue', 'name'),
+    queues: attributeValues(resources, 'google_cloud_tasks_queue', 'name'),
     database,
     services,
     others: [
@@ -132,7 +143,7 @@ async function describeRemoval(
       ...withCounts(otherDeletions.flatMap(({ text, isNamed }) => (isNamed ? [] : [text]))),
     ],
     kept: [
-      ...valuesOf(resources, 'google_firestore_field', 'database')
+      ...attributeValues(resources, 'google_firestore_field', 'database')
         .filter((name) => name !== database)
         .map(RETAINED_DESCRIPTIONS.database),
       ...Object.entries(config.topics).flatMap(([name, { existing }]) =>
@@ -143,7 +154,9 @@ async function describeRemoval(
         .map((service) => `the App Engine service ${service}, because it has a version of your own`),
       ...(hasApp ? [RETAINED_DESCRIPTIONS.app] : []),
       ...(resources.some(isDefaultAccountGrant) ? [RETAINED_DESCRIPTIONS.defaultAccountGrants] : []),
-      ...valuesOf(resources, 'google_project_iam_custom_role', 'role_id').map(RETAINED_DESCRIPTIONS.role),
+      ...attributeValues(resources, 'google_project_iam_custom_role', 'role_id').map(
+        RETAINED_DESCRIPTIONS.role,
+      ),
       RETAINED_DESCRIPTIONS.apis,
     ],
   };

@@ -32,18 +32,16 @@ const PAST_TENSE: Readonly<Record<string, string>> = {
 /** A rough lower bound from Google's documented times, or undefined for a plan that takes seconds. */
 export function estimateMinutes(plan: Plan): number | undefined {
   const changes = pendingChanges(plan).filter(({ change }) => change.actions.join() !== 'delete');
-  const changesResourceType = (type: RegExp) => changes.some((each) => type.test(each.type));
+  const hasChangeOfType = (type: RegExp) => changes.some((each) => type.test(each.type));
   const accountMinutes = Math.floor(
     plannedCreations(plan, 'google_service_account').length / ACCOUNTS_PER_MINUTE,
   );
-  const apiMinutes = changesResourceType(/^google_project_service$/) ? 5 : 0;
-  const buildMinutes = changesResourceType(
-    /^google_(cloudfunctions2_function|app_engine_standard_app_version)$/,
-  )
+  const apiMinutes = hasChangeOfType(/^google_project_service$/) ? 5 : 0;
+  const buildMinutes = hasChangeOfType(/^google_(cloudfunctions2_function|app_engine_standard_app_version)$/)
     ? 5
     : 0;
   // A TTL policy takes ten minutes or more, and the other resources are created meanwhile.
-  const ttlPolicyMinutes = changesResourceType(/^google_firestore_field$/) ? 10 : 0;
+  const ttlPolicyMinutes = hasChangeOfType(/^google_firestore_field$/) ? 10 : 0;
   return apiMinutes + Math.max(ttlPolicyMinutes, accountMinutes + buildMinutes) || undefined;
 }
 
@@ -51,8 +49,8 @@ export class ApplyProgressReporter {
   /** The errors that Terraform reported. */
   readonly errors: string[] = [];
   readonly #changes: ReadonlyMap<string, ResourceChange>;
-  readonly #running = new Set<ResourceChange>();
-  readonly #done = new Set<ResourceChange>();
+  readonly #runningChanges = new Set<ResourceChange>();
+  readonly #completedChanges = new Set<ResourceChange>();
   readonly #print: (line: string) => void;
   #reportedAt: number | undefined;
 
@@ -74,23 +72,25 @@ export class ApplyProgressReporter {
     if (resource === undefined) return;
     const now = Date.parse(time);
     this.#reportedAt ??= now;
-    if (type === 'apply_start') this.#running.add(resource);
-    if (type === 'apply_errored' || type === 'apply_complete') this.#running.delete(resource);
+    if (type === 'apply_start') this.#runningChanges.add(resource);
+    if (type === 'apply_errored' || type === 'apply_complete') this.#runningChanges.delete(resource);
     if (type === 'apply_complete') {
-      this.#done.add(resource);
+      this.#completedChanges.add(resource);
       const { text, isNamed } = describeResource(resource);
-      const isLast = this.#done.size === this.#changes.size;
+      const isLast = this.#completedChanges.size === this.#changes.size;
       if (isNamed || isLast) this.#report(`${PAST_TENSE[hook?.action ?? ''] ?? 'changed'} ${text}`, now);
     } else if (type === 'apply_progress' && now - this.#reportedAt >= REPORT_INTERVAL_MS) {
-      const groups = Map.groupBy(this.#running, (each) => describeResource(each).text);
-      const names = [...groups].map(([text, { length }]) => (length === 1 ? text : `${text} (${length})`));
+      const runningByLabel = Map.groupBy(this.#runningChanges, (each) => describeResource(each).text);
+      const names = [...runningByLabel].map(([text, { length }]) =>
+        length === 1 ? text : `${text} (${length})`,
+      );
       this.#report(`waiting for ${names.join(', ')}`, now);
     }
   }
 
   #report(text: string, now: number): void {
     this.#reportedAt = now;
-    this.#print(`  [${this.#done.size}/${this.#changes.size}] ${text}`);
+    this.#print(`  [${this.#completedChanges.size}/${this.#changes.size}] ${text}`);
   }
 }
 

@@ -15,7 +15,7 @@ import {
 import { print, runTool, shortPath } from './run-tool.ts';
 
 /** A database has 49 field settings that take minutes each. Terraform's default would apply ten at a time. */
-const PARALLELISM = 64;
+const APPLY_PARALLELISM = 64;
 
 /** `terraform apply` failed. Its state is saved, so the run can continue with a new plan. */
 export class ApplyError extends Error {
@@ -68,13 +68,13 @@ export class TerraformRoot {
   }
 
   /** Installs the provider and returns the resources in the state. An offline run gets an empty state instead. */
-  async init(offline: boolean): Promise<readonly StateResource[]> {
+  async init(isOffline: boolean): Promise<readonly StateResource[]> {
     const { state, folder } = this;
-    this.write('backend.tf', offline ? localBackend('empty.tfstate') : state.backend);
+    this.write('backend.tf', isOffline ? localBackend('empty.tfstate') : state.backend);
     // Without the last run's backend settings, Terraform neither migrates a state nor remembers a deleted backend.
     rmSync(join(folder, '.terraform/terraform.tfstate'), { force: true });
     await this.run(['init']);
-    if (offline) return [];
+    if (isOffline) return [];
     checkBackend(state, folder);
     const resources = parseState(
       await runTool('terraform', ['state', 'pull'], { cwd: folder, env: this.#env }),
@@ -96,7 +96,7 @@ export class TerraformRoot {
   async apply(plan: Plan): Promise<void> {
     const progress = new ApplyProgressReporter(plan, print);
     try {
-      await runTool('terraform', ['apply', '-json', `-parallelism=${PARALLELISM}`, this.#planFile], {
+      await runTool('terraform', ['apply', '-json', `-parallelism=${APPLY_PARALLELISM}`, this.#planFile], {
         cwd: this.folder,
         env: this.#env,
         onLine: (line) => progress.read(line),

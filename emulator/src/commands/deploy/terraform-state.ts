@@ -32,11 +32,11 @@ export function locateState(configPath: string): StateLocation {
 
 /** Call this after `terraform init` in `root`. Throws if the user's backend would keep the state in the working folder. */
 export function checkBackend({ backendFile }: StateLocation, root: string): void {
-  type Settings = Readonly<{
+  type BackendSettings = Readonly<{
     backend?: Readonly<{ type: string; config: Readonly<{ path?: string | null }> }>;
   }>;
   const file = join(root, '.terraform/terraform.tfstate');
-  const { backend } = (existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : {}) as Settings;
+  const { backend } = (existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : {}) as BackendSettings;
   if (backend !== undefined && backend.type !== 'local') return;
   if (!resolve(root, backend?.config.path ?? '').startsWith(join(dirname(backendFile), '.pubsub-guarantees')))
     return;
@@ -77,24 +77,24 @@ export type StateResource = Readonly<{
 
 /** Takes the output of `terraform state pull`, which is empty before the first apply. */
 export function parseState(text: string): readonly StateResource[] {
-  type Entry = Readonly<{
+  type StateEntry = Readonly<{
     module?: string;
     mode: string;
     type: string;
     name: string;
     instances: readonly Pick<StateResource, 'attributes'>[];
   }>;
-  const { resources = [] } = JSON.parse(text.trim() || '{}') as { resources?: readonly Entry[] };
+  const { resources = [] } = JSON.parse(text.trim() || '{}') as { resources?: readonly StateEntry[] };
   return resources
     .filter(({ mode }) => mode === 'managed')
     .flatMap(({ module, type, name, instances }) => {
-      const block = [module?.replaceAll(/\[[^\]]*\]/g, ''), type, name].filter(Boolean).join('.');
-      return instances.map(({ attributes }) => ({ block, type, attributes }));
+      const blockAddress = [module?.replaceAll(/\[[^\]]*\]/g, ''), type, name].filter(Boolean).join('.');
+      return instances.map(({ attributes }) => ({ block: blockAddress, type, attributes }));
     });
 }
 
 /** The distinct values of a string attribute among the resources of one type. */
-export const valuesOf = (
+export const attributeValues = (
   resources: readonly StateResource[],
   type: string,
   attribute: string,

@@ -16,13 +16,13 @@ import { proposeRemoval } from './terraform-destroy.ts';
 import { estimateMinutes } from './terraform-progress.ts';
 import { applyWithinQuotas } from './terraform-retry.ts';
 import { TerraformRoot } from './terraform-root.ts';
-import { describeState, locateState, type StateResource, valuesOf } from './terraform-state.ts';
+import { describeState, locateState, type StateResource, attributeValues } from './terraform-state.ts';
 import { print } from './run-tool.ts';
 
 export const TERRAFORM_DEPLOYER: Deployer = {
   hasCredentials: () => findTerraformCredentials() !== undefined,
   login: TERRAFORM_LOGIN_HINT,
-  propose,
+  propose: proposeDeployment,
   proposeRemoval,
 };
 
@@ -35,7 +35,7 @@ type RootModule = Readonly<{
   imports?: readonly TerraformImport[];
 }>;
 
-async function propose(target: DeployTarget): Promise<DeployProposal> {
+async function proposeDeployment(target: DeployTarget): Promise<DeployProposal> {
   const { config, offline } = target;
   const root = new TerraformRoot(join(target.folder, 'terraform'), locateState(config.path));
   await root.run(['version']);
@@ -43,22 +43,22 @@ async function propose(target: DeployTarget): Promise<DeployProposal> {
   const projectNumber = google === undefined ? '000000000000' : await readProjectNumber(google, config);
   if (google !== undefined) await checkRegion(config, async (api) => listLocations(google, api));
   const { modules } = await target.writePackages();
-  let module: RootModule = { modules, config, projectNumber };
-  writeRootModule(root, module);
+  let rootModule: RootModule = { modules, config, projectNumber };
+  writeRootModule(root, rootModule);
 
   print('Running terraform init and terraform plan…');
   const resources = await root.init(offline);
   const runPlan = async (): Promise<Plan> => {
-    writeRootModule(root, module);
+    writeRootModule(root, rootModule);
     return withoutPreventDestroy(modules, async () =>
       offline ? withoutNetwork(async (env) => root.plan(env)) : root.plan(),
     );
   };
-  module = {
-    ...module,
+  rootModule = {
+    ...rootModule,
     config: google === undefined ? config : await withoutExistingApp(google, config, resources),
     // Cloud Tasks blocks the name of a deleted queue for days, and an unused queue is free.
-    keepQueues: valuesOf(resources, 'google_cloud_tasks_queue', 'name'),
+    keepQueues: attributeValues(resources, 'google_cloud_tasks_queue', 'name'),
   };
   let plan = await runPlan();
 
@@ -67,12 +67,12 @@ async function propose(target: DeployTarget): Promise<DeployProposal> {
   if (google !== undefined && findLosses(plan).every(({ name }) => name !== undefined)) {
     const imports = await findLeftovers(google, plan, root.state.name);
     await checkAppEngine(google, config, plan);
-    module = { ...module, imports };
+    rootModule = { ...rootModule, imports };
     if (imports.length > 0) plan = await runPlan();
   }
   print(`\n${describeState(root.state, resources.length === 0 && !offline).join('\n')}`);
 
-  const apply = async (): Promise<DeployResult> => {
+  const applyDeployment = async (): Promise<DeployResult> => {
     await applyWithinQuotas(plan, {
       apply: async (each) => root.apply(each),
       planRemainingChanges: async () => {
@@ -84,12 +84,20 @@ async function propose(target: DeployTarget): Promise<DeployProposal> {
     if (google !== undefined) await cleanUpVersions(google, config);
     return JSON.parse(await root.run(['output', '-json', 'deployed'])) as DeployResult;
   };
-  const minutes = estimateMinutes(plan);
+  const estimatedMinutes = estimateMinutes(plan);
   const notes = [
-    ...(minutes === undefined ? [] : [`Expect this plan to take ${minutes} minutes or more.`]),
+    ...(estimatedMinutes === undefined
+      ? []
+      : [`Expect this plan to take ${estimatedMinutes} minutes or more.`]),
     ...(google === undefined ? [] : await checkAccountQuota(google, plan)),
   ];
-  return { summary: summarize(plan), losses: findLosses(plan), details: root.details, notes, apply };
+  return {
+    summary: summarize(plan),
+    losses: findLosses(plan),
+    details: root.details,
+    notes,
+    apply: applyDeployment,
+  };
 }
 
 async function readProjectNumber(google: GoogleProject, config: DeployTarget['config']): Promise<string> {
@@ -116,18 +124,20 @@ async function withoutExistingApp(
   config: DeployTarget['config'],
   resources: readonly StateResource[],
 ): Promise<DeployTarget['config']> {
-  const isManaged = valuesOf(resources, 'google_app_engine_application', 'project').includes(google.id);
-  if (!config.republisher.createApp || isManaged) return config;
-  const createApp = (await google.get('appengine', `apps/${google.id}`)) === undefined;
-  return { ...config, republisher: { ...config.republisher, createApp } };
+  const isAppInState = attributeValues(resources, 'google_app_engine_application', 'project').includes(
+    google.id,
+  );
+  if (!config.republisher.createApp || isAppInState) return config;
+  const shouldCreateApp = (await google.get('appengine', `apps/${google.id}`)) === undefined;
+  return { ...config, republisher: { ...config.republisher, createApp: shouldCreateApp } };
 }
 
 /** The deployment works with its old versions too, so a failure here is only a warning. */
 async function cleanUpVersions(google: GoogleProject, config: DeployTarget['config']): Promise<void> {
   if (deriveTopology(config).republisher === undefined || config.republisher.image !== undefined) return;
   try {
-    const count = await deleteOldVersions(google, config.republisher.service);
-    if (count > 0) print(`Deleted old App Engine versions of the republisher (${count}).`);
+    const deletedCount = await deleteOldVersions(google, config.republisher.service);
+    if (deletedCount > 0) print(`Deleted old App Engine versions of the republisher (${deletedCount}).`);
   } catch (error) {
     print(`Warning: old App Engine versions were not deleted. ${(error as Error).message}`);
   }

@@ -14,21 +14,21 @@ export type PackagedDeployable = Readonly<{
   bytes: number;
 }>;
 
-/** Returns `NAME/`, `NAME.zip` and `NAME.cdx.json`, and their paths once they are written to `out`. */
+/** Returns `NAME/`, `NAME.zip` and `NAME.cdx.json`, and their paths once they are written to `outputFolder`. */
 export function buildArtifacts(
   contents: Files,
   name: string,
-  out: string,
+  outputFolder: string,
 ): Readonly<{ files: Files; packaged: PackagedDeployable }> {
   const zip = createZip(contents);
   const sha256 = sha256Of(zip);
-  const lock = JSON.parse(new TextDecoder().decode(contents.get('package-lock.json'))) as SbomLock;
-  const folder = join(out, name);
+  const packageLock = JSON.parse(new TextDecoder().decode(contents.get('package-lock.json'))) as SbomLock;
+  const folder = join(outputFolder, name);
   return {
     files: new Map([
       ...inFolder(name, contents),
       [`${name}.zip`, zip],
-      [`${name}.cdx.json`, encodeJson(sbom(lock, sha256))],
+      [`${name}.cdx.json`, encodeJson(sbom(packageLock, sha256))],
     ]),
     packaged: { folder, zip: `${folder}.zip`, sbom: `${folder}.cdx.json`, sha256, bytes: zip.length },
   };

@@ -31,21 +31,24 @@ export async function writeDeployment(options: DeploymentOptions): Promise<Deplo
   const { out, sagas = {}, postgres = false, mongodb = false } = options;
   if (statSync(out, { throwIfNoEntry: false })?.isDirectory() === false)
     throw new Error(`${out} is a file. Choose a folder.`);
-  const definitions = await packSagas(sagas);
+  const sagaBundles = await packSagas(sagas);
   const deployableFiles = await loadDeployables([
     ...(postgres ? ['--postgres'] : []),
     ...(mongodb ? ['--mongodb'] : []),
   ]);
-  const build = (name: DeployableName, extra: Files = new Map()): ReturnType<typeof buildArtifacts> => {
+  const buildDeployable = (
+    name: DeployableName,
+    extraFiles: Files = new Map(),
+  ): ReturnType<typeof buildArtifacts> => {
     const baseFiles = Object.entries(deployableFiles[name]).map(
       ([path, text]) => [path, Buffer.from(text)] as const,
     );
-    return buildArtifacts(new Map([...baseFiles, ...extra]), name, out);
+    return buildArtifacts(new Map([...baseFiles, ...extraFiles]), name, out);
   };
   const [functions, republisher, desk] = [
-    build('functions', definitions),
-    build('republisher'),
-    build('desk'),
+    buildDeployable('functions', sagaBundles),
+    buildDeployable('republisher'),
+    buildDeployable('desk'),
   ];
   updateFolder(
     out,
@@ -76,8 +79,10 @@ async function packSagas(sagas: Readonly<Record<string, string>>): Promise<Files
 /** Returns the modules of the config's saga functions, under the names that their `SAGA_MODULE` has when deployed. */
 export const sagaFiles = ({ path, functions }: Config): Record<string, string> =>
   Object.fromEntries(
-    Object.entries(functions).flatMap(([name, declared]) =>
-      declared.kind === 'saga' ? [[`sagas-${name}.js`, resolve(dirname(path), declared.module)]] : [],
+    Object.entries(functions).flatMap(([name, functionConfig]) =>
+      functionConfig.kind === 'saga'
+        ? [[`sagas-${name}.js`, resolve(dirname(path), functionConfig.module)]]
+        : [],
     ),
   );
 

@@ -1,11 +1,11 @@
-/** Returns the key in a lock file's `packages` that Node resolves `name` to when the package at `from` imports it. */
+/** Returns the key in a lock file's `packages` that Node resolves `name` to when the package at `importerPath` imports it. */
 export function lockedPath(
   packages: Readonly<Record<string, object>>,
-  from: string,
+  importerPath: string,
   name: string,
 ): string | undefined {
   for (
-    let directory = from;
+    let directory = importerPath;
     ;
     directory = directory.slice(0, Math.max(directory.lastIndexOf('/node_modules/'), 0))
   ) {

@@ -19,38 +19,39 @@ import { encodeJson, type Files, sha256Of } from './files.ts';
 const HASH_MANIFEST_FILE = '.pubsub-guarantees-files.json';
 const MAX_LISTED_CONFLICTS = 10;
 
-/** `out` is absolute. Throws before it changes anything if a user's file would be overwritten. */
-export function updateFolder(out: string, files: Files): void {
-  const recordedHashes = readHashManifest(out);
+/** `outputFolder` is absolute. Throws before it changes anything if a user's file would be overwritten. */
+export function updateFolder(outputFolder: string, files: Files): void {
+  const recordedHashes = readHashManifest(outputFolder);
   const hashes = new Map([...files].map(([path, content]) => [path, sha256Of(content)]));
   const conflicts = [...hashes].flatMap(([path, hash]) => {
-    const currentHash = hashOrKind(join(out, path));
+    const currentHash = hashOrKind(join(outputFolder, path));
     return currentHash === 'absent' || currentHash === hash || currentHash === recordedHashes.get(path)
       ? []
       : [path];
   });
-  if (conflicts.length > 0) throw new Error(describeConflicts(out, conflicts));
+  if (conflicts.length > 0) throw new Error(describeConflicts(outputFolder, conflicts));
 
-  writeFiles(out, files);
+  writeFiles(outputFolder, files);
   for (const [path, hash] of recordedHashes) {
-    const file = join(out, path);
-    if (!files.has(path) && file.startsWith(join(out, sep)) && hashOrKind(file) === hash) remove(file);
+    const file = join(outputFolder, path);
+    if (!files.has(path) && file.startsWith(join(outputFolder, sep)) && hashOrKind(file) === hash)
+      removeFileAndPrune(file);
   }
   writeFiles(
-    out,
+    outputFolder,
     new Map([[HASH_MANIFEST_FILE, encodeJson(Object.fromEntries([...hashes].toSorted(byPath)))]]),
   );
 }
 
 /** Overwrites each file atomically. The modes ignore the umask, because Google's builders read as another account. */
-export function writeFiles(out: string, files: Files): void {
+export function writeFiles(outputFolder: string, files: Files): void {
   for (const [path, content] of files) {
-    const file = join(out, path);
+    const file = join(outputFolder, path);
     createFolder(dirname(file));
-    const temporary = `${file}.${process.pid}.tmp`;
-    writeFileSync(temporary, content);
-    chmodSync(temporary, path.endsWith('.sh') ? 0o755 : 0o644);
-    renameSync(temporary, file);
+    const temporaryFile = `${file}.${process.pid}.tmp`;
+    writeFileSync(temporaryFile, content);
+    chmodSync(temporaryFile, path.endsWith('.sh') ? 0o755 : 0o644);
+    renameSync(temporaryFile, file);
   }
 }
 
@@ -62,7 +63,7 @@ function createFolder(folder: string): void {
 }
 
 /** Deletes a file, and the folders that become empty. */
-function remove(file: string): void {
+function removeFileAndPrune(file: string): void {
   rmSync(file);
   for (let folder = dirname(file); readdirSync(folder).length === 0; folder = dirname(folder))
     rmdirSync(folder);
@@ -81,18 +82,20 @@ function hashOrKind(file: string): string {
 }
 
 /** A missing or corrupt hash record is treated as empty, so that no existing file is changed or deleted. */
-function readHashManifest(out: string): ReadonlyMap<string, unknown> {
+function readHashManifest(outputFolder: string): ReadonlyMap<string, unknown> {
   try {
-    return new Map(Object.entries(JSON.parse(readFileSync(join(out, HASH_MANIFEST_FILE), 'utf8')) as object));
+    return new Map(
+      Object.entries(JSON.parse(readFileSync(join(outputFolder, HASH_MANIFEST_FILE), 'utf8')) as object),
+    );
   } catch {
     return new Map();
   }
 }
 
-function describeConflicts(out: string, paths: readonly string[]): string {
+function describeConflicts(outputFolder: string, paths: readonly string[]): string {
   const unlistedCount = paths.length - MAX_LISTED_CONFLICTS;
   return [
-    `Nothing was written to ${out}, because these paths hold files that were edited or that this command did not write:`,
+    `Nothing was written to ${outputFolder}, because these paths hold files that were edited or that this command did not write:`,
     ...paths.slice(0, MAX_LISTED_CONFLICTS).map((path) => `  ${path}`),
     ...(unlistedCount > 0 ? [`  and ${unlistedCount} more`] : []),
     'Move or delete them, or choose another folder.',

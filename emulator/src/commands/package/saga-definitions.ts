@@ -43,8 +43,8 @@ export async function packDefinitions(file: string, { forZip } = { forZip: false
     plugins: [librarySourcesPlugin(forZip)],
   });
   const [output] = outputFiles;
-  const exported = Object.values(metafile.outputs).flatMap(({ exports }) => exports);
-  if (output === undefined || !exported.includes('default'))
+  const exportNames = Object.values(metafile.outputs).flatMap(({ exports }) => exports);
+  if (output === undefined || !exportNames.includes('default'))
     throw new Error(
       `${file} has no default export. Export the array of your saga definitions as its default.`,
     );

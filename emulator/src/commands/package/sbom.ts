@@ -23,21 +23,22 @@ type LockEntry = Readonly<{
 /** `sha256` is the archive's hash, in hexadecimal. */
 export function sbom(lock: SbomLock, sha256: string): object {
   const packages = Object.entries(lock.packages as Readonly<Record<string, LockEntry>>);
-  const nameOf = (path: string): string => path.slice(path.lastIndexOf('node_modules/') + 13);
-  const refOf = (path: string): string => `${purl(nameOf(path), lock.packages[path] as LockEntry)}#${path}`;
-  const root = `pkg:npm/${lock.name}@${lock.version}`;
+  const packageNameOf = (path: string): string => path.slice(path.lastIndexOf('node_modules/') + 13);
+  const bomRefOf = (path: string): string =>
+    `${packageUrl(packageNameOf(path), lock.packages[path] as LockEntry)}#${path}`;
+  const rootPackageUrl = `pkg:npm/${lock.name}@${lock.version}`;
   return {
     bomFormat: 'CycloneDX',
     specVersion: '1.5',
-    serialNumber: `urn:uuid:${uuid(sha256)}`,
+    serialNumber: `urn:uuid:${uuidFromHash(sha256)}`,
     version: 1,
     metadata: {
       component: {
         type: 'application',
-        'bom-ref': root,
+        'bom-ref': rootPackageUrl,
         name: lock.name,
         version: lock.version,
-        purl: root,
+        purl: rootPackageUrl,
         hashes: [{ alg: 'SHA-256', content: sha256 }],
       },
     },
@@ -45,44 +46,46 @@ export function sbom(lock: SbomLock, sha256: string): object {
       .filter(([path]) => path !== '')
       .map(([path, entry]) => ({
         type: 'library',
-        'bom-ref': refOf(path),
-        name: nameOf(path),
+        'bom-ref': bomRefOf(path),
+        name: packageNameOf(path),
         version: entry.version,
         scope: entry.optional === true ? 'optional' : 'required',
-        purl: purl(nameOf(path), entry),
+        purl: packageUrl(packageNameOf(path), entry),
         ...(entry.license !== undefined && { licenses: [{ expression: entry.license }] }),
         ...(entry.integrity !== undefined && { hashes: hashesOf(entry.integrity) }),
       })),
     dependencies: packages.map(([path, { dependencies, optionalDependencies }]) => ({
-      ref: path === '' ? root : refOf(path),
+      ref: path === '' ? rootPackageUrl : bomRefOf(path),
       dependsOn: Object.keys({ ...dependencies, ...optionalDependencies })
         .map((name) => lockedPath(lock.packages, path, name))
         .filter((resolvedPath) => resolvedPath !== undefined)
-        .map(refOf)
+        .map(bomRefOf)
         .toSorted(),
     })),
   };
 }
 
-const purl = (name: string, { version = '' }: LockEntry): string =>
+const packageUrl = (name: string, { version = '' }: LockEntry): string =>
   `pkg:npm/${name.replace(/^@/, '%40')}@${version}`;
 
 /** npm writes hashes in base64, and CycloneDX in hexadecimal. */
 function hashesOf(integrity: string): readonly object[] {
-  const names: Readonly<Record<string, string>> = { sha512: 'SHA-512', sha1: 'SHA-1' };
+  const algorithmNames: Readonly<Record<string, string>> = { sha512: 'SHA-512', sha1: 'SHA-1' };
   return integrity.split(' ').flatMap((hashText) => {
     const separatorIndex = hashText.indexOf('-');
     const [algorithm, digest] = [
       hashText.slice(0, separatorIndex),
       hashText.slice(separatorIndex + 1),
     ] as const;
-    const alg = names[algorithm];
-    return alg === undefined ? [] : [{ alg, content: Buffer.from(digest, 'base64').toString('hex') }];
+    const algorithmName = algorithmNames[algorithm];
+    return algorithmName === undefined
+      ? []
+      : [{ alg: algorithmName, content: Buffer.from(digest, 'base64').toString('hex') }];
   });
 }
 
 /** A version 8 UUID, which allows custom content (https://www.rfc-editor.org/rfc/rfc9562#name-uuid-version-8). */
-const uuid = (hex: string): string =>
+const uuidFromHash = (hex: string): string =>
   [
     hex.slice(0, 8),
     hex.slice(8, 12),

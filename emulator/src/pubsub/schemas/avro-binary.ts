@@ -10,45 +10,45 @@ import type avsc from 'avsc';
  */
 export function binaryViolation(
   { long, string }: Readonly<{ long: avsc.Type; string: avsc.Type }>,
-  root: avsc.Type,
+  rootType: avsc.Type,
   data: Buffer,
 ): string | undefined {
   let position = 0;
 
-  function read(type: avsc.Type): unknown {
+  function readValue(type: avsc.Type): unknown {
     const { value, offset } = type.decode(data, position);
     if (offset < position) throw new Error('truncated buffer');
     position = offset;
     return value;
   }
 
-  function skip(type: avsc.Type): void {
+  function skipValue(type: avsc.Type): void {
     switch (type.typeName) {
       case 'record':
       case 'error':
-        return (type as avsc.types.RecordType).fields.forEach((field) => skip(field.type));
+        return (type as avsc.types.RecordType).fields.forEach((field) => skipValue(field.type));
       case 'array':
         return skipBlocks([(type as avsc.types.ArrayType).itemsType]);
       case 'map':
         return skipBlocks([string, (type as avsc.types.MapType).valuesType]);
       case 'union:wrapped': {
-        const index = Number(read(long));
+        const index = Number(readValue(long));
         const branch = (type as avsc.types.WrappedUnionType).types[index];
         if (branch === undefined) throw new Error(`invalid union index: ${index}`);
-        return skip(branch);
+        return skipValue(branch);
       }
       default:
-        read(type);
+        readValue(type);
     }
   }
 
-  function skipBlocks(item: readonly avsc.Type[]): void {
-    for (let count = Number(read(long)); count !== 0; count = Number(read(long))) {
+  function skipBlocks(itemTypes: readonly avsc.Type[]): void {
+    for (let count = Number(readValue(long)); count !== 0; count = Number(readValue(long))) {
       // A negative count is followed by the block's size in bytes.
-      if (count < 0) read(long);
+      if (count < 0) readValue(long);
       const start = position;
       for (let i = 0; i < Math.abs(count); i++) {
-        item.forEach(skip);
+        itemTypes.forEach(skipValue);
         // If one item takes no bytes, such as a null, then no item does, so skip the rest.
         if (position === start) break;
       }
@@ -56,7 +56,7 @@ export function binaryViolation(
   }
 
   try {
-    skip(root);
+    skipValue(rootType);
   } catch (error) {
     return (error as Error).message;
   }

@@ -31,7 +31,7 @@ export function jsonViolation(type: avsc.Type, data: Buffer): string | undefined
 }
 
 /** avsc's type name for the custom 64-bit `long`. */
-const LONG = 'abstract:long';
+const LONG_TYPE_NAME = 'abstract:long';
 
 function findViolation(type: avsc.Type, value: unknown): string | undefined {
   switch (type.typeName) {
@@ -57,7 +57,7 @@ function findViolation(type: avsc.Type, value: unknown): string | undefined {
     case 'enum':
       return enumViolation(type as avsc.types.EnumType, value);
     case 'int':
-    case LONG:
+    case LONG_TYPE_NAME:
       return Number.isInteger(value) ? undefined : typeMismatchMessage(value, 'number_integer');
     case 'float':
     case 'double':
@@ -94,9 +94,9 @@ function enumViolation({ symbols, name = '' }: avsc.types.EnumType, value: unkno
 }
 
 const typeMismatchMessage = (value: unknown, expected: string): string =>
-  `JSON object with type ${kindOf(value)} does not match schema which expected ${expected}`;
+  `JSON object with type ${jsonTypeOf(value)} does not match schema which expected ${expected}`;
 
-function kindOf(value: unknown): string {
+function jsonTypeOf(value: unknown): string {
   if (value === null) return 'null';
   if (Array.isArray(value)) return 'array';
   if (typeof value === 'number') return Number.isInteger(value) ? 'number_integer' : 'number_float';

@@ -18,26 +18,26 @@ export const avro: SchemaLanguage = {
         encoding === 'JSON' ? jsonViolation(type, data) : binaryViolation(loadAvsc(), type, data),
     };
   },
-  conflict(newer, older) {
-    const [next, previous] = [parseType(newer), parseType(older)];
-    return findResolutionError(next, previous) ?? findResolutionError(previous, next);
+  conflict(newerDefinition, olderDefinition) {
+    const [next, previousType] = [parseType(newerDefinition), parseType(olderDefinition)];
+    return findResolutionError(next, previousType) ?? findResolutionError(previousType, next);
   },
 };
 
 type Avsc = typeof avsc;
 type LoadedAvsc = Readonly<{ Type: Avsc['Type']; long: avsc.Type; string: avsc.Type }>;
 
-let loaded: LoadedAvsc | undefined;
+let cachedAvsc: LoadedAvsc | undefined;
 
 /**
  * Loads `avsc` on first use, because loading it takes longer than starting a server and most servers have no schemas.
  */
 function loadAvsc(): LoadedAvsc {
-  if (loaded === undefined) {
+  if (cachedAvsc === undefined) {
     const { Type, types } = createRequire(import.meta.url)('avsc') as Avsc;
-    loaded = { Type, long: createLongType(types), string: Type.forSchema('string') };
+    cachedAvsc = { Type, long: createLongType(types), string: Type.forSchema('string') };
   }
-  return loaded;
+  return cachedAvsc;
 }
 
 function parseType(definition: string): avsc.Type {
@@ -49,7 +49,8 @@ function parseType(definition: string): avsc.Type {
   const { Type, long } = loadAvsc();
   const options = { registry: { long }, wrapUnions: 'always', omitRecordMethods: true } as const;
   // The registry only replaces the bare name `long`. A long with a logical type is an object, so it needs this hook.
-  const typeHook = (part: unknown) => (isObject(part) && part['type'] === 'long' ? long : undefined);
+  const typeHook = (schemaNode: unknown) =>
+    isObject(schemaNode) && schemaNode['type'] === 'long' ? long : undefined;
   return Type.forSchema(schema as avsc.schema.AvroSchema, { ...options, typeHook });
 }
 

@@ -4,14 +4,14 @@ export type Json = Readonly<Record<string, unknown>>;
 export const isObject = (value: unknown): value is Json =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** Returns the first result of `check` that is not undefined. */
+/** Returns the first result of `findViolation` that is not undefined. */
 export function findFirstViolation<T>(
   items: Iterable<T>,
-  check: (item: T) => string | undefined,
+  findViolation: (item: T) => string | undefined,
 ): string | undefined {
   for (const item of items) {
-    const found = check(item);
-    if (found !== undefined) return found;
+    const violation = findViolation(item);
+    if (violation !== undefined) return violation;
   }
   return undefined;
 }

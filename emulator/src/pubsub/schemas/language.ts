@@ -17,5 +17,5 @@ export type SchemaLanguage = Readonly<{
    * Returns undefined if each definition can read the other's messages, or else a sentence that describes the conflict.
    * Both definitions must have passed `parse`.
    */
-  conflict(newer: string, older: string): string | undefined;
+  conflict(newerDefinition: string, olderDefinition: string): string | undefined;
 }>;

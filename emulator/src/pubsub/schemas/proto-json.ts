@@ -20,13 +20,13 @@ export function jsonViolation(type: protobuf.Type, data: Buffer): string | undef
 
 function messageViolation(type: protobuf.Type, value: unknown, fieldPath: string): string | undefined {
   if (!isObject(value)) return typeMismatchMessage(fieldPath, 'an object');
-  const seen = new Set<protobuf.Field>();
+  const seenFields = new Set<protobuf.Field>();
   const seenOneofs = new Set<protobuf.OneOf>();
   for (const [name, item] of Object.entries(value)) {
-    const field = type.fieldsArray.find((each) => namesOf(each).includes(name))?.resolve();
+    const field = type.fieldsArray.find((each) => jsonNamesOf(each).includes(name))?.resolve();
     if (field === undefined) return `${type.name} has no field ${name}`;
-    if (seen.has(field)) return `${type.name} has the field ${name} twice`;
-    seen.add(field);
+    if (seenFields.has(field)) return `${type.name} has the field ${name} twice`;
+    seenFields.add(field);
     if (item === null && field.required) return `${type.name} misses the required field ${field.name}`;
     if (item === null) continue;
     const { partOf } = field;
@@ -35,15 +35,15 @@ function messageViolation(type: protobuf.Type, value: unknown, fieldPath: string
     const violation = fieldViolation(field, item, `${fieldPath}.${name}`);
     if (violation !== undefined) return violation;
   }
-  const missing = type.fieldsArray.find((field) => field.required && !seen.has(field));
-  return missing && `${type.name} misses the required field ${missing.name}`;
+  const missingField = type.fieldsArray.find((field) => field.required && !seenFields.has(field));
+  return missingField && `${type.name} misses the required field ${missingField.name}`;
 }
 
 /**
  * Returns the field's accepted JSON names. protoc removes every underscore, but `protobufjs` would keep the underscore
  * in `line_1`.
  */
-const namesOf = ({ name, options }: protobuf.Field): readonly unknown[] => [
+const jsonNamesOf = ({ name, options }: protobuf.Field): readonly unknown[] => [
   name,
   options?.['json_name'] ?? name.replace(/_+(.?)/g, (_, next: string) => next.toUpperCase()),
 ];
@@ -52,7 +52,7 @@ function fieldViolation(field: protobuf.Field, value: unknown, fieldPath: string
   if (field instanceof protobuf.MapField) {
     if (!isObject(value)) return typeMismatchMessage(fieldPath, 'an object');
     return findFirstViolation(Object.entries(value), ([key, item]) =>
-      isKey(field.keyType, key)
+      isValidMapKey(field.keyType, key)
         ? valueViolation(field, item, `${fieldPath}.${key}`)
         : typeMismatchMessage(`${fieldPath}.${key}`, field.keyType),
     );
@@ -79,21 +79,21 @@ function valueViolation(
         : isIntegerInRange(value, -(2n ** 31n), 2n ** 31n);
     return isValidEnumValue ? undefined : typeMismatchMessage(fieldPath, `a value of ${resolvedType.name}`);
   }
-  return isScalar(type, value) ? undefined : typeMismatchMessage(fieldPath, type);
+  return isValidScalar(type, value) ? undefined : typeMismatchMessage(fieldPath, type);
 }
 
 const INTEGER_RANGES: Readonly<Record<string, readonly [min: bigint, above: bigint]>> = {
-  ...ranges(['int32', 'sint32', 'sfixed32'], -(2n ** 31n), 2n ** 31n),
-  ...ranges(['uint32', 'fixed32'], 0n, 2n ** 32n),
-  ...ranges(['int64', 'sint64', 'sfixed64'], -(2n ** 63n), 2n ** 63n),
-  ...ranges(['uint64', 'fixed64'], 0n, 2n ** 64n),
+  ...rangeByType(['int32', 'sint32', 'sfixed32'], -(2n ** 31n), 2n ** 31n),
+  ...rangeByType(['uint32', 'fixed32'], 0n, 2n ** 32n),
+  ...rangeByType(['int64', 'sint64', 'sfixed64'], -(2n ** 63n), 2n ** 63n),
+  ...rangeByType(['uint64', 'fixed64'], 0n, 2n ** 64n),
 };
 
-function ranges(types: readonly string[], min: bigint, maxExclusive: bigint) {
+function rangeByType(types: readonly string[], min: bigint, maxExclusive: bigint) {
   return Object.fromEntries(types.map((type) => [type, [min, maxExclusive] as const]));
 }
 
-function isScalar(type: string, value: unknown): boolean {
+function isValidScalar(type: string, value: unknown): boolean {
   const range = INTEGER_RANGES[type];
   if (range !== undefined) return isIntegerInRange(value, ...range);
   if (type === 'float' || type === 'double') return isFloat(value);
@@ -116,9 +116,9 @@ function isFloat(value: unknown): boolean {
   return /^(?:NaN|-?Infinity|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?)$/.test(value);
 }
 
-function isKey(type: string, key: string): boolean {
+function isValidMapKey(type: string, key: string): boolean {
   if (type === 'bool') return key === 'true' || key === 'false';
-  return type === 'string' || isScalar(type, key);
+  return type === 'string' || isValidScalar(type, key);
 }
 
 const typeMismatchMessage = (fieldPath: string, expected: string): string =>

@@ -6,7 +6,7 @@ import protobuf from 'protobufjs';
 
 /** Wire types: https://protobuf.dev/programming-guides/encoding#structure */
 const LENGTH_DELIMITED = 2;
-const GROUP = 3;
+const START_GROUP = 3;
 const END_GROUP = 4;
 /** The same nesting limit as in Google's parsers. */
 const MAX_DEPTH = 100;
@@ -34,27 +34,28 @@ export function wireViolation(type: protobuf.Type, data: Buffer): string | undef
 /** Reads the fields of a message up to `end`, or of a group up to its end tag. */
 function readFields(
   reader: protobuf.Reader,
-  fields: FieldLookup,
+  lookUpField: FieldLookup,
   end: number,
   depth: number,
-  group = 0,
+  groupFieldNumber = 0,
 ): void {
   if (depth > MAX_DEPTH) throw new Error(`messages are nested more than ${MAX_DEPTH} deep`);
   while (reader.pos < end) {
     const tag = reader.uint32();
-    const [id, wire] = [tag >>> 3, tag & 7];
-    if (wire === END_GROUP && group !== 0 && id === group) return;
-    const fieldSpec = fields(id);
+    const [id, wireType] = [tag >>> 3, tag & 7];
+    if (wireType === END_GROUP && groupFieldNumber !== 0 && id === groupFieldNumber) return;
+    const fieldSpec = lookUpField(id);
     if (fieldSpec === undefined) throw new Error(`the message has an unknown field, number ${id}`);
-    if (wire !== fieldSpec.wire && !(fieldSpec.packable && wire === LENGTH_DELIMITED)) {
-      throw new Error(`the field ${fieldSpec.name}, number ${id}, has the wire type ${wire}`);
+    if (wireType !== fieldSpec.wire && !(fieldSpec.packable && wireType === LENGTH_DELIMITED)) {
+      throw new Error(`the field ${fieldSpec.name}, number ${id}, has the wire type ${wireType}`);
     }
-    if (wire === GROUP && fieldSpec.inside) readFields(reader, fieldSpec.inside, end, depth + 1, id);
-    else if (wire !== LENGTH_DELIMITED) reader.skipType(wire);
+    if (wireType === START_GROUP && fieldSpec.inside)
+      readFields(reader, fieldSpec.inside, end, depth + 1, id);
+    else if (wireType !== LENGTH_DELIMITED) reader.skipType(wireType);
     else readLengthDelimited(reader, fieldSpec, end, depth);
   }
   if (reader.pos > end) throw new Error('a field ends behind its message');
-  if (group !== 0) throw new Error('a group has no end');
+  if (groupFieldNumber !== 0) throw new Error('a group has no end');
 }
 
 function readLengthDelimited(
@@ -90,8 +91,14 @@ function toFieldSpec(field: protobuf.Field): FieldSpec {
     return { ...scalarFieldSpec(name, 'bytes'), isText: false, inside: mapEntryFields(field) };
   if (resolvedType instanceof protobuf.Type) {
     const isGroup = field.delimited;
-    const inside = fieldsOf(resolvedType);
-    return { name, wire: isGroup ? GROUP : LENGTH_DELIMITED, packable: false, inside, isText: false };
+    const nestedFields = fieldsOf(resolvedType);
+    return {
+      name,
+      wire: isGroup ? START_GROUP : LENGTH_DELIMITED,
+      packable: false,
+      inside: nestedFields,
+      isText: false,
+    };
   }
   const fieldSpec = scalarFieldSpec(name, resolvedType instanceof protobuf.Enum ? 'int32' : type);
   return { ...fieldSpec, packable: field.repeated && fieldSpec.wire !== LENGTH_DELIMITED };

@@ -34,30 +34,30 @@ function parseMessageType(definition: string): protobuf.Type {
 
 /** Returns the messages and enums that are not nested in another message. */
 const topLevelTypes = (parentNamespace: protobuf.NamespaceBase): readonly protobuf.ReflectionObject[] =>
-  parentNamespace.nestedArray.flatMap((each) => {
-    if (each instanceof protobuf.Type || each instanceof protobuf.Enum) return [each];
-    return each instanceof protobuf.Namespace ? topLevelTypes(each) : [];
+  parentNamespace.nestedArray.flatMap((nestedObject) => {
+    if (nestedObject instanceof protobuf.Type || nestedObject instanceof protobuf.Enum) return [nestedObject];
+    return nestedObject instanceof protobuf.Namespace ? topLevelTypes(nestedObject) : [];
   });
 
 function findMessageConflict(
-  newer: protobuf.Type,
-  older: protobuf.Type,
-  seen: Set<protobuf.Type>,
+  newerType: protobuf.Type,
+  olderType: protobuf.Type,
+  seenTypes: Set<protobuf.Type>,
 ): string | undefined {
   // A message type can be recursive.
-  if (seen.has(newer)) return undefined;
-  seen.add(newer);
-  for (const field of newer.fieldsArray) {
-    const olderField = older.fieldsById[field.id];
+  if (seenTypes.has(newerType)) return undefined;
+  seenTypes.add(newerType);
+  for (const field of newerType.fieldsArray) {
+    const olderField = olderType.fieldsById[field.id];
     const conflict =
       olderField === undefined
         ? requiredFieldConflict(field, 'added')
-        : findFieldConflict(field, olderField, seen);
+        : findFieldConflict(field, olderField, seenTypes);
     if (conflict !== undefined) return conflict;
   }
-  for (const field of older.fieldsArray) {
+  for (const field of olderType.fieldsArray) {
     const conflict =
-      newer.fieldsById[field.id] === undefined ? requiredFieldConflict(field, 'removed') : undefined;
+      newerType.fieldsById[field.id] === undefined ? requiredFieldConflict(field, 'removed') : undefined;
     if (conflict !== undefined) return conflict;
   }
   return undefined;
@@ -69,14 +69,14 @@ const requiredFieldConflict = ({ name, required }: protobuf.Field, change: strin
 function findFieldConflict(
   field: protobuf.Field,
   olderField: protobuf.Field,
-  seen: Set<protobuf.Type>,
+  seenTypes: Set<protobuf.Type>,
 ): string | undefined {
   if (field.name !== olderField.name || describeFieldType(field) !== describeFieldType(olderField)) {
     return `${field.name} of type ${describeFieldType(field)} is not compatible with ${olderField.name} of type ${describeFieldType(olderField)}.`;
   }
   const { resolvedType } = field;
   return resolvedType instanceof protobuf.Type && olderField.resolvedType instanceof protobuf.Type
-    ? findMessageConflict(resolvedType, olderField.resolvedType, seen)
+    ? findMessageConflict(resolvedType, olderField.resolvedType, seenTypes)
     : undefined;
 }
 

@@ -5,7 +5,7 @@
 import { checkAtLocation, assertUnique, invalidValueError } from '../../saved-json.ts';
 import { assertName } from '../names.ts';
 import type { SchemaSettings } from '../wire.ts';
-import { MAX_REVISIONS, revisionOf, timeKey, type Revision, type Schema } from './schemas.ts';
+import { MAX_REVISIONS, revisionOf, toSortableTime, type Revision, type Schema } from './schemas.ts';
 import { assertSchemaExists, DELETED_REVISION, DELETED_SCHEMA } from './topic-schema.ts';
 
 export type SavedSchema = Readonly<{ name: string; revisions: readonly Omit<Schema, 'name'>[] }>;
@@ -24,7 +24,7 @@ export function parseSchema({ name, revisions }: SavedSchema, location: string):
   assertUnique(revisions, revisionsLocation, '.revisionId', ({ revisionId }) => revisionId);
   const parsedRevisions = revisions.map((revision, index) => {
     const previousTime = revisions[index - 1]?.revisionCreateTime;
-    if (previousTime && timeKey(previousTime) >= timeKey(revision.revisionCreateTime)) {
+    if (previousTime && toSortableTime(previousTime) >= toSortableTime(revision.revisionCreateTime)) {
       throw invalidValueError(
         `${revisionsLocation}[${index}].revisionCreateTime`,
         revision.revisionCreateTime,
@@ -39,7 +39,7 @@ export function parseSchema({ name, revisions }: SavedSchema, location: string):
 /** Throws unless the schema and revisions in the settings exist or are marked as deleted. */
 export function assertSavedSchemaExists(
   settings: SchemaSettings | null,
-  find: (name: string) => readonly Revision[] | undefined,
+  findRevisions: (name: string) => readonly Revision[] | undefined,
   location: string,
 ): void {
   if (settings === null || settings.schema === DELETED_SCHEMA) return;
@@ -48,6 +48,10 @@ export function assertSavedSchemaExists(
     clearIfDeleted,
   );
   checkAtLocation(`${location}.schemaSettings`, () =>
-    assertSchemaExists({ find }, { ...settings, firstRevisionId, lastRevisionId } as SchemaSettings),
+    assertSchemaExists({ find: findRevisions }, {
+      ...settings,
+      firstRevisionId,
+      lastRevisionId,
+    } as SchemaSettings),
   );
 }

@@ -6,7 +6,13 @@ import { projectPrefix } from '../names.ts';
 import { paginate } from '../paging.ts';
 import type { Registry } from '../registry.ts';
 import type { Paging } from '../wire.ts';
-import { validateDefinition, revisionOf, timeKey, type SchemaDefinition, type Schema } from './schemas.ts';
+import {
+  validateDefinition,
+  revisionOf,
+  toSortableTime,
+  type SchemaDefinition,
+  type Schema,
+} from './schemas.ts';
 import { assertMatchesRevision } from './topic-schema.ts';
 
 type NameRequest = Readonly<{ name: string }>;
@@ -38,7 +44,7 @@ export function schemaMethods(registry: Registry, log: Log): UntypedServiceImple
       const revisions = new Map(
         schemas
           .revisions(name)
-          .map(({ schema }) => [`${name}@${timeKey(schema.revisionCreateTime)}`, schema]),
+          .map(({ schema }) => [`${name}@${toSortableTime(schema.revisionCreateTime)}`, schema]),
       );
       const { names, nextPageToken } = paginate(revisions.keys(), paging);
       return { schemas: names.map((key) => applyView(revisions.get(key), view)), nextPageToken };

@@ -66,14 +66,14 @@ const LANGUAGES: Readonly<Record<SchemaType, SchemaLanguage>> = {
 
 export function createSchemas(now: () => number): Schemas {
   const schemasByName = new Map<string, { revisions: readonly Revision[] }>();
-  const holder = (name: string) => schemasByName.get(name) ?? throwMissingResource('schemas', name);
-  const find = (name: string): readonly Revision[] => holder(name).revisions;
-  const put = (name: string, revisions: readonly Revision[]): void => {
-    const existing = schemasByName.get(name);
-    if (existing === undefined) schemasByName.set(name, { revisions });
-    else existing.revisions = revisions;
+  const getSchemaEntry = (name: string) => schemasByName.get(name) ?? throwMissingResource('schemas', name);
+  const getRevisions = (name: string): readonly Revision[] => getSchemaEntry(name).revisions;
+  const storeRevisions = (name: string, revisions: readonly Revision[]): void => {
+    const existingEntry = schemasByName.get(name);
+    if (existingEntry === undefined) schemasByName.set(name, { revisions });
+    else existingEntry.revisions = revisions;
   };
-  const add = (
+  const addRevision = (
     name: string,
     existingRevisions: readonly Revision[],
     input: Readonly<{ type: SchemaType; definition: string }>,
@@ -81,10 +81,10 @@ export function createSchemas(now: () => number): Schemas {
     if (existingRevisions.length >= MAX_REVISIONS) {
       throw new StatusError(status.RESOURCE_EXHAUSTED, 'Already at maximum number of schema revisions');
     }
-    const revisionId = freshId(existingRevisions);
+    const revisionId = generateRevisionId(existingRevisions);
     const revisionCreateTime = nextCreateTime(existingRevisions.at(-1), timestamp(now()));
     const schema = { name, ...input, revisionId, revisionCreateTime };
-    put(name, [...existingRevisions, revisionOf(schema)]);
+    storeRevisions(name, [...existingRevisions, revisionOf(schema)]);
     return schema;
   };
   return {
@@ -92,29 +92,29 @@ export function createSchemas(now: () => number): Schemas {
       assertName('schemas', name);
       const input = validateDefinition(definition);
       if (schemasByName.has(name)) throw alreadyExists(name);
-      return add(name, [], input);
+      return addRevision(name, [], input);
     },
     commit(name, definition) {
-      const existingRevisions = find(name);
+      const existingRevisions = getRevisions(name);
       const input = validateDefinition(definition);
       assertCompatible(name, input, existingRevisions);
-      return add(name, existingRevisions, input);
+      return addRevision(name, existingRevisions, input);
     },
     rollback(name, revisionId) {
-      const existingRevisions = find(name);
+      const existingRevisions = getRevisions(name);
       const { type, definition } = findRevision(existingRevisions, revisionId).schema;
-      return add(name, existingRevisions, { type, definition });
+      return addRevision(name, existingRevisions, { type, definition });
     },
     get(reference) {
       const [name, revisionId] = splitReference(reference);
-      const revisions = find(name);
-      return revisionId === undefined ? latest(revisions) : findRevision(revisions, revisionId);
+      const revisions = getRevisions(name);
+      return revisionId === undefined ? latestRevision(revisions) : findRevision(revisions, revisionId);
     },
-    revisions: find,
+    revisions: getRevisions,
     find: (name) => schemasByName.get(name)?.revisions,
-    holder,
+    holder: getSchemaEntry,
     remove(name) {
-      find(name);
+      getRevisions(name);
       schemasByName.delete(name);
     },
     removeRevision(reference) {
@@ -124,18 +124,18 @@ export function createSchemas(now: () => number): Schemas {
           `The name has no revision ID: ${reference}. It must end with @ and a revision ID.`,
         );
       }
-      const revisions = find(name);
-      const removed = findRevision(revisions, revisionId);
+      const revisions = getRevisions(name);
+      const removedRevision = findRevision(revisions, revisionId);
       if (revisions.length === 1)
         throw invalidArgument('Cannot delete last revision. Please use DeleteSchema.');
-      put(
+      storeRevisions(
         name,
-        revisions.filter((each) => each !== removed),
+        revisions.filter((each) => each !== removedRevision),
       );
-      return removed.schema;
+      return removedRevision.schema;
     },
     names: () => schemasByName.keys(),
-    restore: put,
+    restore: storeRevisions,
     clear: () => schemasByName.clear(),
   };
 }
@@ -195,26 +195,26 @@ function assertCompatible(
 }
 
 function splitReference(reference: string): readonly [name: string, revisionId: string | undefined] {
-  const [name = '', ...rest] = reference.split('@');
-  return [name, rest.length === 0 ? undefined : rest.join('@')];
+  const [name = '', ...revisionParts] = reference.split('@');
+  return [name, revisionParts.length === 0 ? undefined : revisionParts.join('@')];
 }
 
-function latest(revisions: readonly Revision[]): Revision {
-  const last = revisions.at(-1);
-  if (last === undefined) throw new Error('a schema has no revision');
-  return last;
+function latestRevision(revisions: readonly Revision[]): Revision {
+  const lastRevision = revisions.at(-1);
+  if (lastRevision === undefined) throw new Error('a schema has no revision');
+  return lastRevision;
 }
 
 function findRevision(revisions: readonly Revision[], revisionId: string): Revision {
-  const found = revisions.find(({ schema }) => schema.revisionId === revisionId);
-  if (found === undefined) throw notFound(`Resource not found (resource=${revisionId}).`);
-  return found;
+  const matchingRevision = revisions.find(({ schema }) => schema.revisionId === revisionId);
+  if (matchingRevision === undefined) throw notFound(`Resource not found (resource=${revisionId}).`);
+  return matchingRevision;
 }
 
 /** Returns a creation time later than the last revision's, even if the clock is stopped. */
-function nextCreateTime(last: Revision | undefined, time: Timestamp): Timestamp {
-  const previousTime = last?.schema.revisionCreateTime;
-  if (previousTime === undefined || timeKey(previousTime) < timeKey(time)) return time;
+function nextCreateTime(lastRevision: Revision | undefined, time: Timestamp): Timestamp {
+  const previousTime = lastRevision?.schema.revisionCreateTime;
+  if (previousTime === undefined || toSortableTime(previousTime) < toSortableTime(time)) return time;
   const nanos = previousTime.nanos + 1_000;
   return nanos < 1e9
     ? { seconds: previousTime.seconds, nanos }
@@ -222,11 +222,13 @@ function nextCreateTime(last: Revision | undefined, time: Timestamp): Timestamp 
 }
 
 /** Returns a string that sorts in time order. */
-export const timeKey = ({ seconds, nanos }: Timestamp): string =>
+export const toSortableTime = ({ seconds, nanos }: Timestamp): string =>
   `${seconds.padStart(12, '0')}.${String(nanos).padStart(9, '0')}`;
 
 /** Generates an unused revision ID of eight hexadecimal digits, as the service does. */
-function freshId(existingRevisions: readonly Revision[]): string {
+function generateRevisionId(existingRevisions: readonly Revision[]): string {
   const id = randomBytes(4).toString('hex');
-  return existingRevisions.some(({ schema }) => schema.revisionId === id) ? freshId(existingRevisions) : id;
+  return existingRevisions.some(({ schema }) => schema.revisionId === id)
+    ? generateRevisionId(existingRevisions)
+    : id;
 }

@@ -14,12 +14,12 @@ import type { Revision, Schemas } from './schemas.ts';
 export const DELETED_SCHEMA = '_deleted-schema_';
 export const DELETED_REVISION = '_deleted-schema-revision_';
 
-const DOMAIN = 'pubsub.googleapis.com';
+const ERROR_INFO_DOMAIN = 'pubsub.googleapis.com';
 
 /** Throws INVALID_ARGUMENT for malformed settings. `assertSchemaExists` checks that the schema exists. */
-export function parseSchemaSettings(requested: SchemaSettings | null): SchemaSettings | null {
-  if (requested === null) return null;
-  const { schema, encoding, firstRevisionId, lastRevisionId } = requested;
+export function parseSchemaSettings(requestedSettings: SchemaSettings | null): SchemaSettings | null {
+  if (requestedSettings === null) return null;
+  const { schema, encoding, firstRevisionId, lastRevisionId } = requestedSettings;
   if (schema === '') throw invalidArgument('No schema name provided');
   if (schema !== DELETED_SCHEMA) assertName('schemas', schema);
   if (!isEncoding(encoding)) throw invalidArgument('Invalid schema encoding provided');
@@ -37,11 +37,11 @@ export function assertSchemaExists(
   const { schema, firstRevisionId, lastRevisionId } = settings;
   const revisions = schemas.find(schema);
   if (revisions === undefined) throw notFound('Schema could not be found');
-  const first = firstRevisionId === '' ? 0 : indexOf(revisions, firstRevisionId);
-  const last = lastRevisionId === '' ? revisions.length : indexOf(revisions, lastRevisionId);
-  if (first < 0) throw notFound('First revision could not be found');
-  if (last < 0) throw notFound('Last revision could not be found');
-  if (first > last) {
+  const firstIndex = firstRevisionId === '' ? 0 : findRevisionIndex(revisions, firstRevisionId);
+  const lastIndex = lastRevisionId === '' ? revisions.length : findRevisionIndex(revisions, lastRevisionId);
+  if (firstIndex < 0) throw notFound('First revision could not be found');
+  if (lastIndex < 0) throw notFound('Last revision could not be found');
+  if (firstIndex > lastIndex) {
     throw invalidArgument('First revision creation time is after last revision creation time');
   }
 }
@@ -60,9 +60,14 @@ export function validateAndAnnotate(
   const revisions = schemas.find(settings.schema);
   if (revisions === undefined) throw notFound('Schema associated with topic deleted.');
   const encoding = settings.encoding as Encoding;
-  const allowed = allowedRevisions(revisions, settings).toReversed();
+  const candidateRevisions = allowedRevisions(revisions, settings).toReversed();
   return messages.map((message) => {
-    const { revisionId } = findMatchingRevision(settings.schema, allowed, encoding, message.data).schema;
+    const { revisionId } = findMatchingRevision(
+      settings.schema,
+      candidateRevisions,
+      encoding,
+      message.data,
+    ).schema;
     const attributes = {
       ...message.attributes,
       googclient_schemaencoding: encoding,
@@ -75,12 +80,12 @@ export function validateAndAnnotate(
 
 /** Throws INVALID_ARGUMENT if the data does not match this revision. */
 export function assertMatchesRevision(
-  { schema, validator: judge }: Revision,
+  { schema, validator: messageValidator }: Revision,
   encoding: string,
   data: Buffer,
 ): void {
   if (!isEncoding(encoding)) throw invalidArgument('No encoding provided.');
-  const violation = judge.violation(encoding, data);
+  const violation = messageValidator.violation(encoding, data);
   if (violation !== undefined) throw validationError(encoding, schema.type, violation);
 }
 
@@ -89,15 +94,15 @@ export function assertMatchesRevision(
  * in camel case. Returns undefined for an unknown field.
  */
 export function updateSettingsField(
-  current: SchemaSettings | null | undefined,
-  requested: SchemaSettings | null | undefined,
+  currentSettings: SchemaSettings | null | undefined,
+  requestedSettings: SchemaSettings | null | undefined,
   field: string,
 ): SchemaSettings | null | undefined {
-  const fields = { ...EMPTY_SETTINGS, ...current };
+  const fields = { ...EMPTY_SETTINGS, ...currentSettings };
   if (!Object.hasOwn(EMPTY_SETTINGS, field)) return undefined;
   return parseSchemaSettings({
     ...fields,
-    [field]: { ...EMPTY_SETTINGS, ...requested }[field as keyof SchemaSettings],
+    [field]: { ...EMPTY_SETTINGS, ...requestedSettings }[field as keyof SchemaSettings],
   });
 }
 
@@ -105,13 +110,13 @@ const EMPTY_SETTINGS: SchemaSettings = { schema: '', encoding: '', firstRevision
 
 function findMatchingRevision(
   name: string,
-  allowed: readonly Revision[],
+  candidateRevisions: readonly Revision[],
   encoding: Encoding,
   data: Buffer,
 ): Revision {
   let lastFailure = 'No revision of the schema is within the range of the topic';
   let type: SchemaType = 'AVRO';
-  for (const revision of allowed) {
+  for (const revision of candidateRevisions) {
     const violation = revision.validator.violation(encoding, data);
     if (violation === undefined) return revision;
     ({ type } = revision.schema);
@@ -132,7 +137,7 @@ function validationError(encoding: Encoding, type: SchemaType, revisionInfo: str
     {
       type: 'ErrorInfo',
       reason: `INVALID_${encoding}_${type === 'AVRO' ? 'AVRO' : 'PROTO'}_MESSAGE`,
-      domain: DOMAIN,
+      domain: ERROR_INFO_DOMAIN,
       metadata: {
         message: 'Message failed schema validation',
         revisionInfo: toSafeStatusMessage(revisionInfo),
@@ -148,12 +153,13 @@ function allowedRevisions(
   revisions: readonly Revision[],
   { firstRevisionId, lastRevisionId }: SchemaSettings,
 ): readonly Revision[] {
-  const first = firstRevisionId === '' ? 0 : indexOf(revisions, firstRevisionId);
-  const last = lastRevisionId === '' ? revisions.length - 1 : indexOf(revisions, lastRevisionId);
-  return first < 0 || last < 0 ? [] : revisions.slice(first, last + 1);
+  const firstIndex = firstRevisionId === '' ? 0 : findRevisionIndex(revisions, firstRevisionId);
+  const lastIndex =
+    lastRevisionId === '' ? revisions.length - 1 : findRevisionIndex(revisions, lastRevisionId);
+  return firstIndex < 0 || lastIndex < 0 ? [] : revisions.slice(firstIndex, lastIndex + 1);
 }
 
-const indexOf = (revisions: readonly Revision[], id: string): number =>
+const findRevisionIndex = (revisions: readonly Revision[], id: string): number =>
   revisions.findIndex(({ schema }) => schema.revisionId === id);
 
 const isEncoding = (encoding: string): encoding is Encoding => encoding === 'JSON' || encoding === 'BINARY';

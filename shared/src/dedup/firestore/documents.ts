@@ -15,12 +15,12 @@ import type {
 } from '../document-claims.ts';
 import { isWriteRejected, toStoreUnavailableError } from '../../firestore/errors.ts';
 import { versionPrecondition, isTimestamp, timestampAt, toVersion } from '../../firestore/timestamps.ts';
-import { documentTurns } from '../../firestore/batched-documents.ts';
+import { createBatchedDocuments } from '../../firestore/batched-documents.ts';
 import { dataOf } from '../../firestore/values.ts';
 import { type FirestoreSdk, sdkOf } from '../../firestore/client-sdk.ts';
 
 /** Format of the documents. */
-const VERSION = 1;
+const FORMAT_VERSION = 1;
 /** Added to the retention in `expiresAt`, in case this process's clock is behind. */
 export const TTL_MARGIN_MS = 86_400_000;
 /** A write cannot be later than the read that returns it. The margin allows for servers that round. */
@@ -33,7 +33,7 @@ export const completionOf = (sdk: FirestoreSdk, request: ClaimRequest, clock: Cl
 /** Create one per process, so that its deliveries share requests. */
 export function firestoreDocuments(collection: CollectionReference, clock: Clock): ClaimDocuments {
   const sdk = sdkOf(collection.firestore);
-  const batchedDocuments = documentTurns(collection);
+  const batchedDocuments = createBatchedDocuments(collection);
   return {
     async create(key, write) {
       return tryWrite(() => batchedDocuments.create(key, fieldsOf(sdk, write, clock)));
@@ -45,8 +45,10 @@ export function firestoreDocuments(collection: CollectionReference, clock: Clock
       return tryWrite(() => batchedDocuments.update(key, fields, versionPrecondition(sdk, revision)));
     },
     async remove(key, revision) {
-      const removed = await tryWrite(() => collection.doc(key).delete(versionPrecondition(sdk, revision)));
-      return removed.kind === 'written' ? 'removed' : 'refused';
+      const deleteResult = await tryWrite(() =>
+        collection.doc(key).delete(versionPrecondition(sdk, revision)),
+      );
+      return deleteResult.kind === 'written' ? 'removed' : 'refused';
     },
     async read(key) {
       try {
@@ -77,7 +79,7 @@ function fieldsOf(sdk: FirestoreSdk, write: ClaimWrite, clock: Clock): DocumentD
   const { owner, fingerprint, messageId, leaseMs, retentionMs } = write.request;
   const isDone = write.kind === 'done';
   return {
-    v: VERSION,
+    v: FORMAT_VERSION,
     state: isDone ? 'done' : 'claimed',
     owner,
     fingerprint,
@@ -91,22 +93,24 @@ function fieldsOf(sdk: FirestoreSdk, write: ClaimWrite, clock: Clock): DocumentD
 
 /** Reports any document that does not match the format exactly as unrecognized. */
 function parseClaimDocument(data: DocumentData, revision: string, readAtMs: number): ClaimReadResult {
-  const unrecognised = (what: string): ClaimReadResult => ({ kind: 'unrecognised', what });
-  if (data['v'] !== VERSION) return unrecognised(`format version ${String(data['v'])}, not ${VERSION}`);
-  if (!isTimestamp(data['expiresAt'])) return unrecognised('no expiry: expiresAt is not a timestamp');
+  const unrecognisedResult = (problem: string): ClaimReadResult => ({ kind: 'unrecognised', what: problem });
+  if (data['v'] !== FORMAT_VERSION)
+    return unrecognisedResult(`format version ${String(data['v'])}, not ${FORMAT_VERSION}`);
+  if (!isTimestamp(data['expiresAt'])) return unrecognisedResult('no expiry: expiresAt is not a timestamp');
   const { state, owner, fingerprint, messageId, leaseMs, nonce } = data;
-  if (state !== 'claimed' && state !== 'done') return unrecognised(`state ${String(state)}`);
+  if (state !== 'claimed' && state !== 'done') return unrecognisedResult(`state ${String(state)}`);
   const stateTimestamp: unknown = state === 'done' ? data['doneAt'] : data['claimedAt'];
   const hasValidFields =
     [owner, fingerprint, messageId].every((field) => typeof field === 'string') &&
     [leaseMs, nonce].every((field) => Number.isSafeInteger(field)) &&
     isTimestamp(stateTimestamp);
-  if (!hasValidFields) return unrecognised(`a field of the ${state} record is missing or of another type`);
+  if (!hasValidFields)
+    return unrecognisedResult(`a field of the ${state} record is missing or of another type`);
   const sinceMs = stateTimestamp.toMillis();
   // A future time would block the key until then.
   if (sinceMs > readAtMs + FUTURE_MARGIN_MS)
-    return unrecognised(`a time in the future: ${stateTimestamp.seconds} s`);
-  if (leaseMs < 1 || nonce < 0) return unrecognised(`leaseMs ${leaseMs}, nonce ${nonce}`);
+    return unrecognisedResult(`a time in the future: ${stateTimestamp.seconds} s`);
+  if (leaseMs < 1 || nonce < 0) return unrecognisedResult(`leaseMs ${leaseMs}, nonce ${nonce}`);
   const record: ClaimRecord = { state, owner, fingerprint, messageId, leaseMs, nonce, sinceMs };
   return { kind: 'found', record, revision, readAtMs };
 }

@@ -83,15 +83,15 @@ export function firestoreInbox(
           async (transaction) => {
             attemptError = undefined;
             try {
-              const { held, rows: written } = await attempt(transaction);
+              const { held, rows: outboxRows } = await attempt(transaction);
               const { key, owner, leaseMs } = held.request;
               transaction.update(
                 claims.doc(key),
                 completionOf(sdk, held.request, clock),
                 versionPrecondition(sdk, held.revision),
               );
-              if (written.length > 0)
-                outbox.writeSlot(transaction, { rows: written, lease: { owner, leaseMs } });
+              if (outboxRows.length > 0)
+                outbox.writeSlot(transaction, { rows: outboxRows, lease: { owner, leaseMs } });
             } catch (error) {
               attemptError = error;
               throw error;

@@ -43,7 +43,7 @@ export function documentInbox<Tx>(
     },
     transact: (attempt, runningHandler) => documents.transact(attempt, runningHandler),
     look: async (held) =>
-      statusOf(await budgetFor('the reading of a claim')(() => documents.read(held.request.key)), held),
+      claimStatusOf(await budgetFor('the reading of a claim')(() => documents.read(held.request.key)), held),
     async withdraw(held) {
       const withinBudget = budgetFor('the withdrawal of a claim');
       const { key } = held.request;
@@ -52,7 +52,7 @@ export function documentInbox<Tx>(
         const currentRevision = revision;
         if ((await withinBudget(() => documents.remove(key, currentRevision))) === 'removed')
           return 'withdrawn';
-        const claimStatus = statusOf(await withinBudget(() => documents.read(key)), held);
+        const claimStatus = claimStatusOf(await withinBudget(() => documents.read(key)), held);
         if (claimStatus.kind !== 'held') return claimStatus.kind;
         ({ revision } = claimStatus.held);
       }
@@ -61,8 +61,8 @@ export function documentInbox<Tx>(
   };
 }
 
-function statusOf(found: ClaimReadResult, { request }: HeldClaim): ClaimStatus {
-  if (found.kind !== 'found' || found.record.owner !== request.owner) return { kind: 'lost' };
-  if (found.record.state === 'done') return { kind: 'completed' };
-  return { kind: 'held', held: { request, revision: found.revision } };
+function claimStatusOf(readResult: ClaimReadResult, { request }: HeldClaim): ClaimStatus {
+  if (readResult.kind !== 'found' || readResult.record.owner !== request.owner) return { kind: 'lost' };
+  if (readResult.record.state === 'done') return { kind: 'completed' };
+  return { kind: 'held', held: { request, revision: readResult.revision } };
 }

@@ -80,8 +80,8 @@ export function inbox<Tx>(
   store: InboxStore<Tx>,
   options: InboxOptions = {},
 ): (handler: InboxHandler<Tx>) => Handler {
-  const methods = ['claim', 'renew', 'complete', 'release', 'transact', 'look', 'withdraw'];
-  checkStore(store, methods, 'firestoreInbox(firestore)');
+  const requiredMethods = ['claim', 'renew', 'complete', 'release', 'transact', 'look', 'withdraw'];
+  checkStore(store, requiredMethods, 'firestoreInbox(firestore)');
   checkOptions<InboxOptions & DedupOptions>(options, {
     ...DEDUP_SHAPE,
     // `process` could repeat the handler's writes.
@@ -111,23 +111,23 @@ export function inbox<Tx>(
    * Publishes the remaining committed messages once no other process has leased them. Each poll reads one row without
    * its content. Returns undefined if nothing remains.
    */
-  const publishRemaining = async (
+  const publishRemainingRows = async (
     targetPublisher: Publisher,
     prefix: string,
-    received: ReceivedDelivery,
+    delivery: ReceivedDelivery,
     owner?: string,
   ): Promise<Outcome | undefined> => {
-    const { context, identity } = received;
+    const { context, identity } = delivery;
     const { signal, log } = context;
     const ports = createDrainPorts(store.outbox, targetPublisher, { clock, log });
     const latestStartMs = context.deadline - settings.minimumHandlerMs;
-    const until = Math.min(clock.monotonic() + settings.waitBudgetMs, latestStartMs);
+    const waitDeadlineMs = Math.min(clock.monotonic() + settings.waitBudgetMs, latestStartMs);
     for (let delayMs = INITIAL_BACKOFF_MS; ; delayMs *= 2) {
       const firstRow = await store.outbox.first(prefix);
       if (firstRow === undefined) return undefined;
       if (firstRow.isFailed)
         return retryUnpublished(
-          received,
+          delivery,
           `Outbox row ${firstRow.id} failed permanently. Fix the cause, then run "outbox reopen".`,
         );
       const remainingLeaseMs = owner === undefined ? firstRow.freeMs - firstRow.nowMs : 0;
@@ -138,9 +138,9 @@ export function inbox<Tx>(
         });
         if (publishResult === 'sent') continue;
         if (publishResult === 'failed')
-          return retryUnpublished(received, `Could not publish outbox row ${firstRow.id}.`);
+          return retryUnpublished(delivery, `Could not publish outbox row ${firstRow.id}.`);
       }
-      const remainingMs = until - clock.monotonic();
+      const remainingMs = waitDeadlineMs - clock.monotonic();
       if (signal.aborted || remainingMs <= 0) {
         return retry(
           inProgressElsewhere(`The outgoing messages of ${identity.name} are still waiting to be published.`),
@@ -154,8 +154,8 @@ export function inbox<Tx>(
     }
   };
 
-  const buildHandler = (handler: InboxHandler<Tx>, check?: StartCheck): Handler => {
-    const run = runInTransaction(measuredStore, handler, {
+  const buildHandler = (handler: InboxHandler<Tx>, startCheck?: StartCheck): Handler => {
+    const runHandler = runInTransaction(measuredStore, handler, {
       clock,
       settings,
       hasPublisher: publisher !== undefined,
@@ -163,31 +163,31 @@ export function inbox<Tx>(
       project: projectId,
     });
     const claimHandler = claimingHandler(measuredStore, clock, settings, {
-      async claimed(received, answer, sentAt) {
-        const checkOutcome = check && (await check(received.message, received.context));
+      async claimed(delivery, answer, sentAt) {
+        const checkOutcome = startCheck && (await startCheck(delivery.message, delivery.context));
         if (checkOutcome !== undefined)
-          return withdraw(measuredStore, answer.held, received.context).then(() => checkOutcome);
-        const runResult = await run(received, answer, sentAt);
+          return withdraw(measuredStore, answer.held, delivery.context).then(() => checkOutcome);
+        const runResult = await runHandler(delivery, answer, sentAt);
         if (runResult.kind === 'rolledBack' || publisher === undefined) return runResult.outcome;
         const { request } = answer.held;
         if (runResult.rows === undefined) {
           // The commit's reply was lost. Its rows are in the store and leased to this owner.
-          const remainingOutcome = await publishRemaining(
+          const remainingOutcome = await publishRemainingRows(
             publisher,
             `${rowGroupIdOf(request)}.`,
-            received,
+            delivery,
             request.owner,
           );
           return remainingOutcome ?? runResult.outcome;
         }
-        const { log, signal } = received.context;
+        const { log, signal } = delivery.context;
         const ports = createDrainPorts(store.outbox, publisher, { clock, log });
         const failure = await publishGroupAfterCommit(ports, runResult.rows, signal);
-        return failure === undefined ? runResult.outcome : retryUnpublished(received, failure);
+        return failure === undefined ? runResult.outcome : retryUnpublished(delivery, failure);
       },
-      async duplicate(received) {
+      async duplicate(delivery) {
         if (publisher === undefined) return ack('duplicate');
-        const remainingOutcome = await publishRemaining(publisher, `${received.identity.key}.`, received);
+        const remainingOutcome = await publishRemainingRows(publisher, `${delivery.identity.key}.`, delivery);
         return remainingOutcome ?? ack('duplicate');
       },
       unguarded: (_received, reason) => retry(new TransientError('UNRECOGNISED_CLAIM', reason)),
@@ -198,6 +198,8 @@ export function inbox<Tx>(
   return (handler) => {
     callable('handler', handler);
     rejectBatches(handler, 'the inbox');
-    return withTraits(buildHandler(handler), { withStartCheck: (check) => buildHandler(handler, check) });
+    return withTraits(buildHandler(handler), {
+      withStartCheck: (startCheck) => buildHandler(handler, startCheck),
+    });
   };
 }

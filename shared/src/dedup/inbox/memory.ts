@@ -64,10 +64,10 @@ export type Network = <Value>(request: string, send: () => Promise<Value>) => Pr
 export type MemoryInboxDocuments = InboxDocuments<MemoryTransaction> &
   Pick<MemoryInbox, 'peek' | 'put' | 'rows'>;
 
-type Versioned = Readonly<{ value: unknown; version: number }>;
+type VersionedValue = Readonly<{ value: unknown; version: number }>;
 type CommitResult = 'committed' | 'conflict' | 'refused';
 
-const TIMEOUT_MS = 5_000;
+const CALL_TIMEOUT_MS = 5_000;
 /** Firestore's client pauses for about as long before it tries a transaction again. */
 const RETRY_DELAY_MS = 1_000;
 /** The same limit as in Firestore, so that tests find oversized messages. */
@@ -95,7 +95,7 @@ export function memoryInbox(options: MemoryInboxOptions = {}): MemoryInbox {
   const { clock = systemClock() } = options;
   const documents = memoryInboxDocuments({ ...options, clock });
   const { peek, put, rows } = documents;
-  return { ...documentInbox(documents, clock, TIMEOUT_MS), peek, put, rows };
+  return { ...documentInbox(documents, clock, CALL_TIMEOUT_MS), peek, put, rows };
 }
 
 /** For tests that put faults between the protocol and its documents. */
@@ -109,38 +109,38 @@ export function memoryInboxDocuments(options: MemoryInboxOptions = {}): MemoryIn
     shards = DEFAULT_SHARDS,
   } = options;
   const claims = memoryDocuments({ clock });
-  const values = new Map<string, Versioned>();
-  let version = 0;
+  const values = new Map<string, VersionedValue>();
+  let lastVersion = 0;
 
   const put = (id: string, value: unknown): void => {
-    version += 1;
-    values.set(id, { value, version });
+    lastVersion += 1;
+    values.set(id, { value, version: lastVersion });
   };
 
-  const begin = () => {
+  const beginTransaction = () => {
     const readVersions = new Map<string, number>();
     const writes = new Map<string, unknown>();
     const transaction: MemoryTransaction = {
       async get(id) {
         if (writes.size > 0) throw new Error('A transaction must do all its reads before its first write.');
         return network('get', async () => {
-          const found = values.get(id);
-          readVersions.set(id, found?.version ?? 0);
-          return found?.value;
+          const storedEntry = values.get(id);
+          readVersions.set(id, storedEntry?.version ?? 0);
+          return storedEntry?.value;
         });
       },
       set: (id, value) => void writes.set(id, value),
       delete: (id) => void writes.set(id, undefined),
     };
     /** Synchronous, so nothing can run between the checks and the writes. */
-    const commit = ({ held: { request, revision }, rows: written }: Completion): CommitResult => {
+    const commit = ({ held: { request, revision }, rows: outboxRows }: Completion): CommitResult => {
       if (claims.revisionOf(request.key) !== revision) return 'refused';
       for (const [id, readVersion] of readVersions)
         if ((values.get(id)?.version ?? 0) !== readVersion) return 'conflict';
       void claims.update(request.key, revision, { kind: 'done', request });
       for (const [id, value] of writes) put(id, typeof value === 'function' ? value(clock.now()) : value);
       const lease = { owner: request.owner, untilMs: clock.now() + request.leaseMs };
-      for (const newRow of newMemoryRows(written, clock.now(), lease))
+      for (const newRow of newMemoryRows(outboxRows, clock.now(), lease))
         table.put(`row/${newRow.row.id}`, newRow);
       return 'committed';
     };
@@ -150,7 +150,7 @@ export function memoryInboxDocuments(options: MemoryInboxOptions = {}): MemoryIn
   const runAttempt = async (
     attempt: (transaction: MemoryTransaction) => Promise<Completion>,
   ): Promise<CommitResult> => {
-    const { transaction, commit } = begin();
+    const { transaction, commit } = beginTransaction();
     const completion = await attempt(transaction);
     return network('commit', async () => commit(completion));
   };
@@ -180,8 +180,8 @@ export function memoryInboxDocuments(options: MemoryInboxOptions = {}): MemoryIn
             throw failure;
           }
         } catch (error) {
-          const mayTryAgain = error instanceof TransientError && error.code === 'STORE_UNAVAILABLE';
-          if (!mayTryAgain) throw error;
+          const canRetry = error instanceof TransientError && error.code === 'STORE_UNAVAILABLE';
+          if (!canRetry) throw error;
           failure = error;
         }
         if (attemptNumber >= maxAttempts) throw failure;

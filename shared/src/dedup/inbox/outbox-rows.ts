@@ -40,7 +40,7 @@ export function rowCollector(
   request: ClaimRequest,
   { clock, maxMessageBytes, maxBytes, hasPublisher, project }: CollectorOptions,
 ): RowCollector {
-  const group = rowGroupIdOf(request);
+  const groupId = rowGroupIdOf(request);
   const rows: Row[] = [];
   return {
     rows,
@@ -51,16 +51,16 @@ export function rowCollector(
         throw new ConfigError('PUBLISHER_MISSING', text);
       }
       checkOutgoing(outgoing, maxBytes);
-      const { topic, ...parts } = outgoing;
+      const { topic, ...messageFields } = outgoing;
       const position = String(rows.length).padStart(POSITION_DIGITS, '0');
-      const id = `${group}.${position}`;
+      const id = `${groupId}.${position}`;
       const data = Buffer.from(outgoing.data);
-      const message = encodeMessage({ ...parts, data, id, publishTime: new Date(clock.now()) });
+      const message = encodeMessage({ ...messageFields, data, id, publishTime: new Date(clock.now()) });
       if (message.length > maxMessageBytes) {
         const text = `An outgoing message takes ${message.length} bytes in the outbox.`;
         throw new PermanentError('LIMIT_EXCEEDED', `${text} The limit is ${maxMessageBytes} bytes.`);
       }
-      rows.push({ id, topic: fullTopicName(topic, project), message, group });
+      rows.push({ id, topic: fullTopicName(topic, project), message, group: groupId });
       return id;
     },
   };

@@ -16,7 +16,7 @@ const REPLY_TIMEOUT_MS = 15_000;
 /** Rejects if 15 s pass while no attempt is running. */
 export async function withReplyTimeout(
   clock: Clock,
-  call: (pauseTimeoutDuring: PauseTimeoutDuring) => Promise<void>,
+  runTransaction: (pauseTimeoutDuring: PauseTimeoutDuring) => Promise<void>,
 ): Promise<void> {
   const timeout = Promise.withResolvers<never>();
   const startTimer = () =>
@@ -24,18 +24,18 @@ export async function withReplyTimeout(
       const text = `The transaction got no reply within ${REPLY_TIMEOUT_MS} ms. It may or may not have committed.`;
       timeout.reject(storeUnavailable(text));
     });
-  let cancel = startTimer();
-  const watch: PauseTimeoutDuring = async (attempt) => {
-    cancel();
+  let cancelTimer = startTimer();
+  const runWithoutTimeout: PauseTimeoutDuring = async (attempt) => {
+    cancelTimer();
     try {
       return await attempt();
     } finally {
-      cancel = startTimer();
+      cancelTimer = startTimer();
     }
   };
   try {
-    await Promise.race([call(watch), timeout.promise]);
+    await Promise.race([runTransaction(runWithoutTimeout), timeout.promise]);
   } finally {
-    cancel();
+    cancelTimer();
   }
 }

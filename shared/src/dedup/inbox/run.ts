@@ -50,8 +50,8 @@ type TransactionResult =
   | Readonly<{ kind: 'rolledBack'; outcome: Outcome }>;
 
 export type RunInTransaction = (
-  received: ReceivedDelivery,
-  claimed: GrantedClaim,
+  delivery: ReceivedDelivery,
+  grantedClaim: GrantedClaim,
   sentAt: ClockReading,
 ) => Promise<TransactionResult>;
 
@@ -74,7 +74,7 @@ export function runInTransaction<Tx>(
   const { clock, settings } = options;
 
   /** Runs the handler once and rethrows its error. */
-  const run = async (
+  const runHandlerOnce = async (
     transaction: Tx,
     { message, context }: ReceivedDelivery,
     { held, fencingToken }: GrantedClaim,
@@ -99,7 +99,7 @@ export function runInTransaction<Tx>(
     const handlerContext = { ...context, signal, fencingToken };
     const afterCommitCallbacks: (() => void)[] = [];
     const afterCommit = (call: () => void): void => void afterCommitCallbacks.push(call);
-    const work = publishing(collector, { maxBytes: options.maxBytes })(async () => {
+    const publishingHandler = publishing(collector, { maxBytes: options.maxBytes })(async () => {
       const outcome: unknown = await handler(message, { ...handlerContext, transaction, afterCommit });
       if (isOutcome(outcome)) return outcome;
       throw noOutcomeError(outcome, context.isLastTry === true);
@@ -108,7 +108,7 @@ export function runInTransaction<Tx>(
     let outcome: Outcome | undefined;
     try {
       outcome = await unlessAborted(signal, () => {
-        const call = work(message, handlerContext);
+        const call = publishingHandler(message, handlerContext);
         trackRunningHandler(call);
         return call;
       });
@@ -123,29 +123,29 @@ export function runInTransaction<Tx>(
     }
   };
 
-  return async (received, claimed, sentAt) => {
-    const { context } = received;
-    let { held } = claimed;
+  return async (delivery, grantedClaim, sentAt) => {
+    const { context } = delivery;
+    let { held } = grantedClaim;
     const skipReason = reasonNotToStart(clock, sentAt, context, settings);
     if (skipReason !== undefined) {
       await withdraw(store, held, context);
       const error = leaseLost(`The handler was not started: ${skipReason}.`);
       return { kind: 'rolledBack', outcome: retry(error) };
     }
-    const { deadline: deliveryDeadline, signal: parent, log } = context;
-    const lease = holdLease(store, clock, { held, sentAt, deliveryDeadline, parent, log });
-    let attempts = 0;
+    const { deadline: deliveryDeadline, signal: parentSignal, log } = context;
+    const lease = holdLease(store, clock, { held, sentAt, deliveryDeadline, parent: parentSignal, log });
+    let attemptCount = 0;
     let hasEnded = false;
     let handlerOutcome: Outcome | undefined;
     let rows: readonly Row[] = [];
     // The callbacks of the latest run, which is the only run that can have committed.
     let afterCommitCallbacks: readonly (() => void)[] = [];
 
-    let running: Promise<unknown> | undefined;
+    let runningHandler: Promise<unknown> | undefined;
     const trackRunningHandler = (call: Promise<unknown>): void => {
-      running = call;
+      runningHandler = call;
       const clearRunning = (): void => {
-        if (running === call) running = undefined;
+        if (runningHandler === call) runningHandler = undefined;
       };
       call.then(clearRunning, clearRunning);
     };
@@ -157,11 +157,11 @@ export function runInTransaction<Tx>(
         ? leaseLost('Another delivery has taken over the claim.')
         : new RollbackError();
     };
-    const attempt = async (transaction: Tx): Promise<Completion> => {
+    const runAttempt = async (transaction: Tx): Promise<Completion> => {
       if (hasEnded) throw new RollbackError();
-      attempts += 1;
+      attemptCount += 1;
       handlerOutcome = undefined;
-      if (attempts > 1) {
+      if (attemptCount > 1) {
         lease.signal.throwIfAborted();
         // The attempt before may have been committed and its reply lost: then the handler need not run again.
         held = await confirmClaim();
@@ -171,20 +171,20 @@ export function runInTransaction<Tx>(
         outcome: handlerOutcome,
         rows,
         wanted: afterCommitCallbacks,
-      } = await run(transaction, received, claimed, lease, trackRunningHandler));
+      } = await runHandlerOnce(transaction, delivery, grantedClaim, lease, trackRunningHandler));
       if (handlerOutcome.kind !== 'ack') throw new RollbackError();
-      const paused = await lease.pause();
-      held = paused.certain ? paused.held : await confirmClaim();
+      const pausedLease = await lease.pause();
+      held = pausedLease.certain ? pausedLease.held : await confirmClaim();
       lease.signal.throwIfAborted();
       return { held, rows };
     };
 
     let failure: unknown;
     try {
-      await withReplyTimeout(clock, (watch) =>
+      await withReplyTimeout(clock, (pauseTimeoutDuring) =>
         store.transact(
-          (tx) => watch(() => attempt(tx)),
-          () => running,
+          (tx) => pauseTimeoutDuring(() => runAttempt(tx)),
+          () => runningHandler,
         ),
       );
       runAfterCommitCallbacks(afterCommitCallbacks, context);
@@ -207,7 +207,7 @@ export function runInTransaction<Tx>(
       isLost: lease.isLost(),
     });
     if (outcome.kind === 'retry' && !countsAsAttempt(outcome.error)) {
-      await waitForTimedOutHandler(clock, running, context, store.transactionMs);
+      await waitForTimedOutHandler(clock, runningHandler, context, store.transactionMs);
     }
     return { kind: 'rolledBack', outcome };
   };
@@ -222,24 +222,24 @@ const HUNG_HANDLER_GRACE_MS = 2_000;
  */
 async function waitForTimedOutHandler(
   clock: Clock,
-  call: Promise<unknown> | undefined,
+  runningHandler: Promise<unknown> | undefined,
   { fencingToken, deadline }: Context,
   transactionMs: number,
 ): Promise<void> {
-  if (call === undefined || fencingToken === undefined) return;
+  if (runningHandler === undefined || fencingToken === undefined) return;
   const remainingMs = Math.min(Math.max(deadline - clock.monotonic(), 0), transactionMs);
   await resultOrTimeout(
     clock,
     remainingMs + HUNG_HANDLER_GRACE_MS,
     new AbortController().signal,
-    Promise.allSettled([call]),
+    Promise.allSettled([runningHandler]),
   );
 }
 
 function runAfterCommitCallbacks(afterCommitCallbacks: readonly (() => void)[], { log }: Context): void {
-  for (const call of afterCommitCallbacks) {
+  for (const callback of afterCommitCallbacks) {
     try {
-      call();
+      callback();
     } catch (error) {
       log.warn('An afterCommit callback failed.', { error: textOf(error) });
     }

@@ -55,7 +55,7 @@ export function attemptOnPool(
       handlerTransaction.close();
       handlerTransaction.assertNoneRejected();
       try {
-        await complete(
+        await completeClaim(
           ports,
           transaction.query,
           completion,
@@ -73,16 +73,16 @@ export function attemptOnPool(
   };
 }
 
-/** Marks the record as done and writes the outgoing messages. `returning` holds more expressions to evaluate. */
-export async function complete(
+/** Marks the record as done and writes the outgoing messages. `extraReturningSql` holds more expressions to evaluate. */
+export async function completeClaim(
   { schema, outbox }: AttemptPorts,
   query: Statement,
   { held, rows }: Completion,
   transactionMarker: string,
-  returning = '',
+  extraReturningSql = '',
 ): Promise<void> {
   const { key, owner, leaseMs } = held.request;
-  const text = completionStatement(schema, TRANSACTION_MARK_SETTING) + returning;
+  const text = completionStatement(schema, TRANSACTION_MARK_SETTING) + extraReturningSql;
   const updatedRows = await query('a completion', text, [key, held.revision, owner, transactionMarker]);
   if (updatedRows.length === 0) {
     const message =
@@ -97,9 +97,9 @@ export async function complete(
 
 /** In an aborted transaction every statement fails, so the handler's earlier failure is the better explanation. */
 export function commitFailure(error: unknown, earlierFailure?: unknown): Error {
-  const translated = translateError('a commit', error);
-  if (translated instanceof ConfigError || isTransactionRefused(translated)) return translated;
-  const cause = isRetryable(translated) ? translated : (earlierFailure ?? translated);
+  const translatedError = translateError('a commit', error);
+  if (translatedError instanceof ConfigError || isTransactionRefused(translatedError)) return translatedError;
+  const cause = isRetryable(translatedError) ? translatedError : (earlierFailure ?? translatedError);
   if (isRetryable(cause)) return new RetryableAttemptError(cause);
   return new TransientError('TRANSACTION_REFUSED', textOf(cause), { cause });
 }

@@ -15,11 +15,11 @@ import type {
 } from '../document-claims.ts';
 import { EXPIRY_MARGIN_MS } from './tables.ts';
 
-const VERSION = 1;
+const FORMAT_VERSION = 1;
 const NOW_MS_SQL = `floor(extract(epoch from clock_timestamp()) * 1000)::bigint`;
 
-const CLAIMED = 0;
-const DONE = 1;
+const STATE_CLAIMED = 0;
+const STATE_DONE = 1;
 
 export type InboxStatements = Readonly<{
   /** The quoted schema. */
@@ -29,8 +29,8 @@ export type InboxStatements = Readonly<{
   kept: Statement;
 }>;
 
-export function postgresDocuments({ schema: s, query, kept }: InboxStatements): ClaimDocuments {
-  const revision = `nextval('${s}.inbox_revision')`;
+export function postgresDocuments({ schema: quotedSchema, query, kept }: InboxStatements): ClaimDocuments {
+  const nextRevisionSql = `nextval('${quotedSchema}.inbox_revision')`;
   const writeReturningRevision = async (
     statement: Statement,
     operation: string,
@@ -49,7 +49,7 @@ export function postgresDocuments({ schema: s, query, kept }: InboxStatements): 
   const fieldsOf = (request: ClaimRequest, isDone: boolean): unknown[] => {
     const { owner, fingerprint, messageId, leaseMs, retentionMs } = request;
     return [
-      isDone ? DONE : CLAIMED,
+      isDone ? STATE_DONE : STATE_CLAIMED,
       owner,
       fingerprint,
       messageId,
@@ -60,7 +60,7 @@ export function postgresDocuments({ schema: s, query, kept }: InboxStatements): 
 
   return {
     create(key, write) {
-      const text = `insert into ${s}.inbox_message
+      const text = `insert into ${quotedSchema}.inbox_message
           (key, state, owner, fingerprint, message_id, lease_ms, retention_ms, since_ms, expires_ms)
         values ($1, $2, $3, $4, $5, $6::bigint, $7::bigint, ${NOW_MS_SQL}, ${NOW_MS_SQL} + $7::bigint + ${EXPIRY_MARGIN_MS})
         on conflict (key) do nothing`;
@@ -71,14 +71,16 @@ export function postgresDocuments({ schema: s, query, kept }: InboxStatements): 
     },
     update(key, expectedRevision, write) {
       if (write.kind === 'renewal') {
-        const text = `update ${s}.inbox_message set since_ms = ${NOW_MS_SQL}, nonce = $3, revision = ${revision}
+        const text = `update ${quotedSchema}.inbox_message set since_ms = ${NOW_MS_SQL}, nonce = $3, revision = ${nextRevisionSql}
           where key = $1 and revision = $2::bigint`;
         return writeReturningRevision(kept, 'a renewal', text, [key, expectedRevision, write.nonce]);
       }
       const isDone = write.kind === 'done';
-      const expires = isDone ? '' : `, expires_ms = ${NOW_MS_SQL} + $8::bigint + ${EXPIRY_MARGIN_MS}`;
-      const text = `update ${s}.inbox_message set state = $3, owner = $4, fingerprint = $5, message_id = $6,
-          lease_ms = $7::bigint, retention_ms = $8::bigint, nonce = 0, since_ms = ${NOW_MS_SQL}, revision = ${revision}${expires}
+      const expiryAssignmentSql = isDone
+        ? ''
+        : `, expires_ms = ${NOW_MS_SQL} + $8::bigint + ${EXPIRY_MARGIN_MS}`;
+      const text = `update ${quotedSchema}.inbox_message set state = $3, owner = $4, fingerprint = $5, message_id = $6,
+          lease_ms = $7::bigint, retention_ms = $8::bigint, nonce = 0, since_ms = ${NOW_MS_SQL}, revision = ${nextRevisionSql}${expiryAssignmentSql}
         where key = $1 and revision = $2::bigint`;
       return writeReturningRevision(query, 'a claim', text, [
         key,
@@ -87,14 +89,14 @@ export function postgresDocuments({ schema: s, query, kept }: InboxStatements): 
       ]);
     },
     async remove(key, expectedRevision) {
-      const text = `delete from ${s}.inbox_message where key = $1 and revision = $2::bigint returning 'true' as answer`;
+      const text = `delete from ${quotedSchema}.inbox_message where key = $1 and revision = $2::bigint returning 'true' as answer`;
       return (await query('a claim', text, [key, expectedRevision])).length > 0 ? 'removed' : 'refused';
     },
     async read(key) {
       const text = `select json_build_object('v', v, 'state', state, 'owner', owner, 'fingerprint', fingerprint,
           'messageId', message_id, 'leaseMs', lease_ms, 'nonce', nonce, 'sinceMs', since_ms,
           'revision', revision::text, 'readAtMs', ${NOW_MS_SQL})::text as answer
-        from ${s}.inbox_message where key = $1`;
+        from ${quotedSchema}.inbox_message where key = $1`;
       // Uses the reserved connection too, because a handler's attempt reads its claim while the pool may be exhausted.
       const [row] = await kept('a claim', text, [key]);
       return row === undefined ? { kind: 'absent' } : toFoundClaim(jsonOf<StoredClaim>(row, 'answer'));
@@ -106,9 +108,10 @@ export function postgresDocuments({ schema: s, query, kept }: InboxStatements): 
 type StoredClaim = Omit<ClaimRecord, 'state'> &
   Readonly<{ v: number; state: number; revision: string; readAtMs: number }>;
 
-function toFoundClaim({ v, state, revision, readAtMs, ...rest }: StoredClaim): ClaimReadResult {
-  if (v !== VERSION) return { kind: 'unrecognised', what: `format version ${v}, not ${VERSION}` };
-  const record: ClaimRecord = { ...rest, state: state === DONE ? 'done' : 'claimed' };
+function toFoundClaim({ v, state, revision, readAtMs, ...recordFields }: StoredClaim): ClaimReadResult {
+  if (v !== FORMAT_VERSION)
+    return { kind: 'unrecognised', what: `format version ${v}, not ${FORMAT_VERSION}` };
+  const record: ClaimRecord = { ...recordFields, state: state === STATE_DONE ? 'done' : 'claimed' };
   return { kind: 'found', record, revision, readAtMs };
 }
 
@@ -121,9 +124,9 @@ function requestOf(write: ClaimWrite): ClaimRequest {
  * The statement that completes a claim inside the handler's transaction. Its parameters are the key, the revision, the
  * owner and the transaction's mark. The mark is gone if the handler has ended the transaction itself.
  */
-export const completionStatement = (s: string, setting: string): string =>
-  `update ${s}.inbox_message set state = ${DONE}, nonce = 0, since_ms = ${NOW_MS_SQL}, revision = nextval('${s}.inbox_revision')
-    where key = $1 and revision = $2::bigint and owner = $3 and state = ${CLAIMED}
+export const completionStatement = (quotedSchema: string, setting: string): string =>
+  `update ${quotedSchema}.inbox_message set state = ${STATE_DONE}, nonce = 0, since_ms = ${NOW_MS_SQL}, revision = nextval('${quotedSchema}.inbox_revision')
+    where key = $1 and revision = $2::bigint and owner = $3 and state = ${STATE_CLAIMED}
       and current_setting('${setting}', true) = $4
     returning 'true' as answer`;
 
@@ -131,9 +134,9 @@ export const completionStatement = (s: string, setting: string): string =>
  * Deletes up to `$1` records whose lease or retention has ended. Records of another format version stay, because their
  * expiry rules are unknown.
  */
-export const deleteExpiredStatement = (s: string): string =>
-  `with x as (delete from ${s}.inbox_message where key = any (array(select key from ${s}.inbox_message
-      where expires_ms < floor(extract(epoch from statement_timestamp()) * 1000)::bigint and v = ${VERSION}
-        and since_ms + case state when ${DONE} then retention_ms else lease_ms end
+export const deleteExpiredStatement = (quotedSchema: string): string =>
+  `with x as (delete from ${quotedSchema}.inbox_message where key = any (array(select key from ${quotedSchema}.inbox_message
+      where expires_ms < floor(extract(epoch from statement_timestamp()) * 1000)::bigint and v = ${FORMAT_VERSION}
+        and since_ms + case state when ${STATE_DONE} then retention_ms else lease_ms end
           < floor(extract(epoch from statement_timestamp()) * 1000)::bigint
       order by expires_ms limit $1 for update skip locked)) returning 1) select count(*)::text as answer from x`;

@@ -148,10 +148,15 @@ export function postgresInbox<Tx>(
     log = consoleLog(),
   } = options;
   const { callTimeout = '5s', attemptTimeout = '60s' } = options;
-  const limitMs = toMilliseconds(callTimeout, 'callTimeout');
+  const callTimeoutMs = toMilliseconds(callTimeout, 'callTimeout');
   const transactionMs = toMilliseconds(attemptTimeout, 'attemptTimeout');
   const quotedSchema = quote(schema);
-  const connections = openSchema(pool, clock, limitMs, { schema, table, oldest: 1, current: INBOX_VERSION });
+  const connections = openSchema(pool, clock, callTimeoutMs, {
+    schema,
+    table,
+    oldest: 1,
+    current: INBOX_VERSION,
+  });
 
   const retryOnSerializationFailure =
     (statement: Statement): Statement =>
@@ -171,7 +176,7 @@ export function postgresInbox<Tx>(
     kept: retryOnSerializationFailure(connections.kept),
   });
 
-  const ports = { schema: quotedSchema, outbox, timeoutMs: transactionMs + limitMs };
+  const ports = { schema: quotedSchema, outbox, timeoutMs: transactionMs + callTimeoutMs };
   // Without the option, `Tx` is `PostgresTransaction`.
   const runAttempt =
     options.transaction === undefined
@@ -201,7 +206,7 @@ export function postgresInbox<Tx>(
   const store = documentInbox(
     { ...documents, transactionMs, maxMessageBytes, outbox, transact },
     clock,
-    limitMs,
+    callTimeoutMs,
   );
 
   return {

@@ -18,7 +18,7 @@ import type { InboxStore } from '../inbox/store.ts';
 import {
   type AttemptPorts,
   commitFailure,
-  complete,
+  completeClaim,
   TRANSACTION_MARK_SETTING,
   markIfRetryable,
 } from './attempts.ts';
@@ -33,21 +33,21 @@ const ABORT_SQL = `do $$ begin raise exception 'the inbox has abandoned this han
 /** The caller limits the wait for BEGIN, the record and COMMIT, as it does for every store. */
 export function attemptInOrm<Tx>(
   ports: AttemptPorts,
-  open: OpenOrmTransaction<Tx>,
+  openTransaction: OpenOrmTransaction<Tx>,
   log: Log,
 ): InboxStore<Tx>['transact'] {
-  const limits = ['statement_timeout', 'idle_in_transaction_session_timeout'].map(
+  const timeoutSettingsSql = ['statement_timeout', 'idle_in_transaction_session_timeout'].map(
     (name, index) => `${lowerLimitSql(name, ports.timeoutMs)} as limit${index}`,
   );
-  const setupSql = `select set_config('${TRANSACTION_MARK_SETTING}', $1, true) as mark, ${limits.join(', ')}
+  const setupSql = `select set_config('${TRANSACTION_MARK_SETTING}', $1, true) as mark, ${timeoutSettingsSql.join(', ')}
     where ${sameTransactionSql('$2')}`;
-  const rejectsLateStatements = lateStatementProbe(open);
+  const rejectsLateStatements = lateStatementProbe(openTransaction);
 
   /**
    * Resolves when the ORM may roll back although the handler is still running. If the ORM would send the handler's later
    * statements to the pooled connection, only the aborted transaction rejects them, so it must outlast the handler.
    */
-  const abandon = async (tx: OrmTransaction, handler: Promise<unknown>): Promise<void> => {
+  const abandonHandler = async (tx: OrmTransaction, handler: Promise<unknown>): Promise<void> => {
     const handlerSettled = Promise.allSettled([handler]).then(() => true);
     await Promise.allSettled([tx.query(ABORT_SQL)]);
     if (await Promise.race([handlerSettled, rejectsLateStatements()])) return disconnect(tx);
@@ -62,11 +62,11 @@ export function attemptInOrm<Tx>(
     // Started first, because hung handlers may later hold every connection.
     void rejectsLateStatements();
     const transactionMarker = randomUUID();
-    const abandoned = Promise.withResolvers<never>();
+    const abandonment = Promise.withResolvers<never>();
     let phase = 'begin' as 'begin' | 'handler' | 'commit';
     // Some ORMs replace this error with that of a failed ROLLBACK.
     let failure: unknown;
-    const run = async <Own>(tx: OrmTransaction<Own>): Promise<OrmTransaction<Own>> => {
+    const runAttempt = async <Own>(tx: OrmTransaction<Own>): Promise<OrmTransaction<Own>> => {
       if (!isOrmTransaction(tx))
         throw optionError('The argument of run', tx, 'an adapter, such as fromPrisma(tx)');
       const query: Statement = (operation, text, values) => statementIn(tx, operation, text, values);
@@ -84,25 +84,25 @@ export function attemptInOrm<Tx>(
         if (handler === undefined) {
           failure = await handlerFailure(tx, error);
         } else {
-          abandoned.reject(error);
-          await abandon(tx, handler);
+          abandonment.reject(error);
+          await abandonHandler(tx, handler);
         }
         throw error;
       });
       phase = 'commit';
-      await complete(ports, query, completion, transactionMarker);
+      await completeClaim(ports, query, completion, transactionMarker);
       return tx;
     };
     try {
-      let running: Promise<unknown> | undefined;
-      const transactionResult = Promise.resolve(open((tx) => (running = run(tx)))).catch(
-        async (error: unknown) => {
-          // postgres.js rejects as soon as the connection is lost, but the next attempt must not overlap this one.
-          await Promise.allSettled([running]);
-          throw error;
-        },
-      );
-      const result = await Promise.race([transactionResult, abandoned.promise]);
+      let runningAttempt: Promise<unknown> | undefined;
+      const transactionResult = Promise.resolve(
+        openTransaction((tx) => (runningAttempt = runAttempt(tx))),
+      ).catch(async (error: unknown) => {
+        // postgres.js rejects as soon as the connection is lost, but the next attempt must not overlap this one.
+        await Promise.allSettled([runningAttempt]);
+        throw error;
+      });
+      const result = await Promise.race([transactionResult, abandonment.promise]);
       if (!isOrmTransaction(result))
         throw describedOptionError(
           'transaction',
@@ -132,17 +132,17 @@ async function handlerFailure(tx: OrmTransaction, error: unknown): Promise<unkno
  * Tests once, with an empty transaction, whether the ORM rejects a statement after its transaction has ended. That depends
  * on the ORM's version and on `guardPool`. If the transaction fails, the result is false and the next call tests again.
  */
-function lateStatementProbe<Tx>(open: OpenOrmTransaction<Tx>): () => Promise<boolean> {
+function lateStatementProbe<Tx>(openTransaction: OpenOrmTransaction<Tx>): () => Promise<boolean> {
   let result: Promise<boolean> | undefined;
-  const probe = async (): Promise<boolean> => {
-    const endedTransaction = await open((tx) => tx.transactionId.then(() => tx));
+  const probeLateStatement = async (): Promise<boolean> => {
+    const endedTransaction = await openTransaction((tx) => tx.transactionId.then(() => tx));
     return endedTransaction.query('select 1').then(
       () => false,
       (error: unknown) => !isFromServer(error),
     );
   };
   return () =>
-    (result ??= probe().catch(() => {
+    (result ??= probeLateStatement().catch(() => {
       result = undefined;
       return false;
     }));

@@ -14,12 +14,12 @@ export const INBOX_VERSION = 1;
 export const EXPIRY_MARGIN_MS = 3_600_000;
 
 function inboxTables(name: string): readonly string[] {
-  const s = quote(name);
+  const quotedSchema = quote(name);
   return [
     // Revisions are also fencing tokens, so they start above the microsecond tokens of the other stores.
-    `create sequence ${s}.inbox_revision as bigint`,
-    `select setval('${s}.inbox_revision', floor(extract(epoch from clock_timestamp()) * 1000000)::bigint)`,
-    `create table ${s}.inbox_message (
+    `create sequence ${quotedSchema}.inbox_revision as bigint`,
+    `select setval('${quotedSchema}.inbox_revision', floor(extract(epoch from clock_timestamp()) * 1000000)::bigint)`,
+    `create table ${quotedSchema}.inbox_message (
       key text collate "C" primary key,
       v smallint not null default 1,
       state smallint not null check (state between 0 and 1),
@@ -31,10 +31,10 @@ function inboxTables(name: string): readonly string[] {
       nonce integer not null default 0,
       since_ms bigint not null,
       expires_ms bigint not null,
-      revision bigint not null default nextval('${s}.inbox_revision')
+      revision bigint not null default nextval('${quotedSchema}.inbox_revision')
     ) with (fillfactor = 70, autovacuum_vacuum_scale_factor = 0.01, autovacuum_vacuum_threshold = 1000,
       autovacuum_vacuum_cost_delay = 0)`,
-    `create index inbox_expiry on ${s}.inbox_message (expires_ms)`,
+    `create index inbox_expiry on ${quotedSchema}.inbox_message (expires_ms)`,
   ];
 }
 

@@ -82,9 +82,14 @@ export function postgresClaims(
   });
   const { defaultSchema, table } = CLAIM_TABLES;
   const { schema = defaultSchema, callTimeout = '5s', clock = systemClock(), log = consoleLog() } = options;
-  const limitMs = toMilliseconds(callTimeout, 'callTimeout');
+  const callTimeoutMs = toMilliseconds(callTimeout, 'callTimeout');
   const quotedSchema = quote(schema);
-  const { query } = openSchema(pool, clock, limitMs, { schema, table, oldest: 1, current: CLAIMS_VERSION });
+  const { query } = openSchema(pool, clock, callTimeoutMs, {
+    schema,
+    table,
+    oldest: 1,
+    current: CLAIMS_VERSION,
+  });
   const cleanup = expiryCleanup({
     query,
     clock,
@@ -92,7 +97,7 @@ export function postgresClaims(
     event: 'dedup_sweep_failed',
     statements: [sweepStatement(quotedSchema)],
   });
-  const store = rowClaims(postgresRows(quotedSchema, query), clock, limitMs);
+  const store = rowClaims(postgresRows(quotedSchema, query), clock, callTimeoutMs);
 
   return {
     ...store,

@@ -90,28 +90,28 @@ export const sweepStatement = (schema: string): string => `
   select count(*)::text as answer from gone`;
 
 export function postgresRows(schema: string, query: Statement): ClaimRows {
-  const take = `select ${schema}.take_claim($1, $2, $3, $4, $5, $6, $7) as answer`;
-  const finish = `select 1 where ${schema}.finish_claim($1, $2, $3, $4, $5, $6)`;
-  const [renew, free] = [renewStatement(schema), releaseStatement(schema)];
+  const takeSql = `select ${schema}.take_claim($1, $2, $3, $4, $5, $6, $7) as answer`;
+  const finishSql = `select 1 where ${schema}.finish_claim($1, $2, $3, $4, $5, $6)`;
+  const [renewSql, releaseSql] = [renewStatement(schema), releaseStatement(schema)];
   const hasRows = (rows: readonly PostgresRow[]): boolean => rows.length > 0;
 
   return {
     async take({ key, owner, fingerprint, messageId, leaseMs, retentionMs, mayTakeOver }) {
       const values = [key, owner, fingerprint, messageId, leaseMs, retentionMs, mayTakeOver];
-      const [row] = await query('a claim', take, values);
+      const [row] = await query('a claim', takeSql, values);
       const { token, seen } = jsonOf<{ token: string | null; seen: ObservedRow | null }>(row, 'answer');
       return { ...(token !== null && { token }), ...(seen !== null && { seen }) };
     },
     async renew({ key, owner, leaseMs }) {
-      return hasRows(await query('a renewal', renew, [key, owner, leaseMs]));
+      return hasRows(await query('a renewal', renewSql, [key, owner, leaseMs]));
     },
     async finish({ request, revision }) {
       const { key, owner, fingerprint, messageId, retentionMs } = request;
       const values = [key, owner, fingerprint, messageId, retentionMs, revision];
-      return hasRows(await query('a completion', finish, values));
+      return hasRows(await query('a completion', finishSql, values));
     },
     async free({ key, owner }) {
-      await query('a release', free, [key, owner]);
+      await query('a release', releaseSql, [key, owner]);
     },
   };
 }

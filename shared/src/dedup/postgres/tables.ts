@@ -16,9 +16,9 @@ import { ROW_VERSION } from '../row-claims.ts';
 export const CLAIMS_VERSION = 1;
 
 function claimTables(name: string): readonly string[] {
-  const s = quote(name);
+  const quotedSchema = quote(name);
   return [
-    `create table ${s}.claim (
+    `create table ${quotedSchema}.claim (
       key text collate "C" primary key,
       token bigint not null,
       counts_until timestamptz not null check (isfinite(counts_until)),
@@ -30,8 +30,8 @@ function claimTables(name: string): readonly string[] {
       message_id text not null
     ) with (fillfactor = 90, autovacuum_vacuum_scale_factor = 0.01, autovacuum_vacuum_threshold = 1000,
       autovacuum_vacuum_cost_delay = 0)`,
-    `create index claim_kept on ${s}.claim (kept_until)`,
-    ...claimFunctions(s),
+    `create index claim_kept on ${quotedSchema}.claim (kept_until)`,
+    ...claimFunctions(quotedSchema),
   ];
 }
 

@@ -11,15 +11,15 @@ import { type Clock, sleep } from '../../core/clock.ts';
 import { storeUnavailable, textOf, TransientError } from '../../core/errors.ts';
 import type { Script } from './scripts.ts';
 
-type Call = Readonly<{
+type PendingCall = Readonly<{
   key: string;
   argument: string;
   record: Buffer | undefined;
   resolve(reply: unknown): void;
   reject(error: TransientError): void;
 }>;
-type Batch = Readonly<{ script: Script; shared: readonly number[]; calls: Call[] }>;
-type ScriptCall = Pick<Call, 'key' | 'argument' | 'record'> & Pick<Batch, 'script' | 'shared'>;
+type ScriptBatch = Readonly<{ script: Script; shared: readonly number[]; calls: PendingCall[] }>;
+type ScriptCall = Pick<PendingCall, 'key' | 'argument' | 'record'> & Pick<ScriptBatch, 'script' | 'shared'>;
 
 /**
  * Runs `script` for `key`. Only calls with equal `shared` arguments are batched. Rejects only with STORE_UNAVAILABLE.
@@ -40,40 +40,42 @@ const SOCKET_TIMEOUT_HINT =
   'Set socketTimeout on the ioredis client, so that it replaces a silent connection';
 
 export function redisCalls(redis: Redis | Cluster, clock: Clock, timeoutMs: number): RedisCalls {
-  const isConnected = connectionWaiter(redis, clock, timeoutMs);
+  const waitForConnection = connectionWaiter(redis, clock, timeoutMs);
   const { socketTimeout } =
     (redis.isCluster ? (redis as Cluster).options.redisOptions : (redis as Redis).options) ?? {};
-  const advice = socketTimeout === undefined ? `. ${SOCKET_TIMEOUT_HINT}` : '';
+  const timeoutHint = socketTimeout === undefined ? `. ${SOCKET_TIMEOUT_HINT}` : '';
   const createTimeoutError = (): Error =>
-    storeUnavailable(`Redis did not reply within ${timeoutMs} ms; the command may still have run${advice}`);
+    storeUnavailable(
+      `Redis did not reply within ${timeoutMs} ms; the command may still have run${timeoutHint}`,
+    );
   let maxKeys = redis.isCluster ? 1 : MAX_KEYS_PER_COMMAND;
 
-  const send = async (batch: Batch): Promise<void> => {
+  const sendBatch = async (batch: ScriptBatch): Promise<void> => {
     const { calls } = batch;
     const withinBudget = createTimeBudget(clock, timeoutMs, createTimeoutError);
     try {
-      if (redis.status !== 'ready' && !(await isConnected())) {
-        throw unavailable(
+      if (redis.status !== 'ready' && !(await waitForConnection())) {
+        throw redisUnavailableError(
           `the connection is "${redis.status}"; check that Redis runs at the client's address`,
         );
       }
       const replies = await withinBudget(() => runScript(redis, batch));
       if (!Array.isArray(replies) || replies.length !== calls.length) {
-        throw unavailable(`a script for ${calls.length} keys returned ${JSON.stringify(replies)}`);
+        throw redisUnavailableError(`a script for ${calls.length} keys returned ${JSON.stringify(replies)}`);
       }
       calls.forEach(({ resolve }, index) => resolve(replies[index]));
     } catch (error) {
       if (calls.length > 1 && codeOf(error) === 'CROSSSLOT') {
         // A cluster behind a proxy. The script was refused as a whole.
         maxKeys = 1;
-        for (const call of calls) void send({ ...batch, calls: [call] });
+        for (const call of calls) void sendBatch({ ...batch, calls: [call] });
         return;
       }
-      for (const { reject } of calls) reject(unavailable(error));
+      for (const { reject } of calls) reject(redisUnavailableError(error));
     }
   };
   const enqueueCall = tickBatch<ScriptCall, unknown>(flushAtTickEnd, (pendingCalls) => {
-    const batches = new Map<string, Batch>();
+    const batches = new Map<string, ScriptBatch>();
     for (const { item, answer } of pendingCalls) {
       const { script, shared } = item;
       const name = `${script.name} ${shared.join(' ')}`;
@@ -83,8 +85,12 @@ export function redisCalls(redis: Redis | Cluster, clock: Clock, timeoutMs: numb
     }
     for (const batch of batches.values()) {
       const { calls } = batch;
-      for (let from = 0; from < calls.length; from += maxKeys) {
-        void send(calls.length <= maxKeys ? batch : { ...batch, calls: calls.slice(from, from + maxKeys) });
+      for (let startIndex = 0; startIndex < calls.length; startIndex += maxKeys) {
+        void sendBatch(
+          calls.length <= maxKeys
+            ? batch
+            : { ...batch, calls: calls.slice(startIndex, startIndex + maxKeys) },
+        );
       }
     }
   });
@@ -94,7 +100,7 @@ export function redisCalls(redis: Redis | Cluster, clock: Clock, timeoutMs: numb
 /** Flushes after all pending microtasks, so that the deliveries resumed by one reply share the next command. */
 const flushAtTickEnd = (flush: () => void): void => process.nextTick(flush);
 
-async function runScript(redis: Redis | Cluster, { script, shared, calls }: Batch): Promise<unknown> {
+async function runScript(redis: Redis | Cluster, { script, shared, calls }: ScriptBatch): Promise<unknown> {
   const args: (string | number | Buffer)[] = calls.map(({ key }) => key);
   args.push(...shared);
   const records: Buffer[] = [];
@@ -119,22 +125,22 @@ function connectionWaiter(redis: Redis | Cluster, clock: Clock, timeoutMs: numbe
   const nextStatusChange = (): AbortSignal => {
     if (statusChange !== undefined) return statusChange.signal;
     const next = new AbortController();
-    const settle = (): void => {
-      redis.off('ready', settle).off('end', settle);
+    const onStatusChange = (): void => {
+      redis.off('ready', onStatusChange).off('end', onStatusChange);
       statusChange = undefined;
       next.abort();
     };
-    redis.once('ready', settle).once('end', settle);
+    redis.once('ready', onStatusChange).once('end', onStatusChange);
     statusChange = next;
     return next.signal;
   };
   return async () => {
     if (redis.status === 'ready') return true;
     if (redis.status === 'end') return false;
-    const changed = nextStatusChange();
+    const statusSignal = nextStatusChange();
     // A failure shows in the status; the client goes on trying as it is configured.
     if (redis.status === 'wait') redis.connect().catch(() => {});
-    await sleep(clock, timeoutMs, changed);
+    await sleep(clock, timeoutMs, statusSignal);
     return (redis.status as string) === 'ready';
   };
 }
@@ -152,7 +158,7 @@ const HINT_BY_ERROR_CODE: ReadonlyMap<string, string> = new Map([
   ['NOPERM', 'the user may not run scripts on these keys'],
 ]);
 
-export function unavailable(error: unknown): TransientError {
+export function redisUnavailableError(error: unknown): TransientError {
   if (error instanceof TransientError) return error;
   const code = codeOf(error);
   const hint = code === undefined ? undefined : HINT_BY_ERROR_CODE.get(code);

@@ -7,13 +7,13 @@ import { withTimeLimit } from '../../async/time-limit.ts';
 import { type Clock, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
 import type { ClaimStore } from '../claim-store.ts';
-import { unavailable } from './calls.ts';
+import { redisUnavailableError } from './calls.ts';
 import { infoFields } from './info.ts';
 import { redisClaims, redisTls } from './index.ts';
 
 export { evictionPolicy } from './index.ts';
 
-type Client = Redis | Cluster;
+type RedisClient = Redis | Cluster;
 
 type RedisConnectionOptions = Readonly<{
   /** The limit on a wait for the connection, and on each call of the claim store. */
@@ -22,43 +22,43 @@ type RedisConnectionOptions = Readonly<{
   socketTimeout?: Duration;
   onError(error: Error): void;
   /** Called after every connect and reconnect. */
-  onReady?(client: Client): void;
+  onReady?(client: RedisClient): void;
   clock?: Clock;
 }>;
 
 type RedisConnection = Readonly<{
   /** Waits until the client is ready, or rejects with `STORE_UNAVAILABLE`. The client keeps reconnecting. */
-  client(): Promise<Client>;
+  client(): Promise<RedisClient>;
   claims(prefix: string): ClaimStore;
   close(): void;
 }>;
 
 export function connectRedis(url: string, options: RedisConnectionOptions): RedisConnection {
   const { callTimeout, socketTimeout = '5s', onError, onReady, clock = systemClock() } = options;
-  const callMs = toMilliseconds(callTimeout, 'callTimeout');
-  const socketMs = toMilliseconds(socketTimeout, 'socketTimeout');
+  const callTimeoutMs = toMilliseconds(callTimeout, 'callTimeout');
+  const socketTimeoutMs = toMilliseconds(socketTimeout, 'socketTimeout');
   const initialClient = new Redis(url, {
     // A queued claim could be sent after its delivery has given up.
     enableOfflineQueue: false,
     maxRetriesPerRequest: 1,
-    socketTimeout: socketMs,
+    socketTimeout: socketTimeoutMs,
     ...redisTls(url),
   });
   /** Undefined until the first connection has shown whether the server is part of a cluster. */
-  let activeClient: Client | undefined;
-  let nextReady = Promise.withResolvers<Client>();
+  let activeClient: RedisClient | undefined;
+  let nextReadyClient = Promise.withResolvers<RedisClient>();
   let isClosed = false;
 
-  const notifyReady = (redis: Client): void => {
-    nextReady.resolve(redis);
-    nextReady = Promise.withResolvers();
+  const notifyReady = (redis: RedisClient): void => {
+    nextReadyClient.resolve(redis);
+    nextReadyClient = Promise.withResolvers();
     onReady?.(redis);
   };
   const chooseClient = async (): Promise<void> => {
     const isCluster = await hasOtherNodes(initialClient);
     if (isClosed || activeClient?.isCluster === true) return;
     if (!isCluster) return notifyReady((activeClient = initialClient));
-    const cluster = clusterOf(initialClient, socketMs);
+    const cluster = clusterOf(initialClient, socketTimeoutMs);
     cluster.on('error', onError).on('node error', onError);
     cluster.on('ready', () => notifyReady(cluster));
     initialClient.disconnect();
@@ -68,19 +68,19 @@ export function connectRedis(url: string, options: RedisConnectionOptions): Redi
   initialClient.on('error', onError).on('ready', () => void chooseClient().catch(onError));
 
   const notConnectedError = (): Error =>
-    unavailable(
+    redisUnavailableError(
       `the connection is "${(activeClient ?? initialClient).status}"; check that Redis runs at REDIS_URL`,
     );
-  const client = async (): Promise<Client> =>
+  const client = async (): Promise<RedisClient> =>
     activeClient?.status === 'ready'
       ? activeClient
-      : withTimeLimit(clock, callMs, () => nextReady.promise, notConnectedError);
+      : withTimeLimit(clock, callTimeoutMs, () => nextReadyClient.promise, notConnectedError);
 
   return {
     client,
     claims(prefix) {
-      const stores = new Map<Client, ClaimStore>();
-      const store = async (): Promise<ClaimStore> => {
+      const stores = new Map<RedisClient, ClaimStore>();
+      const activeStore = async (): Promise<ClaimStore> => {
         // The store waits for a reconnect by itself, within the timeout of its call.
         const redis = activeClient ?? (await client());
         const claimStore = stores.get(redis) ?? redisClaims(redis, { prefix, callTimeout, clock });
@@ -88,10 +88,10 @@ export function connectRedis(url: string, options: RedisConnectionOptions): Redi
         return claimStore;
       };
       return {
-        claim: async (request) => (await store()).claim(request),
-        renew: async (held, nonce) => (await store()).renew(held, nonce),
-        complete: async (held) => (await store()).complete(held),
-        release: async (held) => (await store()).release(held),
+        claim: async (request) => (await activeStore()).claim(request),
+        renew: async (held, nonce) => (await activeStore()).renew(held, nonce),
+        complete: async (held) => (await activeStore()).complete(held),
+        release: async (held) => (await activeStore()).release(held),
       };
     },
     close() {

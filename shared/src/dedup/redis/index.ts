@@ -12,7 +12,7 @@ import { textOf } from '../../core/errors.ts';
 import { consoleLog } from '../../core/log.ts';
 import { createClaimTimeBudget } from '../claim-budget.ts';
 import type { ClaimAnswer, ClaimRequest, ClaimStore } from '../claim-store.ts';
-import { redisCalls, unavailable } from './calls.ts';
+import { redisCalls, redisUnavailableError } from './calls.ts';
 import { readInfo } from './info.ts';
 import { claimValue, fingerprintOf, recordKey, recordOf } from './records.ts';
 import { CLAIM_SCRIPT, COMPLETE_SCRIPT, RELEASE_SCRIPT, RENEW_SCRIPT } from './scripts.ts';
@@ -29,7 +29,7 @@ export type RedisClaimsOptions = Readonly<{
 
 const checkRedisClient = port(['evalsha', 'eval', 'once'], 'an ioredis client, for example new Redis(url)');
 
-type Claimed = Extract<ClaimAnswer, { kind: 'claimed' }>;
+type GrantedClaim = Extract<ClaimAnswer, { kind: 'claimed' }>;
 
 export type RedisLookOptions = Readonly<{
   /** The timeout for reading the server's settings (default `5s`, at least `1ms`). */
@@ -62,7 +62,7 @@ export function redisClaims(redis: Redis | Cluster, options: RedisClaimsOptions 
   });
   const { prefix = 'ps-once:', callTimeout = '5s', clock = systemClock() } = options;
   const timeoutMs = toMilliseconds(callTimeout, 'callTimeout');
-  const call = redisCalls(redis, clock, timeoutMs);
+  const callScript = redisCalls(redis, clock, timeoutMs);
   if (redis.listenerCount('error') === 0) reportOutages(redis);
 
   return {
@@ -70,24 +70,24 @@ export function redisClaims(redis: Redis | Cluster, options: RedisClaimsOptions 
       const { key, owner, leaseMs, mayTakeOver } = request;
       const sharedArguments = [leaseMs, mayTakeOver ? 1 : 0];
       return parseClaimReply(
-        await call(CLAIM_SCRIPT, sharedArguments, recordKey(prefix, key), owner),
+        await callScript(CLAIM_SCRIPT, sharedArguments, recordKey(prefix, key), owner),
         request,
       );
     },
     async renew(held, nonce) {
       const { key, owner, leaseMs } = held.request;
-      const reply = await call(RENEW_SCRIPT, [leaseMs], recordKey(prefix, key), owner);
+      const reply = await callScript(RENEW_SCRIPT, [leaseMs], recordKey(prefix, key), owner);
       return Number(reply) === 1 ? { kind: 'renewed', held, nonce } : { kind: 'lost' };
     },
     async complete({ request, revision }) {
       const { key, owner, fingerprint, retentionMs, messageId } = request;
       const record = recordOf(owner, revision, fingerprint, messageId);
       const claim = claimValue(owner, revision);
-      const reply = await call(COMPLETE_SCRIPT, [retentionMs], recordKey(prefix, key), claim, record);
+      const reply = await callScript(COMPLETE_SCRIPT, [retentionMs], recordKey(prefix, key), claim, record);
       return Number(reply) === 1 ? 'completed' : 'stolen';
     },
     async release({ request }) {
-      await call(RELEASE_SCRIPT, [], recordKey(prefix, request.key), request.owner);
+      await callScript(RELEASE_SCRIPT, [], recordKey(prefix, request.key), request.owner);
     },
   };
 }
@@ -152,35 +152,35 @@ function checkHostName(host: string, certificate: PeerCertificate): Error | unde
 
 function parseClaimReply(reply: unknown, request: ClaimRequest): ClaimAnswer {
   // The usual reply is only the token.
-  if (!Array.isArray(reply)) return toClaimed(request, String(reply), false);
-  const [kind = '', first = '', second = '', third = ''] = reply as readonly string[];
+  if (!Array.isArray(reply)) return toGrantedClaim(request, String(reply), false);
+  const [kind = '', firstField = '', secondField = '', thirdField = ''] = reply as readonly string[];
   switch (kind) {
     case 'recovered':
     case 'adopted':
       return {
-        ...toClaimed(request, first, kind === 'adopted'),
+        ...toGrantedClaim(request, firstField, kind === 'adopted'),
         ...(kind === 'recovered' && { recovered: true }),
       };
     case 'busy':
-      return { kind: 'inProgress', remainingMs: Math.max(0, Number(first)) };
+      return { kind: 'inProgress', remainingMs: Math.max(0, Number(firstField)) };
     case 'done': {
-      const storedFingerprint = first === 'packed' ? fingerprintOf(second) : second;
-      const isSame =
-        first === 'packed'
+      const storedFingerprint = firstField === 'packed' ? fingerprintOf(secondField) : secondField;
+      const isSameFingerprint =
+        firstField === 'packed'
           ? request.fingerprint.startsWith(storedFingerprint)
           : request.fingerprint === storedFingerprint;
-      const fingerprint = isSame ? request.fingerprint : storedFingerprint;
-      return { kind: isSame ? 'duplicate' : 'conflict', fingerprint, messageId: third };
+      const fingerprint = isSameFingerprint ? request.fingerprint : storedFingerprint;
+      return { kind: isSameFingerprint ? 'duplicate' : 'conflict', fingerprint, messageId: thirdField };
     }
     case 'unrecognised':
-      return { kind: 'unrecognised', what: first };
+      return { kind: 'unrecognised', what: firstField };
     default:
-      throw unavailable(`the claim script returned ${JSON.stringify(reply)}`);
+      throw redisUnavailableError(`the claim script returned ${JSON.stringify(reply)}`);
   }
 }
 
 /** The token serves as the revision, because the completed record stores it. */
-const toClaimed = (request: ClaimRequest, token: string, adopted: boolean): Claimed => ({
+const toGrantedClaim = (request: ClaimRequest, token: string, adopted: boolean): GrantedClaim => ({
   kind: 'claimed',
   held: { request, revision: token },
   fencingToken: token,
@@ -189,11 +189,11 @@ const toClaimed = (request: ClaimRequest, token: string, adopted: boolean): Clai
 
 /** Logs one line per outage. ioredis would print a stack trace for every connection attempt. */
 function reportOutages(redis: Redis | Cluster): void {
-  let isReported = false;
-  redis.on('ready', () => (isReported = false));
+  let isOutageReported = false;
+  redis.on('ready', () => (isOutageReported = false));
   redis.on('error', (error: Error) => {
-    if (isReported || redis.listenerCount('error') > 1) return;
-    isReported = true;
+    if (isOutageReported || redis.listenerCount('error') > 1) return;
+    isOutageReported = true;
     // A name with several addresses fails with an error that has no text of its own.
     const cause: unknown = error instanceof AggregateError ? error.errors[0] : error;
     consoleLog().error("Could not connect to Redis. Start it, or correct the client's URL.", {

@@ -36,9 +36,9 @@ export function recordOf(owner: string, token: string, fingerprint: string, mess
     writeHeader(record, format, token, fingerprint);
     return record;
   }
-  const bytes = HEADER_BYTES + (format === 1 ? 9 : 16);
-  const record = Buffer.allocUnsafe(2 + bytes);
-  record.writeUInt16BE(bytes);
+  const recordLength = HEADER_BYTES + (format === 1 ? 9 : 16);
+  const record = Buffer.allocUnsafe(2 + recordLength);
+  record.writeUInt16BE(recordLength);
   writeHeader(record, format, token, fingerprint);
   if (format === 1) {
     record.writeUIntBE(Number(messageId.slice(0, -9)), 2 + HEADER_BYTES, 5);
@@ -56,9 +56,9 @@ function writeHeader(record: Buffer, format: number, token: string, fingerprint:
 }
 
 function withLengthPrefix(text: string): Buffer {
-  const bytes = Buffer.byteLength(text, 'utf8');
-  const record = Buffer.allocUnsafe(2 + bytes);
-  record.writeUInt16BE(bytes);
+  const recordLength = Buffer.byteLength(text, 'utf8');
+  const record = Buffer.allocUnsafe(2 + recordLength);
+  record.writeUInt16BE(recordLength);
   record.write(text, 2, 'utf8');
   return record;
 }
@@ -69,7 +69,8 @@ function idFormatOf(messageId: string): 1 | 2 | 3 {
 }
 
 /** The beginning of the fingerprint that a packed record holds. */
-export const fingerprintOf = (bits: string): string => Buffer.from(bits, 'hex').toString('base64url');
+export const fingerprintOf = (hexDigits: string): string =>
+  Buffer.from(hexDigits, 'hex').toString('base64url');
 
 /**
  * In Lua: `read` a key → 'absent' | 'unrecognised' what | 'c' owner token (of the lease left, ms) | 'd' owner

@@ -24,7 +24,7 @@ export const EXPIRED_CLAIM_RETENTION_MS = 900_000;
  * Lease in ms, 1 if it may take over; for each key: owner
  * → token | recovered token | adopted token | busy ms | done form fingerprint ID | unrecognised what
  */
-export const CLAIM_SCRIPT = script(
+export const CLAIM_SCRIPT = defineScript(
   'claim',
   2,
   `
@@ -51,7 +51,7 @@ end
 );
 
 /** Lease in ms; for each key: owner → 1 (renewed) | 0 (lost) */
-export const RENEW_SCRIPT = script(
+export const RENEW_SCRIPT = defineScript(
   'renew',
   1,
   `
@@ -69,7 +69,7 @@ end
  * Retention in ms, all records (each after its length in two bytes); for each key: its claim as it was written
  * → 1 (completed) | 0 (stolen)
  */
-export const COMPLETE_SCRIPT = script(
+export const COMPLETE_SCRIPT = defineScript(
   'complete',
   2,
   `
@@ -92,7 +92,7 @@ end
 );
 
 /** For each key: owner → 1 */
-export const RELEASE_SCRIPT = script(
+export const RELEASE_SCRIPT = defineScript(
   'release',
   0,
   `
@@ -108,7 +108,7 @@ end
  * Changes nothing. `ms` is how long the lease or the record still counts.
  * → absent | unrecognised what | claimed ms owner token | whole ms fingerprint ID | packed ms fingerprint ID
  */
-export const INSPECT_SCRIPT = script(
+export const INSPECT_SCRIPT = defineScript(
   'look',
   0,
   `
@@ -123,7 +123,7 @@ end
 );
 
 /** `body` defines the Lua function for one key. The first `sharedArgumentCount` arguments apply to all keys. */
-function script(name: string, sharedArgumentCount: number, body: string): Script {
+function defineScript(name: string, sharedArgumentCount: number, body: string): Script {
   const source = `local LINGER = ${EXPIRED_CLAIM_RETENTION_MS}
 ${READ_RECORD_LUA}${body}
 local answers = {}

@@ -5,7 +5,7 @@ import { type DeskWorld, deskWorld, EDITOR } from '../../fixtures/desk-world.ts'
 import { latest as newestWins } from '../../policies/latest.ts';
 import { memoryLatest } from '../../policies/latest/memory.ts';
 import type { RetryResult } from '../dead-letters/last-retry.ts';
-import { show as showAction } from '../dead-letters/show.ts';
+import { showDeadLetterAction as showAction } from '../dead-letters/show.ts';
 import { perform } from '../perform.ts';
 import { progressOf } from '../plans/plan.ts';
 

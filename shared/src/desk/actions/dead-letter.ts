@@ -84,15 +84,15 @@ async function readDeadLetterInState(
   state: DeadLetter['state'],
   version: string | undefined,
 ) {
-  const stored = await readDeadLetter(records, id);
-  const isStale = version !== undefined && version !== stored.version;
-  if (stored.value.state === state) {
+  const storedLetter = await readDeadLetter(records, id);
+  const isStale = version !== undefined && version !== storedLetter.version;
+  if (storedLetter.value.state === state) {
     if (isStale) throw staleVersionError(id);
-    return stored;
+    return storedLetter;
   }
   if (isStale) return undefined;
   throw notPossibleError(
-    `Dead letter ${id} is ${stored.value.state}, but this action needs one that is ${state}.`,
+    `Dead letter ${id} is ${storedLetter.value.state}, but this action needs one that is ${state}.`,
   );
 }
 
@@ -136,16 +136,21 @@ const resolveAction = action({
     { id, by, reason, version, delay = 'original', ...options },
     actor,
   ): Promise<SingleChangeResult> {
-    const stored = await readDeadLetterInState(desk, id, by === 'restore' ? 'discarded' : 'open', version);
-    if (stored === undefined) return { id };
+    const storedLetter = await readDeadLetterInState(
+      desk,
+      id,
+      by === 'restore' ? 'discarded' : 'open',
+      version,
+    );
+    if (storedLetter === undefined) return { id };
     const context = { desk, actor, reason };
-    if (by !== 'retry') return draftAndApplyPlan(context, by === 'discard' ? discard : restore, stored);
-    const message = await readEditedMessage(desk.records, stored.value);
+    if (by !== 'retry') return draftAndApplyPlan(context, by === 'discard' ? discard : restore, storedLetter);
+    const message = await readEditedMessage(desk.records, storedLetter.value);
     return draftAndApplyPlan(
       context,
       relaunch,
-      stored,
-      await checkRetry(desk, stored.value, message, { ...options, delay }),
+      storedLetter,
+      await checkRetry(desk, storedLetter.value, message, { ...options, delay }),
     );
   },
 });
@@ -170,12 +175,12 @@ const editAndRetryAction = action({
   ): Promise<SingleChangeResult> {
     if (!canSeeData(actor))
       throw new PermanentError('DESK_FORBIDDEN', 'You cannot edit a message whose content Desk hides.');
-    let stored = await readDeadLetterInState(desk, id, 'open', version);
-    if (stored === undefined) return { id };
+    let storedLetter = await readDeadLetterInState(desk, id, 'open', version);
+    if (storedLetter === undefined) return { id };
     const context = { desk, actor, reason };
-    const currentMessage = await readEditedMessage(desk.records, stored.value);
-    const changes = diffAttributes(currentMessage, attributes);
-    const attributeEdit = changes && parseEdit({ ...changes, newDedupIds: false });
+    const currentMessage = await readEditedMessage(desk.records, storedLetter.value);
+    const attributeChanges = diffAttributes(currentMessage, attributes);
+    const attributeEdit = attributeChanges && parseEdit({ ...attributeChanges, newDedupIds: false });
     const editedMessage = {
       ...(attributeEdit ? applyEdit(currentMessage, attributeEdit) : currentMessage),
       data: data ?? currentMessage.data,
@@ -187,49 +192,49 @@ const editAndRetryAction = action({
     // Nothing is stored unless the edited message would be sent.
     const delay =
       retryOptions.delay ?? (attributeEdit?.set[ATTRIBUTE.delay] === undefined ? 'original' : 'restart');
-    const edited = { ...stored.value, edits: [{ plan: '', set: {}, unset: [] }] };
-    const input = await checkRetry(desk, edited, editedMessage, { ...retryOptions, delay });
+    const editedLetter = { ...storedLetter.value, edits: [{ plan: '', set: {}, unset: [] }] };
+    const input = await checkRetry(desk, editedLetter, editedMessage, { ...retryOptions, delay });
     if (hasNewData) {
       // The copy has the original's reason but no edits, which the dry run would take for an unchanged message.
-      return draftAndApplyPlan(context, relaunch, await replaceWithCopy(desk, stored, editedMessage), {
+      return draftAndApplyPlan(context, relaunch, await replaceWithCopy(desk, storedLetter, editedMessage), {
         ...input,
         force: true,
       });
     }
-    const { plan } = await draftAndApplyPlan(context, edit, stored, changes);
+    const { plan } = await draftAndApplyPlan(context, edit, storedLetter, attributeChanges);
     if (plan?.state === 'running')
       throw notPossibleError(
         `The edit is still running as plan ${plan.id}. Retry the dead letter when it is done.`,
       );
-    stored = await readDeadLetter(desk.records, id);
-    if (stored.value.plan !== plan?.id) throw staleVersionError(id);
-    return draftAndApplyPlan(context, relaunch, stored, input);
+    storedLetter = await readDeadLetter(desk.records, id);
+    if (storedLetter.value.plan !== plan?.id) throw staleVersionError(id);
+    return draftAndApplyPlan(context, relaunch, storedLetter, input);
   },
 });
 
 /** Compares whole lines, so an unchanged attribute stays as it is even if its name contains "=". */
 function diffAttributes(message: Message, lines: readonly string[]) {
   if (lines.length === 0) return undefined;
-  const current = attributeLines(message);
-  const set = lines.filter((line) => !current.includes(line));
+  const currentLines = attributeLines(message);
+  const linesToSet = lines.filter((line) => !currentLines.includes(line));
   const protectedNames = [
-    ...Object.keys(parameter.parseAttributes('attributes', set)),
+    ...Object.keys(parameter.parseAttributes('attributes', linesToSet)),
     ATTRIBUTE.dedupId,
     ...ORIGIN_ATTRIBUTES,
   ];
-  const unset = Object.entries(message.attributes)
+  const namesToUnset = Object.entries(message.attributes)
     .filter(([name, value]) => !lines.includes(`${name}=${value}`) && !protectedNames.includes(name))
     .map(([name]) => name);
-  return set.length + unset.length === 0 ? undefined : { set, unset };
+  return linesToSet.length + namesToUnset.length === 0 ? undefined : { set: linesToSet, unset: namesToUnset };
 }
 
 /** A stored message never changes, so new data becomes a dead letter of its own. One commit also discards the original. */
 async function replaceWithCopy(
   { records, clock }: Desk,
-  original: Stored<DeadLetter>,
+  originalLetter: Stored<DeadLetter>,
   message: Message,
 ): Promise<Stored<DeadLetter>> {
-  const { plan: _, ...letter } = original.value;
+  const { plan: _, ...letter } = originalLetter.value;
   const id = deadLetterId(letter.consumer, message);
   if ((await findDeadLetter(records, id)) !== undefined)
     throw notPossibleError(`Dead letter ${id} already has this content. Retry that one.`);
@@ -239,11 +244,11 @@ async function replaceWithCopy(
     { collection: 'dead-letters', id, expiresAtMs: nowMs + CLOSED_DEAD_LETTER_RETENTION_MS },
     message,
   );
-  const copy = { ...letter, id, parts, edits: [], dataBytes: message.data.length };
-  const [mainWrite, ...partWrites] = deadLetterWrites(copy, 'absent', nowMs);
-  const discarded = deadLetterWrites({ ...letter, state: 'discarded' }, original.version, nowMs);
-  if (!(await records.commit([{ ...mainWrite, bytes }, ...partWrites, ...discarded])))
-    throw staleVersionError(original.id);
+  const letterCopy = { ...letter, id, parts, edits: [], dataBytes: message.data.length };
+  const [mainWrite, ...partWrites] = deadLetterWrites(letterCopy, 'absent', nowMs);
+  const discardWrites = deadLetterWrites({ ...letter, state: 'discarded' }, originalLetter.version, nowMs);
+  if (!(await records.commit([{ ...mainWrite, bytes }, ...partWrites, ...discardWrites])))
+    throw staleVersionError(originalLetter.id);
   return readDeadLetter(records, id);
 }
 

@@ -121,7 +121,7 @@ export const summarizeFindings = (findings: readonly Finding[]): string =>
     return length === 0 ? [] : [`${length} ${status}`];
   }).join(', ');
 
-export const doctor = action({
+export const doctorAction = action({
   name: 'doctor',
   title: 'Checks',
   summary: 'Compares your deployment with its description, and shows how to fix each difference.',
@@ -170,7 +170,7 @@ function findingsTable(
   );
 }
 
-export const traffic = action({
+export const trafficAction = action({
   name: 'traffic',
   title: 'Traffic',
   summary: 'Shows the backlog, wait time and throughput of each function and subscriber.',

@@ -17,10 +17,10 @@ import {
   type Values,
 } from '../core/view.ts';
 import { jobTimeline } from './job-timeline.ts';
-import { errorText, JOB_FILTER, listDead, MISSING_DATABASE_TEXT, openJobs } from './jobs.ts';
+import { errorText, JOB_FILTER, listDeadJobs, MISSING_DATABASE_TEXT, openJobs } from './jobs.ts';
 import { jsonPreview } from './json-preview.ts';
 
-const STATES = ['dead', 'running', 'ready', 'waiting', 'done', 'cancelled'] as const;
+const JOB_STATES = ['dead', 'running', 'ready', 'waiting', 'done', 'cancelled'] as const;
 const JOB_STATE_LABELS: Readonly<Record<JobState, string>> = {
   dead: 'Dead',
   running: 'Running',
@@ -38,7 +38,7 @@ const TONE_BY_STATE: Readonly<Partial<Record<JobState, 'good' | 'warning' | 'err
 const RETENTION_NOTE = `A done or cancelled job is kept for ${LOG_RETENTION_MS / 86_400_000} days, without its payload`;
 
 const LIST_PARAMETERS = {
-  state: parameter.withDefault(parameter.choice('only jobs in this state', STATES), 'dead'),
+  state: parameter.withDefault(parameter.choice('only jobs in this state', JOB_STATES), 'dead'),
   ...JOB_FILTER,
   ...parameter.PAGINATION,
 } as const;
@@ -58,7 +58,7 @@ async function listJobs(
   if (pageToken !== undefined && !isJobId(pageToken))
     throw optionError('pageToken', pageToken, 'the nextPageToken of the previous page');
   if (state === 'dead') {
-    const { items, next } = await listDead(desk, input, {
+    const { items, next } = await listDeadJobs(desk, input, {
       limit: pageSize,
       ...(pageToken && { after: pageToken }),
     });
@@ -78,7 +78,7 @@ async function listJobs(
   return { ...page, jobs: page.jobs.filter((job) => errorText(lastErrorOf(job)).includes(error)) };
 }
 
-function stateLinks(current: JobState, role: string | undefined, counts: Depths | undefined): Block {
+function stateLinks(currentState: JobState, role: string | undefined, counts: Depths | undefined): Block {
   const labelOf = (state: JobState): string => {
     const count = state === 'done' || state === 'cancelled' ? undefined : counts?.[state];
     if (count === undefined) return JOB_STATE_LABELS[state];
@@ -86,8 +86,8 @@ function stateLinks(current: JobState, role: string | undefined, counts: Depths 
   };
   return {
     kind: 'links',
-    links: STATES.map((state) => link(labelOf(state), 'jobs list', { state, role })),
-    current: labelOf(current),
+    links: JOB_STATES.map((state) => link(labelOf(state), 'jobs list', { state, role })),
+    current: labelOf(currentState),
   };
 }
 
@@ -131,7 +131,7 @@ const listAction = action({
     if (!hasDatabase) return [{ kind: 'text', text: `There is no ${MISSING_DATABASE_TEXT}.` }];
     const { state, role, error, pageToken } = input;
     const isFiltered = (role ?? error) !== undefined;
-    const select: Table['select'] = {
+    const rowSelection: Table['select'] = {
       parameter: 'ids',
       values: jobs.map(({ id }) => id),
       calls: jobActionLinks(' selected', {}),
@@ -149,7 +149,7 @@ const listAction = action({
           ...cellsOf(job),
         ]),
         empty: `No ${state} jobs${pageQualifier(pageToken, nextPageToken)}${isFiltered ? ' match the filter' : ''}.`,
-        ...(state === 'dead' && { select }),
+        ...(state === 'dead' && { select: rowSelection }),
       },
       state === 'dead' && isFiltered && links(...jobActionLinks(' all', { role, error })),
       nextPage('jobs list', input, nextPageToken),

@@ -3,7 +3,7 @@ import type { JobDetails, JobEnd } from '../../jobs/job-views.ts';
 import type { Cell, Table } from '../core/view.ts';
 import { errorText } from './jobs.ts';
 
-type Row = readonly Cell[];
+type TimelineRow = readonly Cell[];
 
 const OUTCOME_CELLS: Readonly<Record<string, Cell>> = {
   done: { text: 'Completed', tone: 'good' },
@@ -16,27 +16,27 @@ const formatMs = (ms: number): string =>
 
 function outcomeRows(
   { outcome, finishedAt, pickedUpMs, ranMs }: JobEnd,
-  attempt: string,
+  attemptLabel: string,
   error?: string,
-): Row[] {
+): TimelineRow[] {
   const title = OUTCOME_CELLS[outcome] ?? outcome;
   if (ranMs === undefined) return [[finishedAt, title, error]];
-  const wait = pickedUpMs === undefined ? '' : `Waited ${formatMs(pickedUpMs)} for a worker.`;
+  const waitText = pickedUpMs === undefined ? '' : `Waited ${formatMs(pickedUpMs)} for a worker.`;
   return [
-    [new Date(finishedAt.getTime() - ranMs), `${attempt} started`, wait],
+    [new Date(finishedAt.getTime() - ranMs), `${attemptLabel} started`, waitText],
     [finishedAt, title, `Ran for ${formatMs(ranMs)}. ${error ?? ''}`.trim()],
   ];
 }
 
 /** `error` is the last error, if it belongs to these attempts. */
-function failedRows(count: number, error = ''): Row[] {
+function failedRows(count: number, error = ''): TimelineRow[] {
   if (count < 1 && error === '') return [];
   // An attempt that failed because of an outage does not count, but it leaves its error.
-  const attempts = count < 1 ? 'An attempt' : count === 1 ? 'Attempt 1' : `Attempts 1 to ${count}`;
-  return [[undefined, { text: `${attempts} failed`, tone: 'warning' }, error && `Last error: ${error}`]];
+  const attemptsLabel = count < 1 ? 'An attempt' : count === 1 ? 'Attempt 1' : `Attempts 1 to ${count}`;
+  return [[undefined, { text: `${attemptsLabel} failed`, tone: 'warning' }, error && `Last error: ${error}`]];
 }
 
-function unfinishedRows(job: JobDetails): Row[] {
+function unfinishedRows(job: JobDetails): TimelineRow[] {
   const { state, attempts, runAt, lease, cancelAsked } = job;
   if (state !== 'running') {
     const nextAttemptText = `Attempt ${attempts + 1} is ${state === 'ready' ? 'waiting for a worker' : 'scheduled'}`;
@@ -49,14 +49,14 @@ function unfinishedRows(job: JobDetails): Row[] {
   ];
 }
 
-function finishedRows(job: JobDetails, end: JobEnd | undefined): Row[] {
+function finishedRows(job: JobDetails, jobEnd: JobEnd | undefined): TimelineRow[] {
   const error = job.state === 'dead' ? errorText(job.error) : undefined;
   // Postgres keeps a dead job for longer than its log entry.
-  if (end === undefined) return [[undefined, OUTCOME_CELLS[job.state], error]];
-  const wasRunning = end.ranMs !== undefined || job.state === 'dead';
+  if (jobEnd === undefined) return [[undefined, OUTCOME_CELLS[job.state], error]];
+  const wasRunning = jobEnd.ranMs !== undefined || job.state === 'dead';
   return [
     ...failedRows(job.attempts - (wasRunning ? 1 : 0)),
-    ...outcomeRows(end, `Attempt ${Math.max(job.attempts, 1)}`, error),
+    ...outcomeRows(jobEnd, `Attempt ${Math.max(job.attempts, 1)}`, error),
   ];
 }
 
@@ -70,8 +70,8 @@ export function jobTimeline(job: JobDetails): Table {
     columns: ['Time', 'Event', 'Details'],
     rows: [
       [job.createdAt, 'Enqueued', ''],
-      ...outcomesBeforeRelaunch.flatMap((end) => [
-        ...outcomeRows(end, 'Last attempt'),
+      ...outcomesBeforeRelaunch.flatMap((jobEnd) => [
+        ...outcomeRows(jobEnd, 'Last attempt'),
         [undefined, 'Relaunched', ''],
       ]),
       ...(isFinished ? finishedRows(job, job.ends.at(-1)) : unfinishedRows(job)),

@@ -36,7 +36,7 @@ export const JOB_FILTER = {
 export const errorText = (error: JobError | undefined): string =>
   error ? `${error.code}: ${error.text}` : '';
 
-export async function listDead(
+export async function listDeadJobs(
   desk: Desk,
   { role, error = '' }: parameter.InputOf<typeof JOB_FILTER>,
   page: Readonly<{ limit: number; after?: string }>,
@@ -46,7 +46,7 @@ export async function listDead(
 }
 
 /** Dead jobs are listed by descending ID. */
-async function findDead(desk: Desk, id: string): Promise<DeadJob | undefined> {
+async function findDeadJob(desk: Desk, id: string): Promise<DeadJob | undefined> {
   if (!/^[1-9]\d{0,17}$/.test(id)) throw optionError('ids', id, 'job IDs, which are positive integers');
   const { items } = await (await openJobs(desk)).queue.dead({ limit: 1, after: String(BigInt(id) + 1n) });
   return items.find((job) => job.id === id);
@@ -75,9 +75,9 @@ async function* selectDeadJobs({
           rank: job.createdMs,
           note: errorText(job.reason),
         };
-  for (const id of ids) yield candidateOf(id, await findDead(desk, id));
+  for (const id of ids) yield candidateOf(id, await findDeadJob(desk, id));
   if (ids.length > 0) return;
-  for await (const jobs of readAllPages((page) => listDead(desk, input, { limit: 200, ...page })))
+  for await (const jobs of readAllPages((page) => listDeadJobs(desk, input, { limit: 200, ...page })))
     yield* jobs.map((job) => candidateOf(job.id, job));
 }
 
@@ -87,7 +87,7 @@ async function applyIfUnchanged(
   { id, version }: Item,
   operation: 'relaunch' | 'discard',
 ): Promise<boolean> {
-  if (String((await findDead(desk, id))?.diedMs) !== version) return false;
+  if (String((await findDeadJob(desk, id))?.diedMs) !== version) return false;
   return (await (await openJobs(desk)).queue[operation]([id])) === 1;
 }
 

@@ -92,8 +92,8 @@ function explainDeadLetter(letter: FoundDeadLetter): Finding {
   const { id, consumer, state, attempts, changed } = letter;
   const error = letter.error === '' ? letter.reason : `${letter.reason}: ${letter.error}`;
   const openLink = link('Open the dead letter', 'dead-letters show', { id });
-  const change = describeChange(letter);
-  const subject = letter.number === undefined ? 'it' : `message ${letter.number}`;
+  const changeText = describeChange(letter);
+  const messageLabel = letter.number === undefined ? 'it' : `message ${letter.number}`;
   const events: TimelineEvent[] = [
     ...publishEvents(letter.publishedAt),
     {
@@ -113,14 +113,14 @@ function explainDeadLetter(letter: FoundDeadLetter): Finding {
     });
   }
   if (state !== 'open') {
-    const title = `${upperFirst(change)}${changed ? ` by ${changed.by}` : ''}`;
-    const plan = changed?.plan && link('Open the plan', 'plans show', { id: changed.plan });
-    events.push({ at: changed?.at, title, details: [plan] });
+    const title = `${upperFirst(changeText)}${changed ? ` by ${changed.by}` : ''}`;
+    const planLink = changed?.plan && link('Open the plan', 'plans show', { id: changed.plan });
+    events.push({ at: changed?.at, title, details: [planLink] });
   }
   return {
     rank: DEAD_LETTER_RANKS[letter.isReplaced ? 'relaunched' : state],
     tone: state === 'open' ? 'error' : 'warning',
-    verdict: `Dead-lettered by ${consumer}${state === 'open' ? '' : `, then ${change}`}: ${subject} failed with ${error}`,
+    verdict: `Dead-lettered by ${consumer}${state === 'open' ? '' : `, then ${changeText}`}: ${messageLabel} failed with ${error}`,
     steps: [openLink],
     events,
   };
@@ -170,18 +170,18 @@ function nextStepLinks({ consumer, state, isOverdue, missing, foundBy }: Consume
 
 function eventsOf(
   status: ConsumerStatus,
-  current: Readonly<{ title: string; tone: Tone }>,
+  statusEvent: Readonly<{ title: string; tone: Tone }>,
 ): readonly TimelineEvent[] {
   const { consumer, state, text, since, doneAt, dueAt, countsUntil } = status;
   if (state === 'unknown') return [];
   if (state === 'waiting' && dueAt !== undefined)
     return [
-      { at: since ?? status.publishedAt, ...current },
+      { at: since ?? status.publishedAt, ...statusEvent },
       { at: dueAt, title: `Due at ${consumer}` },
     ];
   if (state === 'done' && countsUntil !== undefined)
     return [
-      { at: doneAt, ...current, details: [status.messageId && `Message ID ${status.messageId}`] },
+      { at: doneAt, ...statusEvent, details: [status.messageId && `Message ID ${status.messageId}`] },
       {
         at: countsUntil,
         title: `The record at ${consumer} expires`,
@@ -190,5 +190,5 @@ function eventsOf(
     ];
   // A stream may have begun to wait before this message was published.
   const heldAt = since && status.publishedAt && status.publishedAt > since ? status.publishedAt : since;
-  return [{ at: doneAt ?? heldAt, ...current, details: [text] }];
+  return [{ at: doneAt ?? heldAt, ...statusEvent, details: [text] }];
 }

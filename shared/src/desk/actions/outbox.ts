@@ -69,10 +69,10 @@ const MIN_REPORTED_ATTEMPTS = 2;
 
 export function outboxChecks(desk: Desk): readonly OverviewCheck[] {
   return listOutboxes(desk).map((input) => {
-    const owner = input.consumer ?? 'Postgres';
+    const outboxOwner = input.consumer ?? 'Postgres';
     return {
-      subject: input.consumer === undefined ? 'the outbox in Postgres' : `the outbox of ${owner}`,
-      link: link(`${owner}: the outbox cannot publish some messages.`, 'outbox status', input),
+      subject: input.consumer === undefined ? 'the outbox in Postgres' : `the outbox of ${outboxOwner}`,
+      link: link(`${outboxOwner}: the outbox cannot publish some messages.`, 'outbox status', input),
       async holds() {
         const outbox = await outboxFor(desk, input.consumer);
         const [{ streams, rows }, retryingStreams = [], retryingRows = [], ageMs] = await Promise.all([
@@ -82,14 +82,14 @@ export function outboxChecks(desk: Desk): readonly OverviewCheck[] {
           oldestPendingMs(outbox),
         ]);
         if (streams.length + rows.length > 0) return true;
-        const retrying = [...retryingStreams, ...retryingRows].find(
+        const retryingEntry = [...retryingStreams, ...retryingRows].find(
           ({ attempts }) => attempts >= MIN_REPORTED_ATTEMPTS,
         );
-        if (retrying !== undefined)
-          return `${owner}: the outbox has failed ${retrying.attempts} times to publish to ${idOf(retrying.topic)}.`;
+        if (retryingEntry !== undefined)
+          return `${outboxOwner}: the outbox has failed ${retryingEntry.attempts} times to publish to ${idOf(retryingEntry.topic)}.`;
         return (
           ageMs > STALLED_AFTER_MS &&
-          `${owner}: an outbox row has waited for over ten minutes. Check that a relay is running.`
+          `${outboxOwner}: an outbox row has waited for over ten minutes. Check that a relay is running.`
         );
       },
     };
@@ -226,10 +226,10 @@ const skipRow = action({
   },
   operand: 'key',
   async run(desk, input) {
-    const skipped = await skip(await outboxFor(desk, input.consumer), input.key, input.number);
+    const skippedNumber = await skip(await outboxFor(desk, input.consumer), input.key, input.number);
     return toChangeResult(
-      skipped !== undefined,
-      `Number ${skipped} is skipped.`,
+      skippedNumber !== undefined,
+      `Number ${skippedNumber} is skipped.`,
       'the stream with this key is not waiting at that number',
     );
   },
@@ -283,16 +283,20 @@ const advanceCounter = action({
 });
 
 /** A counter never moves back, so a typo would leave a gap in every consumer's stream. */
-async function assertNoGap({ description, storesOf }: Desk, sequenceKey: string, to: number): Promise<void> {
+async function assertNoGap(
+  { description, storesOf }: Desk,
+  sequenceKey: string,
+  nextNumber: number,
+): Promise<void> {
   let highestProcessed = 0;
   for (const consumerConfig of description.functions.filter(({ streams }) => streams)) {
     const [{ streams }, ref] = [storesOf(consumerConfig), streamRefOf(consumerConfig, sequenceKey)];
-    if ((await streams.held(ref, to - 1, 1)).length > 0) return;
+    if ((await streams.held(ref, nextNumber - 1, 1)).length > 0) return;
     highestProcessed = Math.max(highestProcessed, (await streams.read(ref)).state?.last ?? 0);
   }
-  if (to > highestProcessed + 1)
+  if (nextNumber > highestProcessed + 1)
     throw notPossibleError(
-      `No consumer has received number ${to - 1}, and the highest processed number is ${highestProcessed}. A counter cannot move back, so advancing to ${to} needs "force".`,
+      `No consumer has received number ${nextNumber - 1}, and the highest processed number is ${highestProcessed}. A counter cannot move back, so advancing to ${nextNumber} needs "force".`,
     );
 }
 

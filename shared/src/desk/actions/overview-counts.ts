@@ -19,8 +19,8 @@ export async function readCounts(desk: Desk, consumerConfig: DescribedFunction) 
   const { consumer, source, returnSubscription, streams, delays, hasOutbox } = consumerConfig;
   const stores = desk.storesOf(consumerConfig);
   const hasLedger = delays !== undefined && delays.ledger !== 'off';
-  const count = async (applies: unknown, read: () => Promise<Count>): Promise<Count> =>
-    applies ? read().catch(() => 'unknown') : undefined;
+  const countIfApplicable = async (isApplicable: unknown, readCount: () => Promise<Count>): Promise<Count> =>
+    isApplicable ? readCount().catch(() => 'unknown') : undefined;
   const readMetric = async (series: SeriesName): Promise<Count> => {
     const value = await readCurrentValue(desk, consumerConfig, series);
     return value === undefined ? 'unknown' : roundToTenth(value);
@@ -66,16 +66,16 @@ export async function readCounts(desk: Desk, consumerConfig: DescribedFunction) 
     queuedTasks,
   ] = await Promise.all([
     checkThresholds(desk, consumerConfig),
-    count(true, countBacklog),
-    count(true, () => readMetric('oldest')),
-    count(delays, () => readMetric('lateness')),
-    count(true, () => countOpenDeadLetters(desk.records, consumer)),
-    count(streams, () => stores.streams.count(consumer, 'blocked')),
-    count(streams, () => stores.streams.count(consumer, 'waiting')),
-    count(hasLedger, () => stores.ledger.pending(consumer)),
-    count(hasLedger, countLateSchedules),
-    count(hasOutbox, async () => roundToTenth((await oldestPendingMs(stores.outbox)) / 1_000)),
-    count(delays, countTasks),
+    countIfApplicable(true, countBacklog),
+    countIfApplicable(true, () => readMetric('oldest')),
+    countIfApplicable(delays, () => readMetric('lateness')),
+    countIfApplicable(true, () => countOpenDeadLetters(desk.records, consumer)),
+    countIfApplicable(streams, () => stores.streams.count(consumer, 'blocked')),
+    countIfApplicable(streams, () => stores.streams.count(consumer, 'waiting')),
+    countIfApplicable(hasLedger, () => stores.ledger.pending(consumer)),
+    countIfApplicable(hasLedger, countLateSchedules),
+    countIfApplicable(hasOutbox, async () => roundToTenth((await oldestPendingMs(stores.outbox)) / 1_000)),
+    countIfApplicable(delays, countTasks),
   ]);
   return {
     consumer,

@@ -7,11 +7,11 @@ import { type Count, type Counts, countText } from './overview-counts.ts';
 export function routeOf({ project }: Description, consumerConfig: DescribedFunction) {
   const { kind, sourceTopic, targetTopic, delays } = consumerConfig;
   // A topic of another project keeps its full name, because its ID may also exist in this project.
-  const shorten = (topic: string): string => topic.replace(`projects/${project}/topics/`, '');
+  const shortenTopic = (topic: string): string => topic.replace(`projects/${project}/topics/`, '');
   return {
     kind,
-    from: shorten(sourceTopic),
-    to: targetTopic && shorten(targetTopic),
+    from: shortenTopic(sourceTopic),
+    to: targetTopic && shortenTopic(targetTopic),
     queues: delays?.queues.map(idOf),
   };
 }
@@ -42,7 +42,7 @@ function rowOf(
   { consumer, kind, from, to, queues, ...counts }: Consumer,
   allConsumers: readonly Consumer[],
 ): readonly Cell[] {
-  const cell = (
+  const countCell = (
     count: Count,
     [singular, plural]: readonly [string, string?],
     action: string,
@@ -51,9 +51,9 @@ function rowOf(
     const text = countText(count, singular, plural);
     return text && { ...link(text, action, { consumer, ...input }), ...(tone && { tone }) };
   };
-  const tasks = countText(counts.queuedTasks, 'task', 'tasks');
+  const taskCountText = countText(counts.queuedTasks, 'task', 'tasks');
   // The task count of a shared queue includes the tasks of other consumers.
-  const isShared =
+  const isQueueShared =
     allConsumers.filter((other) => other.queues?.some((queue) => queues?.includes(queue))).length > 1;
   return [
     from,
@@ -61,15 +61,15 @@ function rowOf(
     kind === 'subscriber' ? 'your subscriber' : `${kind === consumer ? '' : `${kind} `}function`,
     to,
     queues &&
-      `${isShared ? 'shared ' : ''}delay queue${queues.length === 1 ? '' : 's'}${tasks === undefined ? '' : ` (${tasks})`} → republisher`,
-    cell(counts.pendingSchedules, ['scheduled'], 'schedules list'),
-    cell(counts.deadLetters, ['dead letter', 'dead letters'], 'dead-letters list', { tone: 'error' }),
-    cell(counts.backlog, ['in backlog'], 'traffic'),
-    cell(counts.waitingStreams, ['stream held', 'streams held'], 'streams list', {
+      `${isQueueShared ? 'shared ' : ''}delay queue${queues.length === 1 ? '' : 's'}${taskCountText === undefined ? '' : ` (${taskCountText})`} → republisher`,
+    countCell(counts.pendingSchedules, ['scheduled'], 'schedules list'),
+    countCell(counts.deadLetters, ['dead letter', 'dead letters'], 'dead-letters list', { tone: 'error' }),
+    countCell(counts.backlog, ['in backlog'], 'traffic'),
+    countCell(counts.waitingStreams, ['stream held', 'streams held'], 'streams list', {
       state: 'waiting',
       tone: 'warning',
     }),
-    cell(counts.blockedStreams, ['stream blocked', 'streams blocked'], 'streams list', {
+    countCell(counts.blockedStreams, ['stream blocked', 'streams blocked'], 'streams list', {
       state: 'blocked',
       tone: 'error',
     }),

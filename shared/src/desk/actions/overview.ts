@@ -90,17 +90,17 @@ async function findStuckWork(desk: Desk) {
 function listProblems(result: Overview): readonly Link[] {
   const { passed, problems, openDeadLetters, functions, stuck } = result;
   const failures = problems.filter(({ status }) => status === 'fail');
-  const [unreadable, ...otherUnreadable] = result.unreadable;
-  const deadLetters = countText(openDeadLetters, 'dead letter needs', 'dead letters need');
+  const [firstUnreadable, ...otherUnreadable] = result.unreadable;
+  const deadLettersText = countText(openDeadLetters, 'dead letter needs', 'dead letters need');
   const moreSuffix = otherUnreadable.length > 0 ? ` and ${otherUnreadable.length} more` : '';
   const problemLinks = [
     !passed && failures.length === 0 && link('Desk could not read the subscriptions.', 'doctor'),
     ...failures.map(findingLink),
-    unreadable !== undefined && {
-      ...unreadable,
-      text: `Desk could not read ${unreadable.text}${moreSuffix}.`,
+    firstUnreadable !== undefined && {
+      ...firstUnreadable,
+      text: `Desk could not read ${firstUnreadable.text}${moreSuffix}.`,
     },
-    deadLetters !== undefined && link(`${deadLetters} a decision.`, 'dead-letters list'),
+    deadLettersText !== undefined && link(`${deadLettersText} a decision.`, 'dead-letters list'),
     ...functions.flatMap(consumerProblems),
     ...stuck,
     ...problems.filter(({ status }) => status === 'warn').map(findingLink),
@@ -117,18 +117,18 @@ const findingLink = ({ text, consumers }: Finding): Link =>
   link(text, 'doctor', consumers.length === 1 ? { consumer: consumers[0] } : {});
 
 function consumerProblems({ consumer, crossed, ...counts }: Counts): readonly Link[] {
-  const problem = (count: Count, noun: string, state: string, page: string, input: Values = {}) => {
+  const countProblemLinks = (count: Count, noun: string, state: string, page: string, input: Values = {}) => {
     const text = countText(count, `${noun} is`, `${noun}s are`);
     return text === undefined ? [] : [link(`${consumer}: ${text} ${state}.`, page, { consumer, ...input })];
   };
   return [
-    ...problem(counts.blockedStreams, 'stream', 'blocked by a failed message', 'streams list', {
+    ...countProblemLinks(counts.blockedStreams, 'stream', 'blocked by a failed message', 'streams list', {
       state: 'blocked',
     }),
-    ...problem(counts.waitingStreams, 'stream', 'waiting for a missing message', 'streams list', {
+    ...countProblemLinks(counts.waitingStreams, 'stream', 'waiting for a missing message', 'streams list', {
       state: 'waiting',
     }),
-    ...problem(counts.lateSchedules, 'scheduled message', 'overdue', 'schedules list'),
+    ...countProblemLinks(counts.lateSchedules, 'scheduled message', 'overdue', 'schedules list'),
     ...crossed
       .slice(0, 1)
       .map((text) => link(`${consumer} is falling behind. ${text}`, 'traffic', { consumer })),
@@ -137,7 +137,7 @@ function consumerProblems({ consumer, crossed, ...counts }: Counts): readonly Li
 
 /** An unreadable store may hide problems, so it is a problem itself. Each link leads to a page that shows the error. */
 function listUnreadable(
-  total: Count,
+  deadLetterTotal: Count,
   consumers: readonly Counts[],
   otherLinks: readonly Link[],
 ): readonly Link[] {
@@ -145,7 +145,7 @@ function listUnreadable(
     counts.includes('unknown') ? [link(subject, page, input)] : [];
   const unreadableLinks = [
     ...linkIfUnknown(
-      [total, ...consumers.map(({ deadLetters }) => deadLetters)],
+      [deadLetterTotal, ...consumers.map(({ deadLetters }) => deadLetters)],
       'the dead letters',
       'dead-letters list',
     ),
@@ -165,15 +165,17 @@ function listUnreadable(
 
 function missingDataBlock(result: Overview): Block | false {
   const consumersWithoutBacklogMetric = result.functions.filter(({ backlog }) => backlog === 'unknown');
-  const skipped = countText(result.skippedChecks, 'check', 'checks');
+  const skippedChecksText = countText(result.skippedChecks, 'check', 'checks');
   const facts = [
     ['Could not read', result.unreadable.map(({ text }) => text).join(', ') || undefined],
     [
       'No recent backlog metric',
       consumersWithoutBacklogMetric.map(({ consumer }) => consumer).join(', ') || undefined,
     ],
-    ['Could not run', skipped && link(skipped, 'doctor')],
+    ['Could not run', skippedChecksText && link(skippedChecksText, 'doctor')],
   ] as const;
-  const isMissing = facts.some(([, value]) => value !== undefined);
-  return isMissing && { kind: 'facts', title: 'What this overview does not cover', isFolded: true, facts };
+  const hasMissingData = facts.some(([, value]) => value !== undefined);
+  return (
+    hasMissingData && { kind: 'facts', title: 'What this overview does not cover', isFolded: true, facts }
+  );
 }

@@ -38,16 +38,25 @@ export function summarizePlan(plan: Plan, nowMs: number) {
 const isEmptyDraft = ({ state, counts }: ReturnType<typeof summarizePlan> | Plan): boolean =>
   state === 'draft' && counts.pending === 0;
 
-type Page = Readonly<{ status?: Status | undefined; pageSize: number; pageToken?: number | undefined }>;
+type ItemPageQuery = Readonly<{
+  status?: Status | undefined;
+  pageSize: number;
+  pageToken?: number | undefined;
+}>;
 
-export async function buildPlanReport(desk: Desk, plan: Plan, actor: Actor, page: Page = { pageSize: 20 }) {
+export async function buildPlanReport(
+  desk: Desk,
+  plan: Plan,
+  actor: Actor,
+  page: ItemPageQuery = { pageSize: 20 },
+) {
   const kind = planKindOf(plan);
   const input = parseInput(kind.parameters, plan.input);
   const { items, next } = await readItemsPage(desk, plan, page);
-  const classes = plan.classes.map(({ name }) => name);
-  const steps =
+  const classNames = plan.classes.map(({ name }) => name);
+  const nextStepLinks =
     isEmptyDraft(plan) && items[0]
-      ? kind.instead?.(input, classes, items[0])
+      ? kind.instead?.(input, classNames, items[0])
       : [plan.state === 'done' && kind.afterwards?.(input)];
   return {
     ...summarizePlan(plan, desk.clock.now()),
@@ -62,7 +71,7 @@ export async function buildPlanReport(desk: Desk, plan: Plan, actor: Actor, page
       const { id, class: name, status, note } = item;
       return { id, class: name, status, note, page: kind.page?.(input, item) };
     }),
-    nextSteps: (steps ?? []).filter((step) => typeof step === 'object'),
+    nextSteps: (nextStepLinks ?? []).filter((step) => typeof step === 'object'),
     nextPageToken: next?.toString(),
   };
 }
@@ -93,7 +102,11 @@ function describeWait(plan: Plan): string | undefined {
 
 export type PlanReport = Awaited<ReturnType<typeof buildPlanReport>>;
 
-async function readItemsPage({ records }: Desk, plan: Plan, { status, pageSize, pageToken = 0 }: Page) {
+async function readItemsPage(
+  { records }: Desk,
+  plan: Plan,
+  { status, pageSize, pageToken = 0 }: ItemPageQuery,
+) {
   const items: Item[] = [];
   const matchingCount = status === undefined ? plan.size : plan.counts[status];
   let chunk: readonly Item[] = [];
@@ -115,7 +128,7 @@ export function stateCell(plan: ReturnType<typeof summarizePlan>): Cell {
   return state === 'running' && isInCanary(plan) ? 'running its canary' : state;
 }
 
-export function reportView(report: PlanReport, { status, pageSize }: Partial<Page> = {}): View {
+export function reportView(report: PlanReport, { status, pageSize }: Partial<ItemPageQuery> = {}): View {
   const { id, state, applied, counts, warning } = report;
   const canApply = state === 'draft' && counts.pending > 0;
   const statusFilterLink = (itemStatus: Status) =>

@@ -106,45 +106,45 @@ const showAction = action({
   view: reportView,
 });
 
-/** Moves a plan from one of the states `from` to the state of `to`, unless it has that state already. */
+/** Moves a plan from one of the states `allowedStates` to the state of `stateChange`, unless it has that state already. */
 async function changePlanState(
   desk: Desk,
   actor: Actor,
   id: string,
-  from: readonly Plan['state'][],
-  to: Pick<Plan, 'state' | 'applied' | 'note'>,
-  enforcesPlanLimit = true,
+  allowedStates: readonly Plan['state'][],
+  stateChange: Pick<Plan, 'state' | 'applied' | 'note'>,
+  shouldEnforcePlanLimit = true,
 ): Promise<PlanReport> {
   const { records, clock } = desk;
-  const isStart = to.state === 'running';
+  const isStartingPlan = stateChange.state === 'running';
   const isAtPlanLimit =
-    isStart &&
-    enforcesPlanLimit &&
+    isStartingPlan &&
+    shouldEnforcePlanLimit &&
     (await records.count('plans', ACTIVE_PLANS_RANGE, MAX_ACTIVE_PLANS)) === MAX_ACTIVE_PLANS;
-  const { plan } = await changePlan(records, id, (before) => {
-    if (before.state === to.state) return { plan: before };
-    if (!from.includes(before.state))
+  const { plan } = await changePlan(records, id, (currentPlan) => {
+    if (currentPlan.state === stateChange.state) return { plan: currentPlan };
+    if (!allowedStates.includes(currentPlan.state))
       throw notPossibleError(
-        `Plan ${id} is ${before.state}, but this action needs the state ${from.join(' or ')}.`,
+        `Plan ${id} is ${currentPlan.state}, but this action needs the state ${allowedStates.join(' or ')}.`,
       );
-    if (isStart && !hasRole(actor, before.role))
+    if (isStartingPlan && !hasRole(actor, currentPlan.role))
       throw new PermanentError(
         'DESK_FORBIDDEN',
-        `Plan ${id} needs the role ${before.role}, but your role is ${actor.role}.`,
+        `Plan ${id} needs the role ${currentPlan.role}, but your role is ${actor.role}.`,
       );
-    if (summarizePlan(before, clock.now()).state === 'void')
+    if (summarizePlan(currentPlan, clock.now()).state === 'void')
       throw notPossibleError(
         `The dry run of plan ${id} is older than ${DRAFT_VALIDITY_MS / 60_000} minutes. Draft the plan again.`,
       );
-    if (isAtPlanLimit && !isActive(before))
+    if (isAtPlanLimit && !isActive(currentPlan))
       throw notPossibleError(
         `${MAX_ACTIVE_PLANS} plans are running, which is the limit. Wait for one to finish, or pause one.`,
       );
-    const after = { ...before, note: undefined, ...to };
-    return { plan: after, writes: finalAuditWrites(before, after, clock.now()) };
+    const updatedPlan = { ...currentPlan, note: undefined, ...stateChange };
+    return { plan: updatedPlan, writes: finalAuditWrites(currentPlan, updatedPlan, clock.now()) };
   });
   const limits = { deadline: clock.monotonic() + INLINE_RUN_MS, signal: new AbortController().signal };
-  return buildPlanReport(desk, (isStart && (await tryToRunPlan(desk, plan, limits))) || plan, actor);
+  return buildPlanReport(desk, (isStartingPlan && (await tryToRunPlan(desk, plan, limits))) || plan, actor);
 }
 
 /** Applies a draft with one item. It adds almost no load, so the limit on running plans does not apply. */

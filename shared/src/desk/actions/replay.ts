@@ -5,7 +5,7 @@
  * while a canary may wait for minutes.
  */
 import { applySelectors } from '../dead-letters/policies.ts';
-import { forEachAtMost } from '../../async/pool.ts';
+import { forEachWithConcurrency } from '../../async/pool.ts';
 import { ATTRIBUTE } from '../../core/attributes.ts';
 import { optionError } from '../../core/errors.ts';
 import { hashOf } from '../../core/hash.ts';
@@ -29,13 +29,13 @@ import {
 } from '../dead-letters/resend.ts';
 import { createIfAbsent, readMessage, storeParts } from '../core/stored-messages.ts';
 
-const PARAMETERS = {
+const REPLAY_PARAMETERS = {
   consumer: parameter.required(parameter.text('the function or subscriber that missed the messages')),
   from: parameter.required(parameter.time('published at or after this time')),
   to: parameter.required(parameter.time('published before this time')),
   unverified: parameter.flag('also send messages that may already have run'),
 } as const;
-type ReplayRun = PlanRun<parameter.InputOf<typeof PARAMETERS>>;
+type ReplayRun = PlanRun<parameter.InputOf<typeof REPLAY_PARAMETERS>>;
 
 const PREDICTION_TEXTS = {
   ...RESEND_PREDICTIONS,
@@ -77,10 +77,12 @@ async function predictReplay(
   if (resendPrediction.class === 'duplicate') return toPrediction('duplicate');
   const { consumer, source } = receiver;
   const hasGeneratedDedupId = message.attributes[ATTRIBUTE.dedupId] === `${source}/${message.id}`;
-  for (const variant of hasGeneratedDedupId ? [message, withContentDedupId(consumer, message)] : [message]) {
-    const deadLetter = await findDeadLetter(desk.records, deadLetterId(consumer, variant));
+  for (const messageVariant of hasGeneratedDedupId
+    ? [message, withContentDedupId(consumer, message)]
+    : [message]) {
+    const deadLetter = await findDeadLetter(desk.records, deadLetterId(consumer, messageVariant));
     if (deadLetter === undefined) continue;
-    if (variant === message || isSameMessage(deadLetter.id))
+    if (messageVariant === message || isSameMessage(deadLetter.id))
       return toPrediction('dead-letter', `${deadLetter.id}, ${deadLetter.value.state}`);
     if (resendPrediction.class === 'runs')
       return toPrediction('unknown', `an identical message is dead letter ${deadLetter.id}`);
@@ -88,12 +90,12 @@ async function predictReplay(
   return toPrediction(resendPrediction.class, resendPrediction.note);
 }
 
-export const replay = definePlanKind<typeof PARAMETERS, ResendReceipt>({
+export const replay = definePlanKind<typeof REPLAY_PARAMETERS, ResendReceipt>({
   name: 'replay',
   title: 'Replay a period',
   summary: 'Drafts a plan that resends the messages that one consumer missed. The topic must retain them.',
   role: 'operator',
-  parameters: PARAMETERS,
+  parameters: REPLAY_PARAMETERS,
   classes: PREDICTION_TEXTS,
   isRepeatable: false,
 
@@ -107,16 +109,16 @@ export const replay = definePlanKind<typeof PARAMETERS, ResendReceipt>({
     const matchedDeadLetterIds = new Set<string>();
     const isFirstMatch = (id: string): boolean =>
       matchedDeadLetterIds.size < matchedDeadLetterIds.add(id).size;
-    let bytes = 0;
-    let isEmpty = true;
+    let totalBytes = 0;
+    let isPlanEmpty = true;
     for await (const batch of desk.retained(receiver, `replay-${plan}`, period)) {
       const candidates: Candidate[] = [];
-      await forEachAtMost(10, batch, async (retained) => {
-        const { id } = retained;
+      await forEachWithConcurrency(10, batch, async (retainedMessage) => {
+        const { id } = retainedMessage;
         if (seenIds.has(id)) return;
         seenIds.add(id);
-        const { message: selected, failure } = applySelectors(receiver, retained, true);
-        const message = withFixedDelay(asReplayed(selected, dedupIdOf(selected, receiver)));
+        const { message: selectedMessage, failure } = applySelectors(receiver, retainedMessage, true);
+        const message = withFixedDelay(asReplayed(selectedMessage, dedupIdOf(selectedMessage, receiver)));
         const prediction =
           failure === undefined
             ? await predictReplay(run, receiver, message, isFirstMatch)
@@ -131,23 +133,27 @@ export const replay = definePlanKind<typeof PARAMETERS, ResendReceipt>({
           id: messageCopyIdOf(plan, id),
           expiresAtMs: desk.clock.now() + COPY_RETENTION_MS,
         } as const;
-        const stored = await storeParts(desk.records, copyRecord, message);
-        await createIfAbsent(desk.records, { ...copyRecord, value: stored.parts, bytes: stored.bytes });
-        isEmpty = false;
-        bytes += message.data.length;
-        addCandidate(stored.parts.length === 0 ? SINGLE_RECORD_VERSION : '');
+        const storedCopy = await storeParts(desk.records, copyRecord, message);
+        await createIfAbsent(desk.records, {
+          ...copyRecord,
+          value: storedCopy.parts,
+          bytes: storedCopy.bytes,
+        });
+        isPlanEmpty = false;
+        totalBytes += message.data.length;
+        addCandidate(storedCopy.parts.length === 0 ? SINGLE_RECORD_VERSION : '');
       });
       yield* candidates;
     }
     addRemark(
       `The dry run read ${seenIds.size} message${seenIds.size === 1 ? '' : 's'} matching the subscription’s filter.`,
     );
-    if (isEmpty) return;
+    if (isPlanEmpty) return;
     addRemark(
       'Pub/Sub does not signal that it has delivered the whole period. Repeat the dry run when this plan is done.',
     );
     addRemark(
-      `It publishes up to ${bytes} bytes to ${topic}. No other subscription of ${receiver.sourceTopic} gets anything.`,
+      `It publishes up to ${totalBytes} bytes to ${topic}. No other subscription of ${receiver.sourceTopic} gets anything.`,
     );
   },
 
@@ -166,5 +172,5 @@ export const replay = definePlanKind<typeof PARAMETERS, ResendReceipt>({
       : changedResult(`its case is now ${currentPrediction.class}`);
   },
 
-  confirm: ({ desk }, _, sent) => confirmResend(desk, sent),
+  confirm: ({ desk }, _, sentItem) => confirmResend(desk, sentItem),
 });

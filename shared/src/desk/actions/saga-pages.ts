@@ -18,8 +18,8 @@ import {
   sagasOf,
 } from './sagas.ts';
 
-const STATES = ['all', 'parked', 'running', 'compensating', 'completed', 'compensated'] as const;
-type State = (typeof STATES)[number];
+const STATE_FILTERS = ['all', 'parked', 'running', 'compensating', 'completed', 'compensated'] as const;
+type StateFilter = (typeof STATE_FILTERS)[number];
 
 const TONE_BY_STATE = {
   parked: 'error',
@@ -34,7 +34,7 @@ function stateCell(state: SagaView['state'], isParked: boolean): Cell {
 }
 
 /** Each instance is listed under one state: a parked instance is not also listed as running. */
-function queryOf(state: State) {
+function queryOf(state: StateFilter) {
   if (state === 'all') return {};
   return state === 'parked' ? { parked: true } : { state, parked: false };
 }
@@ -70,7 +70,7 @@ const listAction = action({
   role: 'viewer',
   isInMenu: true,
   parameters: {
-    state: parameter.withDefault(parameter.choice('only instances in this state', STATES), 'parked'),
+    state: parameter.withDefault(parameter.choice('only instances in this state', STATE_FILTERS), 'parked'),
     consumer: CONSUMER_PARAMETER,
     saga: parameter.text('only instances of this saga'),
     ...parameter.PAGINATION,
@@ -93,7 +93,7 @@ const listAction = action({
     if (!hasSagas) return [{ kind: 'text', text: NO_SAGAS_TEXT }];
     const { state, saga, pageToken } = input;
     const stateQualifier = state === 'all' ? '' : `${state} `;
-    const select = {
+    const rowSelection = {
       parameter: 'instances',
       values: instances.map(({ name }) => name),
       calls: [
@@ -107,7 +107,9 @@ const listAction = action({
       {
         kind: 'links',
         label: 'State',
-        links: STATES.map((entry) => link(capitalise(entry), 'sagas list', { state: entry, consumer, saga })),
+        links: STATE_FILTERS.map((entry) =>
+          link(capitalise(entry), 'sagas list', { state: entry, consumer, saga }),
+        ),
         current: capitalise(state),
       },
       {
@@ -122,7 +124,7 @@ const listAction = action({
           entry.problems.join('; '),
         ]),
         empty: `No ${stateQualifier}instances${pageQualifier(pageToken, nextPageToken)}.`,
-        ...(state === 'parked' && { select }),
+        ...(state === 'parked' && { select: rowSelection }),
       },
       links(state === 'parked' && saga !== undefined && link('Retry all', 'sagas retry', { consumer, saga })),
       nextPage('sagas list', { ...input, consumer }, nextPageToken),

@@ -5,7 +5,7 @@ import type { Cell, Table } from '../core/view.ts';
 
 type Tone = 'good' | 'warning' | 'error';
 type TimelineEvent = Readonly<{ text: string; tone?: Tone; detail?: string | undefined }>;
-type Row = readonly Cell[];
+type TimelineRow = readonly Cell[];
 
 /** By a command's action and its reply's outcome. */
 const REPLY_LABELS: Readonly<Record<string, readonly [verb: string, tone: Tone]>> = {
@@ -47,26 +47,27 @@ function describeEvent(event: string, detail?: string): TimelineEvent {
   const [, settledStep, outcome, reason] = /^settle (\S+) (\w+): (.*)$/s.exec(event) ?? [];
   if (settledStep !== undefined)
     return { text: `Step ${settledStep} settled as ${outcome}`, tone: 'warning', detail: detail ?? reason };
-  const [step, ...reply] = event.split(' ');
-  const [verb, tone] = REPLY_LABELS[reply.join(' ')] ?? [];
+  const [step, ...replyWords] = event.split(' ');
+  const [verb, tone] = REPLY_LABELS[replyWords.join(' ')] ?? [];
   return tone === undefined ? { text: event } : { text: `Step ${step} ${verb}`, tone };
 }
 
 /** A parked step alternates between a timer and a rejection for hours, so a repeat of the last two events is counted. */
-function historyRows(history: readonly HistoryEntry[]): readonly Row[] {
-  const groups: { event: TimelineEvent; firstMs: number; lastMs: number; count: number }[] = [];
+function historyRows(history: readonly HistoryEntry[]): readonly TimelineRow[] {
+  const eventGroups: { event: TimelineEvent; firstMs: number; lastMs: number; count: number }[] = [];
   for (const entry of history) {
     const event = describeEntry(entry);
-    const group = groups
+    const eventGroup = eventGroups
       .slice(-2)
       .find(({ event: { text, detail } }) => text === event.text && detail === event.detail);
-    if (group === undefined) groups.push({ event, firstMs: entry.atMs, lastMs: entry.atMs, count: 1 });
-    else Object.assign(group, { lastMs: entry.atMs, count: group.count + 1 });
+    if (eventGroup === undefined)
+      eventGroups.push({ event, firstMs: entry.atMs, lastMs: entry.atMs, count: 1 });
+    else Object.assign(eventGroup, { lastMs: entry.atMs, count: eventGroup.count + 1 });
   }
-  return groups.map(({ event: { text, tone, detail }, firstMs, lastMs, count }) => {
-    const repeats =
+  return eventGroups.map(({ event: { text, tone, detail }, firstMs, lastMs, count }) => {
+    const repeatNote =
       count > 1 ? `This happened ${count} times, last at ${formatTime(new Date(lastMs))}.` : undefined;
-    return [new Date(firstMs), tone ? { text, tone } : text, [detail, repeats].filter(Boolean).join(' ')];
+    return [new Date(firstMs), tone ? { text, tone } : text, [detail, repeatNote].filter(Boolean).join(' ')];
   });
 }
 
@@ -76,7 +77,7 @@ const WAITING_LABELS: Readonly<Partial<Record<SagaStepView['status'], string>>> 
   withdrawing: 'Withdrawing step',
 };
 
-function openStepRows({ name, status, attempt, topic, sentAt }: SagaStepView): readonly Row[] {
+function openStepRows({ name, status, attempt, topic, sentAt }: SagaStepView): readonly TimelineRow[] {
   if (WAITING_LABELS[status] === undefined) return [];
   const sentSuffix = sentAt === undefined ? '' : `, at ${formatTime(sentAt)}`;
   const topicId = topic.slice(topic.lastIndexOf('/') + 1);
@@ -85,7 +86,7 @@ function openStepRows({ name, status, attempt, topic, sentAt }: SagaStepView): r
   ];
 }
 
-function currentStateRows({ state, changedAt, reason, problems, steps }: SagaView): readonly Row[] {
+function currentStateRows({ state, changedAt, reason, problems, steps }: SagaView): readonly TimelineRow[] {
   if (state === 'completed') return [[changedAt, { text: 'Completed', tone: 'good' }, '']];
   if (state === 'compensated') return [[changedAt, { text: 'Compensated', tone: 'warning' }, reason]];
   const upcomingSteps = state === 'running' ? steps.filter(({ status }) => status === 'idle') : [];

@@ -38,14 +38,14 @@ export const possibleOrchestrators = ({ description }: Desk): readonly Orchestra
 
 /** Returns the declared orchestrators and the subscribers that have a stored instance. Costs one read per subscriber. */
 export async function findOrchestrators(desk: Desk): Promise<readonly OrchestratorConfig[]> {
-  const matches = await Promise.all(
+  const matchingOrchestrators = await Promise.all(
     possibleOrchestrators(desk).map(async (orchestrator) => {
       if (!('kind' in orchestrator) || orchestrator.kind !== 'subscriber') return [orchestrator];
       const { sagas: instances } = await sagasOf(desk, orchestrator).list({ pageSize: 1 });
       return instances.length > 0 ? [orchestrator] : [];
     }),
   );
-  return matches.flat();
+  return matchingOrchestrators.flat();
 }
 
 export function sagasOf(desk: Desk, orchestrator: OrchestratorConfig): Sagas {
@@ -71,7 +71,7 @@ const SELECTION_PARAMETERS = {
 } as const;
 type SelectionRun = PlanRun<parameter.InputOf<typeof SELECTION_PARAMETERS>>;
 
-const clientOf = ({ desk, input }: SelectionRun): Sagas =>
+const sagaClientOf = ({ desk, input }: SelectionRun): Sagas =>
   sagasOf(desk, selectConsumer(possibleOrchestrators(desk), input.consumer));
 
 /** A parked instance is still retried. It counts as unchanged while it is parked at the same steps. */
@@ -86,7 +86,7 @@ async function* candidates(
   const { instances, saga } = run.input;
   if ((instances.length === 0) === (saga === undefined))
     throw describedOptionError('The selection', 'missing or ambiguous', 'either instances or a saga');
-  const client = clientOf(run);
+  const client = sagaClientOf(run);
   const candidateOf = (id: string, sagaView: SagaView | undefined): Candidate => {
     if (!sagaView?.isParked) {
       const note = sagaView?.state ?? 'there is no such instance';
@@ -113,10 +113,10 @@ async function callOrchestrator(
   { id, version }: Item,
   call: (client: Sagas, saga: string, id: string, options: CallOptions) => Promise<CallAnswer>,
 ) {
-  const client = clientOf(run);
+  const client = sagaClientOf(run);
   const instance = await client.inspect(...splitInstanceName(id));
-  const isRepeat = instance?.history.some((event) => event.id === callIdOf(run, id));
-  if (!isRepeat && (!instance?.isParked || versionOf(instance) !== version))
+  const isRepeatedCall = instance?.history.some((event) => event.id === callIdOf(run, id));
+  if (!isRepeatedCall && (!instance?.isParked || versionOf(instance) !== version))
     return changedResult('the instance has changed since the dry run');
   try {
     const { answer } = await call(client, ...splitInstanceName(id), { call: callIdOf(run, id) });
@@ -127,8 +127,8 @@ async function callOrchestrator(
   }
 }
 
-async function confirm(run: SelectionRun, { id }: Item) {
-  const instance = await clientOf(run).inspect(...splitInstanceName(id));
+async function confirmCall(run: SelectionRun, { id }: Item) {
+  const instance = await sagaClientOf(run).inspect(...splitInstanceName(id));
   const answer = instance?.history.find((event) => event.id === callIdOf(run, id))?.answer;
   if (answer !== undefined) return toItemResult(answer);
   return instance === undefined || instance.isEnded
@@ -168,7 +168,7 @@ const SAGA_PLAN_DEFAULTS = {
   parameters: SELECTION_PARAMETERS,
   isRepeatable: false,
   candidates: (run: SelectionRun) => candidates(run),
-  confirm,
+  confirm: confirmCall,
 } as const;
 const NOT_PARKED_PREDICTION = { 'not-parked': 'The instance is not parked.' } as const;
 
@@ -182,13 +182,13 @@ export const sagaChecks = (desk: Desk): readonly OverviewCheck[] =>
       consumer: orchestrator.consumer,
     }),
     async holds() {
-      const { sagas: parked } = await sagasOf(desk, orchestrator).list({
+      const { sagas: parkedSagas } = await sagasOf(desk, orchestrator).list({
         parked: true,
         pageSize: MAX_PARKED_SAGAS_TO_COUNT,
       });
-      if (parked.length === 1) return `${orchestrator.consumer}: 1 saga instance is parked.`;
-      const count = `${parked.length}${parked.length === MAX_PARKED_SAGAS_TO_COUNT ? ' or more' : ''}`;
-      return parked.length > 0 && `${orchestrator.consumer}: ${count} saga instances are parked.`;
+      if (parkedSagas.length === 1) return `${orchestrator.consumer}: 1 saga instance is parked.`;
+      const countLabel = `${parkedSagas.length}${parkedSagas.length === MAX_PARKED_SAGAS_TO_COUNT ? ' or more' : ''}`;
+      return parkedSagas.length > 0 && `${orchestrator.consumer}: ${countLabel} saga instances are parked.`;
     },
   }));
 

@@ -99,7 +99,7 @@ const ITEM_RESULT_BY_ANSWER = {
 const planIdOfMove = (generation: string): string | undefined =>
   /^plan-([0-9a-f]{12})-/.exec(generation)?.[1];
 
-async function moveTo(
+async function moveSchedule(
   { desk, plan, input }: SelectionRun,
   item: Item,
   dueTimeOf: (dueMs: number) => number,
@@ -108,9 +108,15 @@ async function moveTo(
   // A retry computes the same generation, so it does not move the schedule twice.
   const generation = `plan-${plan}-${hashOf(id).slice(0, 18)}`;
   const { entry } = await ledger.read(id);
-  const previous = entry?.generation === item.version ? entry.delayed : undefined;
+  const previousDelayed = entry?.generation === item.version ? entry.delayed : undefined;
   const delayed =
-    previous && (await withNewDueTime(previous, dueTimeOf(previous.dueTimeMs), { id, generation }, payloads));
+    previousDelayed &&
+    (await withNewDueTime(
+      previousDelayed,
+      dueTimeOf(previousDelayed.dueTimeMs),
+      { id, generation },
+      payloads,
+    ));
   const { answer, released } = await ledger.change(
     id,
     moveRule({ from: item.version, generation, delayed }, ledger.times),
@@ -122,7 +128,7 @@ async function moveTo(
 
 /** A large message is stored again, because its payload contains the due time and expires by it. */
 async function withNewDueTime(
-  previous: Delayed,
+  previousDelayed: Delayed,
   dueTimeMs: number,
   entry: NonNullable<Delayed['entry']>,
   payloads: PayloadStore,
@@ -135,14 +141,16 @@ async function withNewDueTime(
         }
       : message;
   const delayed = {
-    ...previous,
+    ...previousDelayed,
     entry,
     dueTimeMs,
     scheduleTimeMs: dueTimeMs,
-    message: withDeliveredAfter(previous.message),
+    message: withDeliveredAfter(previousDelayed.message),
   };
-  if (previous.payload === undefined) return delayed;
-  const encodedMessage = encodeMessage(withDeliveredAfter((await loadPayload(previous, payloads)).message));
+  if (previousDelayed.payload === undefined) return delayed;
+  const encodedMessage = encodeMessage(
+    withDeliveredAfter((await loadPayload(previousDelayed, payloads)).message),
+  );
   return { ...delayed, payload: await payloads.put(payloadOwnerOf(delayed), encodedMessage, dueTimeMs) };
 }
 
@@ -203,7 +211,7 @@ const movePlanKind = definePlanKind({
       }
     }
   },
-  act: (run, item) => moveTo(run, item, createDueTimeMapper(run)),
+  act: (run, item) => moveSchedule(run, item, createDueTimeMapper(run)),
 });
 
 const deliverPlanKind = definePlanKind({
@@ -216,7 +224,7 @@ const deliverPlanKind = definePlanKind({
     ...NOT_PENDING_PREDICTION,
   },
   candidates: (run) => candidatesOf(run, 'delivered', (dueMs) => `instead of ${toIsoTime(dueMs)}`),
-  act: (run, item) => moveTo(run, item, () => Math.floor(run.desk.clock.now())),
+  act: (run, item) => moveSchedule(run, item, () => Math.floor(run.desk.clock.now())),
 });
 
 const cancelPlanKind = definePlanKind({
@@ -232,7 +240,7 @@ const cancelPlanKind = definePlanKind({
   candidates: (run) => candidatesOf(run, 'cancelled', (dueMs) => `due ${toIsoTime(dueMs)}`),
   async act({ desk, plan, input }, item) {
     const { ledger, payloads, id } = locateSchedule(desk, input, item.id);
-    const rule: Rule<keyof typeof ITEM_RESULT_BY_ANSWER> = (entry, nowMs) => {
+    const cancelRule: Rule<keyof typeof ITEM_RESULT_BY_ANSWER> = (entry, nowMs) => {
       if (entry?.generation !== item.version) return { answer: 'superseded' };
       if (entry.state === 'cancelled') return { answer: 'cancelled' };
       // Just above the schedule that the dry run showed: a newer one that is still in the backlog must win.
@@ -242,7 +250,7 @@ const cancelPlanKind = definePlanKind({
         ? { ...decision, answer: 'cancelled' }
         : { answer: 'tooLate' };
     };
-    const { answer, released } = await ledger.change(id, rule);
+    const { answer, released } = await ledger.change(id, cancelRule);
     if (released !== undefined) await payloads.done(released);
     return ITEM_RESULT_BY_ANSWER[answer];
   },

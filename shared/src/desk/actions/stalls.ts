@@ -15,7 +15,7 @@ import { possibleOrchestrators } from './sagas.ts';
 
 /** A failed read is ignored here, because the overview's counts read the same stores and report it. */
 export async function findStalls(desk: Desk): Promise<readonly Link[]> {
-  const reads = [
+  const stallLookups = [
     ...desk.description.functions.flatMap((consumerConfig) => [
       findStalledStreams(desk, consumerConfig),
       findFailingMessages(desk, consumerConfig),
@@ -24,7 +24,7 @@ export async function findStalls(desk: Desk): Promise<readonly Link[]> {
     ...possibleOrchestrators(desk).map((consumerConfig) => findLateSagas(desk, consumerConfig)),
     findStalledJobs(desk),
   ];
-  return (await Promise.all(reads.map((read) => read.catch(() => [])))).flat();
+  return (await Promise.all(stallLookups.map((read) => read.catch(() => [])))).flat();
 }
 
 /** Each stream costs one read. Running streams are listed too, because they are due when their lease ends. */
@@ -34,13 +34,13 @@ async function findStalledStreams(desk: Desk, consumerConfig: DescribedFunction)
   if (consumerConfig.streams === undefined) return [];
   const { consumer } = consumerConfig;
   const listedStreams: ListedStream[] = [];
-  let after: string | undefined;
+  let pageToken: string | undefined;
   do {
-    const query = { ...ALL_DUE_STREAMS_QUERY, limit: MAX_STREAMS, ...(after && { after }) };
+    const query = { ...ALL_DUE_STREAMS_QUERY, limit: MAX_STREAMS, ...(pageToken && { after: pageToken }) };
     const page = await desk.storesOf(consumerConfig).streams.list(consumer, query);
     listedStreams.push(...page.streams);
-    after = page.next;
-  } while (after !== undefined && listedStreams.length < MAX_STREAMS);
+    pageToken = page.next;
+  } while (pageToken !== undefined && listedStreams.length < MAX_STREAMS);
   const [firstStalledStream, ...otherStalledStreams] = listedStreams.flatMap((stream) => {
     const reason = describeStall(stream);
     return reason === undefined ? [] : [{ key: stream.ref.key, reason }];
@@ -62,11 +62,11 @@ function describeStall(stream: ListedStream): string | undefined {
   if (!('state' in stream)) return 'Its document cannot be read.';
   const { state, nowMs } = stream;
   if (state.blocked !== null) return undefined;
-  const failures = state.attempts + uncountedFailures(state);
+  const failureCount = state.attempts + uncountedFailures(state);
   const error = pendingError(state);
-  if (failures > 0) {
+  if (failureCount > 0) {
     const cause = error === undefined ? 'The log has the cause.' : lastErrorText(error.code, error.text);
-    return `Message ${state.last + 1} has failed ${timesText(failures)}. ${cause}`;
+    return `Message ${state.last + 1} has failed ${timesText(failureCount)}. ${cause}`;
   }
   const isOverdue = nowMs - (state.readyAt ?? nowMs) > STALLED_AFTER_MS;
   return isOverdue ? 'No sweep has continued it for over ten minutes.' : undefined;
@@ -78,8 +78,8 @@ async function findFailingMessages(
 ): Promise<readonly Link[]> {
   const messages = (await cloud.failingMessages?.(consumer)) ?? [];
   return messages.slice(0, 1).map(({ messageId, code, error }) => {
-    const count = countText(messages.length, 'message is', 'messages are');
-    return link(`${consumer}: ${count} failing. ${lastErrorText(code, error)}`, 'lookup', {
+    const countLabel = countText(messages.length, 'message is', 'messages are');
+    return link(`${consumer}: ${countLabel} failing. ${lastErrorText(code, error)}`, 'lookup', {
       q: messageId,
       consumer,
     });
@@ -96,14 +96,14 @@ async function findStalledReturnSubscription(
     readCurrentValue(desk, { ...consumerConfig, source }, 'backlog'),
     readCurrentValue(desk, { ...consumerConfig, source }, 'oldest'),
   ]);
-  const count = countText(backlog, 'retried or delayed message is', 'retried or delayed messages are');
-  if (count === undefined || oldestSeconds <= thresholdsOf(desk).oldest) return [];
+  const countLabel = countText(backlog, 'retried or delayed message is', 'retried or delayed messages are');
+  if (countLabel === undefined || oldestSeconds <= thresholdsOf(desk).oldest) return [];
   const remedy =
     kind === 'subscriber'
       ? `The program that runs ${consumer} must read it. guarantees() does that, but a program with guarded() must call receive() for it too.`
       : `The function ${consumer} must receive it by push.`;
   return [
-    link(`${consumer}: ${count} waiting in the subscription ${idOf(source)}. ${remedy}`, 'doctor', {
+    link(`${consumer}: ${countLabel} waiting in the subscription ${idOf(source)}. ${remedy}`, 'doctor', {
       consumer,
     }),
   ];

@@ -82,5 +82,5 @@ export const fillPlanKind = definePlanKind<typeof FILL_PARAMETERS, ResendReceipt
       ? changedResult(messageOrRejection)
       : resendMessage(run.desk, messageOrRejection, messageOrRejection.message);
   },
-  confirm: ({ desk }, _, sent) => confirmResend(desk, sent),
+  confirm: ({ desk }, _, sentItem) => confirmResend(desk, sentItem),
 });

@@ -5,7 +5,7 @@
  * but a stream that has moved is left unchanged. Only a repair continues within its gap, because it advances the stream
  * in steps.
  */
-import { forEachAtMost } from '../../async/pool.ts';
+import { forEachWithConcurrency } from '../../async/pool.ts';
 import { codeOf, describedOptionError } from '../../core/errors.ts';
 import type { StreamDetails } from '../../order/admin.ts';
 import { relay } from '../../outbox/relay.ts';
@@ -86,7 +86,7 @@ async function* candidatesOf(
 ): AsyncGenerator<Candidate> {
   for await (const keys of selectedKeyPages(run)) {
     const candidates: Candidate[] = [];
-    await forEachAtMost(10, keys, async (id) => {
+    await forEachWithConcurrency(10, keys, async (id) => {
       const { inspect, ref } = openStream(run, id);
       const stream = await inspect();
       if (stream === undefined) candidates.push({ id, version: '', class: 'no-stream', isIncluded: false });
@@ -178,15 +178,17 @@ export async function inspectOutboxRange(
 ) {
   const { outbox } = run.desk.storesOf(orderedConsumers.named(run.desk, run.input));
   const ref = await outbox.streamOf(key);
-  const skipped: number[] = [];
-  if (ref === undefined) return { hasFirst: false, skipped };
-  for (let last = from - 1; last < to; ) {
-    const rows = await outbox.after(ref, last, Math.min(OUTBOX_PAGE_SIZE, to - last));
-    if (last < from && rows[0]?.place.number !== from) return { hasFirst: false, skipped };
-    for (const { isSkipped, place } of rows) if (isSkipped && place.number <= to) skipped.push(place.number);
-    last = rows.at(-1)?.place.number ?? to;
+  const skippedNumbers: number[] = [];
+  if (ref === undefined) return { hasFirst: false, skipped: skippedNumbers };
+  for (let lastNumber = from - 1; lastNumber < to; ) {
+    const rows = await outbox.after(ref, lastNumber, Math.min(OUTBOX_PAGE_SIZE, to - lastNumber));
+    if (lastNumber < from && rows[0]?.place.number !== from)
+      return { hasFirst: false, skipped: skippedNumbers };
+    for (const { isSkipped, place } of rows)
+      if (isSkipped && place.number <= to) skippedNumbers.push(place.number);
+    lastNumber = rows.at(-1)?.place.number ?? to;
   }
-  return { hasFirst: true, skipped };
+  return { hasFirst: true, skipped: skippedNumbers };
 }
 
 const repairPlanKind = definePlanKind({
@@ -202,8 +204,9 @@ const repairPlanKind = definePlanKind({
     'no-gap': 'No number is missing.',
     ...NO_STREAM_PREDICTION,
   },
-  instead: ({ keys, consumer, state, error }, classes, first) => [
-    first.class === 'not-in-outbox' && link('Fill in a number', 'streams fill', { consumer, key: first.id }),
+  instead: ({ keys, consumer, state, error }, classes, firstItem) => [
+    firstItem.class === 'not-in-outbox' &&
+      link('Fill in a number', 'streams fill', { consumer, key: firstItem.id }),
     classes.every((name) => name === 'not-in-outbox') &&
       link('Skip the gaps', 'streams skip', { keys, consumer, state, error }),
   ],
@@ -229,25 +232,30 @@ const repairPlanKind = definePlanKind({
     const { publisher, clock, log, storesOf } = run.desk;
     const { outbox, payloads } = storesOf(described);
     try {
-      const numbers = await relay(outbox, publisher, { clock, log, payloads }).repair.republish(item.id, gap);
-      const receipt = numbers.findLast((number, index) => number === next + index);
+      const republishedNumbers = await relay(outbox, publisher, { clock, log, payloads }).repair.republish(
+        item.id,
+        gap,
+      );
+      const receipt = republishedNumbers.findLast((number, index) => number === next + index);
       return receipt === undefined
         ? failedResult(`the outbox did not publish number ${next}`)
         : { status: 'sent', receipt };
     } catch (error) {
       // The engine retries this error, but only an operator can unblock an outbox.
       const ref = codeOf(error) === 'OUTBOX_PENDING' ? await outbox.streamOf(item.id) : undefined;
-      const blocked = ref && (await outbox.readStream(ref)).state?.blocked;
-      if (blocked === undefined) throw error;
+      const outboxBlock = ref && (await outbox.readStream(ref)).state?.blocked;
+      if (outboxBlock === undefined) throw error;
       return failedResult(
-        `the outbox is blocked at number ${blocked.number}: ${blocked.code}: ${blocked.text}`,
+        `the outbox is blocked at number ${outboxBlock.number}: ${outboxBlock.code}: ${outboxBlock.text}`,
       );
     }
   },
   async confirm(run, item, { receipt }: Readonly<{ receipt: number }>) {
     const stream = await openStream(run, item.id).inspect();
-    const needsMore = stream?.gap !== undefined && stream.last >= receipt;
-    return progressResultOf(stream, gapEndOf(item)) ?? (needsMore ? { status: 'pending' } : undefined);
+    const needsAnotherRepair = stream?.gap !== undefined && stream.last >= receipt;
+    return (
+      progressResultOf(stream, gapEndOf(item)) ?? (needsAnotherRepair ? { status: 'pending' } : undefined)
+    );
   },
 });
 

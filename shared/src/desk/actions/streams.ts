@@ -50,11 +50,15 @@ const FILTER_LABELS = {
 
 /** The list shows one consumer at a time, and must not look healthy while another consumer's stream is stopped. */
 async function findOtherStoppedStreams(desk: Desk, currentConsumer: DescribedFunction) {
-  const otherConfigs = orderedConsumers.all(desk).filter((other) => other !== currentConsumer);
-  const lookups = otherConfigs.flatMap((other) =>
+  const otherConfigs = orderedConsumers
+    .all(desk)
+    .filter((otherConsumer) => otherConsumer !== currentConsumer);
+  const lookups = otherConfigs.flatMap((otherConsumer) =>
     (['blocked', 'waiting'] as const).map(async (state) => {
-      const { streams } = await desk.storesOf(other).streams.list(other.consumer, { state, limit: 1 });
-      return streams.length === 0 ? [] : [{ consumer: other.consumer, state }];
+      const { streams } = await desk
+        .storesOf(otherConsumer)
+        .streams.list(otherConsumer.consumer, { state, limit: 1 });
+      return streams.length === 0 ? [] : [{ consumer: otherConsumer.consumer, state }];
     }),
   );
   return (await Promise.all(lookups)).flat();
@@ -108,8 +112,8 @@ const listAction = action({
     stoppedElsewhere.length > 0 && {
       kind: 'links',
       warning: 'Other consumers have stopped streams',
-      links: stoppedElsewhere.map((other) =>
-        link(`${other.consumer}: ${other.state}`, 'streams list', other),
+      links: stoppedElsewhere.map((otherConsumer) =>
+        link(`${otherConsumer.consumer}: ${otherConsumer.state}`, 'streams list', otherConsumer),
       ),
     },
     {
@@ -176,15 +180,15 @@ const showAction = action({
     const ref = streamRefOf(consumerConfig, input.key);
     const stream = await streamOperationsOf(desk, consumerConfig).inspect(ref);
     if (stream === undefined) throw notFound(`stream ${input.key} of ${consumerConfig.consumer}`);
-    const held = await streams.held(ref, stream.next, MAX_LISTED_HELD_MESSAGES);
-    const poison = canSeeData(actor)
-      ? held.find(({ number }) => number === stream.poison?.number)
+    const heldMessages = await streams.held(ref, stream.next, MAX_LISTED_HELD_MESSAGES);
+    const poisonMessage = canSeeData(actor)
+      ? heldMessages.find(({ number }) => number === stream.poison?.number)
       : undefined;
     return {
       ...stream,
       consumer: consumerConfig.consumer,
-      heldNumbers: held.map(({ number }) => number),
-      content: poison && contentOf(await loadHeldOrPlaceholder(payloads, ref, poison)),
+      heldNumbers: heldMessages.map(({ number }) => number),
+      content: poisonMessage && contentOf(await loadHeldOrPlaceholder(payloads, ref, poisonMessage)),
     };
   },
   view(stream) {

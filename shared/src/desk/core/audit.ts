@@ -32,21 +32,21 @@ const MAX_TEXT_BYTES = 32_768;
 
 export const auditWrite = (record: AuditRecord, expectedVersion: string): Write => {
   const sortKeyFor = (name: string): string => timeSortKey(`${hashOf(name)}/`, record.atMs, record.id);
-  const keys = {
+  const sortKeys = {
     byTime: timeSortKey('', record.atMs, record.id),
     byGroup: sortKeyFor(record.actor),
     byKey: record.target === undefined ? undefined : sortKeyFor(record.target),
   };
-  return { collection: 'audit', id: record.id, over: expectedVersion, value: record, keys };
+  return { collection: 'audit', id: record.id, over: expectedVersion, value: record, keys: sortKeys };
 };
 
 type AuditedRequest = Readonly<{ actor: Actor; action: string; target: string | undefined; input: object }>;
 
-/** Runs `change` and records it. If the record cannot be written, rejects without running `change`. */
+/** Runs `applyChange` and records it. If the record cannot be written, rejects without running `applyChange`. */
 export async function runAudited<Result>(
   { records, clock, log }: Desk,
   { actor, input, ...request }: AuditedRequest,
-  change: () => Promise<Result>,
+  applyChange: () => Promise<Result>,
   outcomeOf: (result: Result) => string,
 ): Promise<Result> {
   const actorFields = { actor: actor.name, how: actor.how };
@@ -71,7 +71,7 @@ export async function runAudited<Result>(
         log.warn('Could not add the outcome to the audit record.', { ...fields, error: textOf(error) }),
       );
   try {
-    const result = await change();
+    const result = await applyChange();
     await recordOutcome(outcomeOf(result));
     return result;
   } catch (error) {
@@ -87,7 +87,7 @@ export function inputText(input: object): string {
   return truncateText(JSON.stringify(Object.fromEntries(entries)), MAX_TEXT_BYTES);
 }
 
-const COLUMNS = ['Time', 'Actor', 'Known by', 'Action', 'Input', 'Outcome'];
+const AUDIT_COLUMNS = ['Time', 'Actor', 'Known by', 'Action', 'Input', 'Outcome'];
 const rowOf = (auditRecord: AuditRecord) => [
   new Date(auditRecord.atMs),
   auditRecord.actor,
@@ -135,7 +135,7 @@ export const audit = action({
     {
       kind: 'table',
       title: 'Changes',
-      columns: COLUMNS,
+      columns: AUDIT_COLUMNS,
       rows: records.map(rowOf),
       empty: 'No changes recorded.',
     },
@@ -144,7 +144,7 @@ export const audit = action({
   ],
   download({ records, isCsv }) {
     if (isCsv !== true) return undefined;
-    const lines = [COLUMNS, ...records.map(rowOf)].map((row) => `${row.map(csvCell).join(',')}\r\n`);
+    const lines = [AUDIT_COLUMNS, ...records.map(rowOf)].map((row) => `${row.map(csvCell).join(',')}\r\n`);
     return { name: 'audit.csv', bytes: Buffer.from(lines.join('')) };
   },
 });

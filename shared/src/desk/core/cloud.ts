@@ -114,13 +114,15 @@ export const millisecondsOf = (duration: string): number => Math.round(Number.pa
 /** Caches each read, so that the checks of one report share their calls and see the same data. */
 export function withCachedReads(cloud: Cloud): Cloud {
   const cache = new Map<string, Promise<unknown>>();
-  const cached = <Answer>(key: string, fetchValue: () => Promise<Answer>): Promise<Answer> => {
+  const readThroughCache = <Answer>(key: string, fetchValue: () => Promise<Answer>): Promise<Answer> => {
     if (!cache.has(key)) cache.set(key, fetchValue());
     return cache.get(key) as Promise<Answer>;
   };
   return {
-    read: (kind, name) => cached(`${kind} ${name}`, () => cloud.read(kind, name)),
+    read: (kind, name) => readThroughCache(`${kind} ${name}`, () => cloud.read(kind, name)),
     series: (series, name, period) =>
-      cached(`${series} ${name} ${period.toMs - period.fromMs}`, () => cloud.series(series, name, period)),
+      readThroughCache(`${series} ${name} ${period.toMs - period.fromMs}`, () =>
+        cloud.series(series, name, period),
+      ),
   };
 }

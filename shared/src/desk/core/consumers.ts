@@ -16,17 +16,17 @@ export function createConsumerSelector(
   missingText: string,
 ) {
   const matchingConsumers = ({ description }: Desk) => description.functions.filter(predicate);
-  const select = (desk: Desk, consumer: string | undefined): DescribedFunction => {
+  const selectMatchingConsumer = (desk: Desk, consumer: string | undefined): DescribedFunction => {
     if (matchingConsumers(desk).length === 0) throw notFound(missingText);
     return selectConsumer(matchingConsumers(desk), consumer);
   };
   return {
     /** For a change or a single key, which must not go to a function by default. */
-    named: (desk: Desk, { consumer }: ConsumerInput) => select(desk, consumer),
+    named: (desk: Desk, { consumer }: ConsumerInput) => selectMatchingConsumer(desk, consumer),
     all: matchingConsumers,
     /** For a list, which begins with the first function and offers the others. */
     listed(desk: Desk, { consumer }: ConsumerInput) {
-      const consumerConfig = select(desk, consumer ?? matchingConsumers(desk)[0]?.consumer);
+      const consumerConfig = selectMatchingConsumer(desk, consumer ?? matchingConsumers(desk)[0]?.consumer);
       const otherConsumers = matchingConsumers(desk).flatMap((other) =>
         other === consumerConfig ? [] : other.consumer,
       );
@@ -38,13 +38,13 @@ export function createConsumerSelector(
 /** One link per consumer, with the current one marked. Undefined if there is nothing to choose. */
 export function consumerLinks(
   action: string,
-  current: string | undefined,
+  currentConsumer: string | undefined,
   otherNames: readonly string[],
   filter: Values = {},
 ): Block | undefined {
-  if (current === undefined || otherNames.length === 0) return undefined;
-  const links = [current, ...otherNames]
+  if (currentConsumer === undefined || otherNames.length === 0) return undefined;
+  const links = [currentConsumer, ...otherNames]
     .toSorted()
     .map((consumer) => link(consumer, action, { ...filter, consumer }));
-  return { kind: 'links', label: 'Consumer', links, current };
+  return { kind: 'links', label: 'Consumer', links, current: currentConsumer };
 }

@@ -18,7 +18,7 @@ import * as is from '../../core/options.ts';
 import { checkIdentifier } from '../../postgres/names.ts';
 import { type AppEntry, checkApp, describeSubscribers } from './subscribers.ts';
 
-type Variables = Readonly<Record<string, string>>;
+type EnvironmentVariables = Readonly<Record<string, string>>;
 
 /** The intended subscription settings, so that timeouts can be checked before the subscription exists. */
 type PlannedSubscription = Readonly<{
@@ -33,7 +33,7 @@ type PlannedSubscription = Readonly<{
 
 /** A service on Cloud Run, App Engine or the local stack. */
 type Service = Readonly<{
-  environment: Variables;
+  environment: EnvironmentVariables;
   url?: string;
   /** `projects/P/locations/L/services/S` on Cloud Run, `apps/P/services/S` on App Engine. */
   service?: string;
@@ -112,9 +112,9 @@ export type Description = Omit<DescriptionFile, 'functions' | 'app' | 'orchestra
  */
 export function parseDescription(text: string): Description {
   is.anyText('description', text);
-  const parsed = parseJson(text);
-  is.looseObjectOf<DescriptionFile>(FILE_SHAPE)('description', parsed);
-  const { app, ...file } = parsed as DescriptionFile;
+  const parsedJson = parseJson(text);
+  is.looseObjectOf<DescriptionFile>(FILE_SHAPE)('description', parsedJson);
+  const { app, ...file } = parsedJson as DescriptionFile;
   const functions = file.functions.map((entry, index) => {
     try {
       return describeFunction(file.project, entry);
@@ -159,11 +159,11 @@ function withoutNulls(value: unknown): unknown {
 
 function describeFunction(project: string, entry: FunctionEntry): DescribedFunction {
   const { kind, environment, returnTopic, deadLetterSubscription } = entry;
-  const topic = (path: string, id: string): string => variable.fullName(project, 'topics', path, id);
-  const subscription = (path: string, id: string): string =>
+  const fullTopicName = (path: string, id: string): string => variable.fullName(project, 'topics', path, id);
+  const fullSubscriptionName = (path: string, id: string): string =>
     variable.fullName(project, 'subscriptions', path, id);
   const source = variable.required(environment, 'SOURCE_SUBSCRIPTION', 'the subscription of the function');
-  const sourceTopic = topic('sourceTopic', entry.sourceTopic);
+  const sourceTopic = fullTopicName('sourceTopic', entry.sourceTopic);
   const targetTopic = kind === 'saga' ? undefined : variable.topic(environment, project, 'TARGET_TOPIC');
   // With a message policy, delayed messages come back through the function's own return topic.
   const policyReturnTopic = variable.optional(environment, 'RETURN_TOPIC');
@@ -171,16 +171,16 @@ function describeFunction(project: string, entry: FunctionEntry): DescribedFunct
   return {
     ...entry,
     consumer: variable.optional(environment, 'CONSUMER') ?? entry.service?.split('/').at(-1) ?? kind,
-    source: subscription('SOURCE_SUBSCRIPTION', source),
+    source: fullSubscriptionName('SOURCE_SUBSCRIPTION', source),
     sourceTopic,
     targetTopic,
     deadLetterTopic: variable.topic(environment, project, 'DEAD_LETTER_TOPIC'),
     ...(returnTopic !== undefined && {
-      returnTopic: topic('returnTopic', returnTopic),
-      returnSubscription: topic('returnTopic', returnTopic).replace('/topics/', '/subscriptions/'),
+      returnTopic: fullTopicName('returnTopic', returnTopic),
+      returnSubscription: fullTopicName('returnTopic', returnTopic).replace('/topics/', '/subscriptions/'),
     }),
     ...(deadLetterSubscription !== undefined && {
-      deadLetterSubscription: subscription('deadLetterSubscription', deadLetterSubscription),
+      deadLetterSubscription: fullSubscriptionName('deadLetterSubscription', deadLetterSubscription),
     }),
     firestore: variable.firestoreNames(environment),
     claims: DEDUPLICATING_KINDS.includes(kind)
@@ -192,7 +192,10 @@ function describeFunction(project: string, entry: FunctionEntry): DescribedFunct
     delays: DELAYING_KINDS.includes(kind)
       ? {
           queues: variable.delayQueues(environment, project),
-          topic: policyReturnTopic === undefined ? defaultDueTopic : topic('RETURN_TOPIC', policyReturnTopic),
+          topic:
+            policyReturnTopic === undefined
+              ? defaultDueTopic
+              : fullTopicName('RETURN_TOPIC', policyReturnTopic),
           ledger: variable.choice(environment, 'DELAY_LEDGER', ['keys', 'all', 'off']),
         }
       : undefined,

@@ -1,7 +1,7 @@
 /** The labels of parameters, for forms and for the page of a plan. */
 
 /** For the parameters whose names do not read well as labels. */
-const LABELS: ReadonlyMap<string, string> = new Map([
+const PARAMETER_LABELS: ReadonlyMap<string, string> = new Map([
   ['ids', 'IDs'],
   ['id', 'ID'],
   ['csv', 'CSV'],
@@ -18,7 +18,7 @@ const LABELS: ReadonlyMap<string, string> = new Map([
 ]);
 
 export const labelOf = (name: string): string =>
-  LABELS.get(name) ??
+  PARAMETER_LABELS.get(name) ??
   name
     .replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`)
     .replace(/ id$/, ' ID')

@@ -17,9 +17,9 @@ const MAX_PREVIEW_BYTES = 4_096;
 const MAX_HEX_PREVIEW_BYTES = 256;
 
 export function contentOf({ attributes, orderingKey, data }: Message): Content {
-  const unzipped = gunzipPrefix(data);
-  const { form, preview, isCut } = previewOf(unzipped ?? data);
-  const previewFields = { form: unzipped === undefined ? form : `gzip, ${form}`, preview };
+  const unzippedData = gunzipPrefix(data);
+  const { form, preview, isCut } = previewOf(unzippedData ?? data);
+  const previewFields = { form: unzippedData === undefined ? form : `gzip, ${form}`, preview };
   return {
     attributes,
     orderingKey,

@@ -68,7 +68,10 @@ function parseText(name: string, rawValue: unknown): string {
   throw invalidParameterError(name, rawValue, `text of 1 to ${MAX_TEXT_BYTES} bytes`);
 }
 
-const optional = <Value>(help: string, parse: Parameter<Value>['parse']): Parameter<Value | undefined> => ({
+const optionalParameter = <Value>(
+  help: string,
+  parse: Parameter<Value>['parse'],
+): Parameter<Value | undefined> => ({
   kind: 'text',
   help,
   parse: (name, rawValue) => (rawValue === undefined ? undefined : parse(name, rawValue)),
@@ -99,13 +102,13 @@ export const withDefault = <Value extends string | number>(
   parse: (name, rawValue) => parameter.parse(name, rawValue) ?? defaultValue,
 });
 
-export const text = (help: string): Parameter<string | undefined> => optional(help, parseText);
+export const text = (help: string): Parameter<string | undefined> => optionalParameter(help, parseText);
 
 export const choice = <const Word extends string>(
   help: string,
   choices: readonly Word[],
 ): Parameter<Word | undefined> => ({
-  ...optional(help, (name, rawValue) => {
+  ...optionalParameter(help, (name, rawValue) => {
     const match = choices.find((candidate) => candidate === rawValue);
     if (match === undefined) throw invalidParameterError(name, rawValue, `one of ${choices.join(', ')}`);
     return match;
@@ -114,7 +117,7 @@ export const choice = <const Word extends string>(
 });
 
 export const integer = (help: string, min: number, max?: number): Parameter<number | undefined> =>
-  optional(help, (name, rawValue) => {
+  optionalParameter(help, (name, rawValue) => {
     const value = typeof rawValue === 'string' && /^\d+$/.test(rawValue) ? Number(rawValue) : rawValue;
     if (typeof value === 'number' && Number.isSafeInteger(value) && value >= min && value <= (max ?? value))
       return value;
@@ -127,7 +130,7 @@ export const integer = (help: string, min: number, max?: number): Parameter<numb
 
 /** The value stays a string, so that a link can include it. Parse it with `toMilliseconds`. */
 export const duration = (help: string): Parameter<string | undefined> =>
-  optional(help, (name, rawValue) => {
+  optionalParameter(help, (name, rawValue) => {
     if (parseDuration(rawValue) === undefined)
       throw invalidParameterError(name, rawValue, 'a duration such as 30s, 5m or 2h');
     return rawValue as string;
@@ -135,7 +138,7 @@ export const duration = (help: string): Parameter<string | undefined> =>
 
 /** The value is an ISO 8601 string in UTC. */
 export const time = (help: string): Parameter<string | undefined> =>
-  optional(`${help}, such as 2030-01-31T08:00:00Z`, (name, rawValue) => {
+  optionalParameter(`${help}, such as 2030-01-31T08:00:00Z`, (name, rawValue) => {
     // An operator may paste a time as the pages print it.
     const milliseconds = parseTimestamp(parseText(name, rawValue).replace(/^(\S+) (\S+) UTC$/, '$1T$2Z'));
     if (milliseconds === undefined)
@@ -168,11 +171,11 @@ export const list = (help: string): Parameter<readonly string[]> => ({
 });
 
 export const bytes = (help: string, maxBytes: number): Parameter<Buffer | undefined> => ({
-  ...optional(help, (name, rawValue) => {
-    const decoded = Buffer.from(typeof rawValue === 'string' ? rawValue : '', 'base64');
-    if (decoded.length <= maxBytes && decoded.toString('base64') === rawValue) return decoded;
+  ...optionalParameter(help, (name, rawValue) => {
+    const decodedBytes = Buffer.from(typeof rawValue === 'string' ? rawValue : '', 'base64');
+    if (decodedBytes.length <= maxBytes && decodedBytes.toString('base64') === rawValue) return decodedBytes;
     const accepted = `at most ${maxBytes} bytes (base64 in JSON)`;
-    throw invalidParameterError(name, decoded, accepted, `${name} must be ${accepted}.`);
+    throw invalidParameterError(name, decodedBytes, accepted, `${name} must be ${accepted}.`);
   }),
   kind: 'bytes',
 });

@@ -17,19 +17,19 @@ const PART_BYTES = 524_288;
  */
 export async function storeParts(
   records: Records,
-  owner: Pick<Write, 'collection' | 'id' | 'expiresAtMs'>,
+  ownerRecord: Pick<Write, 'collection' | 'id' | 'expiresAtMs'>,
   message: Message,
 ): Promise<Readonly<{ bytes: Uint8Array; parts: readonly string[] }>> {
-  const encoded = encodeMessage(message);
+  const encodedMessage = encodeMessage(message);
   const parts: string[] = [];
-  for (let offset = PART_BYTES; offset < encoded.length; offset += PART_BYTES) {
-    const bytes = encoded.subarray(offset, offset + PART_BYTES);
+  for (let offset = PART_BYTES; offset < encodedMessage.length; offset += PART_BYTES) {
+    const bytes = encodedMessage.subarray(offset, offset + PART_BYTES);
     // The ID depends on the content, so an existing part with this ID is already correct.
-    const id = `part-${hashOf(owner.id, String(offset), bytes)}`;
-    await createIfAbsent(records, { ...owner, id, value: {}, bytes });
+    const id = `part-${hashOf(ownerRecord.id, String(offset), bytes)}`;
+    await createIfAbsent(records, { ...ownerRecord, id, value: {}, bytes });
     parts.push(id);
   }
-  return { bytes: encoded.subarray(0, PART_BYTES), parts };
+  return { bytes: encodedMessage.subarray(0, PART_BYTES), parts };
 }
 
 /** Creates a record unless it exists. */

@@ -5,22 +5,23 @@ import { delayQueues, firestoreNames, fullName } from '../../environment/index.t
 import { DEPLOYED_SUBSCRIBER_SHAPE } from '../../environment/subscriber-shape.ts';
 
 /** The subscription of `deadLetterTopic` has the same ID. */
-type Subscriber = DeployedSubscriber & Readonly<{ topic: string; subscription: string; returnTopic: string }>;
+type SubscriberEntry = DeployedSubscriber &
+  Readonly<{ topic: string; subscription: string; returnTopic: string }>;
 
-type Republisher = Readonly<{ service?: string; url?: string; serviceAccount?: string }>;
-type Delay = Readonly<{ queues: readonly string[]; republisher?: Republisher }>;
+type RepublisherConfig = Readonly<{ service?: string; url?: string; serviceAccount?: string }>;
+type DelayConfig = Readonly<{ queues: readonly string[]; republisher?: RepublisherConfig }>;
 
 /** The value of `PUBSUB_GUARANTEES`, and the e-mail address of the account that runs the subscribers. */
 export type AppEntry = Readonly<{
   version?: 1;
   project?: string;
   firestore: Readonly<{ database: string; prefix: string }>;
-  delay?: Delay;
-  subscribers: Readonly<Record<string, Subscriber>>;
+  delay?: DelayConfig;
+  subscribers: Readonly<Record<string, SubscriberEntry>>;
   account?: string;
 }>;
 
-const checkSubscriber = is.looseObjectOf<Subscriber>({
+const checkSubscriber = is.looseObjectOf<SubscriberEntry>({
   ...DEPLOYED_SUBSCRIBER_SHAPE,
   topic: is.required(is.text),
   subscription: is.required(is.text),
@@ -33,9 +34,13 @@ export const checkApp = is.looseObjectOf<AppEntry>({
   firestore: is.required(
     is.looseObjectOf<AppEntry['firestore']>({ database: is.required(is.text), prefix: is.required(is.text) }),
   ),
-  delay: is.looseObjectOf<Delay>({
+  delay: is.looseObjectOf<DelayConfig>({
     queues: is.required(is.listOf(is.text)),
-    republisher: is.looseObjectOf<Republisher>({ service: is.text, url: is.text, serviceAccount: is.text }),
+    republisher: is.looseObjectOf<RepublisherConfig>({
+      service: is.text,
+      url: is.text,
+      serviceAccount: is.text,
+    }),
   }),
   subscribers: is.required(is.recordOf(checkSubscriber)),
   account: is.text,
@@ -52,7 +57,7 @@ export function describeSubscribers(project: string, { firestore, delay, subscri
   };
   return Object.entries(subscribers).map(([consumer, subscriber]) => {
     const path = `description.app.subscribers.${consumer}`;
-    const resolve = (kind: 'topics' | 'subscriptions', key: keyof Subscriber, id: string): string =>
+    const resolve = (kind: 'topics' | 'subscriptions', key: keyof SubscriberEntry, id: string): string =>
       fullName(project, kind, `${path}.${key}`, id);
     const usesDelayQueue = usesQueue(subscriber);
     if (usesDelayQueue) is.required(is.isObject)('description.app.delay', delay);

@@ -49,7 +49,7 @@ const MAX_POINTS = 240;
 export async function readTraffic(baseDeployment: Deployment, query: TrafficQuery = {}): Promise<Traffic> {
   const deployment = { ...baseDeployment, cloud: withCachedReads(baseDeployment.cloud) };
   const { consumer, period = '1h' } = query;
-  const limits = thresholdsOf(deployment);
+  const thresholdLimits = thresholdsOf(deployment);
   const seriesOf = (consumerConfig: DescribedFunction): Promise<Series>[] =>
     SERIES_DEFINITIONS.filter(([name]) => name !== 'lateness' || consumerConfig.delays).map(
       async ([name, title, unit]) => {
@@ -57,7 +57,7 @@ export async function readTraffic(baseDeployment: Deployment, query: TrafficQuer
           name,
           title,
           unit,
-          ...((name === 'backlog' || name === 'oldest') && { threshold: limits[name] }),
+          ...((name === 'backlog' || name === 'oldest') && { threshold: thresholdLimits[name] }),
         };
         try {
           return { ...seriesInfo, points: await readPoints(deployment, consumerConfig, name, period) };
@@ -84,11 +84,11 @@ export async function readPoints(
   series: SeriesName,
   period: Duration,
 ): Promise<readonly Point[]> {
-  const [toMs, lengthMs] = [clock.now(), toMilliseconds(period)];
-  const stepMs = Math.ceil(lengthMs / MAX_POINTS / MINUTE_MS) * MINUTE_MS;
-  const names = series === 'lateness' || series === 'failedTasks' ? (delays?.queues ?? []) : [source];
+  const [toMs, periodMs] = [clock.now(), toMilliseconds(period)];
+  const stepMs = Math.ceil(periodMs / MAX_POINTS / MINUTE_MS) * MINUTE_MS;
+  const resourceNames = series === 'lateness' || series === 'failedTasks' ? (delays?.queues ?? []) : [source];
   const pointsByName = await Promise.all(
-    names.map((name) => cloud.series(series, name, { fromMs: toMs - lengthMs, toMs, stepMs })),
+    resourceNames.map((name) => cloud.series(series, name, { fromMs: toMs - periodMs, toMs, stepMs })),
   );
   const maxByTime = new Map<number, number>();
   for (const [atMs, value] of pointsByName.flat())
@@ -117,7 +117,7 @@ export function checkThresholds(
   deployment: Deployment,
   consumerConfig: DescribedFunction,
 ): Promise<ThresholdResult[]> {
-  const limits = thresholdsOf(deployment);
+  const thresholdLimits = thresholdsOf(deployment);
   return Promise.all(
     THRESHOLD_CHECKS.map(async ({ series, what, unit, summarise, meaning }): Promise<ThresholdResult> => {
       try {
@@ -126,9 +126,9 @@ export function checkThresholds(
           return { state: 'unknown', text: `${what} has no samples in the last hour.` };
         const value = summarise(points.map(([, sample]) => sample));
         const summary = `${what} in the last hour is ${roundToTenth(value)} ${unit}`;
-        return value > limits[series]
-          ? { state: 'crossed', text: `${summary}, above ${limits[series]} ${unit}: ${meaning}.` }
-          : { state: 'within', text: `${summary}; the threshold is ${limits[series]} ${unit}.` };
+        return value > thresholdLimits[series]
+          ? { state: 'crossed', text: `${summary}, above ${thresholdLimits[series]} ${unit}: ${meaning}.` }
+          : { state: 'within', text: `${summary}; the threshold is ${thresholdLimits[series]} ${unit}.` };
       } catch (error) {
         return { state: 'unknown', text: `${what} could not be read: ${textOf(error)}` };
       }

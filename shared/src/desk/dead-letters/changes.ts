@@ -1,5 +1,5 @@
 /** The plans that change a stored dead letter and publish nothing: edit, discard and restore. */
-import { ATTRIBUTE, SEQUENCE_ATTRIBUTES, without } from '../../core/attributes.ts';
+import { ATTRIBUTE, SEQUENCE_ATTRIBUTES, omitAttributes } from '../../core/attributes.ts';
 import { describedOptionError, storeUnavailable } from '../../core/errors.ts';
 import { hashOf } from '../../core/hash.ts';
 import { byteLength, type Message } from '../../core/message.ts';
@@ -30,26 +30,30 @@ export const DEAD_LETTER_PLAN_DEFAULTS = {
 /** Rejects if the record has changed since it was read. The plan engine then retries the item. */
 export async function updateDeadLetter(
   { records, clock }: Desk,
-  stored: Stored<DeadLetter>,
+  storedLetter: Stored<DeadLetter>,
   fields: Partial<DeadLetter>,
 ): Promise<void> {
-  if (await records.commit(deadLetterWrites({ ...stored.value, ...fields }, stored.version, clock.now())))
+  if (
+    await records.commit(
+      deadLetterWrites({ ...storedLetter.value, ...fields }, storedLetter.version, clock.now()),
+    )
+  )
     return;
-  throw storeUnavailable(`Another process changed dead letter ${stored.id}. Try again.`);
+  throw storeUnavailable(`Another process changed dead letter ${storedLetter.id}. Try again.`);
 }
 
-export const changedSinceDryRun = (stored: Stored<DeadLetter> | undefined): ItemResult =>
-  changedResult(`it has changed since the dry run, and is ${stored?.value.state ?? 'gone'}`);
+export const changedSinceDryRun = (storedLetter: Stored<DeadLetter> | undefined): ItemResult =>
+  changedResult(`it has changed since the dry run, and is ${storedLetter?.value.state ?? 'gone'}`);
 
 async function applyChange(
   { desk, plan }: PlanRun<unknown>,
   item: Item,
-  fields: (letter: DeadLetter) => Partial<DeadLetter> | Promise<Partial<DeadLetter>>,
+  changedFieldsOf: (letter: DeadLetter) => Partial<DeadLetter> | Promise<Partial<DeadLetter>>,
 ): Promise<ItemResult> {
-  const stored = await findDeadLetter(desk.records, item.id);
-  if (stored?.value.plan === plan) return DONE;
-  if (stored?.version !== item.version) return changedSinceDryRun(stored);
-  await updateDeadLetter(desk, stored, { ...(await fields(stored.value)), plan });
+  const storedLetter = await findDeadLetter(desk.records, item.id);
+  if (storedLetter?.value.plan === plan) return DONE;
+  if (storedLetter?.version !== item.version) return changedSinceDryRun(storedLetter);
+  await updateDeadLetter(desk, storedLetter, { ...(await changedFieldsOf(storedLetter.value)), plan });
   return DONE;
 }
 
@@ -118,17 +122,18 @@ export const edit = definePlanKind({
         'a dedupId for a single dead letter, named by its ID, or newDedupIds',
       );
     return candidatesOf(desk.records, ['open'], input, async (letter) => {
-      const before = await readEditedMessage(desk.records, letter);
-      if (input.newDedupIds && !(await hasConflict(desk, letter, before)))
+      const currentMessage = await readEditedMessage(desk.records, letter);
+      if (input.newDedupIds && !(await hasConflict(desk, letter, currentMessage)))
         return { class: 'no-conflict', isIncluded: false };
-      const letterEdit = input.newDedupIds ? withNewDedupId(requestedEdit, before) : requestedEdit;
-      const after = applyEdit(before, letterEdit);
+      const letterEdit = input.newDedupIds ? withNewDedupId(requestedEdit, currentMessage) : requestedEdit;
+      const editedMessage = applyEdit(currentMessage, letterEdit);
       const exceedsEditLimit = byteLength(JSON.stringify([...letter.edits, letterEdit])) > MAX_EDITS_BYTES;
       const note = exceedsEditLimit
         ? `its edits would exceed ${MAX_EDITS_BYTES} bytes`
-        : findValidationError(after);
+        : findValidationError(editedMessage);
       if (note !== undefined) return { class: 'invalid', isIncluded: false, note };
-      const isIncluded = JSON.stringify(after.attributes) !== JSON.stringify(before.attributes);
+      const isIncluded =
+        JSON.stringify(editedMessage.attributes) !== JSON.stringify(currentMessage.attributes);
       return { class: isIncluded ? 'edited' : 'unchanged', isIncluded };
     });
   },
@@ -163,7 +168,7 @@ export function parseEdit({ set, unset, newDedupIds }: EditInput): Omit<Edit, 'p
 
 /** Checks without the sequence number, because a stream that has passed the message would hide a dedupId conflict. */
 async function hasConflict(desk: Desk, { consumer }: DeadLetter, message: Message): Promise<boolean> {
-  const attributes = without(message.attributes, SEQUENCE_ATTRIBUTES);
+  const attributes = omitAttributes(message.attributes, SEQUENCE_ATTRIBUTES);
   const receiver = desk.description.functions.find((candidate) => candidate.consumer === consumer);
   return (await predictResend(desk, receiver, { ...message, attributes })).class === 'dedup-conflict';
 }

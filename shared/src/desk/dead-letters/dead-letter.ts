@@ -2,7 +2,7 @@
  * A stored dead letter: the original message, its error and the operators' changes. The message is never modified, and
  * edits are applied when it is read. Open and retried dead letters never expire.
  */
-import { ATTRIBUTE, without } from '../../core/attributes.ts';
+import { ATTRIBUTE, omitAttributes } from '../../core/attributes.ts';
 import { hashOf } from '../../core/hash.ts';
 import type { Attributes, Message } from '../../core/message.ts';
 import { contentHash } from '../../order/stored-form.ts';
@@ -71,8 +71,11 @@ export function deadLetterId(consumer: string, message: Message): string {
   const positionValues = [originPublishTime, sequence, sequenceKey, sequenceEpoch].map(
     (attributeName) => attributes[attributeName] ?? '',
   );
-  const content = contentHash({ ...message, attributes: without(attributes, [delay, deliverAt]) });
-  return hexHash(24, consumer, name, orderingKey, content, ...positionValues);
+  const contentDigest = contentHash({
+    ...message,
+    attributes: omitAttributes(attributes, [delay, deliverAt]),
+  });
+  return hexHash(24, consumer, name, orderingKey, contentDigest, ...positionValues);
 }
 
 /**
@@ -109,13 +112,13 @@ export function deadLetterWrites(
   const { id, state, group, key, lastSeenMs } = letter;
   const expiresAtMs =
     state === 'settled' || state === 'discarded' ? nowMs + CLOSED_DEAD_LETTER_RETENTION_MS : undefined;
-  const keys = {
+  const sortKeys = {
     byTime: timeSortKey(`${state}/`, lastSeenMs, id),
     byGroup: timeSortKey(`${state}/${group}/`, lastSeenMs, id),
     byKey: key === undefined ? undefined : timeSortKey(`${state}/${hashOf(key)}/`, lastSeenMs, id),
   };
   return [
-    { collection: 'dead-letters', id, over: expectedVersion, value: letter, keys, expiresAtMs },
+    { collection: 'dead-letters', id, over: expectedVersion, value: letter, keys: sortKeys, expiresAtMs },
     ...partWrites('dead-letters', letter.parts, expiresAtMs),
   ];
 }
@@ -128,14 +131,14 @@ export const findDeadLetter = async (
   id.includes('-') ? undefined : records.get<DeadLetter>('dead-letters', id);
 
 export async function readDeadLetter(records: Records, id: string): Promise<Stored<DeadLetter>> {
-  const stored = await findDeadLetter(records, id);
-  if (stored === undefined) throw notFound(`dead letter ${id}`);
-  return stored;
+  const storedLetter = await findDeadLetter(records, id);
+  if (storedLetter === undefined) throw notFound(`dead letter ${id}`);
+  return storedLetter;
 }
 
 export const applyEdit = (message: Message, { set, unset }: Omit<Edit, 'plan'>): Message => ({
   ...message,
-  attributes: { ...without(message.attributes, unset), ...set },
+  attributes: { ...omitAttributes(message.attributes, unset), ...set },
 });
 
 export const readOriginalMessage = (records: Records, { id, parts }: DeadLetter): Promise<Message> =>

@@ -29,30 +29,36 @@ export async function findGroups(
   limit: number,
 ): Promise<readonly DeadLetter[]> {
   const prefix = consumer === undefined ? '' : groupPrefixOf(consumer);
-  const end = prefix + MAX_CODE_POINT;
+  const rangeEnd = prefix + MAX_CODE_POINT;
   const readFirstInRange = async ({ from, to }: GroupIdRange): Promise<DeadLetter | undefined> => {
     const query = { index: 'byGroup', from: `${state}/${from}`, to: `${state}/${to}`, limit: 1 } as const;
     return (await records.list<DeadLetter>('dead-letters', query)).items[0]?.value;
   };
   const oldestPerGroup: DeadLetter[] = [];
-  const scan = async (idRange: GroupIdRange): Promise<readonly GroupIdRange[]> => {
-    const first = await readFirstInRange(idRange);
-    if (first === undefined) return [];
-    oldestPerGroup.push(first);
-    return splitRemainingRange(first, idRange.to);
+  const scanRange = async (idRange: GroupIdRange): Promise<readonly GroupIdRange[]> => {
+    const firstLetter = await readFirstInRange(idRange);
+    if (firstLetter === undefined) return [];
+    oldestPerGroup.push(firstLetter);
+    return splitRemainingRange(firstLetter, idRange.to);
   };
-  let idRanges: readonly GroupIdRange[] = [{ from: after > prefix ? keyAfterGroup(after) : prefix, to: end }];
-  for (let queries = 1; idRanges.length > 0 && queries <= MAX_SPLIT_QUERIES; queries += idRanges.length) {
-    const remainingRanges = (await Promise.all(idRanges.map(scan))).flat();
+  let idRanges: readonly GroupIdRange[] = [
+    { from: after > prefix ? keyAfterGroup(after) : prefix, to: rangeEnd },
+  ];
+  for (
+    let queryCount = 1;
+    idRanges.length > 0 && queryCount <= MAX_SPLIT_QUERIES;
+    queryCount += idRanges.length
+  ) {
+    const remainingRanges = (await Promise.all(idRanges.map(scanRange))).flat();
     oldestPerGroup.sort((a, b) => (a.group < b.group ? -1 : 1));
     const lastGroupOnPage = oldestPerGroup[limit - 1]?.group ?? MAX_CODE_POINT;
     idRanges = remainingRanges.filter(({ from }) => from < lastGroupOnPage);
   }
 
-  let from = idRanges[0]?.from ?? end;
+  let from = idRanges[0]?.from ?? rangeEnd;
   const page = oldestPerGroup.filter(({ group }) => group < from).slice(0, limit);
-  while (from < end && page.length < limit) {
-    const next = await readFirstInRange({ from, to: end });
+  while (from < rangeEnd && page.length < limit) {
+    const next = await readFirstInRange({ from, to: rangeEnd });
     if (next === undefined) break;
     page.push(next);
     from = keyAfterGroup(next.group);
@@ -65,8 +71,11 @@ function splitRemainingRange({ group, consumer }: DeadLetter, to: string): reado
   const prefix = groupPrefixOf(consumer);
   const numberOf = (id: string): bigint =>
     BigInt(`0x${id.replace(MAX_CODE_POINT, '').padEnd(group.length, 'f')}`);
-  const middle = ((numberOf(group) + numberOf(to)) / 2n).toString(16).padStart(group.length, '0');
-  const [from, splitPoint] = [keyAfterGroup(group), to.startsWith(prefix) ? middle : prefix + MAX_CODE_POINT];
+  const middleGroupId = ((numberOf(group) + numberOf(to)) / 2n).toString(16).padStart(group.length, '0');
+  const [from, splitPoint] = [
+    keyAfterGroup(group),
+    to.startsWith(prefix) ? middleGroupId : prefix + MAX_CODE_POINT,
+  ];
   return from < splitPoint && splitPoint < to
     ? [
         { from, to: splitPoint },

@@ -17,8 +17,14 @@ import {
 } from './dead-letter.ts';
 import { findGroups } from './find-groups.ts';
 import { createRedactor } from './redact.ts';
-import { DEAD_LETTER_FILTER, DEAD_LETTER_ID, readDeadLetterPage, select, SELECTION } from './selection.ts';
-import { show } from './show.ts';
+import {
+  DEAD_LETTER_FILTER,
+  DEAD_LETTER_ID,
+  readDeadLetterPage,
+  selectDeadLetters,
+  SELECTION,
+} from './selection.ts';
+import { showDeadLetterAction } from './show.ts';
 
 const STATE_PARAMETER = parameter.withDefault(parameter.choice('their state', DEAD_LETTER_STATES), 'open');
 
@@ -56,7 +62,9 @@ const groupsAction = action({
   async run({ records, clock }, { consumer, state, pageToken: after }) {
     const oldestPerGroup = await findGroups(records, { state, consumer, after }, GROUPS_PER_PAGE + 1);
     const groupSummaries = await Promise.all(
-      oldestPerGroup.slice(0, GROUPS_PER_PAGE).map((first) => summarizeGroup(records, first, clock.now())),
+      oldestPerGroup
+        .slice(0, GROUPS_PER_PAGE)
+        .map((oldestLetter) => summarizeGroup(records, oldestLetter, clock.now())),
     );
     return {
       groups: groupSummaries.toSorted((entry, other) => other.count - entry.count),
@@ -95,22 +103,22 @@ const groupsAction = action({
   ],
 });
 
-async function summarizeGroup(records: Records, first: DeadLetter, nowMs: number) {
-  const { group, consumer, source, reason, lastSeenMs: oldestMs } = first;
-  const range = rangeOf('byGroup', `${first.state}/${group}/`);
+async function summarizeGroup(records: Records, oldestLetter: DeadLetter, nowMs: number) {
+  const { group, consumer, source, reason, lastSeenMs: oldestMs } = oldestLetter;
+  const range = rangeOf('byGroup', `${oldestLetter.state}/${group}/`);
   const [count, { items }] = await Promise.all([
     records.count('dead-letters', range, MAX_DEAD_LETTERS_TO_COUNT),
     records.list<DeadLetter>('dead-letters', { ...range, limit: 1, isDescending: true }),
   ]);
   const newestMs = items[0]?.value.lastSeenMs ?? oldestMs;
-  const isGrowing = first.state === 'open' && count > 1 && nowMs - newestMs < GROWTH_WINDOW_MS;
+  const isGrowing = oldestLetter.state === 'open' && count > 1 && nowMs - newestMs < GROWTH_WINDOW_MS;
   return {
     group,
     consumer,
     source,
     reason,
-    error: errorPatternOf(first.error),
-    latestError: (items[0]?.value ?? first).error,
+    error: errorPatternOf(oldestLetter.error),
+    latestError: (items[0]?.value ?? oldestLetter).error,
     count,
     oldestMs,
     newestMs,
@@ -210,17 +218,17 @@ const exportAction = action({
   async run({ records }, input) {
     const redact = input.redact ? createRedactor() : undefined;
     const lines: Buffer[] = [];
-    let size = 0;
-    for await (const page of select(records, [input.state], input)) {
+    let exportBytes = 0;
+    for await (const page of selectDeadLetters(records, [input.state], input)) {
       for (const { value } of page) {
-        const stored = await readEditedMessage(records, value);
+        const editedMessage = await readEditedMessage(records, value);
         const {
           id: messageId,
           data: bytes,
           attributes,
           orderingKey,
           publishTime,
-        } = redact?.(stored) ?? stored;
+        } = redact?.(editedMessage) ?? editedMessage;
         const message = { data: bytes.toString('base64'), attributes, orderingKey, messageId, publishTime };
         // An error may quote the message.
         const summary = {
@@ -228,8 +236,8 @@ const exportAction = action({
           ...(redact && { key: undefined, error: undefined }),
         };
         const line = Buffer.from(`${JSON.stringify({ ...summary, message })}\n`);
-        size += line.length;
-        if (size > MAX_EXPORT_BYTES)
+        exportBytes += line.length;
+        if (exportBytes > MAX_EXPORT_BYTES)
           throw notPossibleError(
             `An export is limited to ${MAX_EXPORT_BYTES} bytes. Select fewer dead letters.`,
           );
@@ -245,7 +253,7 @@ const exportAction = action({
 export const DEAD_LETTER_PAGES: readonly Action[] = [
   groupsAction,
   listAction,
-  show,
+  showDeadLetterAction,
   downloadDataAction,
   exportAction,
 ];

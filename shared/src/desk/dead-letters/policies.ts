@@ -1,6 +1,6 @@
 /** Applies a consumer's policies to a message that Desk sends again, so that the dry run stays true. */
 import { policyKeys } from '../../config/index.ts';
-import { ATTRIBUTE, parseDeliveryOptions, without } from '../../core/attributes.ts';
+import { ATTRIBUTE, parseDeliveryOptions, omitAttributes } from '../../core/attributes.ts';
 import { PermanentError } from '../../core/errors.ts';
 import type { Message } from '../../core/message.ts';
 import { resentAs } from '../../core/resent.ts';
@@ -72,10 +72,11 @@ export async function predictNewestWins(desk: Desk, receiver: DescribedFunction,
   const messageVersion = parseVersion(readSelectedValue(receiver, 'LATEST_VERSION', message) ?? '');
   if (key === undefined || messageVersion === undefined)
     return { class: 'fails-again', note: 'its newest-wins key or version is missing or invalid' } as const;
-  const stored = await desk.storesOf(receiver).latest?.read(latestRecordId(receiver.consumer, key));
-  if (stored === undefined || stored.ageMs >= stored.record.retentionMs) return undefined;
-  const newest = parseVersion(stored.record.version);
-  if (newest?.kind !== messageVersion.kind || newest.value <= messageVersion.value) return undefined;
+  const latestRecord = await desk.storesOf(receiver).latest?.read(latestRecordId(receiver.consumer, key));
+  if (latestRecord === undefined || latestRecord.ageMs >= latestRecord.record.retentionMs) return undefined;
+  const newestVersion = parseVersion(latestRecord.record.version);
+  if (newestVersion?.kind !== messageVersion.kind || newestVersion.value <= messageVersion.value)
+    return undefined;
   return { class: 'replaced', note: 'a newer version has started' } as const;
 }
 
@@ -119,7 +120,7 @@ export function asFirstArrival(message: Message, reason: string): Message {
  * two in the content hash of a message in a stream.
  */
 export function withFreshAge(message: Message, nowMs: number): Message {
-  const existingAttributes = without(message.attributes, [ATTRIBUTE.deliveredAfter]);
+  const existingAttributes = omitAttributes(message.attributes, [ATTRIBUTE.deliveredAfter]);
   // A message that failed before it was due still counts from its due time.
   const positionMs = Math.max(positionOf(message).atMs, parseDeliveryOptions(message).deliverAtMs ?? 0);
   const { attributes } = annotate(outgoing('-', message, existingAttributes), [

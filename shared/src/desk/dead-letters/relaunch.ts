@@ -3,7 +3,7 @@
  * becomes `relaunched` before the publish and `settled` after the result is confirmed. After a crash in between, the
  * next driver publishes it again with the same `dedupId`.
  */
-import { asksForDelay, ATTRIBUTE, SEQUENCE_ATTRIBUTES, without } from '../../core/attributes.ts';
+import { asksForDelay, ATTRIBUTE, SEQUENCE_ATTRIBUTES, omitAttributes } from '../../core/attributes.ts';
 import type { MESSAGE_CODES } from '../../core/codes.ts';
 import { fullName } from '../../environment/index.ts';
 import { optionError, textOf, TransientError } from '../../core/errors.ts';
@@ -117,11 +117,11 @@ function routeOf({ description }: Desk, { consumer }: DeadLetter, options: Retry
   const consumerConfig = functions.find((candidate) => candidate.consumer === consumer);
   if (options.topic === undefined) return { topic: consumerConfig?.returnTopic, receiver: consumerConfig };
   const topic = fullName(project, 'topics', 'topic', options.topic);
-  const isDescribed = functions.some(
+  const isTopicDescribed = functions.some(
     ({ sourceTopic, targetTopic }) => topic === sourceTopic || topic === targetTopic,
   );
   // The owner of any other project could grant Desk publish access and then read the messages.
-  if (!isDescribed && !topic.startsWith(`projects/${project}/`))
+  if (!isTopicDescribed && !topic.startsWith(`projects/${project}/`))
     throw optionError('topic', topic, `a topic of the project ${project}, or of the description`);
   const reachesOwnConsumer = topic === consumerConfig?.sourceTopic || topic === consumerConfig?.returnTopic;
   return { topic, receiver: reachesOwnConsumer ? consumerConfig : undefined };
@@ -132,9 +132,12 @@ function prepareForRetry(message: Message, { delay }: RetryOptions, isUnordered:
     ...(delay === 'drop' ? [ATTRIBUTE.delay] : []),
     ...(isUnordered ? SEQUENCE_ATTRIBUTES : []),
   ];
-  const withDelay = delay === 'original' ? withFixedDelay(message) : message;
-  const prepared = { ...withDelay, attributes: without(withDelay.attributes, droppedAttributes) };
-  return isUnordered ? resentAs(prepared, 'unordered') : prepared;
+  const messageWithDelay = delay === 'original' ? withFixedDelay(message) : message;
+  const preparedMessage = {
+    ...messageWithDelay,
+    attributes: omitAttributes(messageWithDelay.attributes, droppedAttributes),
+  };
+  return isUnordered ? resentAs(preparedMessage, 'unordered') : preparedMessage;
 }
 
 /** Pub/Sub's own dead letters have no selected values, unless the message had already returned from a delay. */
@@ -145,7 +148,7 @@ const needsSelectors = ({ reason, hasReturned }: DeadLetter, { attributes }: Mes
 async function predictRetry(
   desk: Desk,
   letter: DeadLetter,
-  stored: Message,
+  storedMessage: Message,
   options: RetryOptions,
   isUnordered: boolean,
 ): Promise<Prediction> {
@@ -153,7 +156,7 @@ async function predictRetry(
   if (predictionByReason === 'damaged') return { class: predictionByReason };
   const { topic, receiver } = routeOf(desk, letter, options);
   if (topic === undefined) return { class: 'no-topic' };
-  const { message, failure } = applySelectors(receiver, stored, needsSelectors(letter, stored));
+  const { message, failure } = applySelectors(receiver, storedMessage, needsSelectors(letter, storedMessage));
   if (failure !== undefined) return { class: 'fails-again', note: failure };
   const resendPrediction = await predictResend(
     desk,
@@ -190,9 +193,9 @@ export async function dryRunRetry(
   try {
     const prediction = await predictRetry(desk, letter, message, options, false);
     if (prediction.class !== 'late' || options.unordered !== true) return prediction;
-    const unordered = await predictRetry(desk, letter, message, options, true);
-    if (!isIncluded(unordered, options)) return unordered;
-    const mayRunTwice = prediction.mayHaveRun === true && unordered.class === 'unknown';
+    const unorderedPrediction = await predictRetry(desk, letter, message, options, true);
+    if (!isIncluded(unorderedPrediction, options)) return unorderedPrediction;
+    const mayRunTwice = prediction.mayHaveRun === true && unorderedPrediction.class === 'unknown';
     return {
       class: mayRunTwice && options.force !== true ? 'beyond-records' : 'unordered',
       note: prediction.note,
@@ -203,14 +206,14 @@ export async function dryRunRetry(
   }
 }
 
-const PARAMETERS = { ...SELECTION, ...RETRY_OPTIONS };
+const RELAUNCH_PARAMETERS = { ...SELECTION, ...RETRY_OPTIONS };
 
-export const relaunch = definePlanKind<typeof PARAMETERS, ResendReceipt>({
+export const relaunch = definePlanKind<typeof RELAUNCH_PARAMETERS, ResendReceipt>({
   ...DEAD_LETTER_PLAN_DEFAULTS,
   name: 'dead-letters relaunch',
   title: 'Retry dead letters',
   summary: 'Drafts a plan that sends dead letters to their consumer again. The dry run predicts each result.',
-  parameters: PARAMETERS,
+  parameters: RELAUNCH_PARAMETERS,
   classes: PREDICTIONS_WITH_ADVICE,
   instead(input, classes) {
     const hasPrediction = (...names: readonly Prediction['class'][]): boolean =>
@@ -251,13 +254,13 @@ export const relaunch = definePlanKind<typeof PARAMETERS, ResendReceipt>({
     }),
 
   async act({ desk, plan, input }, item) {
-    const stored = await findDeadLetter(desk.records, item.id);
-    const isRepeat = stored?.value.plan === plan;
-    if (stored === undefined || (!isRepeat && stored.version !== item.version))
-      return changedSinceDryRun(stored);
-    const letter = stored.value;
-    if (isRepeat && letter.state === 'settled') return DONE;
-    if (isRepeat && letter.state === 'open') return failedAgainResult(letter);
+    const storedLetter = await findDeadLetter(desk.records, item.id);
+    const isRepeatedAttempt = storedLetter?.value.plan === plan;
+    if (storedLetter === undefined || (!isRepeatedAttempt && storedLetter.version !== item.version))
+      return changedSinceDryRun(storedLetter);
+    const letter = storedLetter.value;
+    if (isRepeatedAttempt && letter.state === 'settled') return DONE;
+    if (isRepeatedAttempt && letter.state === 'open') return failedAgainResult(letter);
     const { topic, receiver } = routeOf(desk, letter, input);
     if (topic === undefined) return changedResult('its consumer no longer has a return topic');
     const message = await readEditedMessage(desk.records, letter);
@@ -267,41 +270,42 @@ export const relaunch = definePlanKind<typeof PARAMETERS, ResendReceipt>({
     // In a repeat, a duplicate is this plan's own first publish.
     if (
       isNewScheduleTie ||
-      (!isIncluded(currentPrediction, input) && !(isRepeat && currentPrediction.class === 'duplicate'))
+      (!isIncluded(currentPrediction, input) &&
+        !(isRepeatedAttempt && currentPrediction.class === 'duplicate'))
     ) {
-      if (isRepeat) await updateDeadLetter(desk, stored, { state: 'open' });
+      if (isRepeatedAttempt) await updateDeadLetter(desk, storedLetter, { state: 'open' });
       return changedResult(`its case is now ${currentPrediction.class}`);
     }
-    if (!isRepeat) await updateDeadLetter(desk, stored, { state: 'relaunched', plan });
-    const selected = applySelectors(receiver, message, needsSelectors(letter, message));
-    const prepared = prepareForRetry(selected.message, input, isUnordered);
+    if (!isRepeatedAttempt) await updateDeadLetter(desk, storedLetter, { state: 'relaunched', plan });
+    const selectorResult = applySelectors(receiver, message, needsSelectors(letter, message));
+    const preparedMessage = prepareForRetry(selectorResult.message, input, isUnordered);
     const route = { topic, receiver, consumer: letter.consumer, hasExpired: letter.reason === 'EXPIRED' };
     const needsFullSelection =
-      selected.failure !== undefined ||
+      selectorResult.failure !== undefined ||
       (needsSelectors(letter, message) && !hasKnownDelaySelectors(receiver));
     return resendMessage(
       desk,
       route,
-      needsFullSelection ? asFirstArrival(prepared, letter.reason) : prepared,
+      needsFullSelection ? asFirstArrival(preparedMessage, letter.reason) : preparedMessage,
     );
   },
 
-  async confirm({ desk, plan }, item, sent) {
-    const confirmation = await confirmResend(desk, sent);
-    const stored = await readDeadLetter(desk.records, item.id);
-    if (stored.value.plan !== plan) return confirmation ?? changedSinceDryRun(stored);
-    if (stored.value.state === 'open') return failedAgainResult(stored.value);
+  async confirm({ desk, plan }, item, sentItem) {
+    const confirmation = await confirmResend(desk, sentItem);
+    const storedLetter = await readDeadLetter(desk.records, item.id);
+    if (storedLetter.value.plan !== plan) return confirmation ?? changedSinceDryRun(storedLetter);
+    if (storedLetter.value.state === 'open') return failedAgainResult(storedLetter.value);
     // Without evidence this may be the only copy, so it stays relaunched and does not expire.
     if (confirmation === undefined || confirmation.status === 'unknown') return confirmation;
     // A failure that leaves this dead letter relaunched has stored the message elsewhere: in its stream, or as another one.
-    await updateDeadLetter(desk, stored, { state: 'settled' });
+    await updateDeadLetter(desk, storedLetter, { state: 'settled' });
     return confirmation;
   },
 
   async abandon({ desk, plan }, item) {
-    const stored = await findDeadLetter(desk.records, item.id);
-    if (stored?.value.plan === plan && stored.value.state === 'relaunched')
-      await updateDeadLetter(desk, stored, { state: 'open' });
+    const storedLetter = await findDeadLetter(desk.records, item.id);
+    if (storedLetter?.value.plan === plan && storedLetter.value.state === 'relaunched')
+      await updateDeadLetter(desk, storedLetter, { state: 'open' });
   },
 });
 

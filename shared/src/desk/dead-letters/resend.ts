@@ -2,7 +2,7 @@
  * Resends a message to a consumer, for a retry or a replay. It reads the consumer's claims, streams and schedules to
  * predict the result beforehand and to confirm it afterward.
  */
-import { ATTRIBUTE, parseDeliveryOptions, type Sequence, without } from '../../core/attributes.ts';
+import { ATTRIBUTE, parseDeliveryOptions, type Sequence, omitAttributes } from '../../core/attributes.ts';
 import { claimKey } from '../../dedup/identity.ts';
 import { toMilliseconds } from '../../core/duration.ts';
 import { duration } from '../../environment/index.ts';
@@ -58,12 +58,13 @@ export function withIdentityAttributes(message: Message, dedupId: string): Messa
 }
 
 /** A retained message still has its own ID, which breaks ties in debounce. */
-export function asReplayed(retained: Message, dedupId: string): Message {
-  const message = withIdentityAttributes(retained, dedupId);
-  const firstId = ATTRIBUTE.sequence in message.attributes ? {} : firstIdAttribute(retained, dedupId);
+export function asReplayed(retainedMessage: Message, dedupId: string): Message {
+  const message = withIdentityAttributes(retainedMessage, dedupId);
+  const firstIdAttributes =
+    ATTRIBUTE.sequence in message.attributes ? {} : firstIdAttribute(retainedMessage, dedupId);
   return {
     ...message,
-    attributes: annotateIfRoom(outgoing('-', message, message.attributes), [firstId]).attributes,
+    attributes: annotateIfRoom(outgoing('-', message, message.attributes), [firstIdAttributes]).attributes,
   };
 }
 
@@ -80,7 +81,10 @@ export function withFixedDelay(message: Message): Message {
   });
   if (deliverAtMs === undefined) return message;
   const deliverAt = { [ATTRIBUTE.deliverAt]: new Date(deliverAtMs).toISOString() };
-  return { ...message, attributes: { ...without(message.attributes, [ATTRIBUTE.delay]), ...deliverAt } };
+  return {
+    ...message,
+    attributes: { ...omitAttributes(message.attributes, [ATTRIBUTE.delay]), ...deliverAt },
+  };
 }
 
 export function findValidationError(message: Message): string | undefined {
@@ -175,20 +179,20 @@ type RecordStatus = ResendPrediction & Readonly<{ isOpen?: boolean; blocks?: str
 function readRecordStatus(
   desk: Desk,
   receiver: DescribedFunction,
-  trace: RecordLocator,
+  locator: RecordLocator,
 ): Promise<RecordStatus> {
-  if (trace.in === 'ledger') return readLedgerStatus(desk, receiver, trace);
-  return trace.in === 'stream'
-    ? readStreamStatus(desk, receiver, trace)
-    : readClaimStatus(desk, receiver, trace);
+  if (locator.in === 'ledger') return readLedgerStatus(desk, receiver, locator);
+  return locator.in === 'stream'
+    ? readStreamStatus(desk, receiver, locator)
+    : readClaimStatus(desk, receiver, locator);
 }
 
 async function readLedgerStatus(
   desk: Desk,
   receiver: DescribedFunction,
-  trace: RecordLocator & { in: 'ledger' },
+  locator: RecordLocator & { in: 'ledger' },
 ): Promise<RecordStatus> {
-  const { id, atMs } = trace;
+  const { id, atMs } = locator;
   const { ledger } = desk.storesOf(receiver);
   const { entry, nowMs } = await ledger.read(id);
   if (entry === undefined)
@@ -197,7 +201,7 @@ async function readLedgerStatus(
   if (newestMs > atMs) return { class: 'replaced', note: `the schedule is ${entry.state}` };
   const hasFailed = entry.state === 'refused' || entry.state === 'deadLettered';
   if (newestMs < atMs || hasFailed) return { class: 'runs' };
-  return belongsToAnotherMessage(entry, trace)
+  return belongsToAnotherMessage(entry, locator)
     ? { class: 'tied', note: `the schedule is ${entry.state}` }
     : { class: 'duplicate' };
 }
@@ -244,9 +248,9 @@ async function readStreamStatus(
       };
     return { class: handledHash === hash ? 'duplicate' : 'late' };
   }
-  const [held] = await streams.held(ref, number, 1);
-  if (held?.number !== number) return { class: 'runs' };
-  if (held.hash !== hash) return { class: 'late' };
+  const [heldMessage] = await streams.held(ref, number, 1);
+  if (heldMessage?.number !== number) return { class: 'runs' };
+  if (heldMessage.hash !== hash) return { class: 'late' };
   return {
     class: 'duplicate',
     ...(number === state.last + 1 && { isOpen: true, blocks: state.blocked?.code }),
@@ -259,11 +263,11 @@ async function readClaimStatus(
   { dedupId, fingerprint }: RecordLocator & { in: 'claims' },
 ): Promise<RecordStatus> {
   const { source, environment } = receiver;
-  const keys = [claimKey(receiver, 'dedupId', dedupId)];
+  const claimKeys = [claimKey(receiver, 'dedupId', dedupId)];
   // The toolkit generated this dedupId, and the message was claimed under its message ID.
   if (dedupId.startsWith(`${source}/`))
-    keys.push(claimKey(receiver, 'messageId', dedupId.slice(source.length + 1)));
-  for (const key of keys) {
+    claimKeys.push(claimKey(receiver, 'messageId', dedupId.slice(source.length + 1)));
+  for (const key of claimKeys) {
     const claim = await desk.storesOf(receiver).claim(key);
     if (claim?.state !== 'done' || claim.leftMs <= 0) continue;
     // Redis keeps the beginning of a fingerprint.
@@ -299,20 +303,25 @@ export async function resendMessage(
   message: Message,
   knownAttempts?: number,
 ) {
-  const deadLetter = deadLetterId(consumer, message);
-  const attempts = knownAttempts ?? (await findDeadLetter(desk.records, deadLetter))?.value.attempts ?? 0;
+  const letterId = deadLetterId(consumer, message);
+  const attempts = knownAttempts ?? (await findDeadLetter(desk.records, letterId))?.value.attempts ?? 0;
   const mayExpire = hasExpired === true || Boolean(receiver?.environment['EXPIRE_AFTER']);
   const { attributes } = mayExpire ? withFreshAge(message, desk.clock.now()) : message;
   // Pub/Sub's own dead letter has no first ID. If each retry had another ID, the first would overtake the second.
   const isDebounced = Boolean(receiver?.environment['DEBOUNCE_KEY']);
-  const firstId = isDebounced ? firstIdAttribute(message, attributes[ATTRIBUTE.dedupId] ?? '') : {};
-  await desk.publisher.publish(annotateIfRoom(outgoing(topic, message, attributes), [firstId]));
-  const trace = receiver && locateRecord(receiver, message);
+  const firstIdAttributes = isDebounced ? firstIdAttribute(message, attributes[ATTRIBUTE.dedupId] ?? '') : {};
+  await desk.publisher.publish(annotateIfRoom(outgoing(topic, message, attributes), [firstIdAttributes]));
+  const locator = receiver && locateRecord(receiver, message);
   // A message that waits in a task is claimed when it is due, and a plan does not wait for that.
   const { deliverAtMs = 0 } = parseDeliveryOptions({ ...message, publishTime: new Date(desk.clock.now()) });
   const isDelayed =
-    trace?.in === 'claims' && receiver?.delays !== undefined && deliverAtMs > desk.clock.now();
-  const receipt: ResendReceipt = { consumer, deadLetter, attempts, trace: isDelayed ? undefined : trace };
+    locator?.in === 'claims' && receiver?.delays !== undefined && deliverAtMs > desk.clock.now();
+  const receipt: ResendReceipt = {
+    consumer,
+    deadLetter: letterId,
+    attempts,
+    trace: isDelayed ? undefined : locator,
+  };
   return { status: 'sent', receipt } as const;
 }
 

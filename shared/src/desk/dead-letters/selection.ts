@@ -1,5 +1,5 @@
 /** Selects dead letters. Lists and plans share the same filter. */
-import { forEachAtMost } from '../../async/pool.ts';
+import { forEachWithConcurrency } from '../../async/pool.ts';
 import { PermanentError, describedOptionError } from '../../core/errors.ts';
 import { hashOf } from '../../core/hash.ts';
 import * as parameter from '../core/parameters.ts';
@@ -27,7 +27,7 @@ export const SELECTION = {
   to: parameter.advanced(DEAD_LETTER_FILTER.to),
 } as const;
 
-type Filter = parameter.InputOf<typeof DEAD_LETTER_FILTER>;
+type DeadLetterFilter = parameter.InputOf<typeof DEAD_LETTER_FILTER>;
 /** Keeps only the selection parameters, for a link to another action. */
 export const selectionOf = ({
   ids,
@@ -47,23 +47,23 @@ export const selectionOf = ({
   to,
 });
 
-type State = DeadLetter['state'];
+type DeadLetterState = DeadLetter['state'];
 
 /** One range of an index is read and the rest of the filter applied to it, so a short page may still have a next one. */
 export async function readDeadLetterPage(
   records: Records,
-  state: State,
-  filter: Filter,
+  state: DeadLetterState,
+  filter: DeadLetterFilter,
   page: Pick<Query, 'limit' | 'after' | 'isDescending'>,
 ) {
   const { items, next } = await records.list<DeadLetter>('dead-letters', {
     ...rangeFor(state, filter),
     ...page,
   });
-  return { items: items.filter(({ value }) => matches(value, filter)), next };
+  return { items: items.filter(({ value }) => matchesFilter(value, filter)), next };
 }
 
-function rangeFor(state: State, filter: Filter) {
+function rangeFor(state: DeadLetterState, filter: DeadLetterFilter) {
   const { key, group, consumer } = filter;
   if (key !== undefined) return rangeOf('byKey', `${state}/${hashOf(key)}/`, filter);
   if (group !== undefined) return rangeOf('byGroup', `${state}/${group}/`, filter);
@@ -71,7 +71,7 @@ function rangeFor(state: State, filter: Filter) {
   return rangeOf('byTime', `${state}/`, filter);
 }
 
-const matches = (letter: DeadLetter, filter: Filter): boolean =>
+const matchesFilter = (letter: DeadLetter, filter: DeadLetterFilter): boolean =>
   (['group', 'consumer', 'key'] as const).every(
     (field) => (filter[field] ?? letter[field]) === letter[field],
   ) &&
@@ -80,14 +80,14 @@ const matches = (letter: DeadLetter, filter: Filter): boolean =>
   (filter.to === undefined || letter.lastSeenMs < Date.parse(filter.to));
 
 /** Yields the selection page by page. Dead letters selected by ID are included in any state. */
-export async function* select(
+export async function* selectDeadLetters(
   records: Records,
-  states: readonly State[],
+  states: readonly DeadLetterState[],
   selection: parameter.InputOf<typeof SELECTION>,
 ): AsyncGenerator<readonly Stored<DeadLetter>[]> {
   if (selection.ids.length > 0) {
     const lettersById = await Promise.all(selection.ids.map((id) => readDeadLetter(records, id)));
-    yield lettersById.filter(({ value }) => matches(value, selection));
+    yield lettersById.filter(({ value }) => matchesFilter(value, selection));
     return;
   }
   if (Object.keys(DEAD_LETTER_FILTER).every((name) => Reflect.get(selection, name) === undefined))
@@ -114,13 +114,13 @@ function asUnreadable(error: unknown) {
 /** The dry run for a plan that accepts dead letters in `states`. It calls `classify` for each one. */
 export async function* candidatesOf(
   records: Records,
-  states: readonly State[],
+  states: readonly DeadLetterState[],
   selection: parameter.InputOf<typeof SELECTION>,
   classify: (letter: DeadLetter) => Promise<Omit<Candidate, 'id' | 'version'>>,
 ): AsyncGenerator<Candidate> {
-  for await (const page of select(records, states, selection)) {
+  for await (const page of selectDeadLetters(records, states, selection)) {
     const candidates: Candidate[] = [];
-    await forEachAtMost(10, page, async ({ id, version, value }, index) => {
+    await forEachWithConcurrency(10, page, async ({ id, version, value }, index) => {
       const classification = states.includes(value.state)
         ? await classify(value).catch(asUnreadable)
         : { class: 'other-state', isIncluded: false, note: `it is ${value.state}` };

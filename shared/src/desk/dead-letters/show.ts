@@ -1,5 +1,5 @@
 /** The page of one dead letter: its error, the predicted or actual result of a retry, and the actions that apply. */
-import { ATTRIBUTE, without } from '../../core/attributes.ts';
+import { ATTRIBUTE, omitAttributes } from '../../core/attributes.ts';
 import type { Message } from '../../core/message.ts';
 import { action, hasRole, canSeeData } from '../core/action.ts';
 import type { Desk } from '../core/desk.ts';
@@ -36,7 +36,7 @@ export const ORIGIN_ATTRIBUTES: readonly string[] = [
 
 /** The attributes that a user may edit, as `NAME=VALUE`. */
 export const attributeLines = ({ attributes }: Pick<Message, 'attributes'>): readonly string[] =>
-  Object.entries(without(attributes, ORIGIN_ATTRIBUTES)).map(([name, value]) => `${name}=${value}`);
+  Object.entries(omitAttributes(attributes, ORIGIN_ATTRIBUTES)).map(([name, value]) => `${name}=${value}`);
 
 export function predictionText({ class: name, note }: Prediction, lastError?: string): string {
   if (name === 'invalid' || name === 'fails-again')
@@ -50,17 +50,22 @@ async function readHistory({ records }: Desk, letter: DeadLetter) {
   let message = await readOriginalMessage(records, letter);
   const edits = [];
   for (const edit of letter.edits) {
-    const before = new Map(Object.entries(message.attributes));
+    const previousAttributes = new Map(Object.entries(message.attributes));
     const changes = [...edit.unset.map((name) => [name, undefined] as const), ...Object.entries(edit.set)];
     edits.push(
-      ...changes.map(([name, after]) => ({ plan: edit.plan, name, before: before.get(name), after })),
+      ...changes.map(([name, newValue]) => ({
+        plan: edit.plan,
+        name,
+        before: previousAttributes.get(name),
+        after: newValue,
+      })),
     );
     message = applyEdit(message, edit);
   }
   return { message, edits };
 }
 
-export const show = action({
+export const showDeadLetterAction = action({
   name: 'dead-letters show',
   title: 'Dead letter',
   summary: 'Shows why a message failed, and what a retry would do now.',
@@ -105,7 +110,7 @@ export const show = action({
     edits = [],
     ...letter
   }) {
-    const button = (text: string, input: Values): Block => ({
+    const resolveButton = (text: string, input: Values): Block => ({
       kind: 'form',
       call: link(text, 'dead-letters resolve', { id, version, ...input }),
       ask: [],
@@ -138,10 +143,10 @@ export const show = action({
         ],
       },
       ...(isOpen ? retryButtonsFor(relaunch, editable?.topic) : []).map(([text, options]) =>
-        button(text, { by: 'retry', ...options }),
+        resolveButton(text, { by: 'retry', ...options }),
       ),
-      isOpen && button('Discard', { by: 'discard' }),
-      state === 'discarded' && button('Undo the discard', { by: 'restore' }),
+      isOpen && resolveButton('Discard', { by: 'discard' }),
+      state === 'discarded' && resolveButton('Undo the discard', { by: 'restore' }),
       isOpen &&
         relaunch.class !== 'damaged' &&
         content &&

@@ -4,7 +4,7 @@
  * whatever its content. The time-ordered indexes limit Firestore to about 500 new dead letters per second, and a larger
  * flood waits in the subscription.
  */
-import { ATTRIBUTE, without } from '../../core/attributes.ts';
+import { ATTRIBUTE, omitAttributes } from '../../core/attributes.ts';
 import { truncateText } from '../../dead-letter/truncate-text.ts';
 import { WHOLE_MESSAGE } from '../../dead-letter/dead-lettering.ts';
 import { storeUnavailable } from '../../core/errors.ts';
@@ -52,17 +52,18 @@ const MAX_TRACKED_COPIES = 10;
 export function keepDeadLetters(desk: Desk): Handler {
   is.withProperties({ records: is.isObject })('desk', desk);
   const { records, clock } = desk;
-  return async (delivered, context) => {
+  return async (deliveredMessage, context) => {
     const nowMs = clock.now();
-    const copyId = `${delivered.id}/${delivered.publishTime.getTime()}`;
-    const message = withIdentityAttributes(restoreOriginalMessage(delivered), `dead-letter/${copyId}`);
-    const cause = causeOf(desk, delivered.attributes, context.consumer);
+    const copyId = `${deliveredMessage.id}/${deliveredMessage.publishTime.getTime()}`;
+    const message = withIdentityAttributes(restoreOriginalMessage(deliveredMessage), `dead-letter/${copyId}`);
+    const cause = causeOf(desk, deliveredMessage.attributes, context.consumer);
     const probeKey = probeKeyOf(message);
     if (probeKey !== undefined) return storeProbeReceipt(desk, probeKey, cause).then(() => ack());
     const receivingFunction = desk.description.functions.find(({ consumer }) => consumer === cause.consumer);
     const latestKey = readSelectedValue(receivingFunction, 'LATEST_KEY', message);
     const arrival = { ...cause, group: groupIdOf(cause), state: 'open', lastSeenMs: nowMs } as const;
-    const isFromDeadLetterPolicy = `${PUBSUB_ATTRIBUTE_PREFIX}TopicPublishTime` in delivered.attributes;
+    const isFromDeadLetterPolicy =
+      `${PUBSUB_ATTRIBUTE_PREFIX}TopicPublishTime` in deliveredMessage.attributes;
     const hasGeneratedDedupId =
       isFromDeadLetterPolicy && message.attributes[ATTRIBUTE.dedupId] === `dead-letter/${copyId}`;
     const messageWithDedupId = hasGeneratedDedupId ? withContentDedupId(cause.consumer, message) : message;
@@ -77,13 +78,13 @@ export function keepDeadLetters(desk: Desk): Handler {
       // stream counts an expired message as done, and a message that failed in its handler has passed its schedule.
       const shouldKeepCause =
         known.value.state === 'open' && (known.value.reason === 'EXPIRED' || cause.hasReturned === false);
-      const updated = {
+      const updatedLetter = {
         ...known.value,
         ...(shouldKeepCause ? { lastSeenMs: nowMs } : arrival),
         attempts: attempts + 1,
         copies: [...copies, copyId].slice(-MAX_TRACKED_COPIES),
       };
-      if (!(await records.commit(deadLetterWrites(updated, known.version, nowMs))))
+      if (!(await records.commit(deadLetterWrites(updatedLetter, known.version, nowMs))))
         throw storeUnavailable(`Another process changed dead letter ${id}.`);
     }
     const fields = { deadLetter: id, deadLetterConsumer: cause.consumer, deadLetterReason: cause.reason };
@@ -107,30 +108,42 @@ async function createOrFind(
 ) {
   const { consumer, lastSeenMs: nowMs } = arrival;
   const id = deadLetterId(consumer, message);
-  const owner = {
+  const ownerRecord = {
     collection: 'dead-letters',
     id,
     expiresAtMs: nowMs + CLOSED_DEAD_LETTER_RETENTION_MS,
   } as const;
-  const { bytes, parts } = await storeParts(records, owner, message);
-  const content = { id, key: latestKey ?? keyOf(message), dataBytes: message.data.length, parts, edits: [] };
-  const newLetter: DeadLetter = { ...content, ...arrival, firstSeenMs: nowMs, attempts: 1, copies: [copyId] };
+  const { bytes, parts } = await storeParts(records, ownerRecord, message);
+  const contentFields = {
+    id,
+    key: latestKey ?? keyOf(message),
+    dataBytes: message.data.length,
+    parts,
+    edits: [],
+  };
+  const newLetter: DeadLetter = {
+    ...contentFields,
+    ...arrival,
+    firstSeenMs: nowMs,
+    attempts: 1,
+    copies: [copyId],
+  };
   const [mainWrite, ...partWrites] = deadLetterWrites(newLetter, 'absent', nowMs);
   if (await records.commit([{ ...mainWrite, bytes }, ...partWrites])) return { id, known: undefined };
-  const known = await findDeadLetter(records, id);
-  if (known === undefined) throw storeUnavailable(`Could not store dead letter ${id}.`);
-  return { id, known };
+  const existingLetter = await findDeadLetter(records, id);
+  if (existingLetter === undefined) throw storeUnavailable(`Could not store dead letter ${id}.`);
+  return { id, known: existingLetter };
 }
 
 /** Reconstructs the message that the consumer originally received, as far as possible. */
-function restoreOriginalMessage(delivered: Message): Message {
-  const message = decodeEmbeddedMessage(delivered) ?? delivered;
+function restoreOriginalMessage(deliveredMessage: Message): Message {
+  const message = decodeEmbeddedMessage(deliveredMessage) ?? deliveredMessage;
   const { attributes } = message;
   const pubsubAttributes = Object.keys(attributes).filter((name) => name.startsWith(PUBSUB_ATTRIBUTE_PREFIX));
   const publishedMs = parseTimestamp(attributes[`${PUBSUB_ATTRIBUTE_PREFIX}TopicPublishTime`] ?? '');
   return {
     ...message,
-    attributes: without(attributes, [...TOOLKIT_ATTRIBUTES, ...pubsubAttributes]),
+    attributes: omitAttributes(attributes, [...TOOLKIT_ATTRIBUTES, ...pubsubAttributes]),
     ...(publishedMs !== undefined && { publishTime: new Date(publishedMs) }),
   };
 }
@@ -170,10 +183,12 @@ function causeOf({ description }: Desk, attributes: Attributes, defaultConsumer:
       ? ['UNKNOWN', '']
       : ['MAX_DELIVERY_ATTEMPTS', 'the subscription gave the message up; the log of its function says why'];
   return {
-    consumer: truncate(consumer),
-    source: truncate(attributes[ATTRIBUTE.deadLetterSource] ?? consumerConfig?.source ?? subscription ?? ''),
-    reason: truncate(attributes[ATTRIBUTE.deadLetterReason] ?? reason),
-    error: truncate(attributes[ATTRIBUTE.deadLetterError] ?? error),
+    consumer: truncateValue(consumer),
+    source: truncateValue(
+      attributes[ATTRIBUTE.deadLetterSource] ?? consumerConfig?.source ?? subscription ?? '',
+    ),
+    reason: truncateValue(attributes[ATTRIBUTE.deadLetterReason] ?? reason),
+    error: truncateValue(attributes[ATTRIBUTE.deadLetterError] ?? error),
     ...(subscription !== undefined &&
       consumerConfig && { hasReturned: !consumerConfig.source.endsWith(`/${subscription}`) }),
   };
@@ -182,7 +197,7 @@ function causeOf({ description }: Desk, attributes: Attributes, defaultConsumer:
 function keyOf({ attributes }: Message): string | undefined {
   const key =
     attributes[ATTRIBUTE.sequenceKey] ?? attributes[ATTRIBUTE.scheduleKey] ?? attributes[ATTRIBUTE.dedupId];
-  return key && truncate(key);
+  return key && truncateValue(key);
 }
 
-const truncate = (text: string): string => truncateText(text, LIMITS.attributeValueBytes);
+const truncateValue = (text: string): string => truncateText(text, LIMITS.attributeValueBytes);

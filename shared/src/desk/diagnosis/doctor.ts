@@ -80,11 +80,11 @@ export async function runChecks(baseDeployment: Deployment, consumer?: string): 
   const deployment = { ...baseDeployment, cloud: withCachedReads(baseDeployment.cloud) };
   const functions = functionsOf(deployment.description, consumer);
   const findingsPerCheck = await Promise.all(
-    Object.entries(CHECKS).flatMap(([check, run]) =>
+    Object.entries(CHECKS).flatMap(([check, runCheck]) =>
       functions
         .filter(({ kind }) => kind !== 'subscriber' || !FUNCTION_ONLY_CHECKS.has(check))
         .map(async (consumerConfig) =>
-          (await collectResults(run(consumerConfig, deployment))).map((result) => ({
+          (await collectResults(runCheck(consumerConfig, deployment))).map((result) => ({
             check,
             ...result,
             consumers: [consumerConfig.consumer],
@@ -96,10 +96,10 @@ export async function runChecks(baseDeployment: Deployment, consumer?: string): 
     findingsPerCheck.flat(),
     ({ check, status, text }) => `${check} ${status} ${text}`,
   );
-  const merged = [...identicalFindings.values()].flatMap(mergeFindings);
+  const mergedFindings = [...identicalFindings.values()].flatMap(mergeFindings);
   return {
     at: new Date(deployment.clock.now()).toISOString(),
-    findings: STATUSES.flatMap((status) => merged.filter((item) => item.status === status)),
+    findings: STATUSES.flatMap((status) => mergedFindings.filter((item) => item.status === status)),
   };
 }
 
@@ -107,13 +107,15 @@ export async function runChecks(baseDeployment: Deployment, consumer?: string): 
 function mergeFindings(identicalFindings: readonly Finding[]): readonly Finding[] {
   const consumers = [...new Set(identicalFindings.flatMap((item) => item.consumers))];
   const remedy = [...new Set(identicalFindings.flatMap((item) => item.remedy ?? []))].join('; ');
-  return identicalFindings.slice(0, 1).map((first) => ({ ...first, consumers, ...(remedy && { remedy }) }));
+  return identicalFindings
+    .slice(0, 1)
+    .map((firstFinding) => ({ ...firstFinding, consumers, ...(remedy && { remedy }) }));
 }
 
-async function collectResults(check: AsyncIterable<CheckResult>): Promise<readonly CheckResult[]> {
+async function collectResults(checkResults: AsyncIterable<CheckResult>): Promise<readonly CheckResult[]> {
   const results: CheckResult[] = [];
   try {
-    for await (const result of check) results.push(result);
+    for await (const result of checkResults) results.push(result);
   } catch (error) {
     // If the index is missing and not just building, `firestore.indexes` fails too.
     results.push(

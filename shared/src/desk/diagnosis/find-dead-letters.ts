@@ -61,19 +61,19 @@ export async function findDeadLettersByKey(
 /** Searches the newest open dead letters, for a message that is indexed by another of its keys. */
 export async function scanDeadLetters(
   records: Records,
-  matches: MessageMatcher,
+  matchesMessage: MessageMatcher,
 ): Promise<readonly FoundDeadLetter[]> {
   const query = { ...rangeOf('byTime', 'open/'), limit: MAX_SCANNED_DEAD_LETTERS, isDescending: true };
   const { items } = await records.list<DeadLetter>('dead-letters', query);
-  const found = await Promise.all(
+  const matchingLetters = await Promise.all(
     items.map(async ({ value: letter }) => {
       const message = await readSinglePartMessage(records, letter);
-      return message !== undefined && matches(message)
+      return message !== undefined && matchesMessage(message)
         ? [await describeDeadLetter(records, letter, message)]
         : [];
     }),
   );
-  return found.flat();
+  return matchingLetters.flat();
 }
 
 /** Skips a message that is stored in several parts or is damaged. Its dead letter is still reported. */
@@ -120,8 +120,8 @@ async function readLastChange(
     if (record !== undefined) return { at: isoTime(record.atMs), by: record.actor, plan };
   }
   // An edited copy has no audit record of its own.
-  const stored = plan === undefined ? undefined : (await records.get<Plan>('plans', plan))?.value;
-  return stored && { at: isoTime(stored.draftedAtMs), by: stored.draftedBy, plan };
+  const storedPlan = plan === undefined ? undefined : (await records.get<Plan>('plans', plan))?.value;
+  return storedPlan && { at: isoTime(storedPlan.draftedAtMs), by: storedPlan.draftedBy, plan };
 }
 
 const isCopyOf = (copy: FoundDeadLetter, original: FoundDeadLetter): boolean =>

@@ -122,7 +122,7 @@ export const timeText = (ms: number): string => `${isoTime(ms).slice(0, 19).repl
 export const publishTimeOf = ({ attributes, publishTime }: Message): string =>
   isoTime(originMsOf(attributes) ?? publishTime.getTime());
 
-export const retentionOf = (consumerConfig: DescribedFunction): number =>
+export const dedupRetentionMsOf = (consumerConfig: DescribedFunction): number =>
   toMilliseconds(settingOf(consumerConfig, 'DEDUP_RETENTION'));
 
 const DUPLICATES_NOTE =
@@ -134,7 +134,7 @@ async function readClaimStatus(
   kind: 'dedupId' | 'messageId',
   value: string,
 ): Promise<Status> {
-  const retentionMs = retentionOf(consumerConfig);
+  const retentionMs = dedupRetentionMsOf(consumerConfig);
   const claim = await storesOf(consumerConfig).claim(claimKey(consumerConfig, kind, value));
   if (claim === undefined) {
     const text = `It has not arrived, has not succeeded yet, or was handled more than ${formatDuration(retentionMs)} ago.`;
@@ -173,12 +173,12 @@ async function readLatestVersionStatus(
   const { latest } = storesOf(consumerConfig);
   if (latest === undefined)
     throw new Error(`The stores of ${consumerConfig.consumer} have no newest-wins store.`);
-  const stored = await latest.read(latestRecordId(consumerConfig.consumer, key));
-  if (stored === undefined)
+  const latestRecord = await latest.read(latestRecordId(consumerConfig.consumer, key));
+  if (latestRecord === undefined)
     return { state: 'no record', text: 'No version of this key has started within the retention period.' };
-  const { state, version, messageId, owner, leaseMs, retentionMs } = stored.record;
-  const writtenMs = clock.now() - stored.ageMs;
-  const isLeased = state === 'running' && stored.ageMs < leaseMs;
+  const { state, version, messageId, owner, leaseMs, retentionMs } = latestRecord.record;
+  const writtenMs = clock.now() - latestRecord.ageMs;
+  const isLeased = state === 'running' && latestRecord.ageMs < leaseMs;
   const countsUntil = isoTime(writtenMs + (isLeased ? leaseMs : retentionMs));
   const details = {
     version,
@@ -187,7 +187,7 @@ async function readLatestVersionStatus(
     countsUntil,
     ...(state === 'done' && { doneAt: isoTime(writtenMs) }),
   };
-  if (stored.ageMs >= retentionMs)
+  if (latestRecord.ageMs >= retentionMs)
     return {
       state: 'expired',
       text: 'The retention period has ended, so any version would run.',
@@ -215,7 +215,7 @@ async function readStreamMessageStatus(
   const streamScope = consumerConfig.streams?.scope ?? 'source';
   const ref = streamRef({ streamScope }, consumerConfig.consumer, consumerConfig.source, key);
   // In this order, a message that is released between the two reads is reported as done.
-  const [held] = await streams.held(ref, number, 1);
+  const [heldMessage] = await streams.held(ref, number, 1);
   const { state, nowMs } = await streams.read(ref);
   if (state === undefined) return { state: 'no record', text: 'No message of this stream has arrived.' };
   const { last, lease, blocked, waitingSince, attempts } = state;
@@ -243,7 +243,7 @@ async function readStreamMessageStatus(
           ...details,
         };
   }
-  if (held?.number !== number)
+  if (heldMessage?.number !== number)
     return {
       state: 'no record',
       text: `${subject} has not arrived, and the stream is waiting for ${number === next ? 'it' : `message ${next}`}.`,
@@ -254,14 +254,14 @@ async function readStreamMessageStatus(
       state: 'waiting',
       text: `${subject} is held because message ${next} failed with ${blocked.code}.`,
     };
-  const [first = held] = number === next ? [] : await streams.held(ref, next, 1);
+  const [firstHeldMessage = heldMessage] = number === next ? [] : await streams.held(ref, next, 1);
   const error = pendingError(state);
-  if (first.number === next && error !== undefined)
+  if (firstHeldMessage.number === next && error !== undefined)
     return {
       state: 'waiting',
       text: `${subject} is held; message ${next} failed and will be retried. ${lastErrorText(error.code, error.text)}`,
     };
-  if (first.number === next || lease !== null) {
+  if (firstHeldMessage.number === next || lease !== null) {
     if (number === next && attempts === 0 && lease === null)
       return {
         state: 'waiting',
@@ -271,7 +271,7 @@ async function readStreamMessageStatus(
       attempts > 0 ? `message ${next} failed and will be retried` : 'it runs after the earlier messages';
     return { state: 'waiting', text: `${subject} is held; ${reason}.` };
   }
-  const gap = { from: next, to: first.number - 1 };
+  const gap = { from: next, to: firstHeldMessage.number - 1 };
   return {
     state: 'waiting',
     text: `${subject} is held because ${messagesText(gap)} ${gap.to === next ? 'is' : 'are'} missing.`,

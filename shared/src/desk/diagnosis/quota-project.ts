@@ -23,15 +23,18 @@ export function sendWithQuotaProject(
     if (request.body !== undefined) credentialHeaders.set('content-type', 'application/json');
     const projectHeaders = new Headers(credentialHeaders);
     projectHeaders.set(QUOTA_PROJECT_HEADER, project);
-    const send = (headers: Headers): Promise<Response> => fetchUrl(url, { ...request, headers });
+    const sendWithHeaders = (headers: Headers): Promise<Response> => fetchUrl(url, { ...request, headers });
 
-    const triesProjectFirst = credentialHeaders.has(QUOTA_PROJECT_HEADER);
-    const first = await send(triesProjectFirst ? projectHeaders : credentialHeaders);
-    if (first.status !== 403 || credentialHeaders.get(QUOTA_PROJECT_HEADER) === project) return first;
-    const second = await send(triesProjectFirst ? credentialHeaders : projectHeaders);
-    if (second.status !== 403) return second;
+    const shouldTryProjectFirst = credentialHeaders.has(QUOTA_PROJECT_HEADER);
+    const firstResponse = await sendWithHeaders(shouldTryProjectFirst ? projectHeaders : credentialHeaders);
+    if (firstResponse.status !== 403 || credentialHeaders.get(QUOTA_PROJECT_HEADER) === project)
+      return firstResponse;
+    const secondResponse = await sendWithHeaders(shouldTryProjectFirst ? credentialHeaders : projectHeaders);
+    if (secondResponse.status !== 403) return secondResponse;
     // Both were denied. The error about the deployment's project is more useful, unless the caller may not name it.
-    const [projectResponse, credentialResponse] = triesProjectFirst ? [first, second] : [second, first];
+    const [projectResponse, credentialResponse] = shouldTryProjectFirst
+      ? [firstResponse, secondResponse]
+      : [secondResponse, firstResponse];
     const body: unknown = await projectResponse
       .clone()
       .json()

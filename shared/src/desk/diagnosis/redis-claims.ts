@@ -24,15 +24,18 @@ export function openRedis(url: string, clock: Clock) {
   });
   return {
     async claim({ environment }: DescribedFunction, key: string): Promise<ObservedClaim | undefined> {
-      const call = redisCalls(await connection.client(), clock, CLAIM_READ_TIMEOUT_MS);
-      const reply = await call(INSPECT_SCRIPT, [], recordKey(redisNames(environment).prefix, key), '');
-      const [recordKind, first = '', second = '', third = ''] = (reply as readonly unknown[]).map(String);
+      const callScript = redisCalls(await connection.client(), clock, CLAIM_READ_TIMEOUT_MS);
+      const reply = await callScript(INSPECT_SCRIPT, [], recordKey(redisNames(environment).prefix, key), '');
+      const [recordKind, firstField = '', secondField = '', thirdField = ''] = (
+        reply as readonly unknown[]
+      ).map(String);
       if (recordKind === 'absent') return undefined;
-      if (recordKind === 'unrecognised') throw unrecognisedRecordError(first);
-      const leftMs = Number(first);
-      if (recordKind === 'claimed') return { state: 'claimed', leftMs, owner: second, fencingToken: third };
-      const fingerprint = recordKind === 'packed' ? fingerprintOf(second) : second;
-      return { state: 'done', leftMs, fingerprint, messageId: third };
+      if (recordKind === 'unrecognised') throw unrecognisedRecordError(firstField);
+      const leftMs = Number(firstField);
+      if (recordKind === 'claimed')
+        return { state: 'claimed', leftMs, owner: secondField, fencingToken: thirdField };
+      const fingerprint = recordKind === 'packed' ? fingerprintOf(secondField) : secondField;
+      return { state: 'done', leftMs, fingerprint, messageId: thirdField };
     },
     async state({ environment }: DescribedFunction): Promise<RedisState> {
       const redis = await connection.client();

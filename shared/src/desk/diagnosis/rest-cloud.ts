@@ -14,7 +14,7 @@ export type SendRequest = (
 ) => Promise<Response>;
 
 type ApiRequest = readonly [method: 'GET' | 'POST', url: string, body?: object];
-type Body = Readonly<Record<string, unknown>>;
+type ResponseBody = Readonly<Record<string, unknown>>;
 
 const REQUEST_TIMEOUT_MS = 10_000;
 const googleApiUrl = (api: string, path: string): string => `https://${api}.googleapis.com/${path}`;
@@ -50,7 +50,13 @@ const REQUEST_BY_RESOURCE: Readonly<Record<keyof Resources, (name: string) => Ap
   },
 };
 
-type Metric = Readonly<{ type: string; align: string; reduce: string; only?: string; perSecond?: number }>;
+type MetricDefinition = Readonly<{
+  type: string;
+  align: string;
+  reduce: string;
+  only?: string;
+  perSecond?: number;
+}>;
 const SUBSCRIPTION_METRIC_PREFIX = 'pubsub.googleapis.com/subscription';
 const PUSH_RATE_METRIC = {
   type: `${SUBSCRIPTION_METRIC_PREFIX}/push_request_count`,
@@ -59,7 +65,7 @@ const PUSH_RATE_METRIC = {
 };
 
 /** `perSecond`: how many of the metric's units make a second. https://cloud.google.com/monitoring/api/metrics_gcp */
-const METRICS: Readonly<Record<SeriesName, Metric>> = {
+const METRICS: Readonly<Record<SeriesName, MetricDefinition>> = {
   backlog: { type: `${SUBSCRIPTION_METRIC_PREFIX}/num_undelivered_messages`, align: 'MEAN', reduce: 'SUM' },
   oldest: { type: `${SUBSCRIPTION_METRIC_PREFIX}/oldest_unacked_message_age`, align: 'MAX', reduce: 'MAX' },
   acknowledged: { ...PUSH_RATE_METRIC, only: 'metric.labels.response_class = "ack"' },
@@ -143,15 +149,15 @@ export function localCloud(controlUrl: string): Cloud {
 
 type Task = Readonly<Partial<Record<'httpRequest' | 'appEngineHttpRequest', { body?: string }>>>;
 
-function seriesUrl({ type, align, reduce, only }: Metric, name: string, period: Period): string {
+function seriesUrl({ type, align, reduce, only }: MetricDefinition, name: string, period: Period): string {
   const [, project, collection, location] = name.split('/');
   const id = JSON.stringify(idOf(name));
-  const resource =
+  const resourceFilter =
     collection === 'subscriptions'
       ? `resource.labels.subscription_id = ${id}`
       : `resource.labels.queue_id = ${id} AND resource.labels.location = "${location}"`;
   const query = new URLSearchParams({
-    filter: [`metric.type = "${type}"`, resource, ...(only === undefined ? [] : [only])].join(' AND '),
+    filter: [`metric.type = "${type}"`, resourceFilter, ...(only === undefined ? [] : [only])].join(' AND '),
     'interval.startTime': new Date(period.fromMs).toISOString(),
     'interval.endTime': new Date(period.toMs).toISOString(),
     'aggregation.alignmentPeriod': `${period.stepMs / 1_000}s`,
@@ -164,15 +170,15 @@ function seriesUrl({ type, align, reduce, only }: Metric, name: string, period: 
 /** Fetches all pages and joins their lists into one body. */
 async function fetchAllPages(
   send: SendRequest,
-  call: ApiRequest,
+  apiRequest: ApiRequest,
   subject: string,
-): Promise<Body | undefined> {
-  const [method, url] = call;
-  const page = await fetchPage(send, call, subject);
-  const token = page?.['nextPageToken'];
-  if (page === undefined || typeof token !== 'string' || token === '') return page;
+): Promise<ResponseBody | undefined> {
+  const [method, url] = apiRequest;
+  const page = await fetchPage(send, apiRequest, subject);
+  const pageToken = page?.['nextPageToken'];
+  if (page === undefined || typeof pageToken !== 'string' || pageToken === '') return page;
   const next = new URL(url);
-  next.searchParams.set('pageToken', token);
+  next.searchParams.set('pageToken', pageToken);
   const mergedBody: Record<string, unknown> = {
     ...(await fetchAllPages(send, [method, next.href], subject)),
   };
@@ -202,13 +208,13 @@ async function fetchPage(
   send: SendRequest,
   [method, url, body]: ApiRequest,
   subject: string,
-): Promise<Body | undefined> {
+): Promise<ResponseBody | undefined> {
   const response = await send(url, {
     method,
     signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
     ...(body && { body: JSON.stringify(body) }),
   });
-  if (response.ok) return (await response.json()) as Body;
+  if (response.ok) return (await response.json()) as ResponseBody;
   const error = propertyOf(await response.json().catch(() => ({})), 'error');
   const errorMessage = propertyOf(error, 'message');
   const detail = typeof errorMessage === 'string' ? errorMessage : `HTTP ${response.status}`;

@@ -30,7 +30,7 @@ export const ALL_DUE_STREAMS_QUERY = { state: 'due', forMs: -315_360_000_000 } a
 export async function scanHeldMessages(
   desk: Desk,
   consumerConfig: DescribedFunction,
-  matches: MessageMatcher,
+  matchesMessage: MessageMatcher,
 ): Promise<readonly ConsumerStatus[]> {
   if (consumerConfig.streams === undefined) return [];
   const { consumer } = consumerConfig;
@@ -47,7 +47,7 @@ export async function scanHeldMessages(
         MAX_SCANNED_HELD_MESSAGES,
       )) {
         const message = payload === undefined ? decodeMessage(bytes) : undefined;
-        if (message === undefined || !matches(message)) continue;
+        if (message === undefined || !matchesMessage(message)) continue;
         const { answers } = await lookUp(desk, { consumer, sequenceKey: ref.key, number });
         return answers.map((status) => ({ ...status, publishedAt: publishTimeOf(message) }));
       }
@@ -59,7 +59,7 @@ export async function scanHeldMessages(
 export async function scanTasks(
   desk: Desk,
   consumerConfig: DescribedFunction,
-  matches: MessageMatcher,
+  matchesMessage: MessageMatcher,
 ): Promise<readonly ConsumerStatus[]> {
   const { delays, consumer } = consumerConfig;
   if (delays === undefined) return [];
@@ -67,15 +67,16 @@ export async function scanTasks(
     delays.queues.map(async (queue) => (await desk.cloud.taskBodies?.(queue)) ?? []),
   );
   const tasks = bodies.flat().flatMap(decodeTask);
-  const [first] = tasks
-    .filter(({ topic, message }) => topic === delays.topic && matches(message))
+  const [earliestTask] = tasks
+    .filter(({ topic, message }) => topic === delays.topic && matchesMessage(message))
     .toSorted((a, b) => a.dueTimeMs - b.dueTimeMs);
-  if (first === undefined) return [];
-  const { message, dueTimeMs } = first;
+  if (earliestTask === undefined) return [];
+  const { message, dueTimeMs } = earliestTask;
   const nowMs = desk.clock.now();
   const taskDetails = { consumer, publishedAt: publishTimeOf(message), messageId: message.id, foundBy: {} };
   // The ledger overrides a task, which stays in its queue after its schedule is moved, replaced or cancelled.
-  const entry = first.entry && (await desk.storesOf(consumerConfig).ledger.read(first.entry.id)).entry;
+  const entry =
+    earliestTask.entry && (await desk.storesOf(consumerConfig).ledger.read(earliestTask.entry.id)).entry;
   if (entry === undefined) {
     const isRetry = ATTRIBUTE.retryAttempt in message.attributes && dueTimeMs >= nowMs;
     const retryDetails = isRetry && {
@@ -84,7 +85,7 @@ export async function scanTasks(
     return [{ ...delayedStatus(dueTimeMs, nowMs), ...retryDetails, ...taskDetails }];
   }
   const foundBy = { scheduleKey: entry.ref.key };
-  if (entry.delayed === undefined ? entry.state === 'cancelled' : matches(entry.delayed.message))
+  if (entry.delayed === undefined ? entry.state === 'cancelled' : matchesMessage(entry.delayed.message))
     return [{ ...scheduleStatus(entry, nowMs), ...taskDetails, foundBy }];
   const text = 'Its schedule was replaced or moved, so its original task delivers nothing.';
   return [{ state: 'not delivered', text, ...taskDetails, foundBy }];
@@ -93,12 +94,12 @@ export async function scanTasks(
 export async function scanFailingMessages(
   { cloud }: Desk,
   { consumer }: DescribedFunction,
-  matches: MessageMatcher,
+  matchesMessage: MessageMatcher,
 ): Promise<readonly ConsumerStatus[]> {
   const messages = (await cloud.failingMessages?.(consumer)) ?? [];
   return messages
     .filter(({ messageId: id, dedupId }) =>
-      matches({ id, attributes: dedupId === undefined ? {} : { [ATTRIBUTE.dedupId]: dedupId } }),
+      matchesMessage({ id, attributes: dedupId === undefined ? {} : { [ATTRIBUTE.dedupId]: dedupId } }),
     )
     .slice(0, 1)
     .map(({ messageId, failures, code, error }) => ({

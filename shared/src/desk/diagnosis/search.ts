@@ -18,7 +18,7 @@ import {
   type Identifier,
   lookUp,
   type LookupQuery,
-  retentionOf,
+  dedupRetentionMsOf,
   unknownStatus,
 } from './lookup.ts';
 import {
@@ -71,13 +71,13 @@ export async function search(
     messageIds.map((id) => `${source}/${id}`),
   );
   const dedupIds = [...identifiers.flatMap(({ dedupId }) => dedupId ?? []), ...generatedDedupIds];
-  const matches: MessageMatcher = ({ id, attributes }) =>
+  const matchesMessage: MessageMatcher = ({ id, attributes }) =>
     messageIds.includes(id) || dedupIds.includes(attributes[ATTRIBUTE.dedupId] ?? '');
 
   const keyLookupResults = await Promise.all([
     ...identifiers.map(async (identifier) => (await lookUp(desk, { ...identifier, consumer })).answers),
     ...consumers.map((consumerConfig) => lookUpGeneratedDedupIds(desk, consumerConfig, messageIds)),
-    ...consumers.map((consumerConfig) => (q === undefined ? [] : readStream(desk, consumerConfig, q))),
+    ...consumers.map((consumerConfig) => (q === undefined ? [] : lookUpStream(desk, consumerConfig, q))),
   ]);
   const directMatches = keyLookupResults
     .flat()
@@ -89,13 +89,15 @@ export async function search(
         (status) => status.consumer === consumerConfig.consumer && isInformativeStatus(status),
       ),
   );
-  const [scanned, letters] = await Promise.all([
-    Promise.all(consumersWithoutMatch.map((consumerConfig) => scanConsumer(desk, consumerConfig, matches))),
+  const [scanResults, deadLetterResult] = await Promise.all([
+    Promise.all(
+      consumersWithoutMatch.map((consumerConfig) => scanConsumer(desk, consumerConfig, matchesMessage)),
+    ),
     findDeadLetters(
       desk,
       identifiers,
       generatedDedupIds,
-      consumersWithoutMatch.length > 0 ? matches : undefined,
+      consumersWithoutMatch.length > 0 ? matchesMessage : undefined,
     ).then(
       (found) => ({ found, failure: [] }),
       (error: unknown) => ({
@@ -105,8 +107,10 @@ export async function search(
     ),
   ]);
   return {
-    answers: [...directMatches, ...scanned.flat(), ...letters.failure].filter(isNotRepeatedFailure),
-    deadLetters: letters.found.filter((letter) => (consumer ?? letter.consumer) === letter.consumer),
+    answers: [...directMatches, ...scanResults.flat(), ...deadLetterResult.failure].filter(
+      isNotRepeatedFailure,
+    ),
+    deadLetters: deadLetterResult.found.filter((letter) => (consumer ?? letter.consumer) === letter.consumer),
     limits: describeSearchLimits(desk, consumers),
   };
 }
@@ -139,8 +143,10 @@ async function lookUpGeneratedDedupIds(
   messageIds: readonly string[],
 ) {
   const { consumer, sourceTopic } = consumerConfig;
-  const upstream = desk.description.functions.filter(({ targetTopic }) => targetTopic === sourceTopic);
-  const dedupIds = [consumerConfig, ...upstream].flatMap(({ source }) =>
+  const upstreamFunctions = desk.description.functions.filter(
+    ({ targetTopic }) => targetTopic === sourceTopic,
+  );
+  const dedupIds = [consumerConfig, ...upstreamFunctions].flatMap(({ source }) =>
     messageIds.map((id) => `${source}/${id}`),
   );
   const lookups = await Promise.all(dedupIds.map((dedupId) => lookUp(desk, { consumer, dedupId })));
@@ -150,7 +156,7 @@ async function lookUpGeneratedDedupIds(
 }
 
 /** For a `sequenceKey` without a number, reports the first held message, or else the last handled one. */
-async function readStream(
+async function lookUpStream(
   desk: Desk,
   consumerConfig: DescribedFunction,
   sequenceKey: string,
@@ -162,8 +168,9 @@ async function readStream(
   try {
     const { state } = await streams.read(ref);
     if (state === undefined) return [];
-    const [first] = await streams.held(ref, state.last + 1, 1);
-    const number = first?.number ?? (state.lease === null ? Math.max(state.last, 1) : state.last + 1);
+    const [firstHeldMessage] = await streams.held(ref, state.last + 1, 1);
+    const number =
+      firstHeldMessage?.number ?? (state.lease === null ? Math.max(state.last, 1) : state.last + 1);
     return (await lookUp(desk, { consumer, sequenceKey, number })).answers;
   } catch (error) {
     return [{ consumer, ...unknownStatus(error), foundBy: { sequenceKey } }];
@@ -173,11 +180,11 @@ async function readStream(
 async function scanConsumer(
   desk: Desk,
   consumerConfig: DescribedFunction,
-  matches: MessageMatcher,
+  matchesMessage: MessageMatcher,
 ): Promise<readonly ConsumerStatus[]> {
   try {
     const scans = [scanHeldMessages, scanTasks, scanFailingMessages];
-    return (await Promise.all(scans.map((scanner) => scanner(desk, consumerConfig, matches)))).flat();
+    return (await Promise.all(scans.map((scanner) => scanner(desk, consumerConfig, matchesMessage)))).flat();
   } catch (error) {
     return [{ consumer: consumerConfig.consumer, ...unknownStatus(error), foundBy: {} }];
   }
@@ -187,7 +194,7 @@ async function findDeadLetters(
   { records }: Desk,
   identifiers: readonly Identifier[],
   generatedDedupIds: readonly string[],
-  matches: MessageMatcher | undefined,
+  matchesMessage: MessageMatcher | undefined,
 ): Promise<readonly FoundDeadLetter[]> {
   const keys = new Set([
     ...identifiers.flatMap((identifier) => identifier.dedupId ?? identifier.scheduleKey ?? []),
@@ -200,7 +207,7 @@ async function findDeadLetters(
         ? []
         : (await findDeadLettersByKey(records, sequenceKey)).filter((letter) => letter.number === number),
     ),
-    matches === undefined ? [] : scanDeadLetters(records, matches),
+    matchesMessage === undefined ? [] : scanDeadLetters(records, matchesMessage),
   ]);
   return mergeEditedCopies([...new Map(letterLists.flat().map((letter) => [letter.id, letter])).values()]);
 }
@@ -211,7 +218,7 @@ function describeSearchLimits(
 ): SearchResult['limits'] {
   const dedupConsumers = consumers.filter(({ claims }) => claims !== undefined);
   const retentions = new Set(
-    dedupConsumers.map((consumerConfig) => formatDuration(retentionOf(consumerConfig))),
+    dedupConsumers.map((consumerConfig) => formatDuration(dedupRetentionMsOf(consumerConfig))),
   );
   const consumersWithoutClaims = consumers
     .filter(({ claims }) => claims === undefined)

@@ -1,12 +1,13 @@
 /** Describes the state of an ordered stream in one sentence, for Look up and the stream pages. */
 import type { StreamView } from '../../order/admin.ts';
 
-type Range = Readonly<{ from: number; to: number }>;
+type SequenceRange = Readonly<{ from: number; to: number }>;
 
-export const rangeText = ({ from, to }: Range): string => (from === to ? String(from) : `${from} to ${to}`);
+export const rangeText = ({ from, to }: SequenceRange): string =>
+  from === to ? String(from) : `${from} to ${to}`;
 
 /** `message 2` or `messages 2 to 4`. */
-export const messagesText = (range: Range): string =>
+export const messagesText = (range: SequenceRange): string =>
   `message${range.from === range.to ? '' : 's'} ${rangeText(range)}`;
 
 /** `heldNumbers` are the lowest held numbers, if the caller has read them. */
@@ -19,8 +20,8 @@ export function describeStream(stream: StreamView, heldNumbers: readonly number[
     return `Message ${next} has failed ${timesText(uncountedFailures)} without using an attempt. ${cause ?? 'The log has the cause.'}`;
   // The sweep may not have marked a new gap yet.
   if (status === 'waiting' || (heldNumbers[0] ?? next) > next) {
-    const missing = messagesText({ from: next, to: (laterNumbers[0] ?? next + 1) - 1 });
-    return `Waiting for ${missing}; ${heldText(laterNumbers, held)} ${held === 1 ? 'is' : 'are'} held.`;
+    const missingMessagesText = messagesText({ from: next, to: (laterNumbers[0] ?? next + 1) - 1 });
+    return `Waiting for ${missingMessagesText}; ${heldText(laterNumbers, held)} ${held === 1 ? 'is' : 'are'} held.`;
   }
   if (status === 'running') return `Handling message ${next}.`;
   if (status === 'stalled')
@@ -40,7 +41,7 @@ const MAX_LISTED_NUMBERS = 5;
 
 function heldText(numbers: readonly number[], count: number): string {
   if (numbers.length === 0) return `${count} later message${count === 1 ? '' : 's'}`;
-  const listed = numbers.slice(0, MAX_LISTED_NUMBERS).map(String);
-  if (count > listed.length) listed.push(`${count - listed.length} more`);
-  return `message${count === 1 ? '' : 's'} ${new Intl.ListFormat('en-GB').format(listed)}`;
+  const listedNumbers = numbers.slice(0, MAX_LISTED_NUMBERS).map(String);
+  if (count > listedNumbers.length) listedNumbers.push(`${count - listedNumbers.length} more`);
+  return `message${count === 1 ? '' : 's'} ${new Intl.ListFormat('en-GB').format(listedNumbers)}`;
 }

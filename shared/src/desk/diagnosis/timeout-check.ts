@@ -1,6 +1,6 @@
 /**
  * Compares a deployment's timeouts and retention periods, and reports both values and their origins. Checking the
- * description needs no credentials. With `live`, the check uses the deployed settings and measured latencies. Lost
+ * description needs no credentials. With `liveSettings`, the check uses the deployed settings and measured latencies. Lost
  * leases are not checked, because only the logs and optional metrics record them.
  */
 import { SUBSCRIPTION_RETENTION_MS } from '../../dedup/settings.ts';
@@ -66,12 +66,12 @@ export async function checkConsumerTimeouts(
   consumerConfig: DescribedFunction,
   isLive: boolean,
 ): Promise<TimeoutReport> {
-  const live: LiveSettings = isLive ? await readLiveSettings(deployment, consumerConfig) : {};
+  const liveSettings: LiveSettings = isLive ? await readLiveSettings(deployment, consumerConfig) : {};
   const { consumer, environment, claims, delays } = consumerConfig;
   const usesPull = consumerConfig.kind === 'subscriber';
   const subscription = {
-    ...(live.subscription ?? plannedSettingsOf(consumerConfig)),
-    hasSnapshots: live.hasSnapshots ?? false,
+    ...(liveSettings.subscription ?? plannedSettingsOf(consumerConfig)),
+    hasSnapshots: liveSettings.hasSnapshots ?? false,
   };
   const comparisons = [
     ...compareTimeouts({
@@ -88,24 +88,24 @@ export async function checkConsumerTimeouts(
       ...(optional(environment, 'FUNCTION_TIMEOUT') !== undefined && {
         functionTimeout: duration(environment, 'FUNCTION_TIMEOUT', '60s'),
       }),
-      ...(live.evictionPolicy !== undefined && { evictionPolicy: live.evictionPolicy }),
+      ...(liveSettings.evictionPolicy !== undefined && { evictionPolicy: liveSettings.evictionPolicy }),
     }),
     ...compareRecoverySettings(consumerConfig, subscription),
-    ...compareLiveSettings(consumerConfig, live),
+    ...compareLiveSettings(consumerConfig, liveSettings),
   ];
-  const origins = originsOf(consumerConfig, live);
-  const valueOf = ([name, value]: Comparison['left']): SettingValue => ({
+  const origins = originsOf(consumerConfig, liveSettings);
+  const toSettingValue = ([name, value]: Comparison['left']): SettingValue => ({
     name,
     value,
     from: origins[name] ?? 'fixed',
   });
-  const inequalities = comparisons.map(({ left, right, text, ...rest }) => ({
-    ...rest,
-    left: valueOf(left),
-    right: valueOf(right),
-    ...(!rest.holds && remedyOf({ ...rest, left, right, text })),
+  const inequalities = comparisons.map(({ left, right, text, ...comparisonFields }) => ({
+    ...comparisonFields,
+    left: toSettingValue(left),
+    right: toSettingValue(right),
+    ...(!comparisonFields.holds && remedyOf({ ...comparisonFields, left, right, text })),
   }));
-  const { unread = [] } = live;
+  const { unread = [] } = liveSettings;
   if (inequalities.length === 0 && !isLive && !usesPull)
     unread.push({
       text: `The description has no subscription.ackDeadline for ${consumer}.`,
@@ -121,28 +121,28 @@ function* compareRecoverySettings(
   { messageRetentionMs = SUBSCRIPTION_RETENTION_MS }: SubscriptionWindows,
 ): Generator<Comparison> {
   const { streams, delays, hasOutbox, sweep } = consumerConfig;
-  const gapMs = toMilliseconds(settingOf(consumerConfig, 'ORDER_GAP_TIMEOUT'));
+  const gapTimeoutMs = toMilliseconds(settingOf(consumerConfig, 'ORDER_GAP_TIMEOUT'));
   if (streams && hasOutbox) {
     const outboxRetentionMs = toMilliseconds(settingOf(consumerConfig, 'OUTBOX_RETENTION'));
     yield {
       code: 'GAP_OUTLIVES_OUTBOX',
       ...compareDurations(['outbox retention', outboxRetentionMs], '≥', [
         'latest repair',
-        messageRetentionMs + gapMs,
+        messageRetentionMs + gapTimeoutMs,
       ]),
       text: 'The outbox row that would repair a gap may expire before the gap is found. Raise the publishers’ outbox retention and OUTBOX_RETENTION.',
     };
   }
   if (sweep === undefined) return;
   const sweepEnforcedTimeouts = [
-    ...(streams ? [['gap timeout', gapMs] as const] : []),
+    ...(streams ? [['gap timeout', gapTimeoutMs] as const] : []),
     ...(delays && delays.ledger !== 'off' ? [LOST_TASK_TIMEOUT] : []),
   ];
-  for (const wait of sweepEnforcedTimeouts) {
+  for (const enforcedTimeout of sweepEnforcedTimeouts) {
     yield {
       code: 'SWEEP_TOO_SLOW',
-      ...compareDurations(wait, '≥', ['two sweeps', 2 * toMilliseconds(sweep.every)]),
-      text: `The sweep runs every ${sweep.every}, which is too seldom to enforce the ${wait[0]}. Run the sweep more often.`,
+      ...compareDurations(enforcedTimeout, '≥', ['two sweeps', 2 * toMilliseconds(sweep.every)]),
+      text: `The sweep runs every ${sweep.every}, which is too seldom to enforce the ${enforcedTimeout[0]}. Run the sweep more often.`,
     };
   }
 }
@@ -189,11 +189,11 @@ function* compareLiveSettings(
 /** The origin of each value, by name. Values that are not listed are constants of the library or Pub/Sub. */
 function originsOf(
   { environment, source, subscription: plannedSubscription }: DescribedFunction,
-  live: LiveSettings,
+  liveSettings: LiveSettings,
 ): Readonly<Partial<Record<Quantity, string>>> {
   const originOfVariable = (name: string): string =>
     optional(environment, name) === undefined ? `default of ${name}` : name;
-  const subscription = live.subscription ? `subscription ${idOf(source)}` : 'description';
+  const subscription = liveSettings.subscription ? `subscription ${idOf(source)}` : 'description';
   return {
     'record lifetime': originOfVariable('DEDUP_RETENTION'),
     lease: originOfVariable('DEDUP_LEASE'),
@@ -203,7 +203,7 @@ function originsOf(
     'outbox retention': originOfVariable('OUTBOX_RETENTION'),
     'gap timeout': originOfVariable('ORDER_GAP_TIMEOUT'),
     'message retention':
-      live.subscription || plannedSubscription?.retention ? subscription : 'default of Pub/Sub',
+      liveSettings.subscription || plannedSubscription?.retention ? subscription : 'default of Pub/Sub',
     'ack deadline': subscription,
     'delivery attempts': subscription,
     'pauses of all attempts': subscription,
@@ -235,10 +235,10 @@ function plannedSettingsOf({ subscription = {} }: DescribedFunction): Subscripti
 async function readLiveSettings(deployment: Deployment, consumerConfig: DescribedFunction) {
   const { cloud, storesOf } = deployment;
   const { source, sourceTopic, deadLetterSubscription, claims } = consumerConfig;
-  const unread: TimeoutReport['unread'][number][] = [];
+  const unreadSettings: TimeoutReport['unread'][number][] = [];
   const recordUnreadable = (error: unknown): undefined => {
     const remedy = remedyFor(error);
-    unread.push({ text: textOf(error), isOutage: !isNotReadable(error), ...(remedy && { remedy }) });
+    unreadSettings.push({ text: textOf(error), isOutage: !isNotReadable(error), ...(remedy && { remedy }) });
   };
   const readPeakMs = async (series: SeriesName): Promise<number | undefined> => {
     const points = await readPoints(deployment, consumerConfig, series, '1h');
@@ -256,7 +256,15 @@ async function readLiveSettings(deployment: Deployment, consumerConfig: Describe
   ]);
   const hasSnapshots = (snapshots?.snapshots?.length ?? 0) > 0;
   const evictionPolicy = redis?.info['maxmemory_policy'];
-  return { subscription, deadLetters, hasSnapshots, evictionPolicy, latenessMs, handlingMs, unread };
+  return {
+    subscription,
+    deadLetters,
+    hasSnapshots,
+    evictionPolicy,
+    latenessMs,
+    handlingMs,
+    unread: unreadSettings,
+  };
 }
 
 async function readSubscription(cloud: Cloud, name: string): Promise<SubscriptionWindows> {

@@ -18,44 +18,50 @@ export const isInCanary = ({ counts }: Pick<Plan, 'counts'>): boolean =>
 
 /** Whether the current canary step holds back further items. */
 export function isLimitedByCanaryStep({ counts }: Pick<Plan, 'counts'>): boolean {
-  const size = countPassedItems(counts) + counts.sent + counts.started + counts.pending;
-  return size > (currentCanaryStepEnd(counts) ?? Infinity);
+  const itemCount = countPassedItems(counts) + counts.sent + counts.started + counts.pending;
+  return itemCount > (currentCanaryStepEnd(counts) ?? Infinity);
 }
 
 /**
- * `stored` has the counts from the previous commit, and `currentItems` has the current items. Starts items until at most
+ * `storedPlan` has the counts from the previous commit, and `currentItems` has the current items. Starts items until at most
  * `batchSize` are started and still have no result.
  */
 export function advancePlan(
-  stored: Plan,
+  storedPlan: Plan,
   currentItems: readonly Item[],
   batchSize: number,
 ): Readonly<{ plan: Plan; items: readonly Item[] }> {
-  const plan = applyResults(stored, countsOf(currentItems));
+  const plan = applyResults(storedPlan, countsOf(currentItems));
   if (plan.state !== 'running') return { plan, items: currentItems };
   const { counts } = plan;
-  const inFlight = counts.started + counts.sent;
+  const inFlightCount = counts.started + counts.sent;
   const remainingInStep = (currentCanaryStepEnd(counts) ?? Infinity) - countPassedItems(counts);
   const items = startItems(
     currentItems,
-    Math.min(batchSize - counts.started, Math.min(remainingInStep, MAX_IN_FLIGHT) - inFlight),
+    Math.min(batchSize - counts.started, Math.min(remainingInStep, MAX_IN_FLIGHT) - inFlightCount),
   );
   return { plan: { ...plan, counts: countsOf(items) }, items };
 }
 
-function applyResults(before: Plan, counts: Plan['counts']): Plan {
-  const failures = counts.failed - before.counts.failed;
-  const outcomes =
-    '.'.repeat(countPassedItems(counts) - countPassedItems(before.counts)) + 'x'.repeat(failures);
-  const plan = { ...before, counts, recent: (before.recent + outcomes).slice(-RECENT_RESULT_COUNT) };
+function applyResults(previousPlan: Plan, counts: Plan['counts']): Plan {
+  const newFailureCount = counts.failed - previousPlan.counts.failed;
+  const outcomeMarks =
+    '.'.repeat(countPassedItems(counts) - countPassedItems(previousPlan.counts)) +
+    'x'.repeat(newFailureCount);
+  const plan = {
+    ...previousPlan,
+    counts,
+    recent: (previousPlan.recent + outcomeMarks).slice(-RECENT_RESULT_COUNT),
+  };
   if (plan.state === 'stopped') return plan;
-  if (failures > 0 && isInCanary(before)) return { ...plan, state: 'stopped', note: 'a canary item failed' };
-  const recentFailures = plan.recent.replaceAll('.', '').length;
-  if (recentFailures >= MAX_RECENT_FAILURES)
+  if (newFailureCount > 0 && isInCanary(previousPlan))
+    return { ...plan, state: 'stopped', note: 'a canary item failed' };
+  const recentFailureCount = plan.recent.replaceAll('.', '').length;
+  if (recentFailureCount >= MAX_RECENT_FAILURES)
     return {
       ...plan,
       state: 'stopped',
-      note: `${recentFailures} of the last ${RECENT_RESULT_COUNT} items failed`,
+      note: `${recentFailureCount} of the last ${RECENT_RESULT_COUNT} items failed`,
     };
   const isFinished = counts.pending + counts.started + counts.sent === 0;
   return isFinished ? { ...plan, state: 'done', note: undefined } : plan;

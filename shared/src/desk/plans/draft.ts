@@ -3,7 +3,7 @@
  * records, which expire.
  */
 import { randomBytes } from 'node:crypto';
-import { forEachAtMost } from '../../async/pool.ts';
+import { forEachWithConcurrency } from '../../async/pool.ts';
 import { truncateText } from '../../dead-letter/truncate-text.ts';
 import { PermanentError, storeUnavailable } from '../../core/errors.ts';
 import { compareVersions } from '../../schedules/entry.ts';
@@ -29,8 +29,8 @@ export async function draftPlan(
   actor: Actor,
 ): Promise<Plan> {
   const { records, clock } = desk;
-  const discloses = kind.discloses?.(input) === true;
-  if (discloses && !(hasRole(actor, 'editor') && canSeeData(actor)))
+  const isDisclosingData = kind.discloses?.(input) === true;
+  if (isDisclosingData && !(hasRole(actor, 'editor') && canSeeData(actor)))
     throw new PermanentError(
       'DESK_FORBIDDEN',
       'This plan sends messages to other subscribers, so it needs an editor who can see message data.',
@@ -43,7 +43,7 @@ export async function draftPlan(
   const plan: Plan = {
     id,
     action: kind.name,
-    role: discloses ? 'editor' : kind.role,
+    role: isDisclosingData ? 'editor' : kind.role,
     input: Object.fromEntries(
       Object.entries(input).map(([name, value]) => [
         name,
@@ -60,11 +60,11 @@ export async function draftPlan(
     counts: countsOf(items),
     recent: '',
   };
-  const create = async (write: Write): Promise<void> => {
+  const createRecord = async (write: Write): Promise<void> => {
     if (!(await records.commit([write]))) throw storeUnavailable('Could not store the draft. Try again.');
   };
-  await forEachAtMost(20, itemWrites(plan, items), create);
-  await create(planWrite(plan, 'absent'));
+  await forEachWithConcurrency(20, itemWrites(plan, items), createRecord);
+  await createRecord(planWrite(plan, 'absent'));
   return plan;
 }
 
@@ -72,13 +72,13 @@ async function dryRun(desk: Desk, kind: PlanKind, plan: string, input: Plan['inp
   const deadline = desk.clock.monotonic() + DRY_RUN_TIMEOUT_MS;
   const remarks = new Set<string>();
   const classes = new Map<string, { name: string; isIncluded: boolean; count: number }>();
-  const listed: Candidate[] = [];
+  const listedCandidates: Candidate[] = [];
   const addCandidate = (candidate: Candidate): void => {
     const { class: name, isIncluded } = candidate;
     const classCount = classes.get(name) ?? { name, isIncluded, count: 0 };
     classes.set(name, classCount);
     classCount.count += 1;
-    if (isIncluded || classCount.count <= MAX_LISTED_EXCLUDED_ITEMS) listed.push(candidate);
+    if (isIncluded || classCount.count <= MAX_LISTED_EXCLUDED_ITEMS) listedCandidates.push(candidate);
   };
   const scheduleCandidates: Candidate[] = [];
   // A list that changes while it is read may show an item twice.
@@ -87,11 +87,11 @@ async function dryRun(desk: Desk, kind: PlanKind, plan: string, input: Plan['inp
     const { id, isIncluded } = candidate;
     if (includedIds.has(id)) continue;
     if ((isIncluded && includedIds.size === MAX_ITEMS) || desk.clock.monotonic() > deadline) {
-      const limit = `A plan is limited to ${MAX_ITEMS} items and a dry run of ${DRY_RUN_TIMEOUT_MS / 60_000} minutes`;
+      const limitText = `A plan is limited to ${MAX_ITEMS} items and a dry run of ${DRY_RUN_TIMEOUT_MS / 60_000} minutes`;
       if (!kind.isRepeatable)
-        throw notPossibleError(`The selection is too large. ${limit}. Select fewer items.`);
+        throw notPossibleError(`The selection is too large. ${limitText}. Select fewer items.`);
       remarks.add(
-        `This plan covers only part of the selection. ${limit}. Draft another plan when this one is done.`,
+        `This plan covers only part of the selection. ${limitText}. Draft another plan when this one is done.`,
       );
       break;
     }
@@ -100,7 +100,7 @@ async function dryRun(desk: Desk, kind: PlanKind, plan: string, input: Plan['inp
     else scheduleCandidates.push(candidate);
   }
   for (const candidate of excludeReplaced(scheduleCandidates)) addCandidate(candidate);
-  return { listed, classes: [...classes.values()], remarks: [...remarks] };
+  return { listed: listedCandidates, classes: [...classes.values()], remarks: [...remarks] };
 }
 
 /**
@@ -110,13 +110,13 @@ async function dryRun(desk: Desk, kind: PlanKind, plan: string, input: Plan['inp
  */
 function excludeReplaced(scheduleCandidates: readonly Candidate[]): readonly Candidate[] {
   const nextPublishMsBySchedule = new Map<string, number>();
-  const latestFirst = scheduleCandidates.toSorted(compareSendOrder).toReversed();
-  return latestFirst.map((candidate) => {
+  const candidatesNewestFirst = scheduleCandidates.toSorted(compareSendOrder).toReversed();
+  return candidatesNewestFirst.map((candidate) => {
     const { schedule, rank = 0, isIncluded } = candidate;
     if (schedule === undefined) return candidate;
-    const nextMs = nextPublishMsBySchedule.get(schedule.name) ?? Infinity;
+    const nextPublishMs = nextPublishMsBySchedule.get(schedule.name) ?? Infinity;
     nextPublishMsBySchedule.set(schedule.name, rank);
-    const isReplaced = nextMs <= schedule.dueMs && (nextMs > rank || schedule.hasFirstId);
+    const isReplaced = nextPublishMs <= schedule.dueMs && (nextPublishMs > rank || schedule.hasFirstId);
     return isIncluded && isReplaced ? { ...candidate, class: 'replaced', isIncluded: false } : candidate;
   });
 }

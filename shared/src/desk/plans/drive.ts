@@ -5,7 +5,7 @@
  * the next driver repeats its started items after the lease expires.
  */
 import { randomUUID } from 'node:crypto';
-import { forEachAtMost } from '../../async/pool.ts';
+import { forEachWithConcurrency } from '../../async/pool.ts';
 import { sleep } from '../../core/clock.ts';
 import { toMilliseconds } from '../../core/duration.ts';
 import { codeOf, PermanentError, textOf } from '../../core/errors.ts';
@@ -36,7 +36,7 @@ const LEASE_MS = 30_000;
 const MAX_ROUND_MS = 10_000;
 const POLL_INTERVAL_MS = 250;
 /** Each call may hold a message of 10 MB. */
-const CONCURRENCY = 10;
+const MAX_CONCURRENT_ITEMS = 10;
 
 /** Returns the last state of the plan that it saw. Returns immediately if another driver holds the lease. */
 export async function drivePlan(
@@ -47,9 +47,9 @@ export async function drivePlan(
 ): Promise<Plan> {
   const { records, clock } = desk;
   const owner = randomUUID();
-  const lease = () => ({ owner, untilMs: clock.now() + LEASE_MS });
+  const newLease = () => ({ owner, untilMs: clock.now() + LEASE_MS });
   const { plan: leasedPlan } = await changePlan(records, id, (plan) => ({
-    plan: isActive(plan) && (plan.lease?.untilMs ?? 0) <= clock.now() ? { ...plan, lease: lease() } : plan,
+    plan: isActive(plan) && (plan.lease?.untilMs ?? 0) <= clock.now() ? { ...plan, lease: newLease() } : plan,
   }));
   if (leasedPlan.lease?.owner !== owner) return leasedPlan;
 
@@ -62,22 +62,24 @@ export async function drivePlan(
     const startedAt = clock.monotonic();
     const isLastRound = signal.aborted || startedAt >= deadline;
     const liveTraffic = await checkLiveTraffic();
-    const { plan, items } = await changePlan(records, id, (before) => {
-      if (before.lease?.owner !== owner) return { plan: before, items: storedItems };
+    const { plan, items } = await changePlan(records, id, (currentPlan) => {
+      if (currentPlan.lease?.owner !== owner) return { plan: currentPlan, items: storedItems };
       const planWithNote =
-        before.state === 'running' ? { ...before, note: round.obstacle ?? liveTraffic.note } : before;
+        currentPlan.state === 'running'
+          ? { ...currentPlan, note: round.obstacle ?? liveTraffic.note }
+          : currentPlan;
       const next = advancePlan(planWithNote, round.items, isLastRound || liveTraffic.mustWait ? 0 : rate);
       const writes = [
-        ...itemWrites(before, next.items, storedItems),
-        ...finalAuditWrites(before, next.plan, clock.now()),
+        ...itemWrites(currentPlan, next.items, storedItems),
+        ...finalAuditWrites(currentPlan, next.plan, clock.now()),
       ];
       if (isLastRound || !isActive(next.plan))
         return { ...next, plan: { ...next.plan, lease: undefined }, writes };
-      const isLeaseFresh = before.lease.untilMs - clock.now() > LEASE_MS - MAX_ROUND_MS;
-      const isUnchanged = writes.length === 0 && next.plan.note === before.note;
+      const isLeaseFresh = currentPlan.lease.untilMs - clock.now() > LEASE_MS - MAX_ROUND_MS;
+      const isUnchanged = writes.length === 0 && next.plan.note === currentPlan.note;
       return {
         ...next,
-        plan: isUnchanged && isLeaseFresh ? before : { ...next.plan, lease: lease() },
+        plan: isUnchanged && isLeaseFresh ? currentPlan : { ...next.plan, lease: newLease() },
         writes,
       };
     });
@@ -99,9 +101,9 @@ export async function drivePlan(
 }
 
 /** The totals are audited in the commit that ends the plan, so they are recorded exactly once. */
-export function finalAuditWrites(before: Plan, plan: Plan, atMs: number): readonly Write[] {
+export function finalAuditWrites(previousPlan: Plan, plan: Plan, atMs: number): readonly Write[] {
   const { id, state, applied, note } = plan;
-  if (hasEnded(before) || !hasEnded(plan) || applied === undefined) return [];
+  if (hasEnded(previousPlan) || !hasEnded(plan) || applied === undefined) return [];
   const input = JSON.stringify({ action: plan.action, reason: applied.reason });
   const outcome = `plan ${id} is ${state}${note === undefined ? '' : ` (${note})`}: ${progressOf(plan)}`;
   const record = { id: `plan-${id}`, atMs, actor: applied.by, how: applied.how, target: id, input, outcome };
@@ -134,58 +136,58 @@ const INTERRUPTED_RESULT: ItemResult = {
 
 function createRoundRunner(desk: Desk, kind: PlanKind, plan: Plan, initialItems: readonly Item[]) {
   const { clock } = desk;
-  const run = { desk, plan: plan.id, input: parseInput(kind.parameters, plan.input) };
+  const planRun = { desk, plan: plan.id, input: parseInput(kind.parameters, plan.input) };
   const configuredWait = WAIT_PARAMETERS.wait.parse('wait', plan.input['wait']);
-  const wait = configuredWait ?? DEFAULT_RESULT_WAIT;
+  const resultTimeout = configuredWait ?? DEFAULT_RESULT_WAIT;
   /** Items on which an earlier call may have taken effect. */
   const attemptedIds = new Set(initialItems.filter(({ status }) => status === 'started').map(({ id }) => id));
   const nextCheckAt = new Map<string, number>();
 
   const abandonItem = async (item: Item, outcome: ItemResult): Promise<Item> => {
-    await kind.abandon?.(run, item);
+    await kind.abandon?.(planRun, item);
     return withResult(item, outcome);
   };
 
   const executeItem = async (item: Item): Promise<Item> => {
-    const isRepeat = attemptedIds.has(item.id);
+    const isRepeatedAttempt = attemptedIds.has(item.id);
     attemptedIds.add(item.id);
-    const result = await kind.act(run, item);
+    const result = await kind.act(planRun, item);
     if (result.status === 'sent')
       return { ...item, status: 'sent', sent: { atMs: clock.now(), receipt: result.receipt } };
-    if (result.status !== 'changed' || !isRepeat) return withResult(item, result);
+    if (result.status !== 'changed' || !isRepeatedAttempt) return withResult(item, result);
     return withResult(item, {
       ...result,
       note: `${result.note}; an interrupted attempt of this plan may have caused that`,
     });
   };
 
-  const confirm = async (
+  const confirmItem = async (
     item: Item,
     { atMs, receipt }: NonNullable<Item['sent']>,
     unconfirmedWait: string,
   ): Promise<Item> => {
     const ageMs = clock.now() - atMs;
-    const isOverdue = ageMs >= toMilliseconds(wait);
+    const isOverdue = ageMs >= toMilliseconds(resultTimeout);
     if (!isOverdue && clock.monotonic() < (nextCheckAt.get(item.id) ?? 0)) return item;
     // Each check is a billed read, so the interval grows with the time waited.
     nextCheckAt.set(item.id, clock.monotonic() + ageMs / 2);
     const mayEndUnconfirmed = ageMs >= toMilliseconds(configuredWait ?? unconfirmedWait);
-    const confirmation = await kind.confirm?.(run, item, { receipt, isOverdue, mayEndUnconfirmed });
+    const confirmation = await kind.confirm?.(planRun, item, { receipt, isOverdue, mayEndUnconfirmed });
     if (confirmation !== undefined) return withResult(item, confirmation);
     return isOverdue
-      ? abandonItem(item, failedResult(`no result within ${wait}; the item may still run`))
+      ? abandonItem(item, failedResult(`no result within ${resultTimeout}; the item may still run`))
       : item;
   };
 
   return async (
-    before: readonly Item[],
+    previousItems: readonly Item[],
     { state, watch, beganAt, lengthMs, isOver }: RoundOptions,
   ): Promise<Round> => {
-    const items = [...before];
+    const items = [...previousItems];
     let retryNote: string | undefined;
     const processItem = async ([index, item]: readonly [number, Item]): Promise<void> => {
       try {
-        if (item.sent !== undefined) items[index] = await confirm(item, item.sent, watch);
+        if (item.sent !== undefined) items[index] = await confirmItem(item, item.sent, watch);
         else if (state === 'running') items[index] = await executeItem(item);
         else if (state === 'stopped') items[index] = await abandonItem(item, INTERRUPTED_RESULT);
       } catch (error) {
@@ -198,13 +200,13 @@ function createRoundRunner(desk: Desk, kind: PlanKind, plan: Plan, initialItems:
     };
     // The calls are spread over the round, so that live messages never queue behind a burst.
     const processEvenly = (status: Item['status']): Promise<void> => {
-      const matchingEntries = [...before.entries()].filter(([, item]) => item.status === status);
+      const matchingEntries = [...previousItems.entries()].filter(([, item]) => item.status === status);
       const processOnSchedule = async (entry: readonly [number, Item], position: number): Promise<void> => {
         const delayMs = beganAt + (lengthMs * position) / matchingEntries.length - clock.monotonic();
         if (delayMs > 0) await sleep(clock, delayMs);
         await processItem(entry);
       };
-      return forEachAtMost(CONCURRENCY, matchingEntries, processOnSchedule, isOver);
+      return forEachWithConcurrency(MAX_CONCURRENT_ITEMS, matchingEntries, processOnSchedule, isOver);
     };
     await Promise.all([processEvenly('started'), processEvenly('sent')]);
     return { items, obstacle: retryNote };

@@ -61,7 +61,7 @@ export type PlanKind<Declared extends parameter.Parameters = parameter.Parameter
     confirm?(
       run: PlanRun<parameter.InputOf<Declared>>,
       item: Item,
-      sent: SentItem<Receipt>,
+      sentItem: SentItem<Receipt>,
     ): Promise<ItemResult | UnfinishedItemResult | undefined>;
     /** Cleans up after an item that the plan gives up without a verdict. */
     abandon?(run: PlanRun<parameter.InputOf<Declared>>, item: Item): Promise<void>;
@@ -71,7 +71,7 @@ export type PlanKind<Declared extends parameter.Parameters = parameter.Parameter
     instead?(
       input: parameter.InputOf<Declared>,
       classes: readonly string[],
-      first: Item,
+      firstItem: Item,
     ): readonly (Link | false)[];
     /** What usually follows when the plan is done. */
     afterwards?(input: parameter.InputOf<Declared>): Link;
@@ -131,12 +131,12 @@ export const failedResult = (note: string): ItemResult => ({ status: 'failed', n
 
 /** Every page of a list, one after the other. */
 export async function* readAllPages<Row>(
-  read: (
+  readPage: (
     page: Readonly<{ after?: string }>,
   ) => Promise<Readonly<{ items: readonly Row[]; next?: string | undefined }>>,
 ): AsyncGenerator<readonly Row[]> {
   for (let page = {}; ; ) {
-    const { items, next } = await read(page);
+    const { items, next } = await readPage(page);
     yield items;
     if (next === undefined) return;
     page = { after: next };

@@ -33,18 +33,18 @@ export function createLiveTrafficCheck(desk: Desk, { consumers, input }: Plan): 
     for (const consumerConfig of watchedConsumers) {
       const { consumer } = consumerConfig;
       // A figure that cannot be read must not hide the others.
-      const read = (metric: 'oldest' | 'lateness'): Promise<number | undefined> =>
+      const readMetric = (metric: 'oldest' | 'lateness'): Promise<number | undefined> =>
         readCurrentValue(desk, consumerConfig, metric).catch((error: unknown) => {
           trafficStatus = unreadableTraffic(textOf(error));
           return 0;
         });
-      const oldestMessageAgeSeconds = await read('oldest');
+      const oldestMessageAgeSeconds = await readMetric('oldest');
       if (oldestMessageAgeSeconds === undefined)
         trafficStatus = unreadableTraffic(`${consumer} has no recent sample`);
       else if (oldestMessageAgeSeconds * 1_000 > toMilliseconds(maxLiveAge))
         return mustWaitBecause(`the oldest live message of ${consumer} is older than ${maxLiveAge}`);
       // A queue has no sample while none of its tasks is due.
-      const latenessSeconds = (await read('lateness')) ?? 0;
+      const latenessSeconds = (await readMetric('lateness')) ?? 0;
       if (latenessSeconds * 1_000 > toMilliseconds(maxLateness))
         return mustWaitBecause(`delayed messages of ${consumer} are more than ${maxLateness} late (p95)`);
     }

@@ -3,7 +3,7 @@
  * so the plan's ID identifies exactly the items that the operator reviewed. Items are stored in records of fifty. They
  * change only in commits that are conditional on the plan's version, so that version covers all of them.
  */
-import { forEachAtMost } from '../../async/pool.ts';
+import { forEachWithConcurrency } from '../../async/pool.ts';
 import { storeUnavailable } from '../../core/errors.ts';
 import type { Role } from '../core/action.ts';
 import { notFound } from '../core/desk.ts';
@@ -109,15 +109,19 @@ export const planWrite = (plan: Plan, expectedVersion: string): Write => ({
 const chunkIndexesOf = ({ size }: Plan): number[] =>
   Array.from({ length: Math.ceil(size / CHUNK_SIZE) }, (_, index) => index);
 
-/** The writes that turn the stored items `before` into `items`. Without `before` they create all. */
-export const itemWrites = (plan: Plan, items: readonly Item[], before?: readonly Item[]): readonly Write[] =>
-  chunkIndexesOf(plan).flatMap((chunk) => {
-    const value = items.slice(chunk * CHUNK_SIZE, (chunk + 1) * CHUNK_SIZE);
-    if (value.every((item, index) => item === before?.[chunk * CHUNK_SIZE + index])) return [];
-    const expectedVersion = before === undefined ? 'absent' : 'present';
+/** The writes that turn the stored items `previousItems` into `items`. Without `previousItems` they create all. */
+export const itemWrites = (
+  plan: Plan,
+  items: readonly Item[],
+  previousItems?: readonly Item[],
+): readonly Write[] =>
+  chunkIndexesOf(plan).flatMap((chunkIndex) => {
+    const value = items.slice(chunkIndex * CHUNK_SIZE, (chunkIndex + 1) * CHUNK_SIZE);
+    if (value.every((item, index) => item === previousItems?.[chunkIndex * CHUNK_SIZE + index])) return [];
+    const expectedVersion = previousItems === undefined ? 'absent' : 'present';
     return {
       collection: 'plans',
-      id: `${plan.id}-${chunk}`,
+      id: `${plan.id}-${chunkIndex}`,
       over: expectedVersion,
       value,
       expiresAtMs: plan.draftedAtMs + PLAN_RETENTION_MS,
@@ -126,26 +130,30 @@ export const itemWrites = (plan: Plan, items: readonly Item[], before?: readonly
 
 export async function readPlan(records: Records, id: string) {
   // The records of items have a hyphen in their IDs.
-  const stored = id.includes('-') ? undefined : await records.get<Plan>('plans', id);
-  if (stored === undefined) throw notFound(`plan ${id}`);
-  return stored;
+  const storedPlan = id.includes('-') ? undefined : await records.get<Plan>('plans', id);
+  if (storedPlan === undefined) throw notFound(`plan ${id}`);
+  return storedPlan;
 }
 
-export async function readChunk(records: Records, { id }: Plan, chunk: number): Promise<readonly Item[]> {
-  const stored = await records.get<readonly Item[]>('plans', `${id}-${chunk}`);
-  if (stored === undefined) throw notFound(`item list for plan ${id}`);
-  return stored.value;
+export async function readChunk(
+  records: Records,
+  { id }: Plan,
+  chunkIndex: number,
+): Promise<readonly Item[]> {
+  const storedChunk = await records.get<readonly Item[]>('plans', `${id}-${chunkIndex}`);
+  if (storedChunk === undefined) throw notFound(`item list for plan ${id}`);
+  return storedChunk.value;
 }
 
 export async function readItems(records: Records, plan: Plan): Promise<Item[]> {
   const chunks: (readonly Item[])[] = [];
-  await forEachAtMost(20, chunkIndexesOf(plan), async (chunk) => {
-    chunks[chunk] = await readChunk(records, plan, chunk);
+  await forEachWithConcurrency(20, chunkIndexesOf(plan), async (chunkIndex) => {
+    chunks[chunkIndex] = await readChunk(records, plan, chunkIndex);
   });
   return chunks.flat();
 }
 
-const MAX_ATTEMPTS = 10;
+const MAX_COMMIT_ATTEMPTS = 10;
 
 /**
  * Reads the plan, decides and commits, and retries on a conflict. If the decision returns the same plan object, nothing
@@ -156,7 +164,7 @@ export async function changePlan<Decision extends Readonly<{ plan: Plan; writes?
   id: string,
   decide: (plan: Plan) => Decision,
 ): Promise<Decision> {
-  for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
+  for (let attempt = 0; attempt < MAX_COMMIT_ATTEMPTS; attempt += 1) {
     const { value, version } = await readPlan(records, id);
     const decision = decide(value);
     const { plan, writes = [] } = decision;

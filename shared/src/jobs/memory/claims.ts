@@ -4,11 +4,11 @@ import type { ClaimQuery } from '../job-store.ts';
 import { type chooseWithinLimits, MAX_RATE_PERIOD_MS, type Usage } from '../limits.ts';
 import { removeWhere, type JobTable, type JobStart } from './table.ts';
 
-type Rules = Readonly<{ choose: typeof chooseJobs; chooseWithin: typeof chooseWithinLimits }>;
+type ClaimRules = Readonly<{ choose: typeof chooseJobs; chooseWithin: typeof chooseWithinLimits }>;
 
 /** The caller must claim the returned jobs synchronously. */
 export function chooseAndRecordStarts(
-  rules: Rules,
+  rules: ClaimRules,
   table: JobTable,
   query: ClaimQuery,
   nowMs: number,
@@ -28,13 +28,13 @@ export function chooseAndRecordStarts(
 /** The current usage of each role and limit key. */
 const usageOf = (table: JobTable, nowMs: number): Usage => ({
   running: (role, key) => {
-    const matches = (entry: JobRecord): boolean =>
+    const isCounted = (entry: JobRecord): boolean =>
       entry.state === 'running' && entry.role === role && (key === undefined || entry.limitKey === key);
-    return [...table.jobs.values()].filter(matches).length;
+    return [...table.jobs.values()].filter(isCounted).length;
   },
   started: (periodMs, role, key) => {
-    const matches = (entry: JobStart): boolean =>
+    const isCounted = (entry: JobStart): boolean =>
       entry.atMs > nowMs - periodMs && entry.role === role && (key === undefined || entry.limitKey === key);
-    return table.starts.filter(matches).length;
+    return table.starts.filter(isCounted).length;
   },
 });

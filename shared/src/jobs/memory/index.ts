@@ -131,20 +131,24 @@ export function memoryJobsWithRules(rules: StoreRules, options: MemoryJobsOption
   };
   /** Finds out what happened to a run that no longer owns its job. */
   const findEarlierResult = ({ id, token }: HeldJob): SettlementResult => {
-    const logged = table.log.find((row) => String(row.id) === id && String(row.token) === token);
-    if (logged !== undefined) return { kind: 'already', state: logged.state };
+    const loggedRun = table.log.find((row) => String(row.id) === id && String(row.token) === token);
+    if (loggedRun !== undefined) return { kind: 'already', state: loggedRun.state };
     const record = table.jobs.get(Number(id));
-    const matches =
+    const isAlreadySettled =
       record?.owner !== undefined && String(record.token) === token && record.state !== 'running';
-    return matches ? { kind: 'already', state: record.state } : { kind: 'stolen' };
+    return isAlreadySettled ? { kind: 'already', state: record.state } : { kind: 'stolen' };
   };
 
-  const complete = (held: HeldJob, staged: StagedWrites, rows: readonly Row[]): SettlementResult => {
+  const commitCompletion = (
+    held: HeldJob,
+    stagedWrites: StagedWrites,
+    rows: readonly Row[],
+  ): SettlementResult => {
     const nowMs = clock.now();
     const record = table.jobs.get(Number(held.id));
     const change = record && rules.settle(record, held, { kind: 'done' }, nowMs);
     if (change === undefined) return findEarlierResult(held);
-    commit(staged);
+    commit(stagedWrites);
     const state = applyChange(table, change, nowMs);
     for (const outboxRow of newMemoryRows(rows, nowMs, undefined))
       table.outbox.put(`row/${outboxRow.row.id}`, outboxRow);
@@ -155,8 +159,8 @@ export function memoryJobsWithRules(rules: StoreRules, options: MemoryJobsOption
     const tx = open();
     try {
       const result = await work(tx);
-      const staged = stagedIn(tx);
-      await network('commit', async () => commit(staged));
+      const stagedWrites = stagedIn(tx);
+      await network('commit', async () => commit(stagedWrites));
       return result;
     } finally {
       close(tx);
@@ -170,7 +174,7 @@ export function memoryJobsWithRules(rules: StoreRules, options: MemoryJobsOption
       network('exchange', async () => {
         const nowMs = clock.now();
         const chosenJobs = query === undefined ? [] : chooseAndRecordStarts(rules, table, query, nowMs);
-        const renewed = renewals.map(({ leaseMs, ...held }) => {
+        const renewalResults = renewals.map(({ leaseMs, ...held }) => {
           const record = table.jobs.get(Number(held.id));
           const next = record && rules.renew(record, held, leaseMs, nowMs);
           if (next === undefined) return { kind: 'lost' } as const;
@@ -179,18 +183,18 @@ export function memoryJobsWithRules(rules: StoreRules, options: MemoryJobsOption
         });
         const settleResults = settlements.map(applySettlement);
         const leases = new Map(query?.roles.map(({ role, leaseMs }) => [role, leaseMs]));
-        const claimed = chosenJobs.map((record) => {
+        const claimedJobs = chosenJobs.map((record) => {
           const next = rules.claim(record, { owner, call, leaseMs: leases.get(record.role) ?? 0 }, nowMs);
           table.jobs.set(next.id, next);
           return claimedJob(cloneRecord(next));
         });
-        return { renewed, settled: settleResults, claimed };
+        return { renewed: renewalResults, settled: settleResults, claimed: claimedJobs };
       }),
     adopt: (owner, call) =>
       network('adopt', async () => {
-        const matches = (job: JobRecord): boolean =>
+        const isClaimedByCall = (job: JobRecord): boolean =>
           job.state === 'running' && job.owner === owner && job.call === call;
-        return [...table.jobs.values()].filter(matches).map(cloneRecord).map(claimedJob);
+        return [...table.jobs.values()].filter(isClaimedByCall).map(cloneRecord).map(claimedJob);
       }),
     begin: (held) =>
       network('begin', async () => {
@@ -201,8 +205,10 @@ export function memoryJobsWithRules(rules: StoreRules, options: MemoryJobsOption
             try {
               const preparation = await prepareCompletion({ write }, tx, held, completion, clock.now());
               if (preparation.kind === 'refused') return preparation;
-              const staged = stagedIn(tx);
-              return await network('commit', async () => complete(held, staged, preparation.rows));
+              const stagedWrites = stagedIn(tx);
+              return await network('commit', async () =>
+                commitCompletion(held, stagedWrites, preparation.rows),
+              );
             } finally {
               close(tx);
             }
@@ -215,21 +221,21 @@ export function memoryJobsWithRules(rules: StoreRules, options: MemoryJobsOption
         const counts = { promoted: 0, rescued: 0, dead: 0, cancelled: 0 };
         const nowMs = clock.now();
         const mayRescue = judgeLeases && nowMs >= startedMs() + STARTUP_GRACE_MS;
-        let remaining = limit;
+        let remainingLimit = limit;
         for (const record of table.jobs.values()) {
-          if (remaining === 0) break;
-          const promoted = rules.promote(record, nowMs);
+          if (remainingLimit === 0) break;
+          const promotedRecord = rules.promote(record, nowMs);
           const change = mayRescue ? rules.rescue(record, nowMs) : undefined;
-          if (promoted === undefined && change === undefined) continue;
-          remaining -= 1;
-          if (promoted !== undefined) table.jobs.set(promoted.id, promoted);
-          if (promoted !== undefined) counts.promoted += 1;
+          if (promotedRecord === undefined && change === undefined) continue;
+          remainingLimit -= 1;
+          if (promotedRecord !== undefined) table.jobs.set(promotedRecord.id, promotedRecord);
+          if (promotedRecord !== undefined) counts.promoted += 1;
           if (change === undefined) continue;
           const state = applyChange(table, change, nowMs);
           if (state === 'dead') onDead?.(jobOf(change.record));
           counts[state === 'dead' ? 'dead' : state === 'cancelled' ? 'cancelled' : 'rescued'] += 1;
         }
-        return { ...counts, more: remaining === 0 };
+        return { ...counts, more: remainingLimit === 0 };
       }),
     cancel: (id) =>
       network('cancel', async () => {
@@ -250,8 +256,8 @@ export function memoryJobsWithRules(rules: StoreRules, options: MemoryJobsOption
           reason,
           diedMs,
         }));
-        const last = items.at(-1);
-        return { items, ...(deadJobs.length > limit && last !== undefined && { next: last.id }) };
+        const lastJob = items.at(-1);
+        return { items, ...(deadJobs.length > limit && lastJob !== undefined && { next: lastJob.id }) };
       }),
     relaunch: (ids) =>
       network(
@@ -269,32 +275,32 @@ export function memoryJobsWithRules(rules: StoreRules, options: MemoryJobsOption
       }),
     look: (role) =>
       network('look', async () => {
-        const matches = (job: JobRecord): boolean => role === undefined || job.role === role;
-        const roleJobs = [...table.jobs.values()].filter(matches);
+        const matchesRole = (job: JobRecord): boolean => role === undefined || job.role === role;
+        const roleJobs = [...table.jobs.values()].filter(matchesRole);
         const countWhere = (predicate: (job: JobRecord) => boolean): number =>
           Math.min(MAX_JOB_COUNT, roleJobs.filter(predicate).length);
-        const dead = [...table.dead.values()].filter(({ record }) => matches(record)).length;
+        const deadCount = [...table.dead.values()].filter(({ record }) => matchesRole(record)).length;
         return {
           ready: countWhere(({ state }) => state === 'ready'),
           waiting: countWhere(({ state }) => state === 'waiting'),
           running: countWhere(({ state }) => state === 'running'),
           suspects: countWhere(({ state, crashes }) => state === 'ready' && crashes > 0),
-          dead: Math.min(MAX_JOB_COUNT, dead),
+          dead: Math.min(MAX_JOB_COUNT, deadCount),
         };
       }),
     vitals: (windowMs) => network('vitals', async () => vitalsOf(table, clock.now(), windowMs)),
     tidy: () =>
       network('tidy', async () => {
         const nowMs = clock.now();
-        const expired = [...table.keys].filter(([, { expiresMs = Infinity }]) => expiresMs <= nowMs);
-        for (const [key] of expired) table.keys.delete(key);
+        const expiredKeys = [...table.keys].filter(([, { expiresMs = Infinity }]) => expiresMs <= nowMs);
+        for (const [key] of expiredKeys) table.keys.delete(key);
         const logged = removeWhere(table.log, ({ finishedMs }) => finishedMs <= nowMs - LOG_RETENTION_MS);
         removeWhere(table.samples, ({ atMs }) => atMs <= nowMs - SAMPLE_RETENTION_MS);
         if (nowMs - (table.samples.at(-1)?.atMs ?? -Infinity) >= SAMPLE_INTERVAL_MS) {
           const { backlog } = vitalsOf(table, nowMs, SAMPLE_INTERVAL_MS);
           table.samples.push({ atMs: nowMs, backlog });
         }
-        return { keys: expired.length, logged };
+        return { keys: expiredKeys.length, logged };
       }),
     wake: (role) =>
       network('wake', async () => {
@@ -303,12 +309,12 @@ export function memoryJobsWithRules(rules: StoreRules, options: MemoryJobsOption
     listen(onWake, signal) {
       table.listeners.add(onWake);
       return new Promise((resolve) => {
-        const end = (): void => {
+        const stopListening = (): void => {
           table.listeners.delete(onWake);
           resolve();
         };
-        if (signal.aborted) end();
-        else signal.addEventListener('abort', end, { once: true });
+        if (signal.aborted) stopListening();
+        else signal.addEventListener('abort', stopListening, { once: true });
       });
     },
     submit: (jobs) => transact((tx) => write(tx, jobs)),

@@ -6,14 +6,14 @@ import type { JobTable } from './table.ts';
 import { memoryWrites } from './writes.ts';
 import type { isProgressUnchanged } from '../recurrence.ts';
 
-type Recurrences = Pick<JobStore<unknown>, 'recurrences' | 'recur'>;
+type RecurrenceOperations = Pick<JobStore<unknown>, 'recurrences' | 'recur'>;
 
 export function memoryRecurrences(
   rules: Readonly<{ mayDecide: typeof isProgressUnchanged }>,
   table: JobTable,
   clock: Clock,
   network: Network,
-): Recurrences {
+): RecurrenceOperations {
   // `recur` is one simulated request, so its inner writes bypass the network hook.
   const { open, write, stagedIn, commit, close } = memoryWrites(table, clock, (_request, send) => send());
   const keyOf = ({ role, name, cron }: RecurrenceId): string => JSON.stringify([role, name, cron]);
@@ -22,12 +22,12 @@ export function memoryRecurrences(
     recurrences: (ids) =>
       network('recurrences', async () => {
         const nowMs = clock.now();
-        const madeMs = ids.map((id) => {
+        const progressTimesMs = ids.map((id) => {
           const progressMs = table.recurrences.get(keyOf(id)) ?? nowMs;
           table.recurrences.set(keyOf(id), progressMs);
           return progressMs;
         });
-        return { nowMs, madeMs };
+        return { nowMs, madeMs: progressTimesMs };
       }),
     recur: ({ id, fromMs, toMs, jobs }) =>
       network('recur', async () => {

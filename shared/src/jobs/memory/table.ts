@@ -2,7 +2,7 @@
  * The committed data of the in-memory job store, which several simulated processes can share. Each function is
  * synchronous, and so atomic like a commit.
  */
-import { type Change, type JobRecord, relaunch } from '../decide.ts';
+import { type JobChange, type JobRecord, relaunch } from '../decide.ts';
 import type { JobError, JobState } from '../job.ts';
 import { CONSECUTIVE_FAILURE_THRESHOLD, type Vitals, summarizePeriod } from '../health.ts';
 import { KEY_RETENTION_MS, MAX_JOB_COUNT } from '../job-store.ts';
@@ -66,7 +66,7 @@ export function memoryJobTable(): JobTable {
   };
 }
 
-export function applyChange(table: JobTable, change: Change, nowMs: number): JobState {
+export function applyChange(table: JobTable, change: JobChange, nowMs: number): JobState {
   const { record } = change;
   if (change.kind === 'kept') {
     table.jobs.set(record.id, record);
@@ -111,7 +111,7 @@ export function vitalsOf(table: JobTable, nowMs: number, windowMs: number): Vita
   const pickUpWaitsMs = table.log
     .filter(({ finishedMs, claimedMs }) => claimedMs > 0 && finishedMs > nowMs - windowMs)
     .map(({ claimedMs, readyMs }) => claimedMs - readyMs);
-  const failing = [...table.jobs.values()].filter(
+  const failingCount = [...table.jobs.values()].filter(
     (job) => (job.uncountedFailures ?? 0) >= CONSECUTIVE_FAILURE_THRESHOLD,
   ).length;
   return {
@@ -119,7 +119,7 @@ export function vitalsOf(table: JobTable, nowMs: number, windowMs: number): Vita
     longestWaitMs: backlog.reduce((longest, { runAtMs }) => Math.max(longest, nowMs - runAtMs), 0),
     ...summarizePeriod(samples, pickUpWaitsMs),
     dead: Math.min(MAX_JOB_COUNT, table.dead.size),
-    ...(failing > 0 && { failing: Math.min(MAX_JOB_COUNT, failing) }),
+    ...(failingCount > 0 && { failing: Math.min(MAX_JOB_COUNT, failingCount) }),
     snapshot: undefined,
     unseen: [],
   };
@@ -127,9 +127,9 @@ export function vitalsOf(table: JobTable, nowMs: number, windowMs: number): Vita
 
 /** Removes the matching items and returns their number. */
 export function removeWhere<Item>(list: Item[], matches: (item: Item) => boolean): number {
-  const remaining = list.filter((item) => !matches(item));
-  const removedCount = list.length - remaining.length;
+  const keptItems = list.filter((item) => !matches(item));
+  const removedCount = list.length - keptItems.length;
   list.length = 0;
-  for (const item of remaining) list.push(item);
+  for (const item of keptItems) list.push(item);
   return removedCount;
 }

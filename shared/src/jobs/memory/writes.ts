@@ -52,11 +52,15 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
   };
 
   /** Waits while another transaction is writing the key. */
-  const lock = async (tx: MemoryJobTransaction, key: string): Promise<void> => {
+  const lockKey = async (tx: MemoryJobTransaction, key: string): Promise<void> => {
     const staged = stagedIn(tx);
     if (staged.unlock.has(key)) return;
-    for (let held = table.locks.get(key); held !== undefined; held = table.locks.get(key)) {
-      await held;
+    for (
+      let lockReleased = table.locks.get(key);
+      lockReleased !== undefined;
+      lockReleased = table.locks.get(key)
+    ) {
+      await lockReleased;
       // Meanwhile the transaction may have ended, or another of its writes may have taken the lock.
       if (stagedIn(tx).unlock.has(key)) return;
     }
@@ -79,7 +83,7 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
     const staged = stagedIn(tx);
     if (job.key === undefined) return { kind: 'enqueued', id: String(stageJob(staged, job, undefined).id) };
     const key = keyHash(job.key);
-    await lock(tx, key);
+    await lockKey(tx, key);
     const fingerprint = fingerprintOf(job);
     const keyRecord = staged.keys.get(key) ?? table.keys.get(key);
     if (keyRecord === undefined || (keyRecord.expiresMs ?? Infinity) <= clock.now()) {
@@ -113,9 +117,9 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
     },
     commit({ values, jobs, keys }) {
       for (const [key, { jobId }] of keys) {
-        const found = table.keys.get(key);
-        const belongsToOtherJob = found !== undefined && found.jobId !== jobId;
-        if (belongsToOtherJob && (found.expiresMs ?? Infinity) > clock.now())
+        const committedKeyRecord = table.keys.get(key);
+        const belongsToOtherJob = committedKeyRecord !== undefined && committedKeyRecord.jobId !== jobId;
+        if (belongsToOtherJob && (committedKeyRecord.expiresMs ?? Infinity) > clock.now())
           throw storeUnavailable('The transaction has already ended.');
       }
       for (const [id, value] of values) table.values.set(id, value);
@@ -123,15 +127,15 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
       for (const [key, record] of keys) table.keys.set(key, record);
     },
     async write(tx, jobs) {
-      const checked = checkJobs(jobs);
+      const checkedJobs = checkJobs(jobs);
       stagedIn(tx);
       // Keys are locked in sorted order, so that two batches cannot deadlock.
-      const sorted = [...checked.entries()].toSorted(([, a], [, b]) =>
+      const jobsInKeyOrder = [...checkedJobs.entries()].toSorted(([, a], [, b]) =>
         (a.key ?? '') < (b.key ?? '') ? -1 : 1,
       );
       return network('write', async () => {
         const results: Enqueued[] = [];
-        for (const [index, job] of sorted) results[index] = await writeJob(tx, job);
+        for (const [index, job] of jobsInKeyOrder) results[index] = await writeJob(tx, job);
         return results;
       });
     },

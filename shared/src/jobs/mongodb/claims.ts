@@ -23,7 +23,7 @@ import {
 import { documentOf, type JobDocument, recordOf } from './documents.ts';
 
 type Claimer = Omit<Claim, 'leaseMs'>;
-type Role = ClaimQuery['roles'][number];
+type ClaimRole = ClaimQuery['roles'][number];
 /** A job before and after its claim. */
 type ClaimChange = Readonly<{ seen: JobDocument; next: JobDocument }>;
 
@@ -53,17 +53,19 @@ async function claimWithoutLimits(
   query: ClaimQuery,
   deadline: Deadline,
 ): Promise<readonly ClaimedJob[]> {
-  const claimed: ClaimedJob[] = [];
+  const claimedJobs: ClaimedJob[] = [];
   for (let round = 0; round < MAX_CLAIM_ROUNDS; round += 1) {
-    const suspect = query.suspect && claimed.every(({ crashes }) => crashes === 0);
-    const remainingQuery = { ...query, suspect, limit: query.limit - claimed.length };
-    const chosen = await chooseClaims(db, claimer, remainingQuery);
-    const claimedNow = (await mapConcurrently(chosen, (entry) => writeClaim(db, deadline, entry))).flat();
-    claimed.push(...claimedNow);
+    const suspect = query.suspect && claimedJobs.every(({ crashes }) => crashes === 0);
+    const remainingQuery = { ...query, suspect, limit: query.limit - claimedJobs.length };
+    const chosenClaims = await chooseClaims(db, claimer, remainingQuery);
+    const newlyClaimedJobs = (
+      await mapConcurrently(chosenClaims, (entry) => writeClaim(db, deadline, entry))
+    ).flat();
+    claimedJobs.push(...newlyClaimedJobs);
     // Every round waits for a durable write. On a slow server, competing workers would time out in each exchange.
-    if (claimedNow.length === chosen.length || deadline.isHalfOver()) break;
+    if (newlyClaimedJobs.length === chosenClaims.length || deadline.isHalfOver()) break;
   }
-  return claimed;
+  return claimedJobs;
 }
 
 async function claimWithinLimits(
@@ -73,17 +75,19 @@ async function claimWithinLimits(
   deadline: Deadline,
 ): Promise<readonly ClaimedJob[]> {
   const limitedRoles = query.roles.filter(({ limits }) => limits !== undefined);
-  const counterIdOf = ({ role }: Role): string => `claims ${role}`;
+  const counterIdOf = ({ role }: ClaimRole): string => `claims ${role}`;
   // Read the counters first. Any claim that the usage misses will then have changed its counter.
   const counters = await db.numbers.find({ _id: { $in: limitedRoles.map(counterIdOf) } }).toArray();
   const usage = await usageOf(db, limitedRoles);
-  const chosen = await chooseClaims(db, claimer, query, usage);
+  const chosenClaims = await chooseClaims(db, claimer, query, usage);
   // Jobs of other roles stay out of the transaction: if this process died in it, their claims would wait for it.
-  const { within = [], free = [] } = Object.groupBy(chosen, ({ seen }) =>
+  const { within = [], free = [] } = Object.groupBy(chosenClaims, ({ seen }) =>
     findRole(query, seen.role)?.limits ? 'within' : 'free',
   );
-  const committed = await db.transact(async (session) => {
-    for (const role of limitedRoles.filter((entry) => chosen.some(({ seen }) => seen.role === entry.role))) {
+  const committedJobs = await db.transact(async (session) => {
+    for (const role of limitedRoles.filter((entry) =>
+      chosenClaims.some(({ seen }) => seen.role === entry.role),
+    )) {
       const counter = counters.find(({ _id }) => _id === counterIdOf(role)) ?? {
         _id: counterIdOf(role),
         n: 0,
@@ -91,20 +95,23 @@ async function claimWithinLimits(
       // A changed counter does not match, so the upsert fails with a duplicate key.
       await db.numbers.updateOne(counter, { $inc: { n: 1 } }, { session, upsert: true });
     }
-    const claimed: ClaimedJob[] = [];
+    const claimedJobs: ClaimedJob[] = [];
     for (const entry of within) {
-      const claimedNow = await writeClaim(db, deadline, entry, session);
-      claimed.push(...claimedNow);
+      const newlyClaimedJobs = await writeClaim(db, deadline, entry, session);
+      claimedJobs.push(...newlyClaimedJobs);
       const { role, limitKey, claimedMs } = entry.next;
-      if (claimedNow.length > 0 && ratePeriodsOf(findRole(query, role)?.limits).length > 0)
+      if (newlyClaimedJobs.length > 0 && ratePeriodsOf(findRole(query, role)?.limits).length > 0)
         await db.starts.insertOne({ role, limitKey, atMs: claimedMs }, { session });
       // A claim that is too large for its time commits a part. Otherwise each try would be rolled back.
       if (deadline.isHalfOver()) break;
     }
     deadline.throwIfOver();
-    return claimed;
+    return claimedJobs;
   });
-  return [...committed, ...(await mapConcurrently(free, (entry) => writeClaim(db, deadline, entry))).flat()];
+  return [
+    ...committedJobs,
+    ...(await mapConcurrently(free, (entry) => writeClaim(db, deadline, entry))).flat(),
+  ];
 }
 
 async function writeClaim(
@@ -141,19 +148,22 @@ async function chooseClaims(
     (usage ? remainingCapacity(findRole(query, role)?.limits ?? {}, usage, role, key) : Infinity);
   const candidates: JobDocument[] = [];
   let freeSlots = query.limit;
-  for (const head of chooseDocuments(oldestJobPerLevel)) {
-    const { role, limitKey, crashes } = head;
+  for (const oldestJob of chooseDocuments(oldestJobPerLevel)) {
+    const { role, limitKey, crashes } = oldestJob;
     // The head stays a candidate. If another worker has taken it since, this claim loses it and chooses again.
-    candidates.push(head);
+    candidates.push(oldestJob);
     const limit = Math.min(freeSlots, capacityOf(role), capacityOf(role, limitKey));
     if (crashes > 0 || limit <= 0) continue;
-    const field = levelFieldOf(findRole(query, role)?.limits);
+    const levelField = levelFieldOf(findRole(query, role)?.limits);
     const options = { sort: { runAtMs: 1, _id: 1 }, limit } as const;
-    const level = limit === 1 ? [head] : await db.jobs.find({ [field]: head[field] }, options).toArray();
-    candidates.push(...level);
-    freeSlots -= level.length;
+    const levelJobs =
+      limit === 1
+        ? [oldestJob]
+        : await db.jobs.find({ [levelField]: oldestJob[levelField] }, options).toArray();
+    candidates.push(...levelJobs);
+    freeSlots -= levelJobs.length;
     for (const key of new Set([undefined, limitKey]))
-      capacities.set(`${role} ${key ?? ''}`, capacityOf(role, key) - level.length);
+      capacities.set(`${role} ${key ?? ''}`, capacityOf(role, key) - levelJobs.length);
   }
   if (candidates.length === 0) return [];
   const { nowMs, election } = await db.primary();
@@ -171,44 +181,48 @@ async function chooseClaims(
  * The server runs this with one index seek per level, however long the levels are:
  * https://www.mongodb.com/docs/manual/reference/operator/aggregation/group/#performance-optimizations
  */
-async function readLevelHeads(db: Database, { role, limits }: Role): Promise<readonly JobDocument[]> {
-  const field = levelFieldOf(limits);
+async function readLevelHeads(db: Database, { role, limits }: ClaimRole): Promise<readonly JobDocument[]> {
+  const levelField = levelFieldOf(limits);
   const levels = db.jobs.aggregate<{ head: JobDocument }>([
     // A level starts with its role and a space, and "!" sorts just after the space.
-    { $match: { [field]: { $gt: `${role} `, $lt: `${role}!` } } },
-    { $sort: { [field]: 1, runAtMs: 1, _id: 1 } },
-    { $group: { _id: `$${field}`, head: { $first: '$$ROOT' } } },
+    { $match: { [levelField]: { $gt: `${role} `, $lt: `${role}!` } } },
+    { $sort: { [levelField]: 1, runAtMs: 1, _id: 1 } },
+    { $group: { _id: `$${levelField}`, head: { $first: '$$ROOT' } } },
   ]);
   return (await levels.toArray())
     .map(({ head }) => head)
     .toSorted((entry, otherEntry) => entry._id - otherEntry._id);
 }
 
-async function usageOf(db: Database, roles: readonly Role[]): Promise<Usage> {
-  type Count = Readonly<{ _id: string | null; n: number }>;
+async function usageOf(db: Database, roles: readonly ClaimRole[]): Promise<Usage> {
+  type LimitKeyCount = Readonly<{ _id: string | null; n: number }>;
   const counts = new Map<string, number>();
-  const nameOf = (period: 'running' | number, role: string, key = ''): string => `${period} ${role} ${key}`;
-  const count = async (period: 'running' | number, role: string, filter: object): Promise<void> => {
+  const countKeyOf = (period: 'running' | number, role: string, key = ''): string =>
+    `${period} ${role} ${key}`;
+  const countUsage = async (period: 'running' | number, role: string, filter: object): Promise<void> => {
     const stages = [{ $match: { role, ...filter } }, { $group: { _id: '$limitKey', n: { $sum: 1 } } }];
-    const keys = await (period === 'running' ? db.jobs : db.starts).aggregate<Count>(stages).toArray();
-    for (const { _id, n } of keys) if (_id !== null) counts.set(nameOf(period, role, _id), n);
+    const keyCounts = await (period === 'running' ? db.jobs : db.starts)
+      .aggregate<LimitKeyCount>(stages)
+      .toArray();
+    for (const { _id, n } of keyCounts) if (_id !== null) counts.set(countKeyOf(period, role, _id), n);
     counts.set(
-      nameOf(period, role),
-      keys.reduce((sum, { n }) => sum + n, 0),
+      countKeyOf(period, role),
+      keyCounts.reduce((sum, { n }) => sum + n, 0),
     );
   };
   const { nowMs } = await db.primary();
   await mapConcurrently(roles, async ({ role, limits }) => {
-    await count('running', role, { state: 'running' });
-    for (const perMs of ratePeriodsOf(limits)) await count(perMs, role, { atMs: { $gt: nowMs - perMs } });
+    await countUsage('running', role, { state: 'running' });
+    for (const perMs of ratePeriodsOf(limits))
+      await countUsage(perMs, role, { atMs: { $gt: nowMs - perMs } });
   });
   return {
-    running: (role, key) => counts.get(nameOf('running', role, key)) ?? 0,
-    started: (periodMs, role, key) => counts.get(nameOf(periodMs, role, key)) ?? 0,
+    running: (role, key) => counts.get(countKeyOf('running', role, key)) ?? 0,
+    started: (periodMs, role, key) => counts.get(countKeyOf(periodMs, role, key)) ?? 0,
   };
 }
 
-const findRole = ({ roles }: ClaimQuery, name: string): Role | undefined =>
+const findRole = ({ roles }: ClaimQuery, name: string): ClaimRole | undefined =>
   roles.find(({ role }) => role === name);
 
 const ratePeriodsOf = ({ starts, startsPerKey }: ClaimLimits = {}): readonly number[] =>

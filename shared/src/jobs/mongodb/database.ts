@@ -7,7 +7,7 @@
  */
 import type { ClientSession, Collection, Db, DbOptions, MongoError } from 'mongodb';
 import { retryTransient } from '../../async/backoff.ts';
-import { forEachAtMost } from '../../async/pool.ts';
+import { forEachWithConcurrency } from '../../async/pool.ts';
 import { withTimeLimit } from '../../async/time-limit.ts';
 import type { Clock } from '../../core/clock.ts';
 import {
@@ -140,18 +140,18 @@ export function createJobDatabase(
       };
     },
     async primary() {
-      const hello = await requests.send((signal) =>
+      const helloResponse = await requests.send((signal) =>
         db.command({ hello: 1 }, { readPreference: 'primary', signal }),
       );
-      if (hello['setName'] === undefined && hello['isreplicaset'] !== true)
+      if (helloResponse['setName'] === undefined && helloResponse['isreplicaset'] !== true)
         throw describedOptionError(
           'db',
           'on a standalone server or a sharded cluster',
           'a replica set, which may have one member',
         );
-      if (hello['isWritablePrimary'] !== true)
+      if (helloResponse['isWritablePrimary'] !== true)
         throw storeUnavailable('The MongoDB server is not the primary.');
-      return { nowMs: Number(hello['localTime']), election: String(hello['electionId']) };
+      return { nowMs: Number(helloResponse['localTime']), election: String(helloResponse['electionId']) };
     },
     async change(expected, decide, session) {
       let document = expected;
@@ -172,10 +172,10 @@ export function createJobDatabase(
       });
     },
     retried(work, retryForMs = limitMs) {
-      const until = clock.monotonic() + retryForMs;
+      const retryUntilMs = clock.monotonic() + retryForMs;
       return retryTransient(
         clock,
-        { until, signal: undefined, isMomentary: isContention, random: Math.random },
+        { until: retryUntilMs, signal: undefined, isMomentary: isContention, random: Math.random },
         work,
       );
     },
@@ -188,7 +188,7 @@ export async function mapConcurrently<Item, Answer>(
   work: (item: Item) => Promise<Answer>,
 ): Promise<readonly Answer[]> {
   const results: Answer[] = [];
-  await forEachAtMost(MAX_PARALLEL_REQUESTS, items, async (item, index) => {
+  await forEachWithConcurrency(MAX_PARALLEL_REQUESTS, items, async (item, index) => {
     results[index] = await work(item);
   });
   return results;
@@ -238,20 +238,20 @@ export function translateError(operation: string, error: unknown): Error {
   return storeUnavailable(text, error);
 }
 
-/** Wraps each method so that it waits for `ready`, has a timeout and rejects with library errors. */
+/** Wraps each method so that it waits for `ensureReady`, has a timeout and rejects with library errors. */
 export function withErrorTranslation<
   Methods extends Readonly<Record<string, (...args: never[]) => Promise<unknown>>>,
->({ inTime }: Database, ready: () => Promise<unknown>, methods: Methods): Methods {
-  const entries = Object.entries(methods).map(([name, method]) => [
+>({ inTime }: Database, ensureReady: () => Promise<unknown>, methods: Methods): Methods {
+  const wrappedMethods = Object.entries(methods).map(([name, method]) => [
     name,
     async (...args: never[]) => {
       try {
-        await ready();
+        await ensureReady();
         return await inTime(name, () => method(...args));
       } catch (error) {
         throw translateError(name, error);
       }
     },
   ]);
-  return Object.fromEntries(entries) as Methods;
+  return Object.fromEntries(wrappedMethods) as Methods;
 }

@@ -4,7 +4,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import type { Db, IndexDescription } from 'mongodb';
-import type { Change, JobRecord } from '../decide.ts';
+import type { JobChange, JobRecord } from '../decide.ts';
 import type { JobState, Json } from '../job.ts';
 import { type HeldJob, KEY_RETENTION_MS, type SettlementResult } from '../job-store.ts';
 
@@ -102,7 +102,7 @@ export function recordOf({ _id, state, payload = 'null', ...rest }: JobDocument)
 /** The document after a change. */
 export function documentOf(
   { fingerprint, ends, election }: Pick<JobDocument, 'fingerprint' | 'ends' | 'election'>,
-  change: Change,
+  change: JobChange,
   nowMs: number,
 ): JobDocument {
   const { id, ...record } = change.record;
@@ -126,8 +126,8 @@ export function documentOf(
   if (change.kind === 'kept') return document;
   const times = record.state === 'running' && { pickedUpMs: claimedMs - runAtMs, ranMs: nowMs - claimedMs };
   const end: StoredJobEnd = { outcome: state, token, finishedMs: nowMs, ...times };
-  const ended = { ...document, ends: [...ends, end].slice(-MAX_HISTORY_ENTRIES), finishedMs: nowMs };
-  return state === 'dead' ? { ...ended, error: change.reason } : retireJob(ended, nowMs);
+  const endedDocument = { ...document, ends: [...ends, end].slice(-MAX_HISTORY_ENTRIES), finishedMs: nowMs };
+  return state === 'dead' ? { ...endedDocument, error: change.reason } : retireJob(endedDocument, nowMs);
 }
 
 /** A job that can never run again loses its payload now, and its key after the retention. */

@@ -135,42 +135,48 @@ export function mongodbJobs(db: Db, options: MongodbJobsOptions = {}): JobStore<
     const storedVersion = (await database.numbers.findOne({ _id: 'version' }))?.n ?? 0;
     checkVersion(`collection ${collection}`, storedVersion, DOCUMENT_FORMAT_VERSION);
   };
-  const ready = loadOnce(() => database.inTime('a connection', connect));
+  const ensureConnected = loadOnce(() => database.inTime('a connection', connect));
 
   return {
-    ...withErrorTranslation<Omit<JobStore<ClientSession>, 'write' | 'listen' | 'reserve'>>(database, ready, {
-      ...createLeaseOperations(database, toMilliseconds(rescueAfterStart)),
-      ...createOperations(database),
-      ...createRecurrenceOperations(database),
-      begin: (held) => handlerTransaction(database, held, outbox),
-      async submit(jobs) {
-        const checked = checkJobs(jobs);
-        return database.retried(() => database.transact((session) => writeJobs(database, session, checked)));
+    ...withErrorTranslation<Omit<JobStore<ClientSession>, 'write' | 'listen' | 'reserve'>>(
+      database,
+      ensureConnected,
+      {
+        ...createLeaseOperations(database, toMilliseconds(rescueAfterStart)),
+        ...createOperations(database),
+        ...createRecurrenceOperations(database),
+        begin: (held) => handlerTransaction(database, held, outbox),
+        async submit(jobs) {
+          const checkedJobs = checkJobs(jobs);
+          return database.retried(() =>
+            database.transact((session) => writeJobs(database, session, checkedJobs)),
+          );
+        },
+        async wake(role) {
+          await database.wakeUps.updateOne({ _id: role }, { $inc: { n: 1 } }, { upsert: true });
+        },
       },
-      async wake(role) {
-        await database.wakeUps.updateOne({ _id: role }, { $inc: { n: 1 } }, { upsert: true });
-      },
-    }),
+    ),
     async write(session, jobs) {
-      const checked = checkJobs(jobs);
+      const checkedJobs = checkJobs(jobs);
       if (typeof session?.inTransaction !== 'function' || !session.inTransaction())
         throw describedOptionError(
           'tx',
           'not in a transaction',
           'a session inside withTransaction. To enqueue without a transaction, use submit',
         );
-      await ready();
-      return writeJobs(database, session, checked);
+      await ensureConnected();
+      return writeJobs(database, session, checkedJobs);
     },
     async listen(onWake, signal) {
-      let failures = 0;
+      let failureCount = 0;
       const handleWakeUp = (role?: string): void => {
-        failures = 0;
+        failureCount = 0;
         onWake(role);
       };
       while (!signal.aborted) {
         try {
-          await unlessAborted(signal, ready);
+          await unlessAborted(signal, ensureConnected);
           await watchWakeUps(db, database.wakeUps.collectionName, handleWakeUp, { clock, limitMs, signal });
         } catch (error) {
           if (signal.aborted) return;
@@ -181,7 +187,7 @@ export function mongodbJobs(db: Db, options: MongodbJobsOptions = {}): JobStore<
         }
         await sleep(
           clock,
-          exponentialBackoffMs((failures += 1), LISTENER_BACKOFF) * (0.5 + Math.random()),
+          exponentialBackoffMs((failureCount += 1), LISTENER_BACKOFF) * (0.5 + Math.random()),
           signal,
         );
       }

@@ -35,9 +35,9 @@ import {
   stateOf,
 } from './documents.ts';
 
-type Leases = Pick<JobStore<unknown>, 'exchange' | 'adopt' | 'rescue'>;
+type LeaseOperations = Pick<JobStore<unknown>, 'exchange' | 'adopt' | 'rescue'>;
 
-export function createLeaseOperations(db: Database, electionGraceMs: number): Leases {
+export function createLeaseOperations(db: Database, electionGraceMs: number): LeaseOperations {
   /** When any worker first saw this primary. Only administrators can read the actual election time. */
   let electionRecord: Readonly<{ _id: string; n: number }> | null = null;
   const readElectionTimeMs = async (election: string, nowMs: number): Promise<number> => {
@@ -52,8 +52,9 @@ export function createLeaseOperations(db: Database, electionGraceMs: number): Le
   return {
     async exchange(owner, call, request) {
       // The claim comes first, so that it does not take what this call releases.
-      const claimed = request.claim === undefined ? [] : await claimJobs(db, { owner, call }, request.claim);
-      return { ...(await renewAndSettle(db, request)), claimed };
+      const claimedJobs =
+        request.claim === undefined ? [] : await claimJobs(db, { owner, call }, request.claim);
+      return { ...(await renewAndSettle(db, request)), claimed: claimedJobs };
     },
     async adopt(owner, call) {
       // A majority read does not wait for pending writes. This write waits until every earlier claim has reached a
@@ -68,7 +69,7 @@ export function createLeaseOperations(db: Database, electionGraceMs: number): Le
       const dueJobs = await db.jobs
         .find({ state: 'waiting', runAtMs: { $lte: nowMs } }, { sort: { runAtMs: 1 }, limit })
         .toArray();
-      const promoted = await mapConcurrently(dueJobs, async (storedJob) => {
+      const promotionResults = await mapConcurrently(dueJobs, async (storedJob) => {
         const record = promote(recordOf(storedJob), nowMs);
         return (
           record !== undefined &&
@@ -76,19 +77,19 @@ export function createLeaseOperations(db: Database, electionGraceMs: number): Le
         );
       });
       const mayRescue = nowMs >= (await readElectionTimeMs(election, nowMs)) + electionGraceMs;
-      const expired = judgeLeases && mayRescue ? await findExpiredRuns(db, nowMs, limit) : [];
-      const states = await mapConcurrently(expired, async (storedJob) => {
+      const expiredRuns = judgeLeases && mayRescue ? await findExpiredRuns(db, nowMs, limit) : [];
+      const states = await mapConcurrently(expiredRuns, async (storedJob) => {
         const state = await rescueRun(db, storedJob, nowMs);
         if (state === 'dead') onDead?.(jobOf(recordOf(storedJob)));
         return state;
       });
       const countOf = (state: JobState): number => states.filter((candidate) => candidate === state).length;
       return {
-        promoted: promoted.filter(Boolean).length,
+        promoted: promotionResults.filter(Boolean).length,
         rescued: countOf('ready'),
         dead: countOf('dead'),
         cancelled: countOf('cancelled'),
-        more: dueJobs.length === limit || expired.length === limit,
+        more: dueJobs.length === limit || expiredRuns.length === limit,
       };
     },
   };
@@ -103,21 +104,21 @@ async function renewAndSettle(db: Database, request: Exchange): Promise<Omit<Exc
   ]);
   const documents = new Map(jobDocuments.map((document) => [String(document._id), document]));
 
-  const renewed = await mapConcurrently(
+  const renewalResults = await mapConcurrently(
     request.renew,
     async ({ leaseMs, ...held }): Promise<RenewalResult> => {
       const document = documents.get(held.id);
       if (document?.run !== runIdOf(held)) return { kind: 'lost' };
-      const lease = { _id: runIdOf(held), isRevoked: { $exists: false } };
-      const renewal = () =>
-        db.leases.updateOne(lease, { $max: { untilMs: nowMs + leaseMs } }, { upsert: true });
+      const leaseFilter = { _id: runIdOf(held), isRevoked: { $exists: false } };
+      const extendLease = () =>
+        db.leases.updateOne(leaseFilter, { $max: { untilMs: nowMs + leaseMs } }, { upsert: true });
       // The first insert may have collided with a delayed earlier renewal of this run, so try twice.
-      return (await isApplied(renewal())) || (await isApplied(renewal()))
+      return (await isApplied(extendLease())) || (await isApplied(extendLease()))
         ? { kind: 'renewed', cancelAsked: document.cancelAsked }
         : { kind: 'lost' };
     },
   );
-  const settled = await mapConcurrently(request.settle, ({ held, ending }) => {
+  const settlementResults = await mapConcurrently(request.settle, ({ held, ending }) => {
     const document = documents.get(held.id) ?? null;
     const isCausedByElection = isDriverFailure(ending) && (document?.election ?? election) !== election;
     return settleRun(
@@ -127,7 +128,7 @@ async function renewAndSettle(db: Database, request: Exchange): Promise<Omit<Exc
       nowMs,
     );
   });
-  return { renewed, settled };
+  return { renewed: renewalResults, settled: settlementResults };
 }
 
 /** An election aborts the handler's transaction with the same error as an expired lifetime, which does count as an attempt. */
@@ -145,17 +146,17 @@ async function settleRun(
   { held, ending }: Settlement,
   nowMs: number,
 ): Promise<SettlementResult> {
-  const decide = (storedJob: JobDocument): JobDocument | undefined => {
+  const toSettledDocument = (storedJob: JobDocument): JobDocument | undefined => {
     const change = settle(recordOf(storedJob), held, ending, nowMs);
     return change && documentOf(storedJob, change, nowMs);
   };
-  const write = async (session?: ClientSession): Promise<SettlementResult> => {
-    const { document, isChanged } = await db.change(initialDocument, decide, session);
+  const writeSettlement = async (session?: ClientSession): Promise<SettlementResult> => {
+    const { document, isChanged } = await db.change(initialDocument, toSettledDocument, session);
     return isChanged ? { kind: 'settled', state: stateOf(document) } : findEarlierSettlement(document, held);
   };
-  if (ending.kind === 'done') return write();
+  if (ending.kind === 'done') return writeSettlement();
   try {
-    return await db.retried(() => db.transact(write), CONTENTION_RETRY_MS);
+    return await db.retried(() => db.transact(writeSettlement), CONTENTION_RETRY_MS);
   } catch (error) {
     if (!isContention(error)) throw error;
     if (ending.kind === 'released' || (ending.kind === 'failed' && !ending.counts)) {

@@ -27,7 +27,7 @@ import {
 } from './documents.ts';
 import { RELEASE_KEY_UPDATE } from './transactions.ts';
 
-type Operations = Pick<
+type OperatorMethods = Pick<
   JobStore<unknown>,
   'cancel' | 'dead' | 'relaunch' | 'discard' | 'look' | 'vitals' | 'tidy'
 >;
@@ -41,17 +41,17 @@ const MAX_SAMPLED_RUNS = 10_000;
 /** An expired lease is kept for longer than any renewal can be in flight. */
 const LEASE_RETENTION_MS = 86_400_000;
 
-export function createOperations(db: Database): Operations {
-  const count = (filter: JobFilter): Promise<number> =>
+export function createOperations(db: Database): OperatorMethods {
+  const countJobs = (filter: JobFilter): Promise<number> =>
     db.jobs.countDocuments(filter, { limit: MAX_JOB_COUNT });
   const backlogAt = async (nowMs: number): Promise<number> => {
-    const [ready, due] = await Promise.all([
-      count({ state: 'ready' }),
-      count({ state: 'waiting', runAtMs: { $lte: nowMs } }),
+    const [readyCount, dueCount] = await Promise.all([
+      countJobs({ state: 'ready' }),
+      countJobs({ state: 'waiting', runAtMs: { $lte: nowMs } }),
     ]);
-    return Math.min(MAX_JOB_COUNT, ready + due);
+    return Math.min(MAX_JOB_COUNT, readyCount + dueCount);
   };
-  const longestWait = async (filter: JobFilter, nowMs: number): Promise<number> => {
+  const readLongestWaitMs = async (filter: JobFilter, nowMs: number): Promise<number> => {
     const stages = [
       { $match: filter },
       { $limit: MAX_JOB_COUNT },
@@ -62,31 +62,37 @@ export function createOperations(db: Database): Operations {
   };
   const updateDeadJobs = async (
     ids: readonly string[],
-    next: (dead: JobDocument, nowMs: number) => JobDocument,
+    next: (deadJob: JobDocument, nowMs: number) => JobDocument,
   ) => {
     const { nowMs } = await db.primary();
-    const matches = await db.jobs.find({ _id: { $in: ids.map(Number) }, state: 'dead' }).toArray();
-    return (await mapConcurrently(matches, (dead) => db.replace(dead, next(dead, nowMs)))).filter(Boolean)
-      .length;
+    const matchingJobs = await db.jobs.find({ _id: { $in: ids.map(Number) }, state: 'dead' }).toArray();
+    return (
+      await mapConcurrently(matchingJobs, (deadJob) => db.replace(deadJob, next(deadJob, nowMs)))
+    ).filter(Boolean).length;
   };
   const writeInBatches = async (
     filter: JobFilter,
     write: (batch: JobFilter) => Promise<number>,
   ): Promise<number> => {
-    let sum = 0;
+    let writtenCount = 0;
     for (let batchesLeft = MAX_BATCHES; batchesLeft > 0; batchesLeft -= 1) {
-      const matches = await db.jobs.find(filter, { projection: { _id: 1 }, limit: BATCH_SIZE }).toArray();
-      if (matches.length > 0) sum += await write({ _id: { $in: matches.map(({ _id }) => _id) } });
-      if (matches.length < BATCH_SIZE) break;
+      const matchingJobs = await db.jobs
+        .find(filter, { projection: { _id: 1 }, limit: BATCH_SIZE })
+        .toArray();
+      if (matchingJobs.length > 0)
+        writtenCount += await write({ _id: { $in: matchingJobs.map(({ _id }) => _id) } });
+      if (matchingJobs.length < BATCH_SIZE) break;
     }
-    return sum;
+    return writtenCount;
   };
 
   return {
     async cancel(id) {
       const { nowMs } = await db.primary();
-      const { document, isChanged } = await db.change(await db.jobs.findOne({ _id: Number(id) }), (seen) =>
-        isUnfinished(seen) ? documentOf(seen, cancel(recordOf(seen)), nowMs) : undefined,
+      const { document, isChanged } = await db.change(
+        await db.jobs.findOne({ _id: Number(id) }),
+        (storedJob) =>
+          isUnfinished(storedJob) ? documentOf(storedJob, cancel(recordOf(storedJob)), nowMs) : undefined,
       );
       if (!isChanged) return 'tooLate';
       return document.state === 'running' ? 'requested' : 'cancelled';
@@ -106,49 +112,55 @@ export function createOperations(db: Database): Operations {
       ),
     discard: (ids) => updateDeadJobs(ids, (dead, nowMs) => retireJob({ ...dead, state: 'discarded' }, nowMs)),
     async look(role) {
-      const countInState = (state: JobDocument['state']) => count({ state, ...roleFilter(role) });
+      const countInState = (state: JobDocument['state']) => countJobs({ state, ...roleFilter(role) });
       const roles = role === undefined ? await readyRoles(db) : [role];
-      const [ready, waiting, running, dead, suspects] = await Promise.all([
+      const [readyCount, waitingCount, runningCount, deadCount, suspectCount] = await Promise.all([
         countInState('ready'),
         countInState('waiting'),
         countInState('running'),
         countInState('dead'),
-        count({
+        countJobs({
           level: {
             $in: roles.flatMap((roleName) => PRIORITIES.map((priority) => suspectLevel(roleName, priority))),
           },
         }),
       ]);
-      return { ready, waiting, running, dead, suspects };
+      return {
+        ready: readyCount,
+        waiting: waitingCount,
+        running: runningCount,
+        dead: deadCount,
+        suspects: suspectCount,
+      };
     },
     async vitals(windowMs) {
       const { nowMs } = await db.primary();
-      const inWindow = { $gt: nowMs - windowMs };
+      const windowFilter = { $gt: nowMs - windowMs };
       const newestFirst = {
         sort: { finishedMs: -1 },
         limit: MAX_SAMPLED_RUNS,
         projection: { 'ends.pickedUpMs': 1 },
       } as const;
-      const [backlog, dead, failing, samples, finished, longestReadyWaitMs, longestDueWaitMs] =
+      const [backlog, deadCount, failingCount, samples, finishedJobs, longestReadyWaitMs, longestDueWaitMs] =
         await Promise.all([
           backlogAt(nowMs),
-          count({ state: 'dead' }),
-          count({
+          countJobs({ state: 'dead' }),
+          countJobs({
             state: { $in: UNFINISHED_STATES },
             uncountedFailures: { $gte: CONSECUTIVE_FAILURE_THRESHOLD },
           }),
-          db.samples.find({ _id: inWindow }).toArray(),
-          db.jobs.find({ finishedMs: inWindow }, newestFirst).toArray(),
-          longestWait({ state: 'ready' }, nowMs),
-          longestWait({ state: 'waiting', runAtMs: { $lte: nowMs } }, nowMs),
+          db.samples.find({ _id: windowFilter }).toArray(),
+          db.jobs.find({ finishedMs: windowFilter }, newestFirst).toArray(),
+          readLongestWaitMs({ state: 'ready' }, nowMs),
+          readLongestWaitMs({ state: 'waiting', runAtMs: { $lte: nowMs } }, nowMs),
         ]);
-      const waitsMs = finished.flatMap(({ ends }) => ends.at(-1)?.pickedUpMs ?? []);
+      const waitsMs = finishedJobs.flatMap(({ ends }) => ends.at(-1)?.pickedUpMs ?? []);
       const longestWaitMs = Math.max(longestReadyWaitMs, longestDueWaitMs);
       return {
         backlog,
         longestWaitMs,
-        dead,
-        ...(failing > 0 && { failing }),
+        dead: deadCount,
+        ...(failingCount > 0 && { failing: failingCount }),
         ...summarizePeriod(samples, waitsMs),
         snapshot: undefined,
         unseen: [],
@@ -165,15 +177,15 @@ export function createOperations(db: Database): Operations {
       await db.samples.deleteMany({ _id: { $lt: nowMs - SAMPLE_RETENTION_MS } });
       await db.starts.deleteMany({ atMs: { $lt: nowMs - MAX_RATE_PERIOD_MS } });
       await db.leases.deleteMany({ untilMs: { $lt: nowMs - LEASE_RETENTION_MS } });
-      const keys = await writeInBatches(
+      const releasedKeyCount = await writeInBatches(
         { keyUntilMs: { $lte: nowMs } },
         async (batch) => (await db.jobs.updateMany(batch, RELEASE_KEY_UPDATE)).modifiedCount,
       );
-      const logged = await writeInBatches(
+      const deletedJobCount = await writeInBatches(
         { finishedMs: { $lte: nowMs - LOG_RETENTION_MS }, state: { $ne: 'dead' }, key: { $exists: false } },
         async (batch) => (await db.jobs.deleteMany(batch)).deletedCount,
       );
-      return { keys, logged };
+      return { keys: releasedKeyCount, logged: deletedJobCount };
     },
   };
 }
@@ -260,9 +272,9 @@ async function pageOf(
   hint: Hint = STATE_INDEX,
 ) {
   const cursorFilter = after === undefined ? {} : { _id: { $lt: Number(after) } };
-  const matches = await db.jobs
+  const matchingJobs = await db.jobs
     .find({ ...filter, ...cursorFilter }, { sort: { _id: -1 }, limit: size + 1, hint })
     .toArray();
-  const documents = matches.slice(0, size);
-  return { documents, next: matches.length > size ? String(documents.at(-1)?._id) : undefined };
+  const documents = matchingJobs.slice(0, size);
+  return { documents, next: matchingJobs.length > size ? String(documents.at(-1)?._id) : undefined };
 }

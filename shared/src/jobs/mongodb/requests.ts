@@ -23,22 +23,22 @@ const SINGLE_BATCH_SIZE = 1_000_000;
 
 export function createRequests(db: Db, clock: Clock, limitMs: number): Requests {
   const sendOnce = <Result>(request: Request<Result>, onTimeout?: () => void): Promise<Result> => {
-    const timeout = new AbortController();
-    const abort = (): Error => {
+    const timeoutController = new AbortController();
+    const abortOnTimeout = (): Error => {
       const error = storeUnavailable(`MongoDB did not respond within ${limitMs} ms.`);
-      timeout.abort(error);
+      timeoutController.abort(error);
       onTimeout?.();
       return error;
     };
-    return withTimeLimit(clock, limitMs, () => request(timeout.signal), abort);
+    return withTimeLimit(clock, limitMs, () => request(timeoutController.signal), abortOnTimeout);
   };
 
   // Connections usually go silent together. Without this probe, each idle one would cost a later call its whole time limit.
-  let probe: Promise<unknown> | undefined;
+  let runningProbe: Promise<unknown> | undefined;
   const probeIdleConnections = (): void => {
     const ping = () => sendOnce((signal) => db.command({ ping: 1 }, { signal }));
-    probe ??= Promise.allSettled(Array.from({ length: MAX_PARALLEL_REQUESTS }, ping)).then(
-      () => (probe = undefined),
+    runningProbe ??= Promise.allSettled(Array.from({ length: MAX_PARALLEL_REQUESTS }, ping)).then(
+      () => (runningProbe = undefined),
     );
   };
   return {
@@ -76,20 +76,21 @@ export function withRequestTimeouts<Schema extends Document>(
   collection: Collection<Schema>,
   { send, maxTimeMS }: Requests,
 ): TimeLimitedCollection<Schema> {
-  const methods = Object.entries(OPTIONS_ARGUMENT_INDEX).map(([name, position]) => {
-    const call = (args: readonly (object | undefined)[], limits: object): DriverResult =>
+  const methods = Object.entries(OPTIONS_ARGUMENT_INDEX).map(([name, optionsIndex]) => {
+    const callDriver = (args: readonly (object | undefined)[], requestOptions: object): DriverResult =>
       (Reflect.get(collection, name) as (...driverArgs: object[]) => DriverResult).apply(collection, [
-        ...Array.from({ length: position }, (_, index) => args[index] ?? {}),
-        { ...args[position], maxTimeMS, ...limits },
+        ...Array.from({ length: optionsIndex }, (_, index) => args[index] ?? {}),
+        { ...args[optionsIndex], maxTimeMS, ...requestOptions },
       ]);
     return name === 'find' || name === 'aggregate'
       ? [
           name,
           (...args: object[]) => ({
-            toArray: () => send((signal) => call(args, { signal, batchSize: SINGLE_BATCH_SIZE }).toArray()),
+            toArray: () =>
+              send((signal) => callDriver(args, { signal, batchSize: SINGLE_BATCH_SIZE }).toArray()),
           }),
         ]
-      : [name, (...args: object[]) => send((signal) => call(args, { signal }))];
+      : [name, (...args: object[]) => send((signal) => callDriver(args, { signal }))];
   });
   return { ...Object.fromEntries(methods), collectionName: collection.collectionName };
 }

@@ -59,10 +59,10 @@ export async function writeJobs(
     return { kind: 'enqueued', id: String(record.id) };
   });
   // Insert in key order, so that one of two batches with the same keys always succeeds.
-  const sorted = newDocuments.toSorted(({ key: leftKey = '' }, { key: rightKey = '' }) =>
+  const sortedDocuments = newDocuments.toSorted(({ key: leftKey = '' }, { key: rightKey = '' }) =>
     leftKey < rightKey ? -1 : 1,
   );
-  if (sorted.length > 0) await db.jobs.insertMany(sorted, { session });
+  if (sortedDocuments.length > 0) await db.jobs.insertMany(sortedDocuments, { session });
   return results;
 }
 
@@ -104,18 +104,18 @@ export function createRecurrenceOperations(db: Database): Pick<JobStore<unknown>
   return {
     async recurrences(ids) {
       const { nowMs } = await db.primary();
-      const madeMs = await mapConcurrently(ids.map(idOf), async (_id) => {
-        const existing = await db.recurrences.findOneAndUpdate(
+      const progressTimesMs = await mapConcurrently(ids.map(idOf), async (_id) => {
+        const existingRecurrence = await db.recurrences.findOneAndUpdate(
           { _id },
           { $setOnInsert: { madeMs: nowMs } },
           { upsert: true },
         );
-        return existing?.madeMs ?? nowMs;
+        return existingRecurrence?.madeMs ?? nowMs;
       });
-      return { nowMs, madeMs };
+      return { nowMs, madeMs: progressTimesMs };
     },
     async recur({ id, fromMs, toMs, jobs }) {
-      const checked = checkJobs(jobs);
+      const checkedJobs = checkJobs(jobs);
       const advanceProgress = async (session: ClientSession): Promise<boolean> => {
         const expectedProgress = { _id: idOf(id), madeMs: fromMs };
         const { matchedCount } = await db.recurrences.updateOne(
@@ -123,7 +123,7 @@ export function createRecurrenceOperations(db: Database): Pick<JobStore<unknown>
           { $set: { madeMs: toMs } },
           { session },
         );
-        if (matchedCount === 1) await writeJobs(db, session, checked);
+        if (matchedCount === 1) await writeJobs(db, session, checkedJobs);
         return matchedCount === 1;
       };
       return db.retried(() => db.transact(advanceProgress));
@@ -139,12 +139,12 @@ export async function handlerTransaction(
   const { election } = await db.primary();
   const isSamePrimary = (): Promise<boolean> =>
     db.primary().then(
-      (now) => now.election === election,
+      (currentPrimary) => currentPrimary.election === election,
       () => false,
     );
   const session = db.begin();
 
-  const complete = async ({ publish, enqueue }: Completion): Promise<SettlementResult> => {
+  const completeJob = async ({ publish, enqueue }: Completion): Promise<SettlementResult> => {
     if (!session.inTransaction())
       throw new PermanentError(
         'TRANSACTION_OVER',
@@ -181,7 +181,7 @@ export async function handlerTransaction(
     async commit(completion) {
       isCommitting = true;
       try {
-        return await db.finish(session, () => complete(completion));
+        return await db.finish(session, () => completeJob(completion));
       } catch (error) {
         if (isTransactionAborted(error) && (await isSamePrimary())) {
           // This uses an attempt, so a handler whose transaction is always too slow is not retried forever.
@@ -192,9 +192,9 @@ export async function handlerTransaction(
             error: new TransientError('TRANSACTION_TIMED_OUT', text, { cause: error }),
           };
         }
-        const translated = translateError('a completion', error);
-        if (translated instanceof TransientError) throw translated;
-        return { kind: 'refused', error: translated };
+        const translatedError = translateError('a completion', error);
+        if (translatedError instanceof TransientError) throw translatedError;
+        return { kind: 'refused', error: translatedError };
       }
     },
     async rollback() {

@@ -13,7 +13,7 @@ type Cursor = Readonly<{
 }>;
 
 /** The server responds to an idle change stream after this time. */
-const IDLE_MS = 1_000;
+const IDLE_RESPONSE_MS = 1_000;
 
 /** Resolves if the server ends the stream. Rejects if the stream breaks or goes silent, and when `signal` is aborted. */
 export async function watchWakeUps(
@@ -24,8 +24,8 @@ export async function watchWakeUps(
 ): Promise<void> {
   await db.client.withSession(async (session) => {
     const options = { session, readPreference: 'primary', useBigInt64: true } as const;
-    const send = (command: Document): Promise<Cursor> =>
-      withTimeoutSignal(clock, IDLE_MS + limitMs, signal, async (timeoutSignal) => {
+    const sendCommand = (command: Document): Promise<Cursor> =>
+      withTimeoutSignal(clock, IDLE_RESPONSE_MS + limitMs, signal, async (timeoutSignal) => {
         const { cursor } = await db
           .command(command, { ...options, signal: timeoutSignal })
           .catch((error: unknown) => {
@@ -35,7 +35,7 @@ export async function watchWakeUps(
           });
         return { ...cursor, id: BigInt(cursor.id) };
       });
-    let cursor = await send({
+    let cursor = await sendCommand({
       aggregate: collection,
       pipeline: [{ $changeStream: {} }],
       cursor: { batchSize: 0 },
@@ -43,7 +43,7 @@ export async function watchWakeUps(
     // Wake-ups from before the stream was open are lost.
     onWake();
     while (cursor.id !== 0n) {
-      cursor = await send({ getMore: cursor.id, collection, maxTimeMS: IDLE_MS });
+      cursor = await sendCommand({ getMore: cursor.id, collection, maxTimeMS: IDLE_RESPONSE_MS });
       for (const { documentKey } of cursor.nextBatch ?? []) if (documentKey) onWake(documentKey._id);
     }
   });

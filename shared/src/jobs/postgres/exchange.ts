@@ -75,10 +75,10 @@ export function createExchange(ports: ExchangePorts): ExchangeCall {
       claim?.suspect ?? false,
       toJsonOrNull(limitRows),
     ]);
-    const claimed = jobJsonOf<readonly ClaimedJob[]>(row, 'claimed');
-    const isFull = claimed.length === claim?.limit;
+    const claimedJobs = jobJsonOf<readonly ClaimedJob[]>(row, 'claimed');
+    const isFull = claimedJobs.length === claim?.limit;
     if (claimLevels !== undefined)
-      levels.found(claimed, { tookMs: monotonic() - startedMs, isWhole: claimLevels.isWhole, isFull });
+      levels.found(claimedJobs, { tookMs: monotonic() - startedMs, isWhole: claimLevels.isWhole, isFull });
     return {
       renewed: inRequestOrder<RenewalResult, Readonly<{ n: number; cancelAsked: boolean }>>(
         renew,
@@ -89,26 +89,26 @@ export function createExchange(ports: ExchangePorts): ExchangeCall {
         },
       ),
       settled: jsonOf<AppliedSettlements>(row, 'settled'),
-      claimed,
+      claimed: claimedJobs,
     };
   };
 
   /** Looks up the settlements that matched no running row, because they may have been applied earlier. */
   const resolveSettlements = async (
-    settle: readonly Settlement[],
-    found: AppliedSettlements,
+    settlements: readonly Settlement[],
+    appliedSettlements: AppliedSettlements,
     retriesLeft: number,
   ): Promise<readonly SettlementResult[]> => {
     const results: SettlementResult[] = [];
-    for (const { n, state } of found) results[n] = { kind: 'settled', state };
-    const unmatched = [...settle.entries()].filter(([n]) => results[n] === undefined);
-    if (unmatched.length === 0) return results;
+    for (const { n, state } of appliedSettlements) results[n] = { kind: 'settled', state };
+    const unmatchedSettlements = [...settlements.entries()].filter(([n]) => results[n] === undefined);
+    if (unmatchedSettlements.length === 0) return results;
     const earlierResults = await findEarlierSettlements(
       schema,
       query,
-      unmatched.map(([, { held }]) => held),
+      unmatchedSettlements.map(([, { held }]) => held),
     );
-    for (const [index, [n, settlement]] of unmatched.entries()) {
+    for (const [index, [n, settlement]] of unmatchedSettlements.entries()) {
       const result = earlierResults[index] ?? { kind: 'stolen' };
       // The run still owns the job, so a cancellation changed the row in between.
       const racedWithCancellation = result.kind === 'already' && result.state === 'running';
@@ -140,9 +140,9 @@ export function createExchange(ports: ExchangePorts): ExchangeCall {
     } catch (error) {
       // One part failed and rolled back the rest. Send each part separately, so that only the bad one fails.
       if (isResultUnknown(error) || isLockTimeout(error) || request.settle.length === 0) throw error;
-      const settled: SettlementResult[] = [];
-      for (const settlement of request.settle) settled.push(await settleSeparately(settlement));
-      return { ...(await sendExchange(owner, call, { ...request, settle: [] })), settled };
+      const settlementResults: SettlementResult[] = [];
+      for (const settlement of request.settle) settlementResults.push(await settleSeparately(settlement));
+      return { ...(await sendExchange(owner, call, { ...request, settle: [] })), settled: settlementResults };
     }
     // The claim has committed. After any later error, the worker asks which jobs it claimed.
     return {
@@ -172,15 +172,15 @@ function rethrowAfterCommit(error: unknown): never {
 export async function findEarlierSettlements(
   schema: string,
   query: Statement,
-  held: readonly HeldJob[],
+  heldJobs: readonly HeldJob[],
 ): Promise<readonly SettlementResult[]> {
   const rows = await query('a settlement', earlierSettlementsStatement(schema), [
-    JSON.stringify(held.map(({ id, token }, n) => ({ n, id, token }))),
+    JSON.stringify(heldJobs.map(({ id, token }, n) => ({ n, id, token }))),
   ]);
   const results = rows.map(
     (row) => JSON.parse(String(row['answer'])) as { n: number; state: JobState | null },
   );
-  return inRequestOrder(held, results, {
+  return inRequestOrder(heldJobs, results, {
     found: ({ state }) => (state === null ? { kind: 'stolen' } : { kind: 'already', state }),
     missing: { kind: 'stolen' },
   });
@@ -191,17 +191,17 @@ const toJsonOrNull = (entries: readonly object[]): string | null =>
   entries.length > 0 ? JSON.stringify(entries) : null;
 
 function toSettlementRow({ held, ending }: Settlement, n: number) {
-  const failed = ending.kind === 'failed' ? { delay_ms: ending.delayMs, counts: ending.counts } : {};
+  const failureFields = ending.kind === 'failed' ? { delay_ms: ending.delayMs, counts: ending.counts } : {};
   const error = 'error' in ending ? { error: ending.error } : {};
-  return { n, id: held.id, token: held.token, ending: ending.kind, ...failed, ...error };
+  return { n, id: held.id, token: held.token, ending: ending.kind, ...failureFields, ...error };
 }
 
 function inRequestOrder<Answer, Found extends Readonly<{ n: number }>>(
   requests: readonly unknown[],
-  found: readonly Found[],
+  returnedRows: readonly Found[],
   mapping: Readonly<{ found: (entry: Found) => Answer; missing: Answer }>,
 ): readonly Answer[] {
   const results: Answer[] = requests.map(() => mapping.missing);
-  for (const entry of found) results[entry.n] = mapping.found(entry);
+  for (const entry of returnedRows) results[entry.n] = mapping.found(entry);
   return results;
 }

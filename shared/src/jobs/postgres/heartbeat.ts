@@ -23,18 +23,18 @@ const BEATS_PER_LEASE = 5;
 /** `SET TRANSACTION` and `LOCK` must be able to run before the first query, which takes the snapshot. */
 const PRE_SNAPSHOT_STATEMENT_PATTERN = /^(?:\s|--[^\n]*\n|\/\*(?:[^*]|\*(?!\/))*\*\/)*(?:set|lock|show)\b/i;
 
-const ignore = (): undefined => undefined;
+const ignoreError = (): undefined => undefined;
 
 /** `elsewhere` runs a statement on another connection. */
 export function startHeartbeat(
   transaction: Transaction,
   { clock, leaseMs, elsewhere }: Readonly<{ clock: Clock; leaseMs: number; elsewhere: Statement }>,
 ): Heartbeat {
-  const stopped = new AbortController();
+  const stopController = new AbortController();
   let pendingStatements = 0;
   let pid: Promise<unknown> | undefined;
 
-  const send: PostgresQueries['query'] = (text, values) => {
+  const sendStatement: PostgresQueries['query'] = (text, values) => {
     pendingStatements += 1;
     return transaction.own.query(text, values).finally(() => (pendingStatements -= 1));
   };
@@ -44,14 +44,16 @@ export function startHeartbeat(
     // A failed statement reverts SET LOCAL, so the server does not end that transaction. It only stays idle.
     const text = `select 1 from pg_stat_activity where pid = $1
       and (state like 'idle%' and state_change < clock_timestamp() - $2::float8 * interval '1 ms') is not true`;
-    return (await elsewhere('a connection check', text, [backendPid, leaseMs]).catch(ignore))?.length === 0;
+    return (
+      (await elsewhere('a connection check', text, [backendPid, leaseMs]).catch(ignoreError))?.length === 0
+    );
   };
   const runHeartbeat = async (): Promise<void> => {
     for (;;) {
-      await sleep(clock, leaseMs / BEATS_PER_LEASE, stopped.signal);
-      if (stopped.signal.aborted) return;
+      await sleep(clock, leaseMs / BEATS_PER_LEASE, stopController.signal);
+      if (stopController.signal.aborted) return;
       // An empty statement takes no snapshot, and also works after a failed statement.
-      if (pendingStatements === 0) send('/* heartbeat */').catch(ignore);
+      if (pendingStatements === 0) sendStatement('/* heartbeat */').catch(ignoreError);
       else if (await isConnectionDead()) return transaction.rollback();
     }
   };
@@ -67,11 +69,11 @@ export function startHeartbeat(
         ) {
           // Behind a pooler, only the transaction itself knows its server process.
           const pidQuery = transaction.query('begin', 'select pg_backend_pid()::text as pid');
-          pid = pidQuery.then(([row]) => row?.['pid'], ignore);
+          pid = pidQuery.then(([row]) => row?.['pid'], ignoreError);
         }
-        return send(statement as string, values);
+        return sendStatement(statement as string, values);
       },
     },
-    stop: () => stopped.abort(),
+    stop: () => stopController.abort(),
   };
 }

@@ -166,7 +166,7 @@ export function postgresJobs(
     );
   };
 
-  const begin = async (held: HeldJob, { leaseMs, runTimeoutMs } = DEFAULT_RUN_LIMITS) => {
+  const beginJobTransaction = async (held: HeldJob, { leaseMs, runTimeoutMs } = DEFAULT_RUN_LIMITS) => {
     const transaction = await tables.begin({
       timeoutMs: Math.max(runTimeoutMs, callTimeoutMs),
       idleTimeoutMs: leaseMs,
@@ -180,7 +180,7 @@ export function postgresJobs(
     rescue: createRescue(quotedSchema, query, startupGraceMs),
     ...createRecurrenceOperations(quotedSchema, query),
     exchange,
-    begin,
+    begin: beginJobTransaction,
     reserve: tables.keepUntil,
     write: jobWriter(quotedSchema, log),
     submit: async (jobs) => writeJobs(quotedSchema, query, checkJobs(jobs)),

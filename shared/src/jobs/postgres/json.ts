@@ -24,18 +24,18 @@ export function jobJsonOf<Value>(row: PostgresRow | undefined, column: string): 
   const jsonWithMarkedNumbers = text.replaceAll(STRING_OR_NUMBER, (token) =>
     token.startsWith('"') || isExact(token) ? token : JSON.stringify(RAW_NUMBER_PREFIX + token),
   );
-  const parsed: unknown = JSON.parse(jsonWithMarkedNumbers);
+  const parsedJson: unknown = JSON.parse(jsonWithMarkedNumbers);
   // A reviver recurses, so one deeply nested payload would fail the whole claim or list.
-  const pending = [parsed];
-  for (const container of pending) {
+  const valuesToVisit = [parsedJson];
+  for (const container of valuesToVisit) {
     if (typeof container !== 'object' || container === null) continue;
     for (const [name, value] of Object.entries(container)) {
       if (typeof value === 'string' && value.startsWith(RAW_NUMBER_PREFIX))
         Reflect.set(container, name, rawJson(value.slice(1)));
-      else pending.push(value);
+      else valuesToVisit.push(value);
     }
   }
-  return parsed as Value;
+  return parsedJson as Value;
 }
 
 /** Compares significant digits, because `jsonb` writes 1e21 without an exponent and keeps the zero of 1.50. */

@@ -45,20 +45,20 @@ export function claimLevels(clock: Clock): Levels {
       const isWhole =
         (!areClaimsSlow && lastJobOfFullClaim === undefined) || clock.monotonic() >= nextFullScanMs;
       if (isWhole) nextFullScanMs = clock.monotonic() + FULL_SCAN_INTERVAL_MS;
-      const since = (role: string, priority: number): number | undefined => {
+      const scanStartSeconds = (role: string, priority: number): number | undefined => {
         const lastClaimedMs =
           isWhole || !areClaimsSlow ? undefined : lastClaimedMsByLevel.get(`${role} ${priority}`);
         return lastClaimedMs === undefined ? undefined : (lastClaimedMs - SCAN_LOOKBACK_MS) / 1_000;
       };
-      const resumeFrom = isWhole ? undefined : lastJobOfFullClaim;
+      const resumeAfterJob = isWhole ? undefined : lastJobOfFullClaim;
       const levels = roles.flatMap(({ role, leaseMs }) =>
         PRIORITIES.map((priority) => ({
           role,
           priority,
-          since: since(role, priority),
+          since: scanStartSeconds(role, priority),
           resume:
-            resumeFrom?.role === role && resumeFrom.priority === priority
-              ? resumeFrom.readyMs / 1_000
+            resumeAfterJob?.role === role && resumeAfterJob.priority === priority
+              ? resumeAfterJob.readyMs / 1_000
               : undefined,
           lease_ms: leaseMs,
         })),

@@ -31,12 +31,18 @@ export function skippingLockedJobs(schema: string, query: Statement, exchange: E
       const leaseLeftMsById = new Map(rows.map((row) => [row['id'], Number(row['left_ms'])]));
       const canWait = request.renew.some(({ id, leaseMs }) => (leaseLeftMsById.get(id) ?? 0) > leaseMs / 3);
       if (leaseLeftMsById.size === 0 || canWait) throw error;
-      const renew = request.renew.filter(({ id }) => !leaseLeftMsById.has(id));
-      const settle = request.settle.filter(({ held }) => !leaseLeftMsById.has(held.id));
-      const { renewed, settled, claimed } = await exchange(owner, call, { ...request, renew, settle });
+      const unlockedRenewals = request.renew.filter(({ id }) => !leaseLeftMsById.has(id));
+      const unlockedSettlements = request.settle.filter(({ held }) => !leaseLeftMsById.has(held.id));
+      const { renewed, settled, claimed } = await exchange(owner, call, {
+        ...request,
+        renew: unlockedRenewals,
+        settle: unlockedSettlements,
+      });
       return {
-        renewed: request.renew.map((entry) => renewed[renew.indexOf(entry)] ?? { kind: 'lost' }),
-        settled: request.settle.map((entry) => settled[settle.indexOf(entry)] ?? { kind: 'refused', error }),
+        renewed: request.renew.map((entry) => renewed[unlockedRenewals.indexOf(entry)] ?? { kind: 'lost' }),
+        settled: request.settle.map(
+          (entry) => settled[unlockedSettlements.indexOf(entry)] ?? { kind: 'refused', error },
+        ),
         claimed,
       };
     }

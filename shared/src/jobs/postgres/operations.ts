@@ -5,7 +5,7 @@ import { CONSECUTIVE_FAILURE_THRESHOLD, type Snapshot, type Vitals } from '../he
 import { type DeadJob, type JobStore, MAX_JOB_COUNT } from '../job-store.ts';
 import { jobJsonOf } from './json.ts';
 
-type Operations = Pick<
+type OperatorMethods = Pick<
   JobStore<unknown>,
   'cancel' | 'dead' | 'relaunch' | 'discard' | 'look' | 'vitals' | 'tidy'
 >;
@@ -16,7 +16,7 @@ const MAX_BATCHES = 20;
 /** The pick-up time is computed from at most this many recent jobs. */
 const MAX_SAMPLED_RUNS = 10_000;
 
-export function createOperations(schema: string, { query, version }: Schema): Operations {
+export function createOperations(schema: string, { query, version }: Schema): OperatorMethods {
   const queryValue = async (
     operation: string,
     text: string,
@@ -27,16 +27,16 @@ export function createOperations(schema: string, { query, version }: Schema): Op
   };
   /** Deletes in batches until one is not full. */
   const deleteInBatches = async (table: string, column: string, where: string): Promise<number> => {
-    let sum = 0;
+    let totalDeleted = 0;
     for (let batch = 0; batch < MAX_BATCHES; batch += 1) {
       const text = `with x as (delete from ${schema}.${table} where ctid = any (array(select ctid from ${schema}.${table}
         where ${where} order by ${column} limit ${BATCH_SIZE} for update skip locked)) returning 1)
         select count(*)::text as answer from x`;
-      const count = Number(await queryValue('tidy', text));
-      sum += count;
-      if (count < BATCH_SIZE) break;
+      const deletedCount = Number(await queryValue('tidy', text));
+      totalDeleted += deletedCount;
+      if (deletedCount < BATCH_SIZE) break;
     }
-    return sum;
+    return totalDeleted;
   };
 
   return {
@@ -58,8 +58,8 @@ export function createOperations(schema: string, { query, version }: Schema): Op
       const [row] = await query('dead jobs', text, [role ?? null, after ?? null, limit + 1]);
       const deadJobs = jobJsonOf<readonly DeadJob[]>(row, 'answer');
       const items = deadJobs.slice(0, limit);
-      const last = items.at(-1);
-      return { items, ...(deadJobs.length > limit && last !== undefined && { next: last.id }) };
+      const lastJob = items.at(-1);
+      return { items, ...(deadJobs.length > limit && lastJob !== undefined && { next: lastJob.id }) };
     },
     async relaunch(ids) {
       const text = `with x as (delete from ${schema}.job_dead where id = any ($1::bigint[]) returning job),
@@ -80,14 +80,16 @@ export function createOperations(schema: string, { query, version }: Schema): Op
       return Number(await queryValue('a discard', text, [ids]));
     },
     async look(role) {
-      const countSql = (from: string, where: string): string =>
-        `(select count(*) from (select from ${schema}.${from} where (${where}) and ($1::text is null or role = $1)
+      const countSql = (table: string, where: string): string =>
+        `(select count(*) from (select from ${schema}.${table} where (${where}) and ($1::text is null or role = $1)
           limit ${MAX_JOB_COUNT}) x)`;
       const text = `select json_build_object('ready', ${countSql('job', 'state = 0')},
         'waiting', ${countSql('job', 'state = 2')}, 'running', ${countSql('job', 'state = 1')},
         'suspects', ${countSql('job', 'state = 0 and crashes > 0')}, 'dead', ${countSql('job_dead', 'true')})::text
         as answer`;
-      return (await queryValue('a look', text, [role ?? null])) as Awaited<ReturnType<Operations['look']>>;
+      return (await queryValue('a look', text, [role ?? null])) as Awaited<
+        ReturnType<OperatorMethods['look']>
+      >;
     },
     async vitals(windowMs) {
       const windowStartSql = `statement_timestamp() - $1::float8 * interval '1 ms'`;
@@ -120,9 +122,16 @@ export function createOperations(schema: string, { query, version }: Schema): Op
     },
     async tidy() {
       await query('a sample', `select ${schema}.sample_jobs()`);
-      const keys = await deleteInBatches('job_key', 'expires_at', 'expires_at < statement_timestamp()');
+      const deletedKeyCount = await deleteInBatches(
+        'job_key',
+        'expires_at',
+        'expires_at < statement_timestamp()',
+      );
       const expiredLogCondition = `finished_at < statement_timestamp() - interval '14 days'`;
-      return { keys, logged: await deleteInBatches('job_log', 'finished_at', expiredLogCondition) };
+      return {
+        keys: deletedKeyCount,
+        logged: await deleteInBatches('job_log', 'finished_at', expiredLogCondition),
+      };
     },
   };
 }

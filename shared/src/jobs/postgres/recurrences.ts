@@ -24,12 +24,12 @@ export function recurrenceTableStatements(name: string): readonly string[] {
   ];
 }
 
-type Recurrences = Pick<JobStore<unknown>, 'recurrences' | 'recur'>;
+type RecurrenceOperations = Pick<JobStore<unknown>, 'recurrences' | 'recur'>;
 type ProgressRow = Readonly<{ nowMs: number; made: readonly Readonly<{ n: number; madeMs: number }>[] }>;
 
 const timestampSql = (parameter: string): string => `to_timestamp(${parameter}::float8 / 1000)`;
 
-export function createRecurrenceOperations(schema: string, query: Statement): Recurrences {
+export function createRecurrenceOperations(schema: string, query: Statement): RecurrenceOperations {
   const idsRecordset = `jsonb_to_recordset($1::jsonb) as x(n integer, role text, name text, cron text)`;
   const readProgressSql = `select json_build_object('nowMs', floor(extract(epoch from clock_timestamp()) * 1000), 'made',
     (select coalesce(json_agg(json_build_object('n', x.n, 'madeMs', round(extract(epoch from r.made_at) * 1000))), '[]')
@@ -38,7 +38,7 @@ export function createRecurrenceOperations(schema: string, query: Statement): Re
     select x.role, x.name, x.cron, date_trunc('milliseconds', clock_timestamp()) from ${idsRecordset}
     order by x.role, x.name, x.cron on conflict do nothing`;
   // The argument depends on the updated row, so nothing is enqueued if the update matched no row.
-  const recurSql = `with moved as (update ${schema}.job_recurrence r set made_at = ${timestampSql('$5')}
+  const advanceAndEnqueueSql = `with moved as (update ${schema}.job_recurrence r set made_at = ${timestampSql('$5')}
       where r.role = $1 and r.name = $2 and r.cron = $3 and r.made_at = ${timestampSql('$4')} returning true as is_moved),
     put as (select e.answer from moved m cross join lateral
       ${schema}.enqueue_jobs(case when m.is_moved then $6::jsonb end) e)
@@ -56,14 +56,14 @@ export function createRecurrenceOperations(schema: string, query: Statement): Re
         await query('a look at recurring jobs', insertMissingSql, [idsToJson(ids)]);
         progress = await readProgress(ids);
       }
-      const madeMs: (number | undefined)[] = ids.map(() => undefined);
-      for (const entry of progress.made) madeMs[entry.n] = entry.madeMs;
-      return { nowMs: progress.nowMs, madeMs };
+      const progressTimesMs: (number | undefined)[] = ids.map(() => undefined);
+      for (const entry of progress.made) progressTimesMs[entry.n] = entry.madeMs;
+      return { nowMs: progress.nowMs, madeMs: progressTimesMs };
     },
     async recur({ id: { role, name, cron }, fromMs, toMs, jobs }) {
       const jobsJson = JSON.stringify(checkJobs(jobs).map(toEnqueueRow));
       const values = [role, name, cron, fromMs, toMs, jobsJson];
-      const [row] = await query('recurring jobs', recurSql, values);
+      const [row] = await query('recurring jobs', advanceAndEnqueueSql, values);
       return row?.['moved'] === '1';
     },
   };

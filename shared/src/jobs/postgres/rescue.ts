@@ -44,23 +44,23 @@ export function createRescue(schema: string, query: Statement, graceMs: number):
   const shouldRescueLeases = async (): Promise<boolean> => {
     passesToSkip -= 1;
     if (passesToSkip >= 0) return true;
-    let primary: PrimaryStatus;
+    let primaryStatus: PrimaryStatus;
     try {
       const [row] = await query('a timeline check', primaryStatusStatement(schema), [graceMs]);
-      primary = jsonOf<PrimaryStatus>(row, 'answer');
+      primaryStatus = jsonOf<PrimaryStatus>(row, 'answer');
     } catch (error) {
       if (isRetryable(error)) throw error;
       // This service withholds the WAL functions. The rescue statement still checks the server's start time.
       passesToSkip = PASSES_BETWEEN_TIMELINE_RETRIES;
       return true;
     }
-    if (firstStatusOfTimeline?.timeline !== primary.timeline) firstStatusOfTimeline = primary;
-    const isInGrace = primary.mayBeNew && primary.nowMs - firstStatusOfTimeline.nowMs < graceMs;
-    return primary.hasExpiredLeases && !isInGrace;
+    if (firstStatusOfTimeline?.timeline !== primaryStatus.timeline) firstStatusOfTimeline = primaryStatus;
+    const isInGrace = primaryStatus.mayBeNew && primaryStatus.nowMs - firstStatusOfTimeline.nowMs < graceMs;
+    return primaryStatus.hasExpiredLeases && !isInGrace;
   };
 
   return async (limit, { judgeLeases = true, onDead } = {}) => {
-    const promoted = await query('a promotion', promoteStatement(schema), [limit]);
+    const promotedRows = await query('a promotion', promoteStatement(schema), [limit]);
     const rescuedRows =
       judgeLeases && (await shouldRescueLeases())
         ? await query('a rescue', rescueStatement(schema), [
@@ -73,11 +73,11 @@ export function createRescue(schema: string, query: Statement, graceMs: number):
     for (const row of rescuedRows) if (row['state'] === 'dead') onDead?.(jsonOf(row, 'job'));
     const countOf = (state: string): number => rescuedRows.filter((row) => row['state'] === state).length;
     return {
-      promoted: promoted.length,
+      promoted: promotedRows.length,
       rescued: countOf('ready'),
       dead: countOf('dead'),
       cancelled: countOf('cancelled'),
-      more: promoted.length === limit || rescuedRows.length === limit,
+      more: promotedRows.length === limit || rescuedRows.length === limit,
     };
   };
 }

@@ -67,7 +67,7 @@ export function handlerTransaction(
     heartbeat.stop();
     return transaction.rollback();
   };
-  const prepare = async ({ publish, enqueue }: Completion): Promise<void> => {
+  const writeCompletionEffects = async ({ publish, enqueue }: Completion): Promise<void> => {
     const results = await writeJobs(schema, transaction.query, checkJobs(enqueue));
     const conflict = results.find(({ kind }) => kind === 'conflict');
     if (conflict?.kind === 'conflict') throw keyConflictError(conflict.first);
@@ -79,7 +79,7 @@ export function handlerTransaction(
     }
     await outbox.add(tx, held, publish);
   };
-  const complete = async (): Promise<SettlementResult | undefined> => {
+  const markJobDone = async (): Promise<SettlementResult | undefined> => {
     const doneSettlementJson = JSON.stringify([{ n: 0, ...held, ending: 'done' }]);
     const text = `select ${transaction.shortenIdleSql}, ${schema}.settle_jobs($1) as settled`;
     const [row] = await transaction.query('a completion', text, [doneSettlementJson]);
@@ -93,20 +93,20 @@ export function handlerTransaction(
       if (hasEnded) throw new PermanentError('TRANSACTION_OVER', "The job's transaction has already ended.");
       hasEnded = true;
       try {
-        await prepare(completion);
+        await writeCompletionEffects(completion);
         close();
         heartbeat.stop();
         assertNoStatementRejected();
-        const settled = await complete();
-        if (settled !== undefined) {
+        const settlementResult = await markJobDone();
+        if (settlementResult !== undefined) {
           await transaction.commit();
-          return settled;
+          return settlementResult;
         }
       } catch (error) {
-        const translated = translateError('a completion', error);
+        const translatedError = translateError('a completion', error);
         await closeAndRollBack();
-        if (isResultUnknown(translated)) throw translated;
-        return { kind: 'refused', error: translated };
+        if (isResultUnknown(translatedError)) throw translatedError;
+        return { kind: 'refused', error: translatedError };
       }
       await closeAndRollBack();
       const [earlierResult] = await findEarlierSettlements(schema, query, [held]);

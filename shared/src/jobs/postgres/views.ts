@@ -14,7 +14,7 @@ const STATES: readonly UnfinishedState[] = ['ready', 'running', 'waiting'];
 const epochMillisecondsSql = (column: string): string => `extract(epoch from ${column}) * 1000`;
 /** Postgres has times that a Date cannot hold, such as `infinity`. */
 const CLAMPED_RUN_AT_SQL = `least(greatest(t.run_at, 'epoch'), '9999-12-31T00:00:00Z')`;
-const STATE_NAME_SQL = `case t.state ${STATES.map((state, number) => `when ${number} then '${state}'`).join(' ')} end`;
+const STATE_NAME_SQL = `case t.state ${STATES.map((state, stateNumber) => `when ${stateNumber} then '${state}'`).join(' ')} end`;
 
 /** The columns of a row `t` from `job`, or of its copy in `job_dead`. */
 const JOB_COLUMNS_SQL = `'id', t.id::text, 'role', t.role, 'kind', t.kind, 'priority', t.priority, 'attempts', t.attempts,
@@ -74,7 +74,7 @@ export function postgresJobViews(pool: PostgresPool, schema: string, clock: Cloc
             order by g.finished_at), '[]')
           from ${quotedSchema}.job_log g where g.id = $1))::text as answer`;
       const [row] = await query('a look at a job', text, [id]);
-      const { job, dead, ended, ends } = jobJsonOf<ShowResult>(row, 'answer');
+      const { job, dead, ended, ends } = jobJsonOf<JobLookupResult>(row, 'answer');
       const result = job ?? dead ?? ended;
       return result === null ? undefined : detailsOf(result, ends);
     },
@@ -82,10 +82,13 @@ export function postgresJobViews(pool: PostgresPool, schema: string, clock: Cloc
 }
 
 /** `result` has one job more than `pageSize` if there is another page. */
-function pageOf<Job extends Readonly<{ id: string }>>(fetched: readonly Job[], pageSize: number) {
-  const jobs = fetched.slice(0, pageSize);
-  const last = jobs.at(-1);
-  return { jobs, ...(fetched.length > pageSize && last !== undefined && { nextPageToken: last.id }) };
+function pageOf<Job extends Readonly<{ id: string }>>(fetchedJobs: readonly Job[], pageSize: number) {
+  const jobs = fetchedJobs.slice(0, pageSize);
+  const lastJob = jobs.at(-1);
+  return {
+    jobs,
+    ...(fetchedJobs.length > pageSize && lastJob !== undefined && { nextPageToken: lastJob.id }),
+  };
 }
 
 type JobRow = Readonly<
@@ -107,7 +110,7 @@ type JobDetailsRow = Pick<JobDetails, 'id' | 'role' | 'kind' | 'state' | 'attemp
       Pick<JobDetails, 'priority' | 'maxAttempts' | 'payload' | 'cancelAsked'>
   >;
 
-type ShowResult = Readonly<{
+type JobLookupResult = Readonly<{
   job: JobDetailsRow | null;
   dead: JobDetailsRow | null;
   ended: JobDetailsRow | null;
@@ -126,8 +129,8 @@ const viewOf = ({ createdMs, runMs, error, ...rest }: JobRow): JobView => ({
   ...(error && { error }),
 });
 
-function detailsOf(stored: JobDetailsRow, ends: ShowResult['ends']): JobDetails {
-  const { createdMs, runMs, leaseMs, owner, error, cancelAsked = false, ...rest } = stored;
+function detailsOf(detailsRow: JobDetailsRow, ends: JobLookupResult['ends']): JobDetails {
+  const { createdMs, runMs, leaseMs, owner, error, cancelAsked = false, ...rest } = detailsRow;
   const hasLease = rest.state === 'running' && typeof owner === 'string' && typeof leaseMs === 'number';
   return {
     ...rest,

@@ -68,11 +68,11 @@ const errorFields = ({ number, code, text }: NonNullable<StreamState['lastError'
 export function newStreamFields(
   sdk: FirestoreSdk,
   ref: StreamRef,
-  base: StreamState,
+  baseState: StreamState,
   patch: StreamPatch,
   shard: string,
 ): DocumentData {
-  const { lease: _, ...fields } = base;
+  const { lease: _, ...fields } = baseState;
   return {
     ...streamFields(sdk, { ...fields, lease: null, ...patch }, shard),
     v: STREAM_FORMAT_VERSION,
@@ -205,10 +205,10 @@ const toOptionalTimestamp = (sdk: FirestoreSdk, ms: number | null): Timestamp | 
 
 const splitHashes = (text: string): readonly string[] => (text === '' ? [] : text.split(' '));
 
-type Check = (value: unknown) => boolean;
-type Fields = Readonly<Record<string, Check>>;
+type FieldCheck = (value: unknown) => boolean;
+type FieldChecks = Readonly<Record<string, FieldCheck>>;
 
-function readValidated(snapshot: StoredDocument, fields: Fields): DocumentData {
+function readValidated(snapshot: StoredDocument, fields: FieldChecks): DocumentData {
   const data = dataOf(snapshot) ?? {};
   if (data.v !== STREAM_FORMAT_VERSION) {
     const foundVersion = JSON.stringify(data.v);
@@ -226,25 +226,25 @@ const unreadableError = (snapshot: StoredDocument, text: string): TransientError
   new TransientError('UNREADABLE_STATE', `Cannot read document ${snapshot.ref.path}: ${text}.`);
 
 /** Returns the name of the first invalid field. */
-const findInvalidField = (fields: Fields, data: Readonly<Record<string, unknown>>): string | undefined =>
+const findInvalidField = (fields: FieldChecks, data: Readonly<Record<string, unknown>>): string | undefined =>
   Object.entries(fields).find(([name, isValid]) => !isValid(data[name]))?.[0];
 
-const isNonNegativeInteger: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
-const isText: Check = (value) => typeof value === 'string';
-const isTime: Check = isTimestamp;
-const isSortableTime: Check = (value) => timePartOf(value) !== '';
+const isNonNegativeInteger: FieldCheck = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
+const isText: FieldCheck = (value) => typeof value === 'string';
+const isTime: FieldCheck = isTimestamp;
+const isSortableTime: FieldCheck = (value) => timePartOf(value) !== '';
 const orNull =
-  (check: Check): Check =>
+  (check: FieldCheck): FieldCheck =>
   (value) =>
     value === null || check(value);
 const hasFields =
-  (fields: Fields): Check =>
+  (fields: FieldChecks): FieldCheck =>
   (value) =>
     typeof value === 'object' &&
     value !== null &&
     findInvalidField(fields, value as Record<string, unknown>) === undefined;
 
-const STREAM_FIELDS: Fields = {
+const STREAM_FIELDS: FieldChecks = {
   last: isNonNegativeInteger,
   epoch: orNull(isText),
   commit: isText,
@@ -273,7 +273,7 @@ const STREAM_FIELDS: Fields = {
   opening: (value) => value === undefined || isNonNegativeInteger(value),
 };
 
-const HELD_FIELDS: Fields = {
+const HELD_FIELDS: FieldChecks = {
   number: isNonNegativeInteger,
   hash: isText,
   source: isText,

@@ -98,18 +98,18 @@ export function firestoreStreams(
     update(document: DocumentReference, data: object): unknown;
     delete(document: DocumentReference): unknown;
   }>;
-  const write = (
+  const writeChange = (
     writer: Writer,
     ref: StreamRef,
-    exists: boolean,
-    base: StreamState,
+    streamExists: boolean,
+    baseState: StreamState,
     change: StreamChange,
   ): void => {
     const { patch, create = [], remove = [] } = change;
     const stream = documentOf(ref);
     const shard = shardOf(stream.id, shards);
-    if (exists) writer.update(stream, streamFields(sdk, patch, shard));
-    else writer.create(stream, newStreamFields(sdk, ref, base, patch, shard));
+    if (streamExists) writer.update(stream, streamFields(sdk, patch, shard));
+    else writer.create(stream, newStreamFields(sdk, ref, baseState, patch, shard));
     for (const held of create) writer.create(heldDocument(stream, held.number), heldFields(held));
     for (const number of remove) writer.delete(heldDocument(stream, number));
   };
@@ -146,7 +146,7 @@ export function firestoreStreams(
           batch.update(document, data, { lastUpdateTime: updateTimeOf(sdk, version ?? '0') }),
         delete: (document) => batch.delete(document),
       };
-      write(conditionalWriter, ref, version !== undefined, state, change);
+      writeChange(conditionalWriter, ref, version !== undefined, state, change);
       try {
         const [result] = await calls.call('commit to a stream', () => batch.commit());
         return versionOf(result?.writeTime);
@@ -180,18 +180,18 @@ export function firestoreStreams(
             async (transaction) => {
               assertNotTimedOut();
               callbackResult = undefined;
-              let exists: boolean | undefined;
+              let streamExists: boolean | undefined;
               const result = await work({
                 async read() {
                   const snapshot = await transaction.get(documentOf(ref));
-                  exists = snapshot.exists;
+                  streamExists = snapshot.exists;
                   return toCheckedStreamDocument(ref, snapshot);
                 },
                 held: async (from, limit) =>
                   limitResults(limit, await transaction.get(heldQuery(ref, from, limit))).docs.map(
                     heldMessage,
                   ),
-                commit: (state, change) => write(transaction, ref, exists ?? true, state, change),
+                commit: (state, change) => writeChange(transaction, ref, streamExists ?? true, state, change),
               });
               assertNotTimedOut();
               callbackResult = { result };

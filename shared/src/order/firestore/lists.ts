@@ -74,7 +74,7 @@ export async function readStreamPage(
   const { state, forMs = 0, limit, after } = query;
   const cursor = after === undefined ? undefined : parsePageToken(after);
   if (state === 'any') return pageOfAllStreams(streams, limit, cursor);
-  const until = nowMs - forMs;
+  const cutoffMs = nowMs - forMs;
   if (cursor === undefined && state !== 'blocked') {
     const firstMatch = await readFirstFromShard(streams, state, '');
     if (firstMatch.empty) return { documents: [], nowMs: millisOf(firstMatch.readTime) };
@@ -86,7 +86,7 @@ export async function readStreamPage(
   );
   const shardResults = await Promise.all(
     shardNames.map(async (shard) => {
-      const baseQuery = shardRangeQuery(streams, state, shard, until)
+      const baseQuery = shardRangeQuery(streams, state, shard, cutoffMs)
         .orderBy(sdk.FieldPath.documentId())
         .limit(perShardLimit);
       const pageQuery =
@@ -102,21 +102,21 @@ export async function readStreamPage(
     .filter(({ docs }) => docs.length === perShardLimit)
     .flatMap(({ docs }) => docs.slice(-1).map(sortKeyOf))
     .toSorted();
-  const sorted = shardResults
+  const sortedEntries = shardResults
     .flatMap(({ docs }) => docs)
     .map((document) => ({ document, at: sortKeyOf(document) }))
     .toSorted((left, right) => (left.at < right.at ? -1 : 1));
   const [cutoffSortKey] = lastKeysOfFullShards;
   const entriesBeforeCutoff =
-    cutoffSortKey === undefined ? sorted : sorted.filter((entry) => entry.at <= cutoffSortKey);
+    cutoffSortKey === undefined ? sortedEntries : sortedEntries.filter((entry) => entry.at <= cutoffSortKey);
   const page = entriesBeforeCutoff.slice(0, limit);
-  const last = page.at(-1);
+  const lastEntry = page.at(-1);
   const hasNextPage =
-    last !== undefined && (cutoffSortKey !== undefined || entriesBeforeCutoff.length > limit);
+    lastEntry !== undefined && (cutoffSortKey !== undefined || entriesBeforeCutoff.length > limit);
   return {
     documents: page.map(({ document }) => document),
     nowMs: Math.max(...shardResults.map(({ readTime }) => millisOf(readTime))),
-    ...(hasNextPage && { next: toPageToken(last.at.split(' ')) }),
+    ...(hasNextPage && { next: toPageToken(lastEntry.at.split(' ')) }),
   };
 }
 
@@ -132,11 +132,11 @@ async function pageOfAllStreams(
     : baseQuery.startAfter(streams.doc(cursor[1]))
   ).get();
   const documents = results.docs.slice(0, limit);
-  const last = documents.at(-1);
+  const lastDocument = documents.at(-1);
   return {
     documents,
     nowMs: millisOf(results.readTime),
-    ...(last !== undefined && results.size > limit && { next: toPageToken(['', last.id]) }),
+    ...(lastDocument !== undefined && results.size > limit && { next: toPageToken(['', lastDocument.id]) }),
   };
 }
 
@@ -162,10 +162,10 @@ function shardRangeQuery(
   shard: string,
   untilMs: number,
 ): Query {
-  const until = toSortableTime(shard, Math.max(0, Math.floor(untilMs)));
+  const upperBound = toSortableTime(shard, Math.max(0, Math.floor(untilMs)));
   return streams
     .where(TIME_FIELD_BY_STATE[state], '>=', shard)
-    .where(TIME_FIELD_BY_STATE[state], '<=', until)
+    .where(TIME_FIELD_BY_STATE[state], '<=', upperBound)
     .orderBy(TIME_FIELD_BY_STATE[state]);
 }
 

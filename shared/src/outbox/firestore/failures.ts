@@ -17,7 +17,7 @@ export function firestoreFailures(
   return {
     listFailures: (limit) =>
       call('query of what is blocked', async () => {
-        const [blocked, failed] = await Promise.all([
+        const [blockedStreams, failedRows] = await Promise.all([
           streams
             .orderBy('blockedAt', 'desc')
             .where('blockedAt', '>', new sdk.Timestamp(0, 0))
@@ -26,12 +26,12 @@ export function firestoreFailures(
           selectFields(rows.orderBy('failedAt', 'desc').limit(limit), 'failure').get(),
         ]);
         return {
-          streams: limitResults(limit, blocked).docs.map((document) => ({
+          streams: limitResults(limit, blockedStreams).docs.map((document) => ({
             ref: { key: String(document.get('key')), epoch: String(document.get('epoch')) },
             blocked: fieldOf(document, 'blocked') as RowFailure,
             sent: Number(document.get('sent')),
           })),
-          rows: limitResults(limit, failed).docs.map((document) => ({
+          rows: limitResults(limit, failedRows).docs.map((document) => ({
             id: document.id,
             code: String(document.get('failure.code')),
             text: String(document.get('failure.text')),

@@ -26,18 +26,18 @@ export function firestoreGroups(
   const byDocumentId = rows.orderBy(sdk.FieldPath.documentId());
   return {
     async reschedule(id, version, change, { removed, next } = { removed: [], next: id }) {
-      const failed = 'code' in change;
-      const fields = failed
+      const isPermanentFailure = 'code' in change;
+      const fields = isPermanentFailure
         ? { state: 'failed', pendingAt: sdk.FieldValue.delete(), failedAt: sdk.FieldValue.serverTimestamp() }
         : {
             attempts: change.attempts,
             nextTryAt: change.nextTryMs === 0 ? null : timestampAt(sdk, change.nextTryMs),
             ...dueTimeFields(sdk, id, change.nextTryMs, shards),
           };
-      const failure = failed ? { failure: { code: change.code, text: change.text } } : {};
+      const failureFields = isPermanentFailure ? { failure: { code: change.code, text: change.text } } : {};
       await conditionalWrite('write of a row', async () => {
         const batch = firestore.batch();
-        const updateFields = { ...fields, ...failure, ...leaseFields(sdk, undefined) };
+        const updateFields = { ...fields, ...failureFields, ...leaseFields(sdk, undefined) };
         if (next === id && version !== undefined)
           batch.update(rows.doc(id), updateFields, versionPrecondition(sdk, version));
         else batch.update(rows.doc(next), updateFields);
@@ -50,9 +50,10 @@ export function firestoreGroups(
       });
     },
     async remove(ids) {
-      for (let from = 0; from < ids.length; from += MAX_DELETES_PER_COMMIT) {
+      for (let batchStart = 0; batchStart < ids.length; batchStart += MAX_DELETES_PER_COMMIT) {
         const batch = firestore.batch();
-        for (const id of ids.slice(from, from + MAX_DELETES_PER_COMMIT)) batch.delete(rows.doc(id));
+        for (const id of ids.slice(batchStart, batchStart + MAX_DELETES_PER_COMMIT))
+          batch.delete(rows.doc(id));
         await call('removal of rows', () => batch.commit());
       }
     },

@@ -93,7 +93,7 @@ export function firestoreOutbox(
   if (rows === streams) throw optionError('rows', rows, `a different collection from streams ("${streams}")`);
   const retentionMs = toMilliseconds(retention, 'retention');
   const rowCollection = firestore.collection(rows);
-  const counterAt = counterDocuments(firestore, {
+  const counterDocumentOf = counterDocuments(firestore, {
     ...(counters !== undefined && { collection: counters }),
     ...(scope !== undefined && { scope }),
   });
@@ -102,7 +102,7 @@ export function firestoreOutbox(
   const locations = {
     rows: rowCollection,
     streams: firestore.collection(streams),
-    counterAt,
+    counterAt: counterDocumentOf,
     retentionMs,
     shards,
   };
@@ -123,18 +123,18 @@ export function firestoreOutbox(
       const document = rowCollection.doc(firstRow);
       const [row, counter] = await (key === undefined
         ? transaction.getAll(document)
-        : transaction.getAll(document, counterAt(key)));
+        : transaction.getAll(document, counterDocumentOf(key)));
       const data = row && dataOf(row);
-      const head = counter && counterOf(dataOf(counter), counter.ref.path);
-      const outboxed: unknown = (counter && fieldOf(counter, 'outboxed')) ?? 0;
-      const committed = data && {
+      const counterState = counter && counterOf(dataOf(counter), counter.ref.path);
+      const lastOutboxedNumber: unknown = (counter && fieldOf(counter, 'outboxed')) ?? 0;
+      const committedSlot = data && {
         count: Number(data['count']),
         ...optionalPlace(rowOfFields(firstRow, data)),
       };
       return {
-        ...(committed !== undefined && { committed }),
-        ...(head !== undefined && {
-          head: { epoch: head.epoch, next: head.next, outboxed: Number(outboxed) },
+        ...(committedSlot !== undefined && { committed: committedSlot }),
+        ...(counterState !== undefined && {
+          head: { epoch: counterState.epoch, next: counterState.next, outboxed: Number(lastOutboxedNumber) },
         }),
       };
     },
@@ -145,8 +145,8 @@ export function firestoreOutbox(
       }
       if (head === undefined) return;
       const { key, epoch, next, outboxed, isNew } = head;
-      if (isNew) transaction.create(counterAt(key), { v: 1, epoch, next, outboxed, requests: [] });
-      else transaction.update(counterAt(key), { next, outboxed });
+      if (isNew) transaction.create(counterDocumentOf(key), { v: 1, epoch, next, outboxed, requests: [] });
+      else transaction.update(counterDocumentOf(key), { next, outboxed });
     },
   });
 }

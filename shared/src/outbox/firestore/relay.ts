@@ -59,7 +59,7 @@ export function firestoreRelay(
   const sdk = sdkOf(firestore);
   const { call, clock } = calls;
   const boundDocument = streams.doc('bound');
-  const sentUpdate = () => sentFields(sdk, clock.now(), retentionMs);
+  const buildSentUpdate = () => sentFields(sdk, clock.now(), retentionMs);
   const conditionalWrite = createConditionalWriter(calls);
   // The server's clock minus this process's, from the latest read. It sets the cutoff for due rows. It is measured from
   // the start of the read, so a slow reply only makes a query too wide. A query that was too narrow would let the bound
@@ -90,7 +90,7 @@ export function firestoreRelay(
         if (version === undefined) batch.create(document, streamFields(sdk, ref, state));
         else batch.update(document, streamFields(sdk, ref, state), versionPrecondition(sdk, version));
         for (const id of ids)
-          batch.update(rows.doc(id), { ...sentUpdate(), ...(isSkipped && { skipped: true }) });
+          batch.update(rows.doc(id), { ...buildSentUpdate(), ...(isSkipped && { skipped: true }) });
         for (const id of parked) batch.update(rows.doc(id), { pendingAt: sdk.FieldValue.delete() });
         const parkedEntry = rows.doc(parkedEntryId(ref));
         if (isOver) batch.delete(parkedEntry);
@@ -123,8 +123,8 @@ export function firestoreRelay(
     raiseBound: (boundMs) =>
       call('write of the bound', () =>
         firestore.runTransaction(async (transaction) => {
-          const before: unknown = (await transaction.get(boundDocument)).get('at');
-          if (isTimestamp(before) && before.toMillis() >= boundMs) return;
+          const storedBound: unknown = (await transaction.get(boundDocument)).get('at');
+          if (isTimestamp(storedBound) && storedBound.toMillis() >= boundMs) return;
           transaction.set(boundDocument, { v: 1, at: timestampAt(sdk, boundMs) });
         }),
       ),
@@ -133,25 +133,28 @@ export function firestoreRelay(
       call('query of pending rows', async () => {
         const path = shardPath(sdk, shard);
         const sentMs = clock.now();
-        const due = rows
+        const dueRowsQuery = rows
           .where(path, '>=', timestampAt(sdk, fromMs))
           .where(path, '<=', timestampAt(sdk, Math.max(fromMs, sentMs + skewMs + DUE_MARGIN_MS)))
           .orderBy(path)
           .orderBy(sdk.FieldPath.documentId())
           .limit(limit);
-        const query = after === undefined ? due : due.startAfter(...cursorOf(sdk, after));
+        const query = after === undefined ? dueRowsQuery : dueRowsQuery.startAfter(...cursorOf(sdk, after));
         const { docs, readTime } = limitResults(limit, await selectFields(query, ...PENDING_FIELDS).get());
-        const last = docs.at(-1);
+        const lastDocument = docs.at(-1);
         return {
           rows: docs.map((document) => pendingRowOf(sdk, document, shard)),
           readMs: recordReadTime(readTime, sentMs),
-          ...(docs.length === limit && last && { next: `${toVersion(last.get(path))}/${last.id}` }),
+          ...(docs.length === limit &&
+            lastDocument && { next: `${toVersion(lastDocument.get(path))}/${lastDocument.id}` }),
         };
       }),
     countBlocked: () =>
       call('count of blocked streams', async () => {
-        const blocked = streams.orderBy('blockedAt', 'desc').where('blockedAt', '>', new sdk.Timestamp(0, 0));
-        return countMatches(blocked);
+        const blockedQuery = streams
+          .orderBy('blockedAt', 'desc')
+          .where('blockedAt', '>', new sdk.Timestamp(0, 0));
+        return countMatches(blockedQuery);
       }),
     look: (id) =>
       call('look at a row', async () => {
@@ -180,7 +183,7 @@ export function firestoreRelay(
     },
     async markSent(ids) {
       const markRowSent = (id: string) =>
-        conditionalWrite('mark of a row', () => rows.doc(id).update(sentUpdate()));
+        conditionalWrite('mark of a row', () => rows.doc(id).update(buildSentUpdate()));
       await Promise.all(ids.map(markRowSent));
     },
     ...firestoreGroups(firestore, calls, rows, shards),

@@ -17,7 +17,7 @@ export async function findRetryingStreams(
   limit: number,
 ): Promise<readonly RetryingStream[]> {
   const sdk = sdkOf(rows.firestore);
-  const streamsIn = (shard: number) =>
+  const readShardStreams = (shard: number) =>
     call('query of pending rows', async () => {
       const query = rows.orderBy(shardPath(sdk, shard)).limit(limit);
       const { docs } = await selectFields(query, ...PENDING_FIELDS).get();
@@ -25,8 +25,10 @@ export async function findRetryingStreams(
         .map((document) => pendingRowOf(sdk, document, shard))
         .flatMap(({ stream, place }) => stream ?? (place ? { key: place.key, epoch: place.epoch } : []));
     });
-  const pending = await Promise.all(Array.from({ length: store.shards }, (_, shard) => streamsIn(shard)));
-  const streamsById = new Map(pending.flat().map((ref) => [streamId(ref), ref]));
+  const resultsByShard = await Promise.all(
+    Array.from({ length: store.shards }, (_, shard) => readShardStreams(shard)),
+  );
+  const streamsById = new Map(resultsByShard.flat().map((ref) => [streamId(ref), ref]));
   const retryingStreams = await Promise.all(
     [...streamsById.values()].map(async (ref) => {
       const { state } = await store.readStream(ref);
@@ -50,7 +52,7 @@ export async function findRetryingRows(
   limit: number,
 ): Promise<readonly RetryingRow[]> {
   const sdk = sdkOf(rows.firestore);
-  const rowsIn = (shard: number) =>
+  const readShardRows = (shard: number) =>
     call('query of pending rows', async () => {
       const query = rows.orderBy(shardPath(sdk, shard)).limit(limit);
       const { docs } = await selectFields(query, 'attempts', 'topic').get();
@@ -60,8 +62,10 @@ export async function findRetryingRows(
         topic: String(document.get('topic')),
       }));
     });
-  const pending = await Promise.all(Array.from({ length: shards }, (_, shard) => rowsIn(shard)));
-  return pending
+  const resultsByShard = await Promise.all(
+    Array.from({ length: shards }, (_, shard) => readShardRows(shard)),
+  );
+  return resultsByShard
     .flat()
     .filter(({ attempts }) => attempts > 0)
     .toSorted((a, b) => b.attempts - a.attempts)

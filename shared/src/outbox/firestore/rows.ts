@@ -81,7 +81,7 @@ export function newRowFields(
   { count, index, lease, shards }: Readonly<{ count: number; index: number; lease: Lease; shards: number }>,
 ): DocumentData {
   const isGroupFollower = group !== undefined && index > 0;
-  const shardName = place === undefined ? (group ?? id) : streamId(place);
+  const shardingKey = place === undefined ? (group ?? id) : streamId(place);
   return {
     v: ROW_VERSION,
     state: 'pending',
@@ -103,7 +103,9 @@ export function newRowFields(
       ...leaseFields(sdk, isGroupFollower ? undefined : lease),
     }),
     createdAt: sdk.FieldValue.serverTimestamp(),
-    ...(!isGroupFollower && { pendingAt: pendingAtMap(shardName, shards, sdk.FieldValue.serverTimestamp()) }),
+    ...(!isGroupFollower && {
+      pendingAt: pendingAtMap(shardingKey, shards, sdk.FieldValue.serverTimestamp()),
+    }),
   };
 }
 
@@ -128,13 +130,13 @@ export function rowOfFields(id: string, data: DocumentData): Row {
   const hasValidGroup = group === undefined || (typeof group === 'string' && id.startsWith(`${group}.`));
   if (!hasValidFields || !hasKnownState || !hasValidGroup)
     throw unreadableRowError(id, `its topic, message, group or state (${String(state)}) is invalid`);
-  const place = streamPositionOf(id, data);
+  const streamPosition = streamPositionOf(id, data);
   const payload = payloadOf(data);
   return {
     id,
     topic,
     message,
-    ...(place !== undefined && { place }),
+    ...(streamPosition !== undefined && { place: streamPosition }),
     ...(payload !== undefined && { payload }),
     ...(group !== undefined && { group }),
   };
@@ -149,7 +151,7 @@ function payloadOf(data: DocumentData): PayloadRef | undefined {
 /** An unreadable row is returned with its `problem`, so that it does not hide the rows before it. */
 export function streamRowOf(document: QueryDocumentSnapshot, ref: StreamRef): StreamRow {
   const { id } = document;
-  const rest = {
+  const statusFields = {
     createdMs: createdMsOf(document),
     isSent: document.get('state') !== 'pending',
     ...(document.get('skipped') === true && { isSkipped: true as const }),
@@ -157,12 +159,19 @@ export function streamRowOf(document: QueryDocumentSnapshot, ref: StreamRef): St
   try {
     const row = rowOfFields(id, dataOf(document));
     if (row.place === undefined) throw unreadableRowError(id, 'it has no sequence key');
-    return { ...row, place: row.place, ...rest };
+    return { ...row, place: row.place, ...statusFields };
   } catch (error) {
     if (!(error instanceof TransientError)) throw error;
     const number = Number(String(document.get('place')).slice(-NUMBER_DIGITS));
-    const place = { ...ref, number: Number.isSafeInteger(number) ? number : 0, after: 0 };
-    return { id, topic: '', message: new Uint8Array(0), place, ...rest, problem: error };
+    const streamPosition = { ...ref, number: Number.isSafeInteger(number) ? number : 0, after: 0 };
+    return {
+      id,
+      topic: '',
+      message: new Uint8Array(0),
+      place: streamPosition,
+      ...statusFields,
+      problem: error,
+    };
   }
 }
 
@@ -193,18 +202,18 @@ export function pendingRowOf(sdk: FirestoreSdk, document: QueryDocumentSnapshot,
   const data = dataOf(document);
   const dueMs = (document.get(shardPath(sdk, shard)) as Timestamp).toMillis();
   const version = toVersion(document.updateTime);
-  const base = { id, version, createdMs: createdMsOf(document), dueMs, freeMs: leasableAtMsOf(data) };
+  const commonFields = { id, version, createdMs: createdMsOf(document), dueMs, freeMs: leasableAtMsOf(data) };
   try {
     const { v, state, key, epoch } = data;
     const isStream = state === 'stream' && typeof key === 'string' && typeof epoch === 'string';
-    const place = isStream ? undefined : streamPositionOf(id, data);
+    const streamPosition = isStream ? undefined : streamPositionOf(id, data);
     // An ordered row is validated when its stream is drained.
-    if (place !== undefined) return { ...base, place };
+    if (streamPosition !== undefined) return { ...commonFields, place: streamPosition };
     if (v !== ROW_VERSION) throw unreadableRowError(id, describeVersion(v, ROW_VERSION));
-    return { ...base, ...(isStream && { stream: { key, epoch } }) };
+    return { ...commonFields, ...(isStream && { stream: { key, epoch } }) };
   } catch (error) {
     if (!(error instanceof TransientError)) throw error;
-    return { ...base, problem: error };
+    return { ...commonFields, problem: error };
   }
 }
 
@@ -259,8 +268,8 @@ export function streamStateOf(id: string, data: DocumentData): StreamState {
   if (!hasValidFields || blocked === undefined) throw unreadableRowError(id, 'it is not a valid stream');
   const { owner, untilMs } = leaseOf(data);
   const parkedMs = isTimestamp(parkedAt) ? parkedAt.toMillis() : undefined;
-  const rest = { nextTryMs: nextTryOf(data), blocked: blocked ?? undefined, parkedMs };
-  return { sent, owner, untilMs, attempts, ...rest };
+  const retryFields = { nextTryMs: nextTryOf(data), blocked: blocked ?? undefined, parkedMs };
+  return { sent, owner, untilMs, attempts, ...retryFields };
 }
 
 export function leaseOf({ owner, leasedAt, leaseMs }: DocumentData): Pick<StreamState, 'owner' | 'untilMs'> {
@@ -289,12 +298,12 @@ export const ROW_STATUS_FIELDS = [
 
 /** Throws TransientError for a row whose place cannot be used. */
 export function rowStatusOf(id: string, data: DocumentData, nowMs: number): Omit<RowStatus, 'createdMs'> {
-  const place = streamPositionOf(id, data);
+  const streamPosition = streamPositionOf(id, data);
   return {
     nowMs,
     isSelected: data['pendingAt'] !== undefined,
     isWriters: isWritersLease(data) && leaseOf(data).untilMs > nowMs,
-    ...(place !== undefined && { place }),
+    ...(streamPosition !== undefined && { place: streamPosition }),
   };
 }
 

@@ -83,19 +83,22 @@ export function memoryOutbox(options: MemoryOutboxOptions = {}): MemoryOutbox {
   const { stamp = () => clock.now(), table = memoryTable(), shards = DEFAULT_SHARDS } = options;
   const transactionStates = new WeakMap<MemoryOutboxTransaction, TransactionState>();
 
-  const readIn = ({ reads, writes }: TransactionState, name: string): Promise<Document | undefined> => {
+  const readInTransaction = (
+    { reads, writes }: TransactionState,
+    name: string,
+  ): Promise<Document | undefined> => {
     if (writes.size > 0) throw new Error('A transaction must do all its reads before its first write.');
     return network('get', async () => {
-      const stored = table.get(name);
-      reads.set(name, stored?.version ?? 0);
-      return stored;
+      const storedDocument = table.get(name);
+      reads.set(name, storedDocument?.version ?? 0);
+      return storedDocument;
     });
   };
   const stateOf = (transaction: MemoryOutboxTransaction): TransactionState => {
-    const stored = transactionStates.get(transaction);
-    if (stored === undefined)
+    const transactionState = transactionStates.get(transaction);
+    if (transactionState === undefined)
       throw optionError('transaction', transaction, "a transaction from this store's transact()");
-    return stored;
+    return transactionState;
   };
   /** Synchronous, so nothing can run between the checks and the writes. */
   const commit = ({ reads, writes }: TransactionState): boolean => {
@@ -112,13 +115,14 @@ export function memoryOutbox(options: MemoryOutboxOptions = {}): MemoryOutbox {
     rows: () => table.rows(),
     async readSlot(transaction, firstRow, key) {
       const txState = stateOf(transaction);
-      const row = (await readIn(txState, `row/${firstRow}`))?.value as MemoryRow | undefined;
-      const head = key === undefined ? undefined : await readIn(txState, `counter/${key}`);
+      const row = (await readInTransaction(txState, `row/${firstRow}`))?.value as MemoryRow | undefined;
+      const counterDocument =
+        key === undefined ? undefined : await readInTransaction(txState, `counter/${key}`);
       return {
         ...(row !== undefined && {
           committed: { count: row.count, ...(row.row.place !== undefined && { place: row.row.place }) },
         }),
-        ...(head !== undefined && { head: head.value as CounterHead }),
+        ...(counterDocument !== undefined && { head: counterDocument.value as CounterHead }),
       };
     },
     writeSlot(transaction, { rows, head, lease }) {
@@ -134,13 +138,13 @@ export function memoryOutbox(options: MemoryOutboxOptions = {}): MemoryOutbox {
     async transact(work) {
       let txState: TransactionState = { reads: new Map(), writes: new Map() };
       const transaction: MemoryOutboxTransaction = {
-        get: async (id) => structuredClone((await readIn(txState, `own/${id}`))?.value),
+        get: async (id) => structuredClone((await readInTransaction(txState, `own/${id}`))?.value),
         set: (id, value) => void txState.writes.set(`own/${id}`, value),
       };
       for (let attempt = 1; ; attempt += 1) {
         txState = { reads: new Map(), writes: new Map() };
         transactionStates.set(transaction, txState);
-        let failure: unknown = new TransientError(
+        let commitError: unknown = new TransientError(
           'TRANSACTION_CONTENTION',
           'The transaction conflicted with other writers on every attempt.',
         );
@@ -149,9 +153,10 @@ export function memoryOutbox(options: MemoryOutboxOptions = {}): MemoryOutbox {
           const attemptState = txState;
           if (await network('commit', async () => commit(attemptState))) return result;
         } catch (error) {
-          failure = error instanceof TransientError ? error : storeUnavailable('The commit failed.', error);
+          commitError =
+            error instanceof TransientError ? error : storeUnavailable('The commit failed.', error);
         }
-        if (attempt >= maxAttempts) throw failure;
+        if (attempt >= maxAttempts) throw commitError;
         await sleep(clock, RETRY_BACKOFF_MS);
       }
     },

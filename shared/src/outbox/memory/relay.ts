@@ -19,19 +19,19 @@ const BOUND_KEY = 'bound';
 
 export function memoryRelayStore(table: Table, clock: Clock, network: Network, shards: number): RelayStore {
   const keyOf = ({ key, epoch }: StreamRef): string => JSON.stringify([key, epoch]);
-  const nameOf = (ref: StreamRef): string => STREAM_PREFIX + keyOf(ref);
+  const streamDocumentName = (ref: StreamRef): string => STREAM_PREFIX + keyOf(ref);
   const rowOf = (id: string): MemoryRow | undefined => table.get(`row/${id}`)?.value as MemoryRow | undefined;
   const updateRow = (id: string, fields: Partial<MemoryRow>): void => {
     const row = rowOf(id);
     if (row !== undefined) table.put(`row/${id}`, { ...row, ...fields });
   };
-  const sent = (ids: readonly string[]): void => {
+  const markRowsSent = (ids: readonly string[]): void => {
     for (const id of ids) updateRow(id, { state: 'sent', owner: undefined, dueMs: undefined });
   };
   const now = (): number => clock.now();
   const versionOf = (name: string): string | undefined => {
-    const found = table.get(name);
-    return found === undefined ? undefined : String(found.version);
+    const storedDocument = table.get(name);
+    return storedDocument === undefined ? undefined : String(storedDocument.version);
   };
   const updateParkedEntry = (ref: StreamRef, { parkedMs, nextTryMs, blocked, owner }: StreamWrite): void => {
     if (parkedMs === undefined || owner !== undefined) return;
@@ -76,21 +76,21 @@ export function memoryRelayStore(table: Table, clock: Clock, network: Network, s
     shards,
     readStream: (ref) =>
       network('stream', async () => {
-        const state = table.get(nameOf(ref))?.value as StreamState | undefined;
-        return { state, version: versionOf(nameOf(ref)), nowMs: now() };
+        const state = table.get(streamDocumentName(ref))?.value as StreamState | undefined;
+        return { state, version: versionOf(streamDocumentName(ref)), nowMs: now() };
       }),
     writeStream: (ref, version, write, ids, { parked = [], isOver, isSkipped } = {}) =>
       network(requestNameOf(write.owner, ids, parked, isOver), async () => {
         const { leaseMs, ...state } = write;
-        if (versionOf(nameOf(ref)) !== version) return undefined;
+        if (versionOf(streamDocumentName(ref)) !== version) return undefined;
         if ([...ids, ...parked].some((id) => rowOf(id) === undefined)) return undefined;
-        sent(ids);
+        markRowsSent(ids);
         if (isSkipped) for (const id of ids) updateRow(id, { isSkipped });
         for (const id of parked) updateRow(id, { dueMs: undefined });
         if (isOver) table.remove(PARKED_PREFIX + keyOf(ref));
         else updateParkedEntry(ref, write);
         const untilMs = state.owner === undefined ? 0 : now() + leaseMs;
-        return String(table.put(nameOf(ref), { ...state, untilMs }));
+        return String(table.put(streamDocumentName(ref), { ...state, untilMs }));
       }),
     after: (ref, number, limit) =>
       network('after', async () =>
@@ -108,8 +108,8 @@ export function memoryRelayStore(table: Table, clock: Clock, network: Network, s
       ),
     streamOf: (key) =>
       network('counter', async () => {
-        const head = table.get(`counter/${key}`)?.value as CounterHead | undefined;
-        return head === undefined ? undefined : { key, epoch: head.epoch };
+        const counterState = table.get(`counter/${key}`)?.value as CounterHead | undefined;
+        return counterState === undefined ? undefined : { key, epoch: counterState.epoch };
       }),
     bound: () => network('bound', async () => Number(table.get(BOUND_KEY)?.value ?? 0)),
     raiseBound: (boundMs) =>
@@ -118,15 +118,19 @@ export function memoryRelayStore(table: Table, clock: Clock, network: Network, s
       }),
     pending: (shard, fromMs, after, limit) =>
       network('pending', async () => {
-        const place = ({ dueMs, id }: PendingRow): string => `${String(dueMs).padStart(16, '0')}/${id}`;
+        const sortKeyOf = ({ dueMs, id }: PendingRow): string => `${String(dueMs).padStart(16, '0')}/${id}`;
         const readMs = now();
         const rows = pendingRowsInShard(shard)
           .filter(({ dueMs }) => dueMs >= fromMs && dueMs <= readMs)
-          .filter((row) => after === undefined || place(row) > after)
-          .toSorted((left, right) => (place(left) < place(right) ? -1 : 1))
+          .filter((row) => after === undefined || sortKeyOf(row) > after)
+          .toSorted((left, right) => (sortKeyOf(left) < sortKeyOf(right) ? -1 : 1))
           .slice(0, limit);
-        const last = rows.at(-1);
-        return { rows, readMs, ...(rows.length === limit && last !== undefined && { next: place(last) }) };
+        const lastRow = rows.at(-1);
+        return {
+          rows,
+          readMs,
+          ...(rows.length === limit && lastRow !== undefined && { next: sortKeyOf(lastRow) }),
+        };
       }),
     defer: ({ id, version }, untilMs) =>
       network('defer', async () => {
@@ -164,13 +168,13 @@ export function memoryRelayStore(table: Table, clock: Clock, network: Network, s
         const row = rowOf(id);
         const nowMs = now();
         if (row === undefined || row.state !== 'pending' || row.nextTryMs > nowMs) return undefined;
-        const isOver = row.owner === undefined || row.owner === owner || row.untilMs <= nowMs;
-        if (!isOver && !(fromWriter && row.isWriters)) return undefined;
-        const leased = { ...row, owner, untilMs: nowMs + leaseMs, isWriters: false };
-        const version = String(table.put(`row/${id}`, leased));
+        const isLeaseAvailable = row.owner === undefined || row.owner === owner || row.untilMs <= nowMs;
+        if (!isLeaseAvailable && !(fromWriter && row.isWriters)) return undefined;
+        const leasedRow = { ...row, owner, untilMs: nowMs + leaseMs, isWriters: false };
+        const version = String(table.put(`row/${id}`, leasedRow));
         return { row: row.row, version, attempts: row.attempts, createdMs: row.createdMs, nowMs };
       }),
-    markSent: (ids) => network('sent', async () => sent(ids)),
+    markSent: (ids) => network('sent', async () => markRowsSent(ids)),
     remove: (ids) =>
       network('remove', async () => {
         for (const id of ids) table.remove(`row/${id}`);
@@ -180,12 +184,12 @@ export function memoryRelayStore(table: Table, clock: Clock, network: Network, s
         if (version !== undefined && versionOf(`row/${id}`) !== version) return;
         if (rowOf(next) === undefined) return;
         for (const removedId of removed) table.remove(`row/${removedId}`);
-        const unleased = { owner: undefined, untilMs: 0 };
+        const unleasedFields = { owner: undefined, untilMs: 0 };
         if ('code' in update)
-          updateRow(next, { ...unleased, state: 'failed', dueMs: undefined, failure: update });
+          updateRow(next, { ...unleasedFields, state: 'failed', dueMs: undefined, failure: update });
         else
           updateRow(next, {
-            ...unleased,
+            ...unleasedFields,
             ...update,
             dueMs: update.nextTryMs === 0 ? now() : update.nextTryMs,
           });
@@ -213,9 +217,9 @@ export function memoryRelayStore(table: Table, clock: Clock, network: Network, s
         streams: table
           .named(STREAM_PREFIX)
           .flatMap(({ name, value }) => {
-            const { blocked, sent: last } = value as StreamState;
+            const { blocked, sent: lastSentNumber } = value as StreamState;
             const [key = '', epoch = ''] = JSON.parse(name.slice(STREAM_PREFIX.length)) as string[];
-            return blocked === undefined ? [] : [{ ref: { key, epoch }, blocked, sent: last }];
+            return blocked === undefined ? [] : [{ ref: { key, epoch }, blocked, sent: lastSentNumber }];
           })
           .slice(0, limit),
         rows: table
@@ -236,11 +240,11 @@ export function memoryRelayStore(table: Table, clock: Clock, network: Network, s
 function requestNameOf(
   owner: string | undefined,
   ids: readonly string[],
-  parked: readonly string[],
+  parkedIds: readonly string[],
   isOver: true | undefined,
 ): string {
   if (isOver) return 'unpark';
-  if (parked.length > 0) return 'park';
+  if (parkedIds.length > 0) return 'park';
   if (owner === undefined) return 'release';
   return ids.length > 0 ? 'record' : 'acquire';
 }

@@ -37,19 +37,19 @@ export type Table = Readonly<{
 
 export function memoryTable(): Table {
   const documents = new Map<string, Document>();
-  let version = 0;
-  const named = (prefix: string) =>
+  let lastVersion = 0;
+  const findByPrefix = (prefix: string) =>
     [...documents].filter(([name]) => name.startsWith(prefix)).map(([name, { value }]) => ({ name, value }));
   return {
     get: (name) => documents.get(name),
     put(name, value) {
-      version += 1;
-      documents.set(name, { value, version });
-      return version;
+      lastVersion += 1;
+      documents.set(name, { value, version: lastVersion });
+      return lastVersion;
     },
     remove: (name) => void documents.delete(name),
-    rows: () => named('row/').map(({ value }) => value as MemoryRow),
-    named,
+    rows: () => findByPrefix('row/').map(({ value }) => value as MemoryRow),
+    named: findByPrefix,
   };
 }
 

@@ -13,9 +13,9 @@ const CALL_TIMEOUT_MS = 5_000;
 type OutboxAdmin = RelayStore & Required<Pick<RelayStore, 'listRetrying' | 'listRetryingRows'>>;
 
 export function postgresOutboxAdmin(pool: PostgresPool, schema: string): OutboxAdmin {
-  const spec = { schema, table: OUTBOX_TABLES.table, oldest: 1, current: OUTBOX_VERSION };
+  const schemaSpec = { schema, table: OUTBOX_TABLES.table, oldest: 1, current: OUTBOX_VERSION };
   const quotedSchema = quote(schema);
-  const tables = openSchema(pool, systemClock(), CALL_TIMEOUT_MS, spec);
+  const tables = openSchema(pool, systemClock(), CALL_TIMEOUT_MS, schemaSpec);
   return {
     ...postgresRelay(quotedSchema, tables, DEFAULT_SHARDS),
     async listRetrying(limit) {

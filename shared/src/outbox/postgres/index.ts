@@ -98,12 +98,17 @@ export function postgresOutbox(
   const { projectId, schema = defaultSchema, retention = '8d', shards = DEFAULT_SHARDS } = options;
   const { clock = systemClock(), log = consoleLog() } = options;
   const retentionMs = toMilliseconds(retention, 'retention');
-  const limitMs =
+  const callTimeoutMs =
     options.callTimeout === undefined ? DEFAULT_CALL_TIMEOUT_MS : toMilliseconds(options.callTimeout);
   const quotedSchema = quote(schema);
-  const tables = openSchema(pool, clock, limitMs, { schema, table, oldest: 1, current: OUTBOX_VERSION });
+  const tables = openSchema(pool, clock, callTimeoutMs, {
+    schema,
+    table,
+    oldest: 1,
+    current: OUTBOX_VERSION,
+  });
   const relayStore = postgresRelay(quotedSchema, tables, shards);
-  const deleteExpired = `with x as (delete from ${quotedSchema}.outbox_row where id = any (array(select id from ${quotedSchema}.outbox_row
+  const deleteExpiredSql = `with x as (delete from ${quotedSchema}.outbox_row where id = any (array(select id from ${quotedSchema}.outbox_row
       where sent_ms < floor(extract(epoch from statement_timestamp()) * 1000)::bigint - ${Math.ceil(retentionMs)}
       order by sent_ms limit $1 for update skip locked)) returning 1) select count(*)::text as answer from x`;
   const cleanup = expiryCleanup({
@@ -111,7 +116,7 @@ export function postgresOutbox(
     clock,
     log,
     event: 'outbox_tidy_failed',
-    statements: [deleteExpired],
+    statements: [deleteExpiredSql],
   });
 
   return {

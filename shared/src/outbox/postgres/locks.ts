@@ -27,7 +27,7 @@ export type Lock = Readonly<{ kind: 'keys' | 'ids'; name: string }>;
 type HeldLocks = Readonly<{ transactionId: string; maxKeys: number; keys: Set<string>; ids: Set<string> }>;
 
 /** `run` sends a statement in the transaction and returns its row. */
-type Request = Readonly<{
+type LockRequest = Readonly<{
   lock: Lock | undefined;
   transactionId: string | undefined;
   run(text: string, values: readonly unknown[]): Promise<PostgresRow>;
@@ -37,29 +37,34 @@ type Request = Readonly<{
  * The returned function takes the lock, if any, and returns the transaction's ID. It rejects with `LIMIT_EXCEEDED` for
  * one key too many. `owner` is the client, which may have begun another transaction since the last call.
  */
-export function transactionLocks(): (owner: object, request: Request) => Promise<string> {
+export function transactionLocks(): (owner: object, request: LockRequest) => Promise<string> {
   const locksByClient = new WeakMap<object, HeldLocks>();
-  return async (owner, { lock, transactionId: expected, run }) => {
-    const previous = locksByClient.get(owner);
+  return async (owner, { lock, transactionId: expectedTransactionId, run }) => {
+    const previousLocks = locksByClient.get(owner);
     const transactionIdAtLockLimit =
-      previous && lock && !isWithinLockLimit(previous, lock) ? previous.transactionId : null;
-    const row = await run(LOCK_SQL, [lock?.name ?? null, expected ?? null, transactionIdAtLockLimit]);
+      previousLocks && lock && !isWithinLockLimit(previousLocks, lock) ? previousLocks.transactionId : null;
+    const row = await run(LOCK_SQL, [
+      lock?.name ?? null,
+      expectedTransactionId ?? null,
+      transactionIdAtLockLimit,
+    ]);
     const transactionId = String(row['id']);
-    let locked = locksByClient.get(owner);
-    if (locked?.transactionId !== transactionId) {
-      locked = { transactionId, maxKeys: Number(row['max']), keys: new Set(), ids: new Set() };
-      locksByClient.set(owner, locked);
+    let heldLocks = locksByClient.get(owner);
+    if (heldLocks?.transactionId !== transactionId) {
+      heldLocks = { transactionId, maxKeys: Number(row['max']), keys: new Set(), ids: new Set() };
+      locksByClient.set(owner, heldLocks);
     }
     if (lock === undefined) return transactionId;
-    if (transactionIdAtLockLimit !== transactionId) locked[lock.kind].add(lock.name);
+    if (transactionIdAtLockLimit !== transactionId) heldLocks[lock.kind].add(lock.name);
     else if (lock.kind === 'keys')
       throw new PermanentError(
         'LIMIT_EXCEEDED',
-        `One transaction may write to at most ${locked.maxKeys} sequence keys. Commit in smaller batches, or raise max_locks_per_transaction.`,
+        `One transaction may write to at most ${heldLocks.maxKeys} sequence keys. Commit in smaller batches, or raise max_locks_per_transaction.`,
       );
     return transactionId;
   };
 }
 
-const isWithinLockLimit = (locked: HeldLocks, { kind, name }: Lock): boolean =>
-  locked[kind].has(name) || locked[kind].size < locked.maxKeys * (kind === 'keys' ? 1 : ID_LOCK_FRACTION);
+const isWithinLockLimit = (heldLocks: HeldLocks, { kind, name }: Lock): boolean =>
+  heldLocks[kind].has(name) ||
+  heldLocks[kind].size < heldLocks.maxKeys * (kind === 'keys' ? 1 : ID_LOCK_FRACTION);

@@ -62,7 +62,7 @@ const MARK_SENT_SQL = `state = 1, owner = null, due_ms = null, sent_ms = ${NOW_M
 export function postgresRelay(schema: string, { query, storable }: Schema, shards: number): RelayStore {
   const failureJson = async (code: string, text: string, number?: number): Promise<string> =>
     JSON.stringify({ number, code: await storable(code), text: await storable(text) });
-  const version = `nextval('${schema}.outbox_write')`;
+  const nextVersionSql = `nextval('${schema}.outbox_write')`;
   const queryValue = async <Value>(
     operation: string,
     text: string,
@@ -93,7 +93,7 @@ export function postgresRelay(schema: string, { query, storable }: Schema, shard
       };
       return { state: { ...rest, ...optionalFields }, version: result?.version ?? undefined, nowMs };
     },
-    async writeStream({ key, epoch }, expectedVersion, write, sent, { parked = [], isOver } = {}) {
+    async writeStream({ key, epoch }, expectedVersion, write, sentIds, { parked = [], isOver } = {}) {
       const { owner, blocked, parkedMs, nextTryMs } = write;
       const parkedDueSql =
         isOver || (parkedMs !== undefined && owner === undefined && blocked !== undefined)
@@ -103,23 +103,23 @@ export function postgresRelay(schema: string, { query, storable }: Schema, shard
             : nextTryMs === 0
               ? NOW_MS_SQL
               : `$6::bigint`;
-      const columns = `sent, owner, until_ms, attempts, next_try_ms, blocked, parked_ms`;
+      const columnsSql = `sent, owner, until_ms, attempts, next_try_ms, blocked, parked_ms`;
       const values = `$3::bigint, $4::text, case when $4::text is null then 0 else ${NOW_MS_SQL} + $7::bigint end, $5::integer,
         $6::bigint, $8::jsonb, $9::bigint`;
       const rowsExistSql = `(select count(*) from ${schema}.outbox_row where id = any ($10::text[] || $11::text[]))
         = cardinality(array(select distinct unnest($10::text[] || $11::text[])))`;
       const writeStreamSql =
         expectedVersion === undefined
-          ? `insert into ${schema}.outbox_stream (key, epoch, ${columns}, watch_due_ms)
+          ? `insert into ${schema}.outbox_stream (key, epoch, ${columnsSql}, watch_due_ms)
               select $1, $2, ${values}, ${parkedDueSql ?? 'null'} where ${rowsExistSql} and $12::bigint is null
               on conflict do nothing returning version`
-          : `update ${schema}.outbox_stream set (${columns}) = row(${values}), version = ${version}
+          : `update ${schema}.outbox_stream set (${columnsSql}) = row(${values}), version = ${nextVersionSql}
               ${parkedDueSql === undefined ? '' : `, watch_due_ms = ${parkedDueSql}`}
               where key = $1 and epoch = $2 and version = $12::bigint and ${rowsExistSql} returning version`;
       const text = `with written as (${writeStreamSql}),
-        marked as (update ${schema}.outbox_row set ${MARK_SENT_SQL}, version = ${version}
+        marked as (update ${schema}.outbox_row set ${MARK_SENT_SQL}, version = ${nextVersionSql}
           where id = any ($10::text[]) and exists (select from written)),
-        left_out as (update ${schema}.outbox_row set due_ms = null, version = ${version}
+        left_out as (update ${schema}.outbox_row set due_ms = null, version = ${nextVersionSql}
           where id = any ($11::text[]) and not id = any ($10::text[]) and exists (select from written))
         select to_json(version::text)::text as answer from written`;
       return queryValue<string>('a stream', text, [
@@ -132,7 +132,7 @@ export function postgresRelay(schema: string, { query, storable }: Schema, shard
         Math.round(write.leaseMs),
         blocked === undefined ? null : await failureJson(blocked.code, blocked.text, blocked.number),
         parkedMs === undefined ? null : Math.round(parkedMs),
-        sent,
+        sentIds,
         parked,
         expectedVersion ?? null,
       ]);
@@ -169,8 +169,8 @@ export function postgresRelay(schema: string, { query, storable }: Schema, shard
       await query('the bound', text, [Math.floor(boundMs)]);
     },
     async pending(shard, _fromMs, after, limit) {
-      const [due, id] = cursorOf(after);
-      const streams = `union all select t.watch_due_ms as due_ms, 'stream/' || json_build_array(t.key, t.epoch) as id,
+      const [cursorDueMs, id] = cursorOf(after);
+      const parkedStreamsSql = `union all select t.watch_due_ms as due_ms, 'stream/' || json_build_array(t.key, t.epoch) as id,
           json_build_object('id', 'stream/' || json_build_array(t.key, t.epoch), 'version', t.version::text,
             'createdMs', t.parked_ms, 'dueMs', t.watch_due_ms, 'freeMs', 0,
             'stream', json_build_object('key', t.key, 'epoch', t.epoch)) as found
@@ -186,24 +186,24 @@ export function postgresRelay(schema: string, { query, storable }: Schema, shard
             where r.shard = $1 and r.due_ms <= floor(extract(epoch from statement_timestamp()) * 1000)::bigint
               and (r.due_ms, r.id) > ($2::bigint, $3::text)
             order by r.due_ms, r.id limit $4::integer)
-          ${shard === 0 ? streams : ''}) x
+          ${shard === 0 ? parkedStreamsSql : ''}) x
         where (x.due_ms, x.id) > ($2::bigint, $3::text) order by x.due_ms, x.id limit $4::integer) y), '[]'))::text as answer`;
       type EntryJson = Omit<PendingRow, 'place'> & Readonly<{ place?: PendingRow['place'] | null }>;
       const result = await queryValue<Readonly<{ readMs: number; rows: readonly EntryJson[] }>>(
         'pending rows',
         text,
-        [shard, due, id, limit],
+        [shard, cursorDueMs, id, limit],
       );
       const { readMs = 0, rows = [] } = result ?? {};
-      const last = rows.at(-1);
+      const lastRow = rows.at(-1);
       return {
         readMs,
         rows: rows.map(({ place, ...rest }) => ({ ...rest, ...(place && { place }) })),
-        ...(rows.length === limit && last !== undefined && { next: `${last.dueMs}/${last.id}` }),
+        ...(rows.length === limit && lastRow !== undefined && { next: `${lastRow.dueMs}/${lastRow.id}` }),
       };
     },
     async defer({ id, version: expectedVersion }, untilMs) {
-      const text = `update ${schema}.outbox_row set due_ms = $3, version = ${version} where id = $1 and version = $2::bigint`;
+      const text = `update ${schema}.outbox_row set due_ms = $3, version = ${nextVersionSql} where id = $1 and version = $2::bigint`;
       await query('a row', text, [id, expectedVersion, Math.round(untilMs)]);
     },
     async countBlocked() {
@@ -223,7 +223,7 @@ export function postgresRelay(schema: string, { query, storable }: Schema, shard
       return { ...rest, ...(place && { place }) };
     },
     async claim(id, owner, leaseMs, { fromWriter = false } = {}) {
-      const text = `update ${schema}.outbox_row r set owner = $2, until_ms = ${NOW_MS_SQL} + $3::bigint, version = ${version}
+      const text = `update ${schema}.outbox_row r set owner = $2, until_ms = ${NOW_MS_SQL} + $3::bigint, version = ${nextVersionSql}
         where r.id = $1 and r.state = 0 and r.next_try_ms <= ${NOW_MS_SQL}
           and (r.owner is null or r.owner in ($2, '${WRITER_LEASE_PREFIX}' || $2) or r.until_ms <= ${NOW_MS_SQL}
             or ($4::boolean and starts_with(r.owner, '${WRITER_LEASE_PREFIX}')))
@@ -240,7 +240,7 @@ export function postgresRelay(schema: string, { query, storable }: Schema, shard
     async markSent(ids) {
       await query(
         'rows',
-        `update ${schema}.outbox_row set ${MARK_SENT_SQL}, version = ${version} where id = any ($1)`,
+        `update ${schema}.outbox_row set ${MARK_SENT_SQL}, version = ${nextVersionSql} where id = any ($1)`,
         [ids],
       );
     },
@@ -248,14 +248,14 @@ export function postgresRelay(schema: string, { query, storable }: Schema, shard
       await query('rows', `delete from ${schema}.outbox_row where id = any ($1)`, [ids]);
     },
     async reschedule(id, expectedVersion, update, group = { removed: [], next: id }) {
-      const failed = 'code' in update;
-      const change = failed
+      const isPermanentFailure = 'code' in update;
+      const assignmentsSql = isPermanentFailure
         ? `state = 2, due_ms = null, failure = $5::jsonb`
         : `attempts = $6::integer, next_try_ms = $7::bigint, due_ms = case when $7::bigint = 0 then ${NOW_MS_SQL} else $7::bigint end`;
       const text = `with given as (select $5::jsonb, $6::integer, $7::bigint),
         seen as materialized (select id from ${schema}.outbox_row
           where id = $1 and ($2::bigint is null or version = $2::bigint) for update),
-        next as (update ${schema}.outbox_row set owner = null, until_ms = 0, version = ${version}, ${change}
+        next as (update ${schema}.outbox_row set owner = null, until_ms = 0, version = ${nextVersionSql}, ${assignmentsSql}
           where id = $3 and exists (select from seen)
           returning id),
         gone as (delete from ${schema}.outbox_row where id = any ($4::text[]) and exists (select from next))
@@ -265,9 +265,9 @@ export function postgresRelay(schema: string, { query, storable }: Schema, shard
         expectedVersion ?? null,
         group.next,
         group.removed,
-        failed ? await failureJson(update.code, update.text) : null,
-        failed ? null : update.attempts,
-        failed ? null : Math.round(update.nextTryMs),
+        isPermanentFailure ? await failureJson(update.code, update.text) : null,
+        isPermanentFailure ? null : update.attempts,
+        isPermanentFailure ? null : Math.round(update.nextTryMs),
       ]);
     },
     first: (prefix) =>
@@ -303,7 +303,7 @@ export function postgresRelay(schema: string, { query, storable }: Schema, shard
     },
     async reopen(id) {
       const text = `update ${schema}.outbox_row set state = 0, due_ms = ${NOW_MS_SQL}, attempts = 0, next_try_ms = 0, failure = null,
-        version = ${version} where id = $1 and state = 2 returning 'true' as answer`;
+        version = ${nextVersionSql} where id = $1 and state = 2 returning 'true' as answer`;
       return (await queryValue<boolean>('a row', text, [id])) ?? false;
     },
   };

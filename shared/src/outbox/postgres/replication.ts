@@ -36,12 +36,12 @@ const ADVICE_BY_ERROR_CODE: Readonly<Record<string, string>> = {
 };
 
 /** Reports commits until the connection ends or `signal` is aborted. Returns the reason, and never rejects. */
-export async function streamCommits(stream: StreamOptions, signal: AbortSignal): Promise<unknown> {
-  const library = await import('pg-logical-replication').catch(() => undefined);
-  if (library === undefined)
+export async function streamCommits(streamOptions: StreamOptions, signal: AbortSignal): Promise<unknown> {
+  const replicationLibrary = await import('pg-logical-replication').catch(() => undefined);
+  if (replicationLibrary === undefined)
     return new Error('A package is missing. Run "npm install pg-logical-replication".');
   if (signal.aborted) return signal.reason;
-  const { config, schema, clock } = stream;
+  const { config, schema, clock } = streamOptions;
   const settings = {
     application_name: 'pubsub-guarantees tail',
     connectionTimeoutMillis: HANDSHAKE_TIMEOUT_MS,
@@ -49,28 +49,28 @@ export async function streamCommits(stream: StreamOptions, signal: AbortSignal):
     // A pool's `options.password` is not enumerable, so the spread drops it.
     ...('password' in config && { password: config.password as string }),
   };
-  const service = new library.LogicalReplicationService(settings, {
+  const service = new replicationLibrary.LogicalReplicationService(settings, {
     acknowledge: { auto: false, timeoutSeconds: 0 },
   });
   // A streaming connection accepts no queries, so a second one reads the server's settings.
   let settingsClient: Client | undefined;
-  const ended = new AbortController();
-  const end = (reason: unknown): void => ended.abort(reason);
-  const removeAbortHandler = onAbort(signal, () => end(signal.reason));
+  const endController = new AbortController();
+  const endStream = (reason: unknown): void => endController.abort(reason);
+  const removeAbortHandler = onAbort(signal, () => endStream(signal.reason));
   let hasInsert = false;
-  service.on('error', end);
-  service.on('start', stream.onStart);
+  service.on('error', endStream);
+  service.on('start', streamOptions.onStart);
   service.on('data', (_position: string, type: string) => {
     // Before version 15, Postgres also sends the commits of unrelated transactions.
-    if (type === 'C' && hasInsert) stream.onCommit();
+    if (type === 'C' && hasInsert) streamOptions.onCommit();
     hasInsert = type === 'I';
   });
   const plugin: Plugin = {
     name: 'pgoutput',
     options: {},
     async start(client, slot) {
-      ended.signal.throwIfAborted();
-      settingsClient = new (client.constructor as typeof Client)(settings).on('error', end);
+      endController.signal.throwIfAborted();
+      settingsClient = new (client.constructor as typeof Client)(settings).on('error', endStream);
       await settingsClient.connect();
       await checkNotStandby(settingsClient);
       await startReplication(client, slot, schema);
@@ -81,8 +81,8 @@ export async function streamCommits(stream: StreamOptions, signal: AbortSignal):
   };
   service
     .subscribe(plugin, `outbox_tail_${randomBytes(8).toString('hex')}`)
-    .then(() => end(new Error('Postgres ended the replication stream.')), end);
-  await confirmPositions(service, clock, ended, async (position) => {
+    .then(() => endStream(new Error('Postgres ended the replication stream.')), endStream);
+  await confirmPositions(service, clock, endController, async (position) => {
     if (settingsClient === undefined) return;
     // A reload can change the setting at any time.
     await checkNotStandby(settingsClient);
@@ -96,7 +96,7 @@ export async function streamCommits(stream: StreamOptions, signal: AbortSignal):
     new AbortController().signal,
     Promise.all([service.stop(), settingsClient?.end()]),
   ).catch(() => {});
-  return withAdvice(ended.signal.reason);
+  return withAdvice(endController.signal.reason);
 }
 
 /** Resolves when the stream ends. A replication connection accepts no query parameters. */
@@ -124,38 +124,38 @@ async function startReplication(client: Client, slot: string, schema: string): P
 }
 
 /**
- * Confirms the position of the latest heartbeat and requests the next heartbeat, until `ended` is aborted. Heartbeats
+ * Confirms the position of the latest heartbeat and requests the next heartbeat, until `endController` is aborted. Heartbeats
  * also advance past the changes of other tables, so a quiet outbox retains no WAL.
  */
 async function confirmPositions(
   service: LogicalReplicationService,
   clock: Clock,
-  ended: AbortController,
-  confirm: (position: string) => Promise<void>,
+  endController: AbortController,
+  confirmPosition: (position: string) => Promise<void>,
 ): Promise<void> {
   let position = '0/0';
   let silentMs = 0;
   let isConfirming = false;
   service.on('data', () => void (silentMs = 0));
-  service.on('heartbeat', (latest: string, _sentAt: number, isUrgent: boolean) => {
-    position = latest;
+  service.on('heartbeat', (latestPosition: string, _sentAt: number, isUrgent: boolean) => {
+    position = latestPosition;
     silentMs = 0;
     // A server that shuts down waits until its exact position is confirmed, but the library confirms one byte more.
     // Disconnecting releases the server. It sends no other urgent heartbeats while the pings arrive.
-    if (isUrgent) ended.abort(new Error('Postgres is shutting down, or did not receive the pings.'));
+    if (isUrgent) endController.abort(new Error('Postgres is shutting down, or did not receive the pings.'));
   });
   for (;;) {
-    await sleep(clock, PING_INTERVAL_MS, ended.signal);
+    await sleep(clock, PING_INTERVAL_MS, endController.signal);
     silentMs += PING_INTERVAL_MS;
     if (silentMs >= SILENCE_TIMEOUT_MS)
-      ended.abort(new Error(`Postgres did not respond within ${SILENCE_TIMEOUT_MS / 1_000} s.`));
-    if (ended.signal.aborted) return;
+      endController.abort(new Error(`Postgres did not respond within ${SILENCE_TIMEOUT_MS / 1_000} s.`));
+    if (endController.signal.aborted) return;
     if (isConfirming) continue;
     isConfirming = true;
     // Not awaited, so that a check without a reply counts as silence.
-    confirm(position).then(
+    confirmPosition(position).then(
       () => (isConfirming = false),
-      (error: unknown) => ended.abort(error),
+      (error: unknown) => endController.abort(error),
     );
   }
 }

@@ -30,15 +30,15 @@ const OUTBOX_ATTRIBUTES_SQL = `'{dedupId,sequence,sequenceKey,sequenceEpoch}'::t
 /** A retry of the same message has another trace, and would get another number. */
 const IGNORED_ATTRIBUTES_SQL = `'{sequence,sequenceEpoch,traceparent,tracestate}'::text[]`;
 
-const utf8Bytes = (text: string): string => `octet_length(convert_to(${text}, 'UTF8'))`;
+const utf8LengthSql = (text: string): string => `octet_length(convert_to(${text}, 'UTF8'))`;
 
 /** `hashOf` for two parts. */
-const hashFunction = (schema: string): string => `
+const hashFunctionSql = (schema: string): string => `
 create function ${schema}.outbox_hash(kind text, name text) returns bytea language sql stable ${FIXED_SEARCH_PATH_SQL} as $$
-  select sha256(convert_to(${utf8Bytes('kind')} || ':' || kind || ${utf8Bytes('name')} || ':' || name, 'UTF8'))
+  select sha256(convert_to(${utf8LengthSql('kind')} || ':' || kind || ${utf8LengthSql('name')} || ':' || name, 'UTF8'))
 $$`;
 
-export const checkFunction = (schema: string): string => `
+export const checkFunctionSql = (schema: string): string => `
 create or replace function ${schema}.outbox_check(topic text, id text, sequence_key text, attributes jsonb, ordering_key text)
 returns void language plpgsql stable ${FIXED_SEARCH_PATH_SQL} as $$
 declare
@@ -47,11 +47,11 @@ declare
     when topic is null or topic !~ '${TOPIC_PATTERN}' then format(
       'The topic (aggregate_type) is %L. Expected: a topic ID or projects/PROJECT/topics/ID. An ID has 3 to 255 letters, '
       'digits or "-_.~+%%", starts with a letter, and does not start with "goog"', left(topic, 300))
-    when ${utf8Bytes('id')} not between 1 and ${LIMITS.attributeValueBytes}
+    when ${utf8LengthSql('id')} not between 1 and ${LIMITS.attributeValueBytes}
       then 'The id must have 1 to ${LIMITS.attributeValueBytes} bytes'
-    when ${utf8Bytes('sequence_key')} not between 1 and ${LIMITS.attributeValueBytes}
+    when ${utf8LengthSql('sequence_key')} not between 1 and ${LIMITS.attributeValueBytes}
       then 'The sequence key (aggregate_type:aggregate_id) must have 1 to ${LIMITS.attributeValueBytes} bytes'
-    when ${utf8Bytes('ordering_key')} not between 1 and ${LIMITS.orderingKeyBytes}
+    when ${utf8LengthSql('ordering_key')} not between 1 and ${LIMITS.orderingKeyBytes}
       then 'The ordering key must have 1 to ${LIMITS.orderingKeyBytes} bytes'
     when jsonb_typeof(attributes) <> 'object' then 'The attributes must be a JSON object of strings'
   end;
@@ -63,9 +63,9 @@ begin
     select format('The attribute %L %s', left(a.key, 80), a.fault) into problem from (
       select e.key, case
         when jsonb_typeof(e.value) <> 'string' then 'must be a string'
-        when ${utf8Bytes('e.key')} not between 1 and ${LIMITS.attributeKeyBytes}
+        when ${utf8LengthSql('e.key')} not between 1 and ${LIMITS.attributeKeyBytes}
           then 'must have a name of 1 to ${LIMITS.attributeKeyBytes} bytes'
-        when ${utf8Bytes(`e.value #>> '{}'`)} > ${LIMITS.attributeValueBytes}
+        when ${utf8LengthSql(`e.value #>> '{}'`)} > ${LIMITS.attributeValueBytes}
           then 'may have at most ${LIMITS.attributeValueBytes} bytes'
         when e.key ~ '^[Gg][Oo][Oo][Gg]' then 'starts with "goog", which Pub/Sub reserves'
         when e.key = any (${OUTBOX_ATTRIBUTES_SQL}) then 'is set by the outbox. Pass id or sequence_key instead'
@@ -134,7 +134,7 @@ const compareWithExistingRowSql = (schema: string): string => `
       using errcode = 'unique_violation', detail = format('The id is %L.', id);
   end if;`;
 
-export const sendFunction = (name: string, schema: string): string => `
+export const sendFunctionSql = (name: string, schema: string): string => `
 create or replace function ${schema}.outbox_send(topic text, payload anycompatible, id text default null,
   sequence_key text default null, attributes jsonb default null, ordering_key text default null,
   out number bigint, out is_repeat boolean) language plpgsql volatile ${FIXED_SEARCH_PATH_SQL} as $$
@@ -198,7 +198,7 @@ ${compareWithExistingRowSql(schema)}
   number := header -> 'attributes' ->> 'sequence';
 end $$`;
 
-const triggerFunction = (schema: string): string => `
+const triggerFunctionSql = (schema: string): string => `
 create function ${schema}.outbox_insert() returns trigger language plpgsql volatile ${FIXED_SEARCH_PATH_SQL} as $$
 declare
   missing text := case
@@ -243,10 +243,10 @@ end $$`;
 export function sqlWriterStatements(name: string): readonly string[] {
   const schema = quote(name);
   return [
-    hashFunction(schema),
-    checkFunction(schema),
-    sendFunction(name, schema),
-    triggerFunction(schema),
+    hashFunctionSql(schema),
+    checkFunctionSql(schema),
+    sendFunctionSql(name, schema),
+    triggerFunctionSql(schema),
     insertViewSql(schema),
   ];
 }

@@ -13,8 +13,8 @@ export async function checkNotStandby(client: Client): Promise<void> {
     `select current_setting('synchronous_standby_names') as names, current_setting('application_name') as own`,
   );
   const { names, own } = rows[0] ?? { names: '', own: '' };
-  const standbyNames = [...names.matchAll(STANDBY_NAME_PATTERN)].map(([plain, quoted]) =>
-    (quoted?.replaceAll('""', '"') ?? plain).toLowerCase(),
+  const standbyNames = [...names.matchAll(STANDBY_NAME_PATTERN)].map(([plainName, quotedName]) =>
+    (quotedName?.replaceAll('""', '"') ?? plainName).toLowerCase(),
   );
   if (standbyNames.includes('*') || standbyNames.includes(own.toLowerCase()))
     throw new Error(

@@ -7,7 +7,12 @@
 import { READ_WRITE, type StoreTables } from '../../postgres/migrations.ts';
 import { quote } from '../../postgres/names.ts';
 import { insertTableStatements } from './insert-table.ts';
-import { checkFunction, sendFunction, SQL_WRITER_FUNCTIONS, sqlWriterStatements } from './sql-writer.ts';
+import {
+  checkFunctionSql,
+  sendFunctionSql,
+  SQL_WRITER_FUNCTIONS,
+  sqlWriterStatements,
+} from './sql-writer.ts';
 
 /** Versions 2 and 3 change only the SQL writer, so the TypeScript store also runs on version 1. */
 export const OUTBOX_VERSION = 3;
@@ -19,7 +24,7 @@ export const OUTBOX_MIGRATION_NOTICE =
 /** The `owner` prefix of a lease that the writer got with its commit. */
 export const WRITER_LEASE_PREFIX = 'writer/';
 
-function outboxTables(name: string): readonly string[] {
+function outboxTableStatements(name: string): readonly string[] {
   const quotedSchema = quote(name);
   return [
     `create sequence ${quotedSchema}.outbox_write as bigint`,
@@ -75,13 +80,13 @@ export const OUTBOX_TABLES: StoreTables = {
   defaultSchema: 'outbox',
   table: 'outbox_version',
   migrations: (schema) => [
-    { version: 1, statements: outboxTables(schema) },
+    { version: 1, statements: outboxTableStatements(schema) },
     { version: 2, statements: sqlWriterStatements(schema) },
     {
       version: OUTBOX_VERSION,
       statements: [
-        checkFunction(quote(schema)),
-        sendFunction(schema, quote(schema)),
+        checkFunctionSql(quote(schema)),
+        sendFunctionSql(schema, quote(schema)),
         ...insertTableStatements(quote(schema)),
       ],
     },

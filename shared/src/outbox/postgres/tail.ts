@@ -43,10 +43,10 @@ export function postgresTail(options: PostgresTailOptions = {}): OutboxTail {
   const config = typeof connection === 'string' ? { connectionString: connection } : connection;
   return {
     async watch(onCommit, { clock, log, signal }) {
-      let failures = 0;
+      let failureCount = 0;
       let lastLoggedError: string | undefined;
       const onStart = (): void => {
-        failures = 0;
+        failureCount = 0;
         lastLoggedError = undefined;
         log.info('Tailing the Postgres log.', { event: 'outbox_tail_started' });
         // A new slot does not report the commits that preceded it.
@@ -61,8 +61,12 @@ export function postgresTail(options: PostgresTailOptions = {}): OutboxTail {
             error,
           });
         lastLoggedError = error;
-        failures += 1;
-        await sleep(clock, exponentialBackoffMs(failures, RECONNECT_BACKOFF) * (0.5 + Math.random()), signal);
+        failureCount += 1;
+        await sleep(
+          clock,
+          exponentialBackoffMs(failureCount, RECONNECT_BACKOFF) * (0.5 + Math.random()),
+          signal,
+        );
       }
     },
   };

@@ -102,7 +102,7 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
   const readSql = readSlotSql(quote(schema));
   const writeSql = writeSlotSql(quote(schema));
   const takeLock = transactionLocks();
-  const inserts = new WeakMap<PostgresTransaction, PendingInserts>();
+  const insertsByTransaction = new WeakMap<PostgresTransaction, PendingInserts>();
   const latestSends = new WeakMap<object, Promise<unknown>>();
   /** The pools and clients whose latest call was a `reserve` without a transaction. */
   const autoCommitClients = new WeakSet<PostgresTransaction>();
@@ -121,16 +121,16 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
       error: textOf(error),
     });
 
-  const written = async (tx: PostgresTransaction): Promise<void> => {
-    const pending = inserts.get(tx);
-    if (pending === undefined) return;
-    inserts.delete(tx);
-    pending.isAwaited = true;
-    await Promise.all(pending.all);
+  const awaitInserts = async (tx: PostgresTransaction): Promise<void> => {
+    const pendingInserts = insertsByTransaction.get(tx);
+    if (pendingInserts === undefined) return;
+    insertsByTransaction.delete(tx);
+    pendingInserts.isAwaited = true;
+    await Promise.all(pendingInserts.all);
   };
 
   return {
-    written,
+    written: awaitInserts,
     checkReserve(tx) {
       if (commitsEachStatement(tx)) autoCommitClients.add(tx);
       else autoCommitClients.delete(tx);
@@ -145,23 +145,23 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
     async send(tx, { messages, sequenceKey }, add) {
       checkTransaction(tx, POOL_ADVICE);
       autoCommitClients.delete(tx);
-      const owner = underlyingTransactionOf(tx);
+      const underlyingTransaction = underlyingTransactionOf(tx);
       // Concurrent calls in one transaction would read the same counter. If one fails, the transaction may be over, so
       // the calls that wait for it fail too.
-      const sending = Promise.resolve(latestSends.get(owner)).then(async () => {
-        const added = await add();
-        await written(tx);
-        return added;
+      const pendingSend = Promise.resolve(latestSends.get(underlyingTransaction)).then(async () => {
+        const addResult = await add();
+        await awaitInserts(tx);
+        return addResult;
       });
-      latestSends.set(owner, sending);
+      latestSends.set(underlyingTransaction, pendingSend);
       try {
-        return await sending;
+        return await pendingSend;
       } catch (error) {
         // Nothing tells whether the caller awaits this call.
         for (const message of messages) logLostMessage(message, sequenceKey, error);
         throw error;
       } finally {
-        if (latestSends.get(owner) === sending) latestSends.delete(owner);
+        if (latestSends.get(underlyingTransaction) === pendingSend) latestSends.delete(underlyingTransaction);
       }
     },
     async readSlot(tx, firstRow, key, isUnique) {
@@ -175,7 +175,7 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
       });
       const transactionId = autoCommitClients.has(tx) ? undefined : lockTransactionId;
       // A pooled client comes back for other transactions, which must not inherit an error.
-      if (inserts.get(tx)?.transactionId !== transactionId) inserts.delete(tx);
+      if (insertsByTransaction.get(tx)?.transactionId !== transactionId) insertsByTransaction.delete(tx);
       const row = await queryInTransaction(tx, 'a slot', readSql, [
         firstRow,
         key ?? null,
@@ -191,19 +191,19 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
       };
     },
     writeSlot(tx, { rows, head, lease, transactionId }) {
-      const shard = ({ place, group, id }: Row): number =>
+      const shardOfRow = ({ place, group, id }: Row): number =>
         shardOf(place === undefined ? (group ?? id) : JSON.stringify([place.key, place.epoch]), shards);
       const rowsJson = rows.map((row, index) => ({
         ...row,
         ...row.place,
         message: Buffer.from(row.message).toString('base64'),
-        shard: shard(row),
+        shard: shardOfRow(row),
         isBehind: row.group !== undefined && index > 0,
       }));
       const { key = null, epoch = null, next = null, outboxed = null } = head ?? {};
       const owner = lease === undefined ? null : `${WRITER_LEASE_PREFIX}${lease.owner}`;
       const rowValues = [JSON.stringify(rowsJson), rows.length, owner, lease?.leaseMs ?? 0];
-      const insert = queryInTransaction(tx, 'rows', writeSql, [
+      const pendingInsert = queryInTransaction(tx, 'rows', writeSql, [
         ...rowValues,
         key,
         epoch,
@@ -211,13 +211,17 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
         outboxed,
         transactionId ?? null,
       ]);
-      const pending = inserts.get(tx) ?? { transactionId, all: new Set(), isAwaited: false };
-      inserts.set(tx, pending);
-      pending.all.add(insert);
-      insert.then(
-        () => pending.all.delete(insert),
+      const pendingInserts = insertsByTransaction.get(tx) ?? {
+        transactionId,
+        all: new Set(),
+        isAwaited: false,
+      };
+      insertsByTransaction.set(tx, pendingInserts);
+      pendingInserts.all.add(pendingInsert);
+      pendingInsert.then(
+        () => pendingInserts.all.delete(pendingInsert),
         (error: unknown) => {
-          if (!pending.isAwaited)
+          if (!pendingInserts.isAwaited)
             for (const row of rows) logLostMessage(topicAndAttributesOf(row), row.place?.key, error);
         },
       );

@@ -86,7 +86,7 @@ export function readChunkBytes(
   snapshot: DocumentSnapshot,
   ref: PayloadRef,
   index: number,
-  bytes: number,
+  expectedBytes: number,
 ): Uint8Array {
   const data = dataOf(snapshot);
   if (data === undefined) throw damagedPayloadError(ref, `chunk ${index} is missing`);
@@ -95,8 +95,8 @@ export function readChunkBytes(
   const content: unknown = data['data'];
   if (!matchesRef || !(content instanceof Uint8Array))
     throw damagedPayloadError(ref, `chunk ${index} has invalid fields`);
-  if (content.length !== bytes) {
-    throw damagedPayloadError(ref, `chunk ${index} has ${content.length} bytes instead of ${bytes}`);
+  if (content.length !== expectedBytes) {
+    throw damagedPayloadError(ref, `chunk ${index} has ${content.length} bytes instead of ${expectedBytes}`);
   }
   return content;
 }

@@ -18,7 +18,7 @@ import { CALL_SHAPE, boundedCalls, type CallOptions } from '../../firestore/call
 import { isPreconditionFailure } from '../../firestore/errors.ts';
 import { checkedFirestore, sdkOf } from '../../firestore/client-sdk.ts';
 import { timestampAt } from '../../firestore/timestamps.ts';
-import { forEachAtMost } from '../../async/pool.ts';
+import { forEachWithConcurrency } from '../../async/pool.ts';
 import {
   chunkFields,
   readChunkBytes,
@@ -88,68 +88,72 @@ export function firestorePayloads(
   const chunksOf = (ref: PayloadRef, chunkBytes: number): readonly DocumentReference[] =>
     Array.from({ length: Math.ceil(ref.bytes / chunkBytes) }, (_, index) => chunkOf(ref.id, index));
 
-  const read = (ref: PayloadRef): Promise<ManifestReadResult> =>
+  const fetchManifest = (ref: PayloadRef): Promise<ManifestReadResult> =>
     calls.call('read of a manifest', async () => readManifest(await manifests.doc(ref.id).get()));
 
-  const commit = (name: string, fill: (batch: WriteBatch) => void): Promise<unknown> => {
+  const commitBatch = (name: string, fillBatch: (batch: WriteBatch) => void): Promise<unknown> => {
     const batch = firestore.batch();
-    fill(batch);
+    fillBatch(batch);
     return calls.call(name, () => batch.commit());
   };
 
-  const write = async (
+  const writePayload = async (
     ref: PayloadRef,
     content: Uint8Array,
     untilMs: number,
-    stored: ManifestReadResult,
+    manifestResult: ManifestReadResult,
   ): Promise<void> => {
-    const documents = chunksOf(ref, CHUNK_BYTES);
+    const chunkDocuments = chunksOf(ref, CHUNK_BYTES);
     const lastBatchStart =
-      Math.max(0, Math.ceil(documents.length / CHUNKS_PER_COMMIT) - 1) * CHUNKS_PER_COMMIT;
-    const fieldsOf = (index: number) => {
-      const start = index * CHUNK_BYTES;
-      return chunkFields(sdk, ref, index, content.subarray(start, start + CHUNK_BYTES), untilMs);
+      Math.max(0, Math.ceil(chunkDocuments.length / CHUNKS_PER_COMMIT) - 1) * CHUNKS_PER_COMMIT;
+    const chunkFieldsAt = (index: number) => {
+      const byteOffset = index * CHUNK_BYTES;
+      return chunkFields(sdk, ref, index, content.subarray(byteOffset, byteOffset + CHUNK_BYTES), untilMs);
     };
-    for (let from = 0; from < lastBatchStart; from += CHUNKS_PER_COMMIT) {
+    for (let batchStart = 0; batchStart < lastBatchStart; batchStart += CHUNKS_PER_COMMIT) {
       const unfinishedFields = { unfinishedAt: sdk.FieldValue.serverTimestamp() };
-      await commit('write of chunks', (batch) => {
-        for (const [offset, document] of documents.slice(from, from + CHUNKS_PER_COMMIT).entries()) {
-          batch.set(document, { ...fieldsOf(from + offset), ...unfinishedFields });
+      await commitBatch('write of chunks', (batch) => {
+        for (const [offset, document] of chunkDocuments
+          .slice(batchStart, batchStart + CHUNKS_PER_COMMIT)
+          .entries()) {
+          batch.set(document, { ...chunkFieldsAt(batchStart + offset), ...unfinishedFields });
         }
       });
     }
-    await commit('write of a manifest', (batch) => {
-      for (const [index, document] of documents.entries()) {
+    await commitBatch('write of a manifest', (batch) => {
+      for (const [index, document] of chunkDocuments.entries()) {
         if (index < lastBatchStart) batch.update(document, { unfinishedAt: sdk.FieldValue.delete() });
-        else batch.set(document, fieldsOf(index));
+        else batch.set(document, chunkFieldsAt(index));
       }
       const fields = manifestFields(sdk, ref, CHUNK_BYTES, untilMs);
-      if (stored.kind === 'absent') batch.create(manifests.doc(ref.id), fields);
-      else batch.update(manifests.doc(ref.id), fields, { lastUpdateTime: updateTimeOf(stored) });
+      if (manifestResult.kind === 'absent') batch.create(manifests.doc(ref.id), fields);
+      else batch.update(manifests.doc(ref.id), fields, { lastUpdateTime: updateTimeOf(manifestResult) });
     });
   };
 
   const markDone = async (ref: PayloadRef, { chunkBytes, updateTime }: Manifest): Promise<void> => {
     const now = clock.now();
     const expiryFields = { expiresAt: timestampAt(sdk, now + DONE_CONTENT_RETENTION_MS) };
-    const documents = chunksOf(ref, chunkBytes);
+    const chunkDocuments = chunksOf(ref, chunkBytes);
     const markManifest = (batch: WriteBatch): void =>
       void batch.update(manifests.doc(ref.id), doneFields(sdk, now + PAYLOAD_KEEP_MS), {
         lastUpdateTime: updateTime,
       });
     try {
-      await commit('mark of a payload', (batch) => {
+      await commitBatch('mark of a payload', (batch) => {
         markManifest(batch);
-        for (const document of documents) batch.update(document, expiryFields);
+        for (const document of chunkDocuments) batch.update(document, expiryFields);
       });
     } catch (error) {
       if (!isPreconditionFailure(error)) throw error;
-      const stored = await read(ref);
-      if (stored.kind !== 'found' || stored.manifest.isDone) return;
+      const manifestResult = await fetchManifest(ref);
+      if (manifestResult.kind !== 'found' || manifestResult.manifest.isDone) return;
       // Either a chunk is missing, or another process just stored the payload again. In the second case it is not done.
-      if (!stored.manifest.updateTime.isEqual(updateTime)) return;
-      await commit('mark of a manifest', markManifest);
-      await forEachAtMost(READ_CONCURRENCY, documents, (document) => markChunk(document, expiryFields));
+      if (!manifestResult.manifest.updateTime.isEqual(updateTime)) return;
+      await commitBatch('mark of a manifest', markManifest);
+      await forEachWithConcurrency(READ_CONCURRENCY, chunkDocuments, (document) =>
+        markChunk(document, expiryFields),
+      );
     }
   };
   const markChunk = async (document: DocumentReference, fields: object): Promise<void> => {
@@ -164,59 +168,60 @@ export function firestorePayloads(
     async put(owner, content, neededAtMs) {
       const ref = payloadRef(owner, content);
       const untilMs = earliestExpiryMs(neededAtMs, clock.now());
-      let stored = await read(ref);
-      for (let attempt = 1; !isAlreadyStored(stored, ref, untilMs); attempt += 1) {
+      let manifestResult = await fetchManifest(ref);
+      for (let attempt = 1; !isAlreadyStored(manifestResult, ref, untilMs); attempt += 1) {
         try {
-          await write(ref, content, untilMs + EXTRA_RETENTION_MS, stored);
+          await writePayload(ref, content, untilMs + EXTRA_RETENTION_MS, manifestResult);
           break;
         } catch (error) {
           // Either this commit was applied and its reply lost, or another process wrote the same: the next read
           // decides.
           if (!isPreconditionFailure(error) || attempt === MAX_ATTEMPTS) throw error;
-          stored = await read(ref);
+          manifestResult = await fetchManifest(ref);
         }
       }
       return ref;
     },
 
     async get(ref) {
-      const stored = await read(ref);
-      if (stored.kind === 'absent') {
+      const manifestResult = await fetchManifest(ref);
+      if (manifestResult.kind === 'absent') {
         throw new PermanentError(
           'PAYLOAD_MISSING',
           `Payload ${ref.id} (${ref.bytes} bytes) does not exist. It may have expired, or be in another database or collection.`,
         );
       }
-      if (stored.kind === 'damaged') throw damagedPayloadError(ref, stored.what);
-      const { bytes, digest, chunkBytes, isDone } = stored.manifest;
+      if (manifestResult.kind === 'damaged') throw damagedPayloadError(ref, manifestResult.what);
+      const { bytes, digest, chunkBytes, isDone } = manifestResult.manifest;
       if (isDone) throw new PermanentError('PAYLOAD_DONE', `Payload ${ref.id} is already marked as done.`);
       if (bytes !== ref.bytes || digest !== ref.digest)
         throw damagedPayloadError(ref, 'its manifest describes different content');
       const content = Buffer.allocUnsafe(bytes);
-      await forEachAtMost(READ_CONCURRENCY, chunksOf(ref, chunkBytes), async (document, index) => {
-        const start = index * chunkBytes;
-        const length = Math.min(chunkBytes, bytes - start);
+      await forEachWithConcurrency(READ_CONCURRENCY, chunksOf(ref, chunkBytes), async (document, index) => {
+        const byteOffset = index * chunkBytes;
+        const length = Math.min(chunkBytes, bytes - byteOffset);
         const snapshot = await calls.call('read of a chunk', () => document.get());
-        content.set(readChunkBytes(snapshot, ref, index, length), start);
+        content.set(readChunkBytes(snapshot, ref, index, length), byteOffset);
       });
       if (hashOf(content) !== digest) throw damagedPayloadError(ref, 'its content does not match the digest');
       return content;
     },
 
     async done(ref) {
-      const stored = await read(ref);
-      if (stored.kind === 'found' && !stored.manifest.isDone) await markDone(ref, stored.manifest);
+      const manifestResult = await fetchManifest(ref);
+      if (manifestResult.kind === 'found' && !manifestResult.manifest.isDone)
+        await markDone(ref, manifestResult.manifest);
     },
 
     sweep: payloadSweep({ manifests, chunks }, calls),
   };
 }
 
-const isAlreadyStored = (stored: ManifestReadResult, ref: PayloadRef, untilMs: number): boolean =>
-  stored.kind === 'found' &&
-  !stored.manifest.isDone &&
-  stored.manifest.digest === ref.digest &&
-  stored.manifest.expiresAtMs >= untilMs;
+const isAlreadyStored = (manifestResult: ManifestReadResult, ref: PayloadRef, untilMs: number): boolean =>
+  manifestResult.kind === 'found' &&
+  !manifestResult.manifest.isDone &&
+  manifestResult.manifest.digest === ref.digest &&
+  manifestResult.manifest.expiresAtMs >= untilMs;
 
-const updateTimeOf = (stored: Exclude<ManifestReadResult, { kind: 'absent' }>): Timestamp =>
-  stored.kind === 'found' ? stored.manifest.updateTime : stored.updateTime;
+const updateTimeOf = (manifestResult: Exclude<ManifestReadResult, { kind: 'absent' }>): Timestamp =>
+  manifestResult.kind === 'found' ? manifestResult.manifest.updateTime : manifestResult.updateTime;

@@ -7,7 +7,7 @@
 import type { CollectionReference, Query, QueryDocumentSnapshot } from '@google-cloud/firestore';
 import { type Calls } from '../../firestore/calls.ts';
 import { isPreconditionFailure } from '../../firestore/errors.ts';
-import { forEachAtMost } from '../../async/pool.ts';
+import { forEachWithConcurrency } from '../../async/pool.ts';
 import { timestampAt } from '../../firestore/timestamps.ts';
 import { selectFields } from '../../firestore/select.ts';
 import type { Tally } from '../../core/sweep.ts';
@@ -30,25 +30,25 @@ export function payloadSweep({ manifests, chunks }: Collections, calls: Calls): 
   let resumePosition: ResumePosition | undefined;
 
   const sweepFrom = async (
-    from: ResumePosition | undefined,
+    startPosition: ResumePosition | undefined,
     counts: Tally,
     signal: AbortSignal,
   ): Promise<void> => {
     const now = calls.clock.now();
 
-    const remove = async (document: QueryDocumentSnapshot): Promise<void> => {
+    const deleteDocument = async (document: QueryDocumentSnapshot): Promise<void> => {
       await calls.call('removal', () => document.ref.delete({ lastUpdateTime: document.updateTime }));
       counts.done += 1;
     };
     /** Deletes an old unfinished chunk, unless another `put` has completed its payload. */
     const resolveUnfinishedChunk = async (chunk: QueryDocumentSnapshot): Promise<void> => {
       const id: unknown = chunk.get('payload');
-      if (typeof id !== 'string' || id === '') return remove(chunk);
-      const stored = await calls.call('read of a manifest', async () =>
+      if (typeof id !== 'string' || id === '') return deleteDocument(chunk);
+      const manifestResult = await calls.call('read of a manifest', async () =>
         readManifest(await manifests.doc(id).get()),
       );
-      if (stored.kind !== 'found') return remove(chunk);
-      const { isDone, expiresAtMs } = stored.manifest;
+      if (manifestResult.kind !== 'found') return deleteDocument(chunk);
+      const { isDone, expiresAtMs } = manifestResult.manifest;
       const fields = {
         unfinishedAt: sdk.FieldValue.delete(),
         expiresAt: timestampAt(sdk, isDone ? now + DONE_CONTENT_RETENTION_MS : expiresAtMs),
@@ -61,17 +61,17 @@ export function payloadSweep({ manifests, chunks }: Collections, calls: Calls): 
     const dueQuery = (collection: CollectionReference, field: string, untilMs: number): Query =>
       selectFields(collection.where(field, '<=', timestampAt(sdk, untilMs)).orderBy(field), 'payload');
     const steps: readonly (readonly [Query, (document: QueryDocumentSnapshot) => Promise<void>])[] = [
-      [dueQuery(chunks, 'expiresAt', now), remove],
+      [dueQuery(chunks, 'expiresAt', now), deleteDocument],
       [dueQuery(chunks, 'unfinishedAt', now - PARTIAL_WRITE_TIMEOUT_MS), resolveUnfinishedChunk],
-      [dueQuery(manifests, 'expiresAt', now), remove],
+      [dueQuery(manifests, 'expiresAt', now), deleteDocument],
     ];
     for (const [step, [query, work]] of steps.entries()) {
       if (signal.aborted) return;
-      if (step < (from?.step ?? 0)) continue;
-      const start = from?.step === step ? query.startAfter(from.after) : query;
-      const last = await processPages({ query, start, work }, calls, signal, counts);
-      if (last === undefined) continue;
-      resumePosition = { step, after: last };
+      if (step < (startPosition?.step ?? 0)) continue;
+      const start = startPosition?.step === step ? query.startAfter(startPosition.after) : query;
+      const lastDocument = await processPages({ query, start, work }, calls, signal, counts);
+      if (lastDocument === undefined) continue;
+      resumePosition = { step, after: lastDocument };
       return;
     }
     resumePosition = undefined;
@@ -79,16 +79,16 @@ export function payloadSweep({ manifests, chunks }: Collections, calls: Calls): 
 
   return async ({ signal }) => {
     const counts: Tally = { due: 0, done: 0, failed: 0, isWhole: false };
-    const from = resumePosition;
-    await sweepFrom(from, counts, signal);
+    const startPosition = resumePosition;
+    await sweepFrom(startPosition, counts, signal);
     // Wrap around to the documents before the starting position.
-    if (from !== undefined && !signal.aborted) await sweepFrom(undefined, counts, signal);
+    if (startPosition !== undefined && !signal.aborted) await sweepFrom(undefined, counts, signal);
     counts.isWhole = resumePosition === undefined && !signal.aborted;
     return counts;
   };
 }
 
-type Step = Readonly<{
+type SweepStep = Readonly<{
   query: Query;
   /** The query, starting at the resume position. */
   start: Query;
@@ -97,19 +97,19 @@ type Step = Readonly<{
 
 /** Processes all pages and returns undefined. If interrupted, it returns the last document that it tried. */
 async function processPages(
-  { query, start, work }: Step,
+  { query, start, work }: SweepStep,
   calls: Calls,
   signal: AbortSignal,
   counts: Tally,
 ): Promise<QueryDocumentSnapshot | undefined> {
-  let from = start;
-  let lastTried: QueryDocumentSnapshot | undefined;
+  let pageQuery = start;
+  let lastTriedDocument: QueryDocumentSnapshot | undefined;
   while (!signal.aborted) {
-    const { docs } = await calls.call('query of payloads', () => from.limit(PAGE_SIZE).get());
-    await forEachAtMost(WRITE_CONCURRENCY, docs, async (document) => {
+    const { docs } = await calls.call('query of payloads', () => pageQuery.limit(PAGE_SIZE).get());
+    await forEachWithConcurrency(WRITE_CONCURRENCY, docs, async (document) => {
       if (signal.aborted) return;
       // Documents start in query order.
-      lastTried = document;
+      lastTriedDocument = document;
       counts.due += 1;
       try {
         await work(document);
@@ -118,9 +118,10 @@ async function processPages(
         if (!isPreconditionFailure(error)) counts.failed += 1;
       }
     });
-    const last = docs.at(-1);
-    if (last === undefined || (docs.length < PAGE_SIZE && lastTried === last)) return undefined;
-    from = query.startAfter(last);
+    const lastDocument = docs.at(-1);
+    if (lastDocument === undefined || (docs.length < PAGE_SIZE && lastTriedDocument === lastDocument))
+      return undefined;
+    pageQuery = query.startAfter(lastDocument);
   }
-  return lastTried;
+  return lastTriedDocument;
 }

@@ -53,7 +53,10 @@ function streamRankOf(message: Message): Rank | undefined {
  * replayed messages and to the bursts of an older release.
  */
 export function positionRangeOf(message: Message): PositionRange {
-  const latest = positionOf(message);
+  const latestPosition = positionOf(message);
   const isExact = debounceMsOf(message) !== undefined;
-  return { earliest: isExact ? latest : { ...latest, atMs: firstPublishMsOf(message) }, latest };
+  return {
+    earliest: isExact ? latestPosition : { ...latestPosition, atMs: firstPublishMsOf(message) },
+    latest: latestPosition,
+  };
 }

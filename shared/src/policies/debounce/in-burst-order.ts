@@ -28,23 +28,25 @@ export function inBurstOrder(ledger: Ledger, clock: Clock): RunBurst {
     const ref = startedBurstRef(context, key);
     const id = entryId(ref);
     const lease = { token: randomUUID(), leaseMs: LEASE_MS };
-    const start = startBurst(ref, positionRangeOf(message), lease);
+    const startChange = startBurst(ref, positionRangeOf(message), lease);
     // The handler keeps at least half of the delivery's time.
     const waitMs = Math.min(WAIT_BUDGET_MS, (deadline - clock.monotonic()) / 2);
     const { answer, sentAt } = await waiters.poll(id, clock.monotonic() + waitMs, signal, async () => {
-      const { answer: state } = await ledger.change(id, start);
+      const { answer: state } = await ledger.change(id, startChange);
       return { answer: state, isBusy: state === 'busy' };
     });
     if (answer === 'stale') return ack('stale');
     if (answer === 'busy') return retry(inProgressElsewhere('Another burst of this key is still running.'));
 
-    const held = { request: { key: id, leaseMs: LEASE_MS } };
-    const renew = async (_held: typeof held, nonce: number) => {
+    const heldClaim = { request: { key: id, leaseMs: LEASE_MS } };
+    const renewLease = async (_held: typeof heldClaim, nonce: number) => {
       const { answer: state } = await ledger.change(id, renewBurst(lease));
-      return state === 'lost' ? ({ kind: 'lost' } as const) : ({ kind: 'renewed', held, nonce } as const);
+      return state === 'lost'
+        ? ({ kind: 'lost' } as const)
+        : ({ kind: 'renewed', held: heldClaim, nonce } as const);
     };
-    const heldLease = holdLease({ renew }, clock, {
-      held,
+    const heldLease = holdLease({ renew: renewLease }, clock, {
+      held: heldClaim,
       sentAt,
       deliveryDeadline: deadline,
       parent: signal,

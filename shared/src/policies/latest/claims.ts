@@ -43,53 +43,57 @@ function findRejection(
 }
 
 /** The operations of one delivery on the record of its key. */
-export type VersionClaim = HeldClaims & Readonly<{ claim(mayStart: boolean): Promise<VersionClaimResult> }>;
+export type VersionClaim = HeldClaims & Readonly<{ claim(canStart: boolean): Promise<VersionClaimResult> }>;
 
 export function versionClaim(store: LatestStore, request: VersionRequest, version: Version): VersionClaim {
   const { key, owner, fingerprint, messageId, leaseMs, retentionMs } = request;
   const fields = { version: version.text, owner, fingerprint, messageId, leaseMs, retentionMs };
-  const write = (state: LatestRecord['state'], revision: string | undefined, nonce = 0) =>
+  const writeRecord = (state: LatestRecord['state'], revision: string | undefined, nonce = 0) =>
     store.write(key, { ...fields, state, nonce }, revision);
 
   /** Returns false if another delivery has taken the key. */
-  const finish = async (state: 'done' | 'failed', { revision }: HeldClaim): Promise<boolean> => {
-    for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
-      if ((await write(state, revision)).kind === 'written') return true;
-      const stored = await store.read(key);
-      if (stored?.record.owner !== owner) return false;
-      if (stored.record.state !== 'running') return true;
-      revision = stored.revision;
+  const finishVersion = async (state: 'done' | 'failed', { revision }: HeldClaim): Promise<boolean> => {
+    for (let conflictCount = 0; conflictCount < MAX_CONFLICTS; conflictCount += 1) {
+      if ((await writeRecord(state, revision)).kind === 'written') return true;
+      const storedRecord = await store.read(key);
+      if (storedRecord?.record.owner !== owner) return false;
+      if (storedRecord.record.state !== 'running') return true;
+      revision = storedRecord.revision;
     }
     throw storeUnavailable(`Could not mark the version as ${state} after ${MAX_CONFLICTS} write conflicts.`);
   };
 
   return {
-    async claim(mayStart) {
-      for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
-        const stored = await store.read(key);
-        const rejection = stored && findRejection(stored, request, version);
+    async claim(canStart) {
+      for (let conflictCount = 0; conflictCount < MAX_CONFLICTS; conflictCount += 1) {
+        const storedRecord = await store.read(key);
+        const rejection = storedRecord && findRejection(storedRecord, request, version);
         if (rejection !== undefined) return rejection;
-        if (!mayStart) break;
-        const written = await write('running', stored?.revision);
-        if (written.kind === 'refused') continue;
-        const { revision } = written;
+        if (!canStart) break;
+        const writeResult = await writeRecord('running', storedRecord?.revision);
+        if (writeResult.kind === 'refused') continue;
+        const { revision } = writeResult;
         const fencingToken = store.tokenOf(revision);
         return { kind: 'claimed', held: { request, revision }, fencingToken, adopted: false };
       }
       return { kind: 'inProgress', remainingMs: 0 };
     },
     async renew({ revision }, nonce) {
-      const written = await write('running', revision, nonce);
-      if (written.kind === 'written') {
-        return { kind: 'renewed', held: { request, revision: written.revision }, nonce };
+      const writeResult = await writeRecord('running', revision, nonce);
+      if (writeResult.kind === 'written') {
+        return { kind: 'renewed', held: { request, revision: writeResult.revision }, nonce };
       }
-      const stored = await store.read(key);
-      if (stored?.record.owner !== owner) return { kind: 'lost' };
-      return { kind: 'renewed', held: { request, revision: stored.revision }, nonce: stored.record.nonce };
+      const storedRecord = await store.read(key);
+      if (storedRecord?.record.owner !== owner) return { kind: 'lost' };
+      return {
+        kind: 'renewed',
+        held: { request, revision: storedRecord.revision },
+        nonce: storedRecord.record.nonce,
+      };
     },
-    complete: async (held) => ((await finish('done', held)) ? 'completed' : 'stolen'),
+    complete: async (held) => ((await finishVersion('done', held)) ? 'completed' : 'stolen'),
     async release(held) {
-      await finish('failed', held);
+      await finishVersion('failed', held);
     },
   };
 }

@@ -13,7 +13,7 @@ import type { FirestoreClaimsOptions } from '../../dedup/firestore/index.ts';
 import { checkedFirestore, sdkOf } from '../../firestore/client-sdk.ts';
 import { toStoreUnavailableError } from '../../firestore/errors.ts';
 import { versionPrecondition, timestampAt, toVersion } from '../../firestore/timestamps.ts';
-import { documentTurns } from '../../firestore/batched-documents.ts';
+import { createBatchedDocuments } from '../../firestore/batched-documents.ts';
 import { dataOf } from '../../firestore/values.ts';
 import type { LatestRecord, LatestStore } from './store.ts';
 
@@ -37,7 +37,7 @@ export function firestoreLatest(firestore: Firestore, options: FirestoreClaimsOp
   const { collection = 'pubsub-guarantees-claims', callTimeout = '5s', clock = systemClock() } = options;
   const timeoutMs = toMilliseconds(callTimeout, 'callTimeout');
   const sdk = sdkOf(client);
-  const documents = documentTurns(client.collection(collection));
+  const documents = createBatchedDocuments(client.collection(collection));
 
   return {
     async read(id) {
@@ -65,11 +65,11 @@ export function firestoreLatest(firestore: Firestore, options: FirestoreClaimsOp
         writtenAt: sdk.FieldValue.serverTimestamp(),
         expiresAt: timestampAt(sdk, clock.now() + retentionMs + TTL_MARGIN_MS),
       };
-      const send = () =>
+      const sendWrite = () =>
         revision === undefined
           ? documents.create(id, fields)
           : documents.update(id, fields, versionPrecondition(sdk, revision));
-      return createClaimTimeBudget(clock, timeoutMs, 'the write of a version')(() => tryWrite(send));
+      return createClaimTimeBudget(clock, timeoutMs, 'the write of a version')(() => tryWrite(sendWrite));
     },
     // Microseconds, like the tokens of claims.
     tokenOf: (revision) => revision.slice(0, -3),

@@ -31,8 +31,8 @@ export function memoryLatest(options: Readonly<{ clock?: Clock }> = {}): LatestS
       if (entry === undefined) return undefined;
       return { record: entry.record, revision: entry.revision, ageMs: clock.monotonic() - entry.writtenAt };
     },
-    async write(id, record, expected) {
-      if (entries.get(id)?.revision !== expected) return { kind: 'refused' };
+    async write(id, record, expectedRevision) {
+      if (entries.get(id)?.revision !== expectedRevision) return { kind: 'refused' };
       // Microseconds, so that fencing tokens keep growing after a restart.
       lastRevision = Math.max(lastRevision + 1, Math.floor(clock.now() * 1_000));
       const revision = String(lastRevision);

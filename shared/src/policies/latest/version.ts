@@ -11,7 +11,7 @@ export function parseVersion(text: string): Version | undefined {
   if (parseTimestamp(text) === undefined) return undefined;
   // parseTimestamp rounds to milliseconds, so the fraction is added separately.
   const [fraction = ''] = /\.\d+/.exec(text) ?? [];
-  const wholeMs = parseTimestamp(text.replace(fraction, '')) ?? 0;
-  const value = BigInt(wholeMs) * 1_000_000n + BigInt(fraction.slice(1).padEnd(9, '0'));
+  const wholeSecondsMs = parseTimestamp(text.replace(fraction, '')) ?? 0;
+  const value = BigInt(wholeSecondsMs) * 1_000_000n + BigInt(fraction.slice(1).padEnd(9, '0'));
   return { text, kind: 'time', value };
 }

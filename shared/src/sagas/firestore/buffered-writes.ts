@@ -25,9 +25,9 @@ export function bufferedTransactions(): StepRecords<Transaction>['buffered'] {
   };
 }
 
-function createWriteBuffer(inner: Transaction): WriteBuffer {
+function createWriteBuffer(realTransaction: Transaction): WriteBuffer {
   const writes: (() => unknown)[] = [];
-  const transaction: Transaction = new Proxy(inner, {
+  const transaction: Transaction = new Proxy(realTransaction, {
     get(target, name) {
       const value: unknown = Reflect.get(target, name, target);
       if (typeof value !== 'function') return value;

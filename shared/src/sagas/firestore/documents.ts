@@ -168,34 +168,34 @@ export function recordOf(snapshot: DocumentSnapshot): StepRecord | undefined {
   };
 }
 
-type Checks = Readonly<Record<string, (value: unknown) => boolean>>;
+type FieldChecks = Readonly<Record<string, (value: unknown) => boolean>>;
 
 const isString = (value: unknown): boolean => typeof value === 'string';
 const isNonNegativeInteger = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 0;
 const isTime = (value: unknown): boolean => typeof value === 'number' && Number.isFinite(value);
 const isBoolean = (value: unknown): boolean => typeof value === 'boolean';
 const orNull =
-  (check: (value: unknown) => boolean) =>
+  (isValidValue: (value: unknown) => boolean) =>
   (value: unknown): boolean =>
-    value === null || check(value);
+    value === null || isValidValue(value);
 const hasShape =
-  (checks: Checks) =>
+  (checks: FieldChecks) =>
   (value: unknown): boolean =>
     typeof value === 'object' && value !== null && findInvalidField(value, checks) === undefined;
 const listOf =
-  (check: (value: unknown) => boolean) =>
+  (isValidValue: (value: unknown) => boolean) =>
   (value: unknown): boolean =>
-    Array.isArray(value) && value.every(check);
+    Array.isArray(value) && value.every(isValidValue);
 const mapOf =
-  (check: (value: unknown) => boolean) =>
+  (isValidValue: (value: unknown) => boolean) =>
   (value: unknown): boolean =>
-    typeof value === 'object' && value !== null && Object.values(value).every(check);
+    typeof value === 'object' && value !== null && Object.values(value).every(isValidValue);
 const isOneOf =
-  (accepted: ReadonlySet<unknown>) =>
+  (acceptedValues: ReadonlySet<unknown>) =>
   (value: unknown): boolean =>
-    accepted.has(value);
+    acceptedValues.has(value);
 
-const STEP_CHECKS: Checks = {
+const STEP_CHECKS: FieldChecks = {
   status: isOneOf(STEP_STATUSES),
   attempt: isNonNegativeInteger,
   body: orNull(isString),
@@ -206,7 +206,7 @@ const STEP_CHECKS: Checks = {
   problem: orNull(isString),
 };
 
-const INSTANCE_CHECKS: Checks = {
+const INSTANCE_CHECKS: FieldChecks = {
   consumer: isString,
   saga: isString,
   id: isString,
@@ -237,7 +237,7 @@ const INSTANCE_CHECKS: Checks = {
   atMs: isTime,
 };
 
-const RECORD_CHECKS: Checks = {
+const RECORD_CHECKS: FieldChecks = {
   consumer: isString,
   saga: isString,
   id: isString,
@@ -248,15 +248,20 @@ const RECORD_CHECKS: Checks = {
   body: orNull(isString),
 };
 
-const findInvalidField = (value: object, checks: Checks): string | undefined =>
+const findInvalidField = (value: object, checks: FieldChecks): string | undefined =>
   Object.entries(checks).find(([name, isValid]) => !isValid(Reflect.get(value, name)))?.[0];
 
-function assertReadable(snapshot: DocumentSnapshot, code: string, data: DocumentData, checks: Checks): void {
-  const field = data['v'] === FORMAT_VERSION ? findInvalidField(data, checks) : 'v';
-  if (field === undefined) return;
+function assertReadable(
+  snapshot: DocumentSnapshot,
+  code: string,
+  data: DocumentData,
+  checks: FieldChecks,
+): void {
+  const invalidField = data['v'] === FORMAT_VERSION ? findInvalidField(data, checks) : 'v';
+  if (invalidField === undefined) return;
   const problem =
-    field === 'v'
+    invalidField === 'v'
       ? `it has the unknown format version ${String(data['v'])}`
-      : `its field ${field} is missing or invalid`;
+      : `its field ${invalidField} is missing or invalid`;
   throw new TransientError(code, `Cannot read document ${snapshot.ref.path}: ${problem}.`);
 }

@@ -91,8 +91,8 @@ export function firestoreSagas(
     due: (consumer, shard, graceMs, limit, after) =>
       calls.call('query of sagas to wake', async () => {
         const range = dueRange(consumer, shard, calls.clock.now() + skewMs - graceMs);
-        const page = inRange(instances, range, limit, after);
-        const { docs, readTime } = limitResults(limit, await selectFields(page, 'saga', 'id').get());
+        const pageQuery = inRange(instances, range, limit, after);
+        const { docs, readTime } = limitResults(limit, await selectFields(pageQuery, 'saga', 'id').get());
         skewMs = readTime.toMillis() - calls.clock.now();
         const items = docs.map((document) => ({
           ref: { consumer, saga: String(document.get('saga')), id: String(document.get('id')) },
@@ -109,7 +109,7 @@ export function firestoreSagas(
         );
         const pageInstances = docs
           .map((document) => instanceOf(document))
-          .filter((parsed) => parsed !== undefined);
+          .filter((parsedInstance) => parsedInstance !== undefined);
         const items = pageInstances.filter((instance) => matchesQuery(instance, query));
         return pageOf(docs, range.field, query.limit, items);
       }),

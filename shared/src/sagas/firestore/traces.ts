@@ -66,8 +66,14 @@ export function firestoreTraces(
   return {
     isKnownIn: async (transaction, id) => (await transaction.get(traceHeadDocument(id))).exists,
     beginIn(transaction, id) {
-      const now = sdk.FieldValue.serverTimestamp();
-      const fields = { ...commonFields(id), beganAt: now, openSince: now, end: null, endedAt: null };
+      const serverTime = sdk.FieldValue.serverTimestamp();
+      const fields = {
+        ...commonFields(id),
+        beganAt: serverTime,
+        openSince: serverTime,
+        end: null,
+        endedAt: null,
+      };
       transaction.set(traceHeadDocument(id), fields);
     },
     endIn(transaction, id, end) {
@@ -94,9 +100,9 @@ export function firestoreTraces(
       }),
     open: (minAgeMs, limit, after) =>
       calls.call('query of open traces', async () => {
-        const cutoff = sdk.Timestamp.fromMillis(calls.clock.now() - minAgeMs);
+        const cutoffTime = sdk.Timestamp.fromMillis(calls.clock.now() - minAgeMs);
         const query = traces
-          .where('openSince', '<=', cutoff)
+          .where('openSince', '<=', cutoffTime)
           .orderBy('openSince')
           .orderBy(sdk.FieldPath.documentId())
           .limit(limit);
@@ -138,8 +144,8 @@ function rowOf(snapshot: DocumentSnapshot): TraceRow {
     (causationId === null || typeof causationId === 'string') &&
     Array.isArray(sent);
   if (v !== FORMAT_VERSION || !isValid || atMs === undefined) throw unreadableTraceError(snapshot);
-  const cause = causationId === null ? {} : { causationId };
-  return { correlationId, consumer, dedupId, ...cause, outcome, sent, atMs };
+  const causationField = causationId === null ? {} : { causationId };
+  return { correlationId, consumer, dedupId, ...causationField, outcome, sent, atMs };
 }
 
 const unreadableTraceError = ({ ref }: DocumentSnapshot): TransientError =>

@@ -65,13 +65,13 @@ export function memorySagas(inbox: InboxStorage, options: Readonly<{ clock?: Clo
       toBytes(text).compare(toBytes(from)) >= 0 &&
       toBytes(text).compare(toBytes(to)) < 0 &&
       (after === '' || toBytes(text).compare(toBytes(after)) > 0);
-    const matches = liveInstances()
+    const matchingEntries = liveInstances()
       .map((instance): [string | null, Instance] => [sortKeys(instance, shards)[field], instance])
       .filter((pair): pair is [string, Instance] => pair[0] !== null && isKeyInRange(pair[0]))
       .toSorted(([left], [right]) => toBytes(left).compare(toBytes(right)));
-    const items = matches.slice(0, limit);
+    const items = matchingEntries.slice(0, limit);
     const next = items.at(-1)?.[0];
-    return { items, ...(matches.length > limit && next !== undefined && { next }) };
+    return { items, ...(matchingEntries.length > limit && next !== undefined && { next }) };
   };
 
   return {
@@ -94,8 +94,8 @@ export function memorySagas(inbox: InboxStorage, options: Readonly<{ clock?: Clo
     },
     async due(consumer, shard, graceMs, limit, after) {
       const { items, ...rest } = queryRange(dueRange(consumer, shard, clock.now() - graceMs), limit, after);
-      const due = items.map(([text, { ref }]) => ({ ref, wakeAtMs: dueMsOf(text) }));
-      return { items: due, ...rest };
+      const dueInstances = items.map(([text, { ref }]) => ({ ref, wakeAtMs: dueMsOf(text) }));
+      return { items: dueInstances, ...rest };
     },
     async list(query) {
       const { items, ...rest } = queryRange(listRange(query), query.limit, query.after);
@@ -121,7 +121,7 @@ export function memoryStepRecords(inbox: InboxStorage): MemoryStepRecords {
     writeIn: (transaction, record) => transaction.set(storageKeyOf(record.ref), record),
     async buffered(transaction, work) {
       const writes: (() => void)[] = [];
-      const inner: MemoryTransaction = {
+      const bufferedTransaction: MemoryTransaction = {
         async get(id) {
           if (writes.length > 0) throw new Error('A transaction must do all its reads before its writes.');
           return transaction.get(id);
@@ -129,7 +129,7 @@ export function memoryStepRecords(inbox: InboxStorage): MemoryStepRecords {
         set: (id, value) => void writes.push(() => transaction.set(id, value)),
         delete: (id) => void writes.push(() => transaction.delete(id)),
       };
-      const { result, isKept } = await work(inner);
+      const { result, isKept } = await work(bufferedTransaction);
       if (isKept) for (const write of writes) write();
       return result;
     },

@@ -11,7 +11,7 @@ import {
   type TraceStore,
 } from '../trace-store.ts';
 
-type End = Readonly<{ end: TraceEnd; endedAtMs: number }>;
+type StoredEnd = Readonly<{ end: TraceEnd; endedAtMs: number }>;
 
 /**
  * Creates an in-memory trace store for tests. Its traces never expire. Throws ConfigError for an invalid option.
@@ -33,15 +33,15 @@ export function memoryTraces(
 
   const headOf = (correlationId: string): TraceHead | undefined => {
     const beganAtMs = inbox.peek(beginKey(correlationId)) as number | undefined;
-    const end = inbox.peek(endKey(correlationId)) as End | undefined;
+    const end = inbox.peek(endKey(correlationId)) as StoredEnd | undefined;
     if (beganAtMs === undefined && end === undefined) return undefined;
     return { correlationId, ...(beganAtMs !== undefined && { beganAtMs }), ...end };
   };
 
   return {
     async isKnownIn(transaction, id) {
-      const [beginning, end] = [await transaction.get(beginKey(id)), await transaction.get(endKey(id))];
-      return beginning !== undefined || end !== undefined;
+      const [beginRecord, end] = [await transaction.get(beginKey(id)), await transaction.get(endKey(id))];
+      return beginRecord !== undefined || end !== undefined;
     },
     beginIn: (transaction, id) =>
       transaction.set(beginKey(id), (atMs: number) => {
@@ -49,15 +49,15 @@ export function memoryTraces(
         return atMs;
       }),
     endIn: (transaction, id, end) =>
-      transaction.set(endKey(id), (endedAtMs: number): End => {
+      transaction.set(endKey(id), (endedAtMs: number): StoredEnd => {
         correlationIds.add(id);
         return { end, endedAtMs };
       }),
     writeIn(transaction, row) {
       const name = `trace-row/${traceRowId(row)}`;
       transaction.set(name, (atMs: number): TraceRow => {
-        const names = rowKeysByCorrelationId.get(row.correlationId) ?? new Set<string>();
-        rowKeysByCorrelationId.set(row.correlationId, names.add(name));
+        const rowKeys = rowKeysByCorrelationId.get(row.correlationId) ?? new Set<string>();
+        rowKeysByCorrelationId.set(row.correlationId, rowKeys.add(name));
         return { ...row, atMs };
       });
     },
@@ -68,15 +68,15 @@ export function memoryTraces(
       return { head: headOf(id), rows: sortByCommitTime(traceRows) };
     },
     async open(minAgeMs, limit, after) {
-      const heads = [...correlationIds]
+      const openHeads = [...correlationIds]
         .map((id) => headOf(id))
         .filter((head): head is TraceHead & { beganAtMs: number } => head?.beganAtMs !== undefined)
         .filter(({ end, beganAtMs }) => end === undefined && beganAtMs <= clock.now() - minAgeMs)
         .map((head) => ({ head, token: `${String(head.beganAtMs).padStart(16, '0')}/${head.correlationId}` }))
         .filter(({ token }) => after === undefined || token > after)
         .toSorted((left, right) => (left.token < right.token ? -1 : 1));
-      const page = heads.slice(0, limit);
-      const next = heads.length > limit ? page.at(-1)?.token : undefined;
+      const page = openHeads.slice(0, limit);
+      const next = openHeads.length > limit ? page.at(-1)?.token : undefined;
       return { items: page.map(({ head }) => head), ...(next !== undefined && { next }) };
     },
   };

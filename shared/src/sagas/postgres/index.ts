@@ -41,7 +41,7 @@ export type PostgresSagas = SagaStore<PostgresTransaction> &
   }>;
 
 /** Postgres indexes need no sharding. */
-const SHARDS = 1;
+const SHARD_COUNT = 1;
 /** Replaces `MAX_CODE_POINT`, which only a UTF-8 database can represent. Sort keys contain only ASCII characters below it. */
 const MAX_ASCII_CHARACTER = '~';
 const CONTENTION_BACKOFF: BackoffRange = { minMs: 20, maxMs: 1_000 };
@@ -82,7 +82,7 @@ export function postgresSagas(
 
   return {
     ...(projectId !== undefined && { project: () => projectId }),
-    shards: SHARDS,
+    shards: SHARD_COUNT,
     async readIn(tx, ref) {
       const id = instanceId(ref);
       const operation = 'a saga';
@@ -101,7 +101,7 @@ export function postgresSagas(
         const problem = 'Attribute sagaId contains U+0000, which Postgres cannot store. Use another ID.';
         throw new PermanentError('INVALID_ATTRIBUTE', problem);
       }
-      const { wake, byState } = sortKeys(instance, SHARDS);
+      const { wake, byState } = sortKeys(instance, SHARD_COUNT);
       const text = `insert into ${s}.saga as t (id, v, consumer, saga, saga_id, state, version, started_ms, instance,
           written_ms, wake, by_state, expires_ms)
         values ($1, ${FORMAT_VERSION}, $2, $3, $4, $5, $6, $7::bigint, $8::json, ${nowSql}, $9, $10, $11::bigint)
@@ -172,8 +172,8 @@ export function postgresSagas(
       const items = pageRows
         .map(({ stored }) => instanceOf(stored))
         .filter((instance) => matchesQuery(instance, listQuery));
-      const last = pageRows.at(-1);
-      const next = pageRows.length === listQuery.limit || last?.isFull === true ? last?.key : undefined;
+      const lastRow = pageRows.at(-1);
+      const next = pageRows.length === listQuery.limit || lastRow?.isFull === true ? lastRow?.key : undefined;
       return { items, ...(next !== undefined && { next }) };
     },
     deleteExpired: cleanup.deleteExpired,
@@ -226,19 +226,19 @@ export function postgresStepRecords(
     body ?? null,
   ];
   const operation = 'a step record';
-  const read = async (tx: PostgresTransaction, ref: StepRef): Promise<StepRecord | undefined> => {
-    const found = await readForUpdate<StoredStep>(tx, {
+  const readStepRecord = async (tx: PostgresTransaction, ref: StepRef): Promise<StepRecord | undefined> => {
+    const storedStep = await readForUpdate<StoredStep>(tx, {
       what: operation,
       text: selectSql,
       id: stepRecordId(ref),
       scope: schema,
     });
-    return found && { ...recordOf(found), ref };
+    return storedStep && { ...recordOf(storedStep), ref };
   };
 
   return {
     ...(projectId !== undefined && { project: () => projectId }),
-    readIn: read,
+    readIn: readStepRecord,
     writeIn(tx, record) {
       sendInTransaction(tx, upsertSql, valuesOf(record));
       cleanup.wrote();
@@ -261,7 +261,7 @@ export function postgresStepRecords(
         try {
           return await runAndCommit(await begin(), async ({ query }) => {
             const tx = asQueries(query, operation);
-            const { answer, record } = rule(await read(tx, ref));
+            const { answer, record } = rule(await readStepRecord(tx, ref));
             if (record !== undefined) await statementIn(tx, operation, upsertSql, valuesOf(record));
             return answer;
           });

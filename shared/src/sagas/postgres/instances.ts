@@ -15,35 +15,35 @@ import type { StepRecord, StepRecordState } from '../step-records.ts';
 /** The format version of instances and step records. */
 export const FORMAT_VERSION = 1;
 
-type Check = (value: unknown) => boolean;
-type Checks<Shape> = Readonly<Record<keyof Shape, Check>>;
+type ValuePredicate = (value: unknown) => boolean;
+type FieldChecks<Shape> = Readonly<Record<keyof Shape, ValuePredicate>>;
 
-const isString: Check = (value) => typeof value === 'string';
-const isCount: Check = (value) => Number.isSafeInteger(value) && Number(value) >= 0;
-const isTime: Check = (value) => typeof value === 'number' && Number.isFinite(value);
-const isObject: Check = (value) => typeof value === 'object' && value !== null;
-const isTrue: Check = (value) => value === true;
+const isString: ValuePredicate = (value) => typeof value === 'string';
+const isCount: ValuePredicate = (value) => Number.isSafeInteger(value) && Number(value) >= 0;
+const isTime: ValuePredicate = (value) => typeof value === 'number' && Number.isFinite(value);
+const isObject: ValuePredicate = (value) => typeof value === 'object' && value !== null;
+const isTrue: ValuePredicate = (value) => value === true;
 const optional =
-  (check: Check): Check =>
+  (isValidValue: ValuePredicate): ValuePredicate =>
   (value) =>
-    value === undefined || check(value);
+    value === undefined || isValidValue(value);
 const isOneOf =
-  <Value extends string>(...accepted: readonly Value[]): Check =>
+  <Value extends string>(...acceptedValues: readonly Value[]): ValuePredicate =>
   (value) =>
-    accepted.some((candidate) => candidate === value);
+    acceptedValues.some((candidate) => candidate === value);
 const listOf =
-  (check: Check): Check =>
+  (isValidValue: ValuePredicate): ValuePredicate =>
   (value) =>
-    Array.isArray(value) && value.every(check);
+    Array.isArray(value) && value.every(isValidValue);
 const hasShape =
-  <Shape>(checks: Checks<Shape>): Check =>
+  <Shape>(checks: FieldChecks<Shape>): ValuePredicate =>
   (value) =>
     isObject(value) && findInvalidField(value as object, checks) === undefined;
 
-const findInvalidField = <Shape>(value: object, checks: Checks<Shape>): string | undefined =>
-  Object.entries<Check>(checks).find(([name, isValid]) => !isValid(Reflect.get(value, name)))?.[0];
+const findInvalidField = <Shape>(value: object, checks: FieldChecks<Shape>): string | undefined =>
+  Object.entries<ValuePredicate>(checks).find(([name, isValid]) => !isValid(Reflect.get(value, name)))?.[0];
 
-const STEP_CHECKS: Checks<StepState> = {
+const STEP_CHECKS: FieldChecks<StepState> = {
   status: isOneOf<StepStatus>(
     'idle',
     'skipped',
@@ -63,7 +63,7 @@ const STEP_CHECKS: Checks<StepState> = {
   problem: optional(isString),
 };
 
-const INSTANCE_CHECKS: Checks<Instance> = {
+const INSTANCE_CHECKS: FieldChecks<Instance> = {
   ref: hasShape<Instance['ref']>({ consumer: isString, saga: isString, id: isString }),
   version: isCount,
   startHash: isString,
@@ -112,13 +112,14 @@ export type StoredInstance = Readonly<{ id: string; v: number; writtenMs: number
 
 /** Throws TransientError `UNREADABLE_SAGA`. */
 export function instanceOf({ id, v, writtenMs, instance }: StoredInstance): Instance {
-  const field =
+  const invalidField =
     v !== FORMAT_VERSION
       ? 'v'
       : isObject(instance)
         ? findInvalidField(instance as object, INSTANCE_CHECKS)
         : 'instance';
-  if (field !== undefined) throw unreadableRowError('UNREADABLE_SAGA', `the saga ${id}`, field, v);
+  if (invalidField !== undefined)
+    throw unreadableRowError('UNREADABLE_SAGA', `the saga ${id}`, invalidField, v);
   return withCommitTime(instance as Instance, writtenMs);
 }
 
@@ -136,8 +137,8 @@ export type StoredStep = Readonly<{
 }>;
 
 /** Throws TransientError `UNREADABLE_STEP`. */
-export function recordOf(stored: StoredStep): StepRecord {
-  const { id, v, consumer, saga, sagaId, step, state, reply, code, body } = stored;
+export function recordOf(storedStep: StoredStep): StepRecord {
+  const { id, v, consumer, saga, sagaId, step, state, reply, code, body } = storedStep;
   if (v !== FORMAT_VERSION || !isRecordState(state))
     throw unreadableRowError(
       'UNREADABLE_STEP',
@@ -157,12 +158,12 @@ export function recordOf(stored: StoredStep): StepRecord {
 function unreadableRowError(
   code: 'UNREADABLE_SAGA' | 'UNREADABLE_STEP',
   subject: string,
-  field: string,
+  invalidField: string,
   version: number,
 ): TransientError {
   const problem =
-    field === 'v'
+    invalidField === 'v'
       ? `it has the unknown format version ${version}`
-      : `its field ${field} is missing or invalid`;
+      : `its field ${invalidField} is missing or invalid`;
   return new TransientError(code, `Cannot read ${subject}: ${problem}.`);
 }

@@ -68,7 +68,7 @@ export function setUpSagaStore(pool: PostgresPool, options: PostgresSagasOptions
     current: SAGAS_VERSION,
   });
   // A row of another format stays, because only that format's code knows when it expires.
-  const statements = EXPIRING_TABLES.map(
+  const cleanupStatements = EXPIRING_TABLES.map(
     (
       name,
     ) => `with x as (delete from ${quotedSchema}.${name} where id = any (array(select id from ${quotedSchema}.${name}
@@ -84,6 +84,6 @@ export function setUpSagaStore(pool: PostgresPool, options: PostgresSagasOptions
     query,
     // A lock wait ends before the call timeout, so it is retried as contention.
     begin: () => begin({ timeoutMs: callTimeoutMs, lockTimeoutMs: callTimeoutMs / 2 }),
-    cleanup: expiryCleanup({ query, clock, log, event: 'saga_tidy_failed', statements }),
+    cleanup: expiryCleanup({ query, clock, log, event: 'saga_tidy_failed', statements: cleanupStatements }),
   };
 }

@@ -14,7 +14,7 @@ export const SAGAS_VERSION = 1;
 const STORAGE_PARAMETERS = `with (fillfactor = 70, autovacuum_vacuum_scale_factor = 0.01, autovacuum_vacuum_threshold = 1000,
   autovacuum_vacuum_cost_delay = 0)`;
 
-function sagaTables(name: string): readonly string[] {
+function sagaTableStatements(name: string): readonly string[] {
   const quotedSchema = quote(name);
   return [
     `create function ${quotedSchema}.saga_now_ms() returns bigint language sql volatile as $$
@@ -87,7 +87,7 @@ export const EXPIRING_TABLES = ['saga', 'saga_step', 'saga_trace', 'saga_trace_r
 export const SAGA_TABLES: StoreTables = {
   defaultSchema: 'sagas',
   table: 'saga_version',
-  migrations: (schema) => [{ version: SAGAS_VERSION, statements: sagaTables(schema) }],
+  migrations: (schema) => [{ version: SAGAS_VERSION, statements: sagaTableStatements(schema) }],
   privileges: {
     tables: Object.fromEntries(EXPIRING_TABLES.map((table) => [table, READ_WRITE])),
     functions: ['saga_now_ms'],

@@ -106,19 +106,19 @@ export function postgresTraces(
         rows: sortByCommitTime(rows.map((row) => rowOf(row, correlationId))),
       };
     },
-    async open(olderMs, limit, after) {
+    async open(minAgeMs, limit, after) {
       const [beganAtMs, id] = cursorOf(after);
       const text = `select json_build_object('id', t.id, 'head', ${TRACE_HEAD_SQL})::text as answer from ${s}.saga_trace t
         where t.ending is null and t.began_ms is not null and t.began_ms <= ${nowSql} - $1::bigint
           and (t.began_ms, t.id) > ($2::bigint, $3) order by t.began_ms, t.id limit $4`;
-      const rows = await query('open traces', text, [Math.ceil(olderMs), beganAtMs, id, limit]);
+      const rows = await query('open traces', text, [Math.ceil(minAgeMs), beganAtMs, id, limit]);
       const pageRows = rows.map((row) =>
         jsonOf<Readonly<{ id: string; head: StoredTraceHead }>>(row, 'answer'),
       );
       const items = pageRows.map(({ head }) => headOf(head));
-      const last = pageRows.at(-1);
-      if (pageRows.length < limit || last === undefined) return { items };
-      return { items, next: `${last.head.beganMs}/${last.id}` };
+      const lastRow = pageRows.at(-1);
+      if (pageRows.length < limit || lastRow === undefined) return { items };
+      return { items, next: `${lastRow.head.beganMs}/${lastRow.id}` };
     },
   };
 }

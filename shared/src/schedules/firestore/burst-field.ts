@@ -3,7 +3,7 @@ import type { Burst, Rank } from '../entry.ts';
 
 type StoredBurst = Readonly<{ atMs: number; id: string; rank: Rank | null; seen: string }>;
 
-const SEEN_ITEM = /([\w-]+):(\d+)/g;
+const SEEN_ITEM_PATTERN = /([\w-]+):(\d+)/g;
 
 export const encodeBurst = ({ position, rank, seen }: Burst): StoredBurst => ({
   atMs: position.atMs,
@@ -15,7 +15,10 @@ export const encodeBurst = ({ position, rank, seen }: Burst): StoredBurst => ({
 export const decodeBurst = ({ atMs, id, rank, seen }: StoredBurst): Burst => ({
   position: { atMs, id },
   ...(rank !== null && { rank }),
-  seen: [...seen.matchAll(SEEN_ITEM)].map(([, hash = '', time]) => ({ id: hash, atMs: Number(time) })),
+  seen: [...seen.matchAll(SEEN_ITEM_PATTERN)].map(([, hash = '', time]) => ({
+    id: hash,
+    atMs: Number(time),
+  })),
 });
 
 export function isStoredBurst(value: unknown): value is StoredBurst {

@@ -24,9 +24,9 @@ import type { FirestoreSdk } from '../../firestore/client-sdk.ts';
 type StoredDocument = Pick<DocumentSnapshot, 'data' | 'ref'>;
 
 /** The document format. Version 1 has an unsharded `sweep` field, which the sweep does not query. */
-const VERSION = 2;
+const FORMAT_VERSION = 2;
 
-const STATES: ReadonlySet<unknown> = new Set<EntryState>([
+const ENTRY_STATES: ReadonlySet<unknown> = new Set<EntryState>([
   'unscheduled',
   'scheduled',
   'firing',
@@ -48,7 +48,7 @@ export function fieldsOf(
   const { inFlight = [], tried, burstDeadlineMs, burst } = entry;
   const expiryMs = expiresAtMs(entry, times);
   return {
-    v: VERSION,
+    v: FORMAT_VERSION,
     consumer: ref.consumer,
     source: ref.source,
     key: ref.key ?? null,
@@ -65,7 +65,7 @@ export function fieldsOf(
     ...(burst !== undefined && { burst: encodeBurst(burst) }),
     token: firing?.token ?? null,
     until: firing === undefined ? null : timestampAt(sdk, firing.untilMs),
-    inFlight: inFlight.map((run) => ({ ...run })),
+    inFlight: inFlight.map((lease) => ({ ...lease })),
     tried: tried === undefined ? null : { ...tried },
     at: timestampAt(sdk, atMs),
     ...sortKeys(id, entry, times, shards),
@@ -106,14 +106,14 @@ export function entryOf(snapshot: StoredDocument): Entry | undefined {
 export const millisOf = (time: Timestamp): number => time.toMillis();
 
 function describeInvalidField(data: DocumentData): string | undefined {
-  if (data['v'] !== VERSION) return describeVersion(data['v'], VERSION);
+  if (data['v'] !== FORMAT_VERSION) return describeVersion(data['v'], FORMAT_VERSION);
   const isPending = ['unscheduled', 'scheduled', 'firing'].includes(data['state']);
-  const checks: Readonly<Record<string, boolean>> = {
+  const validityByField: Readonly<Record<string, boolean>> = {
     consumer: typeof data['consumer'] === 'string',
     source: typeof data['source'] === 'string',
     key: isStringOrNull(data['key']),
     identity: isStringOrNull(data['identity']),
-    state: STATES.has(data['state']),
+    state: ENTRY_STATES.has(data['state']),
     version: isVersion(data['version']),
     floor: data['floor'] === null || isVersion(data['floor']),
     generation: typeof data['generation'] === 'string' && data['generation'] !== '',
@@ -130,7 +130,7 @@ function describeInvalidField(data: DocumentData): string | undefined {
     tried: data['tried'] === null || isFailedSweepRecord(data['tried']),
     at: isTimestamp(data['at']),
   };
-  const invalidField = Object.entries(checks).find(([, isValid]) => !isValid)?.[0];
+  const invalidField = Object.entries(validityByField).find(([, isValid]) => !isValid)?.[0];
   return invalidField === undefined ? undefined : `its field ${invalidField} is invalid`;
 }
 

@@ -118,8 +118,8 @@ export function firestoreLedger(
     due: (consumer, shard, limit, after) =>
       calls.call('query of schedules to look at', async () => {
         const range = dueRange(consumer, shard, calls.clock.now() + skewMs);
-        const page = selectFields(inRange(entries, range, limit, after), range.field);
-        const { docs, readTime } = limitResults(limit, await page.get());
+        const pageQuery = selectFields(inRange(entries, range, limit, after), range.field);
+        const { docs, readTime } = limitResults(limit, await pageQuery.get());
         skewMs = millisOf(readTime) - calls.clock.now();
         const items = docs.map((document) => ({
           id: document.id,

@@ -31,51 +31,51 @@ export type FailureErrorFactory = (description: string) => Error;
 export async function send<Value>(
   clock: Clock,
   fault: NetworkFault | undefined,
-  apply: () => Promise<Value>,
+  applyRequest: () => Promise<Value>,
   createError: FailureErrorFactory,
 ): Promise<Value> {
-  if (fault === undefined) return apply();
+  if (fault === undefined) return applyRequest();
   switch (fault.kind) {
     case 'none': {
       if (fault.beforeMs !== undefined) await sleep(clock, fault.beforeMs);
-      const value = await apply();
+      const value = await applyRequest();
       if (fault.afterMs !== undefined) await sleep(clock, fault.afterMs);
       return value;
     }
     case 'refused':
       throw createError('the request was lost');
     case 'reply lost':
-      await apply();
+      await applyRequest();
       throw createError('the reply was lost');
     case 'delayed':
-      applyLater(clock, fault.byMs, apply);
+      applyLater(clock, fault.byMs, applyRequest);
       throw createError('the request is on its way');
     case 'repeated':
-      await apply();
-      return apply();
+      await applyRequest();
+      return applyRequest();
     case 'late copy':
-      applyLater(clock, fault.byMs, apply);
-      return apply();
+      applyLater(clock, fault.byMs, applyRequest);
+      return applyRequest();
   }
 }
 
 /** Applies the request later and discards its result. */
-function applyLater(clock: Clock, milliseconds: number, apply: () => Promise<unknown>): void {
-  clock.after(milliseconds, () => void apply().catch(() => undefined));
+function applyLater(clock: Clock, milliseconds: number, applyRequest: () => Promise<unknown>): void {
+  clock.after(milliseconds, () => void applyRequest().catch(() => undefined));
 }
 
 /** Returns the listed faults in order, and starts again after the last one. */
 export function cycleFaults<One>(faults: readonly One[]): () => One | undefined {
-  let calls = 0;
-  return () => faults[(calls += 1) % faults.length];
+  let callCount = 0;
+  return () => faults[(callCount += 1) % faults.length];
 }
 
 /** Assigns faults to calls by name and count. `{ 'commit 2': fault }` affects the second call named `commit`. */
 export function faultsByCall<One>(faults: Readonly<Record<string, One>>): (name: string) => One | undefined {
-  const calls = new Map<string, number>();
+  const callCountsByName = new Map<string, number>();
   return (name) => {
-    const callNumber = (calls.get(name) ?? 0) + 1;
-    calls.set(name, callNumber);
+    const callNumber = (callCountsByName.get(name) ?? 0) + 1;
+    callCountsByName.set(name, callNumber);
     return faults[`${name} ${callNumber}`];
   };
 }

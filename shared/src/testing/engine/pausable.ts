@@ -13,14 +13,14 @@ export function pausable(clock: Clock): PausableClock {
     now: () => clock.now(),
     monotonic: () => clock.monotonic(),
     after(milliseconds, callback) {
-      const fire = (): void => {
-        if (isPaused) overdueTimers.add(fire);
+      const fireTimer = (): void => {
+        if (isPaused) overdueTimers.add(fireTimer);
         else callback();
       };
-      const cancel = clock.after(milliseconds, fire);
+      const cancelTimer = clock.after(milliseconds, fireTimer);
       return () => {
-        cancel();
-        overdueTimers.delete(fire);
+        cancelTimer();
+        overdueTimers.delete(fireTimer);
       };
     },
     pause: () => {
@@ -29,7 +29,7 @@ export function pausable(clock: Clock): PausableClock {
     resume: () => {
       isPaused = false;
       // A timer callback may crash the process, which pauses the clock again. The remaining timers must not fire then.
-      for (const fire of overdueTimers) if (!isPaused && overdueTimers.delete(fire)) fire();
+      for (const fireTimer of overdueTimers) if (!isPaused && overdueTimers.delete(fireTimer)) fireTimer();
     },
   };
 }

@@ -48,7 +48,7 @@ export function startProcess<Request extends string = string>(
   plan: FaultPlan<Request>,
 ): Process<Request> {
   /** Set while the process is paused or dead. Requests and replies wait for this promise. */
-  let paused: Promise<void> | undefined;
+  let pausePromise: Promise<void> | undefined;
   let isAlive = true;
   const processClock = pausable(clock);
 
@@ -56,15 +56,15 @@ export function startProcess<Request extends string = string>(
     if (!isAlive) return;
     isAlive = false;
     processClock.pause();
-    paused = new Promise(() => {});
+    pausePromise = new Promise(() => {});
     plan.died?.();
   };
-  const pass = (request: Request, when: CrashTiming): boolean => {
+  const passCrashPoint = (request: Request, when: CrashTiming): boolean => {
     if (isAlive && plan.dies?.(request, when)) crash();
     return isAlive;
   };
-  const awake = async (): Promise<void> => {
-    while (paused !== undefined) await paused;
+  const waitUntilResumed = async (): Promise<void> => {
+    while (pausePromise !== undefined) await pausePromise;
   };
   const sendWithFault = async <Value>(request: Request, apply: () => Promise<Value>): Promise<Value> => {
     const fault = plan.faultOf?.(request);
@@ -78,32 +78,32 @@ export function startProcess<Request extends string = string>(
   return {
     clock: { now: processClock.now, monotonic: processClock.monotonic, after: processClock.after },
     async call(request, apply) {
-      pass(request, 'before');
-      if (paused !== undefined) await awake();
+      passCrashPoint(request, 'before');
+      if (pausePromise !== undefined) await waitUntilResumed();
       try {
         const value = await sendWithFault(request, apply);
-        pass(request, 'after');
+        passCrashPoint(request, 'after');
         return value;
       } finally {
         // Errors are also delivered only while the process is running.
-        if (paused !== undefined) await awake();
+        if (pausePromise !== undefined) await waitUntilResumed();
       }
     },
-    pass,
-    awake,
+    pass: passCrashPoint,
+    awake: waitUntilResumed,
     alive: () => isAlive,
     crash,
     pause(milliseconds) {
       if (!isAlive) return;
       const { promise, resolve } = Promise.withResolvers<void>();
-      paused = promise;
+      pausePromise = promise;
       processClock.pause();
       clock.after(milliseconds, () => {
-        if (paused === promise) paused = undefined;
+        if (pausePromise === promise) pausePromise = undefined;
         resolve();
         // Replies that arrived during the pause are delivered before overdue timers fire.
         clock.after(0, () => {
-          if (paused === undefined) processClock.resume();
+          if (pausePromise === undefined) processClock.resume();
         });
       });
     },

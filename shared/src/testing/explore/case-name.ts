@@ -31,23 +31,23 @@ export type FaultKind = (typeof FAULT_KINDS)[number];
 
 export type PlannedFault = Readonly<{ step: string; kind: FaultKind }>;
 
-const NONE = 'none';
+const NO_FAULT_CASE = 'none';
 
 const nameOfFault = ({ step, kind }: PlannedFault): string => `${step}=${kind}`;
 
 export const nameOfCase = (faults: readonly PlannedFault[]): string =>
-  faults.length === 0 ? NONE : faults.map(nameOfFault).join(',');
+  faults.length === 0 ? NO_FAULT_CASE : faults.map(nameOfFault).join(',');
 
 const FAULT_PATTERN = /^([^\s=,#@]+#[1-9]\d*(?:@[a-z-]*[1-9]\d*)?)=([a-z-]+)$/;
 
 /** Throws ConfigError if `text` is not a case name. `path` names the source of the text in the error. */
 export function parseCase(path: string, text: string): readonly PlannedFault[] {
-  if (text.trim() === NONE) return [];
+  if (text.trim() === NO_FAULT_CASE) return [];
   return text.split(',').map((part) => {
     const [, step, kind] = FAULT_PATTERN.exec(part.trim()) ?? [];
     const faultKind = FAULT_KINDS.find((candidate) => candidate === kind);
     if (step !== undefined && faultKind !== undefined) return { step, kind: faultKind };
-    const expected = `none, or a comma-separated list of STEP#N=FAULT, where FAULT is one of ${FAULT_KINDS.join(', ')}`;
-    throw describedOptionError(path, JSON.stringify(part), expected);
+    const expectedText = `none, or a comma-separated list of STEP#N=FAULT, where FAULT is one of ${FAULT_KINDS.join(', ')}`;
+    throw describedOptionError(path, JSON.stringify(part), expectedText);
   });
 }

@@ -33,8 +33,8 @@ export type Subscription = Readonly<{
 export type SubscriptionParts = Readonly<{
   world: RunState;
   observed: RunObserver;
-  /** Returns a process for a delivery, avoiding `avoid` if possible. */
-  pick(avoid?: SimulatedProcess): RunningProcess;
+  /** Returns a process for a delivery, avoiding `processToAvoid` if possible. */
+  pick(processToAvoid?: SimulatedProcess): RunningProcess;
   /** Whether messages can overtake each other. */
   canOvertake: boolean;
 }>;
@@ -42,15 +42,15 @@ export type SubscriptionParts = Readonly<{
 /** Longer than a lease of 30 s, so that a redelivery can take over the lease. */
 const ACK_DEADLINE_MS = 60_000;
 const REDELIVERY_AFTER_CRASH_MS = 30_000;
-const BACKOFF = { minMs: 10_000, maxMs: 600_000 };
+const NACK_BACKOFF = { minMs: 10_000, maxMs: 600_000 };
 /** The delay of a message that is overtaken by all the others. */
 const LATE_ARRIVAL_DELAY_MS = 15_000;
 
 export function subscription({ world, observed, pick, canOvertake }: SubscriptionParts): Subscription {
   const { clock } = world;
-  const acknowledged = new Set<Message>();
+  const ackedMessages = new Set<Message>();
   let activeDeliveries = 0;
-  const arrivals: Activity = {
+  const arrivalActivity: Activity = {
     label: 'subscription',
     suffix: '',
     message: undefined,
@@ -58,43 +58,43 @@ export function subscription({ world, observed, pick, canOvertake }: Subscriptio
   };
 
   /** Runs one delivery. Resolves when its outcome is known or it has timed out. */
-  const attempt = (
+  const attemptDelivery = (
     message: Message,
     index: number,
-    avoid: SimulatedProcess | undefined,
+    processToAvoid: SimulatedProcess | undefined,
   ): Promise<'answered' | 'unanswered'> =>
     new Promise((resolve) => {
-      const { machine, deliver } = pick(avoid);
+      const { machine, deliver } = pick(processToAvoid);
       const activity = world.begin(
         DELIVERY,
         index,
         (afterMs) => void deliverDuplicate(message, index, machine, afterMs),
       );
       let hasEnded = false;
-      const end = (result: 'answered' | 'unanswered'): void => {
+      const endDelivery = (result: 'answered' | 'unanswered'): void => {
         if (hasEnded) return;
         hasEnded = true;
-        cancel();
+        cancelAckTimer();
         resolve(result);
       };
-      const cancel = clock.after(ACK_DEADLINE_MS, () => {
+      const cancelAckTimer = clock.after(ACK_DEADLINE_MS, () => {
         if (!hasEnded) world.say('the ack deadline expires', activity);
-        end('unanswered');
+        endDelivery('unanswered');
       });
       machine.onDeath(() => {
-        if (!hasEnded) clock.after(REDELIVERY_AFTER_CRASH_MS, () => end('unanswered'));
+        if (!hasEnded) clock.after(REDELIVERY_AFTER_CRASH_MS, () => endDelivery('unanswered'));
       });
       let isSettled = false;
       const settleDelivery = async (outcome: Outcome): Promise<void> => {
         if (hasEnded || isSettled) return;
         isSettled = true;
         if (settle(outcome) === 'ack') {
-          const acked = acknowledge(machine, message, index, outcome, () => hasEnded);
-          await acked.catch(() => undefined);
+          const ackPromise = acknowledge(machine, message, index, outcome, () => hasEnded);
+          await ackPromise.catch(() => undefined);
         } else {
           world.say(`nack: ${'error' in outcome ? reasonOf(outcome.error) : outcome.reason}`);
         }
-        end('answered');
+        endDelivery('answered');
       };
       const runDelivery = async (): Promise<void> =>
         settleDelivery(await deliver(message, (outcome) => void settleDelivery(outcome)));
@@ -102,19 +102,19 @@ export function subscription({ world, observed, pick, canOvertake }: Subscriptio
     });
 
   const acknowledge = (
-    machine: SimulatedProcess,
+    simulatedProcess: SimulatedProcess,
     message: Message,
     index: number,
     outcome: Outcome,
     isLate: () => boolean,
   ): Promise<void> =>
-    machine.call({
+    simulatedProcess.call({
       name: 'ack',
       kind: 'ack',
       about: () => 'ack',
       async apply() {
         if (isLate()) return;
-        acknowledged.add(message);
+        ackedMessages.add(message);
         observed.acked(index, outcome);
       },
       answer: () =>
@@ -124,41 +124,41 @@ export function subscription({ world, observed, pick, canOvertake }: Subscriptio
     });
 
   const deliverUntilAcked = async (message: Message, index: number): Promise<void> => {
-    for (let attempts = 1; !acknowledged.has(message); attempts += 1) {
-      const result = await attempt(message, index, undefined);
-      if (acknowledged.has(message)) return;
-      if (result === 'answered') await sleep(clock, exponentialBackoffMs(attempts, BACKOFF));
+    for (let attempts = 1; !ackedMessages.has(message); attempts += 1) {
+      const result = await attemptDelivery(message, index, undefined);
+      if (ackedMessages.has(message)) return;
+      if (result === 'answered') await sleep(clock, exponentialBackoffMs(attempts, NACK_BACKOFF));
     }
   };
   /** Delivers the message one extra time, because Pub/Sub delivers at least once. */
   const deliverDuplicate = async (
     message: Message,
     index: number,
-    avoid: SimulatedProcess,
+    processToAvoid: SimulatedProcess,
     afterMs: number,
   ): Promise<void> => {
     activeDeliveries += 1;
     if (afterMs > 0) await sleep(clock, afterMs);
-    await attempt(message, index, avoid);
+    await attemptDelivery(message, index, processToAvoid);
     activeDeliveries -= 1;
   };
 
   return {
     receive(message, index, afterMs) {
       activeDeliveries += 1;
-      const arrive = async (): Promise<void> => {
+      const simulateArrival = async (): Promise<void> => {
         await sleep(clock, afterMs);
         const fault = canOvertake
-          ? world.within(arrivals, () => world.step('message', 'message')).fault
+          ? world.within(arrivalActivity, () => world.step('message', 'message')).fault
           : undefined;
         if (fault === 'late') {
-          world.say(`✗ message ${index + 1} arrives after all the others`, arrivals);
+          world.say(`✗ message ${index + 1} arrives after all the others`, arrivalActivity);
           await sleep(clock, LATE_ARRIVAL_DELAY_MS);
         }
         await deliverUntilAcked(message, index);
         activeDeliveries -= 1;
       };
-      void arrive();
+      void simulateArrival();
     },
     isEmpty: () => activeDeliveries === 0,
   };

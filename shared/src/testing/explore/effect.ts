@@ -79,9 +79,9 @@ export function effect<Api extends object = Record<string, (...args: unknown[]) 
     reads: listOf(text, 'an array of method names'),
     optional: flag,
   });
-  const handle: Effect<Api> = Object.freeze({ kind: 'effect' });
-  optionsByEffect.set(handle, options as unknown as EffectOptions<Record<string, Method>>);
-  return handle;
+  const effectHandle: Effect<Api> = Object.freeze({ kind: 'effect' });
+  optionsByEffect.set(effectHandle, options as unknown as EffectOptions<Record<string, Method>>);
+  return effectHandle;
 }
 
 export const isEffect = (value: unknown): value is Effect<object> =>
@@ -93,9 +93,13 @@ type AppliedCallRecord = AppliedCall & Readonly<{ message: number | undefined }>
 /** The state of an effect during one run. */
 export type EffectState = Readonly<{
   /** Returns the test double that the given simulated process calls. */
-  doubleFor(machine: Pick<SimulatedProcess, 'call'>): object;
+  doubleFor(simulatedProcess: Pick<SimulatedProcess, 'call'>): object;
   /** Calls a method of the effect as a step of the given process. */
-  invoke(machine: Pick<SimulatedProcess, 'call'>, method: string, args: readonly unknown[]): Promise<unknown>;
+  invoke(
+    simulatedProcess: Pick<SimulatedProcess, 'call'>,
+    method: string,
+    args: readonly unknown[],
+  ): Promise<unknown>;
   applied: readonly AppliedCallRecord[];
   /**
    * The `effect.method` name of each call that was ignored because another message had used its idempotency key with
@@ -106,15 +110,15 @@ export type EffectState = Readonly<{
   isOptional: boolean;
 }>;
 
-export const createEffectStates = (world: RunState, effects: Effects): ReadonlyMap<string, EffectState> =>
+export const createEffectStates = (runState: RunState, effects: Effects): ReadonlyMap<string, EffectState> =>
   new Map(
     Object.entries(effects).map(([name, declaredEffect]) => [
       name,
-      createEffectState(world, name, declaredEffect),
+      createEffectState(runState, name, declaredEffect),
     ]),
   );
 
-function createEffectState(world: RunState, name: string, declaredEffect: Effect<object>): EffectState {
+function createEffectState(runState: RunState, name: string, declaredEffect: Effect<object>): EffectState {
   const {
     idempotentBy,
     fencedBy,
@@ -123,7 +127,7 @@ function createEffectState(world: RunState, name: string, declaredEffect: Effect
     optional = false,
   } = optionsByEffect.get(declaredEffect) ?? {};
   const implementation = fake?.();
-  const applied: AppliedCallRecord[] = [];
+  const appliedCalls: AppliedCallRecord[] = [];
   const resultsByKey = new Map<
     string,
     Readonly<{ value: unknown; args: unknown; message: number | undefined }>
@@ -133,16 +137,16 @@ function createEffectState(world: RunState, name: string, declaredEffect: Effect
   const checkFencingToken = (args: readonly unknown[]): void => {
     const { of, token } = fencedBy?.(...(args as never[])) ?? {};
     if (of === undefined || token === undefined) return;
-    const highest = highestTokens.get(of) ?? 0n;
-    if (BigInt(token) < highest) {
-      throw new TransientError('FENCED', `token ${token} is lower than ${highest}`);
+    const highestToken = highestTokens.get(of) ?? 0n;
+    if (BigInt(token) < highestToken) {
+      throw new TransientError('FENCED', `token ${token} is lower than ${highestToken}`);
     }
     highestTokens.set(of, BigInt(token));
   };
-  const apply = async (method: string, args: readonly unknown[], message: number | undefined) => {
-    const perform = async (): Promise<unknown> =>
+  const applyCall = async (method: string, args: readonly unknown[], message: number | undefined) => {
+    const callImplementation = async (): Promise<unknown> =>
       copyOf(await implementation?.[method]?.call(implementation, ...(copyOf(args) as never[])));
-    if (reads.includes(method)) return { value: await perform(), note: '' };
+    if (reads.includes(method)) return { value: await callImplementation(), note: '' };
     const key = idempotentBy?.(...(args as never[]));
     const methodKey = `${method} ${key}`;
     const firstCall = key === undefined ? undefined : resultsByKey.get(methodKey);
@@ -152,46 +156,47 @@ function createEffectState(world: RunState, name: string, declaredEffect: Effect
       return { value: firstCall.value, note: '(same key, not applied again)' };
     }
     checkFencingToken(args);
-    const value = await perform();
-    const note = world.isTraced ? (REPEAT_LABELS[countRepeat(method, args)] ?? '← again') : '';
-    applied.push({ method, args, atMs: world.clock.monotonic(), message });
+    const value = await callImplementation();
+    const traceNote = runState.isTraced ? (REPEAT_LABELS[countRepeat(method, args)] ?? '← again') : '';
+    appliedCalls.push({ method, args, atMs: runState.clock.monotonic(), message });
     if (key !== undefined) resultsByKey.set(methodKey, { value, args, message });
-    return { value, note };
+    return { value, note: traceNote };
   };
   const countsByCall = new Map<string, number>();
   /** Returns how many times an identical call was applied before. */
   const countRepeat = (method: string, args: readonly unknown[]): number => {
-    const call = `${method} ${jsonOf(args)}`;
-    const previousCount = countsByCall.get(call) ?? 0;
-    countsByCall.set(call, previousCount + 1);
+    const callSignature = `${method} ${jsonOf(args)}`;
+    const previousCount = countsByCall.get(callSignature) ?? 0;
+    countsByCall.set(callSignature, previousCount + 1);
     return previousCount;
   };
 
-  const invoke: EffectState['invoke'] = async (machine, method, originalArgs) => {
+  const invokeMethod: EffectState['invoke'] = async (simulatedProcess, method, originalArgs) => {
     const args = copyOf(originalArgs);
-    const pending = { name: `${name}.${method}`, activity: world.current() };
-    if (!optional) world.unanswered.add(pending);
-    const message = pending.activity?.message;
+    const pendingCall = { name: `${name}.${method}`, activity: runState.current() };
+    if (!optional) runState.unanswered.add(pendingCall);
+    const message = pendingCall.activity?.message;
     const isRead = reads.includes(method);
-    const result = await machine
+    const result = await simulatedProcess
       .call({
         name: `${name}.${method}`,
         kind: isRead ? 'read' : 'write',
         about: () => `${name}.${method}(${args.map(formatForTrace).join(', ')})`,
-        apply: () => apply(method, args, message),
+        apply: () => applyCall(method, args, message),
         answer: ({ value, note }) =>
           [value === undefined && !isRead ? 'ok' : formatForTrace(value), note].filter(Boolean).join('   '),
       })
-      .finally(() => world.unanswered.delete(pending));
+      .finally(() => runState.unanswered.delete(pendingCall));
     return copyOf(result.value);
   };
 
   return {
-    applied,
+    applied: appliedCalls,
     isOptional: optional,
-    invoke,
+    invoke: invokeMethod,
     sharedKeys,
-    doubleFor: (machine) => createDouble((method, args) => invoke(machine, method, args), implementation),
+    doubleFor: (simulatedProcess) =>
+      createDouble((method, args) => invokeMethod(simulatedProcess, method, args), implementation),
   };
 }
 

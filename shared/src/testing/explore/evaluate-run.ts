@@ -28,7 +28,9 @@ export type Seen = Readonly<{
 }>;
 
 /** A check that runs at the end of each run. It fails if it returns false, throws or rejects. */
-export type Invariant<Sight extends Seen = Seen> = (seen: Sight) => boolean | void | Promise<boolean | void>;
+export type Invariant<Sight extends Seen = Seen> = (
+  invariantInput: Sight,
+) => boolean | void | Promise<boolean | void>;
 
 /** The inputs that all runs of one exploration share. */
 export type Scenario = Readonly<{
@@ -75,25 +77,31 @@ export async function evaluateRun(
       ? Object.keys({ ...before, ...documents }).filter((id) => jsonOf(before[id]) !== jsonOf(documents[id]))
           .length
       : undefined;
-  const facts = observed
+  const workByMessage = observed
     .facts()
-    .map((messageFacts, index) =>
-      index === 0 && changedCount !== undefined ? { ...messageFacts, changed: changedCount } : messageFacts,
+    .map((messageWork, index) =>
+      index === 0 && changedCount !== undefined ? { ...messageWork, changed: changedCount } : messageWork,
     );
-  if (baseline !== undefined) compareWithBaseline(world, facts, baseline);
+  if (baseline !== undefined) compareWithBaseline(world, workByMessage, baseline);
   const { published, deadLetters } = observed;
   const outcomes = originalIndices.map((index) => observed.outcomes[index]);
-  const seen: Seen = { effects: Object.fromEntries(services), published, deadLetters, outcomes, documents };
+  const invariantInput: Seen = {
+    effects: Object.fromEntries(services),
+    published,
+    deadLetters,
+    outcomes,
+    documents,
+  };
   for (const [name, invariant] of Object.entries(invariants)) {
     try {
-      const result = await invariant(seen);
+      const result = await invariant(invariantInput);
       if (result !== undefined && !result) world.broke(name, `The invariant returned ${jsonOf(result)}.`);
     } catch (error) {
       world.broke(name, textOf(error));
     }
   }
   const { steps, lines, violations } = world;
-  const calls = (): readonly string[] =>
+  const describeCalls = (): readonly string[] =>
     [...services].flatMap(([name, { applied }]) =>
       applied.map(({ method, args }) => `${name}.${method}(${args.map(jsonOf).join(', ')})`),
     );
@@ -101,16 +109,16 @@ export async function evaluateRun(
     steps,
     lines,
     violations,
-    facts,
+    facts: workByMessage,
     unreached: world.unreached(),
     sharedKeys: [...services.values()].flatMap(({ sharedKeys }) => sharedKeys),
     results: () => [
-      ...calls(),
+      ...describeCalls(),
       ...published.map(({ topic, data }) => `publish ${topic} ${Buffer.from(data).toString()}`),
       ...Object.entries(documents).map(([id, value]) => `document ${id} ${jsonOf(value)}`),
     ],
     repeated: () =>
-      calls()
+      describeCalls()
         .find((call, index, all) => all.indexOf(call) < index)
         ?.split('(')[0],
   };

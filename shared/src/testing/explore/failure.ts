@@ -43,12 +43,12 @@ export function invariantBrokenError(failedRun: FailedRun): ExploreError {
   const { faults, violation, played, messages, place } = failedRun;
   const { invariant, text, message } = violation;
   const name = nameOfCase(faults);
-  const cause =
+  const faultDescription =
     faults.length === 0 ? 'even without a fault' : `with ${formatFaultCount(faults.length)}: ${name}`;
   const messageSuffix = message === undefined ? '' : ` (message ${message + 1})`;
   const advice = hintFor(invariant, played);
   const lines = [
-    `Invariant "${invariant}" failed ${cause}   (${place})`,
+    `Invariant "${invariant}" failed ${faultDescription}   (${place})`,
     ...formatTrace(played.lines, messages, message),
     `${text}${messageSuffix}`,
     `Replay: EXPLORE='${name}'`,
@@ -57,7 +57,8 @@ export function invariantBrokenError(failedRun: FailedRun): ExploreError {
   return new ExploreError('INVARIANT_BROKEN', lines.join('\n'), { replay: name, invariant });
 }
 
-const formatFaultCount = (faults: number): string => (faults === 1 ? '1 fault' : `${faults} faults`);
+const formatFaultCount = (faultCount: number): string =>
+  faultCount === 1 ? '1 fault' : `${faultCount} faults`;
 
 /** A longer trace shows only the lines near its start, its faults, the first repeated effect and its end. */
 const MAX_TRACE_LINES = 60;
@@ -77,9 +78,9 @@ export function formatTrace(
     const key = message?.attributes[ATTRIBUTE.sequenceKey] ?? message?.orderingKey;
     return key === undefined ? `message ${index}` : `stream ${key}`;
   };
-  const keys = new Set([...relevantMessages].map(keyOf));
+  const relevantKeys = new Set([...relevantMessages].map(keyOf));
   const relevantLines = mergeRepeatedLines(
-    lines.filter(({ message }) => message === undefined || keys.has(keyOf(message))),
+    lines.filter(({ message }) => message === undefined || relevantKeys.has(keyOf(message))),
   );
   const labelWidth = Math.max(0, ...relevantLines.map(({ label }) => label.length));
   const isLong = relevantLines.length > MAX_TRACE_LINES;
@@ -99,19 +100,19 @@ export function formatTrace(
 
 /** Merges identical consecutive lines, such as a sweep's shard reads. */
 function mergeRepeatedLines(lines: readonly TraceLine[]): readonly TraceLine[] {
-  const groups: { line: TraceLine; times: number }[] = [];
+  const lineGroups: { line: TraceLine; times: number }[] = [];
   for (const line of lines) {
-    const last = groups.at(-1);
-    if (last !== undefined && isDeepStrictEqual(last.line, line)) last.times += 1;
-    else groups.push({ line, times: 1 });
+    const lastGroup = lineGroups.at(-1);
+    if (lastGroup !== undefined && isDeepStrictEqual(lastGroup.line, line)) lastGroup.times += 1;
+    else lineGroups.push({ line, times: 1 });
   }
-  return groups.map(({ line, times }) =>
+  return lineGroups.map(({ line, times }) =>
     times === 1 ? line : { ...line, text: `${line.text}   (${times} times)` },
   );
 }
 
-function hintFor(invariant: string, played: RunResult): string | undefined {
-  const repeated = played.repeated();
+function hintFor(invariant: string, runResult: RunResult): string | undefined {
+  const repeatedMethod = runResult.repeated();
   switch (invariant) {
     case BUILT_IN_INVARIANTS.lost:
       return 'Mark, delete or acknowledge only after the work succeeds, and let errors propagate.';
@@ -120,8 +121,8 @@ function hintFor(invariant: string, played: RunResult): string | undefined {
     case BUILT_IN_INVARIANTS.names:
       return 'Return outgoing messages from the handler, or derive their dedupId from the incoming message.';
     default:
-      if (repeated === undefined) return undefined;
-      return `${repeated} took effect twice. A call outside a transaction must be safe to repeat.`;
+      if (repeatedMethod === undefined) return undefined;
+      return `${repeatedMethod} took effect twice. A call outside a transaction must be safe to repeat.`;
   }
 }
 
@@ -129,13 +130,13 @@ function hintFor(invariant: string, played: RunResult): string | undefined {
  * Returns an error if two fault-free runs differ, which happens if the handler reads a real clock or uses a random
  * number.
  */
-export function findNondeterminism(first: RunResult, second: RunResult): ExploreError | undefined {
+export function findNondeterminism(firstRun: RunResult, secondRun: RunResult): ExploreError | undefined {
   const textsOf = ({ lines, results }: RunResult): readonly string[] => [
     ...lines.map(({ label, text, atMs }) => `${label}  ${text}   (at ${atMs} ms)`),
     ...results(),
     'the end of the run',
   ];
-  const [firstTexts, secondTexts] = [textsOf(first), textsOf(second)];
+  const [firstTexts, secondTexts] = [textsOf(firstRun), textsOf(secondRun)];
   const firstDifference = firstTexts.findIndex((text, index) => text !== secondTexts[index]);
   if (firstDifference < 0) return undefined;
   const lines = [
@@ -148,9 +149,9 @@ export function findNondeterminism(first: RunResult, second: RunResult): Explore
 }
 
 export function notRepeatableError(faults: readonly PlannedFault[]): ExploreError {
-  const replay = nameOfCase(faults);
-  const text = `The handler is not deterministic. The case ${replay} failed once and passed when it was repeated.`;
-  return new ExploreError('NOT_DETERMINISTIC', `${text}\n${DETERMINISM_HINT}`, { replay });
+  const caseName = nameOfCase(faults);
+  const text = `The handler is not deterministic. The case ${caseName} failed once and passed when it was repeated.`;
+  return new ExploreError('NOT_DETERMINISTIC', `${text}\n${DETERMINISM_HINT}`, { replay: caseName });
 }
 
 const DETERMINISM_HINT =

@@ -2,10 +2,10 @@
  * Formats values for a trace. The output is short and deterministic. It includes the content, because this is test
  * data.
  */
-const MAX_LENGTH = 60;
+const MAX_VALUE_LENGTH = 60;
 
 const truncate = (text: string): string =>
-  text.length > MAX_LENGTH ? `${text.slice(0, MAX_LENGTH - 1)}…` : text;
+  text.length > MAX_VALUE_LENGTH ? `${text.slice(0, MAX_VALUE_LENGTH - 1)}…` : text;
 
 /** Shows strings unchanged, bytes as text and other values as JSON. */
 export function formatForTrace(value: unknown): string {

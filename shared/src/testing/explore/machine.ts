@@ -44,9 +44,9 @@ const currentProcessStorage = new AsyncLocalStorage<SimulatedProcess>();
 
 /** Returns the simulated process that makes the current call. */
 export function currentProcess(): SimulatedProcess {
-  const machine = currentProcessStorage.getStore();
-  if (machine === undefined) throw new Error('A store was called from outside a simulated process.');
-  return machine;
+  const simulatedProcess = currentProcessStorage.getStore();
+  if (simulatedProcess === undefined) throw new Error('A store was called from outside a simulated process.');
+  return simulatedProcess;
 }
 
 /** The virtual duration of each call. */
@@ -58,8 +58,8 @@ const LATE_CALL_DELAY_MS = 15_000;
 
 export const REDELIVERY_DELAY_MS = 20_000;
 
-export function startSimulatedProcess(world: RunState, name: string): SimulatedProcess {
-  const { clock } = world;
+export function startSimulatedProcess(runState: RunState, name: string): SimulatedProcess {
+  const { clock } = runState;
   const plannedFaults = new Map<string, Fault>();
   const deathListeners: (() => void)[] = [];
   let stalledUntil = -Infinity;
@@ -74,23 +74,30 @@ export function startSimulatedProcess(world: RunState, name: string): SimulatedP
     },
   });
 
-  const machine: SimulatedProcess = {
+  const simulatedProcess: SimulatedProcess = {
     clock: {
       now: process.clock.now,
       monotonic: process.clock.monotonic,
       after: (milliseconds, callback) => process.clock.after(milliseconds, bindToCurrentActivity(callback)),
     },
-    call<Value>({ name: called, kind, about, apply, answer, lost: lostBy }: Call<Value>): Promise<Value> {
+    call<Value>({
+      name: callName,
+      kind,
+      about,
+      apply,
+      answer,
+      lost: createLostError,
+    }: Call<Value>): Promise<Value> {
       // A dead process makes no more calls, even if they were concurrent with the call at which it died.
-      if (!process.alive() || world.isHalted()) return new Promise(() => {});
-      const { id, fault } = world.step(called, kind);
-      const activity = world.current();
+      if (!process.alive() || runState.isHalted()) return new Promise(() => {});
+      const { id, fault } = runState.step(callName, kind);
+      const activity = runState.current();
       if (fault !== undefined) {
-        if (lostBy !== undefined) errorFactories.set(id, lostBy);
+        if (createLostError !== undefined) errorFactories.set(id, createLostError);
         const networkFault = NETWORK_FAULTS[fault];
         if (networkFault !== undefined) plannedFaults.set(id, networkFault);
-        const line = world.isTraced ? describeFault(fault, called, about) : undefined;
-        if (line !== undefined) world.say(line, activity);
+        const line = runState.isTraced ? describeFault(fault, callName, about) : undefined;
+        if (line !== undefined) runState.say(line, activity);
         if (fault === 'duplicate') activity?.repeat?.(0);
         if (fault === 'again') activity?.repeat?.(REDELIVERY_DELAY_MS);
         if (fault === 'stall') {
@@ -104,16 +111,16 @@ export function startSimulatedProcess(world: RunState, name: string): SimulatedP
         try {
           // A timer applies a late call, but the call still belongs to the delivery that sent it.
           const isLate = fault === 'late' && activity !== undefined;
-          const value = await (isLate ? world.within(activity, apply) : apply());
-          if (world.isTraced) world.say(`${about()} → ${answer(value)}${faultSuffix ?? ''}`, activity);
+          const value = await (isLate ? runState.within(activity, apply) : apply());
+          if (runState.isTraced) runState.say(`${about()} → ${answer(value)}${faultSuffix ?? ''}`, activity);
           return value;
         } catch (error) {
-          if (world.isTraced) world.say(`${about()} → ${String(error)}${faultSuffix ?? ''}`, activity);
+          if (runState.isTraced) runState.say(`${about()} → ${String(error)}${faultSuffix ?? ''}`, activity);
           throw error;
         }
       });
     },
-    run: (work) => currentProcessStorage.run(machine, work),
+    run: (work) => currentProcessStorage.run(simulatedProcess, work),
     isAlive: process.alive,
     isAwake: () => process.alive() && clock.monotonic() >= stalledUntil,
     hasCaughtUp: () => process.alive() && clock.monotonic() > stalledUntil,
@@ -123,7 +130,7 @@ export function startSimulatedProcess(world: RunState, name: string): SimulatedP
     },
     newId: () => `${name}-${(idCount += 1)}`,
   };
-  return machine;
+  return simulatedProcess;
 }
 
 /** The faults that affect a call. The remaining kinds affect a delivery. */
@@ -136,7 +143,11 @@ const NETWORK_FAULTS: Readonly<Partial<Record<FaultKind, Fault>>> = {
 };
 
 /** Returns the trace line for a fault that occurs before the call is applied, or undefined for any other fault. */
-export function describeFault(fault: FaultKind, name: string, about: () => string): string | undefined {
+export function describeFault(
+  fault: FaultKind,
+  name: string,
+  describeCall: () => string,
+): string | undefined {
   switch (fault) {
     case 'duplicate':
       return `✗ delivered a second time, before ${name}`;
@@ -147,9 +158,9 @@ export function describeFault(fault: FaultKind, name: string, about: () => strin
     case 'crash-before':
       return `✗ the process dies before ${name}`;
     case 'error':
-      return `${about()} ✗ fails, and is not applied`;
+      return `${describeCall()} ✗ fails, and is not applied`;
     case 'late':
-      return `${about()} ✗ fails now, and is applied later`;
+      return `${describeCall()} ✗ fails now, and is applied later`;
     case 'crash-after':
     case 'lost-reply':
       return undefined;

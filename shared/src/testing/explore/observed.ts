@@ -56,10 +56,10 @@ const FAILED_OUTCOME_PATTERN = /^(?:dead |saga compensated)/;
 
 /** `routeInternally` returns true if the run delivers a published message itself, and false otherwise. */
 export function createRunObserver(
-  world: RunState,
+  runState: RunState,
   messageCount: number,
-  services: ReadonlyMap<string, EffectState>,
-  routeInternally: (message: OutgoingMessage, source: number) => boolean,
+  effectStates: ReadonlyMap<string, EffectState>,
+  routeInternally: (message: OutgoingMessage, sourceIndex: number) => boolean,
 ): RunObserver {
   const published: PublishedMessage[] = [];
   const deadLetters: PublishedMessage[] = [];
@@ -67,20 +67,21 @@ export function createRunObserver(
   const outcomes: MessageOutcome[] = Array.from({ length: messageCount });
   const completedMessages = new Set<number>();
   const sourceIndexByDedupId = new Map<string, number>();
-  const recordedAsDone = new Set<number>();
+  const doneMessages = new Set<number>();
   const highestTokens = new Map<string, bigint>();
-  const running = new Map<
+  const runsByMessage = new Map<
     number,
     Set<Readonly<{ machine: SimulatedProcess; context: Pick<Context, 'signal'> }>>
   >();
 
-  const recordPublish = (message: OutgoingMessage, source: number | undefined): string => {
+  const recordPublish = (message: OutgoingMessage, sourceIndex: number | undefined): string => {
     const isDeadLetter = message.attributes[ATTRIBUTE.deadLetterReason] !== undefined;
-    if (!isDeadLetter && source !== undefined && routeInternally(message, source)) return 'delivered';
-    const list = isDeadLetter ? deadLetters : published;
-    const entry = { ...message, topic: topicId(message), atMs: world.clock.monotonic() };
-    list.push(entry);
-    sourceIndexByMessage.set(entry, source);
+    if (!isDeadLetter && sourceIndex !== undefined && routeInternally(message, sourceIndex))
+      return 'delivered';
+    const targetList = isDeadLetter ? deadLetters : published;
+    const entry = { ...message, topic: topicId(message), atMs: runState.clock.monotonic() };
+    targetList.push(entry);
+    sourceIndexByMessage.set(entry, sourceIndex);
     return String(published.length + deadLetters.length);
   };
 
@@ -90,34 +91,34 @@ export function createRunObserver(
     outcomes,
     began(message, context, details) {
       const { lease } = details;
-      if (recordedAsDone.has(message))
-        world.broke(BUILT_IN_INVARIANTS.again, 'The handler ran again for a completed message.', message);
-      const activeRuns = running.get(message) ?? new Set();
+      if (doneMessages.has(message))
+        runState.broke(BUILT_IN_INVARIANTS.again, 'The handler ran again for a completed message.', message);
+      const activeRuns = runsByMessage.get(message) ?? new Set();
       // A stalled process may wrongly assume that it has the lease. The signal is read lazily, because most handlers
       // never create it.
-      for (const { machine, context: other } of activeRuns) {
-        if (machine.hasCaughtUp() && !other.signal.aborted && !context.signal.aborted)
-          world.broke(
+      for (const { machine, context: otherContext } of activeRuns) {
+        if (machine.hasCaughtUp() && !otherContext.signal.aborted && !context.signal.aborted)
+          runState.broke(
             BUILT_IN_INVARIANTS.leases,
             'Two handler calls have the lease of this message at the same time.',
             message,
           );
       }
-      const run = { machine: currentProcess(), context };
-      running.set(message, activeRuns.add(run));
+      const handlerRun = { machine: currentProcess(), context };
+      runsByMessage.set(message, activeRuns.add(handlerRun));
       const [token, previousToken] = [BigInt(context.fencingToken ?? 0), highestTokens.get(lease) ?? 0n];
       const isRerun = details.mayRerun && token === previousToken;
       if (context.fencingToken !== undefined && token <= previousToken && !isRerun)
-        world.broke(
+        runState.broke(
           BUILT_IN_INVARIANTS.tokens,
           `The handler started with token ${token} after token ${previousToken}.`,
           message,
         );
       highestTokens.set(lease, token > previousToken ? token : previousToken);
-      return () => void activeRuns.delete(run);
+      return () => void activeRuns.delete(handlerRun);
     },
     owns: (dedupId, message) => void sourceIndexByDedupId.set(dedupId, message),
-    recorded: (message) => void recordedAsDone.add(message),
+    recorded: (message) => void doneMessages.add(message),
     completed: (message) => void completedMessages.add(message),
     isCompleted: (message) => completedMessages.has(message),
     acked(message, outcome) {
@@ -126,7 +127,7 @@ export function createRunObserver(
       const isReportedAsDone =
         outcome.kind === 'ack' && (outcome.reason === 'handled' || outcome.reason === 'duplicate');
       if (isReportedAsDone && !completedMessages.has(message))
-        world.broke(
+        runState.broke(
           BUILT_IN_INVARIANTS.lost,
           'The message was acknowledged before its handler finished.',
           message,
@@ -136,15 +137,16 @@ export function createRunObserver(
     sent: recordPublish,
     publisherFor: (machine) => ({
       publish(message) {
-        const source =
-          sourceIndexByDedupId.get(message.attributes[ATTRIBUTE.dedupId] ?? '') ?? world.current()?.message;
+        const sourceIndex =
+          sourceIndexByDedupId.get(message.attributes[ATTRIBUTE.dedupId] ?? '') ??
+          runState.current()?.message;
         return machine.call({
           name: 'publish',
           kind: 'write',
           about: () => `publish ${topicId(message)} ${formatForTrace(message.data)}`,
           apply: async () => {
             checkOutgoing(message);
-            return recordPublish(message, source);
+            return recordPublish(message, sourceIndex);
           },
           answer: () => `ok${dedupIdText(message)}`,
           lost: (text) => new TransientError('PUBLISH_FAILED', text),
@@ -157,7 +159,7 @@ export function createRunObserver(
         isGivenUp:
           FAILED_OUTCOME_PATTERN.test(outcome) ||
           deadLetters.some((entry) => sourceIndexByMessage.get(entry) === message),
-        effects: countDistinct(callsFor(services, message)),
+        effects: countDistinct(callsFor(effectStates, message)),
         // Without a `dedupId`, each publish counts as a different message.
         published: countDistinct(
           published
@@ -178,8 +180,8 @@ const dedupIdText = ({ attributes }: OutgoingMessage): string => {
   return name === undefined ? ', without a dedupId' : '';
 };
 
-const callsFor = (services: ReadonlyMap<string, EffectState>, message: number) =>
-  [...services]
+const callsFor = (effectStates: ReadonlyMap<string, EffectState>, message: number) =>
+  [...effectStates]
     .filter(([, { isOptional }]) => !isOptional)
     .flatMap(([name, { applied }]) =>
       applied

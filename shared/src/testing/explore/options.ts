@@ -69,27 +69,27 @@ export const scenarioOf = <Given extends Effects>(
 /** Runs the case that `EXPLORE` names, or else all cases. `title` prefixes the output. */
 export async function runExploration<Given extends Effects>(
   title: string,
-  level: CaseRunner,
+  caseRunner: CaseRunner,
   // oxlint-disable-next-line no-console -- the summary line, for the test's own output
   { depth = 1, runs = 2_000, seed = 1, invariants = {}, print = console.log }: SearchOptions<Given>,
 ): Promise<Explored> {
   const requestedCase = process.env['EXPLORE'];
   if (requestedCase !== undefined && requestedCase !== '') {
-    const { lines, isReached, failure } = await replay(level, parseCase('EXPLORE', requestedCase));
+    const { lines, isReached, failure } = await replay(caseRunner, parseCase('EXPLORE', requestedCase));
     if (failure !== undefined) throw failure;
     // The variable applies to every exploration in a test suite, but usually targets only one.
     if (isReached) print([`${title}: ${requestedCase}`, ...lines, 'all invariants hold'].join('\n'));
     else print(`${title}: ${requestedCase}: not every step of this case was reached`);
     return { runs: 1, cases: 1, steps: [], notes: [], repeated: [] };
   }
-  const explored = await search(level, { depth, runs, seed });
-  const { runs: played, cases, steps, notes, repeated } = explored;
+  const searchResult = await search(caseRunner, { depth, runs, seed });
+  const { runs: runCount, cases, steps, notes, repeated } = searchResult;
   const uncheckedRepeats = Object.keys(invariants).length === 0 ? repeated : [];
   const warnings = [...notes, ...uncheckedRepeats.map((name) => `${name} can take effect twice`)]
     .map((note) => `; ${note}`)
     .join('');
   const runSummary =
-    played < cases ? `${played} of ${cases} runs, sampled with seed ${seed}` : `${played} runs`;
+    runCount < cases ? `${runCount} of ${cases} runs, sampled with seed ${seed}` : `${runCount} runs`;
   print(`${title}: ${runSummary}, ${steps.length} steps, all invariants hold${warnings}`);
-  return explored;
+  return searchResult;
 }

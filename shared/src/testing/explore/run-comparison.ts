@@ -23,41 +23,48 @@ type MessageWork = Readonly<{
 export type WorkByMessage = readonly MessageWork[];
 
 export function countDistinct(pairs: readonly (readonly [group: string, value: string])[]): Counts {
-  const groups = new Map<string, Set<string>>();
-  for (const [group, value] of pairs) groups.set(group, (groups.get(group) ?? new Set<string>()).add(value));
-  return new Map([...groups].map(([group, values]) => [group, values.size]));
+  const valuesByGroup = new Map<string, Set<string>>();
+  for (const [group, value] of pairs)
+    valuesByGroup.set(group, (valuesByGroup.get(group) ?? new Set<string>()).add(value));
+  return new Map([...valuesByGroup].map(([group, values]) => [group, values.size]));
 }
 
-export function compareWithBaseline(world: RunState, facts: WorkByMessage, baseline: WorkByMessage): void {
+export function compareWithBaseline(
+  runState: RunState,
+  workByMessage: WorkByMessage,
+  baseline: WorkByMessage,
+): void {
   /** If two orders compete for the last item, a fault can change the winner without losing any work. */
   const wasDoneForOtherMessage = (kind: 'effects' | 'published', name: string): boolean =>
-    facts.some((other, index) => other[kind].has(name) && baseline[index]?.[kind].has(name) === false);
+    workByMessage.some(
+      (otherWork, index) => otherWork[kind].has(name) && baseline[index]?.[kind].has(name) === false,
+    );
 
-  for (const [message, actual] of facts.entries()) {
-    const expected = baseline[message] ?? actual;
-    for (const [topic, count] of actual.published) {
-      if (count > (expected.published.get(topic) ?? 1))
-        world.broke(
+  for (const [message, actualWork] of workByMessage.entries()) {
+    const expectedWork = baseline[message] ?? actualWork;
+    for (const [topic, count] of actualWork.published) {
+      if (count > (expectedWork.published.get(topic) ?? 1))
+        runState.broke(
           BUILT_IN_INVARIANTS.names,
           `${count} different messages were published to ${topic}.`,
           message,
         );
     }
-    if (actual.isGivenUp || expected.isGivenUp) continue;
-    if (expected.isCompleted && !actual.isCompleted)
-      world.broke(BUILT_IN_INVARIANTS.lost, 'The handler never finished.', message);
-    if ((actual.changed ?? 0) < (expected.changed ?? 0))
-      world.broke(
+    if (actualWork.isGivenUp || expectedWork.isGivenUp) continue;
+    if (expectedWork.isCompleted && !actualWork.isCompleted)
+      runState.broke(BUILT_IN_INVARIANTS.lost, 'The handler never finished.', message);
+    if ((actualWork.changed ?? 0) < (expectedWork.changed ?? 0))
+      runState.broke(
         BUILT_IN_INVARIANTS.lost,
-        `${actual.changed} of ${expected.changed} documents were changed.`,
+        `${actualWork.changed} of ${expectedWork.changed} documents were changed.`,
         message,
       );
     for (const kind of ['effects', 'published'] as const) {
-      for (const [name, count] of expected[kind]) {
-        const actualCount = actual[kind].get(name) ?? 0;
+      for (const [name, count] of expectedWork[kind]) {
+        const actualCount = actualWork[kind].get(name) ?? 0;
         if (actualCount >= count || wasDoneForOtherMessage(kind, name)) continue;
         const description = kind === 'effects' ? `calls of ${name} took effect` : `messages reached ${name}`;
-        world.broke(BUILT_IN_INVARIANTS.lost, `${actualCount} of ${count} ${description}.`, message);
+        runState.broke(BUILT_IN_INVARIANTS.lost, `${actualCount} of ${count} ${description}.`, message);
       }
     }
   }

@@ -2,7 +2,7 @@
  * Executes one run in memory: it delivers the messages and injects the planned faults. The run must finish within one
  * virtual hour after the last message is due.
  */
-import { ATTRIBUTE, parseDeliveryOptions, without } from '../../core/attributes.ts';
+import { ATTRIBUTE, parseDeliveryOptions, omitAttributes } from '../../core/attributes.ts';
 import { type Clock, sleep } from '../../core/clock.ts';
 import { textOf } from '../../core/errors.ts';
 import type { Message, OutgoingMessage } from '../../core/message.ts';
@@ -35,8 +35,8 @@ export type RunSetup<Given> = Scenario &
 
 type StartedProcess = RunningProcess & Readonly<{ service: ProcessHandlers }>;
 
-/** Returns a process that is not stalled, preferably a different process than `avoid`. */
-type PickProcess = (avoid?: SimulatedProcess) => StartedProcess;
+/** Returns a process that is not stalled, preferably a different process than `processToAvoid`. */
+type PickProcess = (processToAvoid?: SimulatedProcess) => StartedProcess;
 
 /** Two processes are needed, so that the second can take over while the first is stalled. */
 const MAX_PROCESSES = 2;
@@ -56,9 +56,9 @@ async function runCase<Given>(
   options: RunOptions,
 ): Promise<RunResult> {
   const { stage, makeHandler, effects, messages } = setup;
-  const world = createRunState(faults, options.isTraced);
-  const { clock } = world;
-  const services = createEffectStates(world, effects);
+  const runState = createRunState(faults, options.isTraced);
+  const { clock } = runState;
+  const effectStates = createEffectStates(runState, effects);
   const originalIndices = originalIndicesOf(messages);
   const indexByMessageId = new Map(messages.map(({ id }, index) => [id, originalIndices[index]]));
   const dueTimes = messages.map(dueTimeOf);
@@ -67,79 +67,95 @@ async function runCase<Given>(
     const id = `published-${indexByMessageId.size - messages.length + 1}`;
     indexByMessageId.set(id, index);
     const publishTime = new Date(Math.ceil(clock.now()));
-    inbound.receive({ ...rest, data: Buffer.from(data), id, publishTime, subscription: SOURCE }, index, 0);
+    inboundSubscription.receive(
+      { ...rest, data: Buffer.from(data), id, publishTime, subscription: SOURCE },
+      index,
+      0,
+    );
   };
-  const observed = createRunObserver(world, messages.length, services, (message, index) => {
-    const isRouted = openStage.routes?.(message) === true;
+  const runObserver = createRunObserver(runState, messages.length, effectStates, (message, index) => {
+    const isRouted = openedStage.routes?.(message) === true;
     if (!isRouted && message.topic !== TOPIC) return false;
     const deliverAt = isRouted ? message.attributes[ATTRIBUTE.deliverAt] : undefined;
     if (deliverAt === undefined) deliverInternally(message, index);
     else {
-      const due = { ...message, attributes: without(message.attributes, [ATTRIBUTE.deliverAt]) };
-      clock.after(Date.parse(deliverAt) - clock.now(), () => isFinished() || deliverInternally(due, index));
+      const dueMessage = {
+        ...message,
+        attributes: omitAttributes(message.attributes, [ATTRIBUTE.deliverAt]),
+      };
+      clock.after(
+        Date.parse(deliverAt) - clock.now(),
+        () => isFinished() || deliverInternally(dueMessage, index),
+      );
     }
     return true;
   });
 
   const processes: StartedProcess[] = [];
   let startCount = 0;
-  const start = (slot: number): StartedProcess => {
+  const startProcessInSlot = (slot: number): StartedProcess => {
     startCount += 1;
-    const machine = startSimulatedProcess(world, `process-${startCount}`);
-    const publisher = observed.publisherFor(machine);
+    const machine = startSimulatedProcess(runState, `process-${startCount}`);
+    const publisher = runObserver.publisherFor(machine);
     const doubles = Object.fromEntries(
-      [...services].map(([name, service]) => [name, service.doubleFor(machine)]),
+      [...effectStates].map(([name, service]) => [name, service.doubleFor(machine)]),
     );
-    const service = openStage.start(
+    const service = openedStage.start(
       machine,
       publisher,
       makeHandler(doubles, { clock: machine.clock, publisher }),
     );
-    const started: StartedProcess = { machine, deliver: service.deliver, service };
-    processes[slot] = started;
-    machine.onDeath(() => void start(slot));
-    return started;
+    const startedProcess: StartedProcess = { machine, deliver: service.deliver, service };
+    processes[slot] = startedProcess;
+    machine.onDeath(() => void startProcessInSlot(slot));
+    return startedProcess;
   };
   // The second process starts on demand, because most runs need only one process.
-  const pickProcess: PickProcess = (avoid) => {
-    const chosen = processes.find(({ machine }) => machine.isAwake() && machine !== avoid);
-    if (chosen !== undefined) return chosen;
-    if (processes.length < MAX_PROCESSES) return start(processes.length);
-    return processes.find(({ machine }) => machine.isAwake()) ?? processes[0] ?? start(0);
+  const pickProcess: PickProcess = (processToAvoid) => {
+    const availableProcess = processes.find(({ machine }) => machine.isAwake() && machine !== processToAvoid);
+    if (availableProcess !== undefined) return availableProcess;
+    if (processes.length < MAX_PROCESSES) return startProcessInSlot(processes.length);
+    return processes.find(({ machine }) => machine.isAwake()) ?? processes[0] ?? startProcessInSlot(0);
   };
-  const openStage = stage.open({
-    world,
-    observed,
+  const openedStage = stage.open({
+    world: runState,
+    observed: runObserver,
     messages,
     documents: stage.hasDocuments === true ? structuredClone(setup.documents) : {},
     indexOf: (message) => indexByMessageId.get(message.id),
     dueMs: (message) => dueTimes[indexByMessageId.get(message.id) ?? -1],
-    run: (kind, index, work) => runInBackground(world, pickProcess, { kind, index, work }),
+    run: (kind, index, work) => runInBackground(runState, pickProcess, { kind, index, work }),
   });
-  const inbound = subscription({
-    world,
-    observed,
+  const inboundSubscription = subscription({
+    world: runState,
+    observed: runObserver,
     pick: pickProcess,
-    canOvertake: messages.length > 1 || openStage.routes !== undefined,
+    canOvertake: messages.length > 1 || openedStage.routes !== undefined,
   });
-  const isFinished = (): boolean => inbound.isEmpty() && openStage.hasWork?.() !== true;
+  const isFinished = (): boolean => inboundSubscription.isEmpty() && openedStage.hasWork?.() !== true;
 
   for (const [index, message] of messages.entries())
-    inbound.receive(message, originalIndices[index] ?? index, index);
-  if (await runUntil(isFinished, world, pickProcess, dueTimes)) {
+    inboundSubscription.receive(message, originalIndices[index] ?? index, index);
+  if (await runUntil(isFinished, runState, pickProcess, dueTimes)) {
     for (const { service } of processes) service.stop?.();
     // Let stalled processes resume and late calls arrive.
     await clock.runToIdle(RUN_LIMIT_MS);
   } else {
-    const unfinishedWork = inbound.isEmpty()
+    const unfinishedWork = inboundSubscription.isEmpty()
       ? 'every message is acknowledged, but stored work is unfinished'
       : 'a message is not acknowledged';
-    world.broke(BUILT_IN_INVARIANTS.ends, `After one virtual hour, ${unfinishedWork}.`);
+    runState.broke(BUILT_IN_INVARIANTS.ends, `After one virtual hour, ${unfinishedWork}.`);
   }
-  openStage.check?.();
+  openedStage.check?.();
   return evaluateRun(
     setup,
-    { world, observed, services, documents: openStage.documents?.() ?? {}, before: setup.documents },
+    {
+      world: runState,
+      observed: runObserver,
+      services: effectStates,
+      documents: openedStage.documents?.() ?? {},
+      before: setup.documents,
+    },
     options,
   );
 }
@@ -147,27 +163,29 @@ async function runCase<Given>(
 /** Advances the clock and runs the background passes. Returns false if the time limit comes before the work ends. */
 async function runUntil(
   isFinished: () => boolean,
-  world: RunState,
+  runState: RunState,
   pickProcess: PickProcess,
   dueTimes: readonly (number | undefined)[],
 ): Promise<boolean> {
-  const { clock } = world;
+  const { clock } = runState;
   const startAndDueTimes = [clock.now(), ...dueTimes.filter((due) => due !== undefined)].toSorted(
     (a, b) => a - b,
   );
   /** The wait doubles while no message is due, so a one-month delay takes only about 20 passes. */
   const waitForNextPass = (everyMs: number): Promise<void> => {
     const now = clock.now();
-    const last = startAndDueTimes.findLast((milestone) => milestone <= now) ?? now;
-    const next = startAndDueTimes.find((milestone) => milestone > now) ?? now;
-    return sleep(clock, Math.max(everyMs, Math.min(now - last, next - now)));
+    const previousTimeMs = startAndDueTimes.findLast((timeMs) => timeMs <= now) ?? now;
+    const next = startAndDueTimes.find((timeMs) => timeMs > now) ?? now;
+    return sleep(clock, Math.max(everyMs, Math.min(now - previousTimeMs, next - now)));
   };
   let isStopped = false;
   const repeatPass = async (kind: string, everyMs: number, passIndex: number): Promise<void> => {
     const work = async ({ passes }: ProcessHandlers) =>
-      passes?.[passIndex]?.run().catch((error: unknown) => world.say(`the ${kind} failed: ${textOf(error)}`));
+      passes?.[passIndex]
+        ?.run()
+        .catch((error: unknown) => runState.say(`the ${kind} failed: ${textOf(error)}`));
     for (await waitForNextPass(everyMs); !isStopped; await waitForNextPass(everyMs))
-      await runInBackground(world, pickProcess, { kind, index: undefined, work }).catch(() => undefined);
+      await runInBackground(runState, pickProcess, { kind, index: undefined, work }).catch(() => undefined);
   };
   for (const [passIndex, { name, everyMs }] of (pickProcess().service.passes ?? []).entries())
     void repeatPass(name, everyMs, passIndex);
@@ -194,21 +212,23 @@ type BackgroundWork<Value> = Readonly<{
 
 /** Runs a background pass or a task in a simulated process. Rejects if that process dies. */
 function runInBackground<Value>(
-  world: RunState,
+  runState: RunState,
   pickProcess: PickProcess,
-  background: BackgroundWork<Value>,
-  avoid?: SimulatedProcess,
+  backgroundWork: BackgroundWork<Value>,
+  processToAvoid?: SimulatedProcess,
 ): Promise<Value> {
   return new Promise((resolve, reject) => {
-    const { machine, service } = pickProcess(avoid);
-    const activity = world.begin(background.kind, background.index, (afterMs) => {
-      world.clock.after(
+    const { machine, service } = pickProcess(processToAvoid);
+    const activity = runState.begin(backgroundWork.kind, backgroundWork.index, (afterMs) => {
+      runState.clock.after(
         afterMs,
-        () => void runInBackground(world, pickProcess, background, machine).catch(() => undefined),
+        () => void runInBackground(runState, pickProcess, backgroundWork, machine).catch(() => undefined),
       );
     });
     machine.onDeath(() => reject(new Error('the process has died')));
-    world.within(activity, () => machine.run(() => void background.work(service).then(resolve, reject)));
+    runState.within(activity, () =>
+      machine.run(() => void backgroundWork.work(service).then(resolve, reject)),
+    );
   });
 }
 

@@ -31,7 +31,7 @@ export type Explored = Readonly<{
 
 export type Limits = Readonly<{ depth: 1 | 2; runs: number; seed: number }>;
 
-type Case = readonly PlannedFault[];
+type FaultCase = readonly PlannedFault[];
 
 /** Runs cases, either in memory or on the local stack. */
 export type CaseRunner = Readonly<{
@@ -40,7 +40,7 @@ export type CaseRunner = Readonly<{
   isDeterministic: boolean;
   /** The order of single faults. `by fault` runs crashes first, because their traces are the easiest to read. */
   order: 'by fault' | 'by step';
-  play(faults: Case, options: RunOptions): Promise<RunResult>;
+  play(faults: FaultCase, options: RunOptions): Promise<RunResult>;
 }>;
 
 /** Runs the cases. Throws ExploreError at the first one that violates an invariant. */
@@ -50,36 +50,38 @@ export async function search(caseRunner: CaseRunner, { depth, runs, seed }: Limi
   if (isDeterministic) await assertDeterministic(caseRunner, faultFreeRun);
   const baseline = faultFreeRun.facts;
   let runCount = 0;
-  const checkCase = async (faults: Case, total: number): Promise<RunResult> => {
+  const checkCase = async (faults: FaultCase, totalRuns: number): Promise<RunResult> => {
     runCount += 1;
-    const run =
+    const runResult =
       faults.length === 0
         ? faultFreeRun
         : await caseRunner.play(faults, { isTraced: !isDeterministic, baseline });
-    if (run.violations.length === 0) return run;
-    const traced = isDeterministic ? await caseRunner.play(faults, { isTraced: true, baseline }) : run;
-    const [violation] = traced.violations;
+    if (runResult.violations.length === 0) return runResult;
+    const tracedResult = isDeterministic
+      ? await caseRunner.play(faults, { isTraced: true, baseline })
+      : runResult;
+    const [violation] = tracedResult.violations;
     if (violation === undefined) throw notRepeatableError(faults);
     throw invariantBrokenError({
       faults,
       violation,
-      played: traced,
+      played: tracedResult,
       messages,
-      place: `run ${runCount} of ${total}`,
+      place: `run ${runCount} of ${totalRuns}`,
     });
   };
 
   const stepGroups =
     caseRunner.order === 'by step' ? faultFreeRun.steps.map((step) => [step]) : [faultFreeRun.steps];
-  const singleFaultCases = stepGroups.flatMap(faultsAt).map((fault): Case => [fault]);
+  const singleFaultCases = stepGroups.flatMap(faultsAt).map((fault): FaultCase => [fault]);
   const sampledSingleFaultCases = sampleCases(singleFaultCases, runs - 1, seed);
   await checkCase([], 1 + sampledSingleFaultCases.length);
-  const twoFaultCases: Case[] = [];
-  const repeated = new Set<string | undefined>();
+  const twoFaultCases: FaultCase[] = [];
+  const repeatedMethods = new Set<string | undefined>();
   for (const singleFaultCase of sampledSingleFaultCases) {
-    const run = await checkCase(singleFaultCase, 1 + sampledSingleFaultCases.length);
-    repeated.add(run.repeated());
-    if (depth === 2) twoFaultCases.push(...pairsStartingWith(singleFaultCase, run.steps));
+    const runResult = await checkCase(singleFaultCase, 1 + sampledSingleFaultCases.length);
+    repeatedMethods.add(runResult.repeated());
+    if (depth === 2) twoFaultCases.push(...pairsStartingWith(singleFaultCase, runResult.steps));
   }
   const sampledTwoFaultCases = sampleCases(twoFaultCases, runs - runCount, seed);
   const total = runCount + sampledTwoFaultCases.length;
@@ -90,7 +92,7 @@ export async function search(caseRunner: CaseRunner, { depth, runs, seed }: Limi
     cases: 1 + singleFaultCases.length + twoFaultCases.length,
     steps,
     notes: warningsFor(faultFreeRun),
-    repeated: [...repeated].filter((name) => name !== undefined),
+    repeated: [...repeatedMethods].filter((name) => name !== undefined),
   };
 }
 
@@ -108,22 +110,22 @@ function warningsFor({ facts, sharedKeys }: RunResult): readonly string[] {
 /** Runs one case and returns its trace. */
 export async function replay(
   caseRunner: CaseRunner,
-  faults: Case,
+  faults: FaultCase,
 ): Promise<Readonly<{ lines: readonly string[]; isReached: boolean; failure?: ExploreError }>> {
   const { messages } = caseRunner;
   const faultFreeRun = await caseRunner.play([], { isTraced: true });
-  const run =
+  const runResult =
     faults.length === 0
       ? faultFreeRun
       : await caseRunner.play(faults, { isTraced: true, baseline: faultFreeRun.facts });
-  const lines = formatTrace(run.lines, messages);
-  const isReached = run.unreached.length === 0;
-  const [violation] = run.violations;
+  const lines = formatTrace(runResult.lines, messages);
+  const isReached = runResult.unreached.length === 0;
+  const [violation] = runResult.violations;
   if (violation === undefined) return { lines, isReached };
   return {
     lines,
     isReached,
-    failure: invariantBrokenError({ faults, violation, played: run, messages, place: 'one run' }),
+    failure: invariantBrokenError({ faults, violation, played: runResult, messages, place: 'one run' }),
   };
 }
 
@@ -131,8 +133,8 @@ async function assertDeterministic(caseRunner: CaseRunner, faultFreeRun: RunResu
   // Let real time pass, so that a handler that reads the system clock gets a different value. This avoids timers
   // because a test may have faked them.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2);
-  const difference = findNondeterminism(faultFreeRun, await caseRunner.play([], { isTraced: true }));
-  if (difference !== undefined) throw difference;
+  const nondeterminismError = findNondeterminism(faultFreeRun, await caseRunner.play([], { isTraced: true }));
+  if (nondeterminismError !== undefined) throw nondeterminismError;
 }
 
 /** Returns every possible fault at these steps, sorted by fault kind and then by step. */
@@ -142,23 +144,23 @@ const faultsAt = (steps: readonly Step[]): readonly PlannedFault[] =>
   );
 
 /** Pairs the fault with each fault that can occur later in the resulting run. */
-function pairsStartingWith(singleFaultCase: Case, steps: readonly Step[]): readonly Case[] {
+function pairsStartingWith(singleFaultCase: FaultCase, steps: readonly Step[]): readonly FaultCase[] {
   const faultIndex = steps.findIndex(({ id }) => id === singleFaultCase[0]?.step);
-  return faultsAt(steps.slice(faultIndex + 1)).map((second) => [...singleFaultCase, second]);
+  return faultsAt(steps.slice(faultIndex + 1)).map((secondFault) => [...singleFaultCase, secondFault]);
 }
 
 /** Returns a random sample of at most `runs` cases, in their original order. */
-function sampleCases(cases: readonly Case[], runs: number, seed: number): readonly Case[] {
+function sampleCases(cases: readonly FaultCase[], runs: number, seed: number): readonly FaultCase[] {
   if (cases.length <= runs) return cases;
   const random = randomFrom(seed);
   const indices = Array.from(cases.keys());
   // A partial Fisher–Yates shuffle of the first `runs` positions: https://en.wikipedia.org/wiki/Fisher–Yates_shuffle
   for (let index = 0; index < runs; index += 1) {
-    const other = index + random.upTo(indices.length - index);
-    [indices[index], indices[other]] = [indices[other] as number, indices[index] as number];
+    const otherIndex = index + random.upTo(indices.length - index);
+    [indices[index], indices[otherIndex]] = [indices[otherIndex] as number, indices[index] as number];
   }
   return indices
     .slice(0, runs)
-    .toSorted((left, other) => left - other)
-    .map((index) => cases[index] as Case);
+    .toSorted((left, otherIndex) => left - otherIndex)
+    .map((index) => cases[index] as FaultCase);
 }

@@ -64,7 +64,7 @@ export type BackgroundPass = Readonly<{
 /** The stores of one run. */
 type OpenedStage<Given> = Readonly<{
   /** Starts a process. `handler` is the user's handler, created for this process. */
-  start(machine: SimulatedProcess, publisher: Publisher, handler: Given): ProcessHandlers;
+  start(simulatedProcess: SimulatedProcess, publisher: Publisher, handler: Given): ProcessHandlers;
   /**
    * Returns whether a published message is delivered back to the handler, regardless of its topic. The delivery waits
    * for its `deliverAt`, if it has one. Default: false.
@@ -119,13 +119,13 @@ export function observeHandler<Received extends Message, Given extends Context>(
   callable('The return value of handler', handler);
   return async (message, context) => {
     const index = indexOf(message);
-    const run = async (): Promise<Outcome> => {
+    const runHandler = async (): Promise<Outcome> => {
       if (index === undefined) return handler(message, context);
-      const due = options.isTimed === true ? dueMs(message) : undefined;
-      if (due !== undefined && world.clock.now() < due)
+      const dueTimeMs = options.isTimed === true ? dueMs(message) : undefined;
+      if (dueTimeMs !== undefined && world.clock.now() < dueTimeMs)
         world.broke(
           BUILT_IN_INVARIANTS.early,
-          `The handler started ${due - world.clock.now()} ms before the message was due.`,
+          `The handler started ${dueTimeMs - world.clock.now()} ms before the message was due.`,
           index,
         );
       const lease = { lease: String(index), mayRerun: options.endsBy === 'commit' };
@@ -150,7 +150,7 @@ export function observeHandler<Received extends Message, Given extends Context>(
         markEnded?.();
       }
     };
-    return runForMessage({ world, indexOf }, message, run);
+    return runForMessage({ world, indexOf }, message, runHandler);
   };
 }
 
@@ -183,30 +183,32 @@ type Method = (...args: never[]) => Promise<unknown>;
  * must be an object of closures.
  */
 export function withStoreSteps<Store extends object>(
-  machine: SimulatedProcess,
+  simulatedProcess: SimulatedProcess,
   store: Store,
   prefix: string,
   kinds: Readonly<{ [Name in keyof Store as Store[Name] extends Method ? Name : never]?: StepKind }>,
   runContext: RunContext,
 ): Store {
   const methods = store as Readonly<Record<string, (...args: unknown[]) => Promise<unknown>>>;
-  const wrapped = Object.entries(kinds as Readonly<Record<string, StepKind>>).map(([method, kind]) => {
-    const call = (...args: unknown[]): Promise<unknown> =>
-      storeCall(machine, `${prefix}/${method}`, kind, runContext, async () => methods[method]?.(...args));
-    return [method, call] as const;
+  const wrappedMethods = Object.entries(kinds as Readonly<Record<string, StepKind>>).map(([method, kind]) => {
+    const callAsStep = (...args: unknown[]): Promise<unknown> =>
+      storeCall(simulatedProcess, `${prefix}/${method}`, kind, runContext, async () =>
+        methods[method]?.(...args),
+      );
+    return [method, callAsStep] as const;
   });
-  return { ...store, ...Object.fromEntries(wrapped) };
+  return { ...store, ...Object.fromEntries(wrappedMethods) };
 }
 
 /** Makes one store call as a step of the process. */
 export const storeCall = <Value>(
-  machine: SimulatedProcess,
+  simulatedProcess: SimulatedProcess,
   name: string,
   kind: StepKind,
   runContext: RunContext,
   apply: () => Promise<Value>,
 ): Promise<Value> =>
-  machine.call({
+  simulatedProcess.call({
     name,
     kind,
     about: () => `${name} ${currentMessageName(runContext)}`.trim(),

@@ -94,10 +94,10 @@ export type RunState = Readonly<{
 const activityStorage = new AsyncLocalStorage<Activity>();
 
 /** The limit per name and delivery. At one millisecond per call, the time limit alone would allow millions of calls. */
-const MAX_CALLS = 5_000;
+const MAX_CALLS_PER_NAME = 5_000;
 
 /** The activity name for calls made outside any delivery or pass. */
-const BACKGROUND = 'background';
+const BACKGROUND_LABEL = 'background';
 
 /** Binds `callback` to the current activity. */
 export const bindToCurrentActivity = (callback: () => void): (() => void) => {
@@ -109,53 +109,62 @@ export function createRunState(faults: readonly PlannedFault[], isTraced: boolea
   const clock = virtualClock();
   const plannedFaults = new Map(faults.map(({ step, kind }) => [step, kind]));
   const steps: Step[] = [];
-  const lines: TraceLine[] = [];
+  const traceLines: TraceLine[] = [];
   const violations: Violation[] = [];
   let isHalted = false;
   const activityCounts = new Map<string, number>();
-  const background = activity(BACKGROUND, `@${BACKGROUND}1`, undefined, undefined);
+  const backgroundActivity = activity(BACKGROUND_LABEL, `@${BACKGROUND_LABEL}1`, undefined, undefined);
 
   return {
     clock,
     steps,
-    lines,
+    lines: traceLines,
     violations,
     isTraced,
     hasFaults: faults.length > 0,
     unanswered: new Set(),
     isHalted: () => isHalted,
     current: () => activityStorage.getStore(),
-    within: (subject, work) => activityStorage.run(subject, work),
+    within: (targetActivity, work) => activityStorage.run(targetActivity, work),
     begin(kind, message, repeat) {
-      const number = (activityCounts.get(kind) ?? 0) + 1;
-      activityCounts.set(kind, number);
+      const activityNumber = (activityCounts.get(kind) ?? 0) + 1;
+      activityCounts.set(kind, activityNumber);
       const isDelivery = kind === DELIVERY;
-      const suffix = isDelivery ? (number === 1 ? '' : `@${number}`) : `@${kind}${number}`;
-      return activity(`${kind} ${number}`, suffix, message, repeat);
+      const suffix = isDelivery
+        ? activityNumber === 1
+          ? ''
+          : `@${activityNumber}`
+        : `@${kind}${activityNumber}`;
+      return activity(`${kind} ${activityNumber}`, suffix, message, repeat);
     },
     step(name, kind) {
-      const { counts, suffix, repeat } = activityStorage.getStore() ?? background;
-      const number = (counts.get(name) ?? 0) + 1;
-      counts.set(name, number);
-      if (number === MAX_CALLS) {
+      const { counts, suffix, repeat } = activityStorage.getStore() ?? backgroundActivity;
+      const callNumber = (counts.get(name) ?? 0) + 1;
+      counts.set(name, callNumber);
+      if (callNumber === MAX_CALLS_PER_NAME) {
         isHalted = true;
-        const text = `${name} was called ${MAX_CALLS} times in one delivery. Check for an endless loop: an effect without a fake returns undefined.`;
+        const text = `${name} was called ${MAX_CALLS_PER_NAME} times in one delivery. Check for an endless loop: an effect without a fake returns undefined.`;
         violations.push({ invariant: BUILT_IN_INVARIANTS.ends, text });
       }
-      const id = `${name}#${number}${suffix}`;
+      const id = `${name}#${callNumber}${suffix}`;
       const possibleFaults = FAULTS_BY_STEP_KIND[kind];
       steps.push({
         id,
         kind,
-        faults: repeat ? possibleFaults : possibleFaults.filter((subject) => subject !== 'duplicate'),
+        faults: repeat ? possibleFaults : possibleFaults.filter((faultKind) => faultKind !== 'duplicate'),
       });
       const fault = plannedFaults.get(id);
       plannedFaults.delete(id);
       return { id, fault };
     },
-    say(text, subject = activityStorage.getStore() ?? background) {
+    say(text, targetActivity = activityStorage.getStore() ?? backgroundActivity) {
       if (isTraced)
-        lines.push({ atMs: clock.monotonic(), label: subject.label, text, message: subject.message });
+        traceLines.push({
+          atMs: clock.monotonic(),
+          label: targetActivity.label,
+          text,
+          message: targetActivity.message,
+        });
     },
     broke(invariant, text, message) {
       violations.push({ invariant, text, message });

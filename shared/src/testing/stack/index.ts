@@ -62,7 +62,7 @@ export async function exploreOnStack<Given extends Effects = Record<never, never
   port(['save', 'load', 'documents'], 'a stack from startStack()')('stack', stack);
   checkOptions<StackExploreOptions<Effects>>(options, { module: required(checkFileUrl), ...SEARCH_SHAPE });
   const scenario = scenarioOf(options, Math.floor(stack.clock.now()));
-  const saved = stack.save();
+  const savedState = stack.save();
   const processes = startProcesses(options.module, environmentFor(stack));
   const caseRunner: CaseRunner = {
     messages: scenario.messages,
@@ -73,7 +73,7 @@ export async function exploreOnStack<Given extends Effects = Record<never, never
       try {
         return await runOnStack({ ...scenario, stack, processes }, faults, runOptions);
       } finally {
-        await stack.load(saved);
+        await stack.load(savedState);
       }
     },
   };

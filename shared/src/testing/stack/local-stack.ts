@@ -5,11 +5,11 @@ import type { StepKind } from '../explore/world.ts';
 
 export type Rpc = Readonly<{ service: string; method: string; resource: string; request: unknown }>;
 
-type Action = Readonly<
+type RpcAction = Readonly<
   { type: 'kill-caller'; when: 'before' | 'after' } | { type: 'fail'; code: string } | { type: 'lose-reply' }
 >;
 
-export type RpcDecision = Readonly<{ action?: Action | undefined; applied?(status: string): void }>;
+export type RpcDecision = Readonly<{ action?: RpcAction | undefined; applied?(status: string): void }>;
 
 /** The stack that `startStack()` from `pubsub-guarantees-emulator` resolves to. */
 export type LocalStack = Readonly<{
@@ -22,14 +22,14 @@ export type LocalStack = Readonly<{
   }>;
   documents(): Readonly<Record<string, unknown>>;
   save(): unknown;
-  load(saved: unknown): Promise<void>;
+  load(savedState: unknown): Promise<void>;
 }>;
 
 /**
  * A lost reply is UNAVAILABLE, which Google's clients retry. An error uses a code that Firestore's client does not
  * retry for a plain write, so that the handler sees it.
  */
-export const RPC_ACTIONS_BY_FAULT: Readonly<Partial<Record<FaultKind, Action>>> = {
+export const RPC_ACTIONS_BY_FAULT: Readonly<Partial<Record<FaultKind, RpcAction>>> = {
   'crash-before': { type: 'kill-caller', when: 'before' },
   'crash-after': { type: 'kill-caller', when: 'after' },
   'lost-reply': { type: 'lose-reply' },

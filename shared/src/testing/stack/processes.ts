@@ -40,7 +40,7 @@ const MAX_STDERR_LENGTH = 2_000;
 const MODULE_LOADING_FLAGS =
   /^(?:-C|-r|--conditions|--import|--require|--(?:experimental-)?(?:loader|strip-types|transform-types))(?:=|$)/;
 
-export function startProcesses(module: URL, variables: Readonly<Record<string, string>>): Processes {
+export function startProcesses(module: URL, environment: Readonly<Record<string, string>>): Processes {
   let processes: ServiceProcess[] = [];
   let spareCount = 0;
   return {
@@ -48,20 +48,22 @@ export function startProcesses(module: URL, variables: Readonly<Record<string, s
       if (!processes.every((serviceProcess) => serviceProcess.isAlive())) spareCount = SPARE_PROCESSES;
       processes = processes.filter((serviceProcess) => serviceProcess.isAlive());
       for (;;) {
-        const [first, ...others] = processes.filter((serviceProcess) => !serviceProcess.isBusy());
-        if (first !== undefined && others.length >= spareCount) return first;
-        processes.push(startProcess(module, variables));
+        const [oldestIdleProcess, ...spareProcesses] = processes.filter(
+          (serviceProcess) => !serviceProcess.isBusy(),
+        );
+        if (oldestIdleProcess !== undefined && spareProcesses.length >= spareCount) return oldestIdleProcess;
+        processes.push(startProcess(module, environment));
       }
     },
     close: async () => void (await Promise.all(processes.map((serviceProcess) => serviceProcess.kill()))),
   };
 }
 
-function startProcess(module: URL, variables: Readonly<Record<string, string>>): ServiceProcess {
-  const main = new URL(`service-main${extname(import.meta.filename)}`, import.meta.url);
-  const child = fork(main, [module.href], {
+function startProcess(module: URL, environment: Readonly<Record<string, string>>): ServiceProcess {
+  const entryPointUrl = new URL(`service-main${extname(import.meta.filename)}`, import.meta.url);
+  const child = fork(entryPointUrl, [module.href], {
     // This is Node's default directory for the compile cache: https://nodejs.org/api/module.html#module-compile-cache
-    env: { NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'), ...process.env, ...variables },
+    env: { NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'), ...process.env, ...environment },
     execArgv: process.execArgv.filter((flag, index, flags) =>
       MODULE_LOADING_FLAGS.test(flag.startsWith('-') ? flag : (flags[index - 1] ?? '')),
     ),
@@ -73,7 +75,7 @@ function startProcess(module: URL, variables: Readonly<Record<string, string>>):
   let pendingRequest:
     | Readonly<{ resolve(response?: ServiceResponse): void; onEffect: Parameters<ServiceProcess['ask']>[1] }>
     | undefined;
-  const settle = (response?: ServiceResponse): void => {
+  const settleRequest = (response?: ServiceResponse): void => {
     pendingRequest?.resolve(response);
     pendingRequest = undefined;
   };
@@ -81,10 +83,10 @@ function startProcess(module: URL, variables: Readonly<Record<string, string>>):
     void (stderrTail = (stderrTail + text).slice(-MAX_STDERR_LENGTH));
   child.stderr?.setEncoding('utf8').on('data', appendStderr);
   child.on('error', (error) => appendStderr(error.message));
-  const ended = new Promise<void>((resolve) =>
+  const exitPromise = new Promise<void>((resolve) =>
     child.once('close', () => {
       hasEnded = true;
-      settle();
+      settleRequest();
       resolve();
     }),
   );
@@ -107,7 +109,7 @@ function startProcess(module: URL, variables: Readonly<Record<string, string>>):
   };
   child.on('message', (message: FromService) => {
     if (child.killed) return;
-    if (message.kind === 'answer') settle(message);
+    if (message.kind === 'answer') settleRequest(message);
     else if (message.kind === 'effect') void handleEffectCall(message);
   });
   return {
@@ -120,7 +122,7 @@ function startProcess(module: URL, variables: Readonly<Record<string, string>>):
     tell: sendMessage,
     kill() {
       child.kill('SIGKILL');
-      return ended;
+      return exitPromise;
     },
     isAlive: () => !hasEnded,
     isBusy: () => pendingRequest !== undefined,

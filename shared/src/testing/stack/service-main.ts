@@ -18,49 +18,50 @@ type ServiceInstance = ReturnType<StackService>;
 
 const moduleImport = import(process.argv[2] ?? '') as Promise<{ service: StackService }>;
 
-let aheadMs = 0;
+let clockOffsetMs = 0;
 const realClock = systemClock();
 const clock: Clock = {
-  now: () => realClock.now() + aheadMs,
-  monotonic: () => realClock.monotonic() + aheadMs,
+  now: () => realClock.now() + clockOffsetMs,
+  monotonic: () => realClock.monotonic() + clockOffsetMs,
   after: realClock.after,
 };
 
-let instance: ServiceInstance;
+let serviceInstance: ServiceInstance;
 let callCount = 0;
 const pendingCalls = new Map<number, PromiseWithResolvers<unknown>>();
-const send = (message: FromService): void => void process.send?.(message);
+const sendToParent = (message: FromService): void => void process.send?.(message);
 
 async function callEffect(effect: string, method: string, args: unknown[]): Promise<unknown> {
-  const call = (callCount += 1);
-  send({ kind: 'effect', call, effect, method, args });
+  const callId = (callCount += 1);
+  sendToParent({ kind: 'effect', call: callId, effect, method, args });
   const pendingCall = Promise.withResolvers();
-  pendingCalls.set(call, pendingCall);
-  return pendingCall.promise.finally(() => pendingCalls.delete(call));
+  pendingCalls.set(callId, pendingCall);
+  return pendingCall.promise.finally(() => pendingCalls.delete(callId));
 }
 
-async function begin(effects: readonly string[]): Promise<void> {
+async function beginRun(effects: readonly string[]): Promise<void> {
   const { service } = await moduleImport;
   callable('The export "service" of the module', service);
   const doubles = effects.map(
     (name) => [name, createDouble((method, args) => callEffect(name, method, args))] as const,
   );
-  instance = service(Object.fromEntries(doubles), { clock });
-  callable('service().handler', instance.handler);
+  serviceInstance = service(Object.fromEntries(doubles), { clock });
+  callable('service().handler', serviceInstance.handler);
   respond({ isDone: true, text: '' });
 }
 
 async function deliver(message: Message): Promise<void> {
-  const outcome = await deliverTo(instance.handler, { clock })(message);
+  const outcome = await deliverTo(serviceInstance.handler, { clock })(message);
   if (outcome.kind === 'ack') return respond({ isDone: true, text: `ack ${outcome.reason}` });
   const isDone = settle(outcome) === 'ack';
   const code = codeOf(outcome.error);
   respond({ isDone, text: isDone ? `dead letter ${code}` : `nack: ${code}: ${textOf(outcome.error)}` });
 }
 
-async function sweep(): Promise<void> {
+async function runSweep(): Promise<void> {
   try {
-    const { due = 0, done = 0 } = (await instance.sweep?.(contextFor(clock, { consumer: CONSUMER }))) ?? {};
+    const { due = 0, done = 0 } =
+      (await serviceInstance.sweep?.(contextFor(clock, { consumer: CONSUMER }))) ?? {};
     respond({ isDone: done >= due, text: due === 0 ? '' : `finished ${done} of ${due} due items` });
   } catch (error) {
     respond({ isDone: false, text: `the sweep failed: ${textOf(error)}` });
@@ -70,20 +71,20 @@ async function sweep(): Promise<void> {
 function respond(response: Omit<ServiceResponse, 'kind'>): void {
   // Writes the compile cache now, because a killed process cannot write it on exit.
   flushCompileCache();
-  send({ kind: 'answer', ...response });
+  sendToParent({ kind: 'answer', ...response });
 }
 
 process.on('disconnect', () => process.exit());
 process.on('message', (request: ToService) => {
   switch (request.kind) {
     case 'begin':
-      return void begin(request.effects);
+      return void beginRun(request.effects);
     case 'clock':
-      return void (aheadMs = Math.max(aheadMs, request.aheadMs));
+      return void (clockOffsetMs = Math.max(clockOffsetMs, request.aheadMs));
     case 'deliver':
       return void deliver(request.message);
     case 'sweep':
-      return void sweep();
+      return void runSweep();
     case 'returned':
       return pendingCalls.get(request.call)?.resolve(request.value);
     case 'threw': {

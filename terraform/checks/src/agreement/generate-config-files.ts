@@ -4,9 +4,9 @@
  */
 import {
   conditionsOf,
-  evaluate,
+  evaluateRules,
   fileRules,
-  flatten,
+  flattenKeys,
   FORMATS,
   FUNCTION_KEYS,
   FUNCTION_KINDS,
@@ -33,7 +33,10 @@ const KINDS: readonly Kind[] = ['subscriber', ...FUNCTION_KINDS];
 const CHAIN_ENDS: readonly Kind[] = ['subscriber', 'pipeline'];
 const ERRORS = fileRules();
 const RULES = [...ERRORS, ...WARNINGS];
-const KEYS = { subscriber: new Map(flatten(SUBSCRIBER_KEYS)), function: new Map(flatten(FUNCTION_KEYS)) };
+const KEYS = {
+  subscriber: new Map(flattenKeys(SUBSCRIBER_KEYS)),
+  function: new Map(flattenKeys(FUNCTION_KEYS)),
+};
 
 const keysOf = (kind: Kind): ReadonlyMap<string, Key> => KEYS[kind === 'subscriber' ? kind : 'function'];
 const parentOf = (path: string): string => path.replace(/\.?\w+$/, '');
@@ -107,7 +110,7 @@ function nested(settings: Settings): Record<string, unknown> {
 /** Adds the options that the consumer's settings depend on, such as `once` for `select.dedupId`. */
 function completed(consumer: Consumer): Consumer {
   const needs = ERRORS.filter(
-    (rule) => evaluate([rule], { ...nested(consumer.settings), kind: consumer.kind }).length > 0,
+    (rule) => evaluateRules([rule], { ...nested(consumer.settings), kind: consumer.kind }).length > 0,
   ).flatMap(({ unless = [] }) => unless.find((path) => accepts(consumer.kind, path)) ?? []);
   const result = needs.reduce((each, path) => set(each, path), consumer);
   return Object.keys(result.settings).length > Object.keys(consumer.settings).length

@@ -1,7 +1,7 @@
 /** Writes the config model as data for deploy/gcloud.sh, which sets a function's options as environment variables. */
 import {
   DATABASE_KEYS,
-  ENV,
+  ENV_SECTION,
   FILE_KEYS,
   type Format,
   FORMATS,
@@ -82,8 +82,14 @@ export function scriptModel(): string {
   };
   const variables = [
     ...POLICY_KEYS.map(({ variable, path, format }) => declaration(variable, path, format)),
-    ...Object.entries<Key>(ENV.keys).map(([name, { format }]) => declaration(name, `env.${name}`, format)),
-    declaration(`${/\w+/.exec(ENV.otherKeys.pattern)?.[0]}*`, 'env.other', ENV.otherKeys.format),
+    ...Object.entries<Key>(ENV_SECTION.keys).map(([name, { format }]) =>
+      declaration(name, `env.${name}`, format),
+    ),
+    declaration(
+      `${/\w+/.exec(ENV_SECTION.otherKeys.pattern)?.[0]}*`,
+      'env.other',
+      ENV_SECTION.otherKeys.format,
+    ),
   ];
   const requirements = POLICY_KEYS.filter(({ required }) => required).map(({ policy, path, variable }) =>
     call('rule', 'error', policy, '', '', path, `needs ${variable}`),

@@ -1,7 +1,7 @@
 /** Writes the config model as data for the Terraform modules. */
 import {
   conditionsOf,
-  ENV,
+  ENV_SECTION,
   FILE_KEYS,
   type Format,
   FORMATS,
@@ -58,7 +58,7 @@ function jsonPatternOf(format: Format): string {
 }
 
 const MAPPING: Format = { type: 'object', errorMessage: 'Use a mapping, or {}' };
-const OTHER_VARIABLES = `${/\w+/.exec(ENV.otherKeys.pattern)?.[0]}*`;
+const OTHER_VARIABLES = `${/\w+/.exec(ENV_SECTION.otherKeys.pattern)?.[0]}*`;
 
 /** Lists a key and the keys inside it. `*` stands for a name that the user chooses. */
 function* keyRows(parent: string, name: string, key: Omit<Key, 'description'>): Generator<object> {
@@ -89,7 +89,7 @@ export function configModule(): string {
     toHcl({ pattern: patternOf(format), advice: adviceOf(format) });
   return `${HEADER}\n\n${locals({
     key_rows: rows(Object.entries<Key>(FILE_KEYS).flatMap(([name, key]) => [...keyRows('', name, key)])),
-    other_variables: toHcl({ name: OTHER_VARIABLES, pattern: ENV.otherKeys.pattern }),
+    other_variables: toHcl({ name: OTHER_VARIABLES, pattern: ENV_SECTION.otherKeys.pattern }),
     policy_names: toHcl(FUNCTION_POLICIES.map(([name]) => name)),
     name_format: formatOf(FORMATS.name),
     topic_format: formatOf(FORMATS.topic),

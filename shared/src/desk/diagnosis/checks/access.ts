@@ -76,8 +76,9 @@ export const ACCESS_CHECKS: Checks = {
     { source, deadLetterTopic, subscription },
     { cloud, description: { projectNumber } },
   ) {
-    const isDescribed = subscription?.maxDeliveryAttempts !== undefined;
-    if (!isDescribed && (await cloud.read('subscription', source))?.deadLetterPolicy === undefined) return;
+    const hasDescribedPolicy = subscription?.maxDeliveryAttempts !== undefined;
+    if (!hasDescribedPolicy && (await cloud.read('subscription', source))?.deadLetterPolicy === undefined)
+      return;
     const serviceAgent = projectNumber && `service-${projectNumber}@gcp-sa-pubsub.iam.gserviceaccount.com`;
     yield* checkPermission(cloud, serviceAgent, 'publish to', [deadLetterTopic]);
     yield* checkPermission(cloud, serviceAgent, 'acknowledge messages in', [source]);
@@ -125,9 +126,13 @@ type Binding = Readonly<{ role: string; members: readonly string[]; isConditiona
  * The bindings in the policy of `owner` that may apply to `resource`. A policy of version 1 shows a condition only as a
  * suffix of the role: https://cloud.google.com/iam/docs/troubleshooting-withcond
  */
-async function bindingsOf(cloud: Cloud, owner: string, resource = owner): Promise<readonly Binding[]> {
-  const policy = await cloud.read('policy', owner);
-  if (policy === undefined) throw notReadableError(`${owner} does not exist.`);
+async function bindingsOf(
+  cloud: Cloud,
+  policyOwner: string,
+  resource = policyOwner,
+): Promise<readonly Binding[]> {
+  const policy = await cloud.read('policy', policyOwner);
+  if (policy === undefined) throw notReadableError(`${policyOwner} does not exist.`);
   return (policy.bindings ?? []).flatMap(({ role, members = [], condition }) => {
     const [, database] = DATABASE_CONDITION_PATTERN.exec(condition?.expression ?? '') ?? [];
     if (database !== undefined) return database === resource ? { role, members, isConditional: false } : [];
@@ -167,13 +172,13 @@ async function* checkPermission(
     if (account === undefined) return yield skipForMissingField('the service account or the projectNumber');
     const project = resource.split('/', 2).join('/');
     // A database has no policy of its own.
-    const owner = resource.startsWith(`${project}/databases/`) ? project : resource;
-    const resourceBindings = await bindingsOf(cloud, owner, resource);
+    const policyOwner = resource.startsWith(`${project}/databases/`) ? project : resource;
+    const resourceBindings = await bindingsOf(cloud, policyOwner, resource);
     const allBindings = isGrantedUnconditionally(resourceBindings)
       ? resourceBindings
       : [...resourceBindings, ...(await bindingsOf(cloud, project, resource))];
     const permissionText = `${action} ${idOf(resource)}`;
-    const remedy = `Grant it roles/${ROLES_BY_OPERATION[action][0]} on ${owner}.`;
+    const remedy = `Grant it roles/${ROLES_BY_OPERATION[action][0]} on ${policyOwner}.`;
     const mayBeGrantedIndirectly =
       allBindings.some(({ role, members }) => !role.startsWith('roles/') && members.includes(member)) ||
       membersAllowedTo(allBindings, action).some((holder) => holder.startsWith('group:'));

@@ -62,28 +62,28 @@ export const MESSAGING_CHECKS: Checks = {
     const resource = await cloud.read('subscription', source);
     if (resource === undefined) return;
     const seconds = (duration?: string) => duration && `${toMilliseconds(duration) / 1_000}s`;
-    const normalizeSeconds = (duration?: string) => duration && `${Number.parseFloat(duration)}s`;
+    const normalizeSecondsText = (duration?: string) => duration && `${Number.parseFloat(duration)}s`;
     const { retryPolicy, deadLetterPolicy } = resource;
     const { maxDeliveryAttempts } = subscription;
     const differences = [
       ['filter', resource.filter || 'none', subscription.filter || 'none'],
       ['ack deadline', `${resource.ackDeadlineSeconds}s`, seconds(subscription.ackDeadline)],
-      ['retention', normalizeSeconds(resource.messageRetentionDuration), seconds(subscription.retention)],
+      ['retention', normalizeSecondsText(resource.messageRetentionDuration), seconds(subscription.retention)],
       [
         'minimum backoff',
-        normalizeSeconds(retryPolicy?.minimumBackoff),
+        normalizeSecondsText(retryPolicy?.minimumBackoff),
         seconds(subscription.minimumBackoff),
       ],
       [
         'maximum backoff',
-        normalizeSeconds(retryPolicy?.maximumBackoff),
+        normalizeSecondsText(retryPolicy?.maximumBackoff),
         seconds(subscription.maximumBackoff),
       ],
       ['delivery attempts', deadLetterPolicy?.maxDeliveryAttempts, maxDeliveryAttempts],
       ['dead-letter topic', deadLetterPolicy?.deadLetterTopic, maxDeliveryAttempts && deadLetterTopic],
     ]
-      .filter(([, live, described]) => described !== undefined && live !== described)
-      .map(([name, live = 'none', described]) => `${name} ${live} instead of ${described}`);
+      .filter(([, liveValue, described]) => described !== undefined && liveValue !== described)
+      .map(([name, liveValue = 'none', described]) => `${name} ${liveValue} instead of ${described}`);
     yield differences.length === 0
       ? ok(`The subscription ${idOf(source)} matches the description.`)
       : warn(`The subscription ${idOf(source)} has ${differences.join(', ')}.`, REDEPLOY_REMEDY);

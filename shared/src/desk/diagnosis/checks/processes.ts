@@ -43,11 +43,11 @@ export const PROCESS_CHECKS: Checks = {
       ({ value }) => value !== undefined,
     );
     const liveVariables = Object.fromEntries(plainVariables.map(({ name, value }) => [name, value]));
-    const names = new Set([
+    const variableNames = new Set([
       ...Object.keys(environment),
       ...Object.keys(liveVariables).filter((name) => TOOLKIT_VARIABLE_PATTERN.test(name)),
     ]);
-    const changedVariables = [...names].filter(
+    const changedVariables = [...variableNames].filter(
       (name) => optional(liveVariables, name) !== optional(environment, name),
     );
     yield changedVariables.length === 0
@@ -162,37 +162,39 @@ export const PROCESS_CHECKS: Checks = {
     ];
     const { database, collectionPrefix } = firestoreNames(republisherEnvironment);
     const usesFirestore = delays.ledger !== 'off' || environment['DELAY_PAYLOADS'] !== 'off';
-    const findMissing = (
+    const findMissingValues = (
       variable: string,
-      actual: readonly string[],
+      actualValues: readonly string[],
       requiredValues: readonly string[],
     ): string[] =>
-      requiredValues.filter((entry) => !actual.includes(entry)).map((entry) => `${entry} in ${variable}`);
-    const missing = [
-      ...findMissing('ALLOWED_TOPICS', topics, [delays.topic]),
-      ...findMissing('DELAY_QUEUES', queues, delays.queues),
-      ...findMissing(
+      requiredValues
+        .filter((entry) => !actualValues.includes(entry))
+        .map((entry) => `${entry} in ${variable}`);
+    const missingSettings = [
+      ...findMissingValues('ALLOWED_TOPICS', topics, [delays.topic]),
+      ...findMissingValues('DELAY_QUEUES', queues, delays.queues),
+      ...findMissingValues(
         'OIDC_AUDIENCE',
         readListVariable(republisherEnvironment, 'OIDC_AUDIENCE'),
         readListVariable(environment, 'REPUBLISHER_URL'),
       ),
-      ...findMissing(
+      ...findMissingValues(
         'OIDC_SERVICE_ACCOUNT',
         readListVariable(republisherEnvironment, 'OIDC_SERVICE_ACCOUNT'),
         readListVariable(environment, 'REPUBLISHER_SERVICE_ACCOUNT'),
       ),
-      ...findMissing('FIRESTORE_DATABASE', [database], usesFirestore ? [firestore.database] : []),
-      ...findMissing(
+      ...findMissingValues('FIRESTORE_DATABASE', [database], usesFirestore ? [firestore.database] : []),
+      ...findMissingValues(
         'COLLECTION_PREFIX',
         [collectionPrefix],
         usesFirestore ? [firestore.collectionPrefix] : [],
       ),
     ];
-    yield missing.length === 0
+    yield missingSettings.length === 0
       ? ok(`The republisher accepts the tasks of ${consumer}.`)
       : fail(
           `The republisher cannot deliver the tasks of ${consumer}.`,
-          `Configure the republisher with ${missing.join(', ')}.`,
+          `Configure the republisher with ${missingSettings.join(', ')}.`,
         );
   },
 
@@ -200,9 +202,9 @@ export const PROCESS_CHECKS: Checks = {
     const subject = `The sweep of ${consumer}`;
     const consequence = 'gaps, lost tasks and outbox rows are not handled';
     if (sweep === undefined) {
-      const isNeeded =
+      const isSweepNeeded =
         streams !== undefined || hasOutbox || (delays !== undefined && delays.ledger !== 'off');
-      if (isNeeded)
+      if (isSweepNeeded)
         yield warn(
           `${subject} is not in the description. Without a sweep, ${consequence}.`,
           'Deploy a sweep and add it to the description.',

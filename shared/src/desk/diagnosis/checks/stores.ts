@@ -87,10 +87,10 @@ export const STORE_CHECKS: Checks = {
       const { collection, field } = await readFieldSettings(consumerConfig, deployment, suffix);
       // A field without a setting has that of its collection, and a collection without one indexes everything.
       const isIndexed = (name: string, order = 'ASCENDING', states = ['READY']): boolean => {
-        const setting = field(name) ?? field('*');
+        const fieldSetting = field(name) ?? field('*');
         return (
-          setting === undefined ||
-          (setting.indexConfig?.indexes ?? []).some(
+          fieldSetting === undefined ||
+          (fieldSetting.indexConfig?.indexes ?? []).some(
             ({ state = '', queryScope, fields }) =>
               states.includes(state) && queryScope === 'COLLECTION' && fields?.[0]?.order === order,
           )
@@ -100,9 +100,9 @@ export const STORE_CHECKS: Checks = {
         Object.entries<readonly string[]>(COLLECTIONS[suffix].indexed)
           .filter(([name, orders]) => !orders.every((order) => isIndexed(name, order, states)))
           .map(([name]) => name);
-      const missing = fieldsWithoutIndex('READY');
-      if (missing.length > 0) {
-        const text = `${collection} has no ready index on ${missing.join(', ')}, so its queries fail.`;
+      const unindexedFields = fieldsWithoutIndex('READY');
+      if (unindexedFields.length > 0) {
+        const text = `${collection} has no ready index on ${unindexedFields.join(', ')}, so its queries fail.`;
         const isBuilding = fieldsWithoutIndex('READY', 'CREATING').length === 0;
         yield { ...fail(text, APPLY_STORE_REMEDY), ...(isBuilding && { awaits: AWAITING_INDEXES }) };
       } else if (isIndexed('*'))
@@ -142,11 +142,11 @@ export const STORE_CHECKS: Checks = {
   },
 
   async *'streams.readable'(consumerConfig, deployment) {
-    const sample = await sampleStreams(consumerConfig, deployment);
-    if (sample.length === 0) return;
+    const sampledStreams = await sampleStreams(consumerConfig, deployment);
+    if (sampledStreams.length === 0) return;
     const source = consumerConfig.streams?.scope === 'source' ? consumerConfig.source : '';
-    const foreignStream = sample.find(({ ref }) => ref.source !== source);
-    if (sample.some((stream) => !('state' in stream))) {
+    const foreignStream = sampledStreams.find(({ ref }) => ref.source !== source);
+    if (sampledStreams.some((stream) => !('state' in stream))) {
       yield fail(
         `${consumerConfig.consumer} has streams in a format that this version cannot read.`,
         'Deploy the version that wrote them. See docs/upgrades.md.',
@@ -166,9 +166,9 @@ export const STORE_CHECKS: Checks = {
   },
 
   async *'streams.counters'(consumerConfig, deployment) {
-    const sample = await sampleStreams(consumerConfig, deployment);
+    const sampledStreams = await sampleStreams(consumerConfig, deployment);
     const counterResults = await Promise.all(
-      sample.map((stream) => checkCounter(consumerConfig, deployment, stream)),
+      sampledStreams.map((stream) => checkCounter(consumerConfig, deployment, stream)),
     );
     yield* counterResults.filter((result) => result !== undefined);
   },
@@ -205,14 +205,14 @@ export const STORE_CHECKS: Checks = {
       return yield fail(`Redis was flushed, or no function has connected to it yet: ${consequence}.`, remedy);
     // A function rewrites a missing marker when it connects, so a marker much newer than the function also indicates a
     // flush.
-    const since = new Date(markedAtMs).toISOString();
-    const { createTime = since } =
+    const markerTime = new Date(markedAtMs).toISOString();
+    const { createTime = markerTime } =
       (consumerConfig.service && (await cloud.read('service', consumerConfig.service))) || {};
     const isWithinRetention =
       clock.now() - markedAtMs < toMilliseconds(settingOf(consumerConfig, 'DEDUP_RETENTION'));
     yield isWithinRetention && markedAtMs > Date.parse(createTime) + FIRST_START_GRACE_MS
-      ? warn(`Redis was flushed or replaced before ${since}: ${consequence}.`, remedy)
-      : ok(`Redis has kept its records since ${since}.`);
+      ? warn(`Redis was flushed or replaced before ${markerTime}: ${consequence}.`, remedy)
+      : ok(`Redis has kept its records since ${markerTime}.`);
   },
 };
 
@@ -278,8 +278,8 @@ async function checkCounter(
   const counterBehindPrefix = `${subject} will issue ${counter.next} next, but ${consumer}`;
   if (counter.next <= state.last)
     return fail(`${counterBehindPrefix} has already processed number ${state.last}.`, remedy, advanceLink);
-  const [held] = await streams.held(ref, counter.next, 1);
-  return held !== undefined && held.number >= ((await counters.read(ref.key)) ?? counter).next
-    ? fail(`${counterBehindPrefix} already holds number ${held.number}.`, remedy, advanceLink)
+  const [heldMessage] = await streams.held(ref, counter.next, 1);
+  return heldMessage !== undefined && heldMessage.number >= ((await counters.read(ref.key)) ?? counter).next
+    ? fail(`${counterBehindPrefix} already holds number ${heldMessage.number}.`, remedy, advanceLink)
     : ok(`The sampled counters are ahead of ${consumer}.`);
 }

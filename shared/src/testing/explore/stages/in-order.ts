@@ -31,23 +31,23 @@ const SWEEP_EVERY_MS = 60_000;
 /** Creates in-order delivery on a store with injected faults. The kit's own tests pass a mutant. */
 type OrderedDeliveryFactory = typeof orderedDelivery;
 
-export const inOrderStage = (ordering?: OrderedDeliveryFactory): Stage<Handler> => ({
+export const inOrderStage = (createOrderedDelivery?: OrderedDeliveryFactory): Stage<Handler> => ({
   open(runContext) {
-    const streams = openStreams(runContext, ordering);
+    const streams = openStreams(runContext, createOrderedDelivery);
     return {
-      start(machine, publisher, handler) {
-        const ordered = streams.start(machine);
-        const orderChecked = streams.inTurn(
+      start(simulatedProcess, publisher, handler) {
+        const streamDelivery = streams.start(simulatedProcess);
+        const orderCheckedHandler = streams.inTurn(
           observeHandler(runContext, handler, { endsBy: 'ack', isLeased: true }),
         );
-        const handle = guarded(orderChecked, {
+        const guardedHandler = guarded(orderCheckedHandler, {
           publisher,
           deadLetterTopic: DEAD_LETTER_TOPIC,
-          inOrder: ordered.middleware,
+          inOrder: streamDelivery.middleware,
         });
         return {
-          deliver: deliverTo(handle, machine),
-          passes: [createSweepPass(ordered, handle.inner, machine)],
+          deliver: deliverTo(guardedHandler, simulatedProcess),
+          passes: [createSweepPass(streamDelivery, guardedHandler.inner, simulatedProcess)],
         };
       },
       hasWork: streams.hasWork,
@@ -57,7 +57,7 @@ export const inOrderStage = (ordering?: OrderedDeliveryFactory): Stage<Handler> 
 
 /** The streams of a run. */
 export type Streams = Readonly<{
-  start(machine: SimulatedProcess): OrderedDelivery;
+  start(simulatedProcess: SimulatedProcess): OrderedDelivery;
   /** Wraps the handler to check the order of sequence numbers. */
   inTurn(handler: Handler): Handler;
   hasWork(): boolean;
@@ -65,70 +65,77 @@ export type Streams = Readonly<{
 
 export function openStreams(
   runContext: RunContext,
-  ordering: OrderedDeliveryFactory = orderedDelivery,
+  createOrderedDelivery: OrderedDeliveryFactory = orderedDelivery,
 ): Streams {
   const { world, observed, messages, indexOf } = runContext;
   const store = memoryStreams({ clock: world.clock });
   const sequences = messages.map((message, index) =>
     indexOf(message) === index ? sequenceOf(message) : undefined,
   );
-  const keys = new Set(sequences.map((sequence) => sequence?.key).filter((key) => key !== undefined));
+  const streamKeys = new Set(sequences.map((sequence) => sequence?.key).filter((key) => key !== undefined));
   const startedMessages = new Set<number>();
 
   /** Returns the earlier sequence numbers in the stream whose handler has not finished. */
   const unfinishedBefore = ({ key, number }: Sequence): readonly number[] =>
-    sequences.flatMap((other, index) =>
-      other?.key === key && other.number < number && !observed.isCompleted(index) ? [other.number] : [],
+    sequences.flatMap((otherSequence, index) =>
+      otherSequence?.key === key && otherSequence.number < number && !observed.isCompleted(index)
+        ? [otherSequence.number]
+        : [],
     );
   return {
-    start: (machine) =>
-      ordering(withStreamSteps(machine, store, runContext), { clock: machine.clock, newId: machine.newId }),
+    start: (simulatedProcess) =>
+      createOrderedDelivery(withStreamSteps(simulatedProcess, store, runContext), {
+        clock: simulatedProcess.clock,
+        newId: simulatedProcess.newId,
+      }),
     inTurn: (handler) => async (message, context) => {
       const index = indexOf(message);
       const sequence = index === undefined ? undefined : sequences[index];
       if (index !== undefined && sequence !== undefined && !startedMessages.has(index)) {
         startedMessages.add(index);
-        const missing = unfinishedBefore(sequence);
-        if (missing.length > 0)
+        const unfinishedNumbers = unfinishedBefore(sequence);
+        if (unfinishedNumbers.length > 0)
           world.broke(
             BUILT_IN_INVARIANTS.order,
-            `Sequence number ${sequence.number} started before ${missing.join(', ')} finished.`,
+            `Sequence number ${sequence.number} started before ${unfinishedNumbers.join(', ')} finished.`,
             index,
           );
       }
       return handler(message, context);
     },
     hasWork: () =>
-      [...keys].some((key) => store.heldNumbers({ consumer: CONSUMER, source: SOURCE, key }).length > 0),
+      [...streamKeys].some(
+        (key) => store.heldNumbers({ consumer: CONSUMER, source: SOURCE, key }).length > 0,
+      ),
   };
 }
 
 export const createSweepPass = (
-  ordered: OrderedDelivery,
-  inner: Handler,
-  machine: SimulatedProcess,
+  streamDelivery: OrderedDelivery,
+  innerHandler: Handler,
+  simulatedProcess: SimulatedProcess,
 ): BackgroundPass => {
-  const sweep = ordered.sweep(inner);
+  const sweep = streamDelivery.sweep(innerHandler);
   return {
     name: 'sweep',
     everyMs: SWEEP_EVERY_MS,
-    run: () => sweep(contextFor(machine.clock, { consumer: CONSUMER, log: silent })),
+    run: () => sweep(contextFor(simulatedProcess.clock, { consumer: CONSUMER, log: silent })),
   };
 };
 
 function withStreamSteps(
-  machine: SimulatedProcess,
+  simulatedProcess: SimulatedProcess,
   store: MemoryStreams,
   runContext: RunContext,
 ): StreamStore & StreamAdmin {
-  const call = <Value>(
+  const callAsStep = <Value>(
     name: string,
     kind: StepKind,
     key: string,
     apply: () => Promise<Value>,
     describeResult: (value: Value) => string,
   ) =>
-    machine.call({
+    simulatedProcess.call({
       name: `order/${name}`,
       kind,
       about: () => `order/${name} ${key}`,
@@ -142,9 +149,9 @@ function withStreamSteps(
     return `${state.last} done, ${state.held} held${state.lease ? ', leased' : ''}${state.blocked ? ', blocked' : ''}`;
   };
   return {
-    ...withStoreSteps(machine, store, 'order', { count: 'read', countHeld: 'read' }, runContext),
+    ...withStoreSteps(simulatedProcess, store, 'order', { count: 'read', countHeld: 'read' }, runContext),
     read: (ref) =>
-      call(
+      callAsStep(
         'read',
         'read',
         ref.key,
@@ -152,7 +159,7 @@ function withStreamSteps(
         () => describeStream(ref),
       ),
     held: (ref, ...rest) =>
-      call(
+      callAsStep(
         'held',
         'read',
         ref.key,
@@ -160,7 +167,7 @@ function withStreamSteps(
         ({ length }) => `${length} found`,
       ),
     list: (...args) =>
-      call(
+      callAsStep(
         'list',
         'read',
         'streams',
@@ -168,7 +175,7 @@ function withStreamSteps(
         ({ streams }) => `${streams.length} found`,
       ),
     commit: (ref, ...rest) =>
-      call(
+      callAsStep(
         'commit',
         'write',
         ref.key,
@@ -177,7 +184,7 @@ function withStreamSteps(
       ),
     // The whole transaction is one step, so a commit inside it has no fault of its own.
     transact: (ref, work) =>
-      call(
+      callAsStep(
         'transact',
         'write',
         ref.key,

@@ -35,12 +35,12 @@ export const inboxStage = (): Stage<InboxHandler<MemoryTransaction>> => ({
       observed.recorded(message);
     });
     return {
-      start(machine, publisher, handler) {
-        const started = start(machine, publisher);
-        const handle = started.around(
+      start(simulatedProcess, publisher, handler) {
+        const processInbox = start(simulatedProcess, publisher);
+        const inboxHandler = processInbox.around(
           observeHandler(runContext, handler, { endsBy: 'commit', isLeased: true }),
         );
-        return { deliver: deliverTo(handle, machine), passes: [started.relay] };
+        return { deliver: deliverTo(inboxHandler, simulatedProcess), passes: [processInbox.relay] };
       },
       hasWork,
       documents,
@@ -52,7 +52,7 @@ export const inboxStage = (): Stage<InboxHandler<MemoryTransaction>> => ({
 type Inbox = Readonly<{
   values: Pick<MemoryInboxDocuments, 'peek' | 'put'>;
   start(
-    machine: SimulatedProcess,
+    simulatedProcess: SimulatedProcess,
     publisher: Publisher,
   ): Readonly<{ around(handler: InboxHandler<MemoryTransaction>): Handler; relay: BackgroundPass }>;
   hasWork(): boolean;
@@ -68,8 +68,13 @@ export function openInbox(runContext: RunContext, onCommit?: (message: number) =
       return result;
     });
   };
-  const table = tableWithRowOwners(runContext);
-  const inboxDocuments = memoryInboxDocuments({ clock: runContext.world.clock, network, table, shards: 1 });
+  const outboxTable = tableWithRowOwners(runContext);
+  const inboxDocuments = memoryInboxDocuments({
+    clock: runContext.world.clock,
+    network,
+    table: outboxTable,
+    shards: 1,
+  });
   for (const [id, value] of Object.entries(runContext.documents)) inboxDocuments.put(id, value);
   const documentIds = new Set(Object.keys(runContext.documents));
   /** A read returns a copy, as a database does. Changing that copy therefore writes nothing. */
@@ -88,10 +93,10 @@ export function openInbox(runContext: RunContext, onCommit?: (message: number) =
   };
   return {
     values: inboxDocuments,
-    start(machine, publisher) {
-      const { clock, newId } = machine;
+    start(simulatedProcess, publisher) {
+      const { clock, newId } = simulatedProcess;
       const store = documentInbox(
-        withClaimSteps(trackedDocuments, machine, 'inbox', runContext),
+        withClaimSteps(trackedDocuments, simulatedProcess, 'inbox', runContext),
         clock,
         STORE_TIMEOUT_MS,
       );
@@ -100,10 +105,10 @@ export function openInbox(runContext: RunContext, onCommit?: (message: number) =
           compose(inbox(store, { publisher, clock, newId })(handler), [
             deadLettering(publisher, DEAD_LETTER_TOPIC),
           ]),
-        relay: relayPass(relay(inboxDocuments.outbox, publisher, { clock, log: silent, newId }), table),
+        relay: relayPass(relay(inboxDocuments.outbox, publisher, { clock, log: silent, newId }), outboxTable),
       };
     },
-    hasWork: () => hasPendingRows(table),
+    hasWork: () => hasPendingRows(outboxTable),
     documents: () =>
       Object.fromEntries(
         [...documentIds]

@@ -34,7 +34,7 @@ export type JobService = Readonly<{
 }>;
 
 /** The job store of a run. */
-type Queue = Readonly<{
+type JobQueue = Readonly<{
   table: JobTable;
   store: JobStore<MemoryJobTransaction>;
   /** Maps a job ID to the index of the message that created the job, or the first job of its chain. */
@@ -47,42 +47,45 @@ export const jobsStage = (): Stage<JobService> => ({
     const { world, observed } = runContext;
     const queue = openQueue(runContext);
     const { table, messageOf } = queue;
-    const rows = memoryOutbox({
+    const outboxStore = memoryOutbox({
       clock: world.clock,
       table: table.outbox,
       network: outboxNetwork(runContext, 'outbox'),
       shards: 1,
     });
     return {
-      start(machine, publisher, service) {
+      start(simulatedProcess, publisher, service) {
         checkOptions<JobService>(
           service,
           { toJob: required(callable), roles: required(isObject) },
           'handler()',
         );
-        const { clock, newId } = machine;
-        const runs = new Map<string, Activity>();
+        const { clock, newId } = simulatedProcess;
+        const activitiesByJob = new Map<string, Activity>();
         const withRunActivity =
-          (handle: JobHandler<MemoryJobTransaction>): JobHandler<MemoryJobTransaction> =>
+          (jobHandler: JobHandler<MemoryJobTransaction>): JobHandler<MemoryJobTransaction> =>
           (job, context) => {
-            const run = world.begin('run', messageOf.get(Number(job.id)));
-            runs.set(job.id, run);
-            return world.within(run, () => handle(job, context));
+            const runActivity = world.begin('run', messageOf.get(Number(job.id)));
+            activitiesByJob.set(job.id, runActivity);
+            return world.within(runActivity, () => jobHandler(job, context));
           };
         const roles = mapValues(service.roles, (role) => ({
           ...role,
           handle: mapValues(role.handle, withRunActivity),
         }));
-        const store = withJobSteps(queue, machine, runContext, runs);
+        const store = withJobSteps(queue, simulatedProcess, runContext, activitiesByJob);
         const options = { clock, log: silent, random: () => 0.5, drainOnSigterm: false };
         const jobWorker = world.within(world.begin('worker', undefined), () => worker(store, roles, options));
-        const enqueue = observeHandler(runContext, enqueueing(jobs(store, { clock }), service.toJob), {
+        const enqueueHandler = observeHandler(runContext, enqueueing(jobs(store, { clock }), service.toJob), {
           endsBy: 'ack',
           isLeased: false,
         });
         return {
-          deliver: deliverTo(compose(enqueue, [deadLettering(publisher, DEAD_LETTER_TOPIC)]), machine),
-          passes: [relayPass(relay(rows, publisher, { clock, log: silent, newId }), table.outbox)],
+          deliver: deliverTo(
+            compose(enqueueHandler, [deadLettering(publisher, DEAD_LETTER_TOPIC)]),
+            simulatedProcess,
+          ),
+          passes: [relayPass(relay(outboxStore, publisher, { clock, log: silent, newId }), table.outbox)],
           stop: () => void jobWorker.stop(),
         };
       },
@@ -106,66 +109,73 @@ export const jobsStage = (): Stage<JobService> => ({
 /** A run waits only for jobs that are due within half an hour. */
 const MAX_AWAITED_DELAY_MS = 1_800_000;
 
-function openQueue(runContext: RunContext): Queue {
-  const messageOf = new Map<number, number | undefined>();
-  const empty = memoryJobTable();
+function openQueue(runContext: RunContext): JobQueue {
+  const messageIndexByJob = new Map<number, number | undefined>();
+  const emptyTable = memoryJobTable();
   const table: JobTable = {
-    ...empty,
+    ...emptyTable,
     values: new Map(Object.entries(runContext.documents)),
     outbox: tableWithRowOwners(runContext),
     nextId() {
-      const id = empty.nextId();
-      messageOf.set(id, runContext.world.current()?.message);
+      const id = emptyTable.nextId();
+      messageIndexByJob.set(id, runContext.world.current()?.message);
       return id;
     },
   };
   // Workers poll instead of listening, because a notification would also wake the workers of dead processes.
   const { listen: _listen, ...store } = memoryJobs({ clock: runContext.world.clock, table });
-  return { table, store, messageOf };
+  return { table, store, messageOf: messageIndexByJob };
 }
 
 /**
- * Wraps the store so that its calls are steps of the process. `runs` holds the latest run of each job in this process.
+ * Wraps the store so that its calls are steps of the process. `activitiesByJob` holds the latest run of each job in this process.
  */
 function withJobSteps(
-  { store, table }: Queue,
-  machine: SimulatedProcess,
+  { store, table }: JobQueue,
+  simulatedProcess: SimulatedProcess,
   runContext: RunContext,
-  runs: ReadonlyMap<string, Activity>,
-): Queue['store'] {
+  activitiesByJob: ReadonlyMap<string, Activity>,
+): JobQueue['store'] {
   const stepNameOf = ({ settle, renew, claim }: Exchange): string | undefined => {
     if (settle.length > 0) return 'jobs/settle';
     if (renew.length > 0) return 'jobs/renew';
-    const ready = [...table.jobs.values()].filter(({ state }) => state === 'ready');
-    return claim?.roles.some(({ role }) => ready.some((job) => job.role === role)) ? 'jobs/claim' : undefined;
+    const readyJobs = [...table.jobs.values()].filter(({ state }) => state === 'ready');
+    return claim?.roles.some(({ role }) => readyJobs.some((job) => job.role === role))
+      ? 'jobs/claim'
+      : undefined;
   };
   return {
     ...store,
-    submit: (list) => storeCall(machine, 'jobs/submit', 'write', runContext, () => store.submit(list)),
-    adopt: (...args) => storeCall(machine, 'jobs/adopt', 'read', runContext, () => store.adopt(...args)),
+    submit: (newJobs) =>
+      storeCall(simulatedProcess, 'jobs/submit', 'write', runContext, () => store.submit(newJobs)),
+    adopt: (...args) =>
+      storeCall(simulatedProcess, 'jobs/adopt', 'read', runContext, () => store.adopt(...args)),
     exchange(owner, call, exchange) {
       const name = stepNameOf(exchange);
-      const apply = () => store.exchange(owner, call, exchange);
-      if (name === undefined) return apply();
-      return machine.call({
+      const applyExchange = () => store.exchange(owner, call, exchange);
+      if (name === undefined) return applyExchange();
+      return simulatedProcess.call({
         name,
         kind: 'write',
         about: () => name,
-        apply,
+        apply: applyExchange,
         answer: describeExchange,
         lost: storeUnavailable,
       });
     },
-    async begin(held) {
-      const run = runs.get(held.id);
-      const { tx, commit, rollback } = await store.begin(held);
-      const get = (id: string) =>
-        storeCall(machine, 'jobs/get', 'read', runContext, async () => structuredClone(await tx.get(id)));
+    async begin(heldJob) {
+      const runActivity = activitiesByJob.get(heldJob.id);
+      const { tx, commit, rollback } = await store.begin(heldJob);
+      const getDocument = (id: string) =>
+        storeCall(simulatedProcess, 'jobs/get', 'read', runContext, async () =>
+          structuredClone(await tx.get(id)),
+        );
       return {
-        tx: { ...tx, get },
+        tx: { ...tx, get: getDocument },
         commit(completion) {
-          const step = () => storeCall(machine, 'jobs/commit', 'write', runContext, () => commit(completion));
-          return run === undefined ? step() : runContext.world.within(run, step);
+          const commitStep = () =>
+            storeCall(simulatedProcess, 'jobs/commit', 'write', runContext, () => commit(completion));
+          return runActivity === undefined ? commitStep() : runContext.world.within(runActivity, commitStep);
         },
         rollback,
       };

@@ -38,24 +38,24 @@ type DelayStores = Readonly<{ queue: TaskQueue; ledger: MemoryLedger }>;
 /** Replaces a process's queue or ledger. The kit's own tests use it to pass a mutant. */
 type MutateStores = (ports: DelayStores) => DelayStores;
 
-export const laterStage = (mutate?: MutateStores): Stage<Handler> => ({
+export const laterStage = (mutateStores?: MutateStores): Stage<Handler> => ({
   open(runContext) {
-    const delays = openDelays(runContext, mutate);
+    const delays = openDelays(runContext, mutateStores);
     return {
-      start(machine, publisher, handler) {
-        const { middleware, task, passes } = delays.start(machine, publisher);
+      start(simulatedProcess, publisher, handler) {
+        const { middleware, task, passes } = delays.start(simulatedProcess, publisher);
         const observedHandler = observeHandler(runContext, handler, {
           endsBy: 'ack',
           isLeased: false,
           isTimed: true,
         });
-        const handle = guarded(observedHandler, {
+        const guardedHandler = guarded(observedHandler, {
           publisher,
           deadLetterTopic: DEAD_LETTER_TOPIC,
           later: middleware,
         });
         return {
-          deliver: deliverTo(handle, machine),
+          deliver: deliverTo(guardedHandler, simulatedProcess),
           task,
           passes,
         };
@@ -68,7 +68,7 @@ export const laterStage = (mutate?: MutateStores): Stage<Handler> => ({
 /** The queue and the ledger of a run. */
 export type Delays = Readonly<{
   start(
-    machine: SimulatedProcess,
+    simulatedProcess: SimulatedProcess,
     publisher: Publisher,
   ): Readonly<{
     middleware: Middleware;
@@ -79,7 +79,7 @@ export type Delays = Readonly<{
   hasWork(): boolean;
 }>;
 
-export function openDelays(runContext: RunContext, mutate: MutateStores = (ports) => ports): Delays {
+export function openDelays(runContext: RunContext, mutateStores: MutateStores = (ports) => ports): Delays {
   const { world, messages } = runContext;
   const tasks = memoryTasks({ clock: world.clock });
   const ledger = memoryLedger({ clock: world.clock });
@@ -96,8 +96,8 @@ export function openDelays(runContext: RunContext, mutate: MutateStores = (ports
     TASK_BACKOFF_MS,
   );
   return {
-    start(machine, publisher) {
-      const { clock } = machine;
+    start(simulatedProcess, publisher) {
+      const { clock } = simulatedProcess;
       const trackingQueue: TaskQueue = {
         ...tasks,
         create(task, limits) {
@@ -105,25 +105,25 @@ export function openDelays(runContext: RunContext, mutate: MutateStores = (ports
           return tasks.create(task, limits);
         },
       };
-      const { queue, ledger: kept } = mutate({
-        queue: withStoreSteps(machine, trackingQueue, 'tasks', { create: 'write' }, runContext),
+      const { queue, ledger: processLedger } = mutateStores({
+        queue: withStoreSteps(simulatedProcess, trackingQueue, 'tasks', { create: 'write' }, runContext),
         ledger: withStoreSteps(
-          machine,
+          simulatedProcess,
           ledger,
           'ledger',
           { change: 'write', read: 'read', due: 'read', defer: 'write', pending: 'read' },
           runContext,
         ),
       });
-      const run = republish(
+      const republishTask = republish(
         { publisher, queue, deadLetters: deadLettering(publisher, DEAD_LETTER_TOPIC) },
-        { allowedTopics: [TOPIC], clock, log: silent, ledger: kept },
+        { allowedTopics: [TOPIC], clock, log: silent, ledger: processLedger },
       );
-      const sweep = sweepSchedules(kept, queue, { clock });
+      const sweep = sweepSchedules(processLedger, queue, { clock });
       return {
         queue,
-        middleware: delay(queue, { clock, topic: TOPIC, ledger: kept }),
-        task: ({ body, scheduleTimeMs }: Task) => run({ body, etaMs: scheduleTimeMs }),
+        middleware: delay(queue, { clock, topic: TOPIC, ledger: processLedger }),
+        task: ({ body, scheduleTimeMs }: Task) => republishTask({ body, etaMs: scheduleTimeMs }),
         passes: hasScheduleKeys
           ? [
               {

@@ -32,20 +32,23 @@ export const defaultDedup: DedupFactory = (documents, { clock, guardClock, newId
   dedup(documentClaims(documents, guardClock, STORE_TIMEOUT_MS), { clock, newId });
 
 /** The kit's own tests pass a faulty version of the middleware as `once`. */
-export const onceStage = (once: DedupFactory = defaultDedup): Stage<Handler> => ({
+export const onceStage = (createDedup: DedupFactory = defaultDedup): Stage<Handler> => ({
   open(runContext) {
     const store = memoryDocuments({ clock: runContext.world.clock });
     return {
-      start(machine, publisher, handler) {
-        const { clock, newId } = machine;
-        const documents = withClaimSteps(store, machine, 'once', runContext);
-        const handle = guarded(observeHandler(runContext, handler, { endsBy: 'ack', isLeased: true }), {
-          publisher,
-          deadLetterTopic: DEAD_LETTER_TOPIC,
-          once: once(documents, { clock, guardClock: clock, newId }),
-        });
+      start(simulatedProcess, publisher, handler) {
+        const { clock, newId } = simulatedProcess;
+        const documents = withClaimSteps(store, simulatedProcess, 'once', runContext);
+        const guardedHandler = guarded(
+          observeHandler(runContext, handler, { endsBy: 'ack', isLeased: true }),
+          {
+            publisher,
+            deadLetterTopic: DEAD_LETTER_TOPIC,
+            once: createDedup(documents, { clock, guardClock: clock, newId }),
+          },
+        );
         return {
-          deliver: deliverTo(handle, machine),
+          deliver: deliverTo(guardedHandler, simulatedProcess),
         };
       },
     };
@@ -55,7 +58,7 @@ export const onceStage = (once: DedupFactory = defaultDedup): Stage<Handler> => 
 /** Wraps the claim documents so that each call is a step of the process. */
 export function withClaimSteps<Documents extends ClaimDocuments>(
   documents: Documents,
-  machine: SimulatedProcess,
+  simulatedProcess: SimulatedProcess,
   prefix: string,
   runContext: RunContext,
 ): Documents {
@@ -63,7 +66,7 @@ export function withClaimSteps<Documents extends ClaimDocuments>(
   const messageName = (): string => currentMessageName(runContext);
   const writeStep = (name: string, write: ClaimWrite, apply: () => ReturnType<ClaimDocuments['create']>) => {
     const message = runContext.world.current()?.message;
-    return machine.call({
+    return simulatedProcess.call({
       name: `${prefix}/${name}`,
       kind: 'write',
       about: () => `${prefix}/${name} ${messageName()}`,
@@ -87,7 +90,7 @@ export function withClaimSteps<Documents extends ClaimDocuments>(
     update: (key, revision, write) =>
       writeStep(STEP_NAMES[write.kind], write, () => documents.update(key, revision, write)),
     read: (key) =>
-      machine.call({
+      simulatedProcess.call({
         name: `${prefix}/look`,
         kind: 'read',
         about: () => `${prefix}/look ${messageName()}`,
@@ -96,7 +99,7 @@ export function withClaimSteps<Documents extends ClaimDocuments>(
         lost: createLostError,
       }),
     remove: (key, revision) =>
-      machine.call({
+      simulatedProcess.call({
         name: `${prefix}/release`,
         kind: 'write',
         about: () => `${prefix}/release ${messageName()}`,
@@ -113,9 +116,9 @@ const STEP_NAMES: Readonly<Record<ClaimWrite['kind'], string>> = {
   done: 'complete',
 };
 
-function describeClaim(found: ClaimReadResult): string {
-  if (found.kind !== 'found') return found.kind;
-  const { record, readAtMs } = found;
+function describeClaim(readResult: ClaimReadResult): string {
+  if (readResult.kind !== 'found') return readResult.kind;
+  const { record, readAtMs } = readResult;
   if (record.state === 'done') return 'done';
   const remainingMs = record.sinceMs + record.leaseMs - readAtMs;
   return remainingMs > 0

@@ -41,8 +41,8 @@ export function tableWithRowOwners({ world, observed }: RunContext): Table {
     ...table,
     put(name, value) {
       const message = world.current()?.message;
-      const isNew = name.startsWith('row/') && table.get(name) === undefined;
-      if (isNew && message !== undefined) {
+      const isNewRow = name.startsWith('row/') && table.get(name) === undefined;
+      if (isNewRow && message !== undefined) {
         const { row } = value as MemoryRow;
         observed.owns(outgoingOf(row).attributes[ATTRIBUTE.dedupId] ?? row.id, message);
       }

@@ -69,16 +69,16 @@ export const createOutboxStage = <Given extends object>(
     for (const [id, value] of Object.entries(runContext.documents))
       table.put(`${USER_DOCUMENT_PREFIX}${id}`, value);
     return {
-      start(machine, publisher, handler) {
+      start(simulatedProcess, publisher, handler) {
         callable('The return value of handler', handler);
-        const { clock, newId } = machine;
+        const { clock, newId } = simulatedProcess;
         const store = memoryOutbox({ clock, table, network: outboxNetwork(runContext, 'outbox'), shards: 1 });
-        const opened = open({ store, publisher, clock, newId });
+        const processOutbox = open({ store, publisher, clock, newId });
         return {
-          ...plainService(runContext, machine, (message, context) =>
-            handler(message, { ...context, ...opened.given }),
+          ...plainService(runContext, simulatedProcess, (message, context) =>
+            handler(message, { ...context, ...processOutbox.given }),
           ),
-          passes: [relayPass(opened, table)],
+          passes: [relayPass(processOutbox, table)],
         };
       },
       hasWork: () => hasPendingRows(table),
@@ -91,16 +91,16 @@ export const createOutboxStage = <Given extends object>(
       check() {
         const nextNumberByStream = new Map<string, number>();
         for (const { topic, attributes } of runContext.observed.published) {
-          const number = Number(attributes[ATTRIBUTE.sequence]);
-          if (Number.isNaN(number)) continue;
-          const stream = `${attributes[ATTRIBUTE.sequenceKey]} of ${topic}`;
-          const expected = nextNumberByStream.get(stream) ?? 1;
-          if (number > expected)
+          const sequenceNumber = Number(attributes[ATTRIBUTE.sequence]);
+          if (Number.isNaN(sequenceNumber)) continue;
+          const streamName = `${attributes[ATTRIBUTE.sequenceKey]} of ${topic}`;
+          const expectedNumber = nextNumberByStream.get(streamName) ?? 1;
+          if (sequenceNumber > expectedNumber)
             runContext.world.broke(
               BUILT_IN_INVARIANTS.order,
-              `Sequence number ${number} of ${stream} was published before ${expected}.`,
+              `Sequence number ${sequenceNumber} of ${streamName} was published before ${expectedNumber}.`,
             );
-          nextNumberByStream.set(stream, Math.max(expected, number + 1));
+          nextNumberByStream.set(streamName, Math.max(expectedNumber, sequenceNumber + 1));
         }
       },
     };

@@ -16,33 +16,33 @@ export const pipelineStage = (): Stage<Handler> => ({
     const delays = openDelays(runContext);
     const streams = openStreams(runContext);
     return {
-      start(machine, publisher, handler) {
-        const { clock, newId } = machine;
-        const { middleware, queue, task, passes } = delays.start(machine, publisher);
-        const ordered = streams.start(machine);
-        const documents = withClaimSteps(claims, machine, 'once', runContext);
-        const once = defaultDedup(documents, { clock, guardClock: clock, newId });
+      start(simulatedProcess, publisher, handler) {
+        const { clock, newId } = simulatedProcess;
+        const { middleware, queue, task, passes } = delays.start(simulatedProcess, publisher);
+        const streamDelivery = streams.start(simulatedProcess);
+        const documents = withClaimSteps(claims, simulatedProcess, 'once', runContext);
+        const dedupMiddleware = defaultDedup(documents, { clock, guardClock: clock, newId });
         const observedHandler = observeHandler(runContext, handler, {
           endsBy: 'ack',
           isLeased: true,
           isTimed: true,
         });
-        const handle = guarded(streams.inTurn(observedHandler), {
+        const guardedHandler = guarded(streams.inTurn(observedHandler), {
           publisher,
           deadLetterTopic: DEAD_LETTER_TOPIC,
           retryLater: retryLater(queue, { clock, topic: TOPIC }),
           later: middleware,
-          inOrder: ordered.middleware,
+          inOrder: streamDelivery.middleware,
           once: (next) => {
-            const dedupHandler = once(next);
+            const dedupHandler = dedupMiddleware(next);
             return (message, context) =>
               runForMessage(runContext, message, () => dedupHandler(message, context));
           },
         });
         return {
-          deliver: deliverTo(handle, machine),
+          deliver: deliverTo(guardedHandler, simulatedProcess),
           task,
-          passes: [...passes, createSweepPass(ordered, handle.inner, machine)],
+          passes: [...passes, createSweepPass(streamDelivery, guardedHandler.inner, simulatedProcess)],
         };
       },
       hasWork: () => delays.hasWork() || streams.hasWork(),

@@ -18,18 +18,18 @@ export type PlainHandler = (message: PlainMessage, context: Context) => unknown;
 
 export const plainStage = (): Stage<PlainHandler> => ({
   open: (runContext) => ({
-    start(machine, _publisher, handler) {
+    start(simulatedProcess, _publisher, handler) {
       callable('The return value of handler', handler);
-      return plainService(runContext, machine, handler);
+      return plainService(runContext, simulatedProcess, handler);
     },
   }),
 });
 
 export const pullStage = (): Stage<PlainHandler> => ({
   open: (runContext) => ({
-    start(machine, _publisher, listener) {
+    start(simulatedProcess, _publisher, listener) {
       callable('The return value of handler', listener);
-      return plainService(runContext, machine, async (message, context) => {
+      return plainService(runContext, simulatedProcess, async (message, context) => {
         await listener(message, context);
         // Without an ack or nack, the delivery times out and the message is redelivered.
         return new Promise(() => {});
@@ -41,13 +41,13 @@ export const pullStage = (): Stage<PlainHandler> => ({
 /** Creates the service for a handler that has no middleware. */
 export const plainService = (
   runContext: RunContext,
-  machine: SimulatedProcess,
+  simulatedProcess: SimulatedProcess,
   handler: PlainHandler,
 ): ProcessHandlers => ({
-  deliver(delivered, settleNow) {
-    const index = runContext.indexOf(delivered);
+  deliver(deliveredMessage, settleNow) {
+    const index = runContext.indexOf(deliveredMessage);
     const message: PlainMessage = {
-      ...delivered,
+      ...deliveredMessage,
       ack() {
         if (index !== undefined) runContext.observed.completed(index);
         settleNow(ack());
@@ -56,17 +56,20 @@ export const plainService = (
     };
     const observedHandler = observeHandler(
       runContext,
-      (received: PlainMessage, context) => run(handler, received, context),
+      (receivedMessage: PlainMessage, context) => runAndAck(handler, receivedMessage, context),
       {
         endsBy: 'ack',
         isLeased: false,
       },
     );
-    return deliverTo((_delivered, context) => observedHandler(message, context), machine)(delivered);
+    return deliverTo(
+      (_delivered, context) => observedHandler(message, context),
+      simulatedProcess,
+    )(deliveredMessage);
   },
 });
 
-async function run(handler: PlainHandler, message: PlainMessage, context: Context): Promise<Outcome> {
+async function runAndAck(handler: PlainHandler, message: PlainMessage, context: Context): Promise<Outcome> {
   await handler(message, context);
   return ack();
 }

@@ -37,7 +37,7 @@ export const sagaStage = (): Stage<SagaService> => ({
   open(runContext) {
     const { world, observed, messages } = runContext;
     const inbox = openInbox(runContext);
-    const instances = memorySagas(inbox.values, { clock: world.clock });
+    const sagaStore = memorySagas(inbox.values, { clock: world.clock });
     const records = memoryStepRecords(inbox.values);
     for (const [index, { attributes }] of messages.entries()) {
       if (attributes[NAME.saga] === undefined)
@@ -50,27 +50,33 @@ export const sagaStage = (): Stage<SagaService> => ({
       observed.completed(index);
     }
     return {
-      start(machine, publisher, service) {
+      start(simulatedProcess, publisher, service) {
         const { sagas, steps, outside } = validateService(service);
-        const { around, relay } = inbox.start(machine, publisher);
+        const { around, relay } = inbox.start(simulatedProcess, publisher);
         const replyTo = [TOPIC];
-        const orchestrate = around(orchestrator(instances, sagas, { topic: TOPIC }));
+        const orchestratorHandler = around(orchestrator(sagaStore, sagas, { topic: TOPIC }));
         const localParticipant = around(participant(records, { replyTo, steps }));
-        const recordsWithFaults = withStoreSteps(machine, records, 'steps', { change: 'write' }, runContext);
+        const recordsWithFaults = withStoreSteps(
+          simulatedProcess,
+          records,
+          'steps',
+          { change: 'write' },
+          runContext,
+        );
         const externalParticipant = compose(
           outsideParticipant(recordsWithFaults, { replyTo, steps: outside }),
           [deadLettering(publisher, DEAD_LETTER_TOPIC), publishing(publisher)],
         );
-        const route: Handler = (message, context) => {
-          const { [NAME.replyTo]: asker, [NAME.sagaStep]: step = '' } = message.attributes;
+        const routeMessage: Handler = (message, context) => {
+          const { [NAME.replyTo]: replyTopic, [NAME.sagaStep]: step = '' } = message.attributes;
           world.say(`▸ ${titleOf(message)}`);
-          if (asker === undefined) return orchestrate(message, context);
+          if (replyTopic === undefined) return orchestratorHandler(message, context);
           return (Object.hasOwn(outside, step) ? externalParticipant : localParticipant)(message, context);
         };
-        return { deliver: deliverTo(route, machine), passes: [relay] };
+        return { deliver: deliverTo(routeMessage, simulatedProcess), passes: [relay] };
       },
       routes: ({ attributes }) => attributes[NAME.sagaAction] !== undefined,
-      hasWork: () => inbox.hasWork() || !instances.instances().every(isEnded),
+      hasWork: () => inbox.hasWork() || !sagaStore.instances().every(isEnded),
       documents: () =>
         Object.fromEntries(
           Object.entries(inbox.documents()).filter(([id]) => !SAGA_DOCUMENT_PATTERN.test(id)),
@@ -78,7 +84,7 @@ export const sagaStage = (): Stage<SagaService> => ({
       check() {
         for (const [index, { attributes }] of messages.entries()) {
           const { [NAME.saga]: saga, [NAME.sagaId]: id } = attributes;
-          const instance = instances.instances().find(({ ref }) => ref.saga === saga && ref.id === id);
+          const instance = sagaStore.instances().find(({ ref }) => ref.saga === saga && ref.id === id);
           if (instance !== undefined) observed.ended(index, `saga ${instance.state}`);
         }
       },
