@@ -17,16 +17,13 @@ import { selectConsumer, notPossibleError } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import { type Candidate, changedResult, definePlanKind, type PlanRun } from '../plans/kind.ts';
 import {
-  asReplayed,
   RESEND_PREDICTIONS,
   predictResend,
-  sendOrderOf,
   type ResendReceipt,
-  scheduleOf,
   resendMessage,
   confirmResend,
-  withFixedDelay,
 } from '../dead-letters/resend.ts';
+import { asReplayed, sendOrderOf, scheduleOf, withFixedDelay } from '../dead-letters/resend-message.ts';
 import { createIfAbsent, readMessage, storeParts } from '../core/stored-messages.ts';
 
 const REPLAY_PARAMETERS = {

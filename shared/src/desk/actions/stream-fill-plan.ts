@@ -6,13 +6,8 @@ import { CONSUMER_PARAMETER } from '../core/consumers.ts';
 import { notPossibleError } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import { changedResult, definePlanKind, type PlanRun } from '../plans/kind.ts';
-import {
-  withIdentityAttributes,
-  predictResend,
-  type ResendReceipt,
-  resendMessage,
-  confirmResend,
-} from '../dead-letters/resend.ts';
+import { predictResend, type ResendReceipt, resendMessage, confirmResend } from '../dead-letters/resend.ts';
+import { withIdentityAttributes } from '../dead-letters/resend-message.ts';
 import { inspectOutboxRange, openStream, STREAM_PLAN_DEFAULTS } from './stream-plans.ts';
 
 const FILL_PARAMETERS = {

@@ -8,7 +8,8 @@ import * as parameter from '../core/parameters.ts';
 import { changedResult, DONE, definePlanKind, type ItemResult, type PlanRun } from '../plans/kind.ts';
 import type { Item } from '../plans/plan.ts';
 import type { Stored } from '../core/records.ts';
-import { predictResend, findValidationError } from './resend.ts';
+import { predictResend } from './resend.ts';
+import { findValidationError } from './resend-message.ts';
 import { link } from '../core/view.ts';
 import {
   applyEdit,

@@ -15,13 +15,11 @@ import { changedResult, DONE, failedResult, definePlanKind } from '../plans/kind
 import {
   RESEND_PREDICTIONS,
   predictResend,
-  sendOrderOf,
   type ResendReceipt,
-  scheduleOf,
   resendMessage,
   confirmResend,
-  withFixedDelay,
 } from './resend.ts';
+import { sendOrderOf, scheduleOf, withFixedDelay } from './resend-message.ts';
 import { link, type Values } from '../core/view.ts';
 import { changedSinceDryRun, DEAD_LETTER_PLAN_DEFAULTS, updateDeadLetter } from './changes.ts';
 import { type DeadLetter, findDeadLetter, readEditedMessage, readDeadLetter } from './dead-letter.ts';

@@ -2,26 +2,24 @@
  * Resends a message to a consumer, for a retry or a replay. It reads the consumer's claims, streams and schedules to
  * predict the result beforehand and to confirm it afterward.
  */
-import { ATTRIBUTE, parseDeliveryOptions, type Sequence, omitAttributes } from '../../core/attributes.ts';
+import { ATTRIBUTE, parseDeliveryOptions, type Sequence } from '../../core/attributes.ts';
 import { claimKey } from '../../dedup/identity.ts';
 import { toMilliseconds } from '../../core/duration.ts';
 import { duration } from '../../environment/index.ts';
-import { textOf } from '../../core/errors.ts';
 import { hashOf } from '../../core/hash.ts';
-import { checkOutgoing, type Message } from '../../core/message.ts';
+import type { Message } from '../../core/message.ts';
 import { contentHash } from '../../order/stored-form.ts';
 import { processedMessageHash, mayBeInMergedRange, isSkipped } from '../../order/stream-state.ts';
-import { annotate, annotateIfRoom, outgoing } from '../../publish/annotate.ts';
-import { withoutReservedAttributes } from '../../publish/identity.ts';
-import { originMsOf, originOf } from '../../publish/origin.ts';
+import { annotateIfRoom, outgoing } from '../../publish/annotate.ts';
+import { originMsOf } from '../../publish/origin.ts';
 import { firstIdAttribute, forwardedIdOf } from '../../publish/position.ts';
-import { schemaAttributes } from '../../publish/schema.ts';
 import { type Entry, entryId, hasOtherFirstId, highestVersion } from '../../schedules/entry.ts';
 import { deadLetterId, findDeadLetter } from './dead-letter.ts';
 import { predictDebounce, predictNewestWins, withFreshAge } from './policies.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { type Desk, streamRefOf } from '../core/desk.ts';
-import { type Candidate, DONE, failedResult, type ItemResult, type SentItem } from '../plans/kind.ts';
+import { DONE, failedResult, type ItemResult, type SentItem } from '../plans/kind.ts';
+import { firstPublishMs, findValidationError } from './resend-message.ts';
 
 export const RESEND_PREDICTIONS = {
   runs: 'Will be delivered: the consumer has not processed it yet.',
@@ -41,81 +39,6 @@ type ResendPrediction = Readonly<{
   note?: string;
   mayHaveRun?: true;
 }>;
-
-/** Adds the `dedupId` and first publish time that identify the message, if the attribute limits allow. */
-export function withIdentityAttributes(message: Message, dedupId: string): Message {
-  const { attributes } = message;
-  const identityAttributes = [
-    attributes[ATTRIBUTE.dedupId] === undefined ? { [ATTRIBUTE.dedupId]: dedupId } : {},
-    originOf(attributes, message),
-    schemaAttributes(attributes),
-  ];
-  return {
-    ...message,
-    attributes: annotate(outgoing('-', message, withoutReservedAttributes(attributes)), identityAttributes)
-      .message.attributes,
-  };
-}
-
-/** A retained message still has its own ID, which breaks ties in debounce. */
-export function asReplayed(retainedMessage: Message, dedupId: string): Message {
-  const message = withIdentityAttributes(retainedMessage, dedupId);
-  const firstIdAttributes =
-    ATTRIBUTE.sequence in message.attributes ? {} : firstIdAttribute(retainedMessage, dedupId);
-  return {
-    ...message,
-    attributes: annotateIfRoom(outgoing('-', message, message.attributes), [firstIdAttributes]).attributes,
-  };
-}
-
-const firstPublishMs = ({ attributes, publishTime }: Message): number =>
-  originMsOf(attributes) ?? publishTime.getTime();
-
-/** Replaces `delay` with the due time that it had at the first publish. */
-export function withFixedDelay(message: Message): Message {
-  if (message.attributes[ATTRIBUTE.delay] === undefined || findValidationError(message) !== undefined)
-    return message;
-  const { deliverAtMs } = parseDeliveryOptions({
-    ...message,
-    publishTime: new Date(firstPublishMs(message)),
-  });
-  if (deliverAtMs === undefined) return message;
-  const deliverAt = { [ATTRIBUTE.deliverAt]: new Date(deliverAtMs).toISOString() };
-  return {
-    ...message,
-    attributes: { ...omitAttributes(message.attributes, [ATTRIBUTE.delay]), ...deliverAt },
-  };
-}
-
-export function findValidationError(message: Message): string | undefined {
-  try {
-    parseDeliveryOptions(message);
-    checkOutgoing({ ...message, topic: '-' });
-    return undefined;
-  } catch (error) {
-    return textOf(error);
-  }
-}
-
-/** Messages of one stream, schedule or ordering key go one at a time, in the order of their first publish. */
-export function sendOrderOf(message: Message): Pick<Candidate, 'rank' | 'messageId' | 'orderingKey'> {
-  const { attributes, orderingKey } = message;
-  const key = attributes[ATTRIBUTE.sequenceKey] ?? attributes[ATTRIBUTE.scheduleKey] ?? orderingKey;
-  return { rank: firstPublishMs(message), messageId: message.id, orderingKey: key && hashOf(key) };
-}
-
-/** Returns undefined if the message is invalid or changes no schedule. */
-export function scheduleOf(
-  consumer: string,
-  message: Message,
-  hasFirstId: boolean,
-): Pick<Candidate, 'schedule'> {
-  if (findValidationError(message) !== undefined) return {};
-  const { scheduleKey, deliverAtMs = 0 } = parseDeliveryOptions(withFixedDelay(message));
-  if (scheduleKey === undefined) return {};
-  const dueMs = Math.max(deliverAtMs, firstPublishMs(message));
-  return { schedule: { name: hashOf(consumer, scheduleKey), dueMs, hasFirstId } };
-}
 
 /** Where a function records that it has a message, and what it records. */
 type RecordLocator =

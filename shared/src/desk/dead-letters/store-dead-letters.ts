@@ -17,7 +17,7 @@ import { parseTimestamp } from '../../core/timestamp.ts';
 import type { Desk } from '../core/desk.ts';
 import { storeProbeReceipt, probeKeyOf } from './probe-message.ts';
 import { readSelectedValue } from './policies.ts';
-import { withIdentityAttributes } from './resend.ts';
+import { withIdentityAttributes } from './resend-message.ts';
 import { storeParts } from '../core/stored-messages.ts';
 import {
   type DeadLetter,

@@ -1,6 +1,6 @@
 /**
  * Compares a deployment's timeouts and retention periods, and reports both values and their origins. Checking the
- * description needs no credentials. With `liveSettings`, the check uses the deployed settings and measured latencies. Lost
+ * description needs no credentials. With `live`, the check uses the deployed settings and measured latencies. Lost
  * leases are not checked, because only the logs and optional metrics record them.
  */
 import { SUBSCRIPTION_RETENTION_MS } from '../../dedup/settings.ts';

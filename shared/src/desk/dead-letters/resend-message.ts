@@ -1,0 +1,86 @@
+/** Prepares a message for a retry or a replay, and finds its place among the other messages of a plan. */
+import { ATTRIBUTE, parseDeliveryOptions, omitAttributes } from '../../core/attributes.ts';
+import { textOf } from '../../core/errors.ts';
+import { hashOf } from '../../core/hash.ts';
+import { checkOutgoing, type Message } from '../../core/message.ts';
+import { annotate, annotateIfRoom, outgoing } from '../../publish/annotate.ts';
+import { withoutReservedAttributes } from '../../publish/identity.ts';
+import { originMsOf, originOf } from '../../publish/origin.ts';
+import { firstIdAttribute } from '../../publish/position.ts';
+import { schemaAttributes } from '../../publish/schema.ts';
+import type { Candidate } from '../plans/kind.ts';
+
+/** Adds the `dedupId` and first publish time that identify the message, if the attribute limits allow. */
+export function withIdentityAttributes(message: Message, dedupId: string): Message {
+  const { attributes } = message;
+  const identityAttributes = [
+    attributes[ATTRIBUTE.dedupId] === undefined ? { [ATTRIBUTE.dedupId]: dedupId } : {},
+    originOf(attributes, message),
+    schemaAttributes(attributes),
+  ];
+  return {
+    ...message,
+    attributes: annotate(outgoing('-', message, withoutReservedAttributes(attributes)), identityAttributes)
+      .message.attributes,
+  };
+}
+
+/** A retained message still has its own ID, which breaks ties in debounce. */
+export function asReplayed(retainedMessage: Message, dedupId: string): Message {
+  const message = withIdentityAttributes(retainedMessage, dedupId);
+  const firstIdAttributes =
+    ATTRIBUTE.sequence in message.attributes ? {} : firstIdAttribute(retainedMessage, dedupId);
+  return {
+    ...message,
+    attributes: annotateIfRoom(outgoing('-', message, message.attributes), [firstIdAttributes]).attributes,
+  };
+}
+
+export const firstPublishMs = ({ attributes, publishTime }: Message): number =>
+  originMsOf(attributes) ?? publishTime.getTime();
+
+/** Replaces `delay` with the due time that it had at the first publish. */
+export function withFixedDelay(message: Message): Message {
+  if (message.attributes[ATTRIBUTE.delay] === undefined || findValidationError(message) !== undefined)
+    return message;
+  const { deliverAtMs } = parseDeliveryOptions({
+    ...message,
+    publishTime: new Date(firstPublishMs(message)),
+  });
+  if (deliverAtMs === undefined) return message;
+  const deliverAt = { [ATTRIBUTE.deliverAt]: new Date(deliverAtMs).toISOString() };
+  return {
+    ...message,
+    attributes: { ...omitAttributes(message.attributes, [ATTRIBUTE.delay]), ...deliverAt },
+  };
+}
+
+export function findValidationError(message: Message): string | undefined {
+  try {
+    parseDeliveryOptions(message);
+    checkOutgoing({ ...message, topic: '-' });
+    return undefined;
+  } catch (error) {
+    return textOf(error);
+  }
+}
+
+/** Messages of one stream, schedule or ordering key go one at a time, in the order of their first publish. */
+export function sendOrderOf(message: Message): Pick<Candidate, 'rank' | 'messageId' | 'orderingKey'> {
+  const { attributes, orderingKey } = message;
+  const key = attributes[ATTRIBUTE.sequenceKey] ?? attributes[ATTRIBUTE.scheduleKey] ?? orderingKey;
+  return { rank: firstPublishMs(message), messageId: message.id, orderingKey: key && hashOf(key) };
+}
+
+/** Returns undefined if the message is invalid or changes no schedule. */
+export function scheduleOf(
+  consumer: string,
+  message: Message,
+  hasFirstId: boolean,
+): Pick<Candidate, 'schedule'> {
+  if (findValidationError(message) !== undefined) return {};
+  const { scheduleKey, deliverAtMs = 0 } = parseDeliveryOptions(withFixedDelay(message));
+  if (scheduleKey === undefined) return {};
+  const dueMs = Math.max(deliverAtMs, firstPublishMs(message));
+  return { schedule: { name: hashOf(consumer, scheduleKey), dueMs, hasFirstId } };
+}
