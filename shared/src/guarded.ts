@@ -7,7 +7,7 @@ import {
   callable,
   type Check,
   checkOptions,
-  publisher as aPublisher,
+  publisher as checkPublisher,
   required,
   type Shape,
   text,
@@ -114,7 +114,7 @@ function checkCombination(options: GuardedOptions): void {
 }
 
 const OPTIONS_SHAPE: Shape<Required<GuardedOptions>> = {
-  publisher: required(aPublisher),
+  publisher: required(checkPublisher),
   deadLetterTopic: required(text),
   ...(Object.fromEntries(STAGE_OPTIONS.map((option) => [option, callable])) as Record<StageOption, Check>),
   returnSubscription: text,

@@ -22,7 +22,7 @@ export type Indexes = Readonly<{
    * reached.
    */
   get(orders: readonly Order[], docs: Iterable<Doc>): Index;
-  change(change: Change): void;
+  change(documentChange: Change): void;
 }>;
 
 /** Each index costs one entry per document, plus a search and a few pointer moves per write. */
@@ -42,8 +42,8 @@ export function indexes(): Indexes {
       if (indexesByKey.size > MAX_INDEXES && oldestKey !== undefined) indexesByKey.delete(oldestKey);
       return index;
     },
-    change(change) {
-      for (const index of indexesByKey.values()) index.change(change);
+    change(documentChange) {
+      for (const index of indexesByKey.values()) index.change(documentChange);
     },
   };
 }
@@ -78,7 +78,7 @@ function createIndex(orders: readonly Order[], docs: Iterable<Doc>): Index & Pic
     if (before) for (const entry of indexEntriesOf(orders, before)) entries.remove(entry);
     if (after) for (const entry of indexEntriesOf(orders, after)) entries.insert(entry);
   }
-  function change(latestChange: Change): void {
+  function documentChange(latestChange: Change): void {
     const earlierChange = deferredChanges.get(latestChange.name.full);
     const combinedChange = earlierChange ? { ...latestChange, before: earlierChange.before } : latestChange;
     if (isSorted) applyChange(combinedChange);
@@ -91,7 +91,7 @@ function createIndex(orders: readonly Order[], docs: Iterable<Doc>): Index & Pic
     return buildSteps === undefined;
   }
   return {
-    change,
+    change: documentChange,
     build: advanceBuild,
     from(isBefore) {
       advanceBuild(Number.POSITIVE_INFINITY);

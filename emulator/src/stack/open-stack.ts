@@ -37,7 +37,7 @@ const NO_EXTENSION: RunningExtension = {
   isIdle: async () => true,
 };
 
-export async function openStack(options: StackOptions, extension?: Extension): Promise<Stack> {
+export async function openStack(options: StackOptions, toolkitExtension?: Extension): Promise<Stack> {
   const services = chosenServices(options);
   const { caller, state, official = false, external = {}, portBase } = options;
   const seed = options.project === undefined ? options.seed : options.seed?.in(options.project);
@@ -102,7 +102,7 @@ export async function openStack(options: StackOptions, extension?: Extension): P
       servers,
       movable: sharedClock,
       faults,
-      extension,
+      extension: toolkitExtension,
       inFlight: countInFlight,
       isIdle: () => runningExtension.isIdle(),
       log,
@@ -123,7 +123,7 @@ export async function openStack(options: StackOptions, extension?: Extension): P
     };
     let addresses = {
       ...Object.fromEntries(Object.entries(servers).map(([name, { address }]) => [name, address])),
-      ...extension?.addresses,
+      ...toolkitExtension?.addresses,
       project,
     } as Stack['addresses'];
     const [handlers, getRoutes] = createControlRoutes({
@@ -143,13 +143,13 @@ export async function openStack(options: StackOptions, extension?: Extension): P
     };
     const inspectors = Object.assign({}, ...Object.values(servers).map(({ look }) => look)) as Looks;
     const pages =
-      extension?.desk &&
-      deskPages(extension.desk, {
+      toolkitExtension?.desk &&
+      deskPages(toolkitExtension.desk, {
         ...controls,
         looks: inspectors,
         log: logBuffer.lines,
         write: log,
-        environment: () => ({ ...environmentOf(addresses), ...extension.secrets }),
+        environment: () => ({ ...environmentOf(addresses), ...toolkitExtension.secrets }),
         onClose: closers.add,
         post: postToControlApi,
       });
@@ -158,8 +158,8 @@ export async function openStack(options: StackOptions, extension?: Extension): P
       startControl(ports.control, [extensionHandler, ...handlers], getRoutes, pages),
     );
     addresses = { ...addresses, control: controlServer.url };
-    if (extension !== undefined) {
-      runningExtension = await extension.start(addresses, closers, log, { looks: inspectors, now });
+    if (toolkitExtension !== undefined) {
+      runningExtension = await toolkitExtension.start(addresses, closers, log, { looks: inspectors, now });
       stateManager.recordEmptyState();
     }
     if (seed !== undefined) await applySeed(seed, addresses);

@@ -1,7 +1,7 @@
 /** One object for a program's subscribers, publishers and sagas. */
 import type { Duration } from '../core/duration.ts';
 import { optionError } from '../core/errors.ts';
-import { checkOptions, duration, log as logCheck, port } from '../core/options.ts';
+import { checkOptions, duration, log as checkLog, port } from '../core/options.ts';
 import type { Log } from '../core/log.ts';
 import { propertyOf } from '../core/format-value.ts';
 import { checkedFirestore } from '../firestore/client-sdk.ts';
@@ -103,7 +103,7 @@ export function guarantees(options: GuaranteesOptions = {}): Guarantees {
   checkOptions<GuaranteesOptions>(options, {
     pubsub: port(['getClientConfig', 'subscription'], 'a Pub/Sub client, for example new PubSub()'),
     firestore: (_path, client) => void checkedFirestore(client as Firestore),
-    log: logCheck,
+    log: checkLog,
     closeTimeout: duration,
     ...OVERRIDES_SHAPE,
   });

@@ -10,7 +10,7 @@ import { type Clock, systemClock } from '../core/clock.ts';
 import { PermanentError, describedOptionError } from '../core/errors.ts';
 import type { Middleware } from '../core/handler.ts';
 import type { Attributes, Message } from '../core/message.ts';
-import { checkOptions, clock as clockCheck, flag, listOf, oneOf, required } from '../core/options.ts';
+import { checkOptions, clock as checkClock, flag, listOf, oneOf, required } from '../core/options.ts';
 import { deadLetter } from '../core/outcome.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
 
@@ -55,7 +55,7 @@ const MAX_TRACKED_NAMES = 100;
  */
 export function checkAttributes(options: CheckAttributesOptions): Middleware {
   checkOptions<CheckAttributesOptions>(options, {
-    clock: clockCheck,
+    clock: checkClock,
     applied: required(listOf(oneOf('later', 'inOrder'), 'an array of "later" and "inOrder"')),
     expectsSequence: flag,
     strict: flag,

@@ -2,7 +2,7 @@
 import type { Clock } from './clock.ts';
 import type { Context } from './handler.ts';
 import { silent } from './log.ts';
-import { clock as aClock, isObject, required, text } from './options.ts';
+import { clock as checkClock, isObject, required, text } from './options.ts';
 
 /** The time limit if the caller gives no deadline. */
 const DEFAULT_TIMEOUT_MS = 60_000;
@@ -16,7 +16,7 @@ const DEFAULT_TIMEOUT_MS = 60_000;
  * await sweep(contextFor(systemClock(), { consumer: 'orders', log: consoleLog() }));
  */
 export function contextFor(clock: Clock, parts: Readonly<{ consumer: string }> & Partial<Context>): Context {
-  aClock('clock', clock);
+  checkClock('clock', clock);
   isObject('parts', parts);
   required(text)('consumer', parts.consumer);
   return {

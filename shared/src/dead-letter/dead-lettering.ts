@@ -17,7 +17,7 @@ import type { Publisher } from '../publish/publisher.ts';
 import { encodeMessage } from '../core/stored-message.ts';
 import { observePublish } from '../telemetry/stages.ts';
 import { composeDeadLetter } from './compose-dead-letter.ts';
-import { checkOptions, publisher as aPublisher, text, integer } from '../core/options.ts';
+import { checkOptions, publisher as checkPublisher, text, integer } from '../core/options.ts';
 
 export type DeadLetteringOptions = Readonly<{
   /**
@@ -47,7 +47,7 @@ export function deadLettering(
   topic: string,
   options: DeadLetteringOptions = {},
 ): Middleware {
-  aPublisher('publisher', publisher);
+  checkPublisher('publisher', publisher);
   text('topic', topic);
   checkOptions<DeadLetteringOptions>(options, { maxBytes: integer(1) });
   const { maxBytes = LIMITS.messageBytes } = options;

@@ -8,7 +8,7 @@ import {
   documentClaims,
   type WriteResult,
 } from './document-claims.ts';
-import { checkOptions, clock as aClock } from '../core/options.ts';
+import { checkOptions, clock as checkClock } from '../core/options.ts';
 
 /** The protocol requires a timeout, although memory never reaches it. */
 const CALL_TIMEOUT_MS = 5_000;
@@ -23,7 +23,7 @@ const MIN_CLEANUP_SIZE = 1_024;
  * const once = dedup(memoryClaims());
  */
 export function memoryClaims(options: Readonly<{ clock?: Clock }> = {}): ClaimStore {
-  checkOptions<{ clock: Clock }>(options, { clock: aClock });
+  checkOptions<{ clock: Clock }>(options, { clock: checkClock });
   const { clock = systemClock() } = options;
   return documentClaims(memoryDocuments({ clock }), clock, CALL_TIMEOUT_MS);
 }

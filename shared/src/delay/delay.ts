@@ -26,13 +26,13 @@ import type { TaskQueue } from '../tasks/task-queue.ts';
 import { agreedTime, scheduleTimeFor } from '../tasks/timing.ts';
 import {
   checkOptions,
-  clock as aClock,
+  clock as checkClock,
   fullTopic,
-  ledger as aLedger,
+  ledger as checkLedger,
   oneOf,
   payloads as checkPayloadStore,
   required,
-  taskQueue as aQueue,
+  taskQueue as checkTaskQueue,
 } from '../core/options.ts';
 
 export type DelayOptions = Readonly<{
@@ -71,13 +71,13 @@ export type DelayOptions = Readonly<{
  * const handler = guarded(book, { publisher, deadLetterTopic: 'dead-letters', later });
  */
 export function delay(queue: TaskQueue, options: DelayOptions): Middleware {
-  aQueue('queue', queue);
+  checkTaskQueue('queue', queue);
   checkOptions<DelayOptions>(options, {
-    clock: aClock,
+    clock: checkClock,
     topic: required(fullTopic),
     maxTaskBytes: checkTaskBytes,
     payloads: checkPayloadStore,
-    ledger: aLedger,
+    ledger: checkLedger,
     ledgerFor: oneOf('keys', 'all'),
   });
   const {

@@ -34,17 +34,17 @@ import { withTimeLimit, timeoutError } from '../async/time-limit.ts';
 import {
   callable,
   checkOptions,
-  clock as aClock,
+  clock as checkClock,
   durationFrom,
   fullTopic,
-  ledger as aLedger,
+  ledger as checkLedger,
   listOf,
-  log as aLog,
+  log as checkLog,
   payloads as checkPayloadStore,
-  publisher as aPublisher,
+  publisher as checkPublisher,
   required,
   signal,
-  taskQueue as aQueue,
+  taskQueue as checkTaskQueue,
   integer,
 } from '../core/options.ts';
 
@@ -116,17 +116,17 @@ export function republish(
   checkOptions<RepublishPorts>(
     ports,
     {
-      publisher: required(aPublisher),
-      queue: required(aQueue),
+      publisher: required(checkPublisher),
+      queue: required(checkTaskQueue),
       deadLetters: required(callable),
     },
     'ports',
   );
   checkOptions<RepublishOptions>(options, {
-    clock: aClock,
-    log: aLog,
+    clock: checkClock,
+    log: checkLog,
     payloads: checkPayloadStore,
-    ledger: aLedger,
+    ledger: checkLedger,
     allowedTopics: required(listOf(fullTopic, 'a list of topics')),
     publishTimeout: durationFrom('1ms'),
     maxAttempts: integer(1),

@@ -37,12 +37,12 @@ import type { TaskQueue } from '../tasks/task-queue.ts';
 import { scheduleTimeFor } from '../tasks/timing.ts';
 import {
   checkOptions,
-  clock as aClock,
+  clock as checkClock,
   durationFrom,
   fullTopic,
   payloads as checkPayloadStore,
   required,
-  taskQueue as aQueue,
+  taskQueue as checkTaskQueue,
   integer,
 } from '../core/options.ts';
 
@@ -94,9 +94,9 @@ const MAX_RETRY_DELAY = `${LONGEST_DELAY_SECONDS}s` as const;
  * });
  */
 export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middleware {
-  aQueue('queue', queue);
+  checkTaskQueue('queue', queue);
   checkOptions<RetryLaterOptions>(options, {
-    clock: aClock,
+    clock: checkClock,
     topic: required(fullTopic),
     maxAttempts: integer(1),
     inProgress: durationFrom('0ms', MAX_RETRY_DELAY),

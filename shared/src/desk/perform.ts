@@ -3,30 +3,30 @@ import { PermanentError } from '../core/errors.ts';
 import * as is from '../core/options.ts';
 import { type Action, type Actor, type Download, hasRole, ROLES, canSeeData } from './core/action.ts';
 import { audit, runAudited } from './core/audit.ts';
-import { DEAD_LETTER_PAGES } from './dead-letters/lists.ts';
+import { DEAD_LETTER_PAGE_ACTIONS } from './dead-letters/lists.ts';
 import { SINGLE_DEAD_LETTER_ACTIONS } from './actions/dead-letter.ts';
 import { type Desk, notFound } from './core/desk.ts';
 import { doctorAction, trafficAction, timeoutsAction } from './actions/diagnosis.ts';
 import { lookup } from './actions/lookup.ts';
 import { overview } from './actions/overview.ts';
-import { JOB_PAGES } from './actions/job-pages.ts';
+import { JOB_PAGE_ACTIONS } from './actions/job-pages.ts';
 import { OUTBOX_ACTIONS } from './actions/outbox.ts';
 import { parseInput } from './core/parameters.ts';
 import { DRAFT_ACTIONS, PLAN_ACTIONS } from './actions/plans.ts';
 import { probe } from './actions/probe.ts';
-import { SAGA_PAGES } from './actions/saga-pages.ts';
-import { SCHEDULE_PAGES } from './actions/schedules.ts';
-import { STREAM_PAGES } from './actions/streams.ts';
+import { SAGA_PAGE_ACTIONS } from './actions/saga-pages.ts';
+import { SCHEDULE_PAGE_ACTIONS } from './actions/schedules.ts';
+import { STREAM_PAGE_ACTIONS } from './actions/streams.ts';
 import type { Block, Call } from './core/view.ts';
 
 /** Every Desk action, in menu order. */
 export const ACTIONS: readonly Action[] = [
   overview,
-  ...DEAD_LETTER_PAGES,
-  ...STREAM_PAGES,
-  ...SCHEDULE_PAGES,
-  ...SAGA_PAGES,
-  ...JOB_PAGES,
+  ...DEAD_LETTER_PAGE_ACTIONS,
+  ...STREAM_PAGE_ACTIONS,
+  ...SCHEDULE_PAGE_ACTIONS,
+  ...SAGA_PAGE_ACTIONS,
+  ...JOB_PAGE_ACTIONS,
   ...SINGLE_DEAD_LETTER_ACTIONS,
   ...DRAFT_ACTIONS,
   ...PLAN_ACTIONS,

@@ -7,7 +7,7 @@ import { withTimeLimit } from '../async/time-limit.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { ConfigError, PermanentError, storeUnavailable, TransientError } from '../core/errors.ts';
-import { clock as aClock, type Shape, durationFrom, integer } from '../core/options.ts';
+import { clock as checkClock, type Shape, durationFrom, integer } from '../core/options.ts';
 import { toStoreUnavailableError } from './errors.ts';
 
 export type CallOptions = Readonly<{
@@ -38,7 +38,7 @@ export const CALL_SHAPE: Shape<Required<CallOptions>> = {
   callTimeout: durationFrom('1ms'),
   transactionTimeout: durationFrom('1ms'),
   maxAttempts: integer(1),
-  clock: aClock,
+  clock: checkClock,
 };
 
 export function boundedCalls(options: CallOptions): Calls {

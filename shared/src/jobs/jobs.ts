@@ -5,7 +5,7 @@ import { PermanentError } from '../core/errors.ts';
 import {
   anyText,
   checkOptions,
-  clock as aClock,
+  clock as checkClock,
   listOf,
   port,
   text,
@@ -92,7 +92,7 @@ export function jobs<Tx>(store: JobStore<Tx>, options: JobsOptions = {}): JobQue
     EXPECTED_STORE_DESCRIPTION,
   )('store', store);
   checkOptions<JobsOptions>(options, {
-    clock: aClock,
+    clock: checkClock,
     wakeEvery: duration,
   });
   const { clock = systemClock(), wakeEvery = '100ms' } = options;

@@ -6,11 +6,11 @@ import { consoleLog, type Log } from '../core/log.ts';
 import {
   callable,
   checkOptions,
-  clock as aClock,
+  clock as checkClock,
   duration,
   flag,
   isObject,
-  log as aLog,
+  log as checkLog,
   required,
   objectOf,
   integer,
@@ -106,8 +106,8 @@ export function workerSettings<Tx>(
     ageing: checkAgeing,
     recurring: isObject,
     drainOnSigterm: flag,
-    clock: aClock,
-    log: aLog,
+    clock: checkClock,
+    log: checkLog,
     random: callable,
   });
   const {

@@ -4,7 +4,7 @@
  * A transaction takes no lock. It reruns if another commit came between its reads and its own commit, so a stalled
  * transaction never blocks the stream.
  */
-import { checkOptions, clock as aClock, integer } from '../core/options.ts';
+import { checkOptions, clock as checkClock, integer } from '../core/options.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { storeUnavailable } from '../core/errors.ts';
 import { applyPatch, type StreamState } from './stream-state.ts';
@@ -54,7 +54,7 @@ const MAX_TRANSACTION_ATTEMPTS = 1_000;
  * const store = memoryStreams({ clock: systemClock() });
  */
 export function memoryStreams(options: MemoryStreamsOptions = {}): MemoryStreams {
-  checkOptions<MemoryStreamsOptions>(options, { clock: aClock, maxHeldBytes: integer(1) });
+  checkOptions<MemoryStreamsOptions>(options, { clock: checkClock, maxHeldBytes: integer(1) });
   const { clock = systemClock(), maxHeldBytes = 1_000_000 } = options;
   const entries = new Map<string, StreamEntry>();
   const heldByStream = new Map<string, Map<number, HeldMessage>>();

@@ -10,11 +10,11 @@ import {
   callable,
   type Check,
   checkOptions,
-  clock as aClock,
+  clock as checkClock,
   durationFrom,
   flag,
   oneOf,
-  payloads as somePayloads,
+  payloads as checkPayloadStore,
   port,
   RETRY_SHAPE,
   type RetryPauses,
@@ -174,7 +174,7 @@ const checkStart: Check = (path, value) => {
 };
 
 const OPTIONS_SHAPE: Shape<Required<StreamOptions>> = {
-  clock: aClock,
+  clock: checkClock,
   streamScope: oneOf('source', 'consumer'),
   lease: durationFrom('1s'),
   start: checkStart,
@@ -189,7 +189,7 @@ const OPTIONS_SHAPE: Shape<Required<StreamOptions>> = {
   onUnknownStale: oneOf('deadLetter', 'ack'),
   fastHold: flag,
   pageSize: integer(1),
-  payloads: somePayloads,
+  payloads: checkPayloadStore,
   deadLetters: callable,
   wake: callable,
   newId: callable,

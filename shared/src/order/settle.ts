@@ -10,7 +10,7 @@ import type { BatchEnd, BatchEntry, BatchProgress } from './batch.ts';
 import { type Draft, requireHeldPage, type PlanPrerequisite, type PlanInput, addToCommit } from './draft.ts';
 import type { Delivery } from './mailbox.ts';
 import { toBlockedState } from './failure.ts';
-import { isSkipped, NO_GAP, advanceFields as progressOver, skipToFields } from './stream-state.ts';
+import { isSkipped, NO_GAP, advanceFields, skipToFields } from './stream-state.ts';
 
 export function settle(input: PlanInput, draft: Draft): PlanPrerequisite | undefined {
   const { progress, running } = input;
@@ -43,7 +43,7 @@ function settleWithLease(
   }
   addToCommit(
     draft,
-    progressOver(
+    advanceFields(
       state,
       newlyDoneEntries.map(({ entry }) => entry.hash),
     ),

@@ -9,13 +9,13 @@ import { type Clock, sleep, systemClock } from '../core/clock.ts';
 import type { Handler } from '../core/handler.ts';
 import {
   checkOptions,
-  clock as aClock,
+  clock as checkClock,
   withProperties,
-  log as aLog,
+  log as checkLog,
   name,
   required,
   sweepContext,
-  taskQueue as aQueue,
+  taskQueue as checkTaskQueue,
   text,
 } from '../core/options.ts';
 import type { TaskQueue } from '../tasks/task-queue.ts';
@@ -138,11 +138,11 @@ const WAKE_FORMAT_VERSION = 2;
  * const streams = orderedDelivery(store, { wake: wakes.wake });
  */
 export function wakeTasks(queue: TaskQueue, options: WakeTasksOptions): WakeTasks {
-  aQueue('queue', queue);
+  checkTaskQueue('queue', queue);
   checkOptions<WakeTasksOptions>(options, {
     consumer: required(name),
-    clock: aClock,
-    log: aLog,
+    clock: checkClock,
+    log: checkLog,
   });
   const { consumer, clock = systemClock(), log: baseLog = consoleLog() } = options;
   const log = withHashedIdentifiers(baseLog);

@@ -21,9 +21,9 @@ import {
   anyText,
   callable,
   checkOptions,
-  clock as aClock,
+  clock as checkClock,
   isObject,
-  payloads as somePayloads,
+  payloads as checkPayloadStore,
   port,
   type Shape,
   text,
@@ -147,8 +147,8 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
   port(['readSlot', 'writeSlot'], 'an outbox store, for example firestoreOutbox(firestore)')('store', writer);
   checkOptions<OutboxOptions>(options, {
     relay: port(['flush', 'sweep'], 'a relay, for example relay(store, publisher)'),
-    payloads: somePayloads,
-    clock: aClock,
+    payloads: checkPayloadStore,
+    clock: checkClock,
     maxBytes: integer(1),
     newId: callable,
     projectId: text,

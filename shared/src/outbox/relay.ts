@@ -29,21 +29,21 @@ import {
   type Check,
   checkBelow,
   checkOptions,
-  clock as aClock,
+  clock as checkClock,
   durationFrom,
   withProperties,
   listOf,
-  log as aLog,
-  payloads as somePayloads,
+  log as checkLog,
+  payloads as checkPayloadStore,
   port,
-  publisher as aPublisher,
+  publisher as checkPublisher,
   required,
   RETRY_SHAPE,
   type RetryPauses,
   resolveBackoff,
   type Shape,
   objectOf,
-  signal as aSignal,
+  signal as checkSignal,
   text,
   integer,
 } from '../core/options.ts';
@@ -213,7 +213,7 @@ export function relay(store: RelayStore, publisher: Publisher, options: RelayOpt
       return (await runRelayPass(ports, context, waitingEntries)).swept;
     },
     async run(signal) {
-      aSignal('signal', signal);
+      checkSignal('signal', signal);
       const runLoopPass = async (): Promise<boolean> => {
         const { swept, hasBacklog } = await runRelayPass(ports, { signal }, waitingEntries, { isLoop: true });
         // If rows were committed during the pass, more may be waiting already.
@@ -256,9 +256,9 @@ type DrainOptions = Omit<RelayOptions, 'interval' | 'grace' | 'tail'>;
 
 /** One check for each option. */
 const DRAIN_SHAPE: Shape<Required<DrainOptions>> = {
-  clock: aClock,
-  log: aLog,
-  payloads: somePayloads,
+  clock: checkClock,
+  log: checkLog,
+  payloads: checkPayloadStore,
   lease: durationFrom('3s'),
   publishTimeout: durationFrom('1ms'),
   retry: objectOf(RETRY_SHAPE),
@@ -269,7 +269,7 @@ const DRAIN_SHAPE: Shape<Required<DrainOptions>> = {
 /** Throws ConfigError for an invalid argument. */
 export function createDrainPorts(store: RelayStore, publisher: Publisher, options: DrainOptions): DrainPorts {
   port(RELAY_METHODS, 'an outbox store, for example firestoreOutbox(firestore)')('store', store);
-  aPublisher('publisher', publisher);
+  checkPublisher('publisher', publisher);
   checkOptions<DrainOptions>(options, DRAIN_SHAPE);
   const { clock = systemClock(), log = consoleLog(), payloads, newId = randomUUID } = options;
   const { lease = '60s', publishTimeout = '20s', retry, pageSize = 25 } = options;
@@ -306,5 +306,5 @@ const checkPassContext = (context: unknown): void => {
   if (typeof context !== 'object' || context === null) {
     throw optionError('context', context, 'an object with a signal, for example { signal }');
   }
-  required(aSignal)('context.signal', Reflect.get(context, 'signal'));
+  required(checkSignal)('context.signal', Reflect.get(context, 'signal'));
 };

@@ -10,7 +10,7 @@ import {
   type PayloadStore,
   EXTRA_RETENTION_MS,
 } from './payload-store.ts';
-import { checkOptions, clock as aClock } from '../core/options.ts';
+import { checkOptions, clock as checkClock } from '../core/options.ts';
 
 /** A payload store in memory, whose calls a test can count and fail. */
 export type MemoryPayloads = PayloadStore &
@@ -34,7 +34,7 @@ type StoredPayload = Readonly<{ content?: Buffer; contentUntil: number; until: n
  * const store = memoryPayloads({ clock: virtualClock() });
  */
 export function memoryPayloads(options: Readonly<{ clock?: Clock }> = {}): MemoryPayloads {
-  checkOptions<{ clock: Clock }>(options, { clock: aClock });
+  checkOptions<{ clock: Clock }>(options, { clock: checkClock });
   const { clock = systemClock() } = options;
   const payloadsById = new Map<string, StoredPayload>();
   const faultsByCall = new Map<number, 'refused' | 'reply lost'>();

@@ -6,7 +6,14 @@ import { type Cancel, type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import type { Context } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
-import { callable, checkOptions, clock as aClock, durationFrom, required, integer } from '../core/options.ts';
+import {
+  callable,
+  checkOptions,
+  clock as checkClock,
+  durationFrom,
+  required,
+  integer,
+} from '../core/options.ts';
 import { type Outcome, retry } from '../core/outcome.ts';
 import { type BatchHandler, type BatchMessage, type BatchMember, runBatch } from './run-batch.ts';
 
@@ -49,7 +56,7 @@ export function batched<Base extends Message = Message>(
   options: BatchOptions,
 ): (message: Base, context: Context) => Promise<Outcome> {
   callable('handler', handler);
-  checkOptions<BatchOptions>(options, { ...BATCH_SHAPE, clock: aClock });
+  checkOptions<BatchOptions>(options, { ...BATCH_SHAPE, clock: checkClock });
   const { maxMessages, clock = systemClock() } = options;
   const maxWaitMs = toMilliseconds(options.maxWait);
   const openBatch = new Set<Delivery<Base>>();

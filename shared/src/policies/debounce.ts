@@ -14,13 +14,13 @@ import {
   acceptAnyValue,
   checkAtMost,
   checkOptions,
-  clock as aClock,
+  clock as checkClock,
   durationFrom,
   fullTopic,
-  ledger as aLedger,
-  payloads as somePayloads,
+  ledger as checkLedger,
+  payloads as checkPayloadStore,
   required,
-  taskQueue as aQueue,
+  taskQueue as checkTaskQueue,
 } from '../core/options.ts';
 import { traitsOf, withTraits } from '../core/traits.ts';
 import type { DelayOptions } from '../delay/delay.ts';
@@ -58,16 +58,16 @@ export type DebounceOptions = Pick<DelayOptions, 'clock' | 'maxTaskBytes' | 'pay
  * const stage = debounce(queue, { key: 'body:/productId', wait: '30s', maxWait: '5m', topic, ledger });
  */
 export function debounce(queue: TaskQueue, options: DebounceOptions): Middleware {
-  aQueue('queue', queue);
+  checkTaskQueue('queue', queue);
   checkOptions<DebounceOptions>(options, {
     key: required(acceptAnyValue),
     wait: required(durationFrom('1ms', '7d')),
     maxWait: required(durationFrom('1ms', '7d')),
     topic: required(fullTopic),
-    ledger: required(aLedger),
-    clock: aClock,
+    ledger: required(checkLedger),
+    clock: checkClock,
     maxTaskBytes: checkTaskBytes,
-    payloads: somePayloads,
+    payloads: checkPayloadStore,
   });
   const {
     wait,

@@ -7,7 +7,7 @@
  */
 import { type Clock, sleep, systemClock } from '../core/clock.ts';
 import { ConfigError, TransientError } from '../core/errors.ts';
-import { checkOptions, clock as aClock } from '../core/options.ts';
+import { checkOptions, clock as checkClock } from '../core/options.ts';
 import { runAndCommit, type Transaction } from './begin.ts';
 import { type Connections, connectionsOf, type PostgresPool } from './connection.ts';
 import { checkAccounts, checkIdentifier, quote } from './names.ts';
@@ -141,7 +141,7 @@ export async function migrateStore(
   checkOptions<MigrateStoreOptions>(options, {
     schema: checkIdentifier,
     grants: checkAccounts,
-    clock: aClock,
+    clock: checkClock,
   });
   const { schema = tables.defaultSchema, grants = [], clock = systemClock() } = options;
   await runMigrationPlan(

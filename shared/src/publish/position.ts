@@ -7,7 +7,7 @@ import type { Attributes, Message } from '../core/message.ts';
 import { parseTimestamp } from '../core/timestamp.ts';
 import { dueMsOf, firstPublishMsOf } from './origin.ts';
 
-export type Position = Readonly<{ atMs: number; id: string }>;
+export type DebouncePosition = Readonly<{ atMs: number; id: string }>;
 
 /** The `dedupId` that the toolkit generates ends with the first message ID. */
 const GENERATED_DEDUP_ID_PATTERN = /^projects\/[^/]+\/subscriptions\/[^/]+\/([^/]+)$/;
@@ -25,7 +25,7 @@ export const debounceMsOf = ({ attributes }: Message): number | undefined =>
  * A message counts from its first publish, or from its due time if that is later. `debounceTime` preserves that time
  * when `deliveredAfter` changes. No attribute can claim a time after the current publish.
  */
-export function positionOf(message: Message): Position {
+export function positionOf(message: Message): DebouncePosition {
   // A numbered message cannot be delayed. Its `deliveredAfter` is the fresh age of a retry from Desk.
   const dueMs = ATTRIBUTE.sequence in message.attributes ? 0 : (dueMsOf(message) ?? 0);
   const declaredMs = debounceMsOf(message) ?? Math.max(firstPublishMsOf(message), dueMs);

@@ -11,7 +11,7 @@ import { ack, outcomeOf } from '../core/outcome.ts';
 import { observePublish } from '../telemetry/stages.ts';
 import { annotate } from './annotate.ts';
 import type { Publisher } from './publisher.ts';
-import { checkOptions, publisher as aPublisher, integer } from '../core/options.ts';
+import { checkOptions, publisher as checkPublisher, integer } from '../core/options.ts';
 
 export type PublishingOptions = Readonly<{
   /** The size limit for a message's data and attributes, in bytes (default 10,000,000, at least 1). */
@@ -29,7 +29,7 @@ export type PublishingOptions = Readonly<{
  * const handler = compose(book, [deadLettering(publisher, 'dead-letters'), publishing(publisher)]);
  */
 export function publishing(publisher: Publisher, options: PublishingOptions = {}): Middleware {
-  aPublisher('publisher', publisher);
+  checkPublisher('publisher', publisher);
   checkOptions<PublishingOptions>(options, { maxBytes: integer(1) });
   const { maxBytes = LIMITS.messageBytes } = options;
   return (next) => async (message, context) => {

@@ -1,7 +1,7 @@
 /** Rejects unconfirmed publishes at shutdown, so that outer middleware can release its claims and leases. */
 import { onAbort } from '../async/on-abort.ts';
 import { TransientError } from '../core/errors.ts';
-import { publisher as aPublisher } from '../core/options.ts';
+import { publisher as checkPublisher } from '../core/options.ts';
 import type { Publisher } from './publisher.ts';
 
 /**
@@ -15,7 +15,7 @@ import type { Publisher } from './publisher.ts';
  * process.once('SIGTERM', () => setTimeout(() => end.abort(), 6_000));
  */
 export function untilStopped(publisher: Publisher, stopSignal: AbortSignal): Publisher {
-  aPublisher('publisher', publisher);
+  checkPublisher('publisher', publisher);
   const unlessStopped = <Result>(send: () => Promise<Result>): Promise<Result> =>
     new Promise((resolve, reject) => {
       const rejectAsStopped = (): void =>

@@ -9,7 +9,14 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { TransientError } from '../core/errors.ts';
 import { consoleLog, type Log } from '../core/log.ts';
-import { checkOptions, clock as aClock, log as aLog, required, text, integer } from '../core/options.ts';
+import {
+  checkOptions,
+  clock as checkClock,
+  log as checkLog,
+  required,
+  text,
+  integer,
+} from '../core/options.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import { ATTR, type Capability, count } from '../telemetry/instruments.ts';
 
@@ -58,8 +65,8 @@ const LOG_INTERVAL_MS = 60_000;
 export function bytesInFlight(options: BytesInFlightOptions): BytesInFlight {
   checkOptions<BytesInFlightOptions>(options, {
     limit: required(integer(1)),
-    clock: aClock,
-    log: aLog,
+    clock: checkClock,
+    log: checkLog,
     capability: required(text),
   });
   const { limit, clock = systemClock(), log = consoleLog(), capability } = options;

@@ -8,9 +8,9 @@ import type { Message } from '../core/message.ts';
 import {
   callable,
   checkOptions,
-  clock as aClock,
+  clock as checkClock,
   durationFrom,
-  log as aLog,
+  log as checkLog,
   name,
   required,
 } from '../core/options.ts';
@@ -57,8 +57,8 @@ export function cloudEventHandler(
   checkOptions<CloudEventHandlerOptions>(options, {
     consumer: required(name),
     handlerTimeout: durationFrom('1ms'),
-    clock: aClock,
-    log: aLog,
+    clock: checkClock,
+    log: checkLog,
   });
   const { consumer, handlerTimeout = '50s', clock = systemClock(), log = consoleLog() } = options;
   checkTimeout(handler, handlerTimeout);

@@ -21,10 +21,10 @@ import { isPublished } from './settle.ts';
 import {
   callable,
   checkOptions,
-  clock as aClock,
+  clock as checkClock,
   durationFrom,
   flag,
-  log as aLog,
+  log as checkLog,
   name,
   required,
   type Shape,
@@ -60,8 +60,8 @@ export type DeliverOptions = Readonly<{
 const OPTIONS_SHAPE: Shape<Required<DeliverOptions>> = {
   consumer: required(name),
   source: name,
-  clock: aClock,
-  log: aLog,
+  clock: checkClock,
+  log: checkLog,
   handlerTimeout: required(durationFrom('1ms')),
   stop: signal,
   isLastTry: flag,

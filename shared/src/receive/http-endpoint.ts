@@ -19,11 +19,11 @@ import { deliver, logOutcome, outcomeFields } from './deliver.ts';
 import {
   callable,
   checkOptions,
-  clock as aClock,
+  clock as checkClock,
   durationFrom,
-  log as aLog,
+  log as checkLog,
   name,
-  publisher as aPublisher,
+  publisher as checkPublisher,
   required,
   type Shape,
   signal,
@@ -74,11 +74,11 @@ export type HttpEndpointOptions = Readonly<{
 export const ENDPOINT_SHAPE: Shape<Required<HttpEndpointOptions>> = {
   consumer: required(name),
   source: name,
-  clock: aClock,
-  log: aLog,
+  clock: checkClock,
+  log: checkLog,
   handlerTimeout: required(durationFrom('1ms')),
   stop: signal,
-  publisher: aPublisher,
+  publisher: checkPublisher,
   deadLetterTopic: text,
 };
 

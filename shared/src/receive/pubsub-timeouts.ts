@@ -5,7 +5,7 @@ import { type Clock, systemClock } from '../core/clock.ts';
 import type { SubscriptionWindows } from '../core/subscription-timeouts.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { preventPubsubCredentialCrash } from '../google/client.ts';
-import { checkOptions, clock as aClock, durationFrom, port, text } from '../core/options.ts';
+import { checkOptions, clock as checkClock, durationFrom, port, text } from '../core/options.ts';
 
 type ProtoDuration = Readonly<{ seconds?: unknown; nanos?: unknown }>;
 
@@ -27,7 +27,7 @@ export async function subscriptionWindows(
 ): Promise<SubscriptionWindows | undefined> {
   port(['subscription', 'getClientConfig'], 'a Pub/Sub client, for example new PubSub()')('client', client);
   text('subscription', subscription);
-  checkOptions<typeof options>(options, { callTimeout: durationFrom('1ms'), clock: aClock });
+  checkOptions<typeof options>(options, { callTimeout: durationFrom('1ms'), clock: checkClock });
   const { callTimeout = '5s', clock = systemClock() } = options;
   const timeoutMs = toMilliseconds(callTimeout, 'callTimeout');
   const patchedClient = preventPubsubCredentialCrash(client);

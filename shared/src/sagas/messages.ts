@@ -12,7 +12,7 @@ import {
   type Command,
   type OperatorAction,
   type ReplyOutcome,
-  SAGA_ATTRIBUTE as NAME,
+  SAGA_ATTRIBUTE,
   SWEEP_TIMER_MARKER,
 } from './attributes.ts';
 import type { Action, SagaRef, StepKind } from './instance.ts';
@@ -39,7 +39,7 @@ export function startMessage(
   checkSagaId(id);
   return buildMessage(topic, body, {
     ...commonAttributes({ saga, id }, 'start', undefined),
-    [NAME.sagaVersion]: String(version),
+    [SAGA_ATTRIBUTE.sagaVersion]: String(version),
     [ATTRIBUTE.dedupId]: hashOf('saga start', saga, id),
   });
 }
@@ -53,9 +53,9 @@ export function commandMessage(
   return buildMessage(topic, body, {
     ...commonAttributes({ saga, id }, action, causationId),
     ...stepAttributes(step, attempt),
-    [NAME.sagaKind]: kind,
-    ...(isKnown && { [NAME.sagaKnown]: 'true' }),
-    [NAME.replyTo]: replyTo,
+    [SAGA_ATTRIBUTE.sagaKind]: kind,
+    ...(isKnown && { [SAGA_ATTRIBUTE.sagaKnown]: 'true' }),
+    [SAGA_ATTRIBUTE.replyTo]: replyTo,
     [ATTRIBUTE.dedupId]: hashOf('saga command', saga, id, step, action, String(attempt)),
   });
 }
@@ -70,8 +70,8 @@ export function replyMessage(
   return buildMessage(replyTo, reply, {
     ...commonAttributes({ saga, id }, action, causationId),
     ...stepAttributes(step, attempt),
-    [NAME.sagaOutcome]: outcome,
-    ...(code !== undefined && { [NAME.sagaCode]: code }),
+    [SAGA_ATTRIBUTE.sagaOutcome]: outcome,
+    ...(code !== undefined && { [SAGA_ATTRIBUTE.sagaCode]: code }),
     // A rejection that is not recorded may be followed by a different reply to the same attempt.
     [ATTRIBUTE.dedupId]: hashOf('saga reply', saga, id, step, action, String(attempt), outcome, code ?? ''),
   });
@@ -85,7 +85,7 @@ export function tickMessage(
 ): OutgoingMessage {
   return buildMessage(topic, '', {
     ...commonAttributes({ saga, id }, 'tick', causationId),
-    [NAME.sagaArm]: String(arm),
+    [SAGA_ATTRIBUTE.sagaArm]: String(arm),
     [ATTRIBUTE.deliverAt]: new Date(Math.ceil(atMs)).toISOString(),
     [ATTRIBUTE.dedupId]: hashOf('saga tick', saga, id, String(arm)),
   });
@@ -95,7 +95,7 @@ export function tickMessage(
 export const sweepMessage = ({ saga, id }: SagaRef, topic: string, callId: string): OutgoingMessage =>
   buildMessage(topic, '', {
     ...commonAttributes({ saga, id }, 'tick', undefined),
-    [NAME.sagaArm]: SWEEP_TIMER_MARKER,
+    [SAGA_ATTRIBUTE.sagaArm]: SWEEP_TIMER_MARKER,
     [ATTRIBUTE.dedupId]: hashOf('saga sweep', saga, id, callId),
   });
 
@@ -117,16 +117,16 @@ const commonAttributes = (
   action: string,
   causationId: string | undefined,
 ): Attributes => ({
-  [NAME.saga]: saga,
-  [NAME.sagaId]: id,
-  [NAME.sagaAction]: action,
-  [NAME.correlationId]: `${saga}/${id}`,
-  ...(causationId !== undefined && { [NAME.causationId]: causationId }),
+  [SAGA_ATTRIBUTE.saga]: saga,
+  [SAGA_ATTRIBUTE.sagaId]: id,
+  [SAGA_ATTRIBUTE.sagaAction]: action,
+  [SAGA_ATTRIBUTE.correlationId]: `${saga}/${id}`,
+  ...(causationId !== undefined && { [SAGA_ATTRIBUTE.causationId]: causationId }),
 });
 
 const stepAttributes = (step: string, attempt: number): Attributes => ({
-  [NAME.sagaStep]: step,
-  [NAME.sagaAttempt]: String(attempt),
+  [SAGA_ATTRIBUTE.sagaStep]: step,
+  [SAGA_ATTRIBUTE.sagaAttempt]: String(attempt),
 });
 
 const buildMessage = (topic: string, body: string, attributes: Attributes): OutgoingMessage => ({

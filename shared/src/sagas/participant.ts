@@ -4,12 +4,7 @@
  */
 import type { InboxContext, InboxHandler } from '../dedup/inbox/run.ts';
 import { ATTRIBUTE } from '../core/attributes.ts';
-import {
-  PermanentError,
-  optionError as wrong,
-  describedOptionError,
-  TransientError,
-} from '../core/errors.ts';
+import { PermanentError, optionError, describedOptionError, TransientError } from '../core/errors.ts';
 import type { Context } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
 import { callable, checkOptions, isObject, listOf, port, required, text } from '../core/options.ts';
@@ -302,7 +297,7 @@ export function checkParticipant(
   });
   for (const [name, step] of Object.entries((options as Options).steps)) {
     if (!NAME_PATTERN.test(name))
-      throw wrong('steps', name, 'step names of 1 to 100 characters from A-Z a-z 0-9 . _ -');
+      throw optionError('steps', name, 'step names of 1 to 100 characters from A-Z a-z 0-9 . _ -');
     const shape = Object.fromEntries(functionNames.map((functionName) => [functionName, callable]));
     checkOptions<Record<string, unknown>>(step, shape, `steps.${name}`);
     if (functionNames.every((functionName) => Reflect.get(step as object, functionName) === undefined))

@@ -12,12 +12,12 @@ import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { TransientError } from '../core/errors.ts';
 import {
   checkOptions,
-  clock as aClock,
+  clock as checkClock,
   duration,
   flag,
   oneOf,
   port,
-  publisher as aPublisher,
+  publisher as checkPublisher,
   required,
   text,
   integer,
@@ -146,8 +146,8 @@ export function sagas(store: Pick<SagaStore<never>, 'read' | 'list'>, options: S
   checkOptions<SagasOptions>(options, {
     consumer: required(text),
     topic: required(text),
-    publisher: required(aPublisher),
-    clock: aClock,
+    publisher: required(checkPublisher),
+    clock: checkClock,
     answerTimeout: durationFrom('1ms'),
   });
   const { consumer, topic, publisher, clock = systemClock(), answerTimeout = '30s' } = options;

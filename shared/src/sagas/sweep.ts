@@ -11,9 +11,9 @@ import { codeOf, textOf } from '../core/errors.ts';
 import { identifierHash } from '../core/hash.ts';
 import {
   checkOptions,
-  clock as aClock,
+  clock as checkClock,
   port,
-  publisher as aPublisher,
+  publisher as checkPublisher,
   required,
   sweepContext,
   text,
@@ -54,8 +54,8 @@ export function sweepSagas(
   options: SagaSweepOptions,
 ): Sweep {
   port(['due', 'list'], 'a saga store, for example firestoreSagas(firestore)')('store', store);
-  aPublisher('publisher', publisher);
-  checkOptions<SagaSweepOptions>(options, { topic: required(text), clock: aClock });
+  checkPublisher('publisher', publisher);
+  checkOptions<SagaSweepOptions>(options, { topic: required(text), clock: checkClock });
   const { topic, clock = systemClock() } = options;
 
   return async (context) => {

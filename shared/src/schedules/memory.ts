@@ -9,7 +9,7 @@ import { type EntryRead, LEDGER_TIMES, type Page, type TransactionalLedger } fro
 import { propertyOf } from '../core/format-value.ts';
 import { DEFAULT_SHARDS, shardCount } from '../core/shards.ts';
 import { dueRange, matchesDueFilter, listRange, pendingRange, type Range, sortKeys } from './sort-keys.ts';
-import { checkOptions, clock as aClock, type Shape, objectOf, integer } from '../core/options.ts';
+import { checkOptions, clock as checkClock, type Shape, objectOf, integer } from '../core/options.ts';
 
 type MemoryLedgerTransaction = Readonly<{
   reads: Map<string, number>;
@@ -52,7 +52,7 @@ const TIMES_SHAPE: Shape<LedgerTimes> = {
  */
 export function memoryLedger(options: MemoryLedgerOptions = {}): MemoryLedger {
   checkOptions<MemoryLedgerOptions>(options, {
-    clock: aClock,
+    clock: checkClock,
     times: objectOf(TIMES_SHAPE),
     shards: shardCount,
   });

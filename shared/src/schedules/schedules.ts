@@ -41,14 +41,14 @@ import type { TransactionalLedger } from './ledger.ts';
 import { type ListOptions, createList, type ScheduleList, type ScheduleView, viewOf } from './views.ts';
 import {
   checkOptions,
-  clock as aClock,
+  clock as checkClock,
   fullTopic,
   isObject,
-  ledger as aLedger,
+  ledger as checkLedger,
   name,
-  payloads as somePayloads,
+  payloads as checkPayloadStore,
   required,
-  taskQueue as aQueue,
+  taskQueue as checkTaskQueue,
 } from '../core/options.ts';
 
 export type SchedulesOptions = Readonly<{
@@ -151,15 +151,15 @@ export function schedules<Transaction extends object>(
   queue: TaskQueue,
   options: SchedulesOptions,
 ): Schedules<Transaction> {
-  aLedger('ledger', ledger);
-  aQueue('queue', queue);
+  checkLedger('ledger', ledger);
+  checkTaskQueue('queue', queue);
   checkOptions<SchedulesOptions>(options, {
-    clock: aClock,
+    clock: checkClock,
     consumer: required(name),
     source: required(name),
     topic: required(fullTopic),
     maxTaskBytes: checkTaskBytes,
-    payloads: somePayloads,
+    payloads: checkPayloadStore,
   });
   const { clock = systemClock(), consumer, source, topic, payloads } = options;
   const { maxTaskBytes: requestedMaxBytes = MAX_TASK_BYTES } = options;

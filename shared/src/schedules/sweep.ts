@@ -18,10 +18,10 @@ import type { Entry } from './entry.ts';
 import type { DueEntry, Ledger } from './ledger.ts';
 import {
   checkOptions,
-  clock as aClock,
-  ledger as aLedger,
+  clock as checkClock,
+  ledger as checkLedger,
   sweepContext,
-  taskQueue as aQueue,
+  taskQueue as checkTaskQueue,
 } from '../core/options.ts';
 import { reportStall } from '../core/stall.ts';
 
@@ -65,9 +65,9 @@ export function sweepSchedules(
   queue: TaskQueue,
   options: Readonly<{ clock?: Clock }> = {},
 ): ScheduleSweep {
-  aLedger('ledger', ledger);
-  aQueue('queue', queue);
-  checkOptions<{ clock: Clock }>(options, { clock: aClock });
+  checkLedger('ledger', ledger);
+  checkTaskQueue('queue', queue);
+  checkOptions<{ clock: Clock }>(options, { clock: checkClock });
   const { clock = systemClock() } = options;
   const recoverEntry = async (id: string, context: SweepContext): Promise<boolean> => {
     const { answer } = await ledger.change(id, recover(ledger.times));

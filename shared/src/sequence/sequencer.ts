@@ -18,7 +18,7 @@ import {
   checkOptions,
   listOf,
   port,
-  publisher as aPublisher,
+  publisher as checkPublisher,
   integer,
 } from '../core/options.ts';
 
@@ -131,11 +131,11 @@ export function sequencer(counters: CounterStore, options: SequencerOptions = {}
     number,
     numberBatch,
     async publish(publisher, key, message) {
-      aPublisher('publisher', publisher);
+      checkPublisher('publisher', publisher);
       return publisher.publish(await number(key, message));
     },
     async publishBatch(publisher, key, messages) {
-      aPublisher('publisher', publisher);
+      checkPublisher('publisher', publisher);
       const numberedMessages = await numberBatch(key, messages);
       const results = await Promise.allSettled(numberedMessages.map((message) => publisher.publish(message)));
       return results.map((result) => {

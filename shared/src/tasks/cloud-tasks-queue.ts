@@ -17,7 +17,7 @@ import {
   callable,
   type Check,
   checkOptions,
-  clock as aClock,
+  clock as checkClock,
   duration,
   durationFrom,
   number,
@@ -75,7 +75,7 @@ export function cloudTasksQueue(client: TaskCreator, options: CloudTasksOptions)
     target: required(checkTaskTarget),
     callTimeout: durationFrom('1ms'),
     retryTimeout: duration,
-    clock: aClock,
+    clock: checkClock,
     random: callable,
   });
   const { queue, target, callTimeout = '10s', retryTimeout = '20s' } = options;

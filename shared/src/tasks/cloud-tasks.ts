@@ -6,7 +6,7 @@ import type { CloudTasksClient } from '@google-cloud/tasks';
 import { ConfigError } from '../core/errors.ts';
 import { GRPC_KEEPALIVE } from '../google/grpc-keepalive.ts';
 import { emulatorClients, emulatorOf, type TaskCreator, taskCreator } from './cloud-tasks-grpc.ts';
-import { type CloudTasksOptions, cloudTasksQueue as queueOver } from './cloud-tasks-queue.ts';
+import { type CloudTasksOptions, cloudTasksQueue as createTaskQueue } from './cloud-tasks-queue.ts';
 import type { TaskQueue } from './task-queue.ts';
 
 export { type CloudTasksOptions, type TaskTarget, timestampOf } from './cloud-tasks-queue.ts';
@@ -21,7 +21,7 @@ export { type CloudTasksOptions, type TaskTarget, timestampOf } from './cloud-ta
  * });
  */
 export function cloudTasksQueue(client: CloudTasksClient, options: CloudTasksOptions): TaskQueue {
-  return queueOver(client, options);
+  return createTaskQueue(client, options);
 }
 
 /**

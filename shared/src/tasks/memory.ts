@@ -2,7 +2,7 @@
 import { type Clock, systemClock } from '../core/clock.ts';
 import { PermanentError, TransientError } from '../core/errors.ts';
 import type { Task, TaskQueue } from './task-queue.ts';
-import { checkOptions, clock as aClock } from '../core/options.ts';
+import { checkOptions, clock as checkClock } from '../core/options.ts';
 
 type Dispatch = (task: Task, retryCount: number) => Promise<Readonly<{ status: number }>>;
 
@@ -31,7 +31,7 @@ const MAX_SCHEDULE_AHEAD_MS = 720 * 3_600_000;
  * const queue = memoryTasks({ clock: virtualClock() });
  */
 export function memoryTasks(options: Readonly<{ clock?: Clock }> = {}): MemoryTasks {
-  checkOptions<{ clock: Clock }>(options, { clock: aClock });
+  checkOptions<{ clock: Clock }>(options, { clock: checkClock });
   const { clock = systemClock() } = options;
   const createdTasks: Task[] = [];
   const taskNames = new Set<string>();

@@ -9,7 +9,7 @@
 import { optionError, describedOptionError } from '../core/errors.ts';
 import { hashOf } from '../core/hash.ts';
 import type { TaskQueue } from './task-queue.ts';
-import { listOf, required, objectOf, taskQueue as aQueue, text } from '../core/options.ts';
+import { listOf, required, objectOf, taskQueue as checkTaskQueue, text } from '../core/options.ts';
 
 /** One of the queues of `severalQueues`. */
 export type NamedQueue = Readonly<{
@@ -31,7 +31,7 @@ export type NamedQueue = Readonly<{
  */
 export function severalQueues(queues: readonly NamedQueue[]): TaskQueue {
   listOf(
-    objectOf<NamedQueue>({ name: required(text), queue: required(aQueue) }),
+    objectOf<NamedQueue>({ name: required(text), queue: required(checkTaskQueue) }),
     'an array of { name, queue } objects',
   )('queues', queues);
   const [firstQueue, ...otherQueues] = queues;

@@ -10,7 +10,7 @@ import { ATTRIBUTE } from '../core/attributes.ts';
 import { hashOf } from '../core/hash.ts';
 import { type Attributes, byteLength, type Message } from '../core/message.ts';
 import type { PayloadRef } from '../payload/payload-store.ts';
-import { bytes as areBytes } from '../core/options.ts';
+import { bytes as checkBytes } from '../core/options.ts';
 import { decodeMessage, encodeMessage } from '../core/stored-message.ts';
 import {
   checkMessage,
@@ -95,7 +95,7 @@ export function encodeDelayed(delayed: Delayed): Buffer {
  * const { topic, dueTimeMs, message } = decodeDelayed(body);
  */
 export function decodeDelayed(bytes: Uint8Array): Delayed {
-  areBytes('bytes', bytes);
+  checkBytes('bytes', bytes);
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const version = buffer.length < PREFIX_BYTES ? undefined : buffer.readUInt8(0);
   if (version !== INLINE_VERSION && version !== REFERENCE_VERSION) {

@@ -19,7 +19,7 @@ import { transactionFailure } from '../../firestore/errors.ts';
 import type { InboxStore } from '../inbox/store.ts';
 import { firestoreOutbox } from '../../outbox/firestore/index.ts';
 import type { OutboxStore } from '../../outbox/outbox-store.ts';
-import { checkOptions, clock as aClock, durationFrom, port, text, integer } from '../../core/options.ts';
+import { checkOptions, clock as checkClock, durationFrom, port, text, integer } from '../../core/options.ts';
 
 export type FirestoreInboxOptions = Readonly<{
   /** The collection for the message records, shared with `firestoreClaims`. Default: `pubsub-guarantees-claims`. */
@@ -63,7 +63,7 @@ export function firestoreInbox(
     callTimeout: durationFrom('1ms'),
     attemptTimeout: durationFrom('1ms', MAX_TRANSACTION_DURATION),
     maxAttempts: integer(1),
-    clock: aClock,
+    clock: checkClock,
   });
   const sdk = sdkOf(firestore);
   const { collection = 'pubsub-guarantees-claims' } = options;

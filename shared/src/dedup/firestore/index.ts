@@ -7,7 +7,7 @@ import type { Firestore } from '@google-cloud/firestore';
 import { type Clock, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
 import { checkedFirestore } from '../../firestore/client-sdk.ts';
-import { checkOptions, clock as aClock, durationFrom, text } from '../../core/options.ts';
+import { checkOptions, clock as checkClock, durationFrom, text } from '../../core/options.ts';
 import type { ClaimStore } from '../claim-store.ts';
 import { documentClaims } from '../document-claims.ts';
 import { firestoreDocuments } from './documents.ts';
@@ -41,7 +41,7 @@ export function firestoreClaims(firestore: Firestore, options: FirestoreClaimsOp
   checkOptions<FirestoreClaimsOptions>(options, {
     collection: text,
     callTimeout: durationFrom('1ms'),
-    clock: aClock,
+    clock: checkClock,
   });
   const { collection = 'pubsub-guarantees-claims', callTimeout = '5s', clock = systemClock() } = options;
   const claims = client.collection(collection);

@@ -28,7 +28,14 @@ import {
   dedupSettings,
   minimumHandlerTimeOf,
 } from '../settings.ts';
-import { callable, checkOptions, oneOf, publisher as aPublisher, text, integer } from '../../core/options.ts';
+import {
+  callable,
+  checkOptions,
+  oneOf,
+  publisher as checkPublisher,
+  text,
+  integer,
+} from '../../core/options.ts';
 
 export type InboxOptions = Omit<DedupOptions, 'onConflict' | 'onStoreUnavailable'> &
   Readonly<{
@@ -87,7 +94,7 @@ export function inbox<Tx>(
     // `process` could repeat the handler's writes.
     onConflict: oneOf('deadLetter', 'ack'),
     onStoreUnavailable: oneOf('retry'),
-    publisher: aPublisher,
+    publisher: checkPublisher,
     maxBytes: integer(1),
     projectId: text,
   });

@@ -16,7 +16,7 @@ import {
   acceptAnyValue,
   callable,
   checkOptions,
-  clock as aClock,
+  clock as checkClock,
   durationFrom,
   integer,
 } from '../../core/options.ts';
@@ -85,7 +85,7 @@ const MAX_MESSAGE_BYTES = 1_040_000;
  */
 export function memoryInbox(options: MemoryInboxOptions = {}): MemoryInbox {
   checkOptions<MemoryInboxOptions>(options, {
-    clock: aClock,
+    clock: checkClock,
     attemptTimeout: durationFrom('1ms'),
     maxAttempts: integer(1),
     network: callable,

@@ -12,9 +12,9 @@ import { consoleLog, type Log } from '../../core/log.ts';
 import {
   callable,
   checkOptions,
-  clock as aClock,
+  clock as checkClock,
   durationFrom,
-  log as aLog,
+  log as checkLog,
   port,
   required,
   integer,
@@ -136,8 +136,8 @@ export function postgresInbox<Tx>(
     callTimeout: durationFrom('1ms'),
     attemptTimeout: durationFrom('1ms', '1h'),
     maxAttempts: integer(1),
-    clock: aClock,
-    log: aLog,
+    clock: checkClock,
+    log: checkLog,
   });
   const { defaultSchema, table } = INBOX_TABLES;
   const {

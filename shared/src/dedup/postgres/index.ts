@@ -7,7 +7,7 @@
 import { type Clock, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
 import { consoleLog, type Log } from '../../core/log.ts';
-import { checkOptions, clock as aClock, durationFrom, log as aLog } from '../../core/options.ts';
+import { checkOptions, clock as checkClock, durationFrom, log as checkLog } from '../../core/options.ts';
 import { type WithDeleteExpired, expiryCleanup } from '../../postgres/cleanup.ts';
 import type { PostgresPool } from '../../postgres/connection.ts';
 import { migrateStore } from '../../postgres/migrations.ts';
@@ -77,8 +77,8 @@ export function postgresClaims(
   checkOptions<PostgresClaimsOptions>(options, {
     schema: checkIdentifier,
     callTimeout: durationFrom('1ms'),
-    clock: aClock,
-    log: aLog,
+    clock: checkClock,
+    log: checkLog,
   });
   const { defaultSchema, table } = CLAIM_TABLES;
   const { schema = defaultSchema, callTimeout = '5s', clock = systemClock(), log = consoleLog() } = options;

@@ -16,7 +16,7 @@ import { redisCalls, redisUnavailableError } from './calls.ts';
 import { readInfo } from './info.ts';
 import { claimValue, fingerprintOf, recordKey, recordOf } from './records.ts';
 import { CLAIM_SCRIPT, COMPLETE_SCRIPT, RELEASE_SCRIPT, RENEW_SCRIPT } from './scripts.ts';
-import { checkOptions, clock as aClock, durationFrom, port, text } from '../../core/options.ts';
+import { checkOptions, clock as checkClock, durationFrom, port, text } from '../../core/options.ts';
 
 export type RedisClaimsOptions = Readonly<{
   /** The prefix of every key (default `ps-once:`). A prefix of up to 8 characters needs no extra memory. */
@@ -58,7 +58,7 @@ export function redisClaims(redis: Redis | Cluster, options: RedisClaimsOptions 
   checkOptions<RedisClaimsOptions>(options, {
     prefix: text,
     callTimeout: durationFrom('1ms'),
-    clock: aClock,
+    clock: checkClock,
   });
   const { prefix = 'ps-once:', callTimeout = '5s', clock = systemClock() } = options;
   const timeoutMs = toMilliseconds(callTimeout, 'callTimeout');
@@ -120,7 +120,7 @@ export async function evictionPolicy(
   redis: Redis | Cluster,
   options: RedisLookOptions = {},
 ): Promise<string | undefined> {
-  checkOptions<RedisLookOptions>(options, { callTimeout: durationFrom('1ms'), clock: aClock });
+  checkOptions<RedisLookOptions>(options, { callTimeout: durationFrom('1ms'), clock: checkClock });
   const { callTimeout = '5s', clock = systemClock() } = options;
   try {
     const withinTimeout = createClaimTimeBudget(clock, toMilliseconds(callTimeout, 'callTimeout'), 'INFO');

@@ -203,4 +203,4 @@ const showAction = action({
   },
 });
 
-export const JOB_PAGES: readonly Action[] = [listAction, showAction];
+export const JOB_PAGE_ACTIONS: readonly Action[] = [listAction, showAction];

@@ -227,4 +227,4 @@ const withoutData = (instance: SagaView): SagaView => ({
   steps: instance.steps.map(({ reply: _reply, ...step }) => step),
 });
 
-export const SAGA_PAGES: readonly Action[] = [listAction, showAction];
+export const SAGA_PAGE_ACTIONS: readonly Action[] = [listAction, showAction];

@@ -147,4 +147,4 @@ const showAction = action({
   ],
 });
 
-export const SCHEDULE_PAGES: readonly Action[] = [listAction, showAction];
+export const SCHEDULE_PAGE_ACTIONS: readonly Action[] = [listAction, showAction];

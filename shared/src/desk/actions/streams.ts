@@ -242,4 +242,4 @@ const showAction = action({
   },
 });
 
-export const STREAM_PAGES: readonly Action[] = [listAction, showAction];
+export const STREAM_PAGE_ACTIONS: readonly Action[] = [listAction, showAction];

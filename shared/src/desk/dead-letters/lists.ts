@@ -250,7 +250,7 @@ const exportAction = action({
   download: (file) => file,
 });
 
-export const DEAD_LETTER_PAGES: readonly Action[] = [
+export const DEAD_LETTER_PAGE_ACTIONS: readonly Action[] = [
   groupsAction,
   listAction,
   showDeadLetterAction,

@@ -5,7 +5,7 @@
  * waits for a key that another transaction is writing.
  */
 import { type Clock, systemClock } from '../../core/clock.ts';
-import { acceptAnyValue, callable, checkOptions, clock as aClock } from '../../core/options.ts';
+import { acceptAnyValue, callable, checkOptions, clock as checkClock } from '../../core/options.ts';
 import { newMemoryRows, type MemoryRow, type Network } from '../../outbox/memory/table.ts';
 import type { Row } from '../../outbox/rows.ts';
 import {
@@ -112,7 +112,7 @@ export function memoryJobs(options: MemoryJobsOptions = {}): MemoryJobs {
 
 export function memoryJobsWithRules(rules: StoreRules, options: MemoryJobsOptions = {}): MemoryJobs {
   checkOptions<MemoryJobsOptions>(options, {
-    clock: aClock,
+    clock: checkClock,
     network: callable,
     table: acceptAnyValue,
     startedMs: callable,

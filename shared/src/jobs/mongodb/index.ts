@@ -16,10 +16,10 @@ import { consoleLog, type Log } from '../../core/log.ts';
 import {
   type Check,
   checkOptions,
-  clock as aClock,
+  clock as checkClock,
   duration,
   durationFrom,
-  log as aLog,
+  log as checkLog,
   port,
 } from '../../core/options.ts';
 import { checkVersion } from '../../postgres/migrations.ts';
@@ -118,8 +118,8 @@ export function mongodbJobs(db: Db, options: MongodbJobsOptions = {}): JobStore<
     outbox: port(['add'], 'your own outbox, with the method add(session, job, messages)'),
     callTimeout: durationFrom('1ms'),
     rescueAfterStart: duration,
-    clock: aClock,
-    log: aLog,
+    clock: checkClock,
+    log: checkLog,
   });
   const { collection = DEFAULT_COLLECTION, callTimeout = '5s', rescueAfterStart = '60s', outbox } = options;
   const { clock = systemClock(), log = consoleLog() } = options;

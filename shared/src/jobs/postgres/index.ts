@@ -10,10 +10,10 @@ import { consoleLog, type Log } from '../../core/log.ts';
 import {
   callable,
   checkOptions,
-  clock as aClock,
+  clock as checkClock,
   duration,
   isObject,
-  log as aLog,
+  log as checkLog,
   port,
   durationFrom,
 } from '../../core/options.ts';
@@ -102,7 +102,7 @@ const DEFAULT_RUN_LIMITS = { leaseMs: 30_000, runTimeoutMs: 86_400_000 };
  */
 export async function migrate(pool: PostgresPool, options: MigrateOptions = {}): Promise<void> {
   checkPool(pool);
-  checkOptions<MigrateOptions>(options, { schema: checkIdentifier, grants: isObject, clock: aClock });
+  checkOptions<MigrateOptions>(options, { schema: checkIdentifier, grants: isObject, clock: checkClock });
   const { schema = DEFAULT_SCHEMA, grants = {}, clock = systemClock() } = options;
   await runMigrationPlan(
     connectionsOf(pool, clock, MIGRATION_TIMEOUT_MS),
@@ -131,8 +131,8 @@ export function postgresJobs(
     outbox: port(['add'], 'a job outbox, for example jobOutbox(postgresOutbox(pool))'),
     callTimeout: durationFrom('1ms'),
     rescueAfterStart: duration,
-    clock: aClock,
-    log: aLog,
+    clock: checkClock,
+    log: checkLog,
   });
   const { schema = DEFAULT_SCHEMA, clock = systemClock(), log = consoleLog(), outbox, listen } = options;
   const callTimeoutMs =

@@ -29,11 +29,11 @@ import { newRowFields, rowOfFields } from './rows.ts';
 import type { OutboxStore } from '../outbox-store.ts';
 import {
   checkOptions,
-  clock as aClock,
+  clock as checkClock,
   durationFrom,
   retentionFrom,
   text,
-  transaction as aTransaction,
+  transaction as checkTransaction,
 } from '../../core/options.ts';
 import { DEFAULT_SHARDS, shardCount } from '../../core/shards.ts';
 
@@ -79,7 +79,7 @@ export function firestoreOutbox(
   checkedFirestore(firestore);
   checkOptions<FirestoreOutboxOptions>(options, {
     callTimeout: durationFrom('1ms'),
-    clock: aClock,
+    clock: checkClock,
     rows: text,
     streams: text,
     counters: text,
@@ -119,7 +119,7 @@ export function firestoreOutbox(
     project: () => projectOf(firestore),
     maxMessageBytes: MAX_MESSAGE_BYTES,
     async readSlot(transaction, firstRow, key) {
-      aTransaction('transaction', transaction);
+      checkTransaction('transaction', transaction);
       const document = rowCollection.doc(firstRow);
       const [row, counter] = await (key === undefined
         ? transaction.getAll(document)

@@ -14,7 +14,7 @@ import {
   type Table,
 } from './table.ts';
 import type { CounterHead, OutboxStore } from '../outbox-store.ts';
-import { acceptAnyValue, callable, checkOptions, clock as aClock, integer } from '../../core/options.ts';
+import { acceptAnyValue, callable, checkOptions, clock as checkClock, integer } from '../../core/options.ts';
 import { DEFAULT_SHARDS, shardCount } from '../../core/shards.ts';
 
 /** A transaction of `memoryOutbox`. It stores values by ID instead of documents. */
@@ -72,7 +72,7 @@ export const MEMORY_PROJECT = 'memory';
  */
 export function memoryOutbox(options: MemoryOutboxOptions = {}): MemoryOutbox {
   checkOptions<MemoryOutboxOptions>(options, {
-    clock: aClock,
+    clock: checkClock,
     network: callable,
     maxAttempts: integer(1),
     stamp: callable,

@@ -7,7 +7,14 @@
 import { type Clock, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
 import { consoleLog, type Log } from '../../core/log.ts';
-import { checkOptions, clock as aClock, duration, log as aLog, required, text } from '../../core/options.ts';
+import {
+  checkOptions,
+  clock as checkClock,
+  duration,
+  log as checkLog,
+  required,
+  text,
+} from '../../core/options.ts';
 import { type WithDeleteExpired, expiryCleanup } from '../../postgres/cleanup.ts';
 import type { PostgresPool } from '../../postgres/connection.ts';
 import { migrateStore, type MigrateStoreOptions } from '../../postgres/migrations.ts';
@@ -91,8 +98,8 @@ export function postgresOutbox(
     shards: shardCount,
     retention: duration,
     callTimeout: duration,
-    clock: aClock,
-    log: aLog,
+    clock: checkClock,
+    log: checkLog,
   });
   const { defaultSchema, table } = OUTBOX_TABLES;
   const { projectId, schema = defaultSchema, retention = '8d', shards = DEFAULT_SHARDS } = options;

@@ -6,7 +6,7 @@ import type { DocumentData, Firestore } from '@google-cloud/firestore';
 import { systemClock } from '../../core/clock.ts';
 import { toMilliseconds } from '../../core/duration.ts';
 import { storeUnavailable } from '../../core/errors.ts';
-import { checkOptions, clock as aClock, durationFrom, text } from '../../core/options.ts';
+import { checkOptions, clock as checkClock, durationFrom, text } from '../../core/options.ts';
 import { createClaimTimeBudget } from '../../dedup/claim-budget.ts';
 import { tryWrite, TTL_MARGIN_MS } from '../../dedup/firestore/documents.ts';
 import type { FirestoreClaimsOptions } from '../../dedup/firestore/index.ts';
@@ -32,7 +32,7 @@ export function firestoreLatest(firestore: Firestore, options: FirestoreClaimsOp
   checkOptions<FirestoreClaimsOptions>(options, {
     collection: text,
     callTimeout: durationFrom('1ms'),
-    clock: aClock,
+    clock: checkClock,
   });
   const { collection = 'pubsub-guarantees-claims', callTimeout = '5s', clock = systemClock() } = options;
   const timeoutMs = toMilliseconds(callTimeout, 'callTimeout');

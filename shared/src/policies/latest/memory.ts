@@ -1,5 +1,5 @@
 import { type Clock, systemClock } from '../../core/clock.ts';
-import { checkOptions, clock as aClock } from '../../core/options.ts';
+import { checkOptions, clock as checkClock } from '../../core/options.ts';
 import type { LatestRecord, LatestStore } from './store.ts';
 
 type Entry = Readonly<{ record: LatestRecord; revision: string; writtenAt: number }>;
@@ -12,7 +12,7 @@ type Entry = Readonly<{ record: LatestRecord; revision: string; writtenAt: numbe
  * const newest = latest(memoryLatest(), { key: 'body:/id', version: 'body:/version' });
  */
 export function memoryLatest(options: Readonly<{ clock?: Clock }> = {}): LatestStore {
-  checkOptions<{ clock: Clock }>(options, { clock: aClock });
+  checkOptions<{ clock: Clock }>(options, { clock: checkClock });
   const { clock = systemClock() } = options;
   const entries = new Map<string, Entry>();
   let lastRevision = 0;

@@ -4,7 +4,7 @@
  */
 import { type Clock, systemClock } from '../../core/clock.ts';
 import type { MemoryInbox, MemoryTransaction } from '../../dedup/inbox/memory.ts';
-import { checkOptions, clock as aClock, port } from '../../core/options.ts';
+import { checkOptions, clock as checkClock, port } from '../../core/options.ts';
 import { MEMORY_PROJECT } from '../../outbox/memory/index.ts';
 import { dueMsOf, DEFAULT_SHARDS } from '../../core/shards.ts';
 import { withCommitTime, type Instance, instanceId, isEnded } from '../instance.ts';
@@ -40,7 +40,7 @@ const checkInbox = port(['peek', 'put'], 'an in-memory inbox, for example memory
  */
 export function memorySagas(inbox: InboxStorage, options: Readonly<{ clock?: Clock }> = {}): MemorySagas {
   checkInbox('inbox', inbox);
-  checkOptions<{ clock: Clock }>(options, { clock: aClock });
+  checkOptions<{ clock: Clock }>(options, { clock: checkClock });
   const { clock = systemClock() } = options;
   const shards = DEFAULT_SHARDS;
   const storageKeys = new Set<string>();

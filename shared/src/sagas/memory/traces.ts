@@ -1,7 +1,7 @@
 /** An in-memory store for choreography traces, for tests. It uses the transactions of a `memoryInbox`. */
 import type { Clock } from '../../core/clock.ts';
 import type { MemoryInbox, MemoryTransaction } from '../../dedup/inbox/memory.ts';
-import { checkOptions, clock as aClock, port, required } from '../../core/options.ts';
+import { checkOptions, clock as checkClock, port, required } from '../../core/options.ts';
 import {
   sortByCommitTime,
   traceRowId,
@@ -24,7 +24,7 @@ export function memoryTraces(
   options: Readonly<{ clock: Clock }>,
 ): TraceStore<MemoryTransaction> {
   port(['peek', 'put'], 'an in-memory inbox, for example memoryInbox({ clock })')('inbox', inbox);
-  checkOptions<typeof options>(options, { clock: required(aClock) });
+  checkOptions<typeof options>(options, { clock: required(checkClock) });
   const { clock } = options;
   const correlationIds = new Set<string>();
   const rowKeysByCorrelationId = new Map<string, Set<string>>();

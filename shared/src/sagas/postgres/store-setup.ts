@@ -5,7 +5,13 @@
 import { type Clock, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
 import { consoleLog, type Log } from '../../core/log.ts';
-import { checkOptions, clock as aClock, durationFrom, log as aLog, text } from '../../core/options.ts';
+import {
+  checkOptions,
+  clock as checkClock,
+  durationFrom,
+  log as checkLog,
+  text,
+} from '../../core/options.ts';
 import type { Transaction } from '../../postgres/begin.ts';
 import { type Cleanup, expiryCleanup } from '../../postgres/cleanup.ts';
 import type { PostgresPool, Statement } from '../../postgres/connection.ts';
@@ -53,8 +59,8 @@ export function setUpSagaStore(pool: PostgresPool, options: PostgresSagasOptions
     schema: checkIdentifier,
     projectId: text,
     callTimeout: durationFrom('1ms'),
-    clock: aClock,
-    log: aLog,
+    clock: checkClock,
+    log: checkLog,
   });
   const { defaultSchema, table } = SAGA_TABLES;
   const { schema = defaultSchema, projectId, clock = systemClock(), log = consoleLog() } = options;

@@ -26,7 +26,7 @@ import {
   durationFrom,
   retentionFrom,
   text,
-  transaction as aTransaction,
+  transaction as checkTransaction,
 } from '../../core/options.ts';
 
 export type FirestoreLedgerOptions = CallOptions &
@@ -108,7 +108,7 @@ export function firestoreLedger(
         return { entry: entryOf(snapshot), nowMs: millisOf(snapshot.readTime) };
       }),
     async readIn(transaction, id) {
-      aTransaction('transaction', transaction);
+      checkTransaction('transaction', transaction);
       const snapshot = await transaction.get(entries.doc(id));
       return { entry: entryOf(snapshot), nowMs: millisOf(snapshot.readTime) };
     },

@@ -10,7 +10,7 @@ import type { Handler } from '../../../core/handler.ts';
 import type { Message } from '../../../core/message.ts';
 import { checkOptions, isObject, listOf, required } from '../../../core/options.ts';
 import { publishing } from '../../../publish/publishing.ts';
-import { SAGA_ATTRIBUTE as NAME } from '../../../sagas/attributes.ts';
+import { SAGA_ATTRIBUTE } from '../../../sagas/attributes.ts';
 import type { SagaDefinition } from '../../../sagas/definition.ts';
 import { isEnded } from '../../../sagas/instance.ts';
 import { memorySagas, memoryStepRecords } from '../../../sagas/memory/index.ts';
@@ -40,7 +40,7 @@ export const sagaStage = (): Stage<SagaService> => ({
     const sagaStore = memorySagas(inbox.values, { clock: world.clock });
     const records = memoryStepRecords(inbox.values);
     for (const [index, { attributes }] of messages.entries()) {
-      if (attributes[NAME.saga] === undefined)
+      if (attributes[SAGA_ATTRIBUTE.saga] === undefined)
         throw describedOptionError(
           `messages[${index}]`,
           'not a saga message',
@@ -68,14 +68,15 @@ export const sagaStage = (): Stage<SagaService> => ({
           [deadLettering(publisher, DEAD_LETTER_TOPIC), publishing(publisher)],
         );
         const routeMessage: Handler = (message, context) => {
-          const { [NAME.replyTo]: replyTopic, [NAME.sagaStep]: step = '' } = message.attributes;
+          const { [SAGA_ATTRIBUTE.replyTo]: replyTopic, [SAGA_ATTRIBUTE.sagaStep]: step = '' } =
+            message.attributes;
           world.say(`▸ ${titleOf(message)}`);
           if (replyTopic === undefined) return orchestratorHandler(message, context);
           return (Object.hasOwn(outside, step) ? externalParticipant : localParticipant)(message, context);
         };
         return { deliver: deliverTo(routeMessage, simulatedProcess), passes: [relay] };
       },
-      routes: ({ attributes }) => attributes[NAME.sagaAction] !== undefined,
+      routes: ({ attributes }) => attributes[SAGA_ATTRIBUTE.sagaAction] !== undefined,
       hasWork: () => inbox.hasWork() || !sagaStore.instances().every(isEnded),
       documents: () =>
         Object.fromEntries(
@@ -83,7 +84,7 @@ export const sagaStage = (): Stage<SagaService> => ({
         ),
       check() {
         for (const [index, { attributes }] of messages.entries()) {
-          const { [NAME.saga]: saga, [NAME.sagaId]: id } = attributes;
+          const { [SAGA_ATTRIBUTE.saga]: saga, [SAGA_ATTRIBUTE.sagaId]: id } = attributes;
           const instance = sagaStore.instances().find(({ ref }) => ref.saga === saga && ref.id === id);
           if (instance !== undefined) observed.ended(index, `saga ${instance.state}`);
         }
@@ -119,10 +120,10 @@ function validateService(service: SagaService): Required<SagaService> {
  */
 function titleOf({ attributes }: Message): string {
   const {
-    [NAME.sagaId]: id,
-    [NAME.sagaAction]: action,
-    [NAME.sagaStep]: step,
-    [NAME.sagaOutcome]: outcome,
+    [SAGA_ATTRIBUTE.sagaId]: id,
+    [SAGA_ATTRIBUTE.sagaAction]: action,
+    [SAGA_ATTRIBUTE.sagaStep]: step,
+    [SAGA_ATTRIBUTE.sagaOutcome]: outcome,
   } = attributes;
   return [`${id}:`, action, step, outcome && `is ${outcome}`].filter(Boolean).join(' ');
 }
