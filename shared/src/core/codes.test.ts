@@ -22,7 +22,7 @@ before(async () => {
   for (const folder of ['shared/src', 'functions/src', 'appengine/src']) {
     for (const file of await readdir(join(ROOT, folder), { recursive: true })) {
       if (!file.endsWith('.ts') || OTHER.test(file)) continue;
-      // Strip doc comments, because their examples use a reader's own error codes.
+      // Strip doc comments, because their examples use application error codes that the library does not define.
       const text = await readFile(join(ROOT, folder, file), 'utf8');
       sources += text.replace(/^ *\* .*$/gm, '');
     }

@@ -1,5 +1,5 @@
 /**
- * Tests the classification of failures. A message is blamed only for its own errors, however long a dependency is down.
+ * Tests how failures are classified. An outage of a dependency never counts against a message, however long it lasts.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -85,7 +85,7 @@ test('faultOf classifies a wrapped error by its cause, and an unknown error as c
   assert.equal(faultOf(refused), 'message');
   assert.equal(faultOf(storeUnavailable('x')), 'store');
   assert.equal(faultOf(new ConfigError('PUBLISHER_MISSING', 'x')), 'deployment');
-  // Errors that a handler lets through unchanged from its own client.
+  // These errors come from a client that the handler calls, and the handler rethrows them unchanged.
   assert.deepEqual(
     [14, 7, 503, 'ECONNREFUSED', 3, 5, 4].map((code) => faultOf(answered(code))),
     ['target', 'deployment', 'target', 'target', 'message', 'message', 'message'],

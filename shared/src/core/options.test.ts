@@ -91,7 +91,7 @@ test('each option check accepts its own type and rejects the other types', () =>
   for (const [check, value] of good) {
     check('x', value);
     for (const [other, wrong] of good) {
-      // The `oneOf` value is a valid string too, so skip pairs of strings.
+      // The sample value for `oneOf` also passes the `text` check, so skip the comparison if both samples are strings.
       if (other === check || (typeof wrong === 'string' && typeof value === 'string')) continue;
       assert.throws(() => check('x', wrong), {
         name: 'ConfigError',

@@ -67,7 +67,7 @@ test('checkTimeouts reports a seek that can replay messages older than the dedup
   });
   assert.deepEqual([problem?.code, others], ['SEEK_OUTLIVES_RECORDS', []]);
   assert.match(problem?.text ?? '', /as old as 7d \(there is a snapshot of the topic\)/);
-  // If ordinary redeliveries reach as far back as a seek, only one conflict is reported.
+  // If the topic and the subscription retain messages equally long, the seek conflict is not reported separately.
   const kept = within({ topicRetentionMs: 7 * DAY });
   assert.deepEqual(codes({ ...kept, dedup: { retention: '1h' } }), ['RETENTION_TOO_SHORT']);
   const { dedup: _, ...without } = within({ topicRetentionMs: 31 * DAY });

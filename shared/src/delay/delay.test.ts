@@ -142,7 +142,8 @@ test('L2: a message redelivered after its due time is forwarded with the same de
     const given = message(attributes);
     await deliver(given);
     await clock.advance(60_000);
-    // A newer message shows that Pub/Sub's clock has also passed the due time.
+    // The middleware estimates Pub/Sub's clock from publish times. This newer message proves that the due time has
+    // passed.
     await deliver(message({ dedupId: 'another' }));
     await deliver(given);
   }

@@ -133,7 +133,7 @@ test('a 9 MB message is stored once, even if it is redelivered before or after i
   assert.equal(await stored(), 0);
 });
 
-/** Wraps a ledger so that its n-th write fails, as if the process had crashed just before it. */
+/** Wraps a ledger so that its n-th write fails, as if the process had crashed just before that write. */
 const dying = (n: number) => {
   let writes = 0;
   return (ledger: Ledger): Ledger => ({

@@ -16,7 +16,10 @@ const HOP_S = 29.5 * DAY_S;
 
 type Skew = Readonly<{ stageMs?: number; republisherMs?: number }>;
 
-/** Sends one message through the middleware, the queue and the republisher. The queue's clock is the correct one. */
+/**
+ * Sends one message through the middleware, the queue and the republisher. `skew` offsets the clocks of the middleware
+ * and the republisher. The queue's clock is always correct.
+ */
 async function travel(attributes: Record<string, string>, skew: Skew = {}) {
   const clock = virtualClock();
   const skewed = (milliseconds = 0) => ({ ...clock, now: () => clock.now() + milliseconds });
@@ -74,8 +77,8 @@ for (const [name, seconds] of Object.entries(HORIZONS)) {
         assert.equal(arrivals.length, 1);
         const late = (arrivals[0] ?? 0) - seconds;
         assert.ok(late >= 0 && late <= 20, `${late} s late`);
-        // To a republisher with a slow clock, the final task seems 20, 15 and then 10 s early. It sleeps 5 s and
-        // reschedules each time, and then waits for the due time.
+        // If the republisher's clock is slow, the final task appears to be 20, 15 and then 10 s early. Each time, the
+        // republisher sleeps 5 s and creates another task. After these three extra tasks, it waits for the due time.
         const rests = seconds > 0 && republisherMs < 0 ? 3 : 0;
         assert.ok(tasks <= hops(seconds) + rests + 1, `${tasks} tasks`);
       }

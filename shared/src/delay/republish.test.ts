@@ -152,7 +152,7 @@ test('B39: republish dead-letters a task that can never succeed and returns 200'
   const { message } = delayed();
   assert.deepEqual(await run({ body: Buffer.from('{') }), { status: 200 });
   assert.deepEqual(await run({ body: Buffer.alloc(0) }), { status: 200 });
-  // This publisher validates nothing, like an emulator.
+  // Like the Pub/Sub emulator, this publisher accepts a message without validating it.
   publishWith(async () => 'taken');
   const tooLong = { ...message, attributes: { a: 'é'.repeat(513) } };
   assert.deepEqual(await answer(delayed({ message: tooLong })), { status: 200 });

@@ -26,7 +26,7 @@ type Program = Readonly<{
   pauses: readonly number[];
   creates: readonly ('ok' | 'refused' | 'reply lost')[];
   publishes: readonly ('ok' | 'refused' | 'reply lost')[];
-  /** For each delivery in turn: it is acknowledged, its ack is lost, or the process dies before handling it. */
+  /** How each successive delivery ends: normally, with a lost ack, or with a crash before the handler runs. */
   ends: readonly ('ok' | 'ack lost' | 'died before')[];
 }>;
 

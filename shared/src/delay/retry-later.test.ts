@@ -155,7 +155,7 @@ test("a redelivery after the queue's response is lost creates no second retry ta
 test('if a redelivery succeeds after the retry task was stored, the retry is dropped as a duplicate', async () => {
   const w = world([retry(busy, '10m')]);
   const message = w.message();
-  // The ack of this delivery is lost.
+  // Simulate a lost ack by delivering the same message twice.
   await w.deliver(message);
   assert.deepEqual(await w.deliver(message), ack());
   await w.clock.runToIdle();

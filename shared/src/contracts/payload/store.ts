@@ -1,4 +1,7 @@
-/** The contract suite for payload stores. A repeated call simulates a lost reply, and a skipped call a crash. */
+/**
+ * The contract suite for payload stores. The tests repeat a call to simulate a lost reply, and skip a call to simulate
+ * a crash.
+ */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';
@@ -119,7 +122,8 @@ export function payloadStoreContract(name: string, start: () => Promise<PayloadS
 
     test('a payload that is put again after done is readable, whether or not it was swept', async () => {
       const [owner, content] = [randomUUID(), bytesOf(1_000_000)];
-      // The negative value simulates a process whose clock is behind. The done mark must decide, not the time.
+      // A negative pause simulates a process whose clock is behind. The store must detect a finished payload by its
+      // "done" mark, not by comparing timestamps.
       for (const pause of [
         -2_000,
         0,

@@ -139,7 +139,7 @@ export function choreographyContract<Tx>(name: string, start: () => Promise<Grou
         });
         await ground.until(writing);
         const view = await sagaTraces(traces).of(correlationId);
-        // A store that cannot hold U+0000 may show it escaped.
+        // A store that cannot store the character U+0000 may return an escape sequence in its place.
         const shown = view?.messages[0]?.consumer === text ? text : text.replaceAll('\0', String.raw`\u{0}`);
         assert.deepEqual(
           [view?.end, view?.messages.map(shape)],

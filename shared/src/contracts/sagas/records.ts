@@ -10,7 +10,7 @@ import { UNUSUAL_TEXTS } from './unusual-text.ts';
 export type RecordsUnderTest<Tx> = Readonly<{
   records: StepRecords<Tx>;
   inbox: InboxStore<Tx>;
-  /** Reads a handler's own document, which is separate from the step records. */
+  /** Reads a number from the handler's application data, which is stored separately from the step records. */
   get(transaction: Tx, id: string): Promise<number>;
   set(transaction: Tx, id: string, value: number): void;
   /** Returns the committed value, or 0 if there is none. */
@@ -69,7 +69,7 @@ export function stepRecordsContract<Tx>(name: string, start: () => Promise<Recor
           records.writeIn(transaction, record);
         });
         const found = await look(ref);
-        // A store that cannot hold U+0000 may replace it in the code.
+        // A store that cannot store the character U+0000 may replace it with `?` in the record's `code` field.
         const code = found?.code === text ? text : text.replaceAll('\0', '?');
         assert.deepEqual(found, { ...record, code });
       }

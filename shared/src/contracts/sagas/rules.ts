@@ -18,14 +18,14 @@ const body = ({ id }: Order) => ({ id });
 const own = (topic: string) =>
   ({ topic, do: body, undo: body, replyTimeout: '10s', maxAttempts: 2 }) as const;
 
-/** credit → stock → charge (pivot) → ship. */
+/** An order saga with four consecutive steps: credit, stock, charge (the pivot) and ship. */
 const order = defineSaga<Order>('order', { version: 1, deadline: '30m' })
   .compensable('credit', own('credit'))
   .compensable('stock', own('stock'))
   .pivot('charge', { topic: 'charge', do: body, replyTimeout: '1m', maxAttempts: 2 })
   .retriable('ship', { topic: 'ship', do: body, replyTimeout: '1m' });
 
-/** The step `first`, followed by `a`, `b` and `c` in parallel. */
+/** A saga that runs the step `first`, and then the steps `a`, `b` and `c` in parallel. */
 const groups = defineSaga<Order>('groups', { version: 1 })
   .compensable('first', own('first'))
   .compensableGroup({ a: own('a'), b: own('b'), c: own('c') });
@@ -401,7 +401,10 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       await handleNext(play, asked, 'cancel');
       return ground.until(asked);
     };
-    /** Delivers the message that an operator's call publishes, unless the call settles without publishing. */
+    /**
+     * Waits until an operator's call (`asked`) publishes its message, and delivers that message. Does nothing if the
+     * call finishes without publishing.
+     */
     const handleNext = async (
       play: Awaited<ReturnType<typeof upTo>>['play'],
       asked: Promise<unknown>,

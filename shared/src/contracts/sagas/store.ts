@@ -1,4 +1,7 @@
-/** The contract suite for saga stores. An instance commits with its event's transaction and uses the store's time. */
+/**
+ * The contract suite for saga stores. A store must save a saga instance in the transaction that handles the event, and
+ * must take timestamps from its own clock.
+ */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';

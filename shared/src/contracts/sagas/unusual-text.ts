@@ -1,6 +1,6 @@
 /**
- * Text that can arrive in a message attribute, and that a database or a document path treats specially. The first five
- * differ only in U+0000 and its escapes, so a store that finds records by escaped text confuses them.
+ * Strings that can arrive in a message attribute and have a special meaning in a database or a document path. The first
+ * five differ only in U+0000 and its escape sequences. They collide in a store that looks up records by escaped text.
  */
 export const UNUSUAL_TEXTS: readonly string[] = [
   'a\0',

@@ -1,4 +1,7 @@
-/** The contract suite for schedule ledgers. Each decision is atomic with its write and uses the store's time. */
+/**
+ * The contract suite for schedule ledgers. A ledger must read and update an entry atomically, and must use the store's
+ * clock.
+ */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';
@@ -93,8 +96,8 @@ export function ledgerContract<Transaction>(
         objects.add(transaction);
         const { entry } = await ledger.readIn(transaction, id);
         seen.push(entry?.state);
-        // Google's client locks the entry that it reads, which blocks the other change. Do not wait for that change
-        // here.
+        // Google's client locks the entry when the transaction reads it. That lock blocks the concurrent change below,
+        // so the transaction must not wait for the change to finish.
         other ??= ledger.change(id, fire({ generation, token: 't', leaseMs: 30_000 }));
         await Promise.race([other, new Promise((resolve) => setTimeout(resolve, 50))]);
         if (entry?.state === 'scheduled') {

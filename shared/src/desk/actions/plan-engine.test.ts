@@ -119,7 +119,8 @@ test('a plan sends the messages of one key one at a time, in order of first publ
       .join(''),
     '12345',
   );
-  // At this rate, a plan that did not wait would send all five before the first is delivered.
+  // At 500 messages per second, all five would be sent before the first is delivered, unless the plan waits for each
+  // result.
   const times = world.returned().map(({ publishTime }) => publishTime.getTime());
   assert.ok(times.slice(1).every((atMs, index) => atMs - times[index]! >= 10));
 });
@@ -201,7 +202,10 @@ test('stopping a plan that waits for a missing topic publishes nothing and reope
   assert.deepEqual([(await world.list()).length, world.returned()], [2, []]);
 });
 
-/** Wraps Desk so that write or publish number `at` fails. After a `dies` fault, no further call completes. */
+/**
+ * Wraps Desk to inject the fault `how` into the n-th commit or publish, where n is `at`. After a simulated crash (`dies
+ * before` or `dies after`), no further call completes.
+ */
 function faulty(
   desk: Desk,
   at: number,
@@ -259,7 +263,8 @@ for (const how of ['dies before', 'dies after', 'loses the reply', 'reads a refu
       if ((await world.finish(draft.id)).state === 'draft') await world.apply(draft);
       const { state, counts } = await world.finish(draft.id);
       assert.deepEqual(world.effects.toSorted(), ['0', '1', '2', 'done'], `at ${at}`);
-      // The next process classifies a message that ran before the crash as a duplicate.
+      // The process that resumes the replay sees a message that ran before the crash as a duplicate, and counts it as
+      // `changed`.
       assert.deepEqual([state, counts.done + counts.changed], ['done', 3], `at ${at}`);
     }
   });
@@ -290,7 +295,10 @@ test('a replay sends the full data of a message that is larger than one record',
   assert.ok(world.effects[1] === large);
 });
 
-/** Publishes messages without a dedupId to a topic that retains them. The function receives only the first. */
+/**
+ * Publishes messages without a dedupId to a topic with message retention. The function receives the first message, but
+ * none of the messages in `missed`.
+ */
 async function afterMissedPeriod(missed = ['0', '1', '2']) {
   const world = deskWorld();
   const now = () => new Date(world.clock.now()).toISOString();

@@ -1,6 +1,6 @@
 /**
- * Tests how a replay treats messages that are hard to tell apart. `tests/src/desk` replays from a real topic's
- * retention.
+ * Tests how a replay treats messages that are hard to tell apart. The tests in `tests/src/desk` replay messages that a
+ * real topic has retained.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -9,8 +9,8 @@ import { deskWorld, topicOf } from '../../fixtures/desk-world.ts';
 import type { PlanReport } from './plan-report.ts';
 
 /**
- * Publishes one batch with a single publish time. The function receives it only if `isDelivered` is true. The fake
- * retention returns the batch in reverse order.
+ * Publishes a batch of messages with the same publish time. The function receives the batch only if `isDelivered` is
+ * true. A replay reads the retained messages in reverse order.
  */
 async function afterBatch(messages: readonly Partial<Message>[], isDelivered = false) {
   const world = deskWorld();

@@ -16,7 +16,7 @@ const trip = defineSaga('trip', { version: 1 })
 
 const TICKET_DONE = { step: 'ticket', outcome: 'done' };
 
-/** `refusals` maps each instance ID to the step that its participant rejects. */
+/** Runs one saga instance for each entry of `refusals`, which maps an instance ID to the step that is rejected. */
 async function afterRefusals(
   definition: SagaDefinition & Pick<typeof trip, 'start'>,
   refusals: Record<string, string>,

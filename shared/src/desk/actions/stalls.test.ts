@@ -1,4 +1,6 @@
-/** Each test stops one kind of work, and checks its log event and its line in the overview. */
+/**
+ * Each test makes one kind of work stall. It then checks that the stall is logged and appears on Desk's overview page.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { anEntry } from '../../contracts/schedules/store.ts';
@@ -46,7 +48,7 @@ function setUp() {
   };
 }
 
-/** Delivers number 1 of the stream `order-17`. */
+/** Delivers the first message of the stream `order-17` to the handler that `handlerOf` creates. */
 async function streamWith(handlerOf: (world: ReturnType<typeof setUp>) => Handler) {
   const world = setUp();
   const { clock, desk, context } = world;
@@ -120,7 +122,8 @@ test('an unordered outbox row is reported as stalled if no relay runs or its pub
     await clock.advance(10 * MINUTE_MS);
   }
   assert.ok(lines.some(({ event }) => event === 'outbox_stalled'));
-  // The memory store has no list of retried rows. The tests of the Firestore and Postgres stores cover theirs.
+  // The in-memory store does not implement `listRetryingRows`, so stub it. The Firestore and Postgres implementations
+  // have their own tests.
   const listRetryingRows = async () => [{ id: 'row', topic: message.topic, attempts: 5 }];
   const stores = { ...desk.storesOf(functions[0]!), outbox: { ...store, listRetryingRows } };
   const listing = { ...parts, storesOf: () => stores };

@@ -57,8 +57,8 @@ test('streams list shows streams of a former subscription separately', async () 
 });
 
 /**
- * Writes `count` outbox rows, of which only the last reaches the consumer. Pub/Sub permanently rejects number
- * `skipped`, and an operator has skipped it.
+ * Writes `count` outbox rows, of which only the last reaches the consumer. If `skipped` is set, Pub/Sub permanently
+ * rejects the row with that sequence number, and an operator skips it.
  */
 async function afterLoss(count: number, skipped?: number) {
   const world = deskWorld();
@@ -126,7 +126,10 @@ test('streams fill accepts a sequence number that the outbox skipped, but not on
   assert.equal(effects.join(''), '1x34');
 });
 
-/** Number 1 is lost, Pub/Sub rejects number 2 with `error`, and number 3 is published without an outbox row. */
+/**
+ * Sets up a stream of three messages. Message 1 is lost, Pub/Sub rejects message 2 with `error`, and message 3 is
+ * published without an outbox row.
+ */
 async function beforeUnsentRow(error: Error) {
   const world = deskWorld();
   const { clock, desk, outbox: store } = world;

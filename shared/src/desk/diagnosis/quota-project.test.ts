@@ -4,7 +4,10 @@ import { errorToCheckResult } from './doctor.ts';
 import { sendWithQuotaProject } from './quota-project.ts';
 import { googleCloud } from './rest-cloud.ts';
 
-/** Reads from the project `shop`. `denials` maps each rejected quota project to Google's error reason. */
+/**
+ * Makes one API request for the project `shop` against a fake Google API. `denials` maps each quota project that the
+ * fake rejects to the error reason it returns.
+ */
 async function read(login: string | undefined, denials: Readonly<Record<string, string>> = {}) {
   const charged: string[] = [];
   const send = sendWithQuotaProject(
