@@ -4,10 +4,13 @@ import { diedEverywhere } from '../engine/died-everywhere.ts';
 import { everyPlace } from './await-sites.ts';
 import { prove } from './proof.ts';
 
-/** `npm test -- --lane deep` runs 3,000 schedules, and requires a crash at every await. */
+/**
+ * The number of random schedules that `npm test -- --lane deep` runs. With this many, the test also requires that every
+ * await was hit by at least one simulated crash.
+ */
 const DEEP = 3_000;
 const SCHEDULES = Number(process.env['TEST_SCHEDULES'] ?? 300);
-/** The seed is fixed, so that the counts are the same in each run. A failure prints the seed and the schedule. */
+/** The seed is fixed, so that the crash counts are the same in each run. A failure prints the seed and the schedule. */
 const SEED = Number(process.env['TEST_SEED'] ?? 20_260_101);
 
 test(`deduplication keeps every invariant in ${SCHEDULES} random schedules with crashes`, async (t) => {

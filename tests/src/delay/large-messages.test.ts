@@ -1,6 +1,6 @@
 /**
- * Tests messages that are too large for a task, from the delay stage to the publisher, with a failure at each call of
- * each port.
+ * Tests delayed messages that are too large for a task, from the delay stage to the publisher. The tests also make each
+ * call to the payload store, the queue and the publisher fail in turn.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -32,8 +32,8 @@ const MINUTE_MS = 60_000;
 const signal = new AbortController().signal;
 
 /**
- * Returns a 10,000,000-byte message with non-UTF-8 data and 100 attributes of up to 256 + 1,024 bytes, including the
- * delay.
+ * Returns a 10,000,000-byte message with non-UTF-8 data and 100 attributes, one of which is `delay`. An attribute has a
+ * name of up to 256 bytes and a value of up to 1,024 bytes.
  */
 function largest(publishTime: Date, seconds: number): Message {
   const attributes: Record<string, string> = { delay: String(seconds) };
@@ -160,7 +160,7 @@ test('a large message arrives intact and not early if any store, queue or publis
         const what = `${port} call ${call}: ${how}`;
         const message = small(new Date(clock.now()));
         await deliverUntilAck(message);
-        // The acknowledgement is lost as well.
+        // Delivers the message again, as if the acknowledgement was lost.
         await deliverUntilAck(message);
         dispatch();
         await clock.advance(MINUTE_MS - 1);
@@ -233,8 +233,8 @@ test('a redelivered source message never creates a task without its payload', as
   await Promise.all([run(0), deliver(message)]);
   await clock.advance(40 * DONE_CONTENT_RETENTION_MS);
   await memory.sweep({ signal });
-  // The queue has forgotten the task's name by now, and only the stage's own clock shows that the message is due. So
-  // the stage creates another identical task.
+  // By now the queue has forgotten the task's name, so it no longer rejects a duplicate. The redelivery therefore
+  // creates a second, identical task.
   assert.deepEqual(await deliver(message), ack('scheduled'));
   await run(queue.created.length - 1);
   assert.equal(target.published.length, 2);

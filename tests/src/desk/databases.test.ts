@@ -1,4 +1,7 @@
-/** Tests plans for dead jobs and parked sagas in real databases, with a running worker or orchestrator. */
+/**
+ * Tests Desk's bulk changes (plans) to dead jobs and parked sagas. The tests use real databases and a running worker or
+ * orchestrator.
+ */
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
 import { MongoClient } from 'mongodb';
@@ -42,7 +45,7 @@ const DESCRIPTION = JSON.stringify({
   orchestrators: [{ consumer: 'trips', topic: 'saga', schema: 'sagas' }],
 });
 
-/** Opens Desk as a command does, but keeps Desk's own records in memory. */
+/** Opens Desk the same way as the command line, but keeps Desk's own records in memory. */
 function deskAt(t: TestContext, url: string | undefined, ports: Partial<Desk> = {}, schema?: string) {
   const environment = { DATABASE_URL: url, JOBS_SCHEMA: schema };
   const opened = openDesk(parseDescription(DESCRIPTION), { environment, log: silent });
@@ -79,7 +82,9 @@ async function relaunchAndDiscard<Tx>(t: TestContext, url: string, store: JobSto
   assert.deepEqual([await apply(await ask('jobs discard', all)), await dead()], ['1 done', 0]);
 }
 
-/** Moves jobs through every state, using a separate role. */
+/**
+ * Moves jobs through every state, and checks how Desk lists and shows them. The jobs use their own role (job queue).
+ */
 async function listAndShow<Tx>(t: TestContext, url: string, store: JobStore<Tx>): Promise<void> {
   const role = 'reports';
   const { desk, ask, apply, timeline } = deskAt(t, url);

@@ -1,4 +1,4 @@
-/** The doctor that `deploy` runs, on simulated responses of Google's APIs and a virtual clock. */
+/** Tests the health checks (the doctor) that `deploy` runs, with simulated Google API responses and a virtual clock. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { doctorAfterDeploy } from '#shared/cli/deploy-doctor.ts';
@@ -22,7 +22,7 @@ const sweepNotRun: Change = (w) => Object.assign(w.job, { lastAttemptTime: undef
 const sweepFailed: Change = (w) => (w.job.status = { code: 7 });
 const queuePaused: Change = (w) => (w.queue.state = 'PAUSED');
 
-/** The deployment has the problems for `minutes`, and is healthy afterward. */
+/** Runs the post-deploy doctor on a deployment that has the given `problems` for `minutes` and is healthy afterward. */
 async function run(minutes: number, ...problems: readonly Change[]) {
   const clock = virtualClock(NOW);
   const [broken, healthy] = [deploymentAfter((w) => problems.map((change) => change(w))), deploymentAfter()];

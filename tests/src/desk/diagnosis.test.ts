@@ -1,6 +1,6 @@
 /**
- * Tests the doctor, windows and traffic on simulated Google API responses. Each check and each error code is triggered
- * at least once.
+ * Tests Desk's `doctor`, `windows` and `traffic` commands with simulated Google API responses. Each check and each
+ * error code is triggered at least once.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

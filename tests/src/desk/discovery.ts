@@ -37,7 +37,10 @@ const folder = process.env['DISCOVERY_DOCUMENTS'] ?? '';
 export const NO_DOCUMENTS = folder === '' && 'DISCOVERY_DOCUMENTS is not set';
 const apis = new Map<string, Api>();
 
-/** Returns the ID of the method, such as `pubsub.projects.subscriptions.get`. */
+/**
+ * Asserts that a request and its response match the API's discovery document. Returns the ID of the API method, such as
+ * `pubsub.projects.subscriptions.get`.
+ */
 export function assertDescribed({ method, url, body, answer }: Exchange): string {
   const { hostname, pathname, searchParams } = new URL(url);
   const file = `${hostname.split('.')[0]}.${pathname.split('/')[1]}.json`;

@@ -136,14 +136,18 @@ export function healthyWorld() {
       account: grant('iam.serviceAccountUser', 'run'),
     },
     /**
-     * Keyed by the last part of the metric type. Each list has one value per minute in the metric's unit, newest first.
+     * Metric values, keyed by the last part of the metric type. Each list has one value per minute in the metric's
+     * unit, newest first.
      */
     metrics: {
       push_request_latencies: [80_000],
       task_attempt_delays: [300],
       oldest_unacked_message_age: [0],
     } as Record<string, number[]>,
-    /** Requests whose URL matches fail with this status and this `google.rpc.ErrorInfo` reason. */
+    /**
+     * Simulates an API error. A request whose URL matches the pattern fails with the given HTTP status and
+     * `google.rpc.ErrorInfo` reason.
+     */
     refusal: undefined as readonly [RegExp, number, string?] | undefined,
     ref,
     stream: { ref, state: { ...newStreamState(8), epoch: 'e' }, version: '1', nowMs: NOW } as ListedStream,
@@ -242,7 +246,10 @@ export const descriptionOf = ({
 
 export type Change = (world: World) => unknown;
 
-/** `calls` lists every request sent to Google, and `answered` lists the requests that succeeded. */
+/**
+ * Returns a simulated healthy deployment with `change` applied. Its `calls` lists every request sent to Google, and
+ * `answered` lists the requests that succeeded.
+ */
 export function deploymentAfter(
   change: Change = () => undefined,
 ): Deployment & Readonly<{ calls: string[]; answered: Exchange[] }> {

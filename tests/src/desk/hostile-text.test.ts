@@ -1,7 +1,7 @@
 /**
  * Checks that malicious text is escaped on every page of the local and deployed Desk, in every read command, and in the
- * log. An output counts as covered only if it shows a field with all payloads. The remaining outputs are listed by
- * name, and must be safe too.
+ * log. An output counts as tested only if it displays a field that contains all the injection payloads. The test lists
+ * the other outputs by name, and checks that they are safe too.
  */
 import assert from 'node:assert/strict';
 import { generateKeyPairSync, sign } from 'node:crypto';
@@ -43,8 +43,8 @@ const EDITOR = { name: 'editor', how: 'test', role: 'editor' } as const;
 const actionOf = (name: string) => ACTIONS.find((one) => one.name === name)!;
 
 /**
- * Returns a call for every read action, and for a plan's dry run in each area. Resolves after the functions have stored
- * all test data.
+ * Returns the Desk calls to test: one for every read-only action, and one that shows each kind of draft plan. Resolves
+ * after the functions have stored all test data.
  */
 async function readingCalls(desk: Desk): Promise<ReadonlyMap<string, Call>> {
   const ask = async (name: string, input: Values) => (await perform(desk, EDITOR, name, input)).result;
@@ -93,7 +93,7 @@ async function readingCalls(desk: Desk): Promise<ReadonlyMap<string, Call>> {
   ]);
 }
 
-/** A link can prefill the form of any action that makes a change. */
+/** Calls that prefill the form of each modifying action with malicious text, as a crafted link could. */
 const FORMS = ACTIONS.filter(({ outcome }) => outcome !== undefined).map(({ name, parameters }) => {
   const input = Object.fromEntries(Object.keys(parameters).map((field) => [field, hostile('address')]));
   return [name, { action: name, input }] as const;
@@ -245,7 +245,7 @@ test('malicious text is escaped on every page, in every read command and in the 
   const planted = await plant(opened, firestore, opened.log);
   const desk = { ...opened, jobs: async () => planted.ofJobs };
   const calls = await readingCalls(desk);
-  // This stack has no job database.
+  // Skips the `jobs show` page, because the local stack has no job database.
   const localCalls = new Map([...calls].filter(([place]) => place !== 'jobs show'));
   const local = await pagesOf((path) => fetch(control + path), localCalls, STACK_PAGES);
   const ofDeployed = await pagesOf(deployed(desk), calls);
@@ -277,7 +277,7 @@ test('malicious text is escaped on every page, in every read command and in the 
   count('commands', commands, [...ofFigures, ...asJson]);
   count('forms of the log', logs, []);
 
-  // The stream and job stores truncate error codes, so only the first payloads of a code arrive.
+  // The stream and job stores truncate error codes, so these two fields never contain all the injection payloads.
   const cut = ['job-code', 'stream-code'];
   const missingIn = (outputs: Outputs): readonly string[] => {
     const seen = fieldsIn([...outputs.values()].join());

@@ -26,8 +26,8 @@ import { outbox } from '#shared/outbox/outbox.ts';
 import { relay } from '#shared/outbox/relay.ts';
 
 /**
- * Together, these fit in an attribute name. The URL scheme is first because it only works at the start, and previews
- * truncate the end.
+ * The injection payloads, which together are short enough for an attribute name. The `javascript:` URL is first,
+ * because it works only at the start of a value and previews cut off the end.
  */
 export const PAYLOADS = {
   'a link that runs': 'javascript:x',
@@ -58,7 +58,7 @@ const ENTITIES: Readonly<Record<string, string>> = { lt: '<', gt: '>', amp: '&',
 export const withoutEntities = (markup: string): string =>
   markup.replaceAll(/&(lt|gt|amp|quot|#39);/g, (entity, name: string) => ENTITIES[name] ?? entity);
 
-/** Returns the fields that appear in an output with every payload, however they are escaped. */
+/** Returns the names of the fields whose complete malicious value appears in `output`, in any escaped form. */
 export function fieldsIn(output: string): readonly string[] {
   const fromOctal = (escapes: string): string =>
     Buffer.from(escapes.match(/\d+/g)?.map((digits) => Number.parseInt(digits, 8)) ?? []).toString();
@@ -72,7 +72,10 @@ export function fieldsIn(output: string): readonly string[] {
 
 const CONTROL = /(?!\n)[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/u;
 
-/** `isFile` marks a download, whose line breaks are not escaped. */
+/**
+ * Asserts that the output has no control character or injected line. Set `isFile` for a download, whose line breaks are
+ * not escaped.
+ */
 export function assertHarmlessInTerminal(output: string, place: string, isFile = false): void {
   assert.equal(CONTROL.exec(output)?.[0], undefined, `${place} has a control character`);
   assert.ok(isFile || !/^forged/m.test(output), `${place} has a forged line`);
@@ -99,7 +102,10 @@ const failure = (of: string) => new PermanentError(hostile(`${of}-code`), hostil
 
 export type Planted = Readonly<{ ofJobs: Omit<JobsPorts, 'migrate'>; streams: StreamOperations }>;
 
-/** The toolkit must run the sagas of scene-sagas.ts. The caller waits until the functions have stored their part. */
+/**
+ * Writes malicious text to Desk's data sources. The toolkit must be running the sagas in scene-sagas.ts. The caller
+ * must then wait until the functions have processed the published messages.
+ */
 export async function plant(desk: Desk, firestore: Firestore, log: Log): Promise<Planted> {
   const publish = (topic: string, data: string, attributes: Attributes, orderingKey?: string) =>
     desk.publisher.publish({
@@ -141,7 +147,10 @@ async function blockStream(desk: Desk, log: Log) {
   return streamOperationsOf(desk, fifo);
 }
 
-/** Uses the stream's key with a different epoch, so that the doctor reports that key. */
+/**
+ * Blocks an outbox stream. It has the same sequence key as the stream in `blockStream` but a different epoch, so the
+ * doctor prints that key in a finding.
+ */
 async function blockOutbox(firestore: Firestore, log: Log): Promise<void> {
   const [store, sequenceKey] = [firestoreOutbox(firestore), hostile('sequenceKey')];
   const message = { topic: 'unused', data: Buffer.from('x'), attributes: {} };
@@ -153,8 +162,8 @@ async function blockOutbox(firestore: Firestore, log: Log): Promise<void> {
 }
 
 /**
- * Uses the memory store to avoid starting a database. That store has no views, so fake views show its dead job as
- * ready.
+ * Creates a dead job in the memory store, which avoids starting a database. That store does not implement `JobViews`,
+ * so a fake implementation lists the job as ready.
  */
 async function failJob(log: Log) {
   const store = memoryJobs();

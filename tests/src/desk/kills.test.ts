@@ -20,13 +20,16 @@ import { openDesk } from '#shared/desk/firestore.ts';
 import { perform } from '#shared/desk/perform.ts';
 import { aMessage } from '#shared/fixtures/deliveries.ts';
 
-/** Large enough that the plan is past its canary phase at 30%. */
+/**
+ * The number of dead letters. It is large enough that the plan has finished its initial trial (canary) phase when it is
+ * killed at 30%.
+ */
 const COUNT = 400;
 const ACTOR = { name: 'operator', how: 'test', role: 'operator' } as const;
 const cli = fileURLToPath(new URL('../../../shared/src/cli.ts', import.meta.url));
 
 test('a relaunch that is killed at 30% resumes, runs each message once and reports the right total', async (t) => {
-  // No dead letter is pushed to the stack's own Desk, so that Desk is never loaded and runs no plan.
+  // The local stack's built-in Desk receives no dead letter here, so it never loads and cannot run the plan itself.
   const toolkit = await startToolkit({ keepDeadLetters: true, swept: [] });
   const { control, project: projectId, ...hosts } = toolkit.addresses;
   Object.assign(process.env, {
@@ -39,7 +42,7 @@ test('a relaunch that is killed at 30% resumes, runs each message once and repor
   const description = parseDescription(await (await fetch(`${control}/guarantees.json`)).text());
   const desk = openDesk(description, { environment: process.env, clock });
   const pubsub = new PubSub({ projectId });
-  /** Keyed by message ID, because Pub/Sub may redeliver an effect. */
+  /** The data of each output message, keyed by message ID so that a Pub/Sub redelivery is not counted twice. */
   const effects = new Map<string, string>();
   const subscription = pubsub.subscription('dedup-out-sub').on('message', (message) => {
     effects.set(message.id, String(message.data));

@@ -29,7 +29,10 @@ Object.assign(process.env, {
 
 const LEASE_MS = 600_000;
 const RETENTION_MS = 8 * 86_400_000;
-/** Stretches every timeout, because these tests do not cover timeouts and a busy machine could exceed them. */
+/**
+ * A clock that makes every timeout 20 times longer. These tests do not cover timeouts, and a busy machine could exceed
+ * them.
+ */
 const clock = { ...systemClock(), after: (ms: number, run: () => void) => systemClock().after(ms * 20, run) };
 
 function deskOver(t: TestContext, store: string, secrets: object = {}) {
@@ -48,7 +51,10 @@ function deskOver(t: TestContext, store: string, secrets: object = {}) {
   return desk;
 }
 
-/** `ended` is the state that the store reports after a record's retention period. */
+/**
+ * Takes a claim through each of its states, and checks the lookup result each time. `ended` is the expected state after
+ * the record's retention period.
+ */
 async function followLife(
   desk: ReturnType<typeof openDesk>,
   claims: ClaimStore,

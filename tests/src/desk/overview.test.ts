@@ -75,7 +75,7 @@ async function isToldAtOnce(words: RegExp, incident: () => Promise<unknown>): Pr
   assert.match(overview, words);
 }
 
-/** Follows the overview's link for a problem. */
+/** Opens the overview's link whose text matches `words`, and returns the linked page. */
 async function follow(words: RegExp): Promise<string> {
   const link = new RegExp(`href="/desk/([^"]+)">[^<]*${words.source}`).exec(await read('overview'));
   return read(link?.[1] ?? assert.fail(`The overview has no link that matches ${words}.`));

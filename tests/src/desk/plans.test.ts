@@ -1,4 +1,6 @@
-/** Dead letters and plans on a running toolkit, through its pages, its HTTP API and the command line. */
+/**
+ * Tests dead letters and bulk changes (plans) on a running toolkit, through Desk's pages, HTTP API and command line.
+ */
 import assert from 'node:assert/strict';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { after, before, test } from 'node:test';
@@ -160,8 +162,8 @@ const byCommand: Door = async (command, key, more) => {
 };
 
 /**
- * Repairs a stream with four problems: number 1 is lost but still in the outbox, 2 is lost, and 4 and 5 conflict with
- * the claim of 3.
+ * Creates a stream with four problems and repairs it. Message 1 is lost but still in the outbox, and message 2 is lost
+ * entirely. Messages 4 and 5 reuse the `dedupId` of message 3 with different data.
  */
 async function mendStream(door: Door, key: string): Promise<void> {
   const store = firestoreOutbox(firestore);
@@ -311,7 +313,7 @@ test('a replay sends only the missing messages and deletes its temporary subscri
   assert.doesNotMatch(await subscriptions(), /replay-/);
 });
 
-// This test runs last, so that no other test has to save or read its 10 MB.
+// This test runs last, so that no other test has to save or read its 10 MB message.
 test('dead letter pages escape malicious content, and a 10 MB message downloads unchanged', async () => {
   const hostile = '<script>alert(1)</script>"\'\u001b[2J';
   const filler = Object.fromEntries(

@@ -1,7 +1,10 @@
 /**
- * Runs Desk with a viewer's service account and an editor as its user, so that Desk's own roles reject nothing. The
- * stack enforces Pub/Sub's IAM policies. It has none for Firestore, so fault rules simulate `roles/datastore.viewer`.
- * terraform/checks/src/desk.test.ts checks that the deployed account has only such roles, and no secret.
+ * Tests that Google's permissions alone keep a read-only Desk from making changes. Desk runs with a read-only service
+ * account. Its user is an editor, so Desk's own role checks reject nothing.
+ *
+ * The local stack enforces IAM policies for Pub/Sub but not for Firestore, so fault rules simulate
+ * `roles/datastore.viewer`. terraform/checks/src/desk.test.ts checks that the deployed account has only read-only
+ * roles, and no secret.
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -39,7 +42,10 @@ stack.faults.set({
   })),
 });
 
-/** Every change writes an audit record first. With the records in memory, a change reaches the next service. */
+/**
+ * A Desk that keeps its audit records in memory. Every change writes an audit record first, so Firestore would
+ * otherwise deny the change before it reaches any other service.
+ */
 const unaudited = { ...desk, records: memoryRecords(desk.clock) };
 
 const EDITOR = { name: 'editor', how: 'test', role: 'editor' } as const;

@@ -6,7 +6,7 @@
 export type Case<World> = Readonly<{
   /** The section of the report that lists the case. */
   feature: string;
-  /** The service's behavior, as a sentence. Unique in its suite. */
+  /** The expected behavior of the service, as a sentence. It must be unique in the suite. */
   title: string;
   /** The URL of the document that specifies the behavior, or the name of a recording of the service. */
   source: string;
@@ -16,8 +16,8 @@ export type Case<World> = Readonly<{
    */
   run(world: World): Promise<void>;
   /**
-   * For a feature that the embedded server does not support. Resolves if the server returns an error and changes
-   * nothing. It replaces `run` on the embedded server, and never counts as documented behavior.
+   * Replaces `run` on the embedded server if that server does not support the feature. Resolves if the server returns
+   * an error and changes nothing. The report never counts such a case as matching the documentation.
    */
   refusedHere?: ((world: World) => Promise<void>) | undefined;
   /** The reason that the case cannot run on Google's emulator, such as `waits seven days`. Absent if it can. */

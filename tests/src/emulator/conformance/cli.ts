@@ -1,10 +1,10 @@
 /**
  * `npm run conformance` runs every case against the embedded servers, and against Google's emulators if they are
- * installed. With both, it writes emulator/conformance.md. Otherwise it prints what is missing and leaves that file
+ * installed. If they are, it writes emulator/conformance.md. Otherwise it prints what is missing and leaves that file
  * unchanged.
  *
- * It first updates emulator/fields.md from the descriptors. It exits with 1 if an embedded server differs from the
- * documentation.
+ * The command first updates emulator/fields.md from the protobuf descriptors. It exits with 1 if an embedded server
+ * differs from the documentation.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -25,7 +25,10 @@ const TABLE = fileURLToPath(new URL('../../../../emulator/conformance.md', impor
 
 type Started = Readonly<{ address: string; close(): Promise<void> }>;
 
-/** `start` is undefined if Google's emulator is not installed or does not exist. */
+/**
+ * Runs one service's suite and returns its section of the report. `start` starts Google's emulator, and is undefined if
+ * that emulator is not installed or does not exist.
+ */
 async function sectionOf<Own extends World>(
   suite: Suite<Own>,
   start?: () => Promise<Started>,

@@ -20,7 +20,10 @@ export const dispatchedHttp = (world: TasksWorld, request: object = {}, path = '
 export const dispatchedAppEngine = (world: TasksWorld, request: object = {}): Promise<Received> =>
   dispatched(world, { appEngineHttpRequest: request });
 
-/** Replays the statuses from the recording of the service: 503, 404, 429, 500, 302 and then 200. */
+/**
+ * Dispatches a task whose target responds with 503, 404, 429, 500, 302 and then 200, as in the recording of the real
+ * service.
+ */
 export async function recording(
   world: TasksWorld,
   dispatch: (world: TasksWorld) => Promise<Received>,

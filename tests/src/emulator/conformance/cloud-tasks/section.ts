@@ -19,8 +19,8 @@ export const section =
 type Code = keyof typeof status;
 
 /**
- * Defines a case for a feature that the service supports and this server rejects with UNIMPLEMENTED and a message that
- * names it.
+ * Defines a case for a Cloud Tasks feature that the embedded server does not support. The server must return
+ * UNIMPLEMENTED with a message that names the feature.
  */
 export const refusedHere = (
   title: string,

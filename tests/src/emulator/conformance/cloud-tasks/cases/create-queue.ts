@@ -155,8 +155,8 @@ export const queueLimitCases: readonly TasksCase[] = [
     });
     assert.deepEqual(retryConfig['maxRetryDuration'], { seconds: '9', nanos: 0 });
   }),
-  // The reference says that all backoffs are truncated. But the service's own default is 0.1 s, so values below a
-  // second are kept.
+  // The API reference says that all backoffs are truncated to whole seconds. But the service's own default is 0.1 s, so
+  // the embedded server keeps values below a second.
   limits(
     'CreateQueue truncates backoffs of one second or more to whole seconds',
     RETRY_CONFIG,

@@ -99,7 +99,8 @@ export const taskNameCases: readonly TasksCase[] = [
     await world.call('PurgeQueue', { name: world.queue });
     await refused(waiting(world, 't'), 'ALREADY_EXISTS', EXISTS);
   }),
-  // Other pages say up to 24 hours. The quotas page and the protos say about one hour, which is this server's default.
+  // Google's quotas page and the protos say that a task name stays reserved for about one hour, which is the embedded
+  // server's default. Other Google pages say up to 24 hours.
   of('a task name can be reused one hour after the task was deleted', QUOTAS, async (world) => {
     await openQueue(world);
     await waiting(world, 't');

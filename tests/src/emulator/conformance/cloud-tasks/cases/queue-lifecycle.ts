@@ -76,7 +76,8 @@ export const queueLifeCases: readonly TasksCase[] = [
       await refused(openQueue(world), 'FAILED_PRECONDITION', TOO_RECENT);
     },
   ),
-  // Newer pages of the REST reference say up to three days. The quotas page and the protos say seven.
+  // Google's quotas page and the protos say that a deleted queue's name stays reserved for seven days. Newer pages of
+  // the REST reference say up to three days.
   life('the name of a deleted queue can be reused after seven days', QUOTAS, async (world) => {
     await openAndRemove(world);
     await world.pass(7 * DAY_MS - 1);

@@ -12,7 +12,7 @@ const withDeadline = async (world: TasksWorld, dispatchDeadline: object, target:
 };
 const APP_ENGINE = { appEngineHttpRequest: {} };
 const DAY_SECONDS = 86_400;
-/** The maximum stored size of a task in bytes, according to a probe published in August 2026. */
+/** The maximum stored size of a task in bytes, according to a measurement of Cloud Tasks published in August 2026. */
 const MEASURED = 1_048_569;
 
 /** Searches for the largest accepted body, because the rest of the task also counts toward the limit. */
@@ -96,8 +96,8 @@ export const taskLimitCases: readonly TasksCase[] = [
     const { dispatchDeadline } = await withDeadline(world, { seconds: '20', nanos: 1_999_999 });
     assert.deepEqual(dispatchDeadline, { seconds: '20', nanos: 1_000_000 });
   }),
-  // The documentation says both 100 KB and 1 MB. A probe of the service found a stored size of 1,048,569 bytes for both
-  // kinds of target.
+  // Google's documentation gives the task size limit as both 100 KB and 1 MB. A measurement of the service found a
+  // limit of 1,048,569 stored bytes for both HTTP and App Engine tasks.
   of('accepts an HTTP task of about 1 MB, and nothing larger', RECORDED, async (world) => {
     const { url } = world.target;
     const bytes = await largestBody(world, MEASURED, (body) => ({ httpRequest: { url, body } }));
@@ -117,8 +117,8 @@ export const taskLimitCases: readonly TasksCase[] = [
     await createTask(world, task({}));
     await refused(createTask(world, task({ 'X-Mine': 'a' })), 'INVALID_ARGUMENT', /Task size too large/);
   }),
-  // The CreateTask reference gives the lower limit of 100 KB, which the `maxTaskBytes` server setting can enforce. A
-  // task below 100 KB is safe under both limits.
+  // The CreateTask reference gives a smaller size limit, 100 KB, which the `maxTaskBytes` server setting can enforce. A
+  // task below 100 KB is accepted whether the real limit is 100 KB or 1 MB.
   of('accepts a task of at most about 100 KB if maxTaskBytes is 100 KB', METHODS, async (world) => {
     const smaller = await world.other({ maxTaskBytes: 100 * 1024 });
     const { url } = smaller.target;

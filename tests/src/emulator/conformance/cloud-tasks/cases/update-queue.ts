@@ -67,7 +67,8 @@ export const updateQueueCases: readonly TasksCase[] = [
     of(`changes ${path} and nothing else`, UPDATE_QUEUE, async (world) => {
       const before = await openQueue(world, { ...RATES, ...RETRIES });
       const after = await update(world, { [part]: { [field]: value } }, path);
-      // The service derives the burst size from the rate. Both of these rates give the same burst size.
+      // The service derives the burst size from the dispatch rate. The old and new rates give the same burst size, so
+      // that field does not change.
       assert.deepEqual(after, { ...before, [part]: { ...before[part], [field]: value } });
     }),
   ),
