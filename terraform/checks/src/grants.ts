@@ -37,7 +37,7 @@ export const GRANTS: Readonly<Record<string, readonly string[]>> = {
     'project: ${google_project_iam_custom_role.tasks[0].name} to runtime',
     'project: {roles/artifactregistry.writer, roles/logging.logWriter} to runtime',
     'project: {roles/artifactregistry.writer, roles/logging.logWriter} to default_account, under a condition',
-    // App Engine's staging bucket.
+    // The next grants are for App Engine's staging bucket.
     'storage_bucket: roles/storage.admin to runtime',
     'storage_bucket: roles/storage.admin to default_account',
     'storage_bucket: roles/storage.objectViewer to runtime',
@@ -45,7 +45,7 @@ export const GRANTS: Readonly<Record<string, readonly string[]>> = {
     'service_account (caller): roles/iam.serviceAccountUser to runtime',
     'cloud_run_v2_service: roles/run.invoker to caller',
   ],
-  // desk.test.ts checks which of these grants the viewers' account has.
+  // desk.test.ts checks which of these grants belong to the service account that serves Desk's viewers.
   'modules/desk': [
     'project: roles/datastore.viewer to runtime, under a condition',
     'project: roles/datastore.user to runtime, under a condition',

@@ -183,7 +183,8 @@ describe('terraform plan accepts valid module settings and rejects invalid setti
         url: 'https://orders-once-123456789012.europe-west1.run.app',
         serviceAccount: 'orders-once-push@demo-project.iam.gserviceaccount.com',
       });
-      // The target topic already has its own grant, and the source topic needs no special handling.
+      // Of the three outbox topics, only the target topic gets no outbox grant, because it already has its own grant.
+      // The source topic gets a grant like any other topic.
       const granted = resources
         .filter(({ address }) => address.includes('google_pubsub_topic_iam_member.outbox'))
         .map(({ values }) => values['topic']);

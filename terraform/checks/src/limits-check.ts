@@ -1,6 +1,6 @@
 /**
- * The guarantee module repeats the policy module's limits, because callers must see them there. This checks that both
- * declarations are equal, and that the default limits are consistent with each other.
+ * The guarantee module repeats the policy module's variable types, so that its callers can see the limits. This file
+ * checks that both declarations are equal, and that the default limits are consistent with each other.
  */
 import type { Module } from './module.ts';
 

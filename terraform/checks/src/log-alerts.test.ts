@@ -21,7 +21,7 @@ import { terraform } from './terraform.ts';
 const ROOT = new URL('../../../', import.meta.url);
 
 type Made = (...given: unknown[]) => unknown;
-/** Imports by path, because the deployed workspaces are not dependencies of this one. */
+/** Imports a module by its path in the repository, because its workspace is not a dependency of this workspace. */
 const imported = async <Exports = Record<string, Made>>(path: string): Promise<Exports> =>
   (await import(new URL(path, ROOT).href)) as Exports;
 
@@ -214,7 +214,7 @@ const filtersOf = (resources: readonly Planned[]): ReadonlyMap<string, string> =
       )
       .filter(([, filter]) => filter !== ''),
   );
-/** The "redis" plan has every optional feature enabled. */
+/** The log filters of the alerts in the recorded plan "redis", which has every optional feature enabled. */
 const filters = filtersOf((await readPlan('redis')).resources);
 const alertsOf = async (
   resource: JsonObject,
@@ -264,8 +264,8 @@ test('a memory_full log line raises an alert for functions and for the republish
 });
 
 /**
- * Returns the alerts that an entry matches. Google writes these entries, so the tests follow the formats in the Cloud
- * Scheduler and audit log documentation.
+ * Returns the names of the alerts that match a log entry. The next tests build their entries from the Cloud Scheduler
+ * and audit log documentation, because Google writes those entries.
  */
 const passing = (entry: Json): readonly string[] =>
   [...filters].filter(([, filter]) => passesLogFilter(filter, entry)).map(([name]) => name);

@@ -105,7 +105,7 @@ const worker = (
   labels: {},
   points,
 });
-/** Returns all three gauges, because every worker reports all of them. */
+/** Returns the time series of all three job gauges for one worker, because a worker always reports all three. */
 const jobs = (mean: Series['points'], pickUp: Series['points'], backlog = mean): readonly Series[] => [
   worker('meanJobBacklog', mean),
   worker('jobPickUpP95', pickUp),

@@ -9,7 +9,7 @@ export type JsonObject = Readonly<{ [name: string]: Json }>;
 export type Resource = Readonly<{ kind: 'resource' | 'data'; type: string; name: string; body: JsonObject }>;
 
 export type Module = Readonly<{
-  /** The name that error messages use. */
+  /** The module's name in error messages. */
   name: string;
   folder: string;
   resources: readonly Resource[];
@@ -20,7 +20,9 @@ export type Module = Readonly<{
   checks: ReadonlyMap<string, JsonObject>;
 }>;
 
-/** Parse results are cached by file content, because the parser is slow and a planted defect changes only one file. */
+/**
+ * Caches parse results by file content. The parser is slow, and each test that inserts a defect changes only one file.
+ */
 const parsedTexts = new Map<string, Promise<JsonObject>>();
 function parseOnce(file: string, text: string): Promise<JsonObject> {
   const parsed = parsedTexts.get(text) ?? (parse(file, text) as Promise<JsonObject>);

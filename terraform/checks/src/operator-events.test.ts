@@ -30,7 +30,9 @@ const NEEDS_NO_ALERT: Readonly<Record<string, string>> = {
   topic_not_allowed: 'Only the republisher logs it. log-alerts.test.ts covers that alert.',
 };
 
-/** The reference lists every event in the source, which another test checks. */
+/**
+ * The events are read from docs/reference.md. Another test checks that this page lists every event that the code logs.
+ */
 const reference = await readFile(new URL('docs/reference.md', ROOT), 'utf8');
 const errors = [...reference.matchAll(/^\| (`[^|]+`) \| ERROR \|/gm)].flatMap(([, names = '']) =>
   names.replaceAll('`', '').split(', '),

@@ -1,5 +1,6 @@
 /**
- * Reads the changes in the output of `terraform show -json`. It uses the same loss check as `pubsub-guarantees deploy`.
+ * Reads the changes in the output of `terraform show -json`. It detects changes that could lose messages with the same
+ * code as `pubsub-guarantees deploy`.
  */
 
 type Change = Readonly<{ address: string; change: Readonly<{ actions: readonly string[] }> }>;

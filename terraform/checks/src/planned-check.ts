@@ -141,7 +141,8 @@ const CHECKS: Readonly<Record<string, readonly Check[]>> = {
         return unless(isNamed, `${text(values['role'])} is for all of the project`);
       }
       if (!text(values['role']).startsWith('roles/datastore.')) return [];
-      // The user's own code is not in the plan, so its database is identified as the database with the indexes.
+      // The plan does not contain the user's application or its variables. For that account, expect the database that
+      // has the Firestore indexes.
       const databases = text(values['member']).startsWith('serviceAccount:guarantees-app@')
         ? all
             .filter(({ type }) => type === 'google_firestore_field')

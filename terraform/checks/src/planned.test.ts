@@ -1,4 +1,7 @@
-/** Tests `checkPlanned`. It must find no problem in the recorded plans, and must find each planted defect. */
+/**
+ * Tests `checkPlanned`. It must find no problem in the recorded plans, and must find each defect that a test inserts
+ * into them.
+ */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { checkPlanned } from './planned-check.ts';
@@ -14,8 +17,8 @@ for (const name of KEPT) {
 type Planted = Readonly<{
   plan?: (typeof KEPT)[number];
   /**
-   * The defect replaces `from` with `to` in the first matching resource of this type. If `to` is null, the resource is
-   * removed.
+   * The type of the resource to break. The test replaces `from` with `to` in the first resource of this type that
+   * contains `from`. If `to` is null, it removes the resource.
    */
   type: string;
   from: string;

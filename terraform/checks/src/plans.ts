@@ -125,15 +125,15 @@ export async function runPlan(
     if (init.code !== 0) return init;
   }
   const given = Object.entries({
-    // The stack reads its project from the config file.
+    // The stack example takes no `project_id` variable, because it reads the project from the config file.
     ...(name !== 'stack' && { project_id: PROJECT }),
     project_number: PROJECT_NUMBER,
     labels: '{team="a-team"}',
     ...CASES[name]?.variables,
     ...more,
   }).map(([key, value]) => `${key} = ${/^[[{]/.test(value) ? value : JSON.stringify(value)}\n`);
-  // Uses a variables file, because an older example may lack a variable. That is a warning in a file, but an error with
-  // `-var`.
+  // Passes the variables in a file, because an example from an older release may not declare all of them. An undeclared
+  // variable causes only a warning in a file, but an error with `-var`.
   await writeFile(join(folder, directory, 'given.tfvars'), given.join(''));
   return run(
     directory,

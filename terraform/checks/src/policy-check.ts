@@ -31,7 +31,8 @@ const RULES: Readonly<Record<string, readonly Rule[]>> = {
   google_cloud_tasks_queue: [
     ({ body }, { name }) =>
       unless(
-        // A lost wake-up only causes a delay, because the sweep finds the same stream.
+        // The wake-up queue may limit its attempts. A lost wake-up task only causes a delay, because the sweep also
+        // resumes the stream.
         name === 'modules/wake-queue' || one(body, 'retry_config')['max_attempts'] === -1,
         'max_attempts must be -1: after a last attempt the message is gone',
       ),

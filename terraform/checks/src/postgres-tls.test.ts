@@ -1,7 +1,7 @@
 /**
- * Tests that the planned Cloud SQL variables and secrets let the function's client take a claim on a real Postgres that
- * requires TLS and a password. For IAM login, the password is a token from a fake metadata server. Cloud SQL would
- * verify that token with IAM.
+ * Tests that the function's client can write a deduplication claim with the Cloud SQL variables and secrets of the
+ * Terraform plan. It uses a real Postgres that requires TLS and a password. For IAM login, the password is a token from
+ * a fake metadata server. Cloud SQL would verify that token with IAM.
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';

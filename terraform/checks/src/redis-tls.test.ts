@@ -63,7 +63,7 @@ describe('a function verifies the TLS certificate of its Redis server', { skip: 
   before(async () => {
     folder = await mkdtemp(join(tmpdir(), 'redis-tls-'));
     const [google, next] = [await authority(folder, 'google'), await authority(folder, 'next')];
-    // The module joins the certificates in this way during a CA rotation.
+    // Writes both CA certificates into one file, as the Terraform module does during a CA rotation.
     await writeFile(join(folder, 'both.pem'), [next, google].join('\n'));
     await certificate(folder, 'google', 'named', 'redis', 'IP:127.0.0.1');
     await certificate(folder, 'google', 'common', '127.0.0.1', 'DNS:redis.example');
@@ -75,7 +75,10 @@ describe('a function verifies the TLS certificate of its Redis server', { skip: 
     await rm(folder, { recursive: true, force: true });
   });
 
-  /** Takes a claim with the planned variables, and with the secrets in the module's format. */
+  /**
+   * Writes a deduplication claim to Redis, using the function's variables from the plan and secrets in the Terraform
+   * module's format.
+   */
   async function claimed(server: string, authorities: string | undefined): Promise<string> {
     const { resources } = await readPlan('redis');
     const planned = resources.find(

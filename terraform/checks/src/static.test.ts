@@ -1,6 +1,6 @@
 /**
  * Tests the static checks of the modules' source. They must find no problem in the current modules, and must find each
- * planted defect.
+ * defect that a test inserts.
  */
 import assert from 'node:assert/strict';
 import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -15,7 +15,7 @@ import { TERRAFORM_FOLDER } from './terraform.ts';
 
 const committed = await readModules(TERRAFORM_FOLDER);
 
-/** `terraform validate` does not report unused variables or locals. */
+/** Lists a module's unused variables and locals, which `terraform validate` does not report. */
 function findUnused({
   name,
   resources,

@@ -17,16 +17,22 @@ export const TERRAFORM_FOLDER = fileURLToPath(new URL('../../', import.meta.url)
 export type Run = Readonly<{ code: number; output: string }>;
 
 export type Terraform = Readonly<{
-  /** The temporary copy, with `modules` and `examples`. The sibling folder `build` has two empty packages. */
+  /**
+   * The temporary copy of the `terraform` folder, with `modules` and `examples`. The sibling folder `build` has two
+   * empty zip files.
+   */
   folder: string;
-  /** The fake APIs that this copy deploys to. */
+  /** The fake Google APIs that Terraform deploys to. */
   apis: GoogleApis;
   run: (directory: string, ...args: readonly string[]) => Promise<Run>;
   /** Rejects if a run tried to reach a host other than the fake APIs. */
   close: () => Promise<void>;
 }>;
 
-/** Returns undefined if `needsProvider` skips the tests. The caller closes it. */
+/**
+ * Creates a temporary Terraform environment, which the caller must close. Returns undefined if Terraform or the
+ * provider is missing (see `needsProvider`).
+ */
 export async function terraform(options: Options = {}): Promise<Terraform | undefined> {
   if (needsProvider.skip) return undefined;
   const root = await mkdtemp(join(tmpdir(), 'terraform-checks-'));
@@ -42,7 +48,7 @@ export async function terraform(options: Options = {}): Promise<Terraform | unde
     ...apis.environment,
     PATH: `${join(root, 'bin')}${delimiter}${process.env['PATH'] ?? ''}`,
     TF_IN_AUTOMATION: '1',
-    // The provider waits for seconds after many changes, so an apply is mostly idle.
+    // Uses high parallelism, because the provider sleeps for seconds after many changes and an apply is mostly idle.
     TF_CLI_ARGS_apply: '-parallelism=100',
     GOMAXPROCS: '1',
   };

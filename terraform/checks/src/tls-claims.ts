@@ -1,6 +1,6 @@
 /**
- * Helpers for testing a store over TLS. They create certificates with openssl, and take one claim with the function's
- * client.
+ * Helpers for testing a store over TLS. They create certificates with openssl, and write one deduplication claim with
+ * the function's client.
  */
 import { execFile } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';

@@ -71,7 +71,7 @@ const skip = needsProvider.skip || (!hasReleases && 'this clone lacks the commit
 // The runner does not count a skipped suite, so this test makes the skip visible.
 test('Terraform is installed, and the clone has the release commits', { skip }, () => {});
 
-// The cases run concurrently, because an apply mostly waits.
+// The cases run concurrently, because `terraform apply` spends most of its time waiting.
 describe('upgrading a deployment of an earlier release loses no data', {
   skip,
   concurrency: true,

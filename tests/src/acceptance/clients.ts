@@ -20,21 +20,24 @@ export type Clients = Readonly<{
   pubsub: PubSub;
   firestore: Firestore;
   tasks: CloudTasksClient;
-  /** Reads the resources that `deploy` created. */
+  /** Desk, the operator console, which reads the resources that `deploy` created. */
   desk: Desk;
   /** Describes the functions that handle the messages. */
   running: Description;
   stack: DevStack | undefined;
 }>;
 
-/** The clients stay open until the process exits. The caller closes the stack. */
+/**
+ * Creates Google's clients, which stay open until the process exits. The caller must close the local stack, if there is
+ * one.
+ */
 export async function connect(
   config: Deployment['config'],
   description: Description,
   google: Google,
 ): Promise<Clients> {
   const { project: projectId, database } = config;
-  // Otherwise the clients charge the quota project of the user's login.
+  // Sets the quota project, because the clients would otherwise charge the quota project of the user's login.
   process.env['GOOGLE_CLOUD_QUOTA_PROJECT'] = projectId;
   process.env['GOOGLE_CLOUD_PROJECT'] = projectId;
   const stack = google.standIn && (await startLocalStack(config));
@@ -65,7 +68,7 @@ export async function connect(
 }
 
 async function startLocalStack(config: Deployment['config']): Promise<DevStack> {
-  // The fake APIs' proxy would reject connections to the local stack.
+  // Bypasses the proxy of the fake Google APIs, which would reject gRPC connections to the local stack.
   process.env['no_grpc_proxy'] = '127.0.0.1';
   const indexes = { mode: 'enforce', definitions: indexDefinitions(config.database.prefix) };
   const options = { indexes, log: () => {} };

@@ -56,7 +56,7 @@ export class Deployment {
     this.config = { ...loadConfig(this.#writeConfig('info')), project: place.project, region: place.region };
   }
 
-  /** Resolves if the plan was applied, even if the command's doctor then failed. */
+  /** Runs `deploy`. Resolves if Terraform applied the plan, even if the doctor check that follows it failed. */
   async apply(): Promise<Readonly<{ description: Description; doctorError?: Error }>> {
     const file = join(this.#place.folder, '.pubsub-guarantees/deploy/pubsub-guarantees/guarantees.json');
     rmSync(file, { force: true });

@@ -4,7 +4,7 @@ import { findDefaultCredentials } from '../../../emulator/src/commands/deploy/cr
 
 const { gaxios, GoogleAuth } = googleAuthLibrary;
 
-/** Terraform's provider reads these variables, so they also decide where `deploy` goes. */
+/** Matches the endpoint variables of Terraform's provider, which also decide which servers `deploy` calls. */
 const ENDPOINT_VARIABLE = /^GOOGLE_\w+_CUSTOM_ENDPOINT$/;
 const EMULATOR_VARIABLE = /_EMULATOR_HOST$|^CLOUDSDK_API_ENDPOINT_OVERRIDES_/;
 const STAND_IN_VARIABLE = 'GOOGLE_RESOURCE_MANAGER_CUSTOM_ENDPOINT';
@@ -33,7 +33,10 @@ export class Google {
   readonly standIn: URL | undefined;
   readonly #getToken: () => Promise<string | null | undefined>;
 
-  /** Throws unless the environment selects only Google Cloud or only loopback. It sends no request. */
+  /**
+   * Throws unless the environment variables point all clients at Google Cloud, or all clients at loopback. It sends no
+   * request.
+   */
   constructor(project: string) {
     const { env } = process;
     const names = Object.keys(env).filter((name) => env[name] !== '');

@@ -1,4 +1,7 @@
-/** The checks that run before anything is created. A deleted project counts against the user's quota for 30 days. */
+/**
+ * Checks the prerequisites before anything is created, because even a deleted project counts against the user's quota
+ * for 30 days.
+ */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { checkConfig } from '../../../emulator/src/config-loader/index.ts';

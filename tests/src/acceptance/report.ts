@@ -78,7 +78,8 @@ function latenciesOf(arrivals: Traffic['arrivals']): number[] {
     ({ atMs, attributes: { deliveredAfter, originPublishTime = '', sequenceKey } }) => {
       let readyMs = Math.max(Date.parse(originPublishTime), Date.parse(deliveredAfter ?? originPublishTime));
       if (sequenceKey !== undefined) {
-        // A predecessor may be published minutes later, and that wait must not count as the toolkit's latency.
+        // An ordered message is not ready until its predecessor is ready. The predecessor may be published minutes
+        // later, and that wait must not count as the toolkit's latency.
         readyMs = Math.max(readyMs, streamReadyMs.get(sequenceKey) ?? 0);
         streamReadyMs.set(sequenceKey, readyMs);
       }

@@ -44,7 +44,10 @@ export async function runAcceptance(run: Run): Promise<Results> {
   const interrupted = once(signal, 'abort').then(() => Promise.reject(signal.reason as Error));
   interrupted.catch(() => {});
 
-  /** Records the step, and resolves to whether it passed. Only the deletion runs after an interruption. */
+  /**
+   * Runs a step, records its result and resolves to whether it passed. After an interruption, only the step that
+   * deletes the project still runs.
+   */
   const step = async (name: keyof typeof STEPS, work: () => Promise<string>): Promise<boolean> => {
     if (signal.aborted && name !== 'remove') return false;
     const [title, start] = [STEPS[name], performance.now()];
@@ -69,7 +72,8 @@ export async function runAcceptance(run: Run): Promise<Results> {
   });
   if (isCreated) {
     await step('deploy', async () => {
-      // The step fails unless the first deployment succeeds. A second attempt still lets the later steps run.
+      // If the first deployment fails, this step fails. It still deploys a second time, so that the later steps can
+      // run.
       let firstError: unknown;
       const { description, doctorError } = await deployment.apply().catch(async (error: unknown) => {
         firstError = error;

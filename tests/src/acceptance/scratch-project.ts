@@ -25,7 +25,7 @@ export class ScratchProject {
   readonly id: string;
   readonly #google: Google;
   readonly #label = randomUUID();
-  /** `unknown`: the creation was requested, and Google has neither confirmed nor rejected it. */
+  /** The state is `unknown` if the project was requested, and Google has neither confirmed nor rejected the request. */
   #state: 'absent' | 'unknown' | 'created' = 'absent';
   #creation: Promise<void> | undefined;
 
@@ -48,8 +48,8 @@ export class ScratchProject {
     const { error } = await this.#finish('serviceusage/v1', enabling);
     if (error !== undefined) throw new Error(`Cannot enable ${serviceIds.join(', ')}: ${error.message}`);
 
-    // The Billing API must be enabled in the quota project. The run may change only its own project, so that is the
-    // quota project.
+    // Uses the new project as the quota project. The Billing API must be enabled in the quota project, and the run may
+    // not change any other project.
     const { billingEnabled } = await this.#callWhenReady<{ billingEnabled?: boolean }>(
       'PUT',
       `cloudbilling/v1/projects/${this.id}/billingInfo`,
@@ -62,7 +62,10 @@ export class ScratchProject {
     await this.#callWhenReady('GET', `${MANAGER}/projects/${this.id}`, undefined, signal, this.id);
   }
 
-  /** Waits for a creation in flight. Resolves to false if there was no project to delete. */
+  /**
+   * Deletes the project, after waiting for a creation that is still in progress. Resolves to false if there was no
+   * project to delete.
+   */
   async delete(): Promise<boolean> {
     await this.#creation?.catch(() => {});
     if (this.#state === 'absent') return false;

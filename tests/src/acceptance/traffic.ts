@@ -19,9 +19,12 @@ import { MINUTE_MS, poll } from './poll.ts';
 export type Traffic = Readonly<{ report: Report; arrivals: readonly Arrival[] }>;
 
 const EVENTS = join(import.meta.dirname, '../../../examples/events.ndjson');
-/** A deployment takes minutes, but the events take only seconds. This interval spreads them over eight minutes. */
+/**
+ * The interval between events during the redeployment. It spreads them over eight minutes, because a deployment takes
+ * minutes and the events would take only seconds.
+ */
 const SLOW_INTERVAL_MS = 3_000;
-/** Longer than a lease plus the subscriptions' longest backoff. */
+/** How long to wait for all messages. It is longer than a lease plus the subscriptions' longest backoff. */
 const MAX_DELIVERY_MS = 15 * MINUTE_MS;
 /** The wait for duplicates after the last message. */
 const SETTLE_MS = 30_000;
@@ -39,7 +42,8 @@ export async function runTraffic(
   const clock = systemClock();
   const store = firestoreClaims(firestore, { collection: 'demo-claims' });
   const ports = { client: pubsub, publisher: pubsubPublisher(pubsub), store, clock };
-  // Due times are on Pub/Sub's clock. If this machine's clock were slow, messages would seem early.
+  // Uses Pub/Sub's publish time as the arrival time, because due times are on Pub/Sub's clock. If this machine's clock
+  // were behind, messages would seem early.
   const subscribers = subscribe(ports, 'acceptance', ({ publishTime }) => publishTime.getTime());
   const published: Published[] = [];
   const publish = async (events: readonly DemoEvent[]): Promise<void> =>
@@ -64,7 +68,7 @@ export async function runTraffic(
     }
     await redeployed;
     await publish(rest);
-    // After a timeout, the checker names the missing messages.
+    // Ignores a timeout, because the final report lists the missing messages.
     await poll('the messages.', () => judge().total.lost === 0, { limitMs: MAX_DELIVERY_MS, signal }).catch(
       () => {},
     );

@@ -32,7 +32,7 @@ test('the select option reads the dedupId and delay from the message body, and t
   const app = open(t);
   const seen: string[] = [];
   app.subscribe('selecting', (message) => seen.push(message.text()));
-  // These IDs are equal as doubles.
+  // These two IDs would be equal if they were parsed as double-precision numbers.
   const [first, second] = ['9007199254740993', '9007199254740992'].map((id) => `{"id":${id},"wait":"1h"}`);
   for (const body of [first, second, '{"wait":"1h"}']) await app.publish('selecting', Buffer.from(body!));
   assert.deepEqual(await takeDeadLetters('selecting', 1), ['{"wait":"1h"}: SELECTOR_FAILED']);

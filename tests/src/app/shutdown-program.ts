@@ -25,7 +25,7 @@ app.subscribe('batched', (messages) => Promise.all(messages.map(handle)), {
 process.once('SIGUSR2', () => {
   void app.close().then(async () => {
     print('closed');
-    // Long enough for the clients' next retries, which must not crash the process.
+    // Stays alive until Google's clients have retried again, to check that those retries do not crash the process.
     await setTimeout(2_000);
     process.exit(0);
   });

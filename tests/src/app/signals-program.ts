@@ -28,7 +28,7 @@ for (const url of has('second-copy') ? [MODULE, `${MODULE}?copy`] : [MODULE]) {
   const { drainOnSigterm } = (await import(url)) as typeof Drain;
   drainOnSigterm(async () => {
     print('draining');
-    // Emitted in the same tick, like a Ctrl-C that npm forwards.
+    // Emits a second SIGINT in the same tick, as happens when npm forwards a Ctrl-C.
     if (has('forwarded')) process.emit('SIGINT', 'SIGINT');
     await finished;
     print('drained');

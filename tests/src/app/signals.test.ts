@@ -6,14 +6,15 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { until } from 'pubsub-guarantees-emulator';
 
-/** Starts the program, sends the signal and waits for the first reaction. */
+/** Starts the program, sends it the signal, and waits until it prints another line. */
 async function signalled(t: TestContext, signal: NodeJS.Signals, ...parts: readonly string[]) {
   const program = join(import.meta.dirname, 'signals-program.ts');
   const child = spawn(process.execPath, [program, ...parts], { stdio: ['ignore', 'pipe', 'inherit'] });
   t.after(() => child.kill('SIGKILL'));
   let output = '';
   child.stdout.setEncoding('utf8').on('data', (text: string) => (output += text));
-  // On a slow machine, the fallback exit with code 143 can happen before signal-exit's listener runs.
+  // Treats exit code 143 as SIGTERM. On a slow machine, the library's fallback exit can happen before signal-exit's
+  // listener runs.
   const ended = once(child, 'close').then(
     ([code, by]) => (code === 143 ? 'SIGTERM' : (by ?? code)) as unknown,
   );

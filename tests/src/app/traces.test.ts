@@ -40,7 +40,7 @@ test('one trace covers a request, the outbox, a delay, a subscriber and a saga, 
   const publisher = pubsubPublisher(pubsub);
   const store = firestoreOutbox(firestore);
   const stop = new AbortController();
-  // The relay runs outside the request, so the trace can only come from the row.
+  // The relay runs outside the request, so it can get the trace context only from the outbox row.
   const relaying = relay(store, publisher, { interval: '100ms' }).run(stop.signal);
   t.after(async () => {
     stop.abort();

@@ -4,9 +4,15 @@
 import { MAX_CRASHES } from '#shared/jobs/job.ts';
 import { hasMessage, hasSaga, isChargeRejected } from './workload.ts';
 
-/** Times are in milliseconds since the epoch. A run lasts from its claim until its rescue. */
+/**
+ * One run of a job, from when a worker claimed the job until the job was rescued from that worker. Times are in
+ * milliseconds since the epoch.
+ */
 export type HeldRun = Readonly<{ pid: number | undefined; fromMs: number; untilMs: number }>;
-/** A kill, a stop or silent connections of one worker process. Outages and failovers must never count as crashes. */
+/**
+ * A fault that hit one worker process: SIGKILL, SIGSTOP, or connections that silently drop data. Outages and failovers
+ * are excluded, because they must never count as job crashes.
+ */
 export type ProcessFault = HeldRun & Readonly<{ kind: string }>;
 
 export type Death = Readonly<{
@@ -17,7 +23,7 @@ export type Death = Readonly<{
 }>;
 
 export type DatabaseEvidence = Readonly<{
-  /** The job number of each effect. */
+  /** The job number in each row that a job handler wrote. */
   effects: readonly number[];
   unfinished: number;
   dead: readonly Death[];
@@ -25,23 +31,23 @@ export type DatabaseEvidence = Readonly<{
 }>;
 
 export type Evidence = Readonly<{
-  /** Each database confirmed the jobs 1 to `submitted`. */
+  /** The number of submitted jobs. Both databases confirmed the jobs from 1 to this number. */
   submitted: number;
   postgres: DatabaseEvidence;
   mongodb: DatabaseEvidence;
   /** Server connections of the idle workers before the run. */
   baseline: Readonly<{ postgres: number; mongodb: number }>;
-  /** The last request on each silent connection that is still open. */
+  /** The last request on each connection that the proxy has silenced and that is still open. */
   silentConnections: readonly string[];
-  /** In order of arrival, with duplicates. */
+  /** The messages that the subscriber received, in order of arrival and including duplicates. */
   messages: readonly Readonly<{ n: number; key: string; sequence: number }>[];
-  /** `actions` is sorted and separated by spaces. */
+  /** The state of each saga. `actions` lists the saga's effects, sorted and separated by spaces. */
   sagas: readonly Readonly<{ n: number; state: string; actions: string }>[];
   /** Worker processes that ended without being killed. */
   exits: readonly string[];
 }>;
 
-/** Assigns to each run a fault that hit its process during the run. Each fault is assigned at most once. */
+/** Pairs each job run with a fault that hit the worker process during that run. Each fault is used at most once. */
 export function attributeFaults(runs: readonly HeldRun[], faults: readonly ProcessFault[]): Death['lapses'] {
   const unused = new Set(faults.toSorted((one, other) => one.untilMs - other.untilMs));
   return runs.map((run) => {
@@ -53,7 +59,10 @@ export function attributeFaults(runs: readonly HeldRun[], faults: readonly Proce
   });
 }
 
-/** The store must mark a job as dead if three separate faults hit its runs. Any other dead job is a violation. */
+/**
+ * Returns whether a job is dead because three separate faults hit its runs, which the store must treat as fatal. Any
+ * other dead job is a violation.
+ */
 export const isExpectedDeath = ({ lapses }: Death): boolean =>
   lapses.length === MAX_CRASHES && lapses.every(({ fault }) => fault !== undefined);
 

@@ -34,7 +34,9 @@ export type WorkerProcess = Readonly<{
 }>;
 
 const ROLES: readonly Role[] = ['plain', 'plain', 'plain', 'canary'];
-/** After this many lease periods, a server detects that the client of a silent connection is gone. */
+/**
+ * If the proxy drops a connection's traffic, the server detects that the client is gone after this many lease periods.
+ */
 const KEEP_ALIVE_LEASES = 4;
 
 export async function startCluster(own: Own, { leaseMs, verbose }: Pick<WorkerTask, 'leaseMs' | 'verbose'>) {

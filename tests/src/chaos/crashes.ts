@@ -27,7 +27,7 @@ export async function readMongodbRuns(db: Db, id: string): Promise<StoredRun[]> 
     .db('local')
     .collection('oplog.rs')
     .aggregate<{ wall: Date; job: JobDocument }>([
-      // A transaction is one entry with a list of operations.
+      // The oplog stores a transaction as one entry with a list of operations.
       { $project: { wall: 1, write: { $ifNull: ['$o.applyOps', ['$$ROOT']] } } },
       { $unwind: '$write' },
       { $match: { 'write.ns': `${db.databaseName}.jobs`, 'write.o._id': Number(id) } },
@@ -43,8 +43,8 @@ export async function readMongodbRuns(db: Db, id: string): Promise<StoredRun[]> 
 }
 
 /**
- * Returns the runs whose lease expired, given all runs of a job that died as CRASHED, oldest first. For each crash
- * count, the last run with that count is the run that incremented it.
+ * Returns the runs whose lease expired. `runs` holds all runs of a job that died as CRASHED, oldest first. If several
+ * runs have the same crash count, only the last of them crashed.
  */
 export const lapsedRuns = (runs: readonly StoredRun[]): StoredRun[] =>
   Array.from(

@@ -11,7 +11,7 @@ export type FaultOptions = Readonly<{
   verbose: boolean;
 }>;
 
-/** Each round has these faults in random order, about a lease apart. */
+/** Each round injects these faults in random order, about one lease period apart. */
 const ROUND = ['kill', 'kill', 'stop', 'stop', 'silence', 'silence', 'outage'] as const;
 type Kind = (typeof ROUND)[number] | 'promotion' | 'mongodb restart';
 

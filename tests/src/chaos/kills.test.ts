@@ -14,7 +14,7 @@ test('jobs, the outbox and sagas keep their guarantees in a short chaos run', {
   skip,
   timeout: 600_000,
 }, async (t) => {
-  // The recovery time only bounds the wait: a busy machine is not a failure.
+  // `recoveryMs` is only an upper limit. It is generous, so that a busy machine does not fail the test.
   const options = { durationMs: 8_000, seed: 1, leaseMs: 4_000, recoveryMs: 300_000, verbose: false };
   const { evidence } = await runChaos(options, t.signal);
   assert.deepEqual(failedChecks(evidence), []);

@@ -1,8 +1,8 @@
 /**
- * The network between one process and one database, as a TCP proxy on this machine.
+ * A TCP proxy on this machine that simulates the network between one process and one database.
  *
- * A silent connection passes neither data nor a FIN, and never recovers. Its client must close it. The server learns of that only
- * after `keepAliveMs`, as it would from TCP keep-alive.
+ * The proxy can silence a connection, which then passes neither data nor a FIN and never recovers. The client must
+ * close it. The server detects the close only after `keepAliveMs`, as it would with TCP keep-alive.
  */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
@@ -10,7 +10,10 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 export type Network = Awaited<ReturnType<typeof startNetwork>>;
 type Link = { client: Socket; server: Socket; isSilent: boolean; lastRequest: Buffer };
 
-/** `targetPort` is read for each new connection, so that it can follow a promotion. */
+/**
+ * Starts the proxy. It calls `targetPort` for each new connection, so that connections go to the new primary after a
+ * failover.
+ */
 export async function startNetwork(targetPort: () => number, keepAliveMs: number) {
   const links = new Set<Link>();
   let outages = 0;
@@ -39,9 +42,12 @@ export async function startNetwork(targetPort: () => number, keepAliveMs: number
   };
   return {
     port: (proxy.address() as AddressInfo).port,
-    /** Silences each open connection for which `isChosen` returns true. */
+    /** Drops all further traffic on each open connection for which `isChosen` returns true. */
     silence,
-    /** Silences all current and new connections until the returned function is called. */
+    /**
+     * Drops the traffic of all open connections, and of every connection that is opened before the returned function is
+     * called.
+     */
     cut(): () => void {
       outages += 1;
       silence(() => true);

@@ -44,8 +44,8 @@ export async function runChaos(options: ChaosOptions, signal: AbortSignal) {
       if (isComplete) completedMs ??= elapsedMs;
       if (connections.length === 0 && elapsedMs >= options.recoveryMs / 2) atBaseline = evidence;
       if ((isComplete && connections.length === 0) || elapsedMs >= options.recoveryMs) {
-        // Connection counts vary from second to second. If the work is incomplete, the last sample alone must not also
-        // report a leak.
+        // Connection counts vary from second to second. If the work is incomplete, uses the last sample that was at the
+        // baseline, so that one high sample is not also reported as a leak.
         const judged = isComplete ? evidence : withConnectionsOf(atBaseline ?? evidence, evidence);
         return { faults, evidence: judged, completedMs, elapsedMs, relaunched };
       }
@@ -79,9 +79,10 @@ async function relaunchExpectedDeaths({ stores }: Cluster, evidence: Evidence): 
 }
 
 /**
- * Returns the highest connection count of the idle workers, whose pools grow whenever polls and maintenance overlap.
- * Skips the first lease period: it still includes the startup connections, which a pool closes after one idle lease
- * period, and lacks some of the MongoDB driver's monitor connections.
+ * Returns the highest connection count of the idle workers. Their pools grow whenever polls and maintenance overlap.
+ *
+ * The first lease period is not measured. It still includes the startup connections, which a pool closes after one idle
+ * lease period. It also lacks some of the MongoDB driver's monitor connections.
  */
 async function measureBaseline(
   cluster: Cluster,

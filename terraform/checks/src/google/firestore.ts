@@ -23,7 +23,7 @@ export const firestore: Api = {
         const location = stringOf(body['locationId']);
         if (!FIRESTORE_LOCATIONS.includes(location))
           return invalid(`The location "${location}" is not valid.`);
-        // The name of the operation contains the database.
+        // Adds the database ID to the request path, because the operation's name must contain it.
         const name = `${path}/${query.get('databaseId')}`;
         return cloud.resources.has(`firestore/${name}`)
           ? undefined
@@ -35,7 +35,7 @@ export const firestore: Api = {
     }
     if (database === undefined) return notFound();
     if (!kind.endsWith('/fields') || request.isCollection) return undefined;
-    // Every field exists implicitly.
+    // Firestore has settings for every field name, so a field that was never configured returns the defaults.
     const field = cloud.resources.get(key) ?? { name: path, indexConfig: { usesAncestorConfig: true } };
     if (action !== 'PATCH') return [200, field];
     return save(cloud, firestore, request, path, { ...patched(field, request), name: path });

@@ -28,7 +28,7 @@ export const cloudFunctions: Api = {
     const name = serviceName(stringOf(resource['name']));
     const config = objectOf(resource['serviceConfig']);
     const variables = { LOG_EXECUTION_ID: 'true', ...objectOf(config['environmentVariables']) };
-    // Traffic that was moved to an older revision stays there, unless this call asks for the latest.
+    // If traffic was moved to an older revision, it stays there unless this request sets `allTrafficOnLatestRevision`.
     const movesTraffic = objectOf(request.body['serviceConfig'])['allTrafficOnLatestRevision'] === true;
     const { traffic, ...before } = cloud.resources.get(`run/${name}`) ?? {};
     const service = withNewRevision(cloud, request, {

@@ -1,4 +1,4 @@
-/** IAM: service accounts with their quotas, and custom roles, which are deleted softly. */
+/** Fakes the IAM API: service accounts with their quotas, and custom roles with soft deletion. */
 import { failedPrecondition, failure, invalid, objectOf, type Reply, stringOf } from './call.ts';
 import type { Api, Cloud, Request } from './cloud.ts';
 import { create, listReply } from './standard-methods.ts';

@@ -81,7 +81,8 @@ export const resourceManager: Api = {
       return [200, {}];
     }
     if (action !== 'testIamPermissions') return undefined;
-    // Google's roles grant datastore.schemas.update instead of datastore.indexes.update.
+    // Reports every requested permission as granted except datastore.indexes.update, because Google's roles grant
+    // datastore.schemas.update instead.
     const held = (body['permissions'] as string[]).filter((name) => name !== 'datastore.indexes.update');
     return listReply('permissions', held);
   },

@@ -17,7 +17,8 @@ import type { Options, Resources } from './cloud.ts';
 import { createEnvironment } from './environment.ts';
 import { parseUpload } from './storage.ts';
 
-// The provider always makes these two requests, and works if they fail. They are rejected but not recorded in `strays`.
+// The Terraform provider always requests the user info and the default project, and works if both requests fail. The
+// server rejects them, but does not record them as unexpected requests in `strays`.
 const USER_INFO_HOST = 'openidconnect.googleapis.com:443';
 const DEFAULT_PROJECT_PATH = '/computeMetadata/v1/project/project-id';
 
@@ -56,7 +57,8 @@ function parseBody(type: string, content: Buffer): JsonObject {
 async function readCall(request: IncomingMessage, url: URL, address: string): Promise<Call | undefined> {
   const content = await buffer(request);
   const path = decodeURIComponent(url.pathname);
-  // gcloud names the API in the host, after the region for Cloud Run. The provider names it in the path.
+  // gcloud puts the API name in the host name (after the region, for Cloud Run). The Terraform provider puts it in the
+  // URL path.
   const [, api = ''] =
     (url.host === address ? /^(?:\/upload)?\/(\w+)\//.exec(path) : /(\w+)\.localhost$/.exec(url.hostname)) ??
     [];
@@ -64,7 +66,8 @@ async function readCall(request: IncomingMessage, url: URL, address: string): Pr
   return {
     api,
     method: request.method ?? '',
-    // Some of the provider's clients add the version to an endpoint that already has one.
+    // Strips the API version from the path. It can appear twice, because some of the provider's clients append it to an
+    // endpoint that already has a version.
     path: path.replace(/^.*?\/v\d\w*\/(v\d\w*\/)?/, ''),
     query: url.searchParams,
     body: parseBody(request.headers['content-type'] ?? '', content),
@@ -107,7 +110,8 @@ export async function googleApis(
   });
   server.on('connect', ({ url: host = '' }, socket) => {
     socket.on('error', () => {});
-    // gaxios and gcloud's older HTTP client tunnel plain HTTP too.
+    // Accepts CONNECT requests for the fake APIs, because gaxios and gcloud's older HTTP client use a proxy tunnel even
+    // for plain HTTP.
     if (host === address || /\.localhost:\d+$/.test(host)) {
       socket.write('HTTP/1.1 200 OK\r\n\r\n');
       server.emit('connection', socket);

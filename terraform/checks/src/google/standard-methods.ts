@@ -44,7 +44,7 @@ export function standardMethod(cloud: Cloud, api: Api, request: Request): Reply 
   }
 }
 
-/** Google omits an empty list. */
+/** Builds a list response. Like Google's APIs, it omits the field if the list is empty. */
 export const listReply = (field: string, items: readonly JsonObject[] | readonly string[]): Reply => [
   200,
   items.length === 0 ? {} : { [field]: items },

@@ -1,4 +1,7 @@
-/** The config module and the loader of `dev` and `deploy` accept the same keys and reject the same mistakes. */
+/**
+ * Tests that Terraform's config module accepts and rejects the same config files as the loader that `dev` and `deploy`
+ * use.
+ */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -49,7 +49,7 @@ test('after a first deployment, the doctor command waits for the sweep jobs to r
   assert.equal(code, 0, output);
 
   const file = join(project.folder, '.pubsub-guarantees/deploy/pubsub-guarantees/guarantees.json');
-  // The doctor never calls Pub/Sub's client, but it gets a loopback address too.
+  // The doctor never uses the Pub/Sub client, but the client is still pointed at a loopback address.
   const environment = { FIRESTORE_EMULATOR_HOST: firestore.address, PUBSUB_EMULATOR_HOST: firestore.address };
   const desk = openDesk(parseDescription(await readFile(file, 'utf8')), { environment });
   t.after(async () => desk.close());
@@ -77,8 +77,8 @@ test('after a first deployment, the doctor command waits for the sweep jobs to r
 
   assert.equal(exitCode, 0, report);
   assert.match(report, /^Not ready yet.*\nWaiting for sweeps to succeed\.\nChecks: /);
-  // These remarks are expected: the file has no notification channel or subscriber for the target topics, and the fake
-  // APIs have no metrics.
+  // These warnings and the skipped check are expected. The config file has no notification channel and no subscriber
+  // for the target topics, and the fake APIs have no metrics.
   const remarks = new Set(report.match(/^(Warning:|skipped) +\S+/gm)?.map((line) => line.replace(/ +/, ' ')));
   assert.deepEqual(
     remarks,

@@ -21,16 +21,16 @@ import { terraform } from '../terraform.ts';
 import { initRoot, planStack } from './root.ts';
 import { compare, type Settings, settingsOfApp, settingsOfDev, settingsOfFacts } from './settings.ts';
 
-/** The only values that may differ. */
+/** Patterns for the settings that may differ between `dev` and a deployment. All other settings must be equal. */
 const ADDRESSES = [
   // The emulator addresses, and the variable that disables metadata server detection.
   /: (PUBSUB_EMULATOR_HOST|FIRESTORE_EMULATOR_HOST|CLOUD_TASKS_EMULATOR_HOST|LOCAL_STACK_CONTROL|METADATA_SERVER_DETECTION)$/,
   // A function's URL, and the account that calls it.
   /^subscription .*: (endpoint|audience|account)$/,
   /^function .*: (WAKE_URL|WAKE_SERVICE_ACCOUNT)$/,
-  // A path on disk, or in the zip.
+  // The saga module's path is on disk under `dev`, and inside the zip file in a deployment.
   /^function .*: SAGA_MODULE$/,
-  // App Engine sets these itself.
+  // App Engine sets these variables itself.
   /^republisher: (PORT|GAE_ENV|GAE_APPLICATION|GOOGLE_CLOUD_PROJECT)$/,
 ];
 /** With `republisher.image`, the republisher is on Cloud Run. `dev` always addresses it as an App Engine service. */
@@ -102,11 +102,17 @@ async function printDryRun(config: string): Promise<string> {
 const inDryRun = async (config: string): Promise<Settings> =>
   settingsOfFacts(factsOfDryRun(await printDryRun(config)));
 
-/** Desk's worker is excluded, because it is not in the config file and `dev` runs it inside the stack's process. */
+/**
+ * Returns whether a setting must be compared. Desk's worker is excluded, because it is not in the config file and `dev`
+ * runs it inside the stack's process.
+ */
 const isSetting = (key: string): boolean =>
   !key.startsWith('function desk-worker: ') && !ADDRESSES.some((pattern) => pattern.test(key));
 
-/** `dev` always runs Desk. Without `desk: true`, a deployment lacks the subscriptions that only Desk needs. */
+/**
+ * Returns the differences between `dev` and a deployment. Ignores the subscriptions that only Desk needs if the
+ * deployment has no Desk, because `dev` always runs Desk.
+ */
 function compareWithDev(dev: Settings, deployed: Settings, isCompared = isSetting): string[] {
   const hasDesk = [...deployed.keys()].some((key) => key.includes('-dead-letters-store: '));
   const isForDesk = (key: string): boolean => {
@@ -119,7 +125,7 @@ function compareWithDev(dev: Settings, deployed: Settings, isCompared = isSettin
   return compare(dev, deployed, (key) => isCompared(key) && (hasDesk || !isForDesk(key)));
 }
 
-/** The script does not deploy the user's code. */
+/** Returns whether a setting applies to deploy/gcloud.sh, which does not deploy the user's code. */
 const isOfScript = (key: string): boolean => isSetting(key) && !key.startsWith('app: ');
 
 for (const name of ['defaults', 'variables']) {
@@ -148,7 +154,7 @@ test('subscribers.yaml gives the same settings in dev, the Terraform plan and th
   assert.deepEqual(compareWithDev(dev, plan), []);
   t.diagnostic(`${[...plan.keys()].filter(isSetting).length} settings`);
 
-  // The script cannot deploy subscribers, so its republisher has no return topic to allow.
+  // deploy/gcloud.sh cannot deploy subscribers, so its republisher's ALLOWED_TOPICS lacks their return topics.
   const isOfFunctions = (key: string): boolean =>
     isOfScript(key) && !/^subscription (billing|audit|mail)\b/.test(key);
   const expected = ['republisher: ALLOWED_TOPICS is billing-return,reminders-due or reminders-due'];

@@ -155,7 +155,8 @@ desk: true`;
   ] as const) {
     const errors = await errorsOf(config.replace(from, to));
     assert.ok(errors.includes(`${address} has lifecycle.prevent_destroy`), `${address}: ${errors}`);
-    // Pub/Sub would reject the new subscription while the old one has its name.
+    // Terraform must not plan to create the replacement first. Pub/Sub would reject it, because the old subscription
+    // still has the same name.
     assert.doesNotMatch(errors, /\+\/- resource "google_pubsub_subscription"/);
   }
 });

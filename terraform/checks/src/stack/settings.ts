@@ -3,7 +3,10 @@ import type { Facts } from '../facts/facts.ts';
 import { at, last, text } from '../facts/values.ts';
 import { isObject, type Json, type JsonObject, listOf, objectOf } from '../module.ts';
 
-/** Keys such as `function orders-once: LOG_LEVEL`, `subscription billing: ackDeadline` and `app: delay.queues`. */
+/**
+ * Maps each setting to its value. Example keys are `function orders-once: LOG_LEVEL`, `subscription billing:
+ * ackDeadline` and `app: delay.queues`.
+ */
 export type Settings = ReadonlyMap<string, string>;
 
 type Entry = readonly [string, string];
@@ -11,7 +14,7 @@ type Entry = readonly [string, string];
 const entriesOf = (owner: string, values: Readonly<Record<string, Json | undefined>>): Entry[] =>
   Object.entries(values).map(([key, value]) => [`${owner}: ${key}`, text(value)]);
 
-/** Reads the facts of a plan or of a dry run. */
+/** Extracts the settings from the resources of a Terraform plan or a gcloud dry run. */
 export function settingsOfFacts(facts: Facts): Settings {
   const entries = [...facts].flatMap(([name, fact]) => {
     if (name.startsWith('subscription ')) return entriesOf(name, { ...fact, ...deliveryOf(fact) });
@@ -20,7 +23,7 @@ export function settingsOfFacts(facts: Facts): Settings {
     const pairs = (fact['environment'] ?? '').split(';').map((pair) => pair.split(/=(.*)/, 2));
     return entriesOf(isRepublisher ? 'republisher' : name, {
       ...(Object.fromEntries(pairs) as JsonObject),
-      // The platform sets these from the deployment.
+      // Google Cloud sets these two variables itself, from the function's entry point and the App Engine service name.
       ...(fact['entry'] !== undefined && { FUNCTION_TARGET: fact['entry'] }),
       ...(name.startsWith('app version of ') && { GAE_SERVICE: name.split(' ').at(-1) }),
     });
@@ -28,7 +31,10 @@ export function settingsOfFacts(facts: Facts): Settings {
   return new Map(entries);
 }
 
-/** A push subscription's endpoint is still unknown in a plan, so its service account also identifies it as push. */
+/**
+ * Classifies a subscription as push if it has an endpoint or a service account. The endpoint is not enough, because it
+ * is still unknown in a plan.
+ */
 const deliveryOf = ({ endpoint, account }: Readonly<Record<string, string>>) => ({
   delivery: endpoint === '' && account === '' ? 'pull' : 'push',
 });

@@ -1,4 +1,4 @@
-/** An assumption is a conformance case that runs against the deployment. */
+/** A behavior of Google Cloud that the toolkit relies on, with a test that checks it against the deployment. */
 import type { Case } from '../../emulator/conformance/case.ts';
 import type { Clients } from '../clients.ts';
 

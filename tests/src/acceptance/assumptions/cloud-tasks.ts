@@ -1,6 +1,6 @@
 /**
- * Assumptions about Cloud Tasks. The conformance cases need a movable clock and a target on loopback, so these tasks
- * call the deployed republisher instead.
+ * Checks the toolkit's assumptions about Cloud Tasks with tasks that call the deployed republisher. The emulator's
+ * conformance cases cannot be reused, because they need a controllable clock and a target on loopback.
  */
 import assert from 'node:assert/strict';
 import type { protos } from '@google-cloud/tasks';
@@ -27,7 +27,7 @@ const fromNow = (milliseconds: number) => ({ seconds: Math.ceil((Date.now() + mi
 const toMillis = (time: Task['scheduleTime']): number =>
   Number(time?.seconds) * 1_000 + (time?.nanos ?? 0) / 1e6;
 
-/** The republisher responds to `/health` with 200, and to an unknown path with 404. */
+/** Builds a task that calls the republisher. It responds to `/health` with 200, and to an unknown path with 404. */
 const toRepublisher = (relativeUri: string, body?: Uint8Array): Task => ({
   appEngineHttpRequest: { relativeUri, appEngineRouting: { service: 'republisher' }, ...(body && { body }) },
 });
@@ -79,7 +79,10 @@ async function checkLimits(clients: Clients): Promise<void> {
   await refused(create(1, 31 * DAY_MS), 'INVALID_ARGUMENT');
 }
 
-/** A failed task keeps its dispatch time, so both times are on the queue's clock. */
+/**
+ * Measures how long after their schedule time tasks are dispatched. The tasks fail on purpose, because a failed task
+ * keeps its dispatch time. Both times then come from the queue's clock.
+ */
 async function measureLateness(clients: Clients): Promise<string> {
   const lateness = await atOnce(10, async (index) => {
     const scheduleTime = fromNow(10_000 + index * 1_000);
@@ -97,7 +100,10 @@ async function measureLateness(clients: Clients): Promise<string> {
   return `Ten tasks were dispatched ${range} after their time.`;
 }
 
-/** Uses the deployed queue, because only its tasks may call `/republish`. */
+/**
+ * Compares the duration of a batch of tasks with and without other tasks that get HTTP 409. It uses the deployed queue,
+ * because only that queue's tasks may call `/republish`.
+ */
 async function compareWithConflicts(clients: Clients): Promise<string> {
   const { firestore, config } = clients;
   const timeBatch = async (): Promise<number> => {
@@ -111,7 +117,8 @@ async function compareWithConflicts(clients: Clients): Promise<string> {
   await timeBatch();
   const before = await timeBatch();
 
-  // The republisher returns 409 while a task's ledger entry is unreadable. Once it is deleted, the tasks succeed.
+  // The republisher returns 409 while a task's schedule document is unreadable. The tasks succeed after the document is
+  // deleted.
   const entry = firestore.doc(`${config.database.prefix}-schedules/unreadable`);
   await entry.set({ v: -1 });
   try {

@@ -26,7 +26,9 @@ function conformance(...titles: readonly string[]): Assumption['run'] {
   };
 }
 
-/** Every query of the library uses one of these single-field indexes, which the Terraform checks ensure. */
+/**
+ * Runs one query on each single-field index. The Terraform checks ensure that the library's queries use no other index.
+ */
 async function queryEveryIndex({ firestore, config }: Clients): Promise<string> {
   const collectionOf = (suffix: string) => firestore.collection(`${config.database.prefix}-${suffix}`);
   let count = 0;
@@ -41,7 +43,8 @@ async function queryEveryIndex({ firestore, config }: Clients): Promise<string> 
       }
     }
   }
-  // Without the exemptions, every field has an index, and the queries above would prove nothing.
+  // Checks that the index exemptions are in effect. Otherwise every field would have an index, and the queries above
+  // would prove nothing.
   await refused(
     collectionOf('claims').orderBy('exempt').get(),
     'FAILED_PRECONDITION',
@@ -50,7 +53,10 @@ async function queryEveryIndex({ firestore, config }: Clients): Promise<string> 
   return `${count} indexes were queried.`;
 }
 
-/** Concurrent writers keep the document busy, so that this machine's distance from the region matters little. */
+/**
+ * Measures the commit rate of one document and the message rate of one stream. The writers are concurrent, so this
+ * machine's latency to the region matters little.
+ */
 async function measureBusyStream(clients: Clients): Promise<string> {
   const document = clients.firestore.doc('acceptance/busy');
   const times: number[] = [];

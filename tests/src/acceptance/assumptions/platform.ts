@@ -42,7 +42,7 @@ async function checkIngress(clients: Clients): Promise<void> {
   const { service: name, sweep } = findFifo(clients.desk.description);
   const { ingress } = await read<{ ingress?: string }>(clients, `run/v2/${name}`);
   assert.equal(ingress, 'INGRESS_TRAFFIC_INTERNAL_ONLY', `the ingress of fifo is ${ingress}`);
-  // The stream's message is a push from Pub/Sub, and the wake-up is a task.
+  // Tests two callers: Pub/Sub pushes the stream's message, and Cloud Tasks sends the wake-up.
   await wakeStream(clients, 'ingress');
   await poll('a sweep of fifo to succeed.', async () => {
     const { lastAttemptTime, status } = await read<Job>(clients, `cloudscheduler/v1/${sweep?.job}`);
@@ -50,7 +50,7 @@ async function checkIngress(clients: Clients): Promise<void> {
   });
 }
 
-/** Gives the target topic a schema that rejects the stream's first message. */
+/** Blocks a stream by giving the target topic a schema that rejects the stream's first message. */
 async function blockStream({ pubsub, desk, running }: Clients): Promise<void> {
   const fifo = findFifo(running);
   const definition = JSON.stringify({ type: 'record', name: 'Order', fields: [{ name: 'id', type: 'int' }] });

@@ -40,7 +40,7 @@ async function forwardDeadLetter({ pubsub }: Clients): Promise<string> {
     const awaited = (): string => `the dead letter, after the attempts [${attempts.join(', ')}].`;
     const { data } = await poll(awaited, () => deadLetter, { limitMs: 10 * MINUTE_MS });
     assert.equal(data.toString(), 'poison');
-    // Google documents the count as approximate.
+    // Accepts slightly fewer attempts than the limit, because Google documents the delivery count as approximate.
     const counted = `With a limit of 5, the attempts were ${attempts.join(', ')}.`;
     assert.ok(attempts[0] === 1 && Math.max(...attempts) >= 4, counted);
     return counted;
