@@ -17,7 +17,7 @@ import {
 import { largeMap } from './large-map.ts';
 import type { Steps } from './steps.ts';
 
-/** `value` is undefined if the field is absent. */
+/** Validates and converts one value of a saved state. `value` is undefined if the field is absent. */
 export type Reader<T> = (value: unknown, location: string) => T;
 type FieldReaders = Readonly<Record<string, Reader<unknown>>>;
 
@@ -106,12 +106,13 @@ export function list<T>(read: Reader<T>): Reader<readonly T[]> {
   };
 }
 
-/** Reads one list item per step and passes it to `onItem` with its location. */
+/** A generator that reads a list, yielding after each item. It passes each item and its location to `onItem`. */
 export type LongList<T> = (onItem: (item: T, location: string) => unknown) => Steps;
 
 /**
- * Returns a reader for an optional list that may have millions of items. Items must be unique, by their `key` field if
- * `key` is given. They are only read and validated when the result is called.
+ * Returns a reader for an optional list that may have millions of items. The reader returns a generator function, and
+ * the items are only validated when that generator runs. Items must be unique. If `key` is given, they are compared by
+ * that field.
  */
 export function longList<T>(read: Reader<T>, key?: keyof T & string): Reader<LongList<T>> {
   return (value = [], location) => {
@@ -227,8 +228,8 @@ const READERS_BY_KIND: Readonly<Record<string, readonly [Reader<unknown>, absent
 };
 
 /**
- * Returns a reader for each field of a protobuf type. They convert Google's JSON format to the form that a method
- * receives in a request.
+ * Returns a reader for each field of a protobuf type. The readers convert Google's JSON format to the objects that gRPC
+ * handlers receive.
  */
 export function fieldReadersOf<Message>(type: protobuf.Type): {
   [Field in keyof Message]-?: Reader<Required<Message>[Field]>;
@@ -267,8 +268,8 @@ export function formatEpochMicros(micros: number): string {
 export { writeDuration, writeTimestamp };
 
 /**
- * Returns a list whose items are converted while it is written (see large-json.ts). The items must not change until
- * then.
+ * Returns an iterable that converts each item only when the JSON is written (see large-json.ts). The items must not
+ * change until then.
  */
 export const mapLazily = <T>(
   items: readonly T[],

@@ -2,9 +2,9 @@
  * HTTP agents for the stack's outgoing requests, such as pushes and tasks. They only connect to this machine unless
  * configured otherwise.
  *
- * An idle connection is closed well before a target would close it (Node does after 5 s, other servers after 2 s).
- * Otherwise a request could fail because a healthy target closes the connection at that moment, and its retry might
- * wait on a frozen clock.
+ * The agents close an idle connection well before the target server would (after 5 s in Node, 2 s in other servers).
+ * Otherwise the target could close a connection just as a request is sent. That request would fail, and its retry would
+ * not run while the stack's clock is frozen.
  */
 import { Agent } from 'node:http';
 import { Agent as TlsAgent } from 'node:https';

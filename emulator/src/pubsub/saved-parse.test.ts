@@ -32,7 +32,7 @@ const PLAIN = {
   enableExactlyOnceDelivery: false,
 } as const satisfies Subscription;
 
-/** Any key, including names with a special meaning in JavaScript. */
+/** Generates attribute names and ordering keys, including names with a special meaning in JavaScript. */
 const key = fc.oneof(fc.string({ unit: 'binary' }), fc.constantFrom('__proto__', 'constructor', 'toString'));
 const published = fc.record({
   data: fc.uint8Array({ maxLength: 300 }).map((data) => Buffer.from(data)),

@@ -1,7 +1,7 @@
 /**
- * Pushes over real sockets while the state is saved and loaded at random moments, with requests that succeed, fail or
- * hang. Every message must arrive, in order per key. A message that was acknowledged before a save must not be
- * redelivered.
+ * Tests push delivery over real sockets while the state is saved and loaded at random moments. The push requests
+ * succeed, fail or hang. Every message must arrive, in order per ordering key. A message that was acknowledged before a
+ * save must not be redelivered.
  */
 import assert from 'node:assert/strict';
 import { createServer, type ServerResponse } from 'node:http';

@@ -165,7 +165,7 @@ function world() {
     for (const [id, state] of owed) {
       const due = state.leases.filter(({ endsMs }) => endsMs <= clock.now());
       for (const lease of due.toSorted((a, b) => a.endsMs - b.endsMs)) {
-        // The expiry of an earlier message with the same key may already have revoked this lease.
+        // This lease may already be revoked, because an earlier message with the same ordering key has just expired.
         if (state.leases.includes(lease)) failed(id, lease);
       }
     }
@@ -218,7 +218,8 @@ function world() {
       if (how === 'ack') return ack(id, [lease]);
       const { delivery } = registry.subscription(subscriptionName(id));
       assert.deepEqual(delivery.modifyAckDeadlines(new Map([[lease.ackId, 0]])), []);
-      // The nack counts immediately, but the redelivery is delayed. Other leases may expire during that delay.
+      // The nack counts as a failure immediately, but the redelivery waits for `NACK_MS`. Other leases may expire
+      // during that wait.
       failed(id, lease);
       passed(NACK_MS);
     },

@@ -79,7 +79,7 @@ test('load restores every option of topics, subscriptions and snapshots', async 
   assert.deepEqual(await subscriptionsOf(second), await subscriptionsOf(first));
   const shotOf = (each: TestServer) => each.call('GetSnapshot', { snapshot: snapshot.name });
   assert.deepEqual(await shotOf(second), await shotOf(first));
-  // Ignore nextMessageId, because the second server's IDs may have started higher.
+  // Ignore `nextMessageId`, because the second server may have started with a higher message ID.
   assert.deepEqual({ ...second.server.save(), nextMessageId: '' }, { ...saved, nextMessageId: '' });
 });
 

@@ -8,7 +8,7 @@ import { alreadyExists, DELETED_TOPIC, throwMissingResource } from './names.ts';
 import type { StoredMessage } from './stored-messages.ts';
 import { timestamp, timestampMs, type Snapshot } from './wire.ts';
 
-/** google/pubsub/v1/pubsub.proto, Snapshot.expire_time. */
+/** A snapshot lives for at most seven days (see Snapshot.expire_time in google/pubsub/v1/pubsub.proto). */
 const LIFETIME_MS = 7 * 86_400_000;
 const MIN_LIFETIME_MS = 3_600_000;
 
@@ -20,7 +20,7 @@ export type Snapshots = Readonly<{
     labels: Snapshot['labels'],
     backlog: readonly StoredMessage[],
   ): Snapshot;
-  /** These lookups throw NOT_FOUND, or INVALID_ARGUMENT for a malformed name. */
+  /** `get` and the other lookups throw NOT_FOUND for a missing snapshot, and INVALID_ARGUMENT for a malformed name. */
   get(name: string): Snapshot;
   messages(name: string): readonly StoredMessage[];
   /** Returns the object that the snapshot's IAM policy is attached to. */

@@ -19,7 +19,10 @@ import type { Confirmation, StreamingPullRequest, StreamingPullResponse, Subscri
 
 export type StreamingPullCall = ServerDuplexStream<StreamingPullRequest, StreamingPullResponse>;
 
-/** The number of messages that a stream gets per turn, so that several clients share a large backlog. */
+/**
+ * The number of messages that one stream receives before the next stream is served, so that several clients share a
+ * large backlog.
+ */
 const MESSAGES_PER_TURN = 100;
 
 type PullStream = Readonly<{ next: (request: StreamingPullRequest) => void; leave: () => void }>;
@@ -51,7 +54,8 @@ export function streamingPull(registry: Registry, call: StreamingPullCall, drops
     call.end();
   });
   call.on('cancelled', leaveSubscription);
-  // A connection reset also arrives here. The delivered messages are redelivered after their deadlines.
+  // A connection reset also causes an `error` event. Messages already sent on the stream are redelivered after their
+  // ack deadlines.
   call.on('error', leaveSubscription);
 }
 
@@ -96,7 +100,8 @@ function openStream(
         outstandingMessages += 1;
         outstandingBytes += entry.bytes;
       }
-      // The properties can change while the stream is open, and clients use the last values that they received.
+      // Send the subscription's properties with every batch. They can change while the stream is open, and clients use
+      // the last values that they received.
       const subscriptionProperties = subscriptionPropertiesOf(state.config());
       unsentBatches.add(leases);
       isCongested = !call.write(
@@ -113,13 +118,15 @@ function openStream(
     isCongested = false;
     state.delivery.dispatch();
   });
-  // An earlier `cancelled` listener has already removed this consumer, so the unsent messages go to another consumer.
+  // Return unsent messages to the backlog. They go to another consumer, because an earlier `cancelled` listener has
+  // already removed this one.
   call.once('cancelled', () => state.delivery.takeBack([...unsentBatches].flat()));
   const sendConfirmation = (response: StreamingPullResponse): void => {
     call.write(response);
   };
   call.write({ subscriptionProperties: subscriptionPropertiesOf(state.config()) });
-  // Apply the first request's acks before the stream is registered as open, because invalid acks reject the request.
+  // Apply the first request's acks before registering the stream as open, because an invalid ack ID throws and ends the
+  // call.
   applyAcksAndDeadlines(state, firstRequest, sendConfirmation, dropsAck);
   state.open.set(consumer, abort);
   state.delivery.join(consumer);

@@ -126,9 +126,9 @@ export function assertPullIfExactlyOnce(config: Subscription): void {
 }
 
 /**
- * "The expiration period must be longer than the message retention duration"
- * (https://cloud.google.com/pubsub/docs/create-subscription). Equal values are accepted, because the maximum retention
- * equals the default period.
+ * Throws INVALID_ARGUMENT if the expiration period is shorter than the message retention
+ * (https://cloud.google.com/pubsub/docs/create-subscription). Google's docs require a longer period. Equal values are
+ * accepted here, because the maximum retention equals the default expiration period.
  */
 function assertTtlCoversRetention({ expirationPolicy, messageRetentionDuration }: Subscription): void {
   const ttl = expirationPolicy?.ttl;
@@ -162,7 +162,7 @@ function parseRetention(value: Duration | null): Duration {
 
 function parseExpirationPolicy(value: Subscription['expirationPolicy']): Subscription['expirationPolicy'] {
   if (value === null) return { ttl: seconds(EXPIRATION_SECONDS.default) };
-  // A policy without a ttl means: never expires.
+  // If the policy has no `ttl`, the subscription never expires.
   if (value.ttl !== null) {
     assertWithin(
       'expiration_policy.ttl (seconds)',

@@ -20,7 +20,8 @@ export type SubscriptionState = Readonly<{
 
 /** Removes a stream or pull that has ended, and records that the subscription was in use until now. */
 export function removeCall({ open, delivery, expiration }: SubscriptionState, consumer: Consumer): void {
-  // Record the activity first, while the open call still prevents expiration.
+  // Reset the subscription's idle time before removing the call, because the subscription can expire once it has no
+  // open call.
   if (open.has(consumer)) expiration.used();
   open.delete(consumer);
   delivery.leave(consumer);

@@ -15,7 +15,8 @@ export function rejectUnsupportedFields(resource: string, message: object, field
 function isSet(value: unknown): boolean {
   if (value === null || value === undefined || value === false || value === '' || value === 0) return false;
   if (Array.isArray(value)) return value.length > 0;
-  // An unset message is null and an unset map is an empty object, so an empty message also counts as unset.
+  // An empty object counts as unset, because the proto loader returns `{}` for an unset map. An empty protobuf message
+  // therefore counts as unset too.
   if (typeof value === 'object') return Object.keys(value).length > 0;
   return true;
 }

@@ -14,7 +14,9 @@ export type StoragePolicy = Readonly<{
 
 export type IngestionSource = 'awsKinesis' | 'cloudStorage' | 'azureEventHubs' | 'awsMsk' | 'confluentCloud';
 
-/** google.pubsub.v1.IngestionDataSourceSettings: one source. */
+/**
+ * The settings of a topic's ingestion source (google.pubsub.v1.IngestionDataSourceSettings). Only one source is set.
+ */
 export type Ingestion = Readonly<Partial<Record<IngestionSource, Readonly<Record<string, unknown>> | null>>> &
   Readonly<{ platformLogsSettings?: Readonly<{ severity: string }> | null }>;
 

@@ -89,7 +89,7 @@ test('a seed creates topics and subscriptions with all their options, from short
 test('a seed registers triggers, but its own documents do not fire them', async () => {
   const seed = parseSeed(YAML, 'seed.yaml');
   assert.deepEqual(seed.triggers, [{ collection: 'users', url: 'http://127.0.0.1:1/created' }]);
-  // Nothing listens at the trigger's URL, so any event would log a retry.
+  // Nothing listens at the trigger's URL, so a fired trigger would log a retry. An empty log shows that none fired.
   assert.deepEqual(lines, []);
 });
 

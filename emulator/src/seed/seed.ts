@@ -1,6 +1,6 @@
 /**
- * A seed describes the topics, subscriptions, queues and documents that a stack starts with. Each item becomes the call
- * that a client would make, so the servers validate it.
+ * A seed describes the topics, subscriptions, queues and documents that a stack starts with. Each item is created with
+ * an ordinary API call, so the servers validate it.
  *
  * Options use Google's JSON names (https://cloud.google.com/pubsub/docs/reference/rest,
  * https://cloud.google.com/tasks/docs/reference/rest). A subscription may also have `expirationPeriod` instead of
@@ -47,17 +47,20 @@ export type Seed = Readonly<{
   in(project: string): Seed;
 }>;
 
-/** An array of names and of objects with a `name`, or an object with names as keys. */
+/**
+ * A collection of named resources. It is either an array, whose items are names or objects with a `name`, or an object
+ * keyed by name.
+ */
 type NamedParts = readonly unknown[] | Readonly<Record<string, unknown>>;
 
 export type SeedDescription = Readonly<{
-  /** The project for short names. Default: `demo-project`. */
+  /** The project that short resource names, such as `orders`, belong to. Default: `demo-project`. */
   project?: string;
   /** The location for short queue names. Default: `us-central1`. */
   location?: string;
   /** The topics, with Google's options. Each topic can list its own `subscriptions`. */
   topics?: NamedParts;
-  /** Further subscriptions. Each must name its `topic`. */
+  /** Subscriptions that are not nested in a topic. Each must name its `topic`. */
   subscriptions?: NamedParts;
   queues?: NamedParts;
   firestore?: Readonly<{

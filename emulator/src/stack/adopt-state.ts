@@ -5,8 +5,9 @@ import type { SavedStack } from './saved-stack.ts';
 import { type FunctionUrls, type LocalTopology, subscriptionName } from './topology.ts';
 
 /**
- * Points the saved pushes at this stack's functions and Desk, because another stack may be running at the saved ports.
- * The topology's subscriptions never expire, even if they were saved with an expiration policy.
+ * Rewrites the saved push endpoints to the URLs of this stack's functions and Desk, because another stack may be using
+ * the saved ports. Also sets the topology's subscriptions to never expire, even if they were saved with an expiration
+ * policy.
  */
 export function adoptState(
   savedState: SavedStack,
@@ -17,7 +18,7 @@ export function adoptState(
   const { pubsub } = savedState;
   if (pubsub === undefined) return savedState;
   const subscriptions: unknown = Reflect.get(pubsub, 'subscriptions');
-  // Leave any other value to the server, which rejects it and reports the location.
+  // If `subscriptions` is not an array, leave the state unchanged. The server rejects it and reports the location.
   if (!Array.isArray(subscriptions)) return savedState;
 
   const newEndpoints = new Map(

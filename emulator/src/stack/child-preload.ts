@@ -3,8 +3,9 @@
  * loopback, rejects requests from web pages and exits with the stack. It reads the stack's time before each request,
  * and uses Node's compile cache.
  *
- * It reports its unfinished requests, because a reset must wait even for those whose sender has gone. It never closes
- * an idle connection, because that could fail a delivery whose retry would wait on a frozen clock.
+ * The process reports how many requests it is still handling, because a reset must wait for them even if the sender has
+ * disconnected. It never closes an idle connection, because that could fail a delivery, and the retry would not run
+ * while the stack's clock is frozen.
  */
 import { subscribe } from 'node:diagnostics_channel';
 import { type IncomingMessage, Server as HttpServer, type ServerResponse } from 'node:http';
@@ -14,8 +15,8 @@ import { rejectIfCrossSite } from '../web-guard.ts';
 import { createDateConstructor, programClock, readStackTime } from './program-clock.ts';
 
 /**
- * The compile cache is flushed this long after listening, when all modules are loaded. A flush at exit would not happen
- * if the process is killed.
+ * The delay between listening and writing the compile cache to disk. All modules are loaded by then. Writing the cache
+ * at exit is not enough, because the process may be killed.
  */
 const FLUSH_DELAY_MS = 1_000;
 
@@ -41,16 +42,16 @@ Reflect.set(Server.prototype, 'listen', function onLoopback(this: Server, ...arg
   const isPort = typeof port === 'number' || (typeof port === 'string' && /^\d+$/.test(port));
   setTimeout(flushCompileCache, FLUSH_DELAY_MS).unref();
   loadingHooks.deregister();
-  // By default, Node closes an idle connection after 5 s and advertises that. With 0, it waits for the stack to close
-  // the connection.
+  // Disable the keep-alive timeout (5 s by default in Node), so that an idle connection stays open until the stack
+  // closes it.
   if (this instanceof HttpServer) this.keepAliveTimeout = 0;
   const loopbackArgs =
     isPort && typeof host !== 'string' ? [Number(port), '127.0.0.1', ...args.slice(1)] : args;
   return Reflect.apply(originalListen, this, loopbackArgs);
 });
 
-// Reject requests from web pages, which could otherwise deliver messages or start sweeps. These ports are as exposed as
-// the control API.
+// Reject requests from web pages, which could otherwise deliver messages or start sweeps. A browser can reach this
+// process's ports as easily as the control API.
 const originalEmit = Reflect.get(HttpServer.prototype, 'emit') as (...args: unknown[]) => boolean;
 
 Reflect.set(
@@ -105,7 +106,8 @@ subscribe('http.server.request.start', (message) => {
   const { response } = message as Readonly<{ response: ServerResponse }>;
   const originalEnd = Reflect.get(response, 'end') as (...args: unknown[]) => unknown;
   openResponses.add(response);
-  // Wrap `end` instead of listening for an event, because the event does not fire if the sender has disconnected.
+  // Wrap `response.end` to detect that the handler has finished. The response's event for that does not fire if the
+  // sender has disconnected.
   Reflect.set(response, 'end', (...args: unknown[]): unknown => {
     openResponses.delete(response);
     return Reflect.apply(originalEnd, response, args);

@@ -33,7 +33,10 @@ async function program(
   return { started, port, lines };
 }
 
-/** A fake clock that advances by `passes()` on each poll, so that the test does not depend on machine load. */
+/**
+ * A fake clock that advances by `passes()` milliseconds each time the supervisor checks whether the child is listening.
+ * It keeps the test independent of machine load.
+ */
 function clockOf(passes: () => number): Clock {
   let now = 0;
   return {
@@ -45,7 +48,7 @@ function clockOf(passes: () => number): Clock {
   };
 }
 
-/** The most startup time that the supervisor counts for a single poll. */
+/** The most time that one check of the child's port can count toward the startup timeout. */
 const LOOK_MS = 250;
 /** A clock that starts running once the child has written output. */
 const onceHeard = (lines: readonly string[]): Clock => clockOf(() => (lines.length > 0 ? LOOK_MS : 0));
@@ -67,7 +70,8 @@ test('start keeps waiting for a child that is still loading modules', async (t) 
   const { started } = await program(
     t,
     (port, file) => {
-      // Each module blocks the process, as slow loading would, until a poll releases it.
+      // Each module simulates slow loading. It blocks the child process until the fake clock creates the module's `.go`
+      // file.
       const block = `const { existsSync, writeFileSync } = require('node:fs');
         do Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
         while (!existsSync(__filename + '.go'));
@@ -166,7 +170,7 @@ test('Ctrl-C reaches the program that starts the toolkit but does not kill its c
   let said = '';
   starter.stdout.setEncoding('utf8').on('data', (text: string) => (said += text));
   const ended = once(starter, 'close');
-  // The servers listen first, the functions some seconds later.
+  // Wait for the emulator servers. The functions start listening some seconds later, so the toolkit is still starting.
   await until(() => isPortListening(base), 'the servers listen');
   const isUp = (): boolean => starter.exitCode === null && starter.signalCode === null;
   for (let times = 0; times < 3 && isUp(); times += 1) {

@@ -61,8 +61,8 @@ const POLL_INTERVAL_MS = 25;
 const SIGKILL_DELAY_MS = 3_000;
 const RESTART_DELAY_MS = 500;
 /**
- * The maximum number of relaunches of a child that SIGINT kills during startup. A Ctrl-C meant for the stack can reach
- * a new child in the moment before it leaves the terminal's process group.
+ * How many times a child is started again if SIGINT kills it during startup. A new child is briefly in the terminal's
+ * process group, so it can receive a Ctrl-C that is meant for the stack.
  */
 const MAX_RELAUNCHES = 3;
 /** The maximum wait for an exited child's remaining output, because another process may keep its pipes open. */
@@ -163,7 +163,8 @@ export function createChild({
         }
         await clock.pause(POLL_INTERVAL_MS);
         const now = clock.now();
-        // Cap the elapsed time, so that a suspended machine does not count against the child.
+        // Cap the elapsed time, so that time in which the machine was suspended does not count toward the startup
+        // timeout.
         const elapsedMs = Math.min(now - lastPollMs, 10 * POLL_INTERVAL_MS);
         lastPollMs = now;
         totalMs += elapsedMs;

@@ -1,4 +1,7 @@
-/** The command and environment of each process: the variables of a deployed instance, with local addresses. */
+/**
+ * Builds the command line and environment of each child process. A child gets the same environment variables as a
+ * deployed instance, but with local addresses.
+ */
 import { functionsFrameworkPath, programPath } from '../assets.ts';
 import type { DerivedFunction, Topology } from '../config-loader/index.ts';
 import { type Child, createChild } from './child.ts';
@@ -22,7 +25,7 @@ const HOST_LOG_PREFIX = /^\[functions\] (?=\[[a-z0-9-]+\] )/;
 
 const portOf = (url: string): number => Number(new URL(url).port);
 
-/** One function on functions-framework, as a deployed instance runs it. */
+/** Creates a child process that runs one function on the Functions Framework, as a deployed instance does. */
 export function functionChild(derivedFunction: DerivedFunction, settings: ChildSettings): Child {
   const port = portOf(urlOfFunction(derivedFunction.name, settings.urls.functions));
   return createChild({
@@ -40,7 +43,10 @@ export function functionChild(derivedFunction: DerivedFunction, settings: ChildS
   });
 }
 
-/** All functions in one process (functions/src/host.ts). The topology must have a function. */
+/**
+ * Creates one child process that runs all functions (functions/src/host.ts). The topology must have at least one
+ * function.
+ */
 export function createFunctionHostChild(settings: ChildSettings): Child {
   const { functions } = settings.topology;
   const ports = functions.map(({ name }) => portOf(urlOfFunction(name, settings.urls.functions)));
@@ -111,8 +117,9 @@ export const republisherVariables = (
 ): EnvironmentVariables => ({
   ...republisher.variables,
   PORT: String(portOf(settings.urls.republisher)),
-  // App Engine sets these, and its headers are then trusted. GAE_INSTANCE and K_SERVICE stay unset: a process with
-  // either variable counts as deployed, and rejects the addresses of emulators.
+  // Set the variables that App Engine sets, so that the republisher trusts App Engine's request headers. Leave
+  // GAE_INSTANCE and K_SERVICE unset, because a process with either variable counts as deployed and rejects emulator
+  // addresses.
   GAE_ENV: 'standard',
   GAE_SERVICE: republisher.service,
   GAE_APPLICATION: settings.topology.project,

@@ -53,8 +53,8 @@ const FIRST_BASE = 12_000;
 const BASES = 800;
 
 /**
- * Finds ten consecutive free ports below the ranges that the OS and `freePorts` use. Reserves them in the same way as
- * `freePorts`.
+ * Finds ten consecutive free ports and returns the first. The ports are below the ranges that the OS and `freePorts`
+ * use, and the first is reserved with `reservePort`.
  */
 export async function freeBase(): Promise<number> {
   for (let attempt = 0; attempt < BASES; attempt += 1) {

@@ -88,7 +88,7 @@ test('SIGTERM during startup stops the CLI and all its child processes', async (
   writeFileSync(sagas, 'await new Promise(() => setInterval(() => undefined, 1_000));');
   const stack = run(t, ['--toolkit', '--json', '--port-base', String(base), '--sagas', sagas]);
   const ports = Array.from({ length: 10 }, (_, index) => base + index);
-  // The servers listen first, the functions some seconds later.
+  // Wait for the emulator servers. The functions start listening some seconds later, so the toolkit is still starting.
   await until(() => isPortListening(base), 'the servers listen');
   stack.process.kill('SIGTERM');
   assert.equal(await stack.ended, 130);
@@ -116,7 +116,8 @@ function programsAt(ports: readonly number[]): readonly string[] {
 
 test("the CLI stops if npm's shell is terminated without forwarding the signal", async (t) => {
   const base = await freeBase();
-  // The trailing `true` keeps the shell from replacing itself with the program, like the shell that npm uses.
+  // The trailing `true` keeps the shell from replacing itself with the CLI. The shell stays the parent process, as it
+  // does under npm.
   const shell = spawn(
     'sh',
     ['-c', `"$NODE" --conditions=source "$CLI" --toolkit --json --port-base ${base}; true`],

@@ -45,8 +45,9 @@ async function pull(subscription: string, ack = true): Promise<readonly Received
 const FAILED = /^\[(?:pubsub|tasks)\] .*(?: failed: | at attempt \d+)/m;
 
 /**
- * Pulls, and advances the clock for retries if nothing has arrived. On a busy machine a call can time out, and its
- * retry waits on the clock. A late message is only accepted if the log shows such a failure.
+ * Pulls the subscription, and advances the clock until a message arrives. On a busy machine a delivery can time out,
+ * and its retry only runs when the clock advances. If the first pull is empty, the log must show such a failed
+ * delivery.
  */
 async function pullSoon(subscription: string): Promise<readonly Received[]> {
   let found = await pull(subscription);

@@ -179,7 +179,8 @@ function toolkitOptions(values: Values, environment: Environment): ToolkitOption
 }
 
 /**
- * Checks that the file exists, because a crash of the `saga` function that loads it would give a less helpful error.
+ * Checks that the `--sagas` file exists. Otherwise the `saga` function would crash while loading it, with a less
+ * helpful error.
  */
 function requireSagasFile(path: string): string {
   if (existsSync(path)) return path;

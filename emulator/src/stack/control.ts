@@ -14,7 +14,10 @@ import type { Pages } from './desk.ts';
 
 export type ControlServer = Readonly<{ url: string; close(): Promise<void> }>;
 
-/** Parsing a state takes several times its size on the heap, and Node's default heap limit is 4 GB. */
+/**
+ * The maximum size of a state posted to `/load`. Parsing a state takes several times its size on the heap, and Node's
+ * default heap limit is 4 GB.
+ */
 const MAX_STATE_BYTES = 1024 * 1024 * 1024;
 
 const KNOWN_PATHS =

@@ -1,10 +1,11 @@
 /**
- * Presents the toolkit to Desk as a deployment. `GET /deployment/KIND?name=NAME` responds in the format of Google's
- * admin APIs. These reads trigger no faults and do not keep a subscription alive.
+ * The API through which Desk inspects the local stack as if it were a Google Cloud deployment. `GET
+ * /deployment/KIND?name=NAME` responds in the format of Google's admin APIs. These reads trigger no injected faults and
+ * do not delay a subscription's expiration.
  *
  * `POST /deployment/sweep:pause` and `/deployment/republisher:disable` simulate a paused Cloud Scheduler job and a
- * disabled App Engine service, so that you can rehearse those incidents. `:resume` and `:enable` undo them.
- * `POST /deployment/failures` records the error of a subscriber's delivery.
+ * disabled App Engine service, so that you can rehearse those incidents. `:resume` and `:enable` undo them. `POST
+ * /deployment/failures` records the error of a subscriber's delivery.
  */
 import type { Duration, Subscription } from '../pubsub/wire.ts';
 import { type Child, isPortListening } from './child.ts';

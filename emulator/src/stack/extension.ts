@@ -8,9 +8,9 @@ import type { Stack } from './stack-types.ts';
 
 /** Programs that run alongside the servers and share their clock. */
 export type Extension = Readonly<{
-  /** Added to the stack's own addresses. */
+  /** The extension's addresses, which are merged into the stack's addresses. */
   addresses: object;
-  /** Added to the saved state. */
+  /** Extra fields to include in the stack's saved state. */
   saved: object;
   /** Adapts a saved state to this stack before it is loaded. */
   adopt(savedState: SavedStack): SavedStack;
@@ -40,7 +40,7 @@ export type RunningExtension = Readonly<{
   handle: RestHandler;
   /** Counts the extension's requests that are waiting for a response. */
   inFlight(): number;
-  /** Awaited at the end of each clock move. */
+  /** A hook that the stack awaits each time it has advanced its clock. */
   afterMove(): Promise<void>;
   /** Awaited after an initial state is loaded during startup. */
   afterLoad(): Promise<void>;

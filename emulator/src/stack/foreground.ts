@@ -1,14 +1,14 @@
 /**
- * Runs a stack in a terminal until a signal arrives or the user's command exits. The stack's programs exit when this
- * process does, so an immediate exit leaves no process behind either.
+ * Runs a stack in a terminal until a signal arrives or the user's command exits. The stack's child processes exit when
+ * this process does, so even an immediate exit leaves none running.
  */
 import { type UserCommand, runUserCommand } from './user-command.ts';
 import { onOrphaned } from './orphan.ts';
 
 export type StartedStack = Readonly<{
-  /** Added to the command's environment. */
+  /** Environment variables to add when running the user's command. */
   environment: Readonly<Record<string, string>>;
-  /** Run in order at the end. A step that throws does not prevent the later steps. */
+  /** The shutdown steps, which run in order. If a step throws, the later steps still run. */
   shutdown: readonly (() => unknown)[];
   /** Called if the command exits by itself. */
   onCommandExit?(code: number): void;
@@ -19,8 +19,8 @@ type StopReason = Readonly<{ signal?: NodeJS.Signals | undefined; problem?: stri
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 const EXIT_INTERRUPTED = 130;
 /**
- * A signal within this time of the first is not a second Ctrl-C. npm forwards a Ctrl-C that the terminal has already
- * sent to every process, so one key press can arrive twice.
+ * A signal within this time of the first signal is treated as the same Ctrl-C. One key press can arrive twice, because
+ * the terminal sends it to every process and npm also forwards it.
  */
 const DUPLICATE_SIGNAL_WINDOW_MS = 500;
 
@@ -80,7 +80,7 @@ async function runShutdownSteps(steps: StartedStack['shutdown']): Promise<readon
   return problems;
 }
 
-/** Adds the remedy to the error for a busy port. Returns any other error unchanged. */
+/** Adds advice on how to fix a "port in use" error to its message. Returns any other error unchanged. */
 export function explainBusyPort(error: unknown): unknown {
   if (!(error instanceof Error) || (error.cause as NodeJS.ErrnoException | undefined)?.code !== 'EADDRINUSE')
     return error;

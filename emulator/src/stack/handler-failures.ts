@@ -36,7 +36,8 @@ export function handlerFailures(pubsub: PubsubLook | undefined): HandlerFailures
         .flatMap((name) => pubsub?.waiting(name, MAX_MESSAGES) ?? [])
         .flatMap(({ message: { messageId, attributes }, failures: failureCount }) => {
           const failure = failures.get(keyOf(consumer, messageId));
-          // A reset reuses message IDs, so an entry applies only to a message that was nacked.
+          // Report the error only if this message has failed at least once. Message IDs are reused after a reset, so
+          // the error could belong to an older message.
           if (failure === undefined || failureCount === 0) return [];
           return [{ messageId, dedupId: attributes['dedupId'], failures: failureCount, ...failure }];
         }),

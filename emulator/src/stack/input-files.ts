@@ -24,13 +24,17 @@ import { OptionError } from './option.ts';
 
 export const readSeed = (file: string): Seed => withOptionError(() => parseSeed(readFileText(file), file));
 
-/** Nobody edits a larger state by hand, so it is read as plain JSON, which needs far less memory. */
+/**
+ * A state file above this size is parsed as plain JSON, which needs far less memory. Files this large are not edited by
+ * hand.
+ */
 const MAX_EDITED_STATE_BYTES = 1_048_576;
 
 /** Reads a saved state. */
 export const readState = (file: string): unknown =>
   withOptionError(() => {
-    // A parsed state takes at least its own size on the heap, and one read returns less than 2 GiB.
+    // Limit the file size to the heap size, because the parsed state needs at least as much memory as the file. A
+    // single read is also limited to less than 2 GiB.
     const maxBytes = Math.min(getHeapStatistics().heap_size_limit, 2 ** 31 - 2);
     const bytes = toUtf8(readBytes(resolveUserPath(file), { name: file, maxBytes }), file);
     if (bytes.length <= MAX_EDITED_STATE_BYTES)

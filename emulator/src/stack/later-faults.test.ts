@@ -30,8 +30,9 @@ type Case = Readonly<{
    */
   late?: readonly Rule[];
   /**
-   * Which messages may arrive twice, with the same `dedupId`, on a route without deduplication. `plain` means messages
-   * without a ledger entry, whose task ran twice. `any` means all messages, because the publish itself was repeated.
+   * Which messages may arrive twice, with the same `dedupId`, on a route without deduplication. `plain` means only
+   * messages without a `scheduleKey`, because their task ran twice. `any` means all messages, because the publish
+   * itself was repeated.
    */
   repeats?: 'plain' | 'any';
 }>;
@@ -77,7 +78,10 @@ const CASES: Readonly<Record<string, Case>> = {
   },
 };
 
-/** The message variants, with the topic (`back`) that the republisher publishes each to. */
+/**
+ * The kinds of delayed message to test. `back` is the topic that the republisher publishes the message to when it is
+ * due.
+ */
 const ROUTES = [
   { name: 'delay', route: 'delay', back: 'delay-out', attributes: {} },
   { name: 'delay with a scheduleKey', route: 'delay', back: 'delay-out', attributes: { scheduleKey: 'k' } },

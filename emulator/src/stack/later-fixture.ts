@@ -36,7 +36,10 @@ export function laterFixture(stack: () => Toolkit) {
   };
   return {
     post,
-    /** Publishes a message and advances the clock by `thenMs`, which waits for the function to respond. */
+    /**
+     * Publishes a message and advances the clock by `thenMs`. Advancing the clock also waits until the function has
+     * handled the message.
+     */
     publish: async (
       topic: string,
       { data = Buffer.from('x'), attributes = {} }: Sent,

@@ -1,7 +1,7 @@
 /**
- * Validates Avro's binary encoding (https://avro.apache.org/docs/1.11.1/specification/#binary-encoding). `avsc` only
- * decodes the primitive values. For an array or a map, it would read as many items as a block claims, even past the end
- * of the data, so five bytes could exhaust the process's memory.
+ * Validates Avro's binary encoding (https://avro.apache.org/docs/1.11.1/specification/#binary-encoding). This module
+ * walks arrays and maps itself, and uses `avsc` only to decode primitive values. `avsc` trusts the item count in the
+ * data and reads past the end, so five bytes could exhaust the process's memory.
  */
 import type avsc from 'avsc';
 
@@ -49,7 +49,7 @@ export function binaryViolation(
       const start = position;
       for (let i = 0; i < Math.abs(count); i++) {
         itemTypes.forEach(skipValue);
-        // If one item takes no bytes, such as a null, then no item does, so skip the rest.
+        // If this item took no bytes (a null, for example), the remaining items take none either, so stop reading them.
         if (position === start) break;
       }
     }
@@ -60,6 +60,6 @@ export function binaryViolation(
   } catch (error) {
     return (error as Error).message;
   }
-  // Recorded from the service: https://github.com/googleapis/google-cloud-php/issues/6463
+  // This is the error message of the real Pub/Sub service: https://github.com/googleapis/google-cloud-php/issues/6463
   return position < data.length ? 'Too much data to parse for schema.' : undefined;
 }

@@ -1,10 +1,10 @@
 /**
  * Validates Avro's JSON encoding (https://avro.apache.org/docs/1.11.1/specification/#json-encoding). A union value is
- * wrapped in an object keyed by its type name. Every record field is required, even if it has a default, and unknown
- * fields are ignored.
+ * wrapped in an object keyed by its type name. Every record field is required, even if it has a default. Unknown fields
+ * are ignored.
  *
- * `avsc` makes the final check, but it fills in missing fields, so this module checks for them first. The error
- * messages use the service's wording if it has been recorded.
+ * `avsc` makes the final check. It would fill in missing fields, so this module checks for them first. The error
+ * messages match those of the real Pub/Sub service if its wording is known.
  */
 import type avsc from 'avsc';
 import { checkJsonDepth } from '../../input/index.js';

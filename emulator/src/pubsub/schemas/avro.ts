@@ -48,7 +48,8 @@ function parseType(definition: string): avsc.Type {
   }
   const { Type, long } = loadAvsc();
   const options = { registry: { long }, wrapUnions: 'always', omitRecordMethods: true } as const;
-  // The registry only replaces the bare name `long`. A long with a logical type is an object, so it needs this hook.
+  // The `registry` option only replaces the type name `long`. A long with a logical type is declared as an object, so
+  // this hook replaces it.
   const typeHook = (schemaNode: unknown) =>
     isObject(schemaNode) && schemaNode['type'] === 'long' ? long : undefined;
   return Type.forSchema(schema as avsc.schema.AvroSchema, { ...options, typeHook });

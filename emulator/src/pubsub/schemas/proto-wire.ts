@@ -1,6 +1,7 @@
 /**
- * Validates a binary message. Users report that the service, unlike ordinary readers, rejects a field whose number is
- * unknown or whose wire type is wrong. So this checks each tag, and `protobufjs` checks the values and required fields.
+ * Validates a binary Protocol Buffers message. Users report that Pub/Sub, unlike ordinary decoders, rejects a field
+ * with an unknown number or a wrong wire type. This module therefore checks each field's tag, and `protobufjs` checks
+ * the values and required fields.
  */
 import protobuf from 'protobufjs';
 

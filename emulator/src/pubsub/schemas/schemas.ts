@@ -36,11 +36,11 @@ export type Schemas = Readonly<{
   /** Adds a new revision that copies the given revision. */
   rollback(name: string, revisionId: string): Schema;
   /**
-   * Returns the revision named after the `@`, or else the latest. Like the other lookups, it throws NOT_FOUND, or
-   * INVALID_ARGUMENT for a malformed name.
+   * Returns the revision that `reference` names as `schema@revisionId`, or the latest revision if it has no `@`. Throws
+   * NOT_FOUND if it does not exist, and INVALID_ARGUMENT for a malformed name. The other lookups throw the same errors.
    */
   get(reference: string): Revision;
-  /** Oldest first. */
+  /** Returns the schema's revisions, oldest first. */
   revisions(name: string): readonly Revision[];
   /** Returns undefined if the schema does not exist. */
   find(name: string): readonly Revision[] | undefined;
@@ -55,7 +55,7 @@ export type Schemas = Readonly<{
   clear(): void;
 }>;
 
-/** https://cloud.google.com/pubsub/docs/schemas#quotas_and_limits_for_schemas */
+/** Pub/Sub's limits for schemas: https://cloud.google.com/pubsub/docs/schemas#quotas_and_limits_for_schemas */
 const MAX_DEFINITION_BYTES = 300_000;
 export const MAX_REVISIONS = 20;
 
@@ -172,7 +172,8 @@ function compileValidator(type: SchemaType, definition: string): MessageValidato
 }
 
 /**
- * A new revision is checked "as though it is both the reader and writer schema":
+ * Throws INVALID_ARGUMENT if the new definition is incompatible with an existing revision. Pub/Sub checks a new
+ * revision "as though it is both the reader and writer schema":
  * https://cloud.google.com/pubsub/docs/commit-schema-revision
  */
 function assertCompatible(
