@@ -25,7 +25,10 @@ type Process = Worker &
     commits: Map<string, number>;
   }>;
 
-/** Creates a process in which message 1 of each suspect stream is held and has one attempt left. */
+/**
+ * Creates a process with one stream for each key in `suspects`. Message 1 of each stream is held, is suspected of a
+ * crash and has one attempt left.
+ */
 async function processWith(suspects: readonly string[], takesMs: (key: string) => number): Promise<Process> {
   const made = bench({ retry: { maxAttempts: 2 } });
   const { clock } = made;
@@ -216,15 +219,15 @@ test('P16: messages involved in two crashes run one at a time, while healthy str
     `ends ${first}1`,
     `begins ${second}1`,
   ]);
-  // The second message of each stream is not a suspect, so it needs no permit.
+  // The second message of each stream is not suspected of a crash, so it can start without waiting for other streams.
   assert.deepEqual([built.state('a').last, built.state('b').last], [2, 2]);
 });
 
 test('P16: without crashes, streams never wait for each other and make no extra store calls', async () => {
   const [streams, numbers] = [2, 100];
   const costs = {
-    // Each key is "S of N": messages are shuffled by up to S positions, and N deliveries are in flight. The values are
-    // store calls, documents written and elapsed time.
+    // Each key has the form "S of N". Messages are shuffled by up to S positions, and N deliveries are in flight at
+    // once. Each value gives the expected store calls, written documents and elapsed time.
     '1 of 1': { commits: 400, others: streams, documents: 400, milliseconds: 3_515 },
     '1 of 20': { commits: 20, others: streams, documents: 20, milliseconds: 665 },
     '50 of 1': { commits: 241, others: streams, documents: 559, milliseconds: 2_345 },

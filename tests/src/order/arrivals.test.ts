@@ -1,6 +1,6 @@
 /**
- * Tests edge cases of arrival: while a worker becomes idle, with an aborted signal, and with a sequence number that
- * collides with an unlisted held message.
+ * Tests deliveries that arrive while their worker becomes idle, whose signal is already aborted, or whose sequence
+ * number belongs to a held message that queries do not return.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -1,4 +1,6 @@
-/** Processes that are killed around a batch request, with Google's clients on the local servers. */
+/**
+ * Kills forwarding processes just before or after they publish a batch. Uses Google's clients and the local servers.
+ */
 import assert from 'node:assert/strict';
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,7 +15,7 @@ import type { ForwardingTask } from './forwarding-worker.ts';
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
 const KILLS = Number(process.env['TEST_KILLS'] ?? 2);
-/** Enough for every process to reach its second batch request. */
+/** The number of messages. It is large enough for every process to reach its second batch request. */
 const COUNT = 150 * KILLS;
 const MAX_BATCH = 50;
 /** Shortens the ack deadline of 10 s to a little more than the lease. */
@@ -51,7 +53,7 @@ test(`a batching forwarder loses and reorders no message when it is killed ${KIL
     children.push(child);
     return child;
   };
-  // By message ID, because the subscription itself may redeliver.
+  // The received messages are keyed by message ID, so that redeliveries by the output subscription are counted once.
   const received = new Map<string, Message['attributes']>();
   subscription.on('message', (message: Message) => {
     received.set(message.id, message.attributes);

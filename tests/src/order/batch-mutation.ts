@@ -2,7 +2,7 @@
 import { PermanentError } from '#shared/core/errors.ts';
 import type { Mutation } from './mutation.ts';
 
-/** A rejected request is split, and the messages after the rejected one are sent. */
+/** A mutant that splits a rejected request and still sends the messages after the rejected message. */
 export const continuesPastRejection: Mutation = {
   publishBatch: (send) => (messages) =>
     send(messages).catch(async (error: unknown) => {
@@ -12,7 +12,7 @@ export const continuesPastRejection: Mutation = {
     }),
 };
 
-/** A rejected request counts as an attempt of its first message. */
+/** A mutant that counts a rejected request as a failed attempt of the request's first message. */
 export const blamesFirst: Mutation = {
   publishBatch: (send) => (messages) =>
     send(messages).catch((error: unknown) => {
@@ -20,7 +20,7 @@ export const blamesFirst: Mutation = {
     }),
 };
 
-/** An unknown outcome is handled as a rejection, so the batch continues. */
+/** A mutant that treats a publish with an unknown outcome as rejected, so the batch continues. */
 export const continuesPastUnknown: Mutation = {
   publishBatch: (send) => (messages) =>
     send(messages).catch((cause: unknown) => {
@@ -28,17 +28,17 @@ export const continuesPastUnknown: Mutation = {
     }),
 };
 
-/** The messages of a failed request count as published. */
+/** A mutant that reports the messages of a failed request as published. */
 export const ignoresFailure: Mutation = {
   publishBatch: (send) => (messages) => send(messages).catch(() => messages.map(() => 'id')),
 };
 
-/** Each message gets its own request, and all requests start together. */
+/** A mutant that sends each message in its own request and starts all requests at once. */
 export const sendsConcurrently: Mutation = {
   publishBatch: (send) => async (messages) => (await Promise.all(messages.map((one) => send([one])))).flat(),
 };
 
-/** The last message is left out of the request. */
+/** A mutant that omits the last message from the request. */
 export const dropsLast: Mutation = {
   publishBatch: (send) => async (messages) => [...(await send(messages.slice(0, -1))), 'id'],
 };

@@ -35,8 +35,8 @@ export type Recording = Readonly<{
 type Run = Readonly<{ key: string; token: string; until: number; alive: () => boolean }>;
 
 /**
- * Set `behindOnce` if deduplication hides repeats from this handler. A message may then have completed under an earlier
- * lease.
+ * Creates handlers that record their runs and check the ordering invariants. Set `behindOnce` if deduplication hides
+ * repeated messages from the handlers. The checks then accept a predecessor that completed under an earlier lease.
  */
 export function checkedHandlers(clock: Clock, store: MemoryStreams, behindOnce = false): Recording {
   const effects: Effect[] = [];

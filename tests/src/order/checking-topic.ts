@@ -1,6 +1,7 @@
 /**
- * The `fifo` function's handler for simulations, with a topic that checks each Publish request. A request must have one
- * ordering key, no gap and a live lease. It must not follow a pending or failed request.
+ * A simulated handler of the `fifo` function, and a fake topic that checks each Publish request. The messages of a
+ * request must share one ordering key and have consecutive sequence numbers. The request must be sent under a live
+ * lease, and not after a pending or failed request.
  */
 import { PermanentError, TransientError } from '#shared/core/errors.ts';
 import { compose } from '#shared/core/compose.ts';
@@ -56,7 +57,8 @@ function checkingTopic(
   { call }: Process<Request>,
 ): PublishBatch {
   /**
-   * For each lease, the last confirmed sequence number. `closed` while a request is pending or after an unknown result.
+   * Maps each lease to the last sequence number whose publish was confirmed. The value is `closed` while a request is
+   * pending, or after a request ended with an unknown result.
    */
   const leases = new Map<string, number | 'closed'>();
   const check = (holds: boolean, text: string): void => {

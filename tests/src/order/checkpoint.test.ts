@@ -1,5 +1,6 @@
 /**
- * Tests checkpoints, which are commits during a running handler: their frequency and their reaction to a lost lease.
+ * Tests checkpoints, which are commits made while a handler runs. Covers how often they occur and what happens if the
+ * lease is lost.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -62,9 +63,10 @@ test("a stream's last delivery returns only after the lease is released, even af
   const answers = [deliver(1)];
   await clock.advance(250);
   answers.push(deliver(3));
-  // Another process holds a message, so the checkpoint conflicts and is planned again.
+  // Another process stores a held message, so this process's checkpoint commit conflicts and must be planned again.
   await clock.until(worker().deliver(4));
   const kinds = (await clock.until(Promise.all(answers))).map(kindOf);
-  // A Cloud Function instance may be frozen from this point on.
+  // The lease must be released by now, because a Cloud Function instance may be frozen once its deliveries have
+  // returned.
   assert.deepEqual([kinds, state().last, state().lease], [['ack handled', 'ack held'], 1, null]);
 });

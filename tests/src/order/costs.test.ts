@@ -10,7 +10,10 @@ import type { Store } from './faulty-store.ts';
 
 const COUNT = 300;
 const IN_TURN = Array.from({ length: COUNT }, (_, index) => index + 1);
-/** The minimum messages per second. Twenty messages per three 15 ms calls give 444 per second. */
+/**
+ * The minimum throughput, in messages per second. Handling twenty messages with three store calls of 15 ms each gives
+ * 444 per second.
+ */
 const WITHOUT_WAITS = 400;
 
 type Lateness = (number: number, random: Random) => number;

@@ -1,5 +1,6 @@
 /**
- * Runs the order simulation with a handler whose target is down for one message, for more runs than the attempt limit.
+ * Runs the order simulation with a handler whose downstream service is down for one message. The message fails more
+ * often than the attempt limit allows.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -15,7 +16,10 @@ import { simulate } from './simulation.ts';
 const NUMBERS = 4;
 const FAILURES = MAX_ATTEMPTS + 2;
 
-/** Nothing else fails, so only the target's failures could use an attempt or cause a report. */
+/**
+ * Schedules without other faults. Only the downstream service's failures could use up an attempt or cause a stall
+ * report.
+ */
 const plans: fc.Arbitrary<Schedule> = fc
   .record({
     seed: fc.nat(),

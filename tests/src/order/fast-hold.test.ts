@@ -1,4 +1,7 @@
-/** Tests the race conditions of the fast hold: F1 to F8 in tests/RULES.md. */
+/**
+ * Tests race conditions of the `fastHold` option, which stores early messages without a conditional write. See rules F1
+ * to F8 in tests/RULES.md.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '#shared/core/clock.ts';
@@ -22,7 +25,10 @@ async function sharedStream(setup: Setup = {}) {
   const made = bench({ fastHold: true, ...setup });
   await made.worker().deliver(9);
   const written: number[] = [];
-  /** Creates a process that has seen contention on the stream. `meanwhile` runs between its read and its fast hold. */
+  /**
+   * Creates a process whose first commit conflicts, so that it switches to fast holds. `meanwhile` runs after the
+   * process reads the stream and before its first fast hold.
+   */
   const holder = (meanwhile: () => Promise<unknown> = async () => undefined, options: Options = {}) => {
     let hasMet = false;
     const wrap = (store: Store): Store => ({

@@ -47,7 +47,8 @@ for (const [name, open] of firestoreServers('off')) {
     after(() => opened.close());
 
     test('transact reads the stream document and the held messages inside the transaction', async () => {
-      // Exclusive document locks on the server would hide a read outside the transaction. Only this test detects it.
+      // The server's exclusive document locks would make a read outside the transaction appear correct. Only this test
+      // detects such a read.
       const store = firestoreStreams(opened.firestore);
       const ref = newStream();
       await store.commit(ref, NEW, { patch: patchOf({ readyAt: 1 }) });
@@ -152,8 +153,8 @@ test('every store call fails with STORE_UNAVAILABLE while the server is down, an
   const firestore = clientOf(`127.0.0.1:${port}`);
   const transactions = followTransactions(firestore);
   const reads = followReads(firestore);
-  // The clock is ahead of the server's. Otherwise a late `list` response would make the clock appear behind and cause a
-  // second query.
+  // The local clock is set ahead of the server's clock. Otherwise a late `list` response would make the local clock
+  // appear slow, and the store would send a second query.
   const clock = { ...systemClock(), now: () => Date.now() + 3_600_000 };
   const store = firestoreStreams(firestore, { callTimeout: '300ms', transactionTimeout: '400ms', clock });
   const ref = newStream();

@@ -34,7 +34,10 @@ function outboxOf(...answers: readonly (readonly number[] | Error)[]) {
 
 type Gapped = Visiting & Readonly<{ ref: StreamRef; state(): StreamState }>;
 
-/** Creates a stream in which message 1 is done, and messages 5 and 6 start waiting for 2 to 4. */
+/**
+ * Creates a stream in which message 1 is done. Messages 5 and 6 are held, and have just started to wait for messages 2
+ * to 4.
+ */
 async function withGap(
   options: StreamOptions,
   fields: StreamFields = {},

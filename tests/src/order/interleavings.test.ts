@@ -56,7 +56,7 @@ test('W3: different content for a started message is a conflict, even if the mes
   await clock.advance(LEASE_MS);
   await sweep();
   assert.equal(kindOf(await deliver(1, other)), 'deadLetter SEQUENCE_CONFLICT');
-  // The message is a suspect because its process crashed. It is held, and the sweep starts it.
+  // The message is suspected of crashing its process. Its redelivery is therefore held, and the sweep starts it.
   assert.equal(kindOf(await deliver(1)), 'ack held');
   await sweep();
   assert.deepEqual([runs, state().last, state().run], [['1:a', '1:a'], 1, null]);
@@ -159,7 +159,7 @@ test('W8: a run that lost its lease is acknowledged if another process completed
   await clock.advance(LEASE_MS);
   await sweep();
   assert.equal(state().last, 1);
-  // Another process holds the next lease, and the late commit must not change it.
+  // Another process takes the next lease. The stalled process's late commit must not change that lease.
   const next = worker({ handler: after(clock, 11_000) });
   await clock.advance(13_000);
   const second = next.deliver(2);
@@ -177,7 +177,8 @@ test('W8: a process cannot commit after its lease was taken over, even if the st
   const draining = stalls.deliver(1);
   await clock.advance(LEASE_MS + 1_000);
   const { sweep } = worker({ handler: after(clock, 5_000) });
-  // The message after `last` is not held, so the sweep assumes that its process crashed.
+  // The next message in the sequence is not in the store, so the sweep assumes that the process that was handling it
+  // has crashed.
   assert.equal((await clock.until(sweep())).done, 1);
   assert.equal(kindOf(await clock.until(draining)), 'retry LEASE_LOST');
   assert.deepEqual([runs, state().last, heldNumbers()], [['1:a', '2:a'], 0, [2]]);
@@ -199,7 +200,7 @@ test('W9: a lease takeover counts as an attempt, but a dedup claim held by anoth
   for (let round = 0; round < 3; round += 1) {
     await sweep();
     assert.equal(state().attempts, 1, 'the takeover');
-    // The backoff also grows with failures that don't count.
+    // The backoff also grows after failures that do not count as attempts.
     await clock.advance(10_000);
   }
   await sweep();

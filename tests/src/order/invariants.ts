@@ -68,7 +68,8 @@ function checkEnd(plan: Schedule, run: Simulated, key: string, state: StreamStat
   const stored = run.store.heldNumbers(refOf(key));
   const held = stored.filter((number) => number > state.last);
   assert.deepEqual([state.lease, state.readyAt], [null, null], `${key} is not at rest`);
-  // A stale copy that a crashed process held may remain while the stream cannot advance.
+  // A crashed process may have stored a held copy of a completed message. That copy may remain while the stream cannot
+  // advance.
   const mayKeepLeftovers = run.store.fastHolds.leftovers > 0 && (state.blocked !== null || held.length > 0);
   if (!mayKeepLeftovers) assert.deepEqual(stored, held, `${key} keeps what is done`);
   if (state.blocked !== null) {

@@ -5,7 +5,7 @@ export type KilledTask = Readonly<{
   pubsub: string;
   subscription: string;
   file: string;
-  /** The sequence number that kills the process, in each stream whose key starts with `KILLER`. */
+  /** The handler kills its process when it receives this sequence number in a stream whose key starts with `KILLER`. */
   number: number;
   maxAttempts: number;
   sweepEveryMs: number;

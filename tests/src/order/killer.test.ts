@@ -2,8 +2,8 @@
  * Tests messages whose handler always kills its process, with real processes and the local servers.
  *
  * A message is redelivered only after the lease has expired and a sweep has run, so no delivery sees the dead process's
- * lease. Attempts must still be counted. Each stream must block at the attempt limit on its killing message. No other
- * message may block, however many killing messages run concurrently.
+ * lease. Attempts must still be counted. A message that kills its process must block its stream at the attempt limit.
+ * No other message may block a stream, however many process-killing messages run concurrently.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, fork } from 'node:child_process';
@@ -25,7 +25,10 @@ import { CONSUMER, type KilledTask, KILLER, type StartedLine } from './killed-ta
 
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
-/** One stream of each kind by default, because each crash needs a process start. `npm test -- --lane kills` uses 8. */
+/**
+ * The number of crashing streams, and also of healthy streams. The default is 1, because each crash needs a process
+ * start. `npm test -- --lane kills` uses 8.
+ */
 const STREAMS = process.env['TEST_KILLS'] === undefined ? 1 : 8;
 const MESSAGES = 20;
 const NUMBER = 7;
@@ -33,7 +36,10 @@ const MAX_ATTEMPTS = 3;
 const SWEEP_EVERY_MS = 2_000;
 /** Shortens the 10 s ack deadline to 5 s, which is longer than the 2 s lease plus the next sweep. */
 const SPEED = 2;
-/** A process starts killing messages one at a time. Each crash takes a lease, a sweep and a process start. */
+/**
+ * The test's time limit. A process runs the messages that crash it one at a time, and recovery from each crash needs a
+ * lease expiry, a sweep and a process start.
+ */
 const LIMIT_MS = Math.max(240_000, STREAMS * 150_000);
 const SUBSCRIPTION = 'projects/demo-project/subscriptions/orders';
 const MODULE = new URL('./pubsub-killer.ts', import.meta.url);
@@ -55,7 +61,8 @@ for (const native of [false, true]) {
         const attempts = stream?.attempts ?? 0;
         const isCounted = STREAMS === 1 ? attempts === MAX_ATTEMPTS : attempts >= MAX_ATTEMPTS;
         assert.ok(isCounted, `${attempts} attempts of ${key}`);
-        // A crash counts for every stream that the process had leased, even if another message caused it.
+        // A crash counts as an attempt in every stream that the process had leased, even if another stream's message
+        // caused the crash.
         const started = numbers.filter((number) => number === NUMBER).length;
         const fewest = STREAMS === 1 ? MAX_ATTEMPTS : 1;
         assert.ok(started >= fewest && started <= MAX_ATTEMPTS, `${started} starts of ${key}`);
@@ -65,7 +72,8 @@ for (const native of [false, true]) {
         assert.deepEqual(firsts, upTo(MESSAGES), `${key} ran whole and in order`);
       }
     }
-    // A crash counts for the running messages, and only killing messages were running.
+    // Each crash uses an attempt of the messages that were running, and only process-killing messages were running. So
+    // the attempt limit bounds the number of crashes.
     assert.ok(deaths <= MAX_ATTEMPTS * STREAMS, `${deaths} deaths`);
   });
 }
@@ -156,7 +164,8 @@ async function runKillers(native: boolean): Promise<
       streams = await look();
       const isEnd = [...streams].every(([key, stream]) => isAtEnd(key, stream));
       const { outstanding, backlog } = pubsubServer.stats();
-      // The last acks follow the last commit, and a crashed process's outstanding messages are redelivered.
+      // Also waits for the subscription to be empty. The last acks are sent after the last commit, and Pub/Sub
+      // redelivers a crashed process's outstanding messages.
       if ((isEnd && outstanding + backlog === 0) || blockedInnocents(streams).length > 0) break;
     }
     isOver = true;

@@ -1,4 +1,7 @@
-/** Tests P16 with several process-killing messages at once, and the mutants that the schedules must detect. */
+/**
+ * Tests rule P16 of tests/RULES.md with several messages that kill their process. Also checks that the random schedules
+ * detect each mutant.
+ */
 import { type Permits, createPermits } from '#shared/order/permits.ts';
 import { catchMutants } from '../engine/catch-mutants.ts';
 import { asBuilt, type Invariant, play, schedules, type Way } from './killers.ts';

@@ -26,7 +26,10 @@ export type Schedule = Readonly<{
   killers: number;
   innocents: number;
   numbers: number;
-  /** The sequence number that kills in each killer stream. Capped at `numbers`. */
+  /**
+   * The sequence number of the message that crashes its process, in each stream whose key starts with "killer". Capped
+   * at `numbers`.
+   */
   killing: number;
   maxAttempts: number;
   spreadMs: number;
@@ -44,11 +47,11 @@ export const schedules: fc.Arbitrary<Schedule> = fc.record({
 });
 
 export type Invariant =
-  /** Only a killer blocks its stream. */
+  /** Only a message that crashes its process may block its stream. */
   | 'innocent'
-  /** A killer starts at most `maxAttempts` times, and then blocks its stream. */
+  /** A message that crashes its process starts at most `maxAttempts` times, and then blocks its stream. */
   | 'starts'
-  /** No other handler runs in a process during a suspect's last attempt. */
+  /** No other handler runs in a process during the last attempt of a message that is suspected of a crash. */
   | 'alone'
   /** Every stream completes or blocks, and every message is acknowledged. */
   | 'end';
@@ -63,7 +66,10 @@ export const asBuilt: Way = createPermits;
 const SWEEP_EVERY_MS = 10_000;
 const LEASE_MS = 12_000;
 const ACK_DEADLINE_MS = 30_000;
-/** Each crash takes a lease, a sweep and a process start. Each killer causes at most five crashes. */
+/**
+ * The simulation's time limit. Recovery from each crash needs a lease expiry, a sweep and a process start. One message
+ * causes at most five crashes.
+ */
 const LIMIT_MS = 7_200_000;
 
 export async function play(way: Way, schedule: Schedule): Promise<readonly Violation[]> {

@@ -136,7 +136,8 @@ test('mutant: a stream stalls if a duplicate delivery does not trigger its due h
     for (const number of [1, 3]) await deliver(number);
     const { version, state } = await store.read(REF);
     assert.ok(state !== undefined);
-    // The state that a batch leaves when it runs out of time.
+    // Writes the stream state that a batch leaves if it runs out of time: the next held message is due, but nothing
+    // runs it.
     const patch = {
       commit: 'left',
       last: 2,

@@ -97,7 +97,7 @@ export const leaseWithoutVisit: Mutation = writing(({ patch, ...rest }) => ({
   patch: patch.lease ? { ...patch, readyAt: null } : patch,
 }));
 
-/** Releases a stream as if it had no held messages. */
+/** Releases a stream's lease as if the stream had no held messages. */
 export const blindRelease: Mutation = writing(({ patch, ...rest }) => ({
   ...rest,
   patch:
@@ -140,14 +140,17 @@ export const ackWithoutCommit: Mutation = {
       : outcome,
 };
 
-/** Lets deliveries start failed and suspect messages, which only a sweep or wake-up may do. */
+/**
+ * Lets a delivery start a message that has failed or is suspected of a crash. Normally only a sweep or wake-up may
+ * start such a message.
+ */
 export const withoutRuleOfFailedNumbers: Mutation = reading((state) => ({
   ...state,
   attempts: 0,
   suspectsTo: 0,
 }));
 
-/** Does not treat the messages of a crashed batch as suspects. */
+/** Forgets that the messages of a crashed batch are suspected of causing the crash. */
 export const suspectsAreForgotten: Mutation = reading((state) => ({ ...state, suspectsTo: 0 }));
 
 /** Counts a claim that is in progress elsewhere as a failure of the message. */
@@ -160,7 +163,9 @@ export const countsElsewhere: Mutation = {
   },
 };
 
-/** A fast hold does not mark its messages, so stale copies are not recognized. */
+/**
+ * Omits the `unchecked` marker from messages stored by a fast hold, so copies of completed messages are not recognized.
+ */
 export const unmarkedHold: Mutation = {
   store: (store) => ({
     ...store,
@@ -189,7 +194,7 @@ export const rejectedHoldIgnored: Mutation = {
   store: (store) => ({ ...store, hold: async (ref, hold) => (await store.hold?.(ref, hold)) !== undefined }),
 };
 
-/** After a fast hold, the process uses its earlier read of the stream document. */
+/** Returns the previous, outdated stream document from the first read after a fast hold. */
 export const holdWithoutRead: Mutation = {
   store(store) {
     const latest = new Map<string, StreamDocument>();
@@ -209,7 +214,7 @@ export const holdWithoutRead: Mutation = {
   },
 };
 
-/** Removing a stale held copy does not lower the held count. */
+/** Does not lower the held count when a held copy of a completed message is removed. */
 export const leftoverStaysCounted: Mutation = writing(({ patch, ...rest }) => {
   const isRemoval = rest.remove?.length && Object.keys(patch).join() === 'commit,held';
   return { ...rest, patch: isRemoval ? { commit: patch.commit } : patch };

@@ -49,7 +49,8 @@ test('a message from before the consumer joined the stream is dead-lettered as L
 
 test('a stream skips gaps from before its consumer joined, and waits for later gaps', async () => {
   const { clock, runs, state, worker } = bench({ start: at(12), gap: GAP });
-  // Message 10 was published before the subscription existed. Message 12 is certain to arrive.
+  // Message 10 never arrives, because it was published before the subscription existed. Message 12 is certain to
+  // arrive, so the stream must wait for it.
   for (const number of [9, 11, 13]) await worker().deliver(number);
   for (let minutes = 0; minutes < 60; minutes += 5) {
     await clock.advance(FIVE_MINUTES);

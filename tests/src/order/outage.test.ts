@@ -1,4 +1,7 @@
-/** Tests a store outage that outlasts a cycle's retries, and the recovery of the same process. */
+/**
+ * Tests a store outage that lasts longer than the worker retries its store calls. The same process must recover
+ * afterwards.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '#shared/core/clock.ts';
@@ -56,7 +59,8 @@ test('W11: a lease that is confirmed only after its sweep has ended is released 
   });
   assert.equal((await clock.until(sweep())).failed, 1);
   assert.equal(kindOf(await clock.until(deliver(2))), 'ack held');
-  // A Cloud Function instance may be frozen from this point on.
+  // The lease must be released by now, because a Cloud Function instance may be frozen once its deliveries have
+  // returned.
   assert.deepEqual([runs, state().lease], [['1:a'], null]);
   await clock.until(sweep());
   assert.deepEqual(runs, ['1:a', '1:a', '2:a']);

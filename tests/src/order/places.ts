@@ -1,9 +1,9 @@
 /**
- * The crash points of ordered delivery, read from its source files. A crash point is a line that awaits the store, the
- * payload store, the outbox, the dead-letter topic or the handler.
+ * Finds the crash points of ordered delivery by scanning its source files. A crash point is a line that awaits the
+ * store, the payload store, the outbox, the dead-letter topic or the handler.
  *
- * Every other await waits for one of these or for a timer. A crash during a timer is equivalent to a crash before the
- * next request.
+ * Every other `await` waits indirectly for such a request, or for a timer. A crash during a timer is equivalent to a
+ * crash before the next request.
  */
 import { readdirSync } from 'node:fs';
 import { callerIn, matchesIn } from '../engine/places.ts';
@@ -13,17 +13,21 @@ import type { Request } from './faulty-store.ts';
 export const HANDLER = 'the handler';
 /** The crash point where the consumer or an operator publishes a dead letter. */
 export const DEAD_LETTER = 'the dead letter';
-/** The Publish request of a forwarding handler. */
+/** The crash point at a forwarding handler's Publish request. */
 export const PUBLISH = 'the publish';
 /**
- * Rare requests: a count that only feeds metrics, and a transaction after repeated conflicts, which has its own test.
+ * Matches the rare requests that the simulation need not reach. The sweep's count only feeds metrics. The transaction
+ * that follows repeated conflicts has its own test.
  */
 const SELDOM = /^sweep:\d+ count$|^decided-commit:\d+ transact$/;
-/** The reads inside that transaction. The same reads outside a transaction are separate crash points. */
+/**
+ * Matches the reads inside the transaction that follows repeated conflicts. The same reads outside a transaction are
+ * separate crash points.
+ */
 const IN_SELDOM = /^decided-commit:\d+ (read|held)$/;
 
 const FOLDER = new URL('../../../shared/src/order/', import.meta.url);
-/** Excludes store adapters and tests. */
+/** Matches the files that are not scanned: store adapters and tests. */
 const OTHERS = /\.test\.ts$|^(?:memory|firestore)/;
 const SOURCE = /\/shared\/src\/order\/([a-z-]+)\.ts$/;
 const REQUEST =
@@ -38,7 +42,7 @@ export function everyPlace(): readonly string[] {
   return [HANDLER, DEAD_LETTER, PUBLISH, ...found.filter((place) => !SELDOM.test(place))];
 }
 
-/** Whether the search may omit this crash point, because the same request is also made elsewhere. */
+/** Whether the random simulation need not reach this crash point, because the same request is also made elsewhere. */
 export const isSeldom = (place: string): boolean => SELDOM.test(place) || IN_SELDOM.test(place);
 
 /** Returns the crash point of the current request. Slow, because it captures a stack trace. */

@@ -33,9 +33,12 @@ type Given = Readonly<{
   isFresh?: boolean;
   /** The sequence numbers of deliveries that have run under this worker's lease. */
   ran?: readonly number[];
-  /** Whether the batch of `ran` is still running. If so, the waiting deliveries are two seconds old. */
+  /**
+   * Whether the batch that contains the `ran` deliveries is still running. If so, the waiting deliveries are two
+   * seconds old.
+   */
   isRunning?: boolean;
-  /** The visit's permit. */
+  /** The permit that the sweep's visit holds. It determines whether a message suspected of a crash may start. */
   permit?: Permit;
   /** How long the deliveries have waited for another stream's exclusive run. */
   closedForMs?: number;

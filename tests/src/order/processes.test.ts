@@ -178,7 +178,7 @@ test('P16: a crashing message in a batch starts only maxAttempts times, and earl
   assert.equal(heldNumbers().includes(7), true);
 });
 
-/** Wraps a store so that its calls hang between `silence` and `heal`. */
+/** Wraps a store so that its calls hang after `silence()` is called and until `heal()` is called. */
 function silenced(): Readonly<{ wrap(store: Store): Store; silence(): void; heal(): void }> {
   let isSilent = false;
   const guarded =

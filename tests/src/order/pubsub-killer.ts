@@ -1,7 +1,7 @@
 /**
  * A consumer process that pulls messages in order and sweeps. It kills itself with SIGKILL when its handler receives
- * the killing sequence number. It logs each start to a file first. killer.test.ts starts the process, and it exits with
- * its parent.
+ * the sequence number `task.number` in a stream whose key starts with `KILLER`. It logs each handler start to a file
+ * first. killer.test.ts starts the process, and it exits with its parent.
  */
 import { appendFileSync } from 'node:fs';
 import { Firestore } from '@google-cloud/firestore';

@@ -59,7 +59,10 @@ const handler: Handler = async ({ attributes, data }, { deadline, fencingToken =
   return ack();
 };
 
-/** Wraps the store to log fast holds and takeovers. A takeover is a commit that records suspects. */
+/**
+ * Wraps the store to log fast holds and lease takeovers. A commit is a takeover if it marks messages as suspected of a
+ * crash.
+ */
 function notingTakeovers(inner: StreamStore & StreamAdmin): StreamStore & StreamAdmin {
   const noteOf = ({ patch }: StreamChange): void => {
     if (patch.suspectsTo !== undefined) note({ what: 'takeover', worker: task.name });

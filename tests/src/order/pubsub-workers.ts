@@ -49,14 +49,17 @@ const KEYS = 8;
 const SPEED = 4;
 /** The maximum delay between a publisher's orders, so that consumers keep up on two cores. */
 const PUBLISHER_PAUSE_MS = 40;
-/** Each kill waits for this many new orders, for at most `PUBLISH_TIMEOUT_MS`. */
+/** Before each kill, the test waits until this many new orders are committed. It waits for at most `PUBLISH_MS`. */
 const ORDERS_PER_KILL = 4;
 const PUBLISH_MS = 60_000;
 const DRAIN_MS = 120_000;
-/** A consumer is killed after this time even if it has not started a long run. */
+/** The maximum wait for a consumer to start a long handler call. After this time, the consumer is killed anyway. */
 const RUN_MS = 60_000;
 
-/** Uses only the loopback interface, and ends every process that it starts. */
+/**
+ * Runs publishers and consumers and kills `kills` of them. Uses only the loopback interface, and ends every process
+ * that it starts.
+ */
 export async function killWorkers(kills: number): Promise<KillReport> {
   const directory = await mkdtemp(join(tmpdir(), 'order-kills-'));
   const file = join(directory, 'lines');
@@ -111,7 +114,7 @@ export async function killWorkers(kills: number): Promise<KillReport> {
 }
 
 /**
- * Performs the kills. Then stops the publishers after they have committed enough orders, and leaves the consumers
+ * Kills `kills` processes. Then stops the publishers after they have committed enough orders, and leaves the consumers
  * running.
  */
 async function killing(
@@ -132,7 +135,7 @@ async function killing(
   for (const role of ROLES) {
     workers[role] = Array.from({ length: WORKERS_OF_A_ROLE }, () => start(role));
   }
-  // The roles alternate, so that even a few kills cover both.
+  // Publishers and consumers are killed alternately, so that even a few kills cover both roles.
   const first = Math.random() < 0.5 ? 0 : 1;
   for (let kill = 0; kill < kills; kill += 1) {
     const role = (kill + first) % 2 === 0 ? 'publisher' : 'consumer';

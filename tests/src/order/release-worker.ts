@@ -16,12 +16,12 @@ export type ReleaseTask = Readonly<{
   orderModule: string;
   storeModule: string;
   options: StreamOptions;
-  /** The process kills itself between this fast hold and the read after it. */
+  /** The process kills itself right after its nth fast hold, before it rereads the stream. This field is n. */
   diesAtHold: number | undefined;
   port: number;
   file: string;
 }>;
-/** Without a number, the process sweeps. */
+/** Asks the process to deliver a message, or to sweep if `number` is undefined. */
 export type ReleaseRequest = Readonly<{ id: number; key: string; number: number | undefined }>;
 export type ReleaseReply = Readonly<{ id: number; outcome: string }>;
 

@@ -87,7 +87,10 @@ async function runsOf(key: string): Promise<Readonly<{ numbers: number[]; pids: 
   return { numbers: runs.map((run) => Number(run[1])), pids: new Set(runs.map((run) => Number(run[2]))) };
 }
 
-/** Delivers every third number twice, and redelivers through the next process. Returns the outcomes other than ack. */
+/**
+ * Delivers one stream through several processes. Every third message is delivered twice, and each redelivery goes to
+ * the next process. Returns all outcomes other than ack.
+ */
 async function share(key: string, consumers: readonly Consumer[]): Promise<readonly string[]> {
   const numbers = Array.from({ length: MESSAGES }, (_, index) => index + 1);
   const failures: string[] = [];
@@ -145,7 +148,8 @@ test(
 test('no message is lost or repeated if processes are killed after a fast hold', LIMIT, async (context) => {
   const doomed = await Promise.all([1, 1, 2, 2].map((holds) => startNew(true, holds)));
   assert.deepEqual(new Set(await share('kills', [fast, ...doomed, otherFast])), new Set(['killed']));
-  // The number of processes that reach their hold depends on timing. The assertion above requires at least one.
+  // Timing determines how many processes reach the fast hold at which they kill themselves. The assertion above
+  // requires at least one.
   const ends = await Promise.all(doomed.map((one) => one.send('kills')));
   context.diagnostic(`${ends.filter((outcome) => outcome === 'killed').length} processes were killed`);
 });

@@ -25,7 +25,8 @@ test('P1: a message that fails while its duplicate waits is held once', async ()
 
 test('P2: of two contents for one sequence number, the content that is stored first wins', async () => {
   const { clock, worker, runs, heldNumbers } = bench();
-  // This commit is delayed. Meanwhile another process holds the content that this process would have rejected.
+  // This process's first commit is delayed. Meanwhile another process stores content "b", which this process would have
+  // rejected as a conflict.
   const late = worker({ faults: { 'commit 1': { kind: 'none', beforeMs: 5_000 } } });
   const [first, second] = [late.deliver(2), late.deliver(2, { content: 'b' })];
   await clock.advance(1_000);

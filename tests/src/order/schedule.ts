@@ -56,11 +56,13 @@ export const CONSUMER = 'simulated';
 export const SOURCE = 'sub';
 export const refOf = (key: string): StreamRef => ({ consumer: CONSUMER, source: SOURCE, key });
 /**
- * Higher than the counted failures of any message that eventually succeeds. It fails at most five times, and only the
- * last three count.
+ * The attempt limit. It is high enough for every message that eventually succeeds: such a message fails at most five
+ * times, and only its last three failures count as attempts.
  */
 export const MAX_ATTEMPTS = 4;
-/** Shared by all deliveries, because each new error would capture a stack trace. */
+/**
+ * The abort reason for expired deliveries. All deliveries share it, because each new error would capture a stack trace.
+ */
 const OVER = new Error('the time of the delivery is over');
 export function contextFor(clock: VirtualClock, limitMs: number, consumer = CONSUMER): Context {
   const controller = new AbortController();

@@ -70,13 +70,14 @@ async function search(): Promise<Found> {
   return { crashes, faults, repeats };
 }
 
-// The search runs before the first test. After that, node:test tracks every promise, which takes a third of the time.
+// The random schedules run before the first test starts. Inside a test, node:test tracks every promise, which takes a
+// third of the run time.
 const [found] = await Promise.allSettled([search()]);
 
 test('the ordering invariants hold in random schedules with crashes, poison, gaps and counter resets', () => {
   if (found.status === 'rejected') throw found.reason;
   const { faults, repeats } = found.value;
-  // A search without a fault or a repeat would prove nothing.
+  // The schedules would prove nothing unless they included faults and repeated messages.
   assert.ok(faults > RUNS, `only ${faults} faults in ${RUNS} schedules`);
   assert.ok(repeats > 0, 'no schedule repeated a number');
 });
@@ -87,7 +88,8 @@ test('the deep search crashes processes often at every crash point of the orderi
   const { crashes } = found.value;
   const counts = places.map((place) => [`at ${place}`, crashes.of(place)] as const);
   diedEverywhere(context, counts, true);
-  // A crash point that the source scan misses would never be targeted.
+  // Checks that the scan of the source files found every crash point, because the schedules never target an unlisted
+  // point.
   const unknown = crashes.places().filter((place) => !places.includes(place) && !isSeldom(place));
   assert.deepEqual(unknown, []);
 });

@@ -82,7 +82,8 @@ test('a sweep stops at its deadline or abort, and the next sweep continues with 
     await bed.clock.until(bed.sweep({ ...context, signal: over.signal }));
     const first = visited.length;
     assert.ok(first >= 8 && first < 40, `${end}: ${first}`);
-    // No stream is completed, so only the saved cursor keeps the next sweep from visiting the same streams again.
+    // The fake visits leave every stream due. Only the saved cursor keeps the next sweep from visiting the same streams
+    // again.
     await bed.clock.until(bed.sweep(bed.context(200_000)));
     assert.deepEqual(new Set(visited.slice(0, 200)).size, 200, end);
   }
@@ -100,7 +101,7 @@ test('a sweep counts and logs a failed stream visit and continues with the other
     bed.lines.map(({ level, sequenceKey, code }) => [level, sequenceKey, code]),
     [
       ['warn', identifierHash('k1'), 'STORE_UNAVAILABLE'],
-      // These visits change nothing, so the oldest stream is still overdue.
+      // The fake visits do not change the streams, so the sweep also reports the oldest stream as overdue.
       ['error', identifierHash('k0'), undefined],
     ],
   );

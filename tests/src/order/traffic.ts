@@ -17,18 +17,24 @@ type Fate = 'permanent' | 'retry' | 'kills';
 
 export type Traffic = Readonly<{
   sent: readonly Sent[];
-  /** Messages that got a sequence number but were never published. At most an outbox has them. */
+  /** Messages that got a sequence number but were never published. They can only be recovered from an outbox. */
   dropped: readonly Sent[];
-  /** The remaining failures of each content before it succeeds. */
+  /** Maps a message's content to the number of times that its handler will still fail before it succeeds. */
   failuresLeft: Map<string, number>;
-  /** The contents that always fail, by returning a dead letter, returning retry or crashing the process. */
+  /**
+   * The messages that always fail, keyed by content. The handler returns a dead letter, returns retry or crashes the
+   * process.
+   */
   fatal: Map<string, Fate>;
 }>;
 
 export type TrafficPlan = Readonly<{
   keys: number;
   numbers: number;
-  /** This field and the next four are fractions of all sequence numbers. */
+  /**
+   * The fraction of sequence numbers that are duplicated. The next four fields are also fractions of all sequence
+   * numbers.
+   */
   duplicates: number;
   conflicts: number;
   failing: number;
@@ -75,7 +81,7 @@ export const messageOf = (sent: Sent): Message => ({
   id: sent.id,
   data: Buffer.from(sent.content),
   attributes: {
-    // Every copy of a content has the same dedupId.
+    // Messages with the same content have the same dedupId.
     dedupId: sent.content,
     sequence: String(sent.number),
     sequenceKey: sent.key,

@@ -49,7 +49,10 @@ test("after a crash, one stream's failing commit does not keep other interrupted
   assert.deepEqual([result?.failed, result?.done], [1, 1]);
 });
 
-/** Makes message 1 of each stream a suspect, so that it must wait for its turn to run. */
+/**
+ * Crashes a process during message 1 of each stream. These messages are then suspected of the crash and must run one at
+ * a time.
+ */
 async function suspects(made: Bench, keys: readonly string[]): Promise<void> {
   for (const key of keys) {
     void made.worker({ faults: { 'commit 1': { kind: 'crash', when: 'after' } } }).deliver(1, { key });

@@ -75,7 +75,7 @@ test("P5: a sweep releases a crashed process's stream that has no held messages"
   await clock.advance(2_000);
   assert.deepEqual(await worker().sweep(), { ...nothing, isWhole: true, due: 1, done: 1, failed: 0 });
   assert.deepEqual([state().lease, state().readyAt, state().attempts], [null, null, 1]);
-  // The message is a suspect, so its redelivery is held and a sweep runs it.
+  // The message is suspected of the crash, so its redelivery is held and a sweep runs it.
   assert.equal((await worker().deliver(1)).kind, 'ack');
   await clock.advance(2_000);
   await worker().sweep();

@@ -1,8 +1,8 @@
 /**
  * Wraps a store to check these invariants after each commit:
- * - The stream document's count matches the held messages.
- * - No message up to `last` is held, except by a fast hold that arrived after its message had passed.
- * - A visit, a recorded gap or an operator will find every held message.
+ * - The stream document's held count matches the held messages.
+ * - No message up to `last` is held, unless a fast hold stored it after the stream had passed its sequence number.
+ * - Every held message can be found through a scheduled visit, a recorded gap or an operator.
  * - The attempts do not exceed handler failures plus takeovers, plus one for a message in a crashed batch.
  */
 import type { MemoryStreams } from '#shared/order/memory.ts';

@@ -20,8 +20,8 @@ const SCHEDULES = Number(process.env['TEST_SCHEDULES'] ?? 200);
 const SEED = Number(process.env['TEST_SEED'] ?? 20_260_101);
 
 /**
- * The claim lease is longer than the stream lease, as in production. It must outlast a handler that ignores its abort
- * signal (at most 40 s here), or a second handler could start.
+ * Adds deduplication to the simulated handler. Its claim lease is longer than the stream lease, as in production. The
+ * claim must outlast a handler that ignores its abort signal (at most 40 s here), or a second handler could start.
  */
 const once = (): Mutation => {
   let claims: ReturnType<typeof memoryClaims> | undefined;

@@ -26,7 +26,8 @@ const die = (): never => {
 const [host = '', port] = task.firestore.split(':');
 const firestore = new Firestore({ projectId: 'test-project', host, port: Number(port), ssl: false });
 const store = firestoreOutbox(firestore, { rows: task.rows, streams: task.streams });
-// The writer has a relay for the fast path, so it holds the leases of its rows.
+// This writer has its own relay, which publishes right after the commit. The writer therefore holds the leases of the
+// rows that it adds.
 const publisher = { publish: async () => die() };
 const box = outbox(store, { relay: relay(store, publisher, { log: silent }) });
 
