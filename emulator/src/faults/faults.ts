@@ -18,13 +18,19 @@ import {
 } from './plan.ts';
 import { createFaultLog, type FaultRecord } from './record.ts';
 
-/** The fault for one call. `rule` and `n` are absent if the attached caller's `onCall` chose it. */
+/**
+ * The fault to inject into one call. `rule` (the rule's index) and `n` (the call's number) are absent if the fault came
+ * from the attached caller's `onCall` hook instead of a rule.
+ */
 export type Fault = Readonly<{ action: Action; rule?: number; n?: number }>;
 
 /** The operations that a server provides for fault injection. */
 export type FaultTarget = Readonly<{
   clock: Clock;
-  /** Resolves when the service is down and its state has changed. With `downMs: 0`, resolves when it is up again. */
+  /**
+   * Restarts the service, and resolves when it is down and its state has been kept or discarded. With `downMs: 0`,
+   * resolves when the service is up again.
+   */
   restart(spec: RestartSpec): Promise<void>;
   /** Ends an outage early, and resolves when the service is listening. */
   up(): Promise<void>;
@@ -46,7 +52,7 @@ export type Faults = Readonly<{
    * names the field and changes nothing.
    */
   set(plan: unknown): void;
-  /** Removes rules, counts and records. */
+  /** Removes the plan's rules, and clears the call counts and the fault log. */
   clear(): void;
   plan(): Plan;
   /** How often each rule has fired, in the order of the plan. */
@@ -70,7 +76,7 @@ export type Faults = Readonly<{
   concern(service: Service, method: string, resource?: string): boolean;
   /** For the servers. Counts the call and returns its fault. The first rule that fires wins. */
   decide(service: Service, method: string, resource: string, options?: DecideOptions): Fault | undefined;
-  /** For the servers. Performs a restart that was already decided and recorded. It never rejects. */
+  /** For the servers. Performs a restart that `decide` has already returned and logged. It never rejects. */
   restartDecided(service: Service, spec: RestartSpec): Promise<void>;
   /** For the servers. Registers a service's server, and returns a function that unregisters it. */
   attach(service: Service, target: FaultTarget): () => void;

@@ -16,7 +16,10 @@ import { SERVICES } from './plan.ts';
 const DEFAULT_RECORD_LIMIT = 1_000;
 const MAX_RECORD_LIMIT = 100_000;
 
-/** `query` excludes the question mark. Returns undefined for paths other than the fault routes. Never rejects. */
+/**
+ * Handles a request to a fault route, or returns undefined for any other path. `query` is the query string without its
+ * question mark. The promise never rejects.
+ */
 export function handleFaultRequest(
   faults: Faults,
   method: string,
@@ -100,7 +103,8 @@ function integerParameter(
 }
 
 /**
- * Parses the body like a file, because a plan is usually a file sent with curl. Throws a PlanError if it is invalid.
+ * Parses a request body by the same rules as a JSON file, because a plan is usually a file sent with curl. Throws a
+ * PlanError if the body is invalid.
  */
 export function parsePlanBody(body: Buffer): unknown {
   try {

@@ -1,4 +1,7 @@
-/** The errors that injected faults return. Each one names its origin, so that it is not mistaken for a real failure. */
+/**
+ * The errors that injected faults return. Each message says that fault injection caused it, so that it is not mistaken
+ * for a real failure.
+ */
 import { status } from '@grpc/grpc-js';
 import { StatusError } from '../edge/status.ts';
 import type { Fault } from './faults.ts';

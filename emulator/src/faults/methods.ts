@@ -1,9 +1,12 @@
 /**
  * The methods that a fault rule can name, with each method's resource and supported actions.
  *
- * RPCs come from the descriptors, so a new RPC needs no entry here. `about` lists the request fields that may name the
- * resource, and the first string wins. The default is the field in the REST path. A rule can also name a server's own
- * work: `deliver` and `push` for a subscription, `dispatch` for a queue, and `trigger` for a collection.
+ * RPCs are read from the service descriptors, so a new RPC needs no entry here. A method's `about` lists the request
+ * fields that may name the resource, and the first field that holds a string is used. By default, `about` is the field
+ * in the RPC's REST path.
+ *
+ * A rule can also name work that a server starts itself: `deliver` and `push` for a subscription, `dispatch` for a
+ * queue, and `trigger` for a collection.
  */
 import { definitionOf, type Rpc } from '../edge/protos.ts';
 import { variablesOf } from '../edge/rest-routes.ts';

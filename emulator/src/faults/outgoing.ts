@@ -1,8 +1,9 @@
 /**
  * Injects faults into the HTTP requests that the servers send: pushes, task dispatches and trigger events.
  *
- * A delayed request does not count as in flight. Advancing the clock waits for requests in flight, so the delay would
- * otherwise never end. A duplicate is in flight until it gets a response, which is ignored.
+ * A delayed request does not count as in flight. If it did, its delay would never end, because the clock does not
+ * advance while requests are in flight. A duplicate request is in flight until its response arrives, and that response
+ * is ignored.
  */
 import type { Clock } from '../clock.ts';
 import type { Faults } from './faults.ts';
@@ -15,11 +16,15 @@ type SendRequest<Outcome> = (onOutcome: (outcome: Outcome) => void) => Abort;
 
 export type OutgoingFaults<Outcome> = Readonly<{
   /**
-   * Sends a request for `resource` through the fault plan. `onOutcome` is never called synchronously, and `send` must follow
-   * the same rule. Aborting a duplicated request aborts only the original.
+   * Sends a request for `resource`, applying any fault that the plan selects. `onOutcome` is never called
+   * synchronously, and the `send` callback must not report its result synchronously either. Aborting a duplicated
+   * request aborts only the original.
    */
   send(resource: string, send: SendRequest<Outcome>, onOutcome: (outcome: Outcome) => void): Abort;
-  /** Returns the correction to the caller's in-flight count: duplicates in flight minus delayed requests. */
+  /**
+   * Returns the number that the caller must add to its count of requests in flight: the duplicates in flight minus the
+   * delayed requests.
+   */
   beyond(): number;
   /** Cancels the delayed requests and the duplicates. */
   close(): void;

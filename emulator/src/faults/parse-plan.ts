@@ -137,7 +137,10 @@ function assertMethodSupports(
   rejectUnknownFields(fieldPath, fields, allowedFields);
 }
 
-/** `*` matches every RPC that supports the action and all its fields. Throws if there is no such RPC. */
+/**
+ * Throws unless at least one of the service's RPCs supports the action and all its fields. A rule with the method `*`
+ * applies only to such RPCs.
+ */
 function assertSomeRpcSupports(fieldPath: string, service: Service, type: ActionType, fields: Json): void {
   const allMethods = Object.entries(methodsOf(service));
   if (allMethods.some(([, method]) => isRpc(method) && supportsAllFields(method, type, fields))) return;

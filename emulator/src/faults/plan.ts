@@ -4,18 +4,30 @@ export const SERVICES = ['pubsub', 'firestore', 'tasks'] as const;
 export type Service = (typeof SERVICES)[number];
 
 /**
- * A fault to inject. An RPC's `delay` is in real time, like the client's deadline. Other durations use the stack's
- * clock.
+ * A fault to inject. The `delay` of an RPC is measured in real time, like the client's deadline. All other durations
+ * are measured on the local stack's clock.
  */
 export type Action =
-  /** Fails without doing the work. An RPC returns `code`. A push or dispatch gets `status`, or a broken connection. */
+  /**
+   * Fails the call without processing it. An RPC returns the gRPC status `code`. A push or task dispatch gets the HTTP
+   * `status`, or a broken connection if `status` is not set.
+   */
   | Readonly<{ type: 'fail'; code?: string; message?: string; status?: number }>
-  /** Does the work but loses the reply. An RPC returns `code`. A push or dispatch gets a broken connection. */
+  /**
+   * Processes the call but discards the reply. An RPC returns the gRPC status `code`. A push or task dispatch gets a
+   * broken connection.
+   */
   | Readonly<{ type: 'lose-reply'; code?: string }>
   | Readonly<{ type: 'delay'; ms: number }>
-  /** Destroys the connection before or after the work. For a stream, it does so after `afterMessages` responses. */
+  /**
+   * Destroys the connection before or after the call is processed. A stream's connection is destroyed after
+   * `afterMessages` responses.
+   */
   | Readonly<{ type: 'cut'; when?: 'before' | 'after'; afterMessages?: number }>
-  /** Kills the attached caller before or after the work, and then destroys the connection. */
+  /**
+   * Kills the client process registered with `attachCaller`, before or after the call is processed, and then destroys
+   * the connection.
+   */
   | Readonly<{ type: 'kill-caller'; when?: 'before' | 'after' }>
   | Readonly<{ type: 'drop-ack' }>
   | Readonly<{ type: 'duplicate' }>

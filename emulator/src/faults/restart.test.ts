@@ -8,7 +8,10 @@ import { manualClock } from '../manual-clock.ts';
 import { testServer, texts, until } from '../pubsub/test-server.ts';
 import { createFaults } from './index.ts';
 
-/** The kernel accepts or refuses a connection immediately, even if the process is busy. */
+/**
+ * Returns whether the port accepts connections. The kernel accepts or refuses them immediately, even if the server
+ * process is busy.
+ */
 const listens = (port: number): Promise<boolean> =>
   new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1');

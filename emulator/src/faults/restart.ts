@@ -14,17 +14,18 @@ import type { FaultTarget, Faults } from './faults.ts';
 import type { RestartSpec, Service } from './plan.ts';
 
 /**
- * A server's state. `capture` takes a snapshot whose long lists are iterators (large-json.ts), and they yield the same
- * data whenever they are read.
+ * Saves and restores a server's state. `capture` returns a snapshot in which long lists are iterators (see
+ * large-json.ts). The iterators yield the data as of the snapshot, however late they are read.
  *
- * `prepare` builds a saved state without changing the current one, and throws a one-line error for invalid input. It
- * returns a function that installs the state, which cannot fail and does no work per message, document or task.
- * Discarding that function leaves no timer behind.
+ * `prepare` rebuilds a saved state without changing the current state, and throws a one-line error for invalid input.
+ * It returns a function that installs the new state. That function cannot fail and does no work per message, document
+ * or task. If it is never called, no timer is left running.
  */
 export type ServerState = Readonly<{ capture(): object; prepare(savedState: unknown): Steps<() => void> }>;
 
 /**
- * The server's externally visible state. `detach` stops further restart faults, and a server that is down stays down.
+ * Saves and loads the state of a restartable server, even during an outage. After `detach`, restart faults no longer
+ * affect the server, and a server that is down stays down.
  */
 export type Restartable = ServerState &
   Readonly<{ save(): object; load(savedState: unknown): void; detach(): void }>;
@@ -94,7 +95,8 @@ export function makeRestartable(
       await newOutage.down;
       newOutage.isDown = true;
     },
-    // Without an outage, the server may still be down because its port was in use.
+    // Even if no simulated outage is active, the server may be down because its port was in use when it tried to listen
+    // again.
     up: () => (outage === undefined ? server.up() : endOutage(outage)),
   };
   const detachTarget = faults.attach(service, faultTarget);

@@ -25,7 +25,7 @@ type UnaryHandler = (call: UnaryCall, callback: sendUnaryData<unknown>) => void;
 type WritableCall = ServerWritableStream<unknown, unknown>;
 type DuplexCall = ServerDuplexStream<unknown, unknown>;
 
-/** Returns a reason if the real service never has this fault on such a call. */
+/** Returns a reason to skip the fault if it could never happen to such a call on the real service. */
 export type GetSkipReason = (action: Action, resource: string) => string | undefined;
 
 type MethodContext = Readonly<{
@@ -159,7 +159,10 @@ function wrapServerStreamHandler(
     });
 }
 
-/** The stream's resource is named in its first request, which reaches the handler after the fault is decided. */
+/**
+ * Adds fault injection to a bidirectional stream. The fault depends on the resource named in the first request, so that
+ * request is held back from the handler until the fault is chosen.
+ */
 function wrapDuplexHandler(context: MethodContext, originalHandler: UntypedHandleCall): UntypedHandleCall {
   const { faults, service, name, decide } = context;
   const handler = originalHandler as (call: DuplexCall) => void;

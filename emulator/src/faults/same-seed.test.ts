@@ -64,7 +64,10 @@ const decisions = (faults: Faults): readonly string[] =>
     )
     .toSorted();
 
-/** Runs `made` against a new server with the topics, their subscriptions and the plan. Returns the injected faults. */
+/**
+ * Starts a server with the test topics, their subscriptions and the fault plan, and calls `made` with its address.
+ * Returns the faults that were injected.
+ */
 async function decided(plan: object, made: (address: string) => Promise<void>): Promise<readonly string[]> {
   const faults = createFaults();
   const server = await startPubsub({ clock: systemClock(), faults });
@@ -92,8 +95,9 @@ async function decided(plan: object, made: (address: string) => Promise<void>): 
 }
 
 /**
- * A child process that uses Google's client. On request, it publishes to every topic in its own order, or pulls after
- * all processes have published. The client retries failed calls.
+ * The source of a child process that uses Google's client, which retries failed calls. On a `publish` message, it
+ * publishes to every topic, in an order that depends on the process. On a `pull` message, sent after all processes have
+ * published, it pulls from every subscription.
  */
 const PROCESS = `
   import { PubSub, v1 } from '@google-cloud/pubsub';

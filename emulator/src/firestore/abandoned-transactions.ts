@@ -1,7 +1,7 @@
 /**
- * Rolls back transactions whose client has disconnected. The real service frees their locks after 60 s of idleness,
- * which is too long when processes are killed on purpose during development. Here they end one second after their last
- * connection closes, which gives a live client time to continue on another connection.
+ * Rolls back transactions whose client has disconnected. The real service releases their locks after 60 s of
+ * inactivity, which is too long when developers kill processes on purpose. The emulator ends a transaction one second
+ * after its last connection closes. That second lets a running client continue on a new connection.
  */
 import type { Cancel, Clock } from '../clock.ts';
 

@@ -81,7 +81,7 @@ describe('aggregation queries return the count, sum and average of the matching 
     assert.deepEqual(await data(rows(), fields), { count: 4, sum: 6 });
     const both = { ...fields, net: AggregateField.sum('price.net') };
     assert.deepEqual(await data(rows(), both), { count: 3, sum: 3, net: 3.5 });
-    // The limit follows the field's order, which selects null and 1.5.
+    // The limit selects the first two documents in `price.net` order, whose values are null and 1.5.
     assert.deepEqual(await data(rows().limit(2), { sum: AggregateField.sum('price.net') }), { sum: 1.5 });
   });
 

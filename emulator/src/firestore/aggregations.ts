@@ -75,8 +75,9 @@ export function requireAggregatedFields(query: Query, aggregations: readonly Agg
 }
 
 /**
- * Orders the query like the real service's index, which has the aggregated fields before the name. A limit and an
- * offset apply in that order. Use it only for a query that does not order by name explicitly.
+ * Sorts the query by the aggregated fields before the document name, as the real service's index does. This order
+ * determines which documents a limit or an offset selects. Use it only for a query that does not explicitly order by
+ * name.
  */
 export function inIndexOrder(query: Query, aggregatedFields: readonly FieldPath[]): Query {
   const { orders, start, end, limit, offset } = query;

@@ -16,7 +16,7 @@ export type WatchTarget = Readonly<{ documents: ReadonlySet<string> } | { scope:
 export type Watcher = Readonly<{
   /** Returns and clears the accumulated changes, keyed by full name. Undefined means that anything may have changed. */
   take(): ReadonlyMap<string, ChangedDocument> | undefined;
-  /** Returns whether there are changes to take. */
+  /** Returns whether any changes have accumulated since the last call to `take`. */
   isTouched(): boolean;
   end(): void;
 }>;
@@ -25,7 +25,10 @@ export type ChangeFeed = Readonly<{
   changed(changes: readonly Change[]): void;
   /** Reports that all documents were removed. */
   cleared(): void;
-  /** Calls `notify` asynchronously after a matching change. Watchers that share a `notify` function cause one call. */
+  /**
+   * Calls `notify` asynchronously after a matching change. If several watchers share one `notify` function, it is
+   * called only once.
+   */
   watch(watchTarget: WatchTarget, notify: () => void): Watcher;
   /** Distributes the pending changes to the watchers, so that `isTouched` reflects every commit so far. */
   settle(): void;
@@ -138,8 +141,9 @@ export function createChangeFeed(): ChangeFeed {
 }
 
 /**
- * Document names and collection paths cannot collide as keys: a full name starts with `projects/` and contains
- * `/documents/`, and a collection path has an odd number of segments.
+ * Returns the keys under which a watcher is registered: full document names, or a collection path. The two kinds cannot
+ * collide. A full name starts with `projects/` and contains `/documents/`, and a collection path has an odd number of
+ * segments.
  */
 function keysOf(watchTarget: WatchTarget): readonly string[] {
   if ('documents' in watchTarget) return [...watchTarget.documents];

@@ -6,7 +6,7 @@ import type { Microseconds } from './time.ts';
 export type DatabaseOptions = Readonly<{
   /** Called after each commit with its changes, but not for restored documents. It must not throw. */
   onWritten?: (changes: readonly Change[]) => void;
-  /** Commit times are later than this. Default: 0. */
+  /** A lower bound for commit times: every commit gets a later timestamp. Default: 0. */
   after?: Microseconds;
   /** Checks the index entries of each written document. By default, only the automatic indexes are checked. */
   checkEntries?: IndexEntryCheck;

@@ -63,8 +63,8 @@ export type Database = Readonly<{
   /** Returns the committed state, which is valid only until the next `await`. */
   current(): Readonly<{ view: View; readTime: Microseconds }>;
   /**
-   * The committed documents, for inspection only. Reading them takes no read time, so it does not affect the times of
-   * later commits.
+   * The committed documents, for inspection only. Reading them does not allocate a read timestamp, so it does not
+   * affect the timestamps of later commits.
    */
   committed: View & Pick<Documents, 'all' | 'countIn'>;
   feed: ChangeFeed;
@@ -74,8 +74,8 @@ export type Database = Readonly<{
   /** Like `clear`, but requests that wait for a lock fail with `error`. */
   end(error: Error): void;
   /**
-   * Loads saved documents into an unused database. The returned function activates it: later commits get times after
-   * `after`, and reads at earlier times are rejected.
+   * Loads saved documents into an unused database, and returns a function that activates the database. That function
+   * takes a timestamp, `after`. Commits then get later timestamps, and reads at earlier times are rejected.
    */
   restore(docs: readonly Doc[]): Steps<(after: Microseconds) => void>;
   /** Returns the latest timestamp that was issued. */
@@ -94,7 +94,10 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
   const locks = lockTable<QueryRange, Change>(clock, { overlap: rangesOverlap, alters: changeAltersResult });
   const openTransactions = transactions(clock, locks, store, timestampSource, changeHistory);
   const feed = createChangeFeed();
-  /** Queries that need the same index share one build, and therefore one time slice per event loop turn. */
+  /**
+   * The index builds in progress. Queries that need the same index share its build, so the index uses only one time
+   * slice per event loop turn.
+   */
   const indexBuilds = new Map<Index, Promise<void>>();
   let clearCount = 0;
 

@@ -11,7 +11,10 @@ import { type OpenSnapshot, versions } from './versions.ts';
 
 export type View = Readonly<{
   get(name: DocumentName): Doc | undefined;
-  /** The documents directly in one collection, or in a group (`groupPath`), in no particular order. */
+  /**
+   * Returns the documents of one collection, without its subcollections, in no particular order. Pass the result of
+   * `groupPath` to read a collection group.
+   */
   collection(path: string): Iterable<Doc>;
   /** Returns an index of the collection in this order, or undefined if the collection is small enough to scan. */
   ordered(path: string, orders: readonly Order[]): Index | undefined;
@@ -47,7 +50,7 @@ type CollectionGroup = { readonly members: Set<Collection>; readonly indexes: In
 export const groupPath = (collectionId: string): string => `/${collectionId}`;
 const groupPathOf = (name: DocumentName): string => groupPath(collectionIdOf(name));
 
-/** Smaller collections are scanned. */
+/** A collection with fewer documents than this is scanned instead of indexed. */
 const MIN_DOCS_TO_INDEX = 200;
 
 export function documents(): Documents {
@@ -138,7 +141,7 @@ const combineChanges = (
   },
 });
 
-/** The current view with the changes undone. */
+/** Returns a view of an earlier state: `currentView` with `changesToUndo` reverted. */
 function viewBefore(currentView: View, changesToUndo: ChangesToUndo): View {
   const isUnchanged = (doc: Doc): boolean => changesToUndo.changeOf(doc.name.full) === undefined;
   const oldVersionsIn = (path: string): readonly Doc[] =>
@@ -185,7 +188,7 @@ function viewBefore(currentView: View, changesToUndo: ChangesToUndo): View {
         [...changesToUndo.changes()].flatMap(({ before }) => before?.name.collection ?? []),
       );
       for (const path of currentView.collections()) {
-        // A collection that has only new documents did not exist at that time.
+        // Omits a collection whose documents were all created later, because it did not exist in the earlier state.
         if (Iterator.from(currentView.collection(path)).some(isUnchanged)) paths.add(path);
       }
       yield* paths;

@@ -1,4 +1,7 @@
-/** A document's position in a sort order. A query always orders by name last, so no two positions are equal. */
+/**
+ * Index entries, each of which gives a document's position in a sort order. A query always sorts by document name last,
+ * so no two positions are equal.
+ */
 import { type Doc, fieldOf } from './doc.ts';
 import { type FieldPath, isName } from './field-path.ts';
 import { compareNames, compareValues } from './order.ts';
@@ -7,20 +10,20 @@ import type { Value } from './values.ts';
 /** With `byElement`, the index has one entry per array element instead of one for the whole array. */
 export type Order = Readonly<{ path: FieldPath; sign: 1 | -1; byElement?: true }>;
 
-/** `keys` holds the values of all ordered fields before the name. */
+/** An index entry. `keys` holds the document's value for each sort field that precedes the document name. */
 export type Entry = Readonly<{ doc: Doc; keys: readonly Value[] }>;
 
 /** Returns undefined if the document lacks an ordered field, because it is then not in the index. */
 export function indexEntryOf(orders: readonly Order[], doc: Doc): Entry | undefined {
   const keys: Value[] = [];
   for (const { path } of orders) {
-    // Names are compared directly, and orders after the name have no effect.
+    // The document name needs no key, because it is compared directly. Sort fields after the name have no effect.
     if (isName(path)) break;
     const key = fieldOf(doc, path);
     if (key === undefined) return undefined;
     keys.push(key);
   }
-  // `slice` drops the 16 spare slots that a grown array reserves, because an index keeps one array per document.
+  // The index stores one array per document, so `slice` copies it to free the 16 unused slots that `push` reserved.
   return { doc, keys: keys.slice() };
 }
 

@@ -10,8 +10,8 @@ const OVERFLOW_SCALE_FACTOR = 2 ** 64;
 /** Follows IEEE 754 for infinities and NaN. The sum starts at zero, so it is never -0. */
 export function exactSum(values: readonly number[]): number {
   const sum = sumExactly(values);
-  // A non-finite sum of finite values may be an intermediate overflow. Scaling avoids it without a visible loss of
-  // precision.
+  // If the values are finite but their sum is not, an intermediate sum may have overflowed. Scaling the values down
+  // avoids that without a visible loss of precision.
   if (Number.isFinite(sum)) return 0 + sum;
   if (values.every(Number.isFinite))
     return sumExactly(values.map((value) => value / OVERFLOW_SCALE_FACTOR)) * OVERFLOW_SCALE_FACTOR;
@@ -48,7 +48,8 @@ function sumExactly(values: readonly number[]): number {
 }
 
 /**
- * Adds the parts from the largest down until an addition is inexact. That decides the result, except for an exact tie.
+ * Rounds the partial sums to one double. It adds them from largest to smallest until an addition has a rounding error.
+ * That sum is the result, unless it was rounded from exactly halfway between two doubles.
  */
 function roundPartials(parts: readonly number[]): number {
   let index = parts.length - 1;

@@ -9,8 +9,8 @@ import type { IndexPlan } from './index-plans.ts';
 export type WireExplain = Readonly<{ analyze: boolean }> | null | undefined;
 
 /**
- * `read` counts the documents that the query returned or its offset skipped. An aggregation is billed only for their
- * index entries.
+ * The statistics of one query run. `read` counts the documents that the query returned or skipped with its offset. An
+ * aggregation is billed for the index entries of those documents, not for the documents.
  */
 type ExecutionStats = Readonly<{
   resultsReturned: number;
@@ -68,7 +68,7 @@ const vectorProperties = ({ fields, path, dimension }: VectorIndex): string =>
 
 const formatIndexField = ({ path, kind }: IndexField): string => `${path} ${ORDER_LABELS[kind]}`;
 
-/** The real service writes numbers as strings here. */
+/** Converts an object to a protobuf Struct. Numbers become strings, as in the real service's explain output. */
 const toStruct = (values: object): object => ({
   fields: Object.fromEntries(
     Object.entries(values).map(([key, value]: [string, object | string | number]) => [

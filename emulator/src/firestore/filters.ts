@@ -22,7 +22,7 @@ export type Constraints = Readonly<{
   equalities: ReadonlyMap<string, Value>;
   /** Range limits on matching values. `side` is -1 for a lower bound and 1 for an upper bound. */
   bounds: readonly Readonly<{ path: string; value: Value; side: 1 | -1 }>[];
-  /** An array that must contain a value. */
+  /** The array field and the value of an array-contains condition. */
   element?: Readonly<{ path: FieldPath; value: Value }> | undefined;
 }>;
 
@@ -34,13 +34,13 @@ export type Filter = Constraints &
      * invalid filter may have millions of branches.
      */
     branches(): readonly Constraints[];
-    /** Whether the filter consists only of its bounds. */
+    /** True if the filter has only range conditions, so that `bounds` describes it completely. */
     isRange: boolean;
     /** The fields with an inequality filter. A query is implicitly ordered by them. */
     inequalities: readonly FieldPath[];
     /** How many alternatives the filter has in disjunctive normal form. */
     alternatives: number;
-    /** The maximum number of array-contains filters in any one alternative. */
+    /** The maximum number of array-contains filters in any one OR branch. */
     arrayFilters: number;
     /** All operators in the filter, for checking which combinations are allowed. */
     operators: readonly string[];
@@ -122,7 +122,7 @@ function checkOperand(wireValue: WireValue, op: string | number, path: FieldPath
   return value;
 }
 
-/** A list operand may contain arrays, although a stored array may not. */
+/** Validates a filter's operand. Unlike a stored array, a list operand may contain nested arrays. */
 function checkOperandShape(wireValue: WireValue, errorContext: string): Value {
   if (wireValue?.valueType !== 'arrayValue' || !('arrayValue' in wireValue))
     return checkValue(wireValue, errorContext);
@@ -154,15 +154,15 @@ function fieldFilter(path: FieldPath, predicate: FieldPredicate, operand: Value 
 const boundSideOf = (operator: string): 1 | -1 | undefined =>
   operator.startsWith('LESS') ? 1 : operator.startsWith('GREATER') ? -1 : undefined;
 
-/** `value` is the operand, or one of a list of alternatives. */
+/** Returns the index constraints for one field condition. `value` is the operand, or one element of a list operand. */
 function constraintsOf(field: FieldPath, operator: string, value: Value): Constraints {
   if (ARRAY_OPERATORS.has(operator)) return { ...UNCONSTRAINED, element: { path: field, value } };
   const path = formatFieldPath(field);
   const side = boundSideOf(operator);
   if (side !== undefined) return { ...UNCONSTRAINED, bounds: [{ path, value, side }] };
   if (operator !== 'EQUAL' && operator !== 'IN') return UNCONSTRAINED;
-  // Equality on the name also becomes a pair of bounds, because the name is an index's last field and is searched only
-  // by range.
+  // An equality filter on the document name also becomes a lower and an upper bound. The name is an index's last field,
+  // and that field is searched only by range.
   const bounds = isName(field) ? ([-1, 1] as const).map((end) => ({ path, value, side: end })) : [];
   return { equalities: new Map([[path, value]]), bounds };
 }

@@ -37,7 +37,7 @@ export function createHistory(): History {
   let versions: ReplacedVersion[] = [];
   let firstIndex = 0;
   let historyBytes = 0;
-  /** All changes later than this are kept. */
+  /** The history contains every change made after this time. */
   let completeSince: Microseconds = 0;
 
   function dropVersion(version: ReplacedVersion): void {

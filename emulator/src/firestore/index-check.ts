@@ -25,8 +25,9 @@ export type IndexOptions = Readonly<{
 }>;
 
 /**
- * Throws FAILED_PRECONDITION if the query is rejected. `aggregatedFields` lists the summed or averaged fields. The returned
- * function gives the real service's index plans for the query.
+ * Checks that the query's indexes are defined, and throws FAILED_PRECONDITION if it rejects the query.
+ * `aggregatedFields` lists the summed or averaged fields. Returns a function that lists the index plans that the real
+ * service would use.
  */
 export type IndexCheck = (
   query: Query,

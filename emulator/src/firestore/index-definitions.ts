@@ -23,8 +23,8 @@ export type IndexDefinitions = Readonly<{
   composites(collectionGroup: string, queryScope: QueryScope): readonly Index[];
   vectors(collectionGroup: string, queryScope: QueryScope): readonly VectorIndex[];
   /**
-   * Returns a field's single-field indexes: those of an override on the field, a parent or `*`, or otherwise the
-   * automatic ones.
+   * Returns a field's single-field indexes. They come from an override for the field, for a parent field or for `*`.
+   * Without an override, the field has the automatic indexes.
    */
   ofField(collectionGroup: string, path: FieldPath): readonly FieldIndex[];
 }>;
@@ -127,7 +127,10 @@ function parseComposite(
   return { key, index: { fields: nonVectorFields.slice(0, -1), nameOrder: lastField.kind } };
 }
 
-/** Drops `__name__`, because the real service inserts it before the vector field if it is omitted. */
+/**
+ * Builds a vector index from its fields. `__name__` is left out, because it is optional: the real service inserts it
+ * before the vector field.
+ */
 function vectorIndex(fields: readonly (IndexField | VectorField)[], location: string): VectorIndex {
   const lastField = fields.at(-1);
   const filterFields = fields.slice(0, -1).flatMap((field) => ('dimension' in field ? [] : [field]));

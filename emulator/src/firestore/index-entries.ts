@@ -19,15 +19,15 @@ export type IndexUsage = Readonly<{
 }>;
 
 /**
- * Longer values are truncated, including whole arrays and maps
+ * The maximum size of an indexed value. Longer values are truncated, including whole arrays and maps
  * (https://firebase.google.com/docs/firestore/quotas#indexes: "Maximum size of an indexed field value: 1500 bytes.
  * Field values over 1500 bytes are truncated"). Another page says that they are rejected
  * (https://docs.cloud.google.com/firestore/native/docs/understand-error-codes), but users do not observe that.
  */
 const MAX_INDEXED_BYTES = 1_500;
 /**
- * The maximum single-field entries across both scopes: ascending and descending per field, and array-contains per
- * element.
+ * Upper limits on single-field index entries. Each of the two query scopes can add an ascending and a descending entry
+ * per field, and an array-contains entry per array element.
  */
 const MAX_ENTRIES_PER_FIELD = 4;
 const MAX_ENTRIES_PER_ELEMENT = 2;
@@ -86,7 +86,8 @@ export function indexUsage(
   const addSingleFieldEntries = (nestedFields: Fields, parent: FieldPath, parentBytes: number): void => {
     for (const [key, value] of Object.entries(nestedFields)) {
       const path = [...parent, key];
-      // The extra byte is the preceding period or, for the first segment, a string's one byte of overhead.
+      // Each path segment takes one extra byte: the period before it or, for the first segment, the overhead of a
+      // string.
       const pathBytes = parentBytes + Buffer.byteLength(key) + 1;
       const fieldPaths = [path.join('.')];
       for (const { queryScope, kind } of definitions.ofField(collectionGroup, path)) {

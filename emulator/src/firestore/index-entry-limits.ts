@@ -34,9 +34,10 @@ const MAX_FIELD_LIST_LENGTH = 200;
  * A document up to this size cannot exceed the limits if it has only single-field indexes.
  *
  * A field takes at least two bytes and has up to four entries. An array element takes at least one byte (unless it is
- * empty) and has up to two entries. That gives at most three entries per byte. An entry contains the document's name,
- * its parent's name, a path with a value, and 48 extra bytes. Each of the first three is no larger than the document,
- * and 3 × 900 × (3 × 900 + 48) is less than 8 MiB.
+ * empty) and has up to two entries. So a document has at most three entries per byte.
+ *
+ * An entry has three parts, each no larger than the document: the document's name, its parent's name, and a path with a
+ * value. It also has 48 extra bytes. The total is at most 3 × 900 × (3 × 900 + 48) bytes, which is less than 8 MiB.
  */
 const SMALL_DOCUMENT_BYTES = 900;
 

@@ -24,7 +24,7 @@ import type { Query } from './query.ts';
 /** An index definition in the format of firestore.indexes.json. */
 type MissingIndex = Readonly<{ indexes: readonly object[]; fieldOverrides: readonly object[] }>;
 
-/** The indexes that serve one disjunction of a query. */
+/** The indexes that serve one OR branch of a query. */
 export type IndexPlan = Readonly<{
   queryScope: QueryScope;
   /** The index of a vector search. Its last field is the vector. */
@@ -35,8 +35,8 @@ export type IndexPlan = Readonly<{
 }>;
 
 /**
- * Returns one plan per disjunction. A query without a collection ID has no plans, because no index can be defined for
- * it.
+ * Returns one plan per OR branch of the query. A query without a collection ID has no plans, because no index can be
+ * defined for it.
  */
 export function indexPlans(
   definitions: IndexDefinitions,

@@ -52,7 +52,7 @@ export type FirestoreOptions = Readonly<{
 
 export type { Trigger } from './triggers.ts';
 
-/** Sums over all databases. */
+/** The server's statistics, summed over all databases. */
 type FirestoreStats = DatabaseStats &
   Readonly<{
     databases: number;
@@ -86,7 +86,7 @@ export type RunningFirestore = RunningServer &
   }>;
 
 const WRITE_METHODS = /^(?:Commit|BatchWrite|CreateDocument|UpdateDocument)$/;
-/** This many small calls take about 5 ms. */
+/** The number of calls to start per event loop turn. This many small calls take about 5 ms. */
 const CALLS_PER_TURN = 16;
 
 /**
@@ -117,8 +117,8 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
   const databases = new Map<string, Database>();
   const streams: OpenStreams = new Set();
   /**
-   * The latest timestamp of each database, by name. It keeps time from going backwards when loading a state recreates
-   * the database.
+   * The latest timestamp of each database, by name. Loading a saved state recreates the databases, and these values
+   * keep their timestamps from going backwards.
    */
   const latestTimes = new Map<string, Microseconds>();
   const createDatabase = (name: string): Database =>
@@ -217,8 +217,8 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
     clear: clearDatabases,
     async close() {
       restartableState.detach();
-      // Clear first so that waiting calls cannot block shutdown. Clear again afterwards so that calls that arrived in
-      // between leave no timers.
+      // The databases are cleared before the server closes, so that waiting calls cannot block the shutdown. They are
+      // cleared again afterwards, to remove the timers of calls that arrived in between.
       clearDatabases();
       await server.close();
       await callAdmission.enter();

@@ -18,14 +18,17 @@ export type Index = Readonly<{
 
 export type Indexes = Readonly<{
   /**
-   * `docs` must be a live iterable, like a Map iterator: it yields each document's current version when the document is
-   * reached.
+   * Returns the index for this sort order, creating it from `docs` if necessary. `docs` must be a live iterable, like a
+   * Map iterator, that yields the current version of each document.
    */
   get(orders: readonly Order[], docs: Iterable<Doc>): Index;
   change(documentChange: Change): void;
 }>;
 
-/** Each index costs one entry per document, plus a search and a few pointer moves per write. */
+/**
+ * The maximum number of indexes per collection or collection group. Each index stores one entry per document, and adds
+ * a search and a few pointer moves to every write.
+ */
 export const MAX_INDEXES = 16;
 
 export function indexes(): Indexes {
@@ -57,8 +60,8 @@ function createIndex(orders: readonly Order[], docs: Iterable<Doc>): Index & Pic
   const deferredChanges = new Map<string, Change>();
   let isSorted = false;
   /**
-   * Cleared when the build finishes, because V8 retains a finished generator's variables, including every document that
-   * it read.
+   * The generator that builds the index. It is set to undefined when the build finishes, because V8 retains a finished
+   * generator's variables, including every document that it read.
    */
   let buildSteps: Steps | undefined = populateIndex();
 

@@ -1,6 +1,6 @@
 /**
- * Read-only access to the committed documents of all databases, for inspection by a person. It takes no locks, uses no
- * read time, and does not count as a call for fault injection.
+ * Read-only access to the committed documents of all databases, for inspection by a person. It takes no locks,
+ * allocates no read timestamp, and does not count as a call for fault injection.
  */
 import { takeFirstSorted } from '../first-sorted.ts';
 import type { Database } from './database.ts';

@@ -64,8 +64,8 @@ const toWrite = ({ id, value }: Change): WireWrite => {
 };
 
 /**
- * Selects the first documents of a group, ordered by number and name, so every query has a filter, an order and a
- * limit.
+ * Builds a query for the documents whose `group` field matches, sorted by `n` and then by name. Every such query has a
+ * filter, an order and a limit.
  */
 const wireQuery = (group: number, offset: number, limit: number): WireQuery => ({
   select: null,

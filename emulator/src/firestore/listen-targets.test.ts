@@ -102,7 +102,7 @@ describe('a listener receives batched updates that keep its query result current
           });
           store.apply(applied);
           feed.changed(applied);
-          // Changes that were dispatched to the listener but not yet taken must also accumulate.
+          // Sometimes passes the changes to the watcher early, to check that unread changes also accumulate there.
           if (changes.length === 1) feed.settle();
         }
         feed.settle();

@@ -1,7 +1,7 @@
 /**
- * Implements Listen: one stream with any number of targets. The responses up to a NO_CHANGE without target IDs form a
- * consistent snapshot of all targets at its read time. A commit is never partly visible, but several commits may be
- * merged into one update. A slow client gets fewer updates and skips to the latest state.
+ * Implements Listen: one stream with any number of targets. A NO_CHANGE response without target IDs marks a consistent
+ * snapshot of all targets at its read time. A commit is never partly visible, but several commits may be merged into
+ * one update. A slow client gets fewer updates and skips to the latest state.
  *
  * A resumed target is reset and sent in full, because the server keeps no state for a stream that has ended.
  */

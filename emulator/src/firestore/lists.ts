@@ -126,8 +126,8 @@ function readPage(
 }
 
 /**
- * In a transaction, this locks all descendants of the parent, because any descendant can make a missing document appear
- * in the list.
+ * Reads a page that includes missing documents, which do not exist but have descendants. In a transaction, it locks all
+ * descendants of the parent, because any descendant can add a missing document to the list.
  */
 function readWithMissing(
   request: ListDocumentsRequest,

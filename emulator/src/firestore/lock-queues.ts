@@ -1,7 +1,8 @@
 /**
- * Per-document lock queues: the owners that hold each document, and the requests that wait for it in arrival order.
- * Reads share a lock, and a write waits for all readers. A read waits only for earlier writes, so writes do not starve.
- * If a waiting request's document set changes, as a query result can, the request keeps its arrival position.
+ * Per-document lock queues. They track the owners that hold each document's lock, and the waiting requests in arrival
+ * order. Reads share a lock, and a write waits for all readers. A read waits only for earlier writes, so writes do not
+ * starve. A waiting request keeps its arrival position even if it later needs different documents, for example because
+ * its query result changed.
  */
 import type { LockOwner, LockRequest } from './lock-types.ts';
 import { createWaitsForCheck } from './wait-graph.ts';
@@ -9,18 +10,21 @@ import { createWaitsForCheck } from './wait-graph.ts';
 export type DocumentQueues = Readonly<{
   /** Moves the request from its current queues to the queues of these documents. */
   move(request: LockRequest, documents: readonly string[]): void;
-  /** Adds every owner that blocks the request's documents to the request's `holders` or `ahead`. */
+  /**
+   * Records the owners that block this request. Owners with a conflicting lock go into `request.holders`, and owners
+   * that are earlier in a queue go into `request.ahead`.
+   */
   block(request: LockRequest): void;
   /**
    * Gives the owner a lock on the documents. Waiting requests that conflict with the lock now also wait for this owner.
    */
   hold(owner: LockOwner, documents: readonly string[]): void;
   free(owner: LockOwner): void;
-  /** Returns the number of locks held, counting each owner of each document. */
+  /** Returns the number of locks held. A document that two owners have locked counts twice. */
   held(): number;
 }>;
 
-/** Both lists are in arrival order. `changes` holds the requests in `all` that need an exclusive lock. */
+/** The requests that wait for one document, in arrival order. `changes` is the subset that needs an exclusive lock. */
 type RequestQueue = Readonly<{ all: LockRequest[]; changes: LockRequest[] }>;
 
 export function documentQueues(): DocumentQueues {
@@ -95,7 +99,10 @@ export function documentQueues(): DocumentQueues {
   };
 }
 
-/** Returns the owner of the nearest earlier request. Skips this request's own owner and any owner that waits for it. */
+/**
+ * Returns the owner of the nearest earlier request in the queue. It skips the requester itself and any owner that is
+ * waiting for the requester.
+ */
 function nearestAhead(
   queue: readonly LockRequest[],
   request: LockRequest,
@@ -108,7 +115,7 @@ function nearestAhead(
   return undefined;
 }
 
-/** Returns the index of the first request whose arrival number is at least `number`. */
+/** Returns the index of the first request whose arrival number is at least `arrivalNumber`. */
 function lowerBound(queue: readonly LockRequest[], arrivalNumber: number): number {
   let [low, high] = [0, queue.length];
   while (low < high) {

@@ -8,10 +8,14 @@ import { createWaitsForCheck } from './wait-graph.ts';
 
 export type RangeLocks<R, C> = Readonly<{
   /**
-   * Adds to the request's `ahead` the owner of each earlier waiting request that would write into the request's range.
+   * Makes a range read wait for earlier queued writes into that range. The owners of those writes are added to
+   * `request.ahead`.
    */
   block(request: WaitingRequest<R, C>): void;
-  /** Adds to the request's `holders` each owner that holds a range that the planned writes would alter. */
+  /**
+   * Makes a write wait for the transactions that have locked a range that it would change. They are added to
+   * `request.holders`.
+   */
   blockChanges(request: WaitingRequest<R, C>): void;
   /**
    * Gives the owner a shared lock on the range. Waiting requests that would write into the range now also wait for this

@@ -8,7 +8,8 @@ export type LockOwner = {
   readonly age: number;
   readonly documents: Set<string>;
   /**
-   * True for a retry. A retry has already had a conflict, so its reads take exclusive locks to avoid a second conflict.
+   * True if this owner is a retried transaction. Its reads take exclusive locks, so that it does not run into a second
+   * conflict.
    */
   readonly isExclusive: boolean;
   /**
@@ -32,7 +33,8 @@ export type LockRequest = {
   /** The documents whose queues contain this request. */
   documents: readonly string[];
   /**
-   * The owners that this request waits for. `holders` hold a conflicting lock, and `ahead` are only earlier in a queue.
+   * The owners that this request waits for. `holders` contains the owners of conflicting locks. `ahead` contains the
+   * owners whose requests are earlier in a queue.
    */
   holders: Set<LockOwner>;
   ahead: Set<LockOwner>;
@@ -40,8 +42,8 @@ export type LockRequest = {
 };
 
 /**
- * Describes the locks that a request needs. They are evaluated again on every attempt. `R` is a query range and `C` is
- * a change.
+ * Describes the locks that a request needs. The lock table evaluates this description again each time it tries to grant
+ * the request. `R` is the type of a query range, and `C` is the type of a document change.
  */
 export type LockAttempt<R, C, T> = Readonly<{
   /**
@@ -52,8 +54,8 @@ export type LockAttempt<R, C, T> = Readonly<{
   /** Returns the documents to lock and the range in which they were found. */
   look(): Readonly<{ documents: readonly string[]; range?: R }>;
   /**
-   * Called when the documents are available. Returns the changes that the request would make. If it throws, the request
-   * fails.
+   * Returns the changes that the request would make. It is called once no other owner blocks the documents. If it
+   * throws, the request fails.
    */
   plan?(): readonly C[];
   /** Runs as soon as the request has all its locks. */
@@ -69,7 +71,7 @@ export type LockRules<R, C> = Readonly<{
 
 export type WaitingRequest<R, C> = LockRequest & {
   readonly attempt: LockAttempt<R, C, unknown>;
-  /** The changes planned by the latest attempt. */
+  /** The changes that the latest call to `attempt.plan` returned. */
   changes: readonly C[];
   readonly resolve: (value: unknown) => void;
   readonly reject: (error: unknown) => void;
