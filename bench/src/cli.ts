@@ -1,8 +1,8 @@
 /**
- * Runs a benchmark. `npm run bench -- --list` lists them, and `npm run bench -- NAME` runs one. Some accept `--size
- * 0.1` after the name to run a tenth of the workload.
+ * Runs a benchmark. `npm run bench -- --list` lists the benchmarks, and `npm run bench -- NAME` runs one. Some accept
+ * `--size 0.1` after the name to run a tenth of the workload.
  *
- * Both sides of every ratio alternate in the same run, because machines are noisy. The last output line is a JSON
+ * Machine load varies, so the implementations being compared take turns within one run. The last output line is a JSON
  * object with the results.
  */
 import { coldStart } from './cold-start/cold-start.ts';

@@ -17,7 +17,7 @@ export type Case = Readonly<{
 
 const PUBSUB = '@google-cloud/pubsub';
 const FIRESTORE = '@google-cloud/firestore';
-/** Tasks are created through google-gax, without `@google-cloud/tasks`. */
+/** The functions create tasks through google-gax, so they do not import `@google-cloud/tasks`. */
 const TASKS = 'google-gax';
 export const LOCATION = 'projects/demo-project/locations/us-central1';
 export const QUEUE = `${LOCATION}/queues/delay-queue`;

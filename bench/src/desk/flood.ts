@@ -1,6 +1,7 @@
 /**
- * Publishes 4,000 dead letters with three causes in 40 s. The `dead-letters` function stores them in a separate
- * process. Its sweep then relaunches the largest group at 50 per second, and the process is killed at 30 % progress.
+ * Benchmarks a flood of dead letters. It publishes 4,000 dead letters with three causes in 40 s, and the `dead-letters`
+ * function stores them in a separate process. The function's sweep then relaunches the largest group at 50 messages per
+ * second. The benchmark kills the function when the relaunch is 30 % complete.
  */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -22,7 +22,10 @@ const NOW = Date.now();
 const MESSAGE = { id: '1', data: Buffer.from('{"order":17}'), attributes: {}, publishTime: new Date(NOW) };
 const BYTES = encodeMessage(MESSAGE);
 const sourceOf = (consumer: string): string => `projects/demo-project/subscriptions/${consumer}-in-sub`;
-/** Produces more groups than fit on a page, each larger than the count limit. */
+/**
+ * Returns one of 25 failure causes. Desk groups dead letters by cause, so the groups fill more than one page. Each
+ * group has more dead letters than Desk's count limit.
+ */
 const causeOf = (index: number) => ({
   consumer: 'dedup',
   source: sourceOf('dedup'),

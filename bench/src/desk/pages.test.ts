@@ -1,4 +1,7 @@
-/** Runs the benchmark at a small size, at which each list still has more rows than its first page may read. */
+/**
+ * Runs the benchmark with a small database. Each list still has more rows than the read limit for its first page, so
+ * reading a whole list fails the test.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { deskPages } from './pages.ts';

@@ -25,7 +25,7 @@ const PAGES = [
   'streams/list?state=waiting',
   'schedules/list',
   'schedules/list?prefix=key-7',
-  // These pages exist only on the local stack and read its memory.
+  // The following Desk pages exist only on the local stack. They read the local servers' in-memory state.
   'streams',
   'waiting',
   'documents',

@@ -1,26 +1,35 @@
 /**
- * Measures how a replay affects the latency of live messages, from publish to the subscriber after `dedup`. Three kinds
- * of period alternate: live messages only, with the replay, and with the same number of ordinary extra publishes. The
- * last kind shows what processing the extra messages costs on this machine.
+ * Measures how a replay affects the latency of live messages, from publish to arrival at the subscriber downstream of
+ * `dedup`. The benchmark alternates between three loads: live messages only, live messages with the replay, and live
+ * messages with as many extra publishes as the replay sends. The third load shows the cost of the extra messages
+ * themselves on this machine.
  *
- * The servers, `dedup`, the `dead-letters` function that runs the plan, and the measuring clients each have a process.
- * They share the machine's cores, unlike in a deployment, so the benchmark also reports CPU load. `--size` scales the
- * default replay rate.
+ * The servers, `dedup`, the `dead-letters` function that runs the replay, and the measuring clients run in separate
+ * processes. They share the machine's cores, unlike in a deployment, so the benchmark also reports CPU load. `--size`
+ * scales the default replay rate.
  */
 import { cpus } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freePort, until } from 'pubsub-guarantees-emulator';
 import { type Rig, startFunction, startRig } from './setup.ts';
 
-/** Slow deliveries occur in bursts, so a stable p95 needs many periods. */
+/**
+ * The number of times that each load is measured. Slow deliveries occur in bursts, so a stable p95 needs many rounds.
+ */
 const ROUNDS = 8;
 const PERIOD_MS = 4_000;
-/** The interval does not divide a second, so live messages arrive during every phase of a plan's round. */
+/**
+ * The interval between live messages. It does not divide a second evenly, so the messages do not stay in step with the
+ * replay's batches.
+ */
 const LIVE_EVERY_MS = 23;
 const DEFAULT_RATE = 20;
 /** The number of messages that are processed before the replay. They also warm up the processes. */
 const DONE = 500;
-/** The replay must outlast all rounds, including the work that each resume does before its round. */
+/**
+ * The replay has enough messages for this many seconds. It must not finish before the last round, even though it also
+ * progresses between being resumed and being measured.
+ */
 const REPLAY_SECONDS = 60;
 const ROWS = [
   ['busy cores', 'cores'],
@@ -61,7 +70,10 @@ function summaryOf(periods: readonly Period[]) {
   return { median: at(0.5), p95: at(0.95), cores };
 }
 
-/** Makes the function process some messages and miss the rest. Returns the one-hour range that contains them all. */
+/**
+ * Lets `dedup` process `DONE` messages, then publishes `missed` more and purges them before delivery. Returns a
+ * one-hour time range that contains all these messages.
+ */
 async function missMessages({ publish, pubsub, effects, toolkit }: Rig, missed: number) {
   const publishAll = (name: string, length: number) =>
     Promise.all(Array.from({ length }, (_, index) => publish('dedup-in', `${name} ${index}`)));
@@ -98,7 +110,7 @@ export async function deskReplay(print: (line: string) => void, size: number): P
     });
     await ask('plans apply', { id, reason: 'benchmark' });
     let driving = sweep();
-    // This period only warms up the driver process.
+    // This unrecorded measurement warms up the process that runs the replay.
     await live();
     const periods = { alone: [] as Period[], replay: [] as Period[], published: [] as Period[] };
     for (let round = 1; round <= ROUNDS; round += 1) {

@@ -1,4 +1,7 @@
-/** Measures the latency and billable CPU time that each guarantee adds to a function that only forwards messages. */
+/**
+ * Measures how much latency and billable CPU time each guarantee adds. The baseline is a function that only forwards
+ * messages.
+ */
 import { percentile } from '../median.ts';
 import { type Run, subjects } from './functions.ts';
 

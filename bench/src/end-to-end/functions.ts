@@ -66,8 +66,8 @@ function cases(redisPort: number | undefined): readonly Case[] {
 }
 
 /**
- * Yields the baseline function first. Each function starts with empty servers and runs until the caller requests the
- * next. `names` selects the functions, and defaults to all.
+ * Starts and yields each function in turn, beginning with the baseline. A function runs until the caller requests the
+ * next, and the servers are reset in between. `names` selects the functions, and defaults to all.
  */
 export async function* subjects(
   print: (line: string) => void,

@@ -24,7 +24,8 @@ export async function exploreBench(print: (line: string) => void): Promise<objec
   const memoryFirst = await timed('memory, first time', inMemory);
   const memoryAgain = await timed('memory, second time', inMemory);
   const stack = await startStack();
-  // On the stack, each message has 19 possible single faults, so six messages are enough for 100 runs.
+  // On the local stack, the test kit can inject 19 different single faults per message, so six messages are enough for
+  // 100 runs.
   const module = new URL('service.ts', import.meta.url);
   const onStack = await timed('local stack', () =>
     exploreOnStack(stack, { ...common, module, messages: orders(6), runs: 100 }),

@@ -1,6 +1,7 @@
 /**
- * Measures one busy stream on many instances, with 15 ms per store call. Holding a message writes the stream's
- * document. The baseline is therefore the same number of instances that only increment one document in transactions.
+ * Measures one busy ordered stream that many instances consume, with 15 ms added to each store call. Instances contend
+ * for the stream's document, because they write it whenever they store an early message. The baseline is therefore the
+ * same number of instances that only increment one document in transactions.
  */
 import type { Firestore } from '@google-cloud/firestore';
 import { orderedDelivery } from 'pubsub-guarantees/order';
@@ -21,8 +22,8 @@ const UNPACED = '20 × 1';
 const CALM = '20 × 1, 10 a second';
 const BUSY = '20 × 1, 25 a second';
 /**
- * The unthrottled case runs first as a warm-up. A cold start would raise the low-load p99 and make the ratio look too
- * good.
+ * The load cases for 20 instances. The unthrottled case runs first as a warm-up. Otherwise a cold start would raise the
+ * p99 at low load, and the slowdown at high load would look too small.
  */
 const TWENTY_INSTANCES: Spreads = {
   [UNPACED]: { instances: 20, outstanding: 1, messages: 300 },
@@ -42,7 +43,9 @@ const TRANSACTIONS = 200;
 export const hotStream = (print: Print): Promise<object> =>
   withServer((server) => measure(server, SPREADS, { fastHold: false }, print));
 
-/** Measures 20 instances with the default hold and with `fastHold`. The goals apply to `fastHold`. */
+/**
+ * Measures 20 instances with the `fastHold` option off and on. The performance targets apply only with the option on.
+ */
 export const scaleOut = (print: Print): Promise<object> =>
   withServer(async (server) => {
     print('default hold:');

@@ -13,13 +13,13 @@ export type CatchUp = Readonly<{ held: number; elapsedMs: number; perMessageMs: 
 
 const CONSUMER_FILE = fileURLToPath(new URL('./catch-up-consumer.ts', import.meta.url));
 /**
- * Sets the heap that Node chooses in a container of about 256 MiB: a 128 MiB old generation and two 1 MiB semi-spaces
- * (`YoungGenerationSizeFromOldGenerationSize` in V8's `heap.cc`).
+ * Node flags that give the consumer the heap it would have in a container of about 256 MiB: a 128 MiB old generation
+ * and two 1 MiB semi-spaces (`YoungGenerationSizeFromOldGenerationSize` in V8's `heap.cc`).
  *
  * Both sizes are explicit, because their defaults depend on the machine's memory. A large old generation keeps garbage
- * for a long time, so the process size would overstate the need. Default semi-spaces grow to 64 MiB, and V8 collects
- * continuously once the old generation has less than one semi-space free. That happens after a few thousand messages,
- * so it would slow only the long runs.
+ * for a long time, so the process would use more memory than it needs. Default semi-spaces grow to 64 MiB, and V8
+ * collects garbage continuously once the old generation has less free space than one semi-space. That happens after a
+ * few thousand messages, so it would slow only the long runs.
  */
 const FLAGS = ['--conditions=source', '--max-old-space-size=128', '--max-semi-space-size=1'];
 const LIMIT_MS = 600_000;
@@ -42,8 +42,8 @@ export async function catchUp(servers: RunningServers, held: number): Promise<Ca
 }
 
 /**
- * Marks the missing message as handled. The stream is left due and without a lease, as if a process had run out of
- * time.
+ * Marks the missing first message as handled, so that the held messages can run. The stream is left ready for a sweep
+ * and without a lease, as if its consumer had run out of time.
  */
 async function released(store: StreamStore, key: string): Promise<void> {
   const ref = refOf(key);

@@ -10,13 +10,13 @@ import type { Way } from './strategies.ts';
 import type { World } from './clients.ts';
 
 export type Consumed = Readonly<{
-  /** From the first delivery at the endpoint to the end of the last handler. */
+  /** The time from the first delivery until the last handler returns. */
   elapsedMs: number;
   perSecond: number;
   deliveriesPerMessage: number;
   /** The peak number of concurrent deliveries. */
   outstanding: number;
-  /** Less than the message count if the time limit ended the run. */
+  /** The number of messages handled. It is below the total if the time limit ended the run. */
   handled: number;
 }>;
 

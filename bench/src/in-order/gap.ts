@@ -12,7 +12,10 @@ import type { World } from './clients.ts';
 
 export type Closing = Readonly<{ waiting: number; p50: number; p99: number; perMessageMs: number }>;
 
-/** A delivery may drain for half of this timeout, which is enough for the largest gap. */
+/**
+ * The handler timeout. A delivery may spend half of it on held messages, which is enough for the largest backlog in
+ * this benchmark.
+ */
 const TIMEOUT = '590s';
 
 export async function closings(world: World, waiting: number, rounds: number): Promise<Closing> {

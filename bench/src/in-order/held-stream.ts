@@ -1,8 +1,9 @@
 /**
- * Creates an idle stream in which every message except the first is held, as after hours without a consumer.
+ * Creates an idle stream whose first message is missing and whose later messages are all held, as after hours without a
+ * consumer.
  *
- * The middleware holds the messages in a memory store, and they are then copied to the real store, hundreds per commit.
- * Delivering them individually would produce the same documents but take minutes.
+ * The middleware first writes the held messages to an in-memory store. They are then copied to the real store, hundreds
+ * per commit. Delivering them individually would produce the same documents but take minutes.
  */
 import { randomUUID } from 'node:crypto';
 import { ack, type Context, type Message, silent, systemClock } from 'pubsub-guarantees';
@@ -13,7 +14,7 @@ import { CONSUMER } from './receiving.ts';
 
 /** The number of held messages per commit. Each commit also writes the stream's document. */
 const BATCH = 400;
-/** The number of messages per memory store. Using several stores keeps their lists short. */
+/** The number of messages per in-memory store. Using several stores keeps each store's list of held messages short. */
 const PART = 500;
 const SOURCE = 'projects/bench/subscriptions/held';
 
@@ -27,7 +28,10 @@ export const messageOf = (key: string, number: number): Message => ({
 
 export const refOf = (key: string): StreamRef => ({ consumer: CONSUMER, source: SOURCE, key });
 
-/** Holds sequence numbers 2 to `waiting` + 1, with number 1 missing. Returns the stream's key. */
+/**
+ * Creates a stream in which messages 2 to `waiting` + 1 are held because message 1 is missing. Returns the stream's
+ * key.
+ */
 export async function heldStream(store: StreamStore, waiting: number): Promise<string> {
   const ref = refOf(randomUUID());
   let [version, held]: [string | undefined, number] = [undefined, 0];

@@ -1,6 +1,7 @@
 /**
- * Compares ordered delivery on one key with the article's algorithm and with native ordering keys. It also measures how
- * fast held messages drain after a gap closes, and how fast a restarted consumer catches up.
+ * Compares the library's ordered delivery on one key with two alternatives: a counter that nacks early messages
+ * (`article`), and Pub/Sub ordering keys. It also measures how fast held messages drain after a gap closes, and how
+ * fast a restarted consumer catches up.
  *
  * It runs on the local stack, on the local stack with 15 ms added to each store call, and on Google's emulators if they
  * are installed.

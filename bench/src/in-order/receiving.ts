@@ -28,8 +28,8 @@ export const pulled: Receiving = {
 };
 
 /**
- * Push delivery, as functions use it. Pub/Sub controls the number of outstanding messages, which is one per ordering
- * key.
+ * Receives messages by push, as the packaged functions do. Pub/Sub controls the number of outstanding messages, which
+ * is one per ordering key.
  */
 export const pushed: Receiving = {
   name: 'push',

@@ -1,6 +1,7 @@
 /**
- * Three strategies for handling a key's messages in order: ordered delivery over Firestore, the article's algorithm and
- * native ordering keys. All use the same endpoint and the same number of outstanding messages.
+ * Three strategies for handling a key's messages in order: the library's ordered delivery over Firestore, a counter
+ * that nacks early messages, and Pub/Sub ordering keys. All use the same endpoint and the same number of outstanding
+ * messages.
  */
 import { ack, type Middleware, retry, silent, type SweepContext, TransientError } from 'pubsub-guarantees';
 import { orderedDelivery, type StreamWake } from 'pubsub-guarantees/order';
@@ -43,7 +44,8 @@ export const ours: Way = {
     let visit: StreamWake | undefined;
     const streams = orderedDelivery(firestoreStreams(firestore), {
       retry: { min: '1ms' },
-      // No timer is needed, because the wake-up handler waits for a retry that is due this soon.
+      // Calls the wake-up handler immediately, without a timer. The retry is due so soon that the handler itself waits
+      // for it.
       wake: (stream) => {
         if (visit !== undefined && !stopped.signal.aborted) run(visit(stream, contextNow()));
       },
@@ -66,8 +68,8 @@ export const ours: Way = {
 };
 
 /**
- * A transaction reads the key's counter, handles the next number and increments the counter. An early message is
- * nacked, so Pub/Sub redelivers it.
+ * A baseline that keeps a Firestore counter for each key. One transaction reads the counter, handles the message if it
+ * is next in sequence, and increments the counter. An early message is nacked, so Pub/Sub redelivers it.
  */
 export const article: Way = {
   name: 'article',
@@ -93,9 +95,12 @@ export const article: Way = {
 };
 
 /**
- * Pub/Sub delivers a key's messages in order, and after a nack it redelivers from the nacked message onward. Google's
- * Node client calls the listener while the previous message is still running. A promise chain therefore serialises each
- * key's handlers, as the clients for other languages do. Messages delivered after a failed message are also nacked.
+ * A baseline that uses Pub/Sub ordering keys. Pub/Sub delivers a key's messages in order, and after a nack it
+ * redelivers from the nacked message onward.
+ *
+ * Google's Node client calls the listener while the previous message is still running. A promise chain therefore
+ * serialises each key's handlers, as the clients for other languages do. Messages delivered after a failed message are
+ * also nacked.
  */
 export const native: Way = {
   name: 'native',

@@ -10,8 +10,8 @@ export const inTurn = (count: number): readonly number[] =>
   Array.from({ length: count }, (_, index) => index + 1);
 
 /**
- * Shuffles the sequence numbers by repeatedly sending a random number from a buffer of `window` numbers. The seed is
- * fixed, so every strategy and run gets the same order.
+ * Returns 1 to `count` in shuffled order. The numbers pass through a buffer of size `window`, from which they are drawn
+ * at random. The seed is fixed, so every strategy and run gets the same order.
  */
 export function shuffled(count: number, window: number): readonly number[] {
   let seed = 1;

@@ -14,17 +14,24 @@ type Print = (line: string) => void;
 
 export type Sizes = Readonly<{
   rounds: number;
-  /** Message counts for the shuffled runs. The article's algorithm runs only with the first count. */
+  /**
+   * Message counts for the shuffled runs. The `article` baseline, which nacks early messages, runs only with the first
+   * count.
+   */
   shuffled: readonly number[];
-  /** The article's algorithm is stopped after this time, and its partial result is used. */
+  /**
+   * The time limit for the `article` baseline, which nacks early messages. If it reaches the limit, its partial result
+   * is used.
+   */
   articleMs: number;
   /** The message count for the in-order comparison with native ordering keys. */
   inOrder: number;
-  /** The message count if the handler writes a document. */
+  /** The message count for the in-order runs in which the handler writes a Firestore document. */
   inOrderWriting: number;
   /**
-   * `native` compares with ordering keys directly. `bound` is for slow stores: it compares with the best rate possible
-   * for a strategy that writes before handling and before acknowledging (`mostOfNative`).
+   * Selects what the throughput target is relative to. `native` uses the measured throughput of ordering keys. `bound`
+   * is for slow stores, and uses the theoretical maximum for a strategy that makes two writes per message (see
+   * `mostOfNative`).
    */
   judgedBy: 'native' | 'bound';
 }>;
@@ -134,9 +141,10 @@ async function writeTime({ firestore }: World): Promise<number> {
 }
 
 /**
- * Returns the upper bound on throughput relative to native ordering keys. By Little's law, throughput is the number of
- * outstanding messages divided by the time that each stays outstanding. A strategy that commits before it acknowledges
- * adds at least `writeMs` to that time. The write time doubles if it also commits before the handler starts.
+ * Returns the highest throughput that a store-backed strategy can reach, relative to Pub/Sub ordering keys. By Little's
+ * law, throughput is the number of outstanding messages divided by the time that each stays outstanding. A strategy
+ * that commits before it acknowledges adds at least `writeMs` to that time. The write time doubles if the strategy also
+ * commits before the handler starts.
  */
 export function mostOfNative(
   { outstanding }: Pick<Consumed, 'outstanding'>,

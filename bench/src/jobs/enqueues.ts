@@ -1,4 +1,7 @@
-/** Measures enqueue throughput: with and without a wake-up after each commit, and batched against one job at a time. */
+/**
+ * Measures how fast jobs are enqueued. It compares commits with and without a notification to workers, and batches with
+ * single jobs.
+ */
 import { jobs, type NewJob } from 'pubsub-guarantees/jobs';
 import { median } from '../median.ts';
 import { inLanes } from '../once-redis/messages.ts';

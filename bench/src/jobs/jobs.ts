@@ -1,7 +1,7 @@
 /**
- * Benchmarks Postgres jobs: throughput against graphile-worker and pg-boss, a rare role among many ready jobs, claims
- * under an old snapshot, lease renewals, enqueues and a takeover. Each ratio measures both sides in one run and is the
- * median of five rounds.
+ * Benchmarks the Postgres job queue. It compares throughput with graphile-worker and pg-boss. It also measures claims
+ * from a small queue next to a large one, claims during a long transaction, lease renewals, enqueues and recovery from
+ * a worker crash. Each ratio is the median of five rounds, with both implementations measured in the same run.
  */
 import { limits } from '../limits.ts';
 import { enqueues } from './enqueues.ts';

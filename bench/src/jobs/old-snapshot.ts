@@ -1,6 +1,7 @@
 /**
- * Measures claims while an open transaction's snapshot keeps the index entries of finished jobs alive. The baseline is
- * a table without dead rows. Both sides alternate on the same server under the same snapshot.
+ * Measures how fast jobs are claimed while a long-running transaction stops Postgres from removing the index entries of
+ * finished jobs. The baseline is a table without dead rows. The two tables are measured alternately, on the same server
+ * and while the same transaction is open.
  */
 import { ack } from 'pubsub-guarantees';
 import { worker } from 'pubsub-guarantees/jobs';
@@ -22,7 +23,8 @@ export async function oldSnapshot({ pool, store }: Ground, print: Print, deadRow
     await work(dead, deadRows, () => fill(pool, 'dead', { role: 'r', count: deadRows }));
     const rounds: Readonly<{ cleanMs: number; deadMs: number; deadP95Ms: number }>[] = [];
     for (let round = 0; round < ROUNDS; round += 1) {
-      // Truncates the baseline table, because the snapshot also keeps its dead rows.
+      // Truncates the baseline table, because the open transaction also stops Postgres from removing this table's dead
+      // rows.
       await empty(pool, 'clean');
       const one = await claims(clean, () => fill(pool, 'clean', { role: 'r', count: CLAIMS * BATCH }));
       const other = await claims(dead, () => fill(pool, 'dead', { role: 'r', count: CLAIMS * BATCH }));

@@ -1,7 +1,7 @@
 /**
- * Compares throughput with pg-boss on trivial jobs, with 200 jobs in flight and the same number of connections on each
- * side. A worker and a pg-boss loop each use one connection. The pools have exactly that size, so neither side can use
- * more.
+ * Compares the job queue's throughput with pg-boss on trivial jobs. Both have 200 jobs in flight and the same number of
+ * connections. Each of the library's workers uses one connection, as does each pg-boss fetch loop. The pools have no
+ * spare connections, so neither library can use more.
  */
 import { PgBoss } from 'pg-boss';
 import { postgresJobs } from 'pubsub-guarantees/jobs/postgres';
@@ -34,7 +34,7 @@ export async function comparePgBoss(
   return results;
 }
 
-/** NaN if the server's CPU time is unknown. */
+/** Returns the client's plus the server's CPU time per job, or NaN if the server's is unknown. */
 const cpuMicros = (spent: Spent | undefined): number =>
   (spent?.clientMicros ?? NaN) + (spent?.serverMicros ?? NaN);
 

@@ -22,7 +22,7 @@ export type Ground = Readonly<{
   close(): Promise<void>;
 }>;
 
-/** Both sides of a comparison use this number of connections. */
+/** The connection pool size, which is the same for the library and the baselines. */
 const CONNECTIONS = 20;
 
 /** Prints a notice and returns undefined if Postgres is not installed. */
@@ -78,8 +78,8 @@ export async function openGround(
 }
 
 /**
- * Works only on Linux. Reads fields 14 to 17, in 10 ms ticks:
- * https://man7.org/linux/man-pages/man5/proc_pid_stat.5.html
+ * Returns the CPU time of the Postgres server and its child processes. It works only on Linux, where fields 14 to 17 of
+ * `/proc/PID/stat` hold CPU time in 10 ms ticks: https://man7.org/linux/man-pages/man5/proc_pid_stat.5.html
  */
 function serverCpuMs(pid: number): number | undefined {
   const ticks = (id: number | string, fields: readonly number[]): number => {

@@ -1,6 +1,7 @@
 /**
- * Measures claiming a job of a rare role when another role has many ready jobs. The baseline is the common single
- * statement with `role = any(…)`, ordered by priority and time, with its best index.
+ * Measures how long it takes to claim a job from a nearly empty queue (role) while another queue in the same table has
+ * many ready jobs. The baseline is the usual single SQL statement, which filters with `role = any(…)` and sorts by
+ * priority and time. It runs with the index that suits it best.
  */
 import type pg from 'pg';
 import { median } from '../median.ts';
@@ -9,7 +10,9 @@ import { CLAIM_TASK, indexTasks, makeTasks, TASK_INDEXES } from './task-table.ts
 
 const SCHEMA = 'rare';
 const ROUNDS = 5;
-/** Claims per round on each side. The count is low, because a baseline claim takes a second. */
+/**
+ * The number of claims that each implementation makes per round. It is low, because a baseline claim takes a second.
+ */
 const CLAIMS = 5;
 
 type Compared = Readonly<{ oursMs: number; theirsMs: number; ratio: number }>;

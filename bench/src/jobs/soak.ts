@@ -1,7 +1,7 @@
 /**
- * Replays the busiest day of a city platform's task table in two minutes: 9,207 jobs with payloads of 220 to 360 bytes.
- * The first run measures the final table size. The second adds a low-priority backfill of 100,000 jobs and measures the
- * time until a job starts.
+ * Simulates the busiest day of a city platform's job queue in two minutes: 9,207 jobs with payloads of 220 to 360
+ * bytes. The first run measures the final table size. The second run adds a low-priority backfill of 100,000 jobs and
+ * measures how long a job waits before it starts.
  */
 import { ack } from 'pubsub-guarantees';
 import { jobs, type NewJob, worker } from 'pubsub-guarantees/jobs';
@@ -94,7 +94,7 @@ async function passDay(
   };
 }
 
-/** Returns a reference to a stored object, 220 to 360 bytes as JSON, like the platform's payloads. */
+/** Returns a realistic job payload: a reference to a stored object, 220 to 360 bytes long as JSON. */
 function payloadOf(number: number): Readonly<Record<string, string | number>> {
   const start = {
     provider: 'landsat',

@@ -6,7 +6,10 @@ import { ack } from 'pubsub-guarantees';
 import { worker } from 'pubsub-guarantees/jobs';
 import { type Ground, rounded, timed } from './postgres-setup.ts';
 
-/** These leases expire at different points in the worker's lease check, which runs about once a second. */
+/**
+ * A worker checks for expired leases about once a second. These lease durations end at different points within that
+ * interval.
+ */
 const LEASES_MS = [200, 400, 600, 800, 1_000];
 
 /** Returns the longest of five takeovers, in seconds. */

@@ -1,7 +1,7 @@
 /**
- * Compares throughput on trivial jobs with a hand-written task table and with graphile-worker on the same server.
- * graphile-worker runs with its defaults at concurrency 10, and with a local queue. In each round, both sides drain a
- * pre-filled queue of the same size.
+ * Compares the job queue's throughput on trivial jobs with a hand-written task table and with graphile-worker, on the
+ * same server. graphile-worker runs in two configurations: its defaults at concurrency 10, and with a local queue. In
+ * each round, both implementations drain a pre-filled queue of the same size.
  */
 import { Logger, run, runMigrations, type RunnerOptions } from 'graphile-worker';
 import { ack } from 'pubsub-guarantees';
@@ -25,7 +25,10 @@ const ROUNDS = 5;
 export const SCHEMA = 'speed';
 const quiet = new Logger(() => () => {});
 
-/** `sides` holds each side's medians, and `ratio` is the median of the per-round ratios. */
+/**
+ * The result of comparing two implementations. `sides` holds the medians of each, and `ratio` is the median of the
+ * per-round throughput ratios.
+ */
 export type Pace = Readonly<{
   sides: Readonly<Record<string, Spent>>;
   ratio: number;
@@ -60,7 +63,7 @@ export async function throughput(
   };
 }
 
-/** Runs both sides alternately. The first round is a warm-up and is not counted. */
+/** Measures two implementations alternately. The first round is a warm-up and is not counted. */
 export async function compared(one: Side, other: Side, jobs: number, print: Print): Promise<Pace> {
   const rounds: Readonly<{ mine: Spent; its: Spent; ratio: number }>[] = [];
   for (let round = 0; round <= ROUNDS; round += 1) {
@@ -187,7 +190,10 @@ const byHand = (ground: Ground): Side => ({
   },
 });
 
-/** Runs `lanes` concurrent loops. Each calls `step`, which returns the number of jobs completed, until it returns 0. */
+/**
+ * Runs `lanes` concurrent loops that call `step` repeatedly. `step` returns the number of jobs that it completed, and a
+ * loop ends when that number is 0.
+ */
 export async function drain(
   ground: Ground,
   count: number,

@@ -6,7 +6,7 @@ const LIMIT_MS = 60_000;
 
 export type Arrival = Readonly<{ message: Message; at: number }>;
 
-/** Waits for `count` messages of the round. Rejects if a message is duplicated or missing. */
+/** Waits for `count` messages whose `round` attribute matches. Rejects if a message is duplicated or missing. */
 export async function arrivals(
   subscription: Subscription,
   round: string,

@@ -2,9 +2,9 @@
  * Measures how late delayed messages arrive in real time, compared with plain tasks on the same stack. The stack runs
  * in separate processes, as with `npm start`.
  *
- * On one side, the delay middleware in this process creates the tasks, and the republisher publishes them to a
- * streaming subscriber. On the other, Google's client creates tasks for an HTTP target. Both sides use the same
- * schedule times and client.
+ * For delayed messages, the delay middleware in this process creates the tasks, and the republisher publishes them to a
+ * streaming subscriber. For the baseline, Google's client creates tasks for an HTTP target. Both use the same schedule
+ * times and client.
  */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -27,7 +27,9 @@ const MESSAGES = 1_000;
 const WARM_UP = 300;
 /** The interval between due times, which gives 200 messages per second. */
 const STEP_MS = 5;
-/** The time from the first call to the first due time. All messages are then due within ten seconds. */
+/**
+ * The first message is due this long after scheduling starts. The last message is due within ten seconds of the start.
+ */
 const LEAD_MS = 5_000;
 const LANES = 64;
 
@@ -122,7 +124,10 @@ function dueTimesOf(count: number): readonly number[] {
   return Array.from({ length: count }, (_, index) => first + index * STEP_MS);
 }
 
-/** A task that is created after its due time would make the lateness measurement meaningless. */
+/**
+ * Throws if the first due time passed before scheduling finished, because the lateness measurement would then be
+ * meaningless.
+ */
 function assertInTime([first = 0]: readonly number[]): void {
   const leftMs = first - Date.now();
   if (leftMs < 0) throw new Error(`the last was scheduled ${-leftMs} ms after the first due time`);

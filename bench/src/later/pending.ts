@@ -23,7 +23,10 @@ const NAME = 'projects/bench/locations/us-central1/queues/pending';
 
 type Cost = Readonly<{ schedule: number; fire: number }>;
 
-/** A queue whose size is constant, except between the scheduling and dispatching halves of a round. */
+/**
+ * A task queue under test. Each round schedules a batch of tasks and dispatches as many, so the queue returns to its
+ * initial size.
+ */
 type Line = Readonly<{ round(): Promise<Cost>; close(): Promise<void> }>;
 
 export async function pendingCost(print: Print): Promise<object> {

@@ -1,7 +1,7 @@
 /**
  * Measures how many messages one process schedules per second through the delay middleware, with the local Cloud Tasks
- * server in a separate process. The baseline calls `createTask` directly with the same client and task size. Its names
- * and bodies are built in advance, so the difference includes all of the middleware's work.
+ * server in a separate process. The baseline calls `createTask` directly with the same client and task size. The
+ * baseline's task names and bodies are built in advance, so the difference includes all of the middleware's work.
  */
 import { compose, type Handler, type Message, systemClock } from 'pubsub-guarantees';
 import { delay } from 'pubsub-guarantees/delay';
@@ -18,7 +18,7 @@ const QUEUE = `${LOCATION}/queues/delay-queue`;
 const TOPIC = 'projects/bench/topics/out';
 const ROUNDS = 7;
 const WARM_UP = 3;
-/** Each round schedules 2,000 messages per side, in slices. */
+/** In each round, the middleware and the baseline each schedule 2,000 messages, in ten batches of 200. */
 const [SLICES, SLICE] = [10, 200];
 const LANES = 64;
 /** The delay is long enough that no task is dispatched during the benchmark. */

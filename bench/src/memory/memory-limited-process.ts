@@ -1,6 +1,6 @@
 /**
  * Runs a process under a hard memory limit, using a Linux cgroup (version 2 or 1). If no cgroup can be created, the
- * process runs without a limit and only its peak resident memory is compared.
+ * limit is not enforced, and the benchmark can only compare the peak resident memory with it.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -18,7 +18,10 @@ const ROUNDS = 5;
 const MESSAGES = 100;
 const WARM_UP = 100;
 const NETWORK_MS = 5;
-/** The number of distinct IDs in each burst: all different, thirty with ten copies each, and a single ID. */
+/**
+ * The number of distinct message IDs in each burst of duplicates. The three bursts have all different IDs, 30 IDs with
+ * ten copies each, and a single ID.
+ */
 const BURST_IDS = [DUPLICATES, 30, 1] as const;
 
 type Print = (line: string) => void;

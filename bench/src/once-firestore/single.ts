@@ -1,9 +1,12 @@
-/** Measures the latency of a delivery without concurrent load, alternating between the two strategies. */
+/**
+ * Measures the latency of one delivery at a time, alternating between the deduplication middleware and the get-then-set
+ * baseline.
+ */
 import { randomUUID } from 'node:crypto';
 import { median } from '../median.ts';
 import { messageOf, type Way } from './strategies.ts';
 
-/** Medians, in milliseconds. */
+/** Median times in milliseconds: until the handler starts, for a whole new message, and for a duplicate. */
 export type Single = Readonly<{ beforeMs: number; wholeMs: number; duplicateMs: number }>;
 export type Pair = Readonly<{ ours: Single; theirs: Single }>;
 

@@ -50,8 +50,8 @@ export async function oncePostgres(print: Print, size: number): Promise<object> 
 }
 
 /**
- * The minimal crash-safe baseline: it takes a lease before the handler and marks completion afterwards. It has no token
- * and no expiry.
+ * A minimal crash-safe deduplication baseline. It takes a lease before the handler and marks the message complete
+ * afterwards. It has no fencing token, and completed records never expire.
  */
 const byHand =
   (pool: pg.Pool): Middleware =>

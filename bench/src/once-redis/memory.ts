@@ -1,6 +1,6 @@
 /**
- * Measures the Redis memory of a deduplication record, compared with a minimal 22-byte key that has a one-byte value
- * and an expiry. Each side fills the same emptied server, and `used_memory` is compared.
+ * Measures the Redis memory that one deduplication record uses. The baseline is a minimal 22-byte key with a one-byte
+ * value and an expiry. For each kind of key, the benchmark empties the server, fills it and reads `used_memory`.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Redis } from 'ioredis';
@@ -10,9 +10,12 @@ import { deduplicating, deliverAll, freshMessages, inLanes } from './messages.ts
 export type Kept = Readonly<{ keys: number; recordBytes: number; bareBytes: number; over: number }>;
 
 const LANES = 256;
-/** The same lifetime as the deduplication records. */
+/** The baseline keys expire after the same time as the deduplication records. */
 const EXPIRY_SECONDS = 8 * 86_400;
-/** Redis rehashes incrementally, so memory use takes time to stabilise. */
+/**
+ * The poll interval and maximum number of polls while waiting for Redis's memory use to stabilise. The wait is needed
+ * because Redis rehashes incrementally.
+ */
 const [STEADY_MS, STEADY_LIMIT] = [250, 80];
 
 export async function keptBytes(redis: Redis, keys: number): Promise<Kept> {

@@ -29,7 +29,7 @@ type Ioredis = Readonly<{ Redis: new (port: number, host: string, options: objec
 export type Peer = Readonly<{ deliver(message: Message): Promise<void>; close(): void }>;
 
 const FOLDER = 'bench/peers/message-queue-toolkit';
-/** The window matches this library's. All other options keep their defaults. */
+/** Gives message-queue-toolkit the same deduplication window as this library. All other options keep their defaults. */
 const OPTIONS = { deduplicationWindowSeconds: 8 * 86_400 };
 
 /** Prints the install command and returns undefined if message-queue-toolkit is not installed. */

@@ -1,6 +1,7 @@
 /**
- * Benchmarks deduplication over Redis. It compares the middleware with its two raw commands and with
- * message-queue-toolkit, and measures the memory per record and a burst of duplicates.
+ * Benchmarks deduplication over Redis. It compares the middleware with two baselines: sending the same two Redis
+ * commands directly, and message-queue-toolkit. It also measures the memory per record and the time to handle a burst
+ * of duplicates.
  */
 import { Redis } from 'ioredis';
 import { redisClaims } from 'pubsub-guarantees/dedup/redis';

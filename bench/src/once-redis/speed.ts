@@ -1,6 +1,6 @@
 /**
- * Measures deduplication throughput. The comparison with message-queue-toolkit runs twice: with automatic pipelining on
- * both sides, and with the ioredis defaults that its documentation uses.
+ * Measures deduplication throughput. The comparison with message-queue-toolkit runs twice: with automatic pipelining
+ * for both libraries, and with the ioredis defaults that the toolkit's documentation uses.
  */
 import { Redis } from 'ioredis';
 import { redisClaims } from 'pubsub-guarantees/dedup/redis';
@@ -10,7 +10,7 @@ import { type Peer, startPeer } from './message-queue-toolkit.ts';
 import { medianPace, type Pace, round, type Side } from './throughput.ts';
 
 const ROUNDS = 5;
-/** Each round delivers 10,000 messages per side. */
+/** Each round delivers 10,000 messages to each implementation, in 20 batches of 500. */
 const [SLICES, SLICE] = [20, 500];
 const WARM_UP_SLICES = 8;
 

@@ -1,10 +1,13 @@
 /**
- * Measures the throughput and CPU time per message of several implementations. A round alternates short slices of each,
- * so that other load on the machine affects all of them equally.
+ * Measures the throughput and CPU time per message of several implementations. They take turns processing small
+ * batches, so that other load on the machine affects all of them equally.
  */
 import { median } from '../median.ts';
 
-/** Does the untimed setup and returns the function to time. */
+/**
+ * An implementation to benchmark. It prepares `count` messages outside the timed section, then returns the function to
+ * time.
+ */
 export type Side = (count: number) => Promise<() => Promise<void>>;
 export type Pace = Readonly<{ perSecond: number; cpuMicros: number }>;
 

@@ -76,7 +76,8 @@ test('a small benchmark run counts two writes per in-order message and one read 
     };
     const found = await costsAt('test', server.port, sizes, judged, (line) => lines.push(line));
     assert.partialDeepStrictEqual(found, {
-      // 20 messages: the stream is read once, and the new consumer is checked once for unmigrated streams.
+      // The 20 messages share two reads. One reads the stream, and the other checks whether the new consumer has
+      // unmigrated streams.
       'in turn': { operations: 2.1, reads: 0.1, writes: 2, deletes: 0, deliveries: 1 },
     });
     assert.equal(judged.missed()[0], 'test: in turn');

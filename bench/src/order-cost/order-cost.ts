@@ -44,7 +44,7 @@ const PLAIN: Sizes = {
   keys: { keys: 200, messages: 20, window: WINDOW, outstanding: 4 },
 };
 const DELAYED: Sizes = { warmUp, cases: casesOf(50, 200, 300, 1_000), keys: PLAIN.keys };
-// The sizes are smaller, because conflicting transactions on Google's emulator wait seconds for a lock.
+// Google's emulator gets smaller workloads, because its conflicting transactions wait seconds for a lock.
 const OFFICIAL: Sizes = {
   warmUp,
   cases: casesOf(100, 200, 300, 500),

@@ -1,6 +1,7 @@
 /**
  * Runs a proxy that counts the billable operations sent to the given Firestore port, until standard input closes. A GET
- * on its control port returns and resets the totals. A call with an unknown price crashes the process.
+ * on its control port returns and resets the totals. The process crashes if a client calls a Firestore method whose
+ * price is unknown.
  */
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';

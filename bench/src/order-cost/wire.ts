@@ -7,8 +7,8 @@ export type Field = Readonly<{ number: number; value: Buffer }>;
 const PREFIX_BYTES = 5;
 
 /**
- * Returns a function that takes chunks in order and returns the completed messages:
- * https://grpc.github.io/grpc/core/md_doc__p_r_o_t_o_c_o_l-_h_t_t_p2.html
+ * Creates a gRPC frame parser. Each call takes the next chunk of the byte stream and returns the messages that are now
+ * complete: https://grpc.github.io/grpc/core/md_doc__p_r_o_t_o_c_o_l-_h_t_t_p2.html
  */
 export function messagesOf(): (bytes: Buffer) => readonly Buffer[] {
   let rest: Buffer = Buffer.alloc(0);
@@ -50,7 +50,10 @@ export function* fieldsIn(message: Buffer): Generator<Field> {
   }
 }
 
-/** By wire type: https://protobuf.dev/programming-guides/encoding/#structure */
+/**
+ * Returns the byte length of a protobuf field's value, given its wire type. For a varint field, it consumes and returns
+ * the value instead: https://protobuf.dev/programming-guides/encoding/#structure
+ */
 function lengthOf(kind: number, varint: () => number): number {
   switch (kind) {
     case 0:
