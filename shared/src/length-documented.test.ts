@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 
 const ROOT = join(import.meta.dirname, '../..');
-/** If a change exceeds this limit, remove a less useful passage. */
+/** The word limit for the README and docs/. If your change exceeds it, remove a less useful passage. */
 const MAX_WORDS = 58_000;
 
 test('the README and docs/ stay within the total word limit', () => {

@@ -32,8 +32,8 @@ import { virtualClock } from './testing/virtual-clock.ts';
 type Method = (...values: unknown[]) => unknown;
 
 /**
- * A valid argument, followed by the keys of `WRONG` that are also valid in its position, such as `undefined` for an
- * optional argument.
+ * Describes one argument of a method. The first element is a valid value. The other elements name the entries of
+ * `WRONG` that this argument also accepts, such as `undefined` for an optional argument.
  */
 type Argument = readonly [valid: unknown, ...taken: readonly string[]];
 
@@ -112,7 +112,7 @@ const MADE: Readonly<Record<string, Made>> = {
   outbox: {
     object: { ...outbox(store), reserve: inOutbox, send: sendInOutbox },
     methods: { reserve: [[OWN], options], send: [[OWN], [message], options] },
-    // `prepare` has no effect without a payload store.
+    // `prepare` is not tested, because it has no effect without a payload store.
     without: ['prepare'],
   },
   relay: {

@@ -28,7 +28,7 @@ import { memoryLedger } from './schedules/memory.ts';
 import { memoryCounters } from './sequence/memory.ts';
 import { memoryPublisher } from './testing/index.ts';
 
-// Otherwise Google's clients try to reach the metadata server.
+// Stop Google's clients from contacting the metadata server.
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 
 type Callable = (...values: unknown[]) => unknown;
@@ -41,7 +41,10 @@ for (const [entry, file] of currentModules()) {
   }
 }
 
-/** Not tested here: the error classes, and `exploreOnStack`, which needs a local stack and is tested in tests/. */
+/**
+ * Exports that this file does not test: the error classes and `exploreOnStack`. That function needs a local stack, so
+ * it is tested in tests/.
+ */
 const ELSEWHERE = ['ConfigError', 'ExploreError', 'PermanentError', 'TransientError', 'exploreOnStack'];
 const nameOf = (path: string): string => path.split(' ')[1] ?? '';
 const tested = [...functions].filter(([path]) => !ELSEWHERE.includes(nameOf(path)));
@@ -53,7 +56,10 @@ const ACCEPTED = new Set(['ConfigError', 'PermanentError']);
 const nameOfError = (error: unknown): string => (error instanceof Error ? error.name : typeof error);
 const soon = (): Promise<undefined> => new Promise((resolve) => setTimeout(() => resolve(undefined), 50));
 
-/** Returns a description of the error if the call fails with a type that is not in `ACCEPTED`. */
+/**
+ * Calls the function with `values`. If it throws an error whose class is not in `ACCEPTED`, returns a description of
+ * that error.
+ */
 async function failure(call: Callable, values: readonly unknown[]): Promise<string | undefined> {
   try {
     const answer = call(...values);

@@ -9,7 +9,10 @@ import { before, test } from 'node:test';
 const SOURCES = new URL('./', import.meta.url);
 /** Option types that only the library itself constructs. */
 const INTERNAL = ['BatchingOptions', 'CollectorOptions', 'InboxRunOptions', 'LeaseOptions', 'UpgradeOptions'];
-/** The inputs of `checkTimeouts`. They describe a subscription and a platform, so Google defines their limits. */
+/**
+ * The input types of `checkTimeouts`. They need not document their limits, because Google defines the limits of
+ * subscription and platform settings.
+ */
 const OF_OTHERS = ['Windows', 'SubscriptionWindows'];
 
 type Option = Readonly<{ path: string; type: string; comment: string; isOptional: boolean; kind: string }>;

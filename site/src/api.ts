@@ -19,7 +19,7 @@ import { ROOT } from './pages.ts';
 /** typedoc-plugin-missing-exports has no type declarations. */
 type MissingExportsOptions = Readonly<{ internalModule: string }>;
 
-/** The name of the page that lists the types that an entry point refers to but does not export. */
+/** The name of the page for types that an entry point uses but does not export. */
 const SUPPORTING = 'supporting-types';
 
 /** Writes Markdown into `folder`. Returns the number of warnings and errors that TypeDoc printed. */
@@ -45,7 +45,7 @@ export async function writeApi(folder: string): Promise<number> {
     entryFileName: 'index',
     hidePageHeader: true,
     hideBreadcrumbs: true,
-    // TypeDoc and VitePress number duplicate headings differently.
+    // Use explicit anchors, because TypeDoc and VitePress number duplicate headings differently.
     useHTMLAnchors: true,
     anchorPrefix: 'api-',
     useCodeBlocks: true,
@@ -73,7 +73,8 @@ export async function writeApi(folder: string): Promise<number> {
   const project = await app.convert();
   if (project === undefined) throw new Error('TypeDoc could not read the library');
   app.validate(project);
-  // TypeDoc's built-in check would also require a comment on every method of every type.
+  // Require a doc comment on every export. TypeDoc's built-in check is too strict, because it also requires one on
+  // every method of every type.
   for (const each of exportsOf(project)) {
     if (![each, ...(each.signatures ?? [])].some((part) => part.hasComment())) {
       app.logger.warn(`${each.getFriendlyFullName()} has no doc comment`);
@@ -113,7 +114,7 @@ function addHeader(file: string, functions: readonly DeclarationReflection[]): v
   if (text !== undefined) comment?.summary.unshift({ kind: 'text', text: `${text}\n\n` });
 }
 
-/** Gives an options type without its own doc comment a description that links to its function. */
+/** If the options type of the function `target` has no doc comment, adds a description that links to the function. */
 function describeOptions(target: DeclarationReflection): void {
   for (const { type } of target.signatures?.flatMap(({ parameters = [] }) => parameters) ?? []) {
     const options = type?.type === 'reference' ? type.reflection : undefined;

@@ -11,8 +11,8 @@ const PAGES = join(SITE, 'build/pages');
 export const BUILT = join(SITE, 'build/site');
 
 /**
- * Builds the site and returns the problems in its sources, which do not stop the build. A test can add pages with
- * `more`.
+ * Builds the site and returns the problems found in its source files. These problems do not stop the build. A test can
+ * pass extra pages in `more`.
  */
 export async function buildSite(more: Files = new Map()): Promise<readonly string[]> {
   const problems: string[] = [];

@@ -1,6 +1,6 @@
 /**
- * Renders Markdown as a code host does. VitePress compiles each page to a Vue template, which would treat `<topic>` as
- * an unclosed element and `{{name}}` as an expression. This configuration keeps both as text.
+ * Makes VitePress render Markdown as a site such as GitHub does. VitePress compiles each page to a Vue template, which
+ * would treat `<topic>` as an unclosed element and `{{name}}` as an expression. This configuration keeps both as text.
  */
 import { slug } from 'github-slugger';
 import type { MarkdownOptions } from 'vitepress';

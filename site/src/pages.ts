@@ -12,7 +12,10 @@ export type Files = Map<string, string | Buffer>;
 export const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 
 const PICTURE = /\.(?:png|jpe?g|gif|svg|webp)$/;
-/** Also matches code spans and blocks, so that link-like text inside them is not rewritten. */
+/**
+ * Matches a link target, a code span or a code block. Code is matched so that link-like text inside it is not
+ * rewritten.
+ */
 const CODE_OR_LINK = /^ *(`{3,})[\s\S]*?^ *\1|`[^`\n]*`|(?<=\]\(|<img [^>]*src=")([^)"\s]+)/gm;
 const LANGUAGES = new Set(['ts', 'js', 'json', 'py', 'go', 'java', 'sh', 'sql', 'tf', 'xml', 'yaml', 'yml']);
 
@@ -60,7 +63,8 @@ function pageOf(path: string): string {
   if (isFolder(path)) return join(path, 'index.md');
   if (basename(path) === 'README.md') return join(dirname(path), 'index.md');
   if (path.endsWith('.md') || PICTURE.test(path)) return path;
-  // VitePress skips names that begin with a dot, and treats a link to `a.json` as a download.
+  // Replace the dots in the file name. VitePress skips names that begin with a dot, and treats a link to `a.json` as a
+  // download.
   return `${path.replaceAll('.', '-')}.md`;
 }
 
@@ -74,8 +78,8 @@ function markdownOf(path: string): string {
 }
 
 /**
- * Lists a folder's files, except tests. Subfolders are omitted, because one link would otherwise pull in a whole
- * workspace.
+ * Lists a folder's files, except tests. Subfolders are omitted, because a link to one folder would otherwise add a
+ * whole workspace to the site.
  */
 function listing(folder: string): readonly string[] {
   return readdirSync(ROOT + folder, { withFileTypes: true })

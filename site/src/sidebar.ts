@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { DefaultTheme } from 'vitepress';
 import { titleOf } from './pages.ts';
 
-/** A page appears in the first section that has a matching pattern. */
+/** The sidebar's sections and their glob patterns. A page appears in the first section that has a matching pattern. */
 const SECTIONS: Readonly<Record<string, readonly string[]>> = {
   Start: ['index', 'docs/index', 'docs/first-project', 'docs/local'],
   Guides: [

@@ -48,7 +48,10 @@ test('parseYamlOrJson accepts hundreds of YAML aliases if the expanded document 
   assert.deepEqual(Reflect.get(value as object, 's299'), { x: 1, y: 2, n: 299 });
 });
 
-/** Each line uses the previous line's anchor twice. */
+/**
+ * Builds a YAML document whose expanded size doubles with each line, because each line refers twice to the previous
+ * line's anchor.
+ */
 const doubling = (first: string, lines: number, twice: (alias: string) => string): string =>
   [
     `a0: &a0 ${first}`,

@@ -7,7 +7,10 @@ import { escapeControls } from '../core/format-value.ts';
 import { fitsShellWord, shellWord } from './shell-word.ts';
 
 const skip = spawnSync('bash', ['-c', 'true']).status !== 0 && 'bash is not installed';
-/** Returns the arguments that bash parses from `words` after terminal escaping. */
+/**
+ * Escapes the control characters in `words`, passes the result to bash, and returns the arguments that bash parses from
+ * it.
+ */
 const pasted = (words: string): readonly string[] =>
   spawnSync('bash', ['-c', `printf '%s\\0' ${escapeControls(words)}`], { encoding: 'utf8', timeout: 60_000 })
     .stdout.split('\0')

@@ -15,7 +15,10 @@ function timesOf(cron: string, timeZone: string, from: string, count: number): r
   return found.map((at) => new Date(at).toISOString().slice(0, 16));
 }
 
-/** Warsaw: 2:00 becomes 3:00 on 31 March 2030, and 3:00 becomes 2:00 on 27 October 2030, both at 1:00 UTC. */
+/**
+ * Returns due times in Warsaw's time zone. There, clocks move from 2:00 to 3:00 on 31 March 2030, and from 3:00 back to
+ * 2:00 on 27 October 2030. Both changes happen at 1:00 UTC.
+ */
 const warsaw = (cron: string, from: string, count: number) => timesOf(cron, 'Europe/Warsaw', from, count);
 
 test('a cron time that daylight saving skips fires at the end of the skipped hour', () => {

@@ -11,7 +11,10 @@ const checked = (change: Partial<Recurrence> = {}) => {
   assert.ok(one !== undefined);
   return one;
 };
-/** Returns the hours for which jobs are created at `nowMs`, if the recurrence's progress is at `START_MS`. */
+/**
+ * Returns the due times that get a job at `nowMs`, in hours after `START_MS`. All due times up to `START_MS` count as
+ * already processed.
+ */
 const made = (change: Partial<Recurrence>, nowMs: number): readonly number[] | undefined =>
   selectDueTimes(checked(change), START_MS, nowMs)?.dueTimes.map((at) => (at - START_MS) / HOUR_MS);
 

@@ -24,7 +24,10 @@ function world(handle: Handle, options: WorkerOptions = {}, limits?: RoleLimits)
   const lost = new Set<string>();
   const sent: string[] = [];
   const beforeReply: (() => Promise<void>)[] = [];
-  /** Drops the next response to each request that is named in `lost`. */
+  /**
+   * Simulates the network to the store. If a request's name is in `lost`, the request is applied, but its response is
+   * lost once.
+   */
   const network = async <Value>(request: string, send: () => Promise<Value>): Promise<Value> => {
     sent.push(request);
     const value = await send();

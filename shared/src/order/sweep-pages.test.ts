@@ -17,7 +17,7 @@ async function dueStreams(count: number) {
   return { clock, store };
 }
 
-/** Runs one pass, stops it after `most` streams, and returns their keys. */
+/** Runs one sweep pass over at most `most` streams, and returns their keys. */
 async function pass(go: ReturnType<typeof createResumableIterator>, most = Infinity): Promise<string[]> {
   const found: string[] = [];
   for await (const { ref } of go(CONSUMER, () => found.length >= most)) found.push(ref.key);

@@ -5,7 +5,10 @@ import { silent } from '../core/log.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { runPasses } from './loop.ts';
 
-/** Returns the start times of the passes in the first 6 s. Each pass takes 10 ms. */
+/**
+ * Runs the relay loop for 6 s, with a commit notification at each of `commitTimes`. Returns the start time of each
+ * relay pass. A pass takes 10 ms.
+ */
 async function passTimes(commitTimes: readonly number[], result: false | undefined): Promise<number[]> {
   const clock = virtualClock();
   const [startMs, stop] = [clock.now(), new AbortController()];

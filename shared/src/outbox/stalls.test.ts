@@ -15,7 +15,7 @@ test('after a read of large rows times out, the relay and gap repair read fewer 
   const memory = memoryOutbox();
   const large = Array.from({ length: 7 }, () => message(1_000_000));
   await memory.transact((tx) => outbox(memory).send(tx, large, { sequenceKey: 'k' }));
-  // Like Firestore, this store ignores the limit in bytes.
+  // Like Firestore, this store ignores the requested byte limit. It times out if a read returns more than three rows.
   const store: typeof memory = {
     ...memory,
     async after(...asked) {

@@ -25,7 +25,10 @@ function setUp(options: RelayOptions = {}) {
     },
   };
   const relayOf = () => relay(store, publisher, { clock, log: silent, ...options });
-  /** With `relays`, the writer gets a relay, so that its `afterCommit` publishes the rows. */
+  /**
+   * Commits one outbox row for each of `texts`. If `relays` is true, the outbox has a relay, so `afterCommit` publishes
+   * the rows.
+   */
   const commit = async (texts: readonly string[], slot: SlotOptions = {}, relays = true) => {
     const before = new Set(store.rows().map(({ row }) => row.id));
     const box = outbox(store, { clock, ...(relays && { relay: relayOf() }) });

@@ -55,7 +55,7 @@ test('a full batch runs at once, and a partial batch runs maxWait after its firs
   assert.deepEqual(batches, [['a', 'b', 'c']]);
   await clock.advance(1);
   assert.deepEqual(batches.at(-1), ['d', 'e']);
-  // The timer of "e" must not cut the next batch short.
+  // The `maxWait` timer of message "e" must not start the next batch early.
   send('f');
   await clock.advance(9_999);
   assert.equal(batches.length, 2);
@@ -78,7 +78,7 @@ test('if a batch handler throws, messages that it settled keep their outcomes an
 
 const FIFTY = Array.from({ length: 50 }, (_, index) => String(index));
 
-/** Delivers one batch of 50 messages. Returns the number of calls and the messages that were not handled. */
+/** Delivers one batch of 50 messages. Returns the number of handler calls and the IDs of the messages that failed. */
 async function runFifty(errorFor: (ids: readonly string[], call: number) => Error | undefined) {
   const { clock, batches, outcomes, send } = setUp(
     async (messages) => {

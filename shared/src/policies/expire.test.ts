@@ -29,7 +29,8 @@ test("expire measures a message's age from its due time or first publish, and ig
   }));
   const iso = (minutes: number): string => ago(minutes).toISOString();
   const assumed = { publishTime: ago(60), assumedPublishTime: 'not set' } as const;
-  // The delay stage trusts its clock once it has seen a recent publish time.
+  // The first case has a current publish time. The delay middleware needs it before it treats the later delayed
+  // messages as due.
   const cases: readonly (readonly [Partial<Message>, string])[] = [
     [{}, 'handled'],
     [{ publishTime: ago(9.99) }, 'handled'],
@@ -91,7 +92,7 @@ test('expire with onExpired "ack" drops a message on its first delivery, and oth
       };
       return { expire: toAck, retryLater: retryLater({ ...queue, create }, { clock, topic }) };
     },
-    // This failure does not count as an attempt.
+    // A store outage does not count as a failed attempt.
     async () => retry(new TransientError('STORE_UNAVAILABLE', 'down'), '15m'),
   );
   assert.equal(await send('x', { publishTime: ago(11), deliveryAttempt: 1 }), 'expired');

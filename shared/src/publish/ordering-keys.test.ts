@@ -1,6 +1,6 @@
 /**
- * Tests that an ordering key recovers from a failed publish automatically. Google's client rejects the key until the
- * program calls `resumePublishing`, and messages published in the meantime are lost or reordered.
+ * Tests that an ordering key recovers automatically from a failed publish. In contrast, Google's client rejects the key
+ * until the program calls `resumePublishing`, so messages published in the meantime are lost or reordered.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -12,7 +12,10 @@ import { batching } from './batching.ts';
 
 type Fate = Readonly<{ afterMs: number; how: 'taken' | 'refused' | 'reply lost' | 'never answered' }>;
 
-/** Creates a fake topic that records accepted messages. `fates` scripts the result of each request, by ordering key. */
+/**
+ * Creates a fake topic that records the messages it accepts. `fates` lists, for each ordering key, the results of its
+ * successive publish requests.
+ */
 function setUp(fates: Readonly<Record<string, readonly Fate[]>>, timeoutMs = 60_000) {
   const clock = virtualClock();
   const taken: string[] = [];
@@ -74,7 +77,7 @@ test('messages of one failed batch stay in order if their callers retry immediat
       try {
         return void (await send('a', text));
       } catch {
-        // Retry.
+        // Ignore the error, so that the loop publishes the message again.
       }
     }
     throw new Error(`${text} was never taken`);
@@ -94,7 +97,7 @@ test('messages queued after a failed request stay in order if their callers retr
         try {
           return void (await send('a', text));
         } catch {
-          // Retry.
+          // Ignore the error, so that the loop publishes the message again.
         }
       }
       throw new Error(`${text} was never taken`);

@@ -18,7 +18,10 @@ const room = (limit: number, lines?: string[]) =>
     capability: 'delivery',
   });
 
-/** Starts a request that tries to reserve each of `bytes` and holds its reservations until the test calls `end`. */
+/**
+ * Starts a request that tries to reserve each of the sizes in `bytes`. The request keeps its reservations until the
+ * test calls `end`.
+ */
 function request(of: ReturnType<typeof room>, ...bytes: number[]) {
   let end = (): void => undefined;
   const held = new Promise<void>((resolve) => (end = resolve));
@@ -103,8 +106,8 @@ test('bytesFor allows 70 MiB in flight with 512 MiB of memory, and 14 MiB with 1
 });
 
 /**
- * Delivers sequence 1 in a one-byte request, which then runs three held messages of 2 MiB each. Returns whether another
- * request fit during each handler run.
+ * Delivers the messages 2, 3 and 4 of a stream, of 2 MiB each, and then message 1, which releases them. For each
+ * handler run, returns whether a concurrent one-byte request fit within `limit`.
  */
 async function fitsBesideHeld(limit: number): Promise<boolean[]> {
   const clock = virtualClock();

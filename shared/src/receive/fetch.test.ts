@@ -1,4 +1,4 @@
-/** The body limits of `fetchHandler`. Tokens and sockets are tested with the Hono recipe. */
+/** Tests the request body limits of `fetchHandler`. The tests of the Hono recipe cover tokens and real sockets. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';

@@ -235,7 +235,8 @@ test('B30: an unwrapped push without a message ID header is rejected', () => {
 test('a wrapped push that also has metadata headers is read as a wrapped push', () => {
   const headers = { ...unwrapped, 'content-type': 'application/json' };
   assert.deepEqual(read(body, headers), HELLO);
-  // A body with a different message ID is the data of an unwrapped push.
+  // If the message ID in the body differs from the ID in the headers, the whole body is treated as the data of an
+  // unwrapped push.
   const other = read({ message: message({ messageId: '1' }) }, headers);
   assert.equal(other.id, '42');
   assert.equal(other.data.toString(), '{"message":{"messageId":"1","data":"aGVsbG8="}}');

@@ -9,7 +9,10 @@ type Order = Readonly<{ id: string; total: number }>;
 const body = ({ id }: Order) => ({ id });
 const own = (topic: string) => ({ topic, do: body, undo: body });
 
-/** The steps are order (done by the starting transaction), credit, charge (the pivot) and ship. */
+/**
+ * A saga with four steps: order, credit, charge (the pivot) and ship. The transaction that starts the saga performs the
+ * order step itself.
+ */
 const placeOrder = defineSaga<Order>('place-order', { version: 1, deadline: '10m' })
   .compensable('order', { topic: 'orders', undo: body })
   .compensable('credit', {

@@ -7,7 +7,7 @@ import { parseSettle } from './operations.ts';
 
 type Reply = Readonly<{ id: bigint; nanos: number }>;
 
-/** Returns the body of the command that follows the reply. */
+/** Runs a two-step saga whose first step receives `reply`. Returns the body of the command for the second step. */
 function nextCommand(reply: string, replied: (data: unknown, reply: Reply) => unknown): string | undefined {
   const saga = defineSaga('order', { version: 1 })
     .pivot('charge', { topic: 'payments', do: () => ({}), replied })

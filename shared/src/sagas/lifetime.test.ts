@@ -1,4 +1,7 @@
-/** Tests instances whose definition is no longer deployed, and IDs that are reused after their instance has ended. */
+/**
+ * Tests saga instances whose definition is no longer deployed, and saga IDs that are reused after their instance has
+ * ended.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { contextFor } from '../core/context.ts';

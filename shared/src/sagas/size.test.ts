@@ -16,7 +16,8 @@ const order = defineSaga('order', { version: 1 })
   .pivot('charge', { topic: 'steps', do: same });
 
 /**
- * Asserts that the instance fits in a Firestore document. Firestore counts strings by their bytes, without escaping.
+ * Asserts that the saga instance fits in a Firestore document. Firestore measures a string by its bytes, without JSON
+ * escaping.
  */
 function assertFits(instance: Instance): void {
   let bytes = 0;

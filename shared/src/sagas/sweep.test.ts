@@ -11,7 +11,7 @@ import { sweepSagas } from './sweep.ts';
 
 const MINUTE_MS = 60_000;
 
-/** Creates `count` instances whose timers are three minutes overdue. */
+/** Creates `count` saga instances whose timers are three minutes overdue. */
 async function late(count: number) {
   const clock = virtualClock();
   const inbox = memoryInbox({ clock });

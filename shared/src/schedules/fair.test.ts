@@ -1,5 +1,6 @@
 /**
- * Tests that unreadable entries, and entries whose task cannot be created, do not keep the sweep from other entries.
+ * Tests that failing ledger entries do not starve other entries in the sweep. An entry fails if it is unreadable or if
+ * its task cannot be created.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

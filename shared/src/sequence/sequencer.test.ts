@@ -9,7 +9,10 @@ import { refusal } from '../fixtures/option-error.ts';
 
 type Call = 'ok' | 'reply lost' | 'refused' | 'contention';
 
-/** Creates a counter store whose nth call has the nth result in `ways`. The last result repeats. */
+/**
+ * Creates a counter store with scripted results. Each call takes the next result from `ways`, and the last result
+ * repeats.
+ */
 function counted(
   ways: readonly Call[] = ['ok'],
 ): CounterStore & { calls: string[]; active: number; most: number } {

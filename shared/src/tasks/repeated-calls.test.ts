@@ -10,7 +10,10 @@ const QUEUE = 'projects/p/locations/l/queues/q';
 const TASK = { name: 'a-name', scheduleTimeMs: Date.UTC(2030, 0, 2), body: Buffer.from('x') };
 const code = (value: number): Error => Object.assign(new Error('said so'), { code: value });
 
-/** Creates a queue whose nth call gets the nth entry of `answers`. The last entry repeats. */
+/**
+ * Creates a queue on a fake Cloud Tasks client. Each `createTask` call takes its result from the next entry of
+ * `answers`, and the last entry repeats.
+ */
 function queueOf(answers: readonly (Error | 'ok' | 'hangs')[], options: Partial<CloudTasksOptions> = {}) {
   const clock = virtualClock();
   const calls: { atMs: number; timeout: number }[] = [];

@@ -186,7 +186,7 @@ function headerText(body: Buffer): string {
 
 test('a task header with the legacy field `instantMs` is decoded and encoded again with `dueTimeMs`', () => {
   const current = encodeDelayed(delayed);
-  // Both names have nine characters, so the header keeps its length.
+  // `dueTimeMs` and `instantMs` both have nine characters, so the replacement does not change the header's length.
   const old = Buffer.from(current.toString('latin1').replace('"dueTimeMs"', '"instantMs"'), 'latin1');
   assert.match(headerText(old), /"instantMs":1900000000123/);
   assert.deepEqual(decodeDelayed(old), delayed);
@@ -220,7 +220,8 @@ test("the task header contains only known fields, in the order of the input's pr
 test('fractional times are rounded up when a task is encoded or decoded', () => {
   const rounded = { ...delayed, dueTimeMs: 1_001, scheduleTimeMs: 1_001 };
   assert.deepEqual(taskFor({ ...delayed, dueTimeMs: 1_000.5, scheduleTimeMs: 1_000.5 }), taskFor(rounded));
-  // The placeholder has the fraction's length, so the header's length stays valid.
+  // The placeholder 777777 has as many characters as 1000.5, so the header's stored length stays valid after the
+  // replacement.
   const placeholder = encodeDelayed({ ...delayed, dueTimeMs: 777_777, scheduleTimeMs: 777_777 });
   const stored = Buffer.from(placeholder.toString('latin1').replaceAll('777777', '1000.5'), 'latin1');
   assert.deepEqual(decodeDelayed(stored), rounded);
