@@ -1,7 +1,7 @@
 /**
- * Generates the tables of emulator/fields.md. Methods, messages and fields come from the descriptors, and their
- * classifications come from the existing page. So a field that a newer client adds is listed as undecided until you
- * move it to another column.
+ * Generates the tables of emulator/fields.md, which say how the emulators treat each API field. Methods, messages and
+ * fields come from the protobuf descriptors, and their classifications come from the existing page. A field that a
+ * newer client adds is listed as undecided until you move it to another column.
  */
 import protobuf from 'protobufjs';
 import { kindOf } from '../../../../emulator/src/edge/proto-json.ts';
@@ -43,8 +43,8 @@ function tableOf(service: Service, verdicts: Verdicts): string {
   const row = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
 
   /**
-   * Adds a row, and returns the members whose message types need their own row. For other members, the classification
-   * covers all nested fields.
+   * Adds the table row for one protobuf message. Returns the fields or methods whose nested message types need rows of
+   * their own. The classification of any other field also applies to everything nested in it.
    */
   function add<Member extends { name: string }>(
     message: string,

@@ -9,15 +9,18 @@ export type Outcome = Readonly<{
   title: string;
   source: string;
   /**
-   * For `not asked`, `seen` holds the reason. `refused` means that the server rejected an unsupported feature, as the
-   * case expects.
+   * The result of the case. `not asked` means that the case was skipped, and `seen` then holds the reason. `refused`
+   * means that the server rejected an unsupported feature, as the case expects.
    */
   verdict: 'as documented' | 'refused' | 'differs' | 'not asked';
   /** The server's actual behavior, in one line. Empty if the server behaved as documented. */
   seen: string;
 }>;
 
-/** Longer than two minimum ack deadlines, which pass in real time on Google's emulator. */
+/**
+ * The time limit of one case. It is longer than two minimum ack deadlines, which pass in real time on Google's
+ * emulator.
+ */
 const CASE_LIMIT_MS = 60_000;
 /** Cases on Google's emulators run concurrently, because they wait in real time. */
 const OFFICIAL_AT_ONCE = 8;

@@ -29,7 +29,10 @@ function summary(sections: readonly Section[]): string {
   ].join('\n');
 }
 
-/** Intentionally rejected features are counted separately, so they are neither passes nor failures here. */
+/**
+ * Returns how many cases behaved as documented, in the form "N of M". Skipped cases and intentionally unsupported
+ * features count toward neither number.
+ */
 export const asDocumented = (outcomes: readonly Outcome[]): string => {
   const asked = outcomes.filter(({ verdict }) => verdict === 'as documented' || verdict === 'differs');
   return `${asked.filter(({ verdict }) => verdict === 'as documented').length} of ${asked.length}`;

@@ -18,21 +18,24 @@ type Json = Readonly<Record<string, unknown>>;
 
 export type TasksWorld = World &
   Readonly<{
-    /** `projects/P/locations/L`. */
+    /** The location's resource name, in the form `projects/P/locations/L`. */
     parent: string;
-    /** The name of a queue that no case has created yet. */
+    /** The full name of the case's default queue. The queue does not exist until the case creates it. */
     queue: string;
     target: Target;
     identity: Identity;
     client(): CloudTasksClient;
-    /** Google's client with `fallback: true`. */
+    /** Returns Google's client in REST mode (`fallback: true`). */
     restClient(): Promise<CloudTasksClient>;
     /** Calls one RPC by name, such as `CreateTask`, without a client library. */
     call(rpc: string, request: object): Promise<Json>;
     /** Sends one HTTP request. `path` includes the query and starts with `/v2/projects/…`. */
     http(method: string, path: string, body?: unknown): Promise<Readonly<{ status: number; body: Json }>>;
     now(): number;
-    /** Advances the clock and waits for the work that each step triggers. With 0, it only waits for work in flight. */
+    /**
+     * Advances the clock, and waits for the dispatches that become due along the way. With 0, it only waits for
+     * dispatches in flight.
+     */
     pass(milliseconds: number): Promise<void>;
     /** The routing of each App Engine request that the server dispatched. */
     routings: readonly object[];
@@ -43,11 +46,11 @@ export type TasksWorld = World &
 const PARENT = 'projects/demo-project/locations/us-central1';
 const START_MS = Date.parse('2027-01-01T00:00:00.000Z');
 
-/** Cached, because every case starts its own server. */
+/** The gRPC service definition. It is cached, so that each case does not load it again. */
 let definition: ReturnType<typeof cloudTasksDefinition> | undefined;
 
 export async function tasksWorld(settings: Partial<CloudTasksOptions> = {}): Promise<TasksWorld> {
-  // Otherwise the client looks for Google's metadata server first.
+  // Stops Google's client from trying to contact the Google Cloud metadata server.
   process.env['METADATA_SERVER_DETECTION'] = 'none';
   const clock = movableClock(() => waitUntilIdle(busy), { now: () => START_MS, after: () => () => {} });
   clock.freeze();
@@ -65,7 +68,10 @@ export async function tasksWorld(settings: Partial<CloudTasksOptions> = {}): Pro
     ...settings,
   });
   const closers: (() => Promise<unknown>)[] = [];
-  /** Excludes requests that the target leaves open, because they end only when their deadline passes. */
+  /**
+   * Returns the number of dispatches in flight. Requests that the target deliberately leaves open are not counted,
+   * because they end only when their deadline passes.
+   */
   function busy(): number {
     return Math.max(tasks.inFlight() - target.hanging(), 0);
   }

@@ -29,9 +29,15 @@ export type Calls = Readonly<{
   listen(): Listening;
 }>;
 
-/** A missing response fails the case. The deadline is longer than the 30 s wait for a held lock. */
+/**
+ * The deadline of each gRPC call, after which the case fails. It is longer than the 30 s that the server waits for a
+ * lock.
+ */
 const DEADLINE_MS = 40_000;
-/** Counted in poll intervals, so that time in which the process gets no CPU does not count. */
+/**
+ * How long to wait for the next Listen response. The wait is measured by counting checks, so it is extended if the
+ * process is starved of CPU.
+ */
 const PATIENCE_MS = 10_000;
 const LOOK_MS = 200;
 const ANY_SIZE = { 'grpc.max_receive_message_length': -1, 'grpc.max_send_message_length': -1 };
@@ -51,7 +57,8 @@ export function connect(address: string, database: string): Calls & Readonly<{ c
   // Authenticates as the owner, as the client library does for an emulator.
   const metadata = new Metadata();
   metadata.set('authorization', 'Bearer owner');
-  // The client library always sends this header, because a stream is routed before its first request.
+  // The client library always sends this header, because Firestore routes a stream to its database before it reads the
+  // first request.
   metadata.set('google-cloud-resource-prefix', database);
   const call = (name: string, request: object): Promise<readonly Answer[]> => {
     const { path, requestSerialize, responseDeserialize, requestStream, responseStream } = methodOf(name);

@@ -20,8 +20,8 @@ export const of =
   });
 
 /**
- * Defines a case for a feature that the service supports and the embedded server rejects with UNIMPLEMENTED and a
- * message that names it.
+ * Defines a case for a Firestore feature that the embedded server does not support. The server must return
+ * UNIMPLEMENTED with a message that names the feature.
  */
 export const refusedHere = (
   title: string,
@@ -86,8 +86,8 @@ export async function fill(
 }
 
 /**
- * Returns whether the promise settles within `withinMs`. The time is counted in timer ticks, so time without CPU does
- * not count.
+ * Returns whether the promise settles within `withinMs`. The wait is measured by counting timer ticks, so it is
+ * extended if the process is starved of CPU.
  */
 export async function settles(promise: Promise<unknown>, withinMs: number): Promise<boolean> {
   const every = Math.min(withinMs, LOOK_MS);
@@ -105,7 +105,7 @@ export async function settles(promise: Promise<unknown>, withinMs: number): Prom
   return isSettled;
 }
 
-/** The tick interval. A busy machine fires fewer ticks, which extends the wait. */
+/** The interval of the timer in `settles`. On a busy machine the timer fires less often, which extends the wait. */
 const LOOK_MS = 10;
 
 /** Runs `work` `count` times concurrently. */

@@ -6,7 +6,10 @@ export const write = ({ commit, doc }: FirestoreWorld, path: string, fields: obj
   commit({ update: { name: doc(path), fields } });
 
 type Make = ReturnType<typeof of>;
-/** `at` is the write at the limit, and `beyond` is the write that exceeds it. */
+/**
+ * Returns two cases for a limit: the write `at` must be accepted, and the write `beyond` must fail with
+ * INVALID_ARGUMENT.
+ */
 export function limit(
   make: Make,
   what: string,

@@ -37,5 +37,8 @@ export const REPORTED = 'https://firebeast.dev/tips/too-many-index-entries-for-e
 export const TTL = 'https://cloud.google.com/firestore/docs/ttl';
 export const CONTENTION = 'https://docs.cloud.google.com/firestore/docs/transaction-data-contention';
 export const TRANSACTIONS = 'https://firebase.google.com/docs/firestore/manage-data/transactions';
-/** A test of Google's own client against the service. */
+/**
+ * The source for the error that a too old read time causes: a test that Google's Java client runs against the real
+ * service.
+ */
 export const TOO_OLD = 'https://github.com/googleapis/java-firestore/pull/670';

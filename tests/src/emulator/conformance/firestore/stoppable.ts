@@ -1,20 +1,21 @@
 /**
- * Runs work on contended documents with its own time limit, because a slow server may never finish and these cases run
- * alongside others.
+ * Puts a time limit on test code that runs contending transactions. A slow server might never finish them, and other
+ * cases run at the same time.
  */
 import assert from 'node:assert/strict';
 import type { Transaction } from '@google-cloud/firestore';
 import { settles } from './expect.ts';
 
 /**
- * The time limit for the work. `GRACE_MS` is the limit for transactions that are still in flight when it is stopped.
+ * `LIMIT_MS` is how long the contending transactions may run. After that, `GRACE_MS` is how long to wait for the
+ * transactions that are still in flight.
  */
 const LIMIT_MS = 25_000;
 const GRACE_MS = 20_000;
 
 export type Stopped = () => boolean;
 
-/** Runs the work. If it exceeds the time limit, it is signalled to stop and the case fails. */
+/** Calls `run` with a time limit. If the limit passes, `stopped()` starts to return true and the case fails. */
 export async function within(
   run: (stopped: Stopped) => Promise<unknown>,
   what: string,
@@ -33,7 +34,7 @@ export async function within(
   assert.fail(`${what} did not end within ${LIMIT_MS / 1_000} s: ${seen}`);
 }
 
-/** Wraps a transaction callback so that its next attempt throws after the work is stopped. */
+/** Wraps a transaction callback so that it throws instead of running once `stopped()` returns true. */
 export const unless =
   <T>(stopped: Stopped, run: (transaction: Transaction) => Promise<T>) =>
   async (transaction: Transaction): Promise<T> => {

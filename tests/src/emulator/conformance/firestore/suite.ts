@@ -63,7 +63,7 @@ export const firestoreSuite: Suite<FirestoreWorld> = {
     ...vectorCases,
     ...ttlCases,
     ...databaseCases,
-    // These run last, because they can slow the server down for other cases.
+    // The contention cases run last, because they can slow the server down for other cases.
     ...contentionCases,
   ],
 };

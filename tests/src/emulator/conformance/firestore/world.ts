@@ -22,9 +22,9 @@ export type FirestoreWorld = World &
     /** Returns a client of a database that has only the automatic indexes. */
     unindexed(): Promise<Firestore>;
     project: string;
-    /** `projects/P/databases/(default)`. */
+    /** The default database's resource name, in the form `projects/P/databases/(default)`. */
     database: string;
-    /** The full name of a document of the default database by its path. */
+    /** Returns the full resource name of the document at `path` in the default database. */
     doc(path: string): string;
     /** Commits writes in the API's wire format. */
     commit(...writes: readonly object[]): Promise<Answered>;
@@ -81,8 +81,8 @@ function world(address: string, project: string, { now, pass, unindexed, end }: 
   const clients: Firestore[] = [];
   let db: Firestore | undefined;
   const clientAt = (at: string, settings: Settings = {}): Firestore => {
-    // The client reads FIRESTORE_EMULATOR_HOST when it is created, and then needs no credentials. There is no metadata
-    // server to detect.
+    // The client reads FIRESTORE_EMULATOR_HOST when it is created, and then needs no credentials. The second variable
+    // stops it from looking for Google's metadata server.
     process.env['FIRESTORE_EMULATOR_HOST'] = at;
     process.env['METADATA_SERVER_DETECTION'] = 'none';
     const made = new Firestore({ projectId: project, ...settings });

@@ -30,7 +30,10 @@ export type Stream = Readonly<{
 
 export type Calls = Readonly<{
   pubsub: PubSub;
-  /** A unary method of Publisher, Subscriber, SchemaService or IAMPolicy. Rejects with the status as `code`. */
+  /**
+   * Calls a unary method of Publisher, Subscriber, SchemaService or IAMPolicy. On failure, the error's `code` is the
+   * gRPC status.
+   */
   call(method: string, request: Fields): Promise<Answer>;
   /** Opens a StreamingPull and sends its first request. */
   stream(first: Partial<StreamingPullRequest>): Stream;
@@ -43,7 +46,9 @@ type Unary = (
 ) => void;
 type Duplex = () => ClientDuplexStream<Partial<StreamingPullRequest>, StreamingPullResponse>;
 
-/** Longer than any server waits for a first message. A missing response fails the case. */
+/**
+ * The deadline of each unary call, after which the case fails. It is longer than any server keeps an empty Pull open.
+ */
 const DEADLINE_MS = 50_000;
 const ANY_SIZE = { 'grpc.max_receive_message_length': -1, 'grpc.max_send_message_length': -1 };
 

@@ -12,8 +12,8 @@ export type Envelope = Readonly<{
 }>;
 
 /**
- * Returns the response status, or `undefined` to send no response or to write `response` directly. `index` counts
- * requests from 0.
+ * Chooses the endpoint's response to a push. Return an HTTP status, or return `undefined` if you write to `response`
+ * yourself or want no response. `index` counts requests from 0.
  */
 export type Answering = (
   pushed: Pushed,

@@ -51,7 +51,8 @@ const LOOK_MS = 5;
  * timeout message.
  */
 export async function until(condition: () => boolean, what: string, limitMs = 10_000): Promise<void> {
-  // The limit counts polls instead of elapsed time, so a busy machine gets longer.
+  // The timeout is measured by counting checks of the condition, not by elapsed time, so it is extended on a busy
+  // machine.
   for (let waited = 0; !condition(); waited += LOOK_MS) {
     if (waited > limitMs) assert.fail(`within ${limitMs / 1_000} s not ${what}`);
     await wait(LOOK_MS);

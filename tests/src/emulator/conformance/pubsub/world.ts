@@ -56,7 +56,8 @@ const LOOKS = 120;
 const LOOK_EVERY_MS = 25;
 const TICK_MS = 10;
 /**
- * The maximum clock advance per tick, so that time in which this process had no CPU does not count against its clients.
+ * The most that the server's clock advances per tick. Without this cap, ack deadlines could expire while the process is
+ * starved of CPU.
  */
 const LONGEST_TICK_MS = 20;
 
@@ -73,7 +74,7 @@ export async function embeddedWorld(): Promise<PubsubWorld> {
   const server = await startPubsub({ clock, identity: signer });
   const pass = async (milliseconds: number): Promise<void> => {
     clock.advance(milliseconds);
-    // A timer that fired may have started a request.
+    // Waits briefly, because advancing the clock may have fired a timer that sends a request.
     await wait(5);
   };
   const time = { now: clock.now, pass, keys: () => signer.jwks() };

@@ -21,7 +21,10 @@ const increment = (db: Firestore, stopped: Stopped, maxAttempts?: number, thinkM
 
 const times = <T>(count: number, make: () => T): readonly T[] => Array.from({ length: count }, make);
 
-/** Each client runs `each` increments in sequence. */
+/**
+ * Increments one counter from all clients concurrently, and asserts that no increment fails or is lost. Each client
+ * runs `each` transactions in sequence.
+ */
 async function contended(clients: readonly Firestore[], each: number): Promise<void> {
   let [done, failed] = [0, 0];
   await within(

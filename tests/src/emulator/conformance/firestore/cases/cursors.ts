@@ -8,7 +8,7 @@ import type { FirestoreWorld } from '../world.ts';
 const make = of('Cursors and limits');
 const NAME = FieldPath.documentId();
 
-/** Five documents a to e, with n 1, 2, 2, 3, 4. */
+/** Creates the five documents `a` to `e`, whose field `n` is 1, 2, 2, 3 and 4. */
 async function five({ db }: FirestoreWorld): Promise<Query> {
   const batch = db.batch();
   for (const [i, n] of [1, 2, 2, 3, 4].entries()) batch.set(db.doc(`c/${'abcde'[i]}`), { n });

@@ -1,4 +1,4 @@
-/** The methods on one document, and BatchGetDocuments. */
+/** Cases for the methods that get, create, update or delete one document, and for BatchGetDocuments. */
 import assert from 'node:assert/strict';
 import { accepted, type FirestoreCase, int, map, of, refused, text } from '../expect.ts';
 import { CODES, METHODS } from '../sources.ts';

@@ -1,4 +1,4 @@
-/** Query Explain. */
+/** Cases for Firestore's Query Explain, which reports a query's plan and execution statistics. */
 import assert from 'node:assert/strict';
 import { accepted, type FirestoreCase, of } from '../expect.ts';
 import { EXPLAIN } from '../sources.ts';

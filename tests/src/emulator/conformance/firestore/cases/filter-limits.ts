@@ -5,7 +5,9 @@ import type { FirestoreWorld } from '../world.ts';
 
 const make = of('Filters');
 
-/** Runs raw API filters on a collection with one document that has the field. */
+/**
+ * Writes one document with the field `f`, and queries its collection with the given filters in the API's wire format.
+ */
 async function run(world: FirestoreWorld, ...filters: readonly object[]): Promise<unknown> {
   await world.db.doc('c/a').set({ f: 1 });
   const where = filters.length === 1 ? filters[0] : { compositeFilter: { op: 'AND', filters } };

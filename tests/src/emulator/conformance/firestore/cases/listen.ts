@@ -5,7 +5,10 @@ import { type FirestoreCase, ids, of } from '../expect.ts';
 import { LISTEN } from '../sources.ts';
 
 const make = of('Listening');
-/** The maximum wait for a snapshot. It is counted in poll intervals, so time without CPU does not count. */
+/**
+ * How long to wait for a snapshot. The wait is measured by counting checks, so it is extended if the process is starved
+ * of CPU.
+ */
 const PATIENCE_MS = 10_000;
 const LOOK_MS = 200;
 

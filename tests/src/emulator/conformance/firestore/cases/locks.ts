@@ -5,7 +5,10 @@ import { CODES, CONTENTION, METHODS } from '../sources.ts';
 import { begin, commit, read, rollback, setting } from '../transaction.ts';
 
 const make = of('Locks');
-/** Long enough for an unblocked call to finish on a slow machine. */
+/**
+ * A call that is still pending after this time counts as blocked by a lock. It is long enough for an unblocked call to
+ * finish on a slow machine.
+ */
 const HELD_MS = 700;
 
 export const lockCases: readonly FirestoreCase[] = [

@@ -37,8 +37,8 @@ export const nameLimitCases: readonly FirestoreCase[] = [
     ['1,501 bytes', [`${'x'.repeat(1_501)}/a`]],
   ),
   ...limit(name, 'Subcollections', QUOTAS, ['100 levels', [deep(100)]], ['101 levels', [deep(101)]]),
-  // The documentation does not say whether the database name counts, so both sizes are far enough from the limit either
-  // way.
+  // The documentation does not say whether the database name counts toward the 6 KiB limit. Both test sizes are far
+  // enough from the limit that it does not matter.
   ...limit(
     name,
     'A document name of 6 KiB',

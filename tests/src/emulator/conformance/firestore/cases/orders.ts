@@ -9,8 +9,8 @@ const make = of('Orders');
 const NAME = FieldPath.documentId();
 
 /**
- * Writes the values under IDs that do not follow their order, and asserts that queries return them in the given order
- * and in reverse.
+ * Asserts that an ascending query returns `values` in the given order, and a descending query in reverse. The document
+ * IDs are in a different order, so sorting by ID cannot pass.
  */
 async function sorted(world: FirestoreWorld, values: readonly unknown[]): Promise<void> {
   const { db } = world;
@@ -155,7 +155,8 @@ export const orderCases: readonly FirestoreCase[] = [
   make('orderBy sorts by __name__ in ascending order', QUERY, async (world) => {
     await found((await fill(world, { b: {}, a: {}, c: {} })).orderBy(NAME), 'a,b,c');
   }),
-  // The query reference allows this. The index cases cover whether it needs an index.
+  // The query reference allows descending order by document name. Whether that needs an index is left to the cases in
+  // indexes.ts.
   make('orderBy sorts by __name__ in descending order', QUERY, async (world) => {
     await found((await fill(world, { b: {}, a: {}, c: {} })).orderBy(NAME, 'desc'), 'c,b,a');
   }),

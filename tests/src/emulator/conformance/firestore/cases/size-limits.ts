@@ -6,8 +6,8 @@ import type { FirestoreWorld } from '../world.ts';
 
 const size = of('Limits of size');
 /**
- * Returns a document of `total` bytes. The name c/a counts as 20 bytes, each field name as 2, each string as its length
- * plus 1, and the document adds 32.
+ * Returns a document whose storage size is `total` bytes. Firestore counts 20 bytes for the name `c/a`, 2 for each
+ * field name, the length plus 1 for each string, and 32 of overhead.
  */
 const strings = (total: number): readonly [string, object] => [
   'c/a',

@@ -27,8 +27,8 @@ async function nackTimes(world: PubsubWorld, times: number, expected = 'a'): Pro
 }
 
 /**
- * Waits for the dead letter. It also pulls the source subscription, because a server may forward only at the next
- * delivery. That pull must not return the message.
+ * Waits for the dead letter. It also pulls the source subscription, because a server may dead-letter a message only
+ * when it next tries to deliver it. That pull must not return the message.
  */
 async function dead(world: PubsubWorld): Promise<ReceivedMessage> {
   for (let round = 0; round < 200; round += 1) {
@@ -42,8 +42,9 @@ async function dead(world: PubsubWorld): Promise<ReceivedMessage> {
 }
 
 /**
- * Omits a fifth attribute, CloudPubSubDeadLetterSourceDeliveryErrorMessage, which is documented only for subscriptions
- * that write to BigQuery and similar services.
+ * The attributes that Pub/Sub adds to a dead letter, each with the pattern of its value.
+ * CloudPubSubDeadLetterSourceDeliveryErrorMessage is left out, because it is documented only for subscriptions that
+ * write to BigQuery and similar services.
  */
 const ADDED: Readonly<Record<string, (world: PubsubWorld) => RegExp>> = {
   CloudPubSubDeadLetterSourceDeliveryCount: () => /^5$/,

@@ -16,7 +16,8 @@ async function one(world: PubsubWorld) {
 }
 
 /**
- * Asserts that the call fails with an ErrorInfo that names the ack ID. The binary trailer contains both as plain text.
+ * Asserts that the call fails with a `google.rpc.ErrorInfo` that reports the ack ID as invalid. The type name and the
+ * ID appear as plain text in the binary gRPC trailer, so it is not decoded.
  */
 async function named(answer: Promise<unknown>, ackId: string): Promise<void> {
   const details = await answer.then(
@@ -137,7 +138,8 @@ export const exactlyOnce: readonly PubsubCase[] = [
         false,
         'the acknowledged message came again',
       );
-      // Confirmations are "not guaranteed to be populated", so this only checks that the ack is not confirmed twice.
+      // Google documents that ack confirmations are "not guaranteed to be populated", so this only checks that the ack
+      // is not confirmed twice.
       const confirmed = stream.responses.flatMap(({ acknowledgeConfirmation: each }) => each?.ackIds ?? []);
       assert.ok(confirmed.length <= 1, `the ack ID is confirmed ${confirmed.length} times`);
     },

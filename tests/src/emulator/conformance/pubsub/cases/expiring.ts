@@ -22,8 +22,8 @@ const isGone = (world: PubsubWorld) => refused(get(world), 'NOT_FOUND', 'GetSubs
 type Prepared = Readonly<{ options?: Fields; use(): Promise<unknown> }>;
 
 /**
- * Uses the subscription just before its one-day TTL ends. It must then exist for one more day, and be deleted after
- * that.
+ * Defines a case that an activity resets a subscription's one-day TTL. The activity happens just before the TTL ends.
+ * The subscription must then exist for one more day, and be deleted after that.
  */
 const kept = (what: string, prepare: (world: PubsubWorld) => Promise<Prepared>) =>
   make(

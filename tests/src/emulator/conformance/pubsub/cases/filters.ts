@@ -74,7 +74,8 @@ async function matching(world: PubsubWorld, filter: string): Promise<string[]> {
   for (const [name, attributes] of Object.entries(MESSAGES)) {
     await world.publish('orders', { data: Buffer.from(name), attributes });
   }
-  // After the unfiltered subscription has received every message, the filtered subscription has its messages too.
+  // Waits until the unfiltered subscription has received every message. By then, all matching messages are available in
+  // the filtered subscription too.
   const all = Object.keys(MESSAGES).length;
   same((await world.receive('all-sub', all)).length, all);
   return [...(await world.pull(SUB)), ...(await world.pull(SUB))].map(text);

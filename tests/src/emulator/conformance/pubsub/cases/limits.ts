@@ -11,7 +11,10 @@ const DAY = 86_400;
 
 const deadline = (ackDeadlineSeconds: number) => () => ({ ackDeadlineSeconds });
 const retention = (count: number) => () => ({ messageRetentionDuration: seconds(count) });
-/** Also lowers the retention from its default of 7 days, because the TTL may not be below the retention. */
+/**
+ * Returns subscription settings with a TTL of `count` seconds. They also lower the message retention from its default
+ * of 7 days, because the TTL may not be shorter than the retention.
+ */
 const expiry = (count: number) => () => ({
   messageRetentionDuration: seconds(10 * MINUTE),
   expirationPolicy: { ttl: seconds(count) },

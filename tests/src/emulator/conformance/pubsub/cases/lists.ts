@@ -5,7 +5,7 @@ import type { Fields, PubsubWorld } from '../world.ts';
 
 const make = of('Lists');
 
-/** The names on each page, at most ten pages. */
+/** Calls a list method, and returns the resource names on each page, for at most ten pages. */
 async function pages(
   world: PubsubWorld,
   method: string,
@@ -29,7 +29,7 @@ type List = Readonly<{
   method: string;
   field: string;
   request: (world: PubsubWorld) => Fields;
-  /** Creates the resource with this ID that the method lists. */
+  /** Creates a resource with this ID, of the kind that `method` lists. */
   fill: (world: PubsubWorld, id: string) => Promise<unknown>;
   name: (world: PubsubWorld, id: string) => string;
 }>;

@@ -9,8 +9,8 @@ const SUB = 'orders-sub';
 const ORDERED = { enableMessageOrdering: true };
 
 /**
- * Each message is its key plus a number, such as a1, a2 or b1. Each gets its own request, because a request can have
- * only one key.
+ * Creates the subscription and publishes messages such as a1, a2 and b1, whose first letter is the ordering key. Each
+ * message is published separately, because a request can have only one ordering key.
  */
 async function publishAll(
   world: PubsubWorld,

@@ -128,7 +128,7 @@ export const pulling: readonly PubsubCase[] = [
     }),
     make(`${method} of nearly 512 KiB of ack IDs is accepted`, QUOTAS, async (world) => {
       const { ackId } = await one(world);
-      // Stays a tenth below the limit, because the limit may count more than the characters of the IDs.
+      // Stays 10% below the 512 KiB limit, because the limit may count more than the characters of the ack IDs.
       const ids = Array.from({ length: Math.floor(470_000 / (ackId.length + 3)) }, () => ackId);
       await accepted(byIds(world, method, ids), `${ids.length} ack IDs`);
     }),

@@ -47,7 +47,8 @@ export const pushAnswers: readonly PubsubCase[] = [
       await until(() => got.length > 0, 'pushed', 8_000);
       // Lets the server read the response before the clock advances.
       await never(() => got.length > 1, 'it was pushed again at once', 300);
-      // Longer than the ack deadline and any backoff.
+      // Advances the clock past the ack deadline and any backoff, so that an unacknowledged message would be pushed
+      // again.
       await world.pass(12_000);
       await never(() => got.length > 1, 'it was pushed again');
     }),

@@ -10,7 +10,8 @@ import { texts, type PubsubWorld, type ReceivedMessage } from '../world.ts';
 const make = of('StreamingPull, control');
 
 /**
- * Waits until the server has read the stream's requests. A later call on the same connection returns only after that.
+ * Waits until the server has read the requests sent on a stream. It makes a unary call on the same connection, which
+ * the server handles after those requests.
  */
 const taken = (world: PubsubWorld) =>
   world.call('GetSubscription', { subscription: world.subscription(SUB) });

@@ -7,7 +7,8 @@ import { texts, type PubsubWorld } from '../world.ts';
 
 const make = of('StreamingPull');
 /**
- * Waits until the server has read the stream's requests. A later call on the same connection returns only after that.
+ * Waits until the server has read the requests sent on a stream. It makes a unary call on the same connection, which
+ * the server handles after those requests.
  */
 const taken = (world: PubsubWorld) =>
   world.call('GetSubscription', { subscription: world.subscription(SUB) });
