@@ -130,6 +130,7 @@ if (role === 'plain') {
       log,
     });
 }
-// A killed process would not write the compile cache for its successor.
+// Writes Node's compile cache now, so that the replacement process can use it. A process that is killed cannot write it
+// at exit.
 flushCompileCache();
 process.send?.(owners);

@@ -8,8 +8,8 @@ import { defineSaga } from '#shared/sagas/index.ts';
 export const PROJECT = 'demo-chaos';
 
 /**
- * Jobs with the role `canary` have a single attempt, and no fault targets their worker individually. So a canary job
- * dies only if an outage or a failover is wrongly counted as a crash or an attempt.
+ * The queue of a job. A `canary` job has a single attempt, and no fault targets only its worker. So it dies only if an
+ * outage or a failover is wrongly counted as a crash or an attempt.
  */
 export type Role = 'plain' | 'canary';
 

@@ -38,7 +38,10 @@ after(async () => {
   await server.close();
 });
 
-/** Delivers one message of the key `k` to a handler that always fails. Number 1 blocks the stream; others wait. */
+/**
+ * Delivers one message of the stream `k` to a handler that always fails. Sequence number 1 blocks the stream, and
+ * higher numbers are held.
+ */
 async function deliver(consumer: string, source: string, number: number): Promise<void> {
   const attributes = { sequence: String(number), sequenceKey: 'k' };
   await compose(async () => deadLetter(new PermanentError('BAD', 'never')), [streams.middleware])(

@@ -76,7 +76,7 @@ if (binaries === undefined) {
     const textOf = async (...args: string[]): Promise<string> => (await run(...args)).lines.join('\n');
     const enqueued = async (...jobs: readonly NewJob[]): Promise<readonly string[]> =>
       (await store.submit(jobs)).map((one) => ('id' in one ? one.id : one.first));
-    /** Claims the role's next job and settles it with `ending`. */
+    /** Claims the next job of `role` and finishes it with the result `ending`, as a worker would. */
     const worked = async (role: string, ending: Ending): Promise<void> => {
       const claim = {
         roles: [{ role, leaseMs: 30_000 }],

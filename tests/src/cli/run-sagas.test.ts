@@ -1,6 +1,6 @@
 /**
- * Runs the `sagas` commands as processes on the local stack's servers, with an orchestrator that responds to them. Each
- * call is made twice, because an operator may miss the first response.
+ * Runs the `sagas` commands as processes against the local stack and a running orchestrator. The tests repeat each
+ * command that has a `--call` ID, because an operator may miss the first response and try again.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';

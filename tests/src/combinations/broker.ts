@@ -6,12 +6,15 @@ import type { Subscription, Topology } from '../../../emulator/src/config-loader
 import { checkOutgoing, type Message, type OutgoingMessage } from '#shared/core/message.ts';
 import type { World } from './world.ts';
 
-/** Resolves with `nack` if the process dies. */
+/** Delivers a message to a consumer. Resolves with `nack` if the consumer's process dies. */
 type Receive = (message: Message) => Promise<'ack' | 'nack'>;
 
 const FIRST_MESSAGE_ID = 1_000;
 const USUAL_LATENCY_MS = 200;
-/** Longer than a debounce's wait, than a lease, and than the age at which a message expires. */
+/**
+ * Occasional long delivery latencies, chosen to exceed the debounce wait, the lease duration and the message expiry
+ * age.
+ */
 const LONG_LATENCIES_MS = [3_000, 15_000, 15_000, 40_000, 140_000];
 const REDELIVERY_MS = 10_000;
 
@@ -26,7 +29,10 @@ export class Broker {
   #nextId = FIRST_MESSAGE_ID;
   #backlog = 0;
 
-  /** With `mayGiveUp`, a nack is sometimes the last attempt of the dead-letter policy, as after a long outage. */
+  /**
+   * If `mayGiveUp` is true, the broker sometimes dead-letters a nacked message before its attempts are used up, which
+   * simulates a long outage.
+   */
   constructor(world: World, topology: Topology, mayGiveUp: boolean) {
     this.#world = world;
     this.#topology = topology;

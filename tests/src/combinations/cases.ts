@@ -1,6 +1,6 @@
 /**
- * Generates the cases from the config model: every pair of options on one consumer, and every chain of a function and a
- * subscriber with one option each. The keys that an option requires are added automatically.
+ * Generates the test cases from the config file's schema. A case is either one consumer with a pair of options, or a
+ * function followed by a subscriber with one option each. Keys that an option requires are added automatically.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -33,7 +33,7 @@ export type Consumer = SubscriberOptions &
     subscriptions: readonly string[];
   }>;
 
-/** `consumers` is in the order in which a message passes through them. */
+/** One config file to test. `consumers` is in the order in which a message passes through them. */
 export type Case = Readonly<{
   name: string;
   file: object;
@@ -41,7 +41,10 @@ export type Case = Readonly<{
   consumers: readonly Consumer[];
 }>;
 
-/** A value for each key of the model that is not a flag. Selectors point into the body that traffic.ts writes. */
+/**
+ * A sample value for each config key that is not a boolean. The selectors point into the message body that traffic.ts
+ * writes.
+ */
 const SAMPLES: Readonly<Record<string, string>> = {
   'select.dedupId': 'body:/dedupId',
   'select.delay': 'body:/delay',
@@ -65,7 +68,10 @@ const parentOf = (path: string): string => path.split('.')[0] ?? path;
 const requiredKeysOf = (path: string): readonly string[] =>
   [...KEYS].flatMap(([each, { required }]) => (required && parentOf(each) === path ? [each] : []));
 
-/** The paths of all optional keys. A map is listed only if it has required keys, and then represents those keys. */
+/**
+ * The paths of all optional config keys. A mapping is listed only if it has required keys. Choosing the mapping sets
+ * those keys.
+ */
 const OPTIONS = [...KEYS].flatMap(([path, { keys, required }]) =>
   required || (keys && requiredKeysOf(path).length === 0) ? [] : [path],
 );
@@ -95,8 +101,8 @@ function entryOf(options: readonly string[]): SubscriberOptions {
 type Choice = Readonly<{ kind: string; options: readonly string[] }>;
 
 /**
- * Completes the options. Adds the parent map of each nested key, and the first option that satisfies each violated
- * rule, such as `once` for `select.dedupId`.
+ * Adds the options that the `wanted` options depend on. A nested key needs its parent mapping. A combination rule can
+ * require another option, as `select.dedupId` requires `once`.
  */
 function choose(kind: string, wanted: readonly string[]): Choice {
   const options = OPTIONS.filter((option) => wanted.some((path) => [path, parentOf(path)].includes(option)));
@@ -116,8 +122,8 @@ const subsets = (items: readonly string[], size: number): readonly (readonly str
 ];
 
 /**
- * Chooses a subscriber that follows a function. After an ordering function, the loader requires it to keep the order or
- * not to depend on it.
+ * Chooses the options of a subscriber that reads a function's output. After an ordering function, the config loader
+ * requires `inOrder`, unless the subscriber uses `debounce` or `latest`.
  */
 function behind(kind: string, options: readonly string[]): Choice {
   const isOrdered = ORDERING_KINDS.some((each) => each === kind);
@@ -129,7 +135,7 @@ function behind(kind: string, options: readonly string[]): Choice {
 function* choices(): Generator<readonly Choice[]> {
   for (const kind of ['subscriber', ...FORWARDING_KINDS])
     for (const options of subsets(optionsOf(kind), 2)) yield [choose(kind, options)];
-  // Whole stages are also combined in threes, for example `once`, `debounce` and `latest`.
+  // Top-level options are also combined in threes, for example `once`, `debounce` and `latest`.
   const stages = OPTIONS.filter((option) => option === parentOf(option));
   for (const options of subsets(stages, 3)) yield [choose('subscriber', options)];
   for (const kind of FORWARDING_KINDS) {

@@ -1,6 +1,6 @@
 /**
- * Plays the schedules of all combinations and lists every case that fails.
- *
+ * Simulates each combination of config options with random messages and faults, and lists every case that fails. One
+ * simulation is called a schedule.
  * - `--schedules N`: the number of schedules for each case (default 30).
  * - `--match REGEXP`: only the cases whose names match.
  * - `--warned`: the cases that the config model warns about, instead of the accepted cases.
@@ -20,7 +20,7 @@ const { values } = parseArgs({
     seed: { type: 'string' },
   },
 });
-// Capturing stack traces for injected faults would take much of the run time.
+// Disables stack traces, because capturing them for injected faults would take much of the run time.
 Error.stackTraceLimit = 0;
 
 const { accepted, warned, rejected } = generateCases((name) =>

@@ -1,4 +1,7 @@
-/** The events of one consumer in a schedule, and the times and orderings that the manual defines for its messages. */
+/**
+ * Gives access to one consumer's events in a simulation. It also computes each message's due time, age and order, as
+ * the manual defines them.
+ */
 import { millisecondsOf } from '#shared/config/index.ts';
 import type { Consumer } from './cases.ts';
 import type { Change, Traffic } from './traffic.ts';
@@ -8,15 +11,15 @@ export type Observed = Readonly<{
   consumers: readonly Consumer[];
   traffic: Traffic;
   facts: readonly Fact[];
-  /** The time at which the faults and all of their consequences had ended. */
+  /** The time at which the last fault had ended and all consumers had become idle. */
   quietMs: number;
   hasEnded: boolean;
 }>;
 
-/** Whether `change` is certainly older than `other`, which has the same key. */
+/** Returns whether the message `change` is certainly older than the message `other`. Both have the same key. */
 export type Order = (change: Change, other: Change) => boolean;
 
-/** Larger than every message ID of a schedule, so that a time and an ID can be combined into one sortable number. */
+/** Larger than every message ID in a simulation, so that a time and an ID can be combined into one sortable number. */
 const IDS_PER_MS = 100_000;
 
 const selectsDueTime = ({ select }: Consumer): boolean => (select?.delay ?? select?.deliverAt) !== undefined;
@@ -26,7 +29,7 @@ export const byVersion: Order = (change, other) => change.version < other.versio
 export class History {
   readonly consumer: Consumer;
   readonly observed: Observed;
-  /** The changes that reached the consumer's topic. */
+  /** The test messages that reached the consumer's topic. */
   readonly inputs: readonly Change[];
   /** This consumer and its upstream consumer, if any. */
   readonly #path: readonly Consumer[];
@@ -44,7 +47,7 @@ export class History {
     );
   }
 
-  /** The other inputs with the same key. */
+  /** Returns the other messages with the same key that reached this consumer's topic. */
   siblings(change: Change): readonly Change[] {
     return this.inputs.filter((other) => other.key === change.key && other !== change);
   }
@@ -53,20 +56,22 @@ export class History {
     return this.observed.facts.indexOf(fact) < this.observed.facts.indexOf(other);
   }
 
-  /** The due time of the first copy, or its publish time if no consumer so far applies the delay. */
+  /**
+   * Returns the message's first publish time, plus its delay if this consumer or the upstream consumer applies delays.
+   */
   dueMs({ publishMs, delayMs }: Change): number {
     return Math.min(...publishMs) + (this.#appliesDelay() ? delayMs : 0);
   }
 
-  /** Returns the earliest possible start time for the age of any copy of the change. */
+  /** Returns the earliest time from which `expire` may measure the age of any copy of this message. */
   firstAgeStartMs(change: Change): number {
     const { isTimingAttribute } = this.observed.traffic;
     return isTimingAttribute ? Math.min(...change.publishMs) + change.delayMs : this.dueMs(change);
   }
 
   /**
-   * Returns the latest possible start time for the age of a copy, as of `atMs`. Desk's retry resets the age, and the
-   * debounce wait is excluded.
+   * Returns the latest time, as of `atMs`, from which `expire` may measure this message's age. A retry from Desk resets
+   * the age, and the debounce wait does not count toward it.
    */
   lastAgeStartMs(change: Change, atMs: number): number {
     const isRelative = this.observed.traffic.timing === 'delay' && change.delayMs > 0;
@@ -81,10 +86,10 @@ export class History {
     return Math.max(...starts.map((fact) => (fact.atMs <= atMs ? fact.atMs : -Infinity))) + delayMs + waitsMs;
   }
 
-  /** The order of schedules: the first publish time, then the first message ID. */
+  /** Orders scheduled messages that have the same key: by first publish time, and then by first message ID. */
   readonly byPublish: Order = (change, other) => this.#compare(change, other, false);
 
-  /** The order of a burst: like `byPublish`, but a delayed message counts from its due time. */
+  /** Orders the messages of a debounce burst. It works like `byPublish`, but uses a delayed message's due time. */
   readonly byDueTime: Order = (change, other) => this.#compare(change, other, this.#appliesDelay());
 
   #compare(change: Change, other: Change, isByDueTime: boolean): boolean {
@@ -92,8 +97,8 @@ export class History {
   }
 
   /**
-   * Returns the possible ranks of a change. A copy that overtakes its original is indistinguishable from it, so the
-   * rank of any such copy is possible.
+   * Returns the sort keys that a consumer may have used for this message. Each published copy has its own sort key, and
+   * a consumer cannot tell a copy that arrives first from the original.
    */
   #ranks(change: Change, isByDueTime: boolean): readonly number[] {
     const [head] = this.#path;

@@ -57,7 +57,7 @@ function burstOrder(history: History): Order {
   return isStream || consumers.some(({ latest }) => latest) ? byVersion : history.byDueTime;
 }
 
-/** Returns the orderings under which the consumer may drop a message in favor of a newer message. */
+/** Returns the comparisons by which this consumer may decide that a message is outdated and drop it. */
 function dropOrders(history: History): readonly Order[] {
   const { consumer, observed } = history;
   return [
@@ -72,7 +72,10 @@ function isOldAt(history: History, change: Change, { atMs }: Fact): boolean {
   return expire !== undefined && atMs >= history.firstAgeStartMs(change) + millisecondsOf(expire.after);
 }
 
-/** If a stream saves the drop and crashes before the ack, the redelivery is acknowledged as stale. */
+/**
+ * Returns whether the message was acknowledged because it had expired. If an ordered consumer records the expiry and
+ * crashes before the ack, it acknowledges the redelivery as `stale`, which counts too.
+ */
 function isDroppedAsExpired(history: History, change: Change): boolean {
   const { expire, inOrder } = history.consumer;
   if (expire?.onExpired !== 'ack') return false;
@@ -86,9 +89,9 @@ function isDroppedAsExpired(history: History, change: Change): boolean {
 }
 
 /**
- * Returns the inputs that did not complete and do not satisfy `hasExcuse`. A newer message excuses an older message
- * only if the newer message is itself accounted for. So the final message or newest version of a key is never excused
- * in that way.
+ * Returns the messages that were not completed, expired, replaced by a newer message or accepted by `hasExcuse`. A
+ * message counts as replaced only if the newer message is not itself missing. So the last message or newest version of
+ * a key never counts as replaced.
  */
 function unaccounted(history: History, hasExcuse: (change: Change) => boolean): readonly Change[] {
   const orders = dropOrders(history);
@@ -118,7 +121,10 @@ function nothingIsLost(history: History): readonly Breach[] {
   return lost(history).map((change) => [change, 'never completed, and is not a dead letter']);
 }
 
-/** Ignores ties between two schedules, because Desk lets the operator decide them. */
+/**
+ * Finds dead letters that never completed after Desk's retry. It ignores a scheduled message that ties with another for
+ * the same key, because Desk leaves that choice to the operator.
+ */
 function deadLettersAreDelivered(history: History): readonly Breach[] {
   const lastClass = (change: Change) => history.facts('predicted', change).at(-1)?.detail;
   return unaccounted(history, (change) => lastClass(change) === 'tied')
@@ -158,14 +164,17 @@ function* deadLettersHaveCauses(history: History): Iterable<Breach> {
       const { detail: reason } = letter;
       if (reason === HANDLER_ERROR || reason === GIVEN_UP) continue;
       if (reason === 'EXPIRED' && isOldAt(history, change, letter)) continue;
-      // This is a copy of a message that its stream has already skipped.
+      // Allows LATE_ARRIVAL for a duplicate of a message that its stream has already skipped.
       if (reason === 'LATE_ARRIVAL' && letters[0]?.detail !== reason) continue;
       yield [change, `is a dead letter with the reason ${reason}`];
     }
   }
 }
 
-/** The library's own errors have codes, and the handler throws a plain `Error`. */
+/**
+ * Finds nacks caused by errors such as `TypeError`. They are unexpected, because the library's errors have codes and
+ * the test handler throws a plain `Error`.
+ */
 function* errorsAreExpected(history: History): Iterable<Breach> {
   for (const change of history.inputs) {
     for (const { detail = '' } of history.facts('nacked', change))
@@ -188,8 +197,8 @@ function* olderNeverFollows(history: History): Iterable<Breach> {
 }
 
 /**
- * A sequence number may start only after each lower number has completed or left the stream. Desk resends late messages
- * unordered.
+ * Checks that a message starts only after every lower sequence number has completed, expired or been dead-lettered.
+ * Late messages that Desk resends without ordering are exempt.
  */
 function* streamsKeepOrder(history: History): Iterable<Breach> {
   const { consumers, traffic } = history.observed;
@@ -206,7 +215,8 @@ function* streamsKeepOrder(history: History): Iterable<Breach> {
         ...history.facts('completed', other),
         ...history.facts('dead letter', other).filter(({ detail }) => detail !== GIVEN_UP),
       ];
-      // A dropped message is not recorded if its process crashes before the ack.
+      // Assumes that an expired message may have been dropped. The test does not observe the drop if the process
+      // crashes before the ack.
       const mayBeDropped = history.consumer.expire?.onExpired === 'ack' && isOldAt(history, other, start);
       const hasEnded = mayBeDropped || ends.some((end) => history.isBefore(end, start));
       if (other.sequence < change.sequence && !hasEnded)
@@ -215,7 +225,10 @@ function* streamsKeepOrder(history: History): Iterable<Breach> {
   }
 }
 
-/** A burst ends `wait` after its message arrived, or `maxWait` after the first message of the key. */
+/**
+ * Checks that no message starts before its due time or the end of its debounce burst. A burst ends `wait` after the
+ * message arrived, or `maxWait` after the key's first message.
+ */
 function* nothingStartsEarly(history: History): Iterable<Breach> {
   const { debounce } = history.consumer;
   const arrivalMs = (change: Change) => history.facts('delivered', change)[0]?.atMs ?? Infinity;
@@ -245,7 +258,10 @@ function* nothingStartsExpired(history: History): Iterable<Breach> {
   }
 }
 
-/** Also applies to `latest`, which treats a completed version as a duplicate. */
+/**
+ * Checks that a completed message runs again only after a fault. This applies to `once`, and also to `latest`, which
+ * treats a completed version as a duplicate.
+ */
 function* repeatsHaveCauses(history: History): Iterable<Breach> {
   const { once, latest } = history.consumer;
   if (!once && !latest) return;

@@ -1,4 +1,7 @@
-/** Each mutant hides one property of a message from a stage that needs it: its age, version, identity or route. */
+/**
+ * Checks that the invariants detect deliberate bugs (mutants). Each mutant hides a message's age, version, identity or
+ * route from the middleware that needs it.
+ */
 import fc from 'fast-check';
 import { ATTRIBUTE, omitAttributes } from '#shared/core/attributes.ts';
 import type { Entry } from '#shared/schedules/entry.ts';
@@ -7,7 +10,7 @@ import { generateCases } from './cases.ts';
 import type { Invariant } from './invariants.ts';
 import { player, type Way } from './play.ts';
 
-/** Changes each ledger entry as a consumer reads it. */
+/** Returns a mutant that applies `change` to each schedule record that a consumer reads. */
 const reading = (change: (entry: Entry) => Entry | undefined): Way => ({
   clients: ({ ledger, ...instance }) => ({
     ...instance,

@@ -1,4 +1,7 @@
-/** Desk on the stores of a schedule, and an operator who retries every dead letter that the dry run includes. */
+/**
+ * Runs Desk on a simulation's stores, and simulates an operator who retries every dead letter that Desk's dry run
+ * selects.
+ */
 import type { Topology } from '../../../emulator/src/config-loader/index.ts';
 import { contextFor } from '#shared/core/context.ts';
 import { silent } from '#shared/core/log.ts';

@@ -1,6 +1,7 @@
 /**
- * Plays one random schedule against a case. Faults happen during the first minutes, and an operator may retry dead
- * letters meanwhile. When all work has ended, the operator retries until Desk has nothing left to send.
+ * Runs one simulation of a config file, with random messages and faults. Faults happen during the first minutes, and an
+ * operator may retry dead letters meanwhile. When all work has ended, the operator retries until Desk has nothing left
+ * to send.
  */
 import type { AppHandler } from '#shared/app/subscribe.ts';
 import { sleep } from '#shared/core/clock.ts';
@@ -18,7 +19,10 @@ import { type Instance, Service } from './service.ts';
 import { changeIdOf, drawTraffic, type Traffic } from './traffic.ts';
 import { createWorld, type Fact, type World } from './world.ts';
 
-/** A mutant changes the clients or the deliveries of each consumer's instances, or the messages that Desk sends. */
+/**
+ * Hooks through which a test injects a deliberate bug. They can change a consumer's clients, or the messages that it
+ * receives.
+ */
 export type Way = Readonly<{
   clients?(instance: Instance, consumer: Consumer): Instance;
   received?(message: Message, consumer: Consumer): Message;
@@ -33,7 +37,7 @@ const STREAM_IDLE_MS = 160_000;
 const MAX_MS = 3_600_000;
 const MAX_RETRY_ROUNDS = 6;
 
-/** Prepares the case once. The returned function plays the schedule of a seed. */
+/** Prepares the case once. The returned function runs one simulation with the given random seed. */
 export function player(chosen: Case, way: Way = {}): (seed: number) => Promise<Played> {
   const { topology, consumers } = chosen;
   const description = describe(topology);
@@ -121,7 +125,8 @@ function recordPublishes({ record }: World, broker: Broker, consumers: readonly 
         record({ kind: 'started', consumer, change, process });
         record({ kind: 'completed', consumer, change, process });
       }
-      // The delayed messages of a `pipeline` function can return through its source topic.
+      // Ignores the first consumer's own publishes to its source topic, where a `pipeline` function's delayed messages
+      // can return.
       if (topic === from && (process === 'publisher' || consumer !== consumers[0]?.name))
         record({ kind: 'published', consumer, change, detail: id });
       if (topic === deadLetterTopic) {

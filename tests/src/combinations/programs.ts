@@ -38,7 +38,7 @@ export function subscriberProgram({ app }: Topology, name: string) {
     // A real `Runtime` would create Google's clients, so a plain object with the same fields replaces it.
     const transport = { ...instance.publisher, queue: () => instance.tasks };
     const runtime = { settings, clock, log: silent, background, stores, transport } as unknown as Runtime;
-    // With `block`, a permanent failure would leave no dead letter for Desk to retry.
+    // Uses `onPoison: 'skip'`, because with `block` a permanent failure would leave no dead letter for Desk to retry.
     const { handler, sweeps } = subscriberConsumer(runtime, subscriber, handle, { onPoison: 'skip' });
     for (const sweep of sweeps) background.repeat(sweep);
     const options = { consumer: name, source: subscriber.subscription, clock, log: silent };
@@ -48,7 +48,7 @@ export function subscriberProgram({ app }: Topology, name: string) {
 
 /** Reads the variables once, and returns a function that starts an instance. */
 export function functionProgram({ kind, variables }: DerivedFunction) {
-  // Without wake-ups, the sweep retries a stream's failed message.
+  // Removes WAKE_QUEUE to disable wake-up tasks. The periodic sweep then retries a stream's failed message.
   const { WAKE_QUEUE: _queue, ...environment } = variables;
   const config = readConfig(environment, kind);
   const { consumer, source, timeout: handlerTimeout } = config;

@@ -1,6 +1,7 @@
 /**
- * Every combination of options that the config model accepts without a warning, in a few random schedules each.
- * `TEST_COMBINATIONS` sets the number of schedules for each case, and cli.ts lists all failing cases of a longer run.
+ * Runs a few random simulations of every combination of options that the config loader accepts without a warning.
+ * `TEST_COMBINATIONS` sets the number of simulations for each case. Use cli.ts to list all failing cases of a longer
+ * run.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -12,7 +13,8 @@ const SEARCH = new URL('./search.ts', import.meta.url).href;
 const SCHEDULES = Number(process.env['TEST_COMBINATIONS'] ?? 2);
 
 /**
- * The sampled schedules must produce each of these facts. A missing fact means that a code path is no longer tested.
+ * The simulations must produce each of these events at least once. A missing event means that a code path is no longer
+ * tested.
  */
 const EXPECTED_FACTS = [
   'acked: duplicate',

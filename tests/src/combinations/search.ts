@@ -1,4 +1,4 @@
-/** Plays many schedules against the cases, and describes a failure so that it can be repeated. */
+/** Runs many random simulations of each case, and describes a failure so that you can reproduce it. */
 import { stringify } from 'yaml';
 import { asThread, type Runs, type Searched } from '../engine/search.ts';
 import { type Case, generateCases } from './cases.ts';
@@ -6,7 +6,9 @@ import { type Played, player } from './play.ts';
 
 const SEEDS_PER_CASE = 1_000_000;
 
-/** Each case gets its own seeds, so that a small sample of every case adds up to many different schedules. */
+/**
+ * Derives the random seeds from the case's name, so that a few runs of every case add up to many different simulations.
+ */
 export function seedsOf({ name }: Case, { seed, numRuns }: Runs): readonly number[] {
   const first = Buffer.from(`${seed} ${name}`).reduce((hash, byte) => (hash * 31 + byte) % 999_999_937, 0);
   return Array.from({ length: numRuns }, (_, index) => first + index * SEEDS_PER_CASE);
@@ -32,7 +34,10 @@ export function describeFailure(chosen: Case, seed: number, { traffic, facts, vi
   ].join('\n');
 }
 
-/** Stops at the first failure. `deaths` counts each kind of fact, to show that the schedules produce it. */
+/**
+ * Simulates every accepted case, and stops at the first failure. The result's `deaths` field counts the events of each
+ * kind, so that a test can check their coverage.
+ */
 async function searchAllCases(runs: Runs): Promise<Searched> {
   const counts: Record<string, number> = {};
   for (const chosen of generateCases().accepted) {

@@ -9,7 +9,10 @@ import { type Process, startProcess } from '#shared/testing/engine/process.ts';
 import type { Broker } from './broker.ts';
 import type { World } from './world.ts';
 
-/** No process stalls past a lease, because the manual allows a stalled process to break the order. */
+/**
+ * The faults to inject into requests. No delay is longer than a lease, because the manual does not guarantee ordering
+ * if a process stalls for that long.
+ */
 const FAULTS: readonly Fault[] = [
   { kind: 'refused' },
   { kind: 'reply lost' },
@@ -78,7 +81,10 @@ export class Service<Program> {
     this.#start = start;
   }
 
-  /** Starts the missing instances. A function loads modules in real time, so the clock must stand still meanwhile. */
+  /**
+   * Starts the missing instances. Don't advance the virtual clock until it resolves, because a function loads its
+   * modules in real time.
+   */
   async replenish(): Promise<void> {
     for (const [slot, running] of this.#slots.entries()) {
       if (running?.process.alive() !== true) this.#slots[slot] = await this.#startInstance();

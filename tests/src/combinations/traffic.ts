@@ -1,4 +1,4 @@
-/** Generates the random messages of one schedule, in a form that every consumer of the case accepts. */
+/** Generates the random messages of one simulation, in a form that every consumer of the case accepts. */
 import type { Attributes, OutgoingMessage } from '#shared/core/message.ts';
 import type { Random } from '#shared/testing/engine/random.ts';
 import { START_MS } from '#shared/testing/virtual-clock.ts';
@@ -6,7 +6,10 @@ import type { Consumer } from './cases.ts';
 
 type Failure = 'throws' | 'asks for a later retry' | 'fails permanently';
 
-/** One change of a key. Its publisher may publish it more than once. Times count from the start of the schedule. */
+/**
+ * One test message, which represents an update to a key. It may be published more than once. Times count from the start
+ * of the simulation.
+ */
 export type Change = Readonly<{
   id: string;
   key: string;
@@ -23,7 +26,10 @@ export type Traffic = Readonly<{
   changes: readonly Change[];
   hasDedupIds: boolean;
   isNumbered: boolean;
-  /** The names of the consumers at which a change replaces the schedule of its key. */
+  /**
+   * The names of the consumers that use a `scheduleKey`, so that a new message replaces the pending message with the
+   * same key.
+   */
   scheduledAt: readonly string[];
   /** The attribute or selector that carries each change's delay. */
   timing: 'delay' | 'deliverAt' | undefined;
@@ -51,12 +57,14 @@ export function drawTraffic(consumers: readonly Consumer[], random: Random): Tra
     const sequence = (counts.get(key) ?? 0) + 1;
     counts.set(key, sequence);
     atMs += random.pick(GAPS_MS);
-    // The publisher of a schedule must finish one publish before it starts the next.
+    // Publishes the copy of a scheduled message immediately, because its publisher must finish one publish before it
+    // starts the next.
     const copyMs = atMs + (form.scheduledAt.length > 0 ? 0 : random.pick(COPY_AFTER_MS));
     return {
       id: `${key}${sequence}`,
       key,
-      // A stream's numbers follow its versions. Otherwise several writers publish their versions in any order.
+      // In an ordered stream, versions increase with the sequence numbers. Otherwise the versions are shuffled, as if
+      // several writers published them.
       version: form.isNumbered ? index + 1 : version,
       sequence,
       publishMs: form.hasDedupIds && random.chance(0.25) ? [atMs, copyMs] : [atMs],
@@ -80,7 +88,10 @@ const TIMING = ['delay', 'deliverAt', 'scheduleKey'];
 export const seesNumbers = (consumer: Consumer): boolean =>
   selects(consumer, 'sequence') || (consumer.inOrder === true && !selects(consumer, ...TIMING));
 
-/** A selector makes its value mandatory. A message cannot have both a sequence number and a due time. */
+/**
+ * Randomly chooses which fields the messages carry. A field that has a selector is mandatory. A message cannot have
+ * both a sequence number and a due time.
+ */
 function drawForm(consumers: readonly Consumer[], random: Random): Form {
   const isSelected = (...fields: readonly string[]) => consumers.some((each) => selects(each, ...fields));
   // With `onMissing: continue`, one consumer can have selectors for both a sequence number and a due time.
@@ -104,7 +115,10 @@ function drawForm(consumers: readonly Consumer[], random: Random): Form {
   };
 }
 
-/** A value is an attribute unless the first consumer that needs it has a selector that finds it in the body. */
+/**
+ * Builds the message's data and attributes. Each value is sent as an attribute, unless the first consumer that needs it
+ * reads it from the body with a selector.
+ */
 function encode(consumers: readonly Consumer[], form: Form, change: Change, isSelectable: boolean) {
   const { id, key, version, sequence, delayMs, publishMs } = change;
   const deliverAt = new Date(START_MS + (publishMs[0] ?? 0) + delayMs).toISOString();

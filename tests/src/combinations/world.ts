@@ -1,4 +1,4 @@
-/** The state that the processes of one schedule share: time, randomness, the stores, and a record of what happened. */
+/** The state that the processes of one simulation share: time, randomness, the stores and the event log. */
 import { type MemoryDocuments, memoryDocuments } from '#shared/dedup/memory.ts';
 import { memoryLatest } from '#shared/policies/latest/memory.ts';
 import type { LatestStore } from '#shared/policies/latest/store.ts';
@@ -16,7 +16,7 @@ import {
   virtualClock,
 } from '#shared/testing/index.ts';
 
-/** An observation from outside the library. The invariants read nothing else. */
+/** An event that the simulation observed from outside the library. The invariant checks use only these events. */
 export type Fact = Readonly<{
   atMs: number;
   /**
@@ -74,7 +74,7 @@ export function createWorld(seed: number): World {
       claims: memoryDocuments({ clock }),
       latest: memoryLatest({ clock }),
       streams: memoryStreams({ clock }),
-      // Every sweep reads every shard, and sweeps would take most of a schedule's time.
+      // Uses one shard, because every sweep reads every shard and the sweeps would otherwise take most of the run time.
       ledger: memoryLedger({ clock, shards: 1 }),
       payloads: memoryPayloads({ clock }),
       tasks: memoryTasks({ clock }),

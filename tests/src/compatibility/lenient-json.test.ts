@@ -1,4 +1,7 @@
-/** The warning is logged once per process, so the program runs in a separate process. */
+/**
+ * Tests the `json_value_changed` warning. It is logged only once per process, so the test runs its program in a child
+ * process.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';

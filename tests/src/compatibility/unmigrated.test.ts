@@ -40,11 +40,12 @@ import { publishedData, readFixture, summarise } from './stored/format-1-state.t
 const WAITS = 'retry STORE_NOT_MIGRATED';
 const COMMAND = /Run "pubsub-guarantees upgrade"/;
 
-/** `loads` selects the recorded documents by their path. */
+/** Starts Firestore with the recorded documents whose path matches `loads`, without upgrading them. */
 async function open(t: TestContext, loads: RegExp) {
   const { now, documents } = readFixture('firestore.json') as { now: number; documents: Documents };
   const wall = settableClock(now);
-  // Only `advance` moves the monotonic time, so a slow machine cannot expire a cached check result.
+  // Only `advance` moves the monotonic time, so that the cached result of the check for unmigrated data cannot expire
+  // on a slow machine.
   const clock = { ...wall, monotonic: () => wall.now() - now };
   const server = await startFirestore({ clock: wall });
   const firestore = clientOf(server.address);

@@ -5,7 +5,10 @@
 import { callerIn, matchesIn } from '../engine/places.ts';
 import type { CrashTiming } from '#shared/testing/engine/process.ts';
 
-/** A place is identified by `when` and `site`: `file.ts:line`. */
+/**
+ * A point at which a test can crash a worker: before or after (`when`) the call at `site`, which has the form
+ * `file.ts:line`.
+ */
 export type Place = Readonly<{
   when: CrashTiming;
   site: string;
@@ -26,7 +29,10 @@ const CALL =
   /\bsleep(?=\(clock)|\bdocuments\.(?:create|read|update|remove)(?=\()|\brows\.(?:take|renew|finish|free)(?=\()|await next(?=\()/g;
 const FUNCTION = /(?:function|const) (\w+) ?(?:<\w+>)?(?:\(|= async)/;
 
-/** `protocol` is the source file that connects deduplication to the shared store. */
+/**
+ * Lists every point at which a test can crash a worker. `protocol` is the source file that calls the claim store under
+ * test.
+ */
 export function everyPlace(protocol = 'document-claims.ts'): readonly Place[] {
   const names = new Set<string>();
   return matchesIn(FOLDER, [...FILES, protocol], CALL).flatMap(
@@ -44,8 +50,8 @@ export function everyPlace(protocol = 'document-claims.ts'): readonly Place[] {
 
 const SOURCE = /\/shared\/src\/dedup\/([\w-]+\.ts)$/;
 /**
- * The number of stack frames between the port and its caller. It is kept small because each frame takes time to
- * capture.
+ * How many stack frames to search for the caller of each kind of call. The numbers are small, because each frame takes
+ * time to capture.
  */
 const FRAMES: Readonly<Partial<Record<Call, number>>> = { sleep: 8, 'await next': 12 };
 const FRAMES_OF_DOCUMENTS = 6;

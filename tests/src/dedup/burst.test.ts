@@ -25,7 +25,8 @@ const WITHIN_MS = 1_000;
 /** Pub/Sub's minimum ack deadline. A slower burst would be redelivered. */
 const ACK_DEADLINE_MS = 10_000;
 /**
- * The numbers of distinct messages in a burst: one per duplicate, 30 with ten duplicates each, and a single message.
+ * How many distinct messages the 300 duplicates of a burst belong to: 300 messages with one duplicate each, 30 with ten
+ * each, or a single message.
  */
 const IDS = [DUPLICATES, 30, 1] as const;
 /** The maximum number of bursts. A busy machine may need several before one finishes in time. */
@@ -66,8 +67,8 @@ async function burst(t: TestContext, store: ClaimStore, ids: number): Promise<vo
   t.diagnostic(`${DUPLICATES} duplicates of ${ids} messages: ${shown.join(', ')}`);
   assert.equal(runs, ids, 'no duplicate runs');
   assert.deepEqual(log.lines, [], 'nothing is contended');
-  // If the machine is too busy for any burst to finish in time, uses the CPU time of this process, which is both client
-  // and server.
+  // If the machine is too busy for any burst to finish in time, checks the CPU time instead. This process runs both the
+  // client and the server.
   const [fastest, cheapest] = [Math.min(...times), Math.min(...ownTimes)];
   const isInTime = fastest < WITHIN_MS || (fastest < ACK_DEADLINE_MS && cheapest < WITHIN_MS);
   assert.ok(isInTime, `never within ${WITHIN_MS} ms: ${shown.join(', ')}`);

@@ -278,8 +278,8 @@ describe("a duplicate waits for another delivery's claim, and is acked only afte
       ['handled', ...others.map(() => 'duplicate')],
     );
     assert.equal(two.runs(), 0);
-    // Polls wait 250 ms, 500 ms, 1 s and then 2 s each. A poll costs a failed create and a read, and the completion
-    // adds one call.
+    // The duplicates poll the store after 250 ms, 500 ms, 1 s and then every 2 s. Each poll makes two calls: a failed
+    // create and a read. Completing the message adds one call.
     assert.ok(documents.calls.length - before <= 2 * 9 + 1, `${documents.calls.length - before} calls`);
   });
 

@@ -26,7 +26,10 @@ type Manifest = Readonly<{
   exports?: Readonly<Record<string, Readonly<{ source?: string }> | null>>;
 }>;
 
-/** Returns the releases that have a record at `path`. Throws if none has, so that a test cannot pass without one. */
+/**
+ * Returns the releases whose folder contains `path`. Throws if there are none, so that a test cannot pass without
+ * checking anything.
+ */
 export function releasesWith(path: string): string[] {
   const found = globSync(`*/${path}`, { cwd: RELEASES });
   if (found.length === 0) throw new Error(`No folder in ${RELEASES} has ${path}.`);

@@ -18,7 +18,10 @@ import {
 } from './checkout.ts';
 import type { Outcome, Request, Run } from './run-entry.ts';
 
-/** The entries that a checkout has, and the error for each entry that was tried and rejected. */
+/**
+ * The result of probing a checkout. `entries` lists the API features that it supports, and `errors` has the error for
+ * each feature that it rejected.
+ */
 export type Probed = Readonly<{ entries: readonly string[]; errors: ReadonlyMap<string, string> }>;
 
 type Line = Run & Readonly<{ text: string; program: string }>;
@@ -46,8 +49,8 @@ function parseLine(text: string): Line {
 }
 
 /**
- * Returns the line with an unknown flag added, as a control. A program that treats both lines alike has not parsed its
- * flags.
+ * Returns the command line with an unknown flag added. If a program gives the same result with and without that flag,
+ * it has not parsed its flags.
  */
 function withUnknownFlag(line: Line): Line {
   const index = line.args.findIndex((word) => /^--?\w/.test(word));

@@ -15,13 +15,16 @@ import {
   TypeFlags,
 } from 'typescript/unstable/sync';
 
-/** Maps a stable name for each break to an explanation. */
+/** Maps a stable name for each breaking change to its explanation. */
 export type Breaks = ReadonlyMap<string, string>;
 
 /** A program supplies a value (`in`), receives it (`out`), or only refers to its type (`named`). */
 type Flow = 'in' | 'out' | 'named';
 
-/** The path is relative to the compared type, unless it starts with the name of a released type. */
+/**
+ * A list of breaking changes. Each path is relative to the compared type, unless it starts with the name of a released
+ * type.
+ */
 type Found = readonly (readonly [path: string, detail: string])[];
 
 const REVERSED = { in: 'out', out: 'in', named: 'named' } as const;
@@ -34,7 +37,7 @@ const GENERIC =
   TypeFlags.Index |
   TypeFlags.Substitution;
 
-/** A generic method can return a new instance of its own type at every level. */
+/** Limits the recursion, because a generic method can return a new instantiation of its own type at every level. */
 const MAX_DEPTH = 24;
 
 const isRelative = (path: string): boolean => !/^\w/.test(path);
@@ -83,7 +86,10 @@ export class TypeComparison {
     this.#checker = checker;
   }
 
-  /** Returns the breaks, each named after the nearest released type that contains it, or else after `name`. */
+  /**
+   * Returns the breaking changes from `before` to `after`. Each is named after the nearest released type that contains
+   * it, or after `name` if there is none.
+   */
   compare(before: Type, after: Type, flow: Flow, name: string): Found {
     if (before.id === after.id || this.#depth > MAX_DEPTH) return [];
     const key = `${before.id} ${after.id} ${flow}`;
@@ -115,7 +121,8 @@ export class TypeComparison {
     if (flow !== 'out' && after.flags & TypeFlags.AnyOrUnknown) return [];
     const changed = (): Found => this.#changed(before, after);
     const found = olds.flatMap((old): Found => {
-      // The compiler cannot relate the type parameters of two declarations.
+      // Accepts any generic type as a match, because the compiler cannot compare the type parameters of two different
+      // declarations.
       if (isGeneric(old)) return news.some(isGeneric) ? [] : changed();
       if (isStructured(old)) {
         const tag = this.#tagOf(old);
@@ -135,7 +142,8 @@ export class TypeComparison {
       if (old.isLiteralType() && olds.length > 1) return [[` lost ${checker.typeToString(old)}`, 'removed']];
       return flow !== 'in' && news.some((type) => checker.isTypeAssignableTo(type, old)) ? [] : changed();
     });
-    // A result may gain literals and variants, but no other kind of value, such as `undefined`.
+    // A returned type may gain literals and object variants. Any other addition, such as `undefined`, is a breaking
+    // change.
     const isWidened = (type: Type): boolean =>
       !isStructured(type) &&
       !type.isLiteralType() &&

@@ -8,7 +8,8 @@ import { EMULATOR, entryPoints, LIBRARY, packageFolder } from './checkout.ts';
 const RELATIVE_IMPORT = /(from |import\(|import )(['"])(\.[^'"]*)\.[jt]s\2/g;
 
 /**
- * An entry point becomes the module `RELEASE:SPECIFIER`, and each file that it imports becomes `RELEASE/PACKAGE/PATH`.
+ * Returns the public declarations of a release as ambient modules. An entry point is named `RELEASE:SPECIFIER`, and
+ * each file that it imports is named `RELEASE/PACKAGE/PATH`.
  */
 export function rollUpDeclarations(root: string, release: string): string {
   const output = mkdtempSync(join(tmpdir(), 'declarations-'));

@@ -16,7 +16,7 @@ function releasedEntryPoints(release: string): string[] {
   return [...declarations.matchAll(/^declare module '\w+:(.+)'/gm)].map(([, specifier = '']) => specifier);
 }
 
-/** Returns the breaks by release. One compiler run serves all releases. */
+/** Returns the breaking changes since each release. It runs the compiler only once for all releases. */
 export function exportBreaks(releases: readonly string[]): ReadonlyMap<string, Breaks> {
   const current = [LIBRARY, EMULATOR]
     .flatMap((name) => [...entryPoints(ROOT, name)])
@@ -68,7 +68,8 @@ function* moduleBreaks(
   before: TypeSymbol,
   after: TypeSymbol,
 ): Iterable<readonly [string, string]> {
-  // The type of a module lacks the names of `export type`, which a program cannot import as values.
+  // Looks up an exported value in the module's type. That type omits `export type` names, which a program cannot import
+  // as values.
   const valueOf = (module: TypeSymbol, name: string) => {
     const moduleType = checker.getTypeOfSymbol(module);
     const value = moduleType && checker.getPropertyOfType(moduleType, name);

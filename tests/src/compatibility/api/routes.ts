@@ -37,8 +37,8 @@ async function probeRoute(addresses: Addresses, route: string): Promise<string[]
   const origin = isFunction ? addresses.functions[server] : addresses[server];
   if (origin === undefined) return [];
   const [reply, unknown] = [await send(method, origin, path), await send(method, origin, `${path}-unknown`)];
-  // A function treats every unknown path as a push request, so sometimes only the response body distinguishes its
-  // routes.
+  // The route does not exist if it responds like an unknown path. For a function, the bodies must match too, because a
+  // function treats every unknown path as a push request.
   if (reply.status === unknown.status && (!isFunction || reply.body === unknown.body)) return [];
   const fields = path === '/sweep' ? fieldsOf(JSON.parse(reply.body)) : [];
   return [`route ${route}`, ...fields.map((field) => `field ${server} ${path} ${field}`)];

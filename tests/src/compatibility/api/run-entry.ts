@@ -23,13 +23,15 @@ let error = '';
 if (isCommand) {
   registerHooks({
     resolve(specifier, context, nextResolve) {
-      // A command that loads a client has accepted its arguments.
+      // Ends the run successfully when the command imports a database or Google client, because it has accepted its
+      // arguments by then.
       if (CLIENTS.test(specifier)) {
         end(0);
         throw new Error('This probe does not load clients.');
       }
       const resolved = nextResolve(specifier, context);
-      // The file in `bin` only imports the real entry.
+      // Passes the run's query string to the files that the `bin` script imports, so that the real entry file is
+      // evaluated again too.
       const [parent, query] = context.parentURL?.split('?') ?? [];
       return parent === entryUrl && resolved.url.startsWith('file:')
         ? { ...resolved, url: `${resolved.url}?${query}` }

@@ -42,7 +42,10 @@ export async function probeMetrics(root: string): Promise<string[]> {
 const matches = (texts: Iterable<string>, pattern: RegExp): string[] =>
   [...texts].flatMap((text) => [...text.matchAll(pattern)].map(([, name = '']) => name));
 
-/** Yields every name in the source that could be a log event or a variable. A release's names must be among them. */
+/**
+ * Returns every name in the source that could be a log event or an environment variable. Each name that a release used
+ * must still be among them.
+ */
 export function mentionedNames(root: string): string[] {
   const texts = [...sources(root, [...PACKAGES, `${LIBRARY}-packaging`]).values()];
   return [

@@ -1,4 +1,7 @@
-/** The public surface of a checkout apart from its exports, as a list of entries. Each entry starts with its kind. */
+/**
+ * Lists the public API of a checkout apart from its exports: npm scripts, commands, routes, metrics and Terraform
+ * variables. Each entry is a string that starts with its kind.
+ */
 import { readManifest } from './checkout.ts';
 import { probeCommands, type Probed } from './commands.ts';
 import { probeRoutes } from './routes.ts';
@@ -7,7 +10,10 @@ import { probeTerraform } from './terraform.ts';
 
 const PUBLIC_SCRIPTS = ['start', 'test', 'demo', 'pack', 'package'];
 
-/** Commands and routes cannot be listed from outside, so `candidates` names the `run` and `route` entries to try. */
+/**
+ * Returns the API entries that a checkout supports. Commands and routes cannot be discovered, so `candidates` lists the
+ * `run` and `route` entries to try.
+ */
 export async function probeSurface(root: string, candidates: readonly string[]): Promise<Probed> {
   const ofKind = (kind: string): string[] =>
     [...new Set(candidates)]

@@ -59,7 +59,10 @@ export async function probeTerraform(root: string): Promise<string[]> {
   return entries;
 }
 
-/** Unlike other entries, an "is required" entry is safe to remove and is a breaking change to add. */
+/**
+ * Returns whether an entry marks a Terraform input as required. Unlike other entries, removing it is safe and adding it
+ * is a breaking change.
+ */
 export const isRequirement = (entry: string): boolean => entry.endsWith(REQUIRED);
 
 /**

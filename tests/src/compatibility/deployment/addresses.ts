@@ -58,7 +58,10 @@ async function readLayout(folder: string, prefix: string): Promise<Layout> {
   return { addresses, moves };
 }
 
-/** Users can call every module directly, so each address starts with `module.NAME` of a folder in terraform/modules. */
+/**
+ * Lists the resource addresses and `moved` blocks of every folder in terraform/modules, because users can call each
+ * module directly. Each address starts with `module.NAME`.
+ */
 export async function probeLayout(root: string): Promise<Layout> {
   const modules = join(root, 'terraform/modules');
   const layouts: Layout[] = [];
@@ -70,7 +73,10 @@ export async function probeLayout(root: string): Promise<Layout> {
   };
 }
 
-/** A move without keys applies to all instances. If either end has a key, it applies to one instance. */
+/**
+ * Returns whether a `moved` block applies to an address. A block without instance keys applies to all instances. If
+ * `from` or `to` has a key, it applies to one instance.
+ */
 function applies({ from, to }: Move, address: string): boolean {
   if (!address.startsWith(from)) return false;
   const next = address.charAt(from.length);
@@ -87,7 +93,10 @@ function followMoves(address: string, moves: readonly Move[]): string {
   );
 }
 
-/** Terraform needs no `moved` block if a resource gains or loses `count`. A module does need one. */
+/**
+ * Removes a resource's trailing `[0]`, because Terraform needs no `moved` block if a resource gains or loses `count`. A
+ * module does need such a block.
+ */
 const withoutCount = (address: string): string => address.replace(/\[0\]$/, '');
 
 /** Returns the released addresses whose resources Terraform would destroy. */

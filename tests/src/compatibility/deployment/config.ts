@@ -31,7 +31,7 @@ export const meaningFile = (configFile: string): string => configFile.replace(/y
 
 const readYaml = (file: string): unknown => parse(readFileSync(file, 'utf8'));
 
-/** Validates without the loader, as an editor does. */
+/** Validates a config file against the JSON Schema only, as an editor does. */
 export function schemaErrors(root: string, file: string): unknown[] {
   const { Validator } = createRequire(schemaFile(root))('@cfworker/json-schema') as { Validator: Validator };
   return new Validator(readSchema(schemaFile(root)), '7').validate(readYaml(file)).errors;

@@ -22,7 +22,10 @@ async function open(t: TestContext) {
       await added.afterCommit();
       return added;
     },
-    /** Moves past the recorded leases and backoffs, and returns the data that one sweep publishes. */
+    /**
+     * Advances the clock until the recorded leases and backoffs have ended. Then runs one sweep and returns the data
+     * that it published.
+     */
     sweep: async (): Promise<string[]> => {
       const before = publisher.published.length;
       clock.set(clock.now() + 2 * MINUTE);

@@ -1,7 +1,7 @@
 /** The names, messages and clock that the format 1 recorder and its tests share. */
 import type { Clock, Message } from 'pubsub-guarantees';
 
-/** The project of `clientOf`. */
+/** The project ID that the Firestore test client (`clientOf`) uses. */
 export const PROJECT = 'test-project';
 export const TOPIC = `projects/${PROJECT}/topics/out`;
 export const SOURCE = `projects/${PROJECT}/subscriptions/in`;
@@ -16,7 +16,7 @@ export const START = Date.UTC(2026, 0, 1);
 /** Above the size limits that the recorder sets, so the message goes to the payload store. */
 export const LARGE = 'large '.repeat(300);
 export const BINARY = Buffer.from([0, 255, 128, 10, 13]);
-/** Redis packs each of these forms of a message ID differently. */
+/** A numeric ID, a UUID and a text ID. The Redis claim store encodes each form differently. */
 export const MESSAGE_IDS = ['1234567890123456', '0b1f8e0a-52c4-4d0e-9a37-6f2d1c3b4a59', 'text-id'];
 
 export function message(id: string, attributes: Message['attributes'] = {}, data = id): Message {
@@ -30,7 +30,10 @@ export function numbered(key: string, number: number, data = `${key} ${number}`)
 
 export type SettableClock = Clock & Readonly<{ set(nowMs: number): void }>;
 
-/** The time of day changes only with `set`. Timers run in real time, because they bound calls over sockets. */
+/**
+ * Returns a clock whose wall time changes only with `set`. Its timers run in real time, because they are the timeouts
+ * of real network calls.
+ */
 export function settableClock(startMs: number): SettableClock {
   let nowMs = startMs;
   return {

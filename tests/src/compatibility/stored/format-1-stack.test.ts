@@ -47,7 +47,8 @@ test('after a kill and an upgrade, no message is lost, early or out of order', a
     stack,
     upTo(steps).map((n) => trafficAfter(n, steps)),
   );
-  // The clock is paused while `advance` waits for a push, so no push may still be waiting for a lease to expire.
+  // Waits for all acks first. `advance` pauses the clock while a push is in progress, so a push that waits for a lease
+  // to expire would never end.
   await until(() => hasDrainedInputs(stack.save()), 'the functions acknowledge every message', 200);
   for (const minutes of [2, 12]) await stack.clock.advance(minutes * MINUTE);
 
@@ -75,7 +76,8 @@ test('after a kill and an upgrade, no message is lost, early or out of order', a
   assert.deepEqual(numbersOf('gap'), upTo(steps));
   assert.deepEqual(numbersOf('piped'), upTo(2 * steps));
 
-  // The first half of the steps completed before the kill, so its repeats must all be dropped.
+  // The first half of the messages was completely handled before the functions were killed, so all their duplicates
+  // must be dropped.
   const settled = upTo(steps / 2).flatMap((n) => [`once ${n}`, `steady ${n}`]);
   assert.equal(received.filter(({ data }) => settled.includes(data)).length, settled.length);
 });

@@ -91,7 +91,7 @@ test('a format 1 stream that awaited its first message starts at its stored numb
 test('the sweep finishes the held messages of a crashed format 1 process', async (t) => {
   const { sweepAfter, handled } = await open(t);
   await sweepAfter(2 * MINUTE);
-  // The process had handled number 2 but had not recorded it.
+  // Message 2 runs again, because the crashed process had handled it but had not recorded that.
   assert.deepEqual(handled, ['crashed-drain 2', 'crashed-drain 3', 'crashed-drain 4']);
 });
 

@@ -4,7 +4,10 @@ import type { Attributes } from 'pubsub-guarantees';
 import type { Toolkit } from 'pubsub-guarantees-emulator';
 import { MINUTE } from './format-1-scenario.ts';
 
-/** A stack adopts a saved time only if it is in the future, so the saved state must be far ahead of today. */
+/**
+ * The local stack's start time. It is far in the future, because a stack restores its saved time only if that time has
+ * not yet passed.
+ */
 export const STACK_START = Date.UTC(2200, 0, 1);
 
 type Sent = Readonly<{ data: string; attributes: Attributes }>;
@@ -13,7 +16,10 @@ type Traffic = Readonly<Record<'dedup' | 'delay' | 'fifo' | 'pipeline', readonly
 
 export const upTo = (size: number): number[] => Array.from({ length: size }, (_, index) => index + 1);
 
-/** `notBefore` is passed through unchanged, so the subscriber can check the delivery time. */
+/**
+ * Returns the attributes for a delayed message. `notBefore` repeats the due time and is forwarded unchanged, so the
+ * test can check that the message is not early.
+ */
 function dueAfter(minutes: number): Attributes {
   const deliverAt = new Date(STACK_START + minutes * MINUTE).toISOString();
   return { deliverAt, notBefore: deliverAt };
@@ -26,7 +32,7 @@ const ordered = (key: string, n: number): Sent => ({
   attributes: { sequenceKey: key, sequence: String(n) },
 });
 
-/** Step `n` of the first half. The streams `gap` and `piped` do not get number 2. */
+/** Returns the messages of step `n` before the upgrade. The streams `gap` and `piped` skip sequence number 2. */
 export const trafficBefore = (n: number): Traffic => ({
   dedup: [once(n), once(n)],
   delay: [
@@ -37,7 +43,10 @@ export const trafficBefore = (n: number): Traffic => ({
   pipeline: n === 2 ? [{ data: 'returning 1', attributes: dueAfter(10) }] : [ordered('piped', n)],
 });
 
-/** Step `n` of the second half: repeats, new messages, and changes to two schedules out of three. */
+/**
+ * Returns the messages of step `n` after the upgrade: duplicates and new messages. Two of every three steps also cancel
+ * or replace a schedule.
+ */
 export function trafficAfter(n: number, size: number): Traffic {
   const scheduleKey = `key-${n}`;
   const cancel = { data: 'cancel', attributes: { scheduleKey, cancel: 'true' } };

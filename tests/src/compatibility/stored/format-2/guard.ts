@@ -1,4 +1,7 @@
-/** The tests that every store runs on its recordings. */
+/**
+ * Tests a store against the data that an earlier release recorded. The current code must resume the recorded work and
+ * still write every recorded field.
+ */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { type Release, readIndex, readScenario, scenariosOf } from './recordings.ts';
@@ -53,7 +56,7 @@ export async function guardRecordings<Stores>(
       );
     }
 
-    // During a rollout, processes of the release read the records that the current code writes.
+    // No field may disappear, because processes of the older release read the current code's records during a rollout.
     await t.test(`${name}: the current code writes every recorded field`, () =>
       withDatabase(undefined, async (database, run) => {
         await scenario.write(database.stores, run);
@@ -67,7 +70,10 @@ export async function guardRecordings<Stores>(
   }
 }
 
-/** A wake-up is JSON. A delay task is a version byte, a 32-bit length, a JSON header and the message. */
+/**
+ * Decodes messages and tasks so that their fields can be listed. A wake-up task's body is JSON. A delay task's body is
+ * a version byte, a 32-bit length, a JSON header and the message.
+ */
 function listInTransit({ messages, tasks }: InTransit): object {
   return {
     messages: messages.map(({ attributes }) => attributes),
@@ -79,7 +85,10 @@ function listInTransit({ messages, tasks }: InTransit): object {
   };
 }
 
-/** Lists the path and type of every value, also inside JSON strings. A version marker is listed with its value. */
+/**
+ * Lists the path and type of every value, including values inside JSON strings. For the version field `v`, it lists the
+ * value instead of the type.
+ */
 function listFields(value: unknown, path = ''): string[] {
   if (value === null) return [];
   if (typeof value === 'string' && /^\[?\{".*[}\]]$/.test(value)) return listFields(JSON.parse(value), path);

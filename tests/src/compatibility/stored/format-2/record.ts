@@ -15,7 +15,7 @@ import { pathToFileURL } from 'node:url';
 const [commit, checkout, ...chosen] = process.argv.slice(2);
 if (checkout === undefined) throw new Error('Usage: record.ts COMMIT CHECKOUT [STORE...]');
 
-// Resolve the packages that this workspace imports in the release's checkout.
+// The hook below redirects this workspace's package imports to the release's checkout.
 const workspace = new URL('../../../', import.meta.url).href;
 // Up to cd87276a, this workspace is named `proofs`.
 const folder = existsSync(resolve(checkout, 'tests')) ? 'tests' : 'proofs';

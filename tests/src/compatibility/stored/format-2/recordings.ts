@@ -2,10 +2,12 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { type Backend, type Dump, type InTransit, type Scenario, startRun, textOf } from './scenario.ts';
 
-/** `format` numbers the releases' stored data as a whole. Each kind of record also has its own version. */
+/**
+ * A recorded release. `format` is the overall version of its stored data. Each kind of record also has its own version.
+ */
 export type Release = Readonly<{ commit: string; format: number }>;
 
-/** Format 1 is too different for these scenarios, and has its own tests. */
+/** The releases that these scenarios cover. Format 1 is too different, so it has its own tests. */
 export const RELEASES: readonly Release[] = [
   { commit: 'ac5f078a', format: 2 },
   { commit: 'cd87276a', format: 3 },

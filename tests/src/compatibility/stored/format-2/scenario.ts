@@ -1,8 +1,9 @@
 /**
- * A scenario leaves unfinished work in a store, and later continues that work.
+ * Defines the compatibility scenarios. A scenario's `write` leaves unfinished work in a store, and its `resume`
+ * continues that work.
  *
- * The recorder runs `write` with the release's library. The tests run both halves with the current library. Import
- * the library only by its public entry points, because the recorder redirects them to the release.
+ * The recorder runs `write` with an earlier release of the library. The tests run both functions with the current
+ * library. Import the library only by its public entry points, because the recorder redirects them to the release.
  */
 import {
   ack,
@@ -39,7 +40,10 @@ export type Run = Readonly<{
   publisher: MemoryPublisher;
   queue: MemoryTasks;
   context(consumer?: string): Context;
-  /** Starts `work`, and resolves when it calls `hang`. To the store, the process has died at that point. */
+  /**
+   * Simulates a crash. It starts `work` and resolves when `work` calls `hang`, which blocks it as if its process had
+   * died.
+   */
   interrupt(work: (hang: () => Promise<never>) => Promise<unknown>): Promise<void>;
   /** Ends the interrupted work. Call it after you have dumped the store. */
   finish(): Promise<void>;
@@ -50,8 +54,8 @@ export type Scenario<Stores> = Readonly<{
   /** The expected result, which is used in the test's title. */
   outcome: string;
   /**
-   * The first format that has these records (default 2). Load an entry point that earlier releases lack with
-   * `import()`, so that the recorder still runs for them.
+   * The first storage format that has this scenario's records (default 2). If the scenario needs an entry point that
+   * earlier releases lack, load it with `import()`, so that the recorder still runs for those releases.
    */
   sinceFormat?: number;
   write(stores: Stores, run: Run): Promise<void>;

@@ -60,7 +60,7 @@ async function open(dump?: Dump): Promise<Database<Stores>> {
     async records() {
       const collections: Record<string, unknown[]> = {};
       for (const [path, fields] of Object.entries(await dumpDocuments(firestore))) {
-        // A shard's name depends on a random ID.
+        // Normalizes shard names, because they depend on a random ID.
         const json = JSON.stringify(fields).replaceAll(/"s\d{3}":/g, '"sNNN":');
         (collections[path.split('/').at(-2) ?? ''] ??= []).push(JSON.parse(json));
       }

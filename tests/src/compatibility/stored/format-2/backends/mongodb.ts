@@ -1,4 +1,7 @@
-/** `schema.json` has the indexes and documents that the release's migration creates. */
+/**
+ * Records and loads the MongoDB job store for the compatibility tests. `schema.json` has the indexes and documents that
+ * the release's migration creates.
+ */
 import {
   BSON,
   type ClientSession,
@@ -56,7 +59,7 @@ export function mongodbBackend(
         stores: { jobs: mongodbJobs(db, { callTimeout: '60s', rescueAfterStart: '0s', log: silent }) },
         dump: () => dumpCollections(db),
         async records() {
-          // Workers take samples at random times.
+          // Omits the `jobs_sample` collection, because workers write to it at random times.
           const { jobs_sample: _samples, ...collections } = JSON.parse(
             await dumpCollections(db),
           ) as Collections;

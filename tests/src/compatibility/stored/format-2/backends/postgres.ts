@@ -1,4 +1,7 @@
-/** `schema.sql` is a dump after the release's migrations. Each scenario's file adds rows to that schema. */
+/**
+ * Records and loads the Postgres stores for the compatibility tests. `schema.sql` is a dump taken after the release's
+ * migrations, and each scenario's file adds rows to it.
+ */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { Client, Pool } from 'pg';
@@ -41,7 +44,7 @@ type Stores = TransactionalStores<PostgresTransaction> &
 const TABLES = `select format('%I.%I', schemaname, tablename) as name from pg_tables
   where schemaname in ('claims', 'inbox', 'outbox', 'sagas', 'jobs') and tablename <> 'job_sample'`;
 
-/** Uses its own connection, because a dump changes session settings. */
+/** Runs SQL on a new connection, because loading a dump changes session settings. */
 async function execute(address: Address, sql: string): Promise<void> {
   const client = new Client(address);
   await client.connect();
@@ -52,7 +55,9 @@ async function execute(address: Address, sql: string): Promise<void> {
   }
 }
 
-/** Returns plain SQL, without comments, psql commands and settings that some versions lack. */
+/**
+ * Runs `pg_dump`. Removes comments, psql commands and the settings that some Postgres versions lack from its output.
+ */
 function pgDump(
   { folder }: PostgresBinaries,
   { host, port, user, database }: Address,

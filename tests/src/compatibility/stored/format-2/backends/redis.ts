@@ -1,4 +1,7 @@
-/** A recording has each key's value in Latin-1, one character per byte, and its remaining time to live. */
+/**
+ * Records and loads Redis claims for the compatibility tests. A recording has each key's value in Latin-1 (one
+ * character per byte) and its remaining time to live.
+ */
 import { Redis } from 'ioredis';
 import { systemClock } from 'pubsub-guarantees';
 import type { ClaimStore } from 'pubsub-guarantees/dedup';
@@ -42,7 +45,8 @@ export function redisBackend(): Backend<{ claims: ClaimStore }> {
         clock: systemClock(),
         stores: { claims: redisClaims(redis, { callTimeout: '60s' }) },
         dump: async () => JSON.stringify(await readEntries(redis)),
-        // A record has no field names, so its bytes are compared as if they were a version marker.
+        // A Redis record has no field names, so its bytes are returned as the field `v`. The test compares that field
+        // by value, and other fields only by type.
         async records() {
           const entries = await readEntries(redis);
           return Object.fromEntries(entries.map(({ key, value }) => [key, { v: omitToken(value) }]));

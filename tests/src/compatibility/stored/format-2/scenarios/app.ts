@@ -1,4 +1,7 @@
-/** `guarantees()` chooses the collections and the consumer names itself, and must find its records under them. */
+/**
+ * Checks that `guarantees()` finds the records of an earlier release. It chooses the collection and consumer names
+ * itself, so those names must not change.
+ */
 import assert from 'node:assert/strict';
 import type { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';

@@ -3,7 +3,7 @@ import { ack } from 'pubsub-guarantees';
 import { type ClaimStore, dedup, type InboxStore, inbox } from 'pubsub-guarantees/dedup';
 import { collectInto, event, message, type Scenario, textOf } from '../scenario.ts';
 
-/** Redis packs a number, a UUID and any other message ID differently. */
+/** A numeric ID, a UUID and a text ID. The Redis claim store encodes each form differently. */
 const HANDLED_IDS = ['12345678901234567', '0b0e4f0e-6c1d-4f6b-9a53-7d2f3c1a8e90', 'handled'];
 
 /** Redis stores a record as text if its fingerprint is not a hash. */

@@ -20,7 +20,10 @@ const DESCRIPTION = JSON.stringify({
   functions: [{ kind: 'dedup', sourceTopic: 'orders', returnTopic: 'returns', environment }],
 });
 
-/** Desk publishes to the run's publisher. Its other clients all point at the Firestore server. */
+/**
+ * Opens Desk for the duration of `work`. Desk publishes through `run.publisher`, and all its other clients point at the
+ * Firestore emulator.
+ */
 async function withDesk({ address }: Stores, run: Run, work: (desk: Desk) => Promise<void>): Promise<void> {
   const opened = openDesk(
     { ...parseDescription(DESCRIPTION), localStack: `http://${address}` },
@@ -86,7 +89,8 @@ export const deskScenario: Scenario<Stores> = {
         stopped.resolve();
         return new Promise(() => {});
       };
-      // A frozen monotonic clock prevents the plan's first rounds from ending early on a slow machine.
+      // Freezes the monotonic clock, so that Desk does not reach a time limit while it applies the plan on a slow
+      // machine.
       const clock = { ...desk.clock, monotonic: () => 0 };
       const dying = { ...desk, clock, records: { ...desk.records, commit } };
       await Promise.race([stopped.promise, act(dying, 'plans apply', { id, reason: 'Spam' })]);

@@ -43,7 +43,7 @@ export function jobsScenario<Tx>(): Scenario<Readonly<{ jobs: JobStore<Tx> }>> {
         const { ready, waiting, dead, running } = await queue.look('mail');
         return ready === 0 && waiting === 1 && dead === 1 && running === 1;
       });
-      // Stores the recurrence's position explicitly. The worker stores it too, but the scenario cannot observe when.
+      // Stores the recurring job's progress explicitly. The worker stores it too, but the scenario cannot tell when.
       await stores.jobs.recurrences([{ role: 'cron', name: 'tick', cron: `${RECURRENCE.cron} UTC` }]);
       await queue.submit([
         job('print', 'normal'),
@@ -63,7 +63,7 @@ export function jobsScenario<Tx>(): Scenario<Readonly<{ jobs: JobStore<Tx> }>> {
       const { items } = await queue.dead();
       assert.partialDeepStrictEqual(items, [{ kind: 'dead', reason: { code: 'NO_ADDRESS' } }]);
       assert.equal(await queue.relaunch(items.map(({ id }) => id)), 1);
-      // The recorded start of DONE has used up this tenant's limit.
+      // This job must not start, because the recorded run of the job `DONE` has used up this tenant's rate limit.
       await queue.submit([job('mail', 'limited', { limitKey: 'tenant', priority: 9 })]);
 
       const ran: Job[] = [];
@@ -95,7 +95,8 @@ export function jobsScenario<Tx>(): Scenario<Readonly<{ jobs: JobStore<Tx> }>> {
       const kindsOf = (name: string): string[] =>
         ran.filter((one) => one.role === name).map(({ kind }) => kind);
       try {
-        // The recurrence missed five minutes, so it catches up only if its recorded position is read.
+        // The recurring job missed five minutes of runs. The worker makes them up only if it can read the job's
+        // recorded progress.
         await until(
           () => kindsOf('mail').length >= 3 && kindsOf('print').length >= 3 && kindsOf('cron').length >= 4,
           () => `the recorded jobs run, but only these did: ${ran.map(({ kind }) => kind).join(', ')}`,

@@ -33,7 +33,7 @@ async function connectDebounce({ firestore }: Stores, run: Run, handler: Handler
   return {
     handle,
     sweep: () => sweepSchedules(ledger, queue, { clock })(run.context()),
-    /** The first word of `id` is the key. */
+    /** Delivers a message whose debounce key is the first word of `id`. */
     send: async (id: string, { text = id, ageMs = 0 } = {}): Promise<void> => {
       const sent = message(run, id, { product: id.split(' ')[0] ?? '' });
       const delivered = { ...sent, data: Buffer.from(text), publishTime: new Date(clock.now() - ageMs) };
@@ -67,7 +67,7 @@ export const debounceScenario: Scenario<Stores> = {
     await send('burst 2');
   },
 
-  // The open bursts began six minutes ago, so their deadline is in six minutes.
+  // The unfinished debounce bursts began six minutes ago, so they reach their `maxWait` in another six minutes.
   async resume(stores, run, { messages, tasks }) {
     const { clock, queue, publisher } = run;
     const handled: string[] = [];

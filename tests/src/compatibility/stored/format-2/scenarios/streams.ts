@@ -55,7 +55,7 @@ export const streamsScenario: Scenario<Stores> = {
       await deliver(streams, run, handler, 'gap', 2);
       await streams.sweep(handler)(run.context());
       await deliver(streams, run, handler, 'crashed', 1);
-      // A crashed message runs again after a backoff.
+      // Advances past the backoff after which the crashed message runs again.
       advance(60_000);
       assert.equal(await streams.resume({ consumer: CONSUMER, source: SOURCE, key: 'blocked' }), true);
       await streams.sweep(handler)(run.context());
@@ -93,7 +93,7 @@ export const fastHoldScenario: Scenario<Stores> = {
   outcome: 'an unchecked message runs in its turn, and a leftover does not run again',
   sinceFormat: 3,
 
-  // A fast hold only happens under contention between processes, so the scenario calls the store's `hold` directly.
+  // Calls the store's `hold` directly, because the `fastHold` path runs only if several processes contend for a stream.
   async write({ firestore }, run) {
     const { clock } = run;
     const store = firestoreStreams(firestore, { clock });
