@@ -1,6 +1,7 @@
 /**
- * Locates the files that this package runs or copies but does not import. In a clone, they are sources in the other
- * workspaces. In an installed package, they are in `dist/bundled`, which packaging/src/npm/bundled.ts writes.
+ * Locates the files that this package runs or copies but does not import. In a repository checkout, they are source
+ * files in the other workspaces. In an installed package, they are in `dist/bundled`, which
+ * packaging/src/npm/bundled.ts writes.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -33,7 +34,7 @@ export const PROGRAM_SOURCES = {
 export const COPIED_ASSETS = {
   terraformModules: 'terraform/modules',
   deployScripts: 'deploy',
-  /** The topology of `npm start`. */
+  /** The config file that defines the functions and topics for `npm start`. */
   toolkitConfig: 'emulator/src/stack/toolkit.yaml',
 } as const;
 
@@ -61,7 +62,7 @@ export function functionsFrameworkPath(): string {
 
 /** The folder of the library package. Throws if it is not installed. */
 export function libraryFolder(): string {
-  // A clone and a git install have both packages side by side.
+  // In a repository checkout or an install from git, the library's folder is next to this package's folder.
   const siblingFolder = join(REPOSITORY_ROOT, 'shared');
   if (existsSync(join(siblingFolder, LIBRARY_COMMAND))) return siblingFolder;
   return join(dirname(resolveOrExplain('pubsub-guarantees', 'This option')), '../..');
@@ -72,7 +73,10 @@ export const libraryCommand = (): string => join(libraryFolder(), LIBRARY_COMMAN
 export type DeployableName = 'functions' | 'republisher' | 'desk';
 type Deployables = Readonly<Record<DeployableName, Readonly<Record<string, string>>>>;
 
-/** The deployables for every combination of flags. Brotli stores their common parts once. */
+/**
+ * The file that holds the prebuilt deployment packages for every combination of database flags. Brotli compression
+ * stores their common parts once.
+ */
 export const PREBUILT_DEPLOYABLES = 'deployables.json.br';
 
 /** Returns the files of each deployable. `flags` is a subset of `--postgres`, `--mongodb`, in that order. */

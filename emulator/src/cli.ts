@@ -30,7 +30,8 @@ function exitWithError(message: string, exitCode: number): never {
 
 async function startAll(commandLine: CommandLine): Promise<StartedStack> {
   const { start, json, jsonLog, quiet, save, writeEnv, command } = commandLine;
-  // Check now that the file is writable. At shutdown, a failure would lose the state.
+  // Checks at startup that the output files are writable, because a write failure at shutdown would lose the emulators'
+  // state.
   for (const file of [save, writeEnv])
     if (file !== undefined) withOptionError(() => assertWritable(resolveUserPath(file)));
   // If the user gave a command to run, print to standard error so that standard output holds only that command's

@@ -1,12 +1,12 @@
 /**
- * The clock that all three servers share. Nothing else in this package reads the time or sets a timer, so a movable
- * clock can replace it.
+ * The clock that all three servers share. Nothing else in this package reads the time or sets a timer, so tests can
+ * substitute a clock that they advance manually.
  *
  * Node's timers overflow after 2^31 - 1 ms (24.8 days) and fire immediately, so longer delays are chained from several
  * timers.
  *
- * After a stall (a busy machine or a suspended laptop), timers fire before the process reads the acks, extensions and
- * responses that clients sent in time. A late timer is therefore extended.
+ * If the process stalls (a busy machine or a suspended laptop), deadlines would expire before it reads the acks,
+ * extensions and responses that clients sent in time. An overdue timer is therefore postponed briefly.
  */
 
 export type Cancel = () => void;
@@ -41,7 +41,10 @@ const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** A timer that is at least this late indicates that the process stalled. */
 const STALL_THRESHOLD_MS = 200;
-/** Extensions are limited in length and number, so that timers still fire in a process that keeps stalling. */
+/**
+ * An overdue timer is postponed for a limited time and a limited number of times, so that it still fires in a process
+ * that keeps stalling.
+ */
 const MAX_EXTENSION_MS = 1_000;
 const MAX_EXTENSIONS = 3;
 
@@ -76,7 +79,7 @@ export function systemClock(timers: RealTimers = NODE_TIMERS): Clock {
         cancelTimer = timers.set(stepMs, () => {
           if (remainingMs > stepMs) return scheduleTimer(remainingMs - stepMs);
           const lateMs = timers.monotonic() - dueMs;
-          // An immediate timer is not a deadline, so it is never extended.
+          // A zero-delay timer is not a deadline, so it is never postponed after a stall.
           if (lateMs < STALL_THRESHOLD_MS || milliseconds <= 0 || extensionCount === MAX_EXTENSIONS)
             return callback();
           extensionCount += 1;

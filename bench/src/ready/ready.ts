@@ -1,6 +1,7 @@
 /**
- * Measures startup time: of `npm start` and `dev`, and of the servers until each responds to a call. The local stack's
- * three servers are compared with Google's two emulators, alternating over several rounds.
+ * Measures how long `npm start` and `pubsub-guarantees dev` take to start, and how long the servers take to respond to
+ * their first call. The local stack's three servers are compared with Google's two emulators, alternating over several
+ * rounds.
  */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -25,7 +26,7 @@ async function toolkit(print: (line: string) => void, rounds: number): Promise<o
   try {
     const dev = devArguments(cache);
     const first = await timeStart(START, cache);
-    // Fills the compile cache for the modules that only dev loads.
+    // This unrecorded start fills Node's compile cache for the modules that only `pubsub-guarantees dev` loads.
     await timeStart(dev, cache);
     const project: Start[] = [];
     const hosted: Start[] = [];
@@ -56,7 +57,10 @@ async function toolkit(print: (line: string) => void, rounds: number): Promise<o
   }
 }
 
-/** Writes a project with the five functions of `npm start`. Both commands are run through npm. */
+/**
+ * Writes a config file with the same five functions as `npm start`. Returns the npm arguments that run
+ * `pubsub-guarantees dev` on it, so that both measurements include npm's startup.
+ */
 function devArguments(folder: string): readonly string[] {
   const original = new URL('../../../emulator/src/stack/toolkit.yaml', import.meta.url);
   const absolute = (_: string, module: string): string =>

@@ -15,7 +15,9 @@ import { effect, FOUR, type Ground, serve, starter, type Steps, waiting, type Wa
 
 type Order = Readonly<{ id: string }>;
 
-/** Far longer than a step takes, so no timer fires. Each saga still creates one. */
+/**
+ * The timeout is far longer than a step takes, so it never expires. Each saga still pays the cost of creating a timer.
+ */
 const REPLY_TIMEOUT = '10m';
 
 const step = (topic: string) =>
@@ -27,7 +29,7 @@ const step = (topic: string) =>
 
 type Defined = SagaDefinition & Readonly<{ start: ReturnType<typeof fourSteps>['start'] }>;
 
-/** Defines the four steps of the comparison, covering every kind of step. */
+/** Defines the benchmark's four-step saga, which has compensable, pivot and retriable steps. */
 function fourSteps(prefix: string) {
   const [order = '', credit = '', charge = '', ship = ''] = FOUR;
   const at = (name: string) => step(`${prefix}-${name}`);
@@ -49,7 +51,10 @@ function rowOf(prefix: string, steps: Steps): Defined {
   return saga;
 }
 
-/** Uses the four standard steps unless `row` is given. Topic names start with `prefix`. */
+/**
+ * Starts the orchestrator and participants. The saga has the step names in `row`, or the benchmark's four default
+ * steps. Topic names start with `prefix`.
+ */
 export async function asSaga(ground: Ground, prefix: string, row?: Steps): Promise<Way> {
   const { firestore, queue } = ground;
   const steps = row ?? FOUR;

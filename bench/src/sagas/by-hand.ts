@@ -1,6 +1,7 @@
 /**
- * Implements the same four steps with only an inbox and an outbox, in two styles. A coordinator tracks progress in the
- * order document, sends each step and receives its reply. In a chain, each service sends the next step.
+ * Two baselines that implement the saga's four steps with only an inbox and an outbox. In `coordinated`, a coordinator
+ * sends each command, receives its reply and tracks progress in the order document. In `chained`, each service sends
+ * the next command itself.
  *
  * Unlike a saga, neither has timeouts, compensations, or step records that make repeated commands idempotent.
  */

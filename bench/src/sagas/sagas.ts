@@ -23,7 +23,7 @@ const AT_ONCE = [1, 10, 100] as const;
 /** Set `BENCH_WINDOW_MS` and `BENCH_ROUNDS` for a short smoke test. */
 const WINDOW_MS = Number(process.env['BENCH_WINDOW_MS'] ?? 5_000);
 const ROUNDS = Number(process.env['BENCH_ROUNDS'] ?? 3);
-/** The number of sagas of each length whose operations are counted. */
+/** The number of sagas that run for each step count when Firestore operations are counted. */
 const COUNTED = 20;
 /** The target for billable operations per step, excluding the step's own read and write. */
 const MOST = { reads: 2, writes: 8, deletes: 2 } as const;
@@ -77,7 +77,10 @@ async function measured(
   }
 }
 
-/** Subtracts a two-step saga from a six-step saga, which cancels out the cost of the start, the end and the timer. */
+/**
+ * Measures the Firestore operations per saga step. It subtracts the cost of a two-step saga from the cost of a six-step
+ * saga, which cancels out the fixed cost of the start, the end and the timer.
+ */
 async function costOfAStep(port: number, ground: Ground, judged: Limits, print: Print) {
   const OWN = { reads: 1, writes: 1, deletes: 0 };
   const step = await counted(port, async ({ firestore, take }) => {

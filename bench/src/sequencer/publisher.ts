@@ -1,7 +1,7 @@
 /**
- * A child process that runs concurrent publishers on one key until the time window ends. Each publishes again as soon
- * as it gets its sequence number. The process reports that it is ready, starts on its parent's signal and exits with
- * its parent.
+ * A child process that runs concurrent publishers on one key for a fixed time. Each publisher sends its next message as
+ * soon as the previous message gets a sequence number. The process reports that it is ready, starts on its parent's
+ * signal and exits with its parent.
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';

@@ -25,8 +25,8 @@ export type Sizes = Readonly<{
 
 const DELAYED: Sizes = { rounds: 3, windowMs: 3_000, processes: 4, publishers: 50, callers: [1, 4, 16] };
 const PLAIN: Sizes = { ...DELAYED, rounds: 1, windowMs: 2_000 };
-// On Google's emulator, conflicting transactions wait for a lock until they time out, so a shorter window would be
-// meaningless.
+// On Google's emulator, conflicting transactions wait for a lock until they time out. The measurement must therefore
+// run longer to be meaningful.
 const OFFICIAL: Sizes = { ...DELAYED, rounds: 1, windowMs: 10_000, callers: [1, 4] };
 const TIMES_PLAIN = 10;
 

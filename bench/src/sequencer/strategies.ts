@@ -25,7 +25,7 @@ export const WAYS = {
     return async (key) => Number(await publish(publisher, key, MESSAGE));
   },
 
-  /** The article's approach: one transaction per number. */
+  /** The baseline: each sequence number takes one transaction that increments a counter document. */
   plain(firestore: Firestore): Publish {
     const counters = firestore.collection('plain-counters');
     return (key) =>

@@ -1,6 +1,6 @@
 /**
- * Runs the local stack in a child process. It sends its addresses, and replies to each message with its memory use and
- * longest pauses since the previous message.
+ * Runs the local stack in a child process and sends its addresses to the parent. It replies to each IPC message with
+ * its memory use, and with its longest event loop stall and garbage collection pause since the previous message.
  */
 import { monitorEventLoopDelay, PerformanceObserver } from 'node:perf_hooks';
 import { startStack } from 'pubsub-guarantees-emulator';

@@ -1,7 +1,7 @@
 /**
  * Stresses the local servers with 400 transactions on one document, and with a million documents, messages and tasks.
  * It reports time, memory, the longest stall of the servers' shared event loop, and the longest garbage collection
- * pause. Each row's stall is measured from the end of the previous row, so none is missed.
+ * pause. Stalls are monitored continuously, so each result includes any stall since the previous result.
  *
  * Each scenario has its own process. Queries and transactions use Google's client. Bulk data is loaded over REST, which
  * is cheapest for the client.
@@ -92,7 +92,8 @@ async function contention({ firestore, measure }: Scene): Promise<void> {
 async function documents(scene: Scene): Promise<void> {
   const { count, firestore, measure } = scene;
   const root = `${PROJECT}/databases/(default)/documents`;
-  // Gives each customer five orders, far apart and not in index order.
+  // Gives each customer five orders. The multiplier scatters them, so that the insertion order differs from the index
+  // order.
   const customerOf = (i: number): number => (i * 7_919) % (count / 5);
   await fill(scene, `/v1/${root}:commit`, 'writes', (i) => ({
     update: {

@@ -1,6 +1,6 @@
 /**
- * Checks that a server is ready by making its cheapest call. Any status from the server counts, so the resource does
- * not need to exist.
+ * Checks that a server is ready by making its cheapest call. An error response also shows that it is ready, so the
+ * requested resource does not need to exist.
  */
 import { connect } from 'node:net';
 import { Client, credentials, status } from '@grpc/grpc-js';
@@ -35,7 +35,7 @@ export async function answers({ method, resource }: Probe, port: number): Promis
   return code !== status.UNAVAILABLE && code !== status.DEADLINE_EXCEEDED;
 }
 
-/** Encodes the resource name as protobuf field 1, where all three requests have it. */
+/** Encodes a request that contains only a resource name. All three probe requests have the name in protobuf field 1. */
 function fieldOne(text: string): Buffer {
   const bytes = Buffer.from(text, 'utf8');
   return Buffer.concat([Buffer.from([0x0a, bytes.length]), bytes]);

@@ -54,8 +54,8 @@ export async function startEmbedded({ storeDelayMs = 0 }: EmbeddedOptions = {}):
 }
 
 /**
- * Starts Google's Pub/Sub and Firestore emulators in separate processes. Their launchers also wait for a response, so
- * both sides are timed in the same way.
+ * Starts Google's Pub/Sub and Firestore emulators in separate processes. It waits until both respond to a call, so that
+ * their startup time is comparable with that of the local servers.
  */
 export async function startOfficial(found: JavaEmulators): Promise<RunningServers> {
   const begun = performance.now();

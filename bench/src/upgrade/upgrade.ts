@@ -1,6 +1,6 @@
 /**
- * Measures the time and the peak memory of `pubsub-guarantees upgrade` for a number of old documents and for ten times
- * as many. The command runs with a small heap, so it crashes if it keeps the documents.
+ * Measures the time and peak memory of `pubsub-guarantees upgrade` on two databases of old-format documents, one ten
+ * times the size of the other. The command runs with a small heap, so it crashes if it keeps all documents in memory.
  */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';

@@ -79,7 +79,8 @@ const comesToHave = (path: string, what: RegExp) =>
     200,
   );
 
-// Each screen is checked on only one display here. `npm run screens` checks every screen and form on all four.
+// This test checks each screen in only one combination of color scheme and width. `npm run screens` checks every screen
+// and form in all four combinations.
 test('every screen passes the accessibility, width and focus order checks', {
   skip: needsChromium,
 }, async (t) => {

@@ -1,4 +1,7 @@
-/** Counts the clicks from the overview to a retried dead letter, under `pubsub-guarantees dev`. */
+/**
+ * Counts the clicks that an operator needs to retry a dead letter, starting from Desk's overview page. The stack runs
+ * under `pubsub-guarantees dev`.
+ */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';

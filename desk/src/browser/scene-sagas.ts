@@ -1,4 +1,7 @@
-/** The sagas in the screenshots. `shipment` has a fault, which parks its instances. */
+/**
+ * The sagas in the screenshots. The `shipment` step always throws, so its sagas are parked until an operator
+ * intervenes.
+ */
 import { defineSaga } from 'pubsub-guarantees/sagas';
 
 export default [

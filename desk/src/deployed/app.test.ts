@@ -58,7 +58,10 @@ const VALID = await signed();
 
 type Headers = Record<string, string>;
 
-/** `asked` records every port that a request accesses. `perform` accesses one before it does anything else. */
+/**
+ * Creates the app with a fake Desk. `asked` records each Desk dependency that a request accesses. Every action accesses
+ * a dependency first, so an empty list proves that no action ran.
+ */
 function setUp(environment: Headers = {}, keys = KEYS) {
   const config = readConfig({ ...ENVIRONMENT, ...environment });
   const asked: PropertyKey[] = [];
@@ -88,7 +91,10 @@ function setUp(environment: Headers = {}, keys = KEYS) {
     ).status;
   return { asked, time, send, change };
 }
-/** The status of a request that reaches the action, because the description has no functions. */
+/**
+ * An authorized test request gets 404, because the test deployment has no functions. This status therefore shows that
+ * the request passed the security checks.
+ */
 const REACHED = 404;
 
 const PATHS = ACTIONS.flatMap(({ name }) => [pathOf(name), pathOf(name, '/desk/api/v1')]);

@@ -34,7 +34,8 @@ async function shows(path: string, what: RegExp): Promise<string> {
   return text;
 }
 
-// This test must run first, because any operator page starts the plan sweep, whose calls a fault plan would count.
+// This test must run first. Opening any operator page starts Desk's background sweep, and the sweep's calls would
+// trigger the fault that this test injects.
 test("viewing the local stack's pages triggers no fault and consumes no message", async () => {
   await send('/desk/publish', { topic: topic('dedup-out'), data: 'waits here' });
   await shows('/desk/publish', /waits here/);

@@ -21,7 +21,7 @@ async function openRuns(orchestrators: readonly object[], jobs: Desk['jobs']): P
     frame: () => ({ brand: 'shop' }),
     counts: menuCounts(async () => ({}), 0),
   });
-  // An unreadable saga store also redirects to Sagas, so check that the store is readable.
+  // `/desk/runs` also redirects to the Sagas page if the saga store is unreadable. This request rules out that cause.
   const sagas = await app.request('/desk/api/v1/sagas/list');
   assert.equal(sagas.status, 200, await sagas.text());
   const response = await app.request('/desk/runs');

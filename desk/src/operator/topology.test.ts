@@ -2,7 +2,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { topologyHtml } from './topology.ts';
 
-/** Draws routes written as `from consumer to`, and returns the nested lists with parentheses. */
+/**
+ * Renders the topology diagram for routes in the form `sourceTopic consumer targetTopic`. Returns it as text, with each
+ * HTML list item in parentheses.
+ */
 async function outline(...routes: readonly string[]): Promise<string> {
   const rows = routes.map((route) => route.split(' ')).map(([from, name, to]) => [from, name, '', to]);
   const drawn = await topologyHtml({ kind: 'table', title: '', columns: [], rows, empty: '' }, String);

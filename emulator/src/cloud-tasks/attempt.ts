@@ -19,7 +19,7 @@ export type AppEngineLocator = (
 
 export type AttemptPorts = Readonly<{
   sender: HttpSender;
-  /** Sends requests through the fault plan. */
+  /** Applies the configured fault injection rules to outgoing requests. */
   requests?: OutgoingFaults<AttemptOutcome>;
   appEngine: AppEngineLocator | undefined;
   /** Signs OIDC tokens for tasks that request one. */
@@ -65,7 +65,7 @@ export function startAttempt(
   const request = { url, method, body, headers: allHeaders, deadlineMs: task.deadlineMs };
   const sendRequest = (onOutcome: (outcome: AttemptOutcome) => void) => {
     ports.sender.send(request, onOutcome);
-    // There is nothing to cancel, because only closing the sender aborts a request in flight.
+    // The returned cancel function does nothing, because a request in flight can be aborted only by closing the sender.
     return () => {};
   };
   if (ports.requests === undefined) sendRequest(finishAttempt);

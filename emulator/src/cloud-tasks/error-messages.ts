@@ -1,6 +1,6 @@
 /**
- * The real service's error messages for invalid settings and names. Messages marked "recorded" come from public
- * recordings of the service. The rest follow the same pattern.
+ * The error messages that Cloud Tasks returns for invalid settings and names. Messages marked "recorded" were copied
+ * from published responses of the real service. The other messages imitate their wording.
  */
 import { status } from '@grpc/grpc-js';
 import { DetailedError } from '../edge/error-details.ts';
@@ -24,7 +24,7 @@ const RANGE_MESSAGES = {
     low: 'cannot be negative.',
     high: 'must be less than or equal to RetryConfig.maxBackoff.',
   },
-  // These messages follow the pattern of the messages recorded from the real service.
+  // The real service's messages for these settings are unknown, so these imitate its other messages.
   'RetryConfig.maxBackoff': { low: 'cannot be negative.' },
   'RetryConfig.maxRetryDuration': { low: 'cannot be negative.' },
 } as const satisfies Readonly<Record<string, Readonly<Partial<Record<RangeBound, string>>>>>;
@@ -47,7 +47,7 @@ const NAME_ERRORS = {
     description: 'Definition of queue name',
     url: `${API_REFERENCE_URL}#Queue.FIELDS.name`,
   },
-  // This link follows the pattern of the queue link, which was recorded from the real service.
+  // The real service's help link for task names is unknown, so this link imitates the link for queue names.
   task: {
     words:
       'Task name must be formatted: "projects/<PROJECT_ID>/locations/<LOCATION_ID>/queues/<QUEUE_ID>/tasks/<TASK_ID>".',
@@ -100,7 +100,10 @@ export const scheduleTooFarError = (dueMs: number): StatusError =>
     `The Task.scheduleTime, ${pacificTime(dueMs)}, is too far in the future. Schedule time must be no more than 720h in the future.`,
   );
 
-/** The formatter is created on demand, because it loads 6 MB of locale data. */
+/**
+ * Only the format options are a constant. The formatter itself is created on demand, because it loads 6 MB of locale
+ * data.
+ */
 const PACIFIC_TIME_FORMAT: Intl.DateTimeFormatOptions = {
   timeZone: 'America/Los_Angeles',
   hourCycle: 'h23',

@@ -77,7 +77,8 @@ type FixtureOptions = Partial<Omit<CloudTasksOptions, 'clock' | 'deadlineClock'>
   Readonly<{
     clock?: ManualClock;
     /**
-     * Defaults to `clock`, so tests need not wait for deadlines. An explicit undefined selects the server's default.
+     * The clock for dispatch deadlines. It defaults to `clock`, so tests need not wait in real time. Pass `undefined`
+     * explicitly to use the server's default, which is real time.
      */
     deadlineClock?: ManualClock | undefined;
   }>;

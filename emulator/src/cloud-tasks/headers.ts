@@ -12,12 +12,16 @@ export type TargetKind = 'http' | 'appEngine';
 const HTTP_USER_AGENT = 'Google-Cloud-Tasks';
 export const APP_ENGINE_USER_AGENT = 'AppEngine-Google; (+http://code.google.com/appengine)';
 
-/** The API reference marks the first two prefixes "Google use only". The service sets X-CloudTasks-* itself. */
+/**
+ * Header prefixes that a caller cannot set. The API reference marks X-Google-* and X-AppEngine-* "Google use only", and
+ * the service sets X-CloudTasks-* itself.
+ */
 const RESERVED_PREFIX = /^x-(?:google|appengine|cloudtasks)-/i;
 
 /**
- * Host and Content-Length are computed ("Ignored or replaced" in the API reference). The other headers control the
- * service's connection and would break the request's framing.
+ * Headers that are dropped from a caller's task. The service computes Host and Content-Length ("Ignored or replaced" in
+ * the API reference). The other headers control the connection, so a caller's values would break the request's HTTP
+ * framing.
  */
 const REPLACED_HEADERS = new Set([
   'host',

@@ -1,7 +1,7 @@
 /**
- * Sends one HTTP request and calls back once with a response, a timeout or a connection failure. It never throws, calls
- * back synchronously or retries. A reset of a reused connection is a failed attempt, because the target may already
- * have acted on the request.
+ * Sends one HTTP request and calls back once with a response, a timeout or a connection failure. It never throws or
+ * retries, and the callback is always asynchronous. If a reused connection is reset, the attempt counts as failed,
+ * because the target may already have acted on the request.
  */
 import { request as httpRequest, type ClientRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
@@ -86,7 +86,10 @@ export function createHttpSender(clock: Clock, canReachRemoteHosts = false): Htt
   };
 }
 
-/** A refused connection to a name with several addresses is an AggregateError without a message. */
+/**
+ * Falls back to the error's code or name. If all addresses of a host refuse the connection, Node reports an
+ * AggregateError without a message.
+ */
 function messageOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   return error.message || (error as NodeJS.ErrnoException).code || error.name;

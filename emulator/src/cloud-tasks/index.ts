@@ -60,9 +60,9 @@ export type CloudTasksOptions = Readonly<{
   /** Receives a line for each failed attempt and each task that is deleted without success. */
   log?: (line: string) => void;
   /**
-   * The maximum size of a task's stored protobuf, in bytes. Default: 1,048,569, which a published probe measured on the
-   * real service for both target types in August 2026. It is configurable because the API reference says 100 KB and
-   * other pages say 1 MB.
+   * The maximum size of a task's stored protobuf, in bytes. The default of 1,048,569 is the limit that a published
+   * experiment measured on the real service in August 2026, for HTTP and App Engine targets. It is configurable because
+   * the API reference says 100 KB and other pages say 1 MB.
    */
   maxTaskBytes?: number;
   /**
@@ -99,8 +99,8 @@ export type RunningCloudTasks = RunningServer &
      */
     load(saved: unknown): void;
     /**
-     * An incremental `load`. The generator builds the state in steps, throws like `load`, and returns a function that
-     * installs the state.
+     * An incremental `load`. The generator builds the new state in steps and throws on invalid input. Its return value
+     * is a function that replaces the server's state with the new state.
      */
     prepare(saved: unknown): Generator<void, () => void, void>;
   }>;

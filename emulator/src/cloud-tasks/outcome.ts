@@ -27,8 +27,9 @@ export function countsAsExecution(kind: TargetKind, outcome: AttemptOutcome): bo
 }
 
 /**
- * Returns the next attempt's PreviousResponse and RetryReason. The timeout values were recorded from the real service.
- * No recording exists for an unreachable target, so App Engine uses its timeout values and HTTP uses 503 (UNAVAILABLE).
+ * Returns the values of the PreviousResponse and RetryReason headers for the next attempt. The values after a timeout
+ * were recorded from the real service. Its values for an unreachable target are unknown, so App Engine tasks reuse the
+ * timeout values and HTTP tasks report 503 (UNAVAILABLE).
  */
 export function previousAttemptOf(
   kind: TargetKind,

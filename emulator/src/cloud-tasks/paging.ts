@@ -1,6 +1,6 @@
 /**
  * Paginates lists. A page token holds the key of the last returned item, so insertions and deletions between pages do
- * not skip or repeat items. It also holds its creation time and filter.
+ * not skip or repeat items. The token also holds its creation time and the request's filter.
  */
 import { invalidArgument, type StatusError } from '../edge/status.ts';
 

@@ -24,7 +24,7 @@ const REQUIRED_PERMISSIONS: MethodRequirements = {
   runTask: taskPermission('run'),
 };
 
-/** Returns the queue name, because a task has no policy of its own. */
+/** Returns the name of the queue whose IAM policy applies to a queue or task. A task has no policy of its own. */
 const policyOwner = (name: string): string => name.replace(/\/tasks\/[^/]*$/, '');
 
 /** Uses the real service's error message: https://github.com/googleapis/repo-automation-bots/issues/5598 */

@@ -71,8 +71,8 @@ export function createQueue(
   let { purgedMs } = history;
 
   /**
-   * For each snapshot that is still being read, the earlier state of the tasks that have changed since it was taken.
-   * The references are weak, because a reader may abandon its iterator.
+   * For each task snapshot that is still being read, holds copies of the tasks that have changed since the snapshot was
+   * taken. The references are weak, because a reader may abandon its iterator.
    */
   const snapshots = new Set<WeakRef<Map<Task, Task>>>();
   const preserveForSnapshots = (task: Task): void => {
@@ -88,7 +88,8 @@ export function createQueue(
   // Caches the earliest expiry, because finding the first entry of a Map is slow after many deletions.
   let earliestExpiryMs = Number.POSITIVE_INFINITY;
 
-  // Expiry is checked on every access instead of by a timer, because a timer would make a paused queue look busy.
+  // Expired tasks are deleted whenever the queue is accessed. An expiry timer would make a paused queue look as if it
+  // had pending work.
   const deleteExpiredTasks = (): void => {
     if (clock.now() < earliestExpiryMs) return;
     for (const task of expiredTasks(tasks.values(), clock.now())) giveUp(task, 'is 31 days old');
@@ -141,7 +142,7 @@ export function createQueue(
       removeTask(task);
       return;
     }
-    // The attempt that is still running will schedule the retry.
+    // Another attempt of this task is still in flight, and that attempt will schedule the retry.
     if (task.inFlight > 0) return;
     const now = clock.now();
     const failureText = `${describeOutcome(outcome)} at attempt ${task.dispatches}`;

@@ -15,8 +15,8 @@ export type RememberedNames = Readonly<{
 }>;
 
 export function createRememberedNames(clock: Clock, retentionMs: number): RememberedNames {
-  // A Map keeps insertion order and all names have the same lifetime, so the first entry expires first. The exception
-  // is names restored from a server with a longer lifetime.
+  // A Map keeps insertion order and all names have the same lifetime, so the first entry expires first. Only names
+  // loaded from a server with a longer retention period can break this order.
   const expiryByName = new Map<string, number>();
   // Caches the earliest expiry, because finding the first entry of a Map is slow after many deletions.
   let earliestExpiryMs = Number.POSITIVE_INFINITY;

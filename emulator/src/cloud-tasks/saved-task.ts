@@ -156,7 +156,8 @@ export function restoreTask(
       `${fieldPath} has httpRequest and appEngineHttpRequest. Expected: only one of them.`,
     );
   }
-  // The schedule time is set afterwards, because a retry may be later than a request is allowed to specify.
+  // The schedule time is set after `createTask` validates the task, because a saved retry may be due later than
+  // `createTask` allows.
   const message = { name, httpRequest, appEngineHttpRequest, dispatchDeadline, scheduleTime: null };
   const task = checkAtLocation(fieldPath, () => createTask(message, name, sequence, createTime, rules));
   const dueMs = Math.min(Math.ceil(scheduleTime / 1000), createTime + TASK_TTL_MS);

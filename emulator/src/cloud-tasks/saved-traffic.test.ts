@@ -113,8 +113,8 @@ function world() {
 
   const over = (task: string): Model => Object.assign(of(task), { state: 'over', overMs: clock.now() });
   /**
-   * Marks expired tasks as finished. The model does not specify when the server notices, or how long it reserves their
-   * names.
+   * Marks expired tasks as finished in the model. The model does not predict when the server deletes them, or how long
+   * it reserves their names.
    */
   const age = (): void => {
     for (const [task, { createdMs, state }] of models) {

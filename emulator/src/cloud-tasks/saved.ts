@@ -178,7 +178,7 @@ function* restoreQueue(
   };
   const rules = { ...ports.rules, routingOverride: config.routingOverride };
   const queue = ports.open(config, { paused: state === 'PAUSED', purgedMs: purgeTime });
-  // Reads `tasks` while the queue is empty, because a later read would delete the expired tasks.
+  // Gets the task map while it is still empty, because the `tasks` getter deletes expired tasks as a side effect.
   const liveTasks = queue.tasks;
   yield* tasks((task, fieldPath) => {
     checkTaskInQueue(task.name, `${fieldPath}.name`);

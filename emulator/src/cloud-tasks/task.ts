@@ -33,7 +33,10 @@ export type Task = HeapItem & {
   readonly deadlineGiven: boolean;
   /** The schedule time that clients and targets see, truncated to microseconds. */
   scheduleMicros: number;
-  /** The numbers of attempts that were dispatched, got a response, and count toward the ExecutionCount header. */
+  /**
+   * Attempt counters. `dispatches` counts all attempts, and `responses` counts attempts that got a response.
+   * `executions` is the value of the ExecutionCount header.
+   */
   dispatches: number;
   responses: number;
   executions: number;
@@ -48,7 +51,10 @@ const HOUR_MS = 3_600_000;
 export const TASK_TTL_MS = 31 * 24 * HOUR_MS;
 /** "Schedule time must be no more than 720h in the future" (the service's own message). */
 const MAX_SCHEDULE_AHEAD_MS = 720 * HOUR_MS;
-/** Default and accepted deadlines (API reference, Task.dispatch_deadline; App Engine: automatic scaling). */
+/**
+ * The default dispatch deadline and its allowed range (API reference, Task.dispatch_deadline). The App Engine values
+ * assume automatic scaling.
+ */
 const DEFAULT_DEADLINE_MS = 600_000;
 const MIN_DEADLINE_MS = 15_000;
 const MAX_DEADLINE_MS = { http: 1_800_000, appEngine: 24 * HOUR_MS + 15_000 } as const;
@@ -144,9 +150,9 @@ export function taskToMessage(task: Task, view: 'BASIC' | 'FULL'): object {
 }
 
 /**
- * Returns the task in the form that the real service measures against its size limit, according to a published
- * experiment. This form omits the view and counters, includes an App Engine deadline only if the caller set one, and
- * reduces the routing to its host.
+ * Returns the fields of a task that count toward the real service's size limit, according to a published experiment.
+ * The view and counters do not count. An App Engine task's deadline counts only if the caller set one, and only the
+ * host of its routing counts.
  */
 export function taskAsStored(task: Task): object {
   const { target } = task;

@@ -1,7 +1,10 @@
 /** Google's default limit for one project. */
 const MAX_SERVICE_ACCOUNTS = 100;
 
-/** Returns a warning if a plan would exceed the default quota. It is not an error, because a project can have more. */
+/**
+ * Returns a warning if a Terraform plan would exceed the default service account quota. It is not an error, because the
+ * project may have a higher quota.
+ */
 export function warnAboutAccounts(
   project: string,
   existingCount: number,
