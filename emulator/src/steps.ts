@@ -8,8 +8,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 export type Steps<T = void> = Generator<void, T, void>;
 
 /**
- * How long a computation may block the event loop. A client call spans several turns and can be delayed this long in
- * each.
+ * How long a computation may block the event loop at a time. A client's call takes several event loop turns, and each
+ * turn can be delayed by this much.
  */
 const TIME_SLICE_MS = 5;
 

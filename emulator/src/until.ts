@@ -1,7 +1,7 @@
 /**
- * Lets tests wait for the effects of other processes, sockets and real timers. The timeout is counted in polls instead
- * of by a clock, so a suspended or busy machine does not use it up. It is two minutes on an idle machine, and longer on
- * a busy machine.
+ * Lets tests wait for the effects of other processes, sockets and real timers. The timeout counts checks of the
+ * condition instead of elapsed time, so a suspended or busy machine does not cause a timeout. It is two minutes on an
+ * idle machine, and longer on a busy machine.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 

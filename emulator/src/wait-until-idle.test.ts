@@ -21,7 +21,7 @@ test('waitUntilIdle waits for requests in flight and for the requests that they 
   assert.deepEqual(order, ['first ended', 'second ended', 'quiet']);
 });
 
-/** A fake clock that advances 10 ms on every poll. */
+/** Returns a fake clock that advances by 10 ms each time it is read. */
 function slowly(): () => number {
   let now = 0;
   return () => (now += 10);
@@ -36,7 +36,7 @@ test('waitUntilIdle rejects with the request count if no request finishes before
 
 test('waitUntilIdle keeps waiting past its timeout while requests keep finishing', async () => {
   let looks = 0;
-  // One request finishes every tenth poll, which is half of the limit.
+  // One request finishes on every tenth check of the count. That is every 100 ms, half of the 200 ms timeout.
   await waitUntilIdle(() => Math.max(20 - Math.floor((looks += 1) / 10), 0), 200, slowly());
   assert.ok(looks * 10 > 5 * 200, `${looks} looks`);
 });

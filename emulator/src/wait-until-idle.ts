@@ -1,5 +1,5 @@
 /**
- * Waits until nothing is in flight in the stack. A clock move does this between its steps.
+ * Waits until the stack has no request in flight. Advancing the clock waits like this after each timer that it fires.
  *
  * It counts the requests that the stack has sent (pushes, tasks and sweeps) and the calls that Firestore is still
  * processing. It does not count messages held by pull clients, because only the client knows whether it is still
@@ -13,18 +13,16 @@ import { setTimeout as wait } from 'node:timers/promises';
 const REQUIRED_IDLE_TURNS = 4;
 
 /**
- * The number of event loop turns to poll without sleeping while requests are in flight. A local response usually
- * arrives within these turns, and a timer would delay it by 1 to 2 ms, which is longer than the request took. After
- * that, polling sleeps to leave the CPU to the slow target. The budget is in turns instead of time, so that a busy
- * machine does not use it up.
+ * For this many event loop turns, the in-flight count is checked on every turn without sleeping. A local response
+ * usually arrives by then, and a timer would add 1 to 2 ms, which is longer than the request takes. After that, the
+ * loop sleeps between checks to leave the CPU to the slow target. The limit counts turns instead of time, so that a
+ * busy machine does not exhaust it.
  */
 const MAX_TURNS_WITHOUT_SLEEP = 100;
 
-/** The total wait is capped at this multiple of the limit, in case responses keep causing new requests. */
+/** The total wait is capped at this multiple of `limitMs`, in case responses keep causing new requests. */
 const MAX_TOTAL_WAIT_FACTOR = 10;
-/**
- * A longer gap between polls means that this process was stalled, so the extra time does not count toward the limit.
- */
+/** The most time between two checks that counts toward `limitMs`. A longer gap means that this process was stalled. */
 const MAX_POLL_GAP_MS = 100;
 
 /**

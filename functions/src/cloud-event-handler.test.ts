@@ -41,7 +41,10 @@ const uploaded = (bucket: string, id: string) => ({
   data: { name: 'a.png' },
 });
 
-/** Returns the log lines, and a function that sends an event in binary mode, as Eventarc does. */
+/**
+ * Serves the handler in the Functions Framework. Returns its log lines and `send`, which posts a CloudEvent in binary
+ * mode, as Eventarc does.
+ */
 async function serve(t: TestContext, consumer: string, handler: Handler) {
   const lines: string[] = [];
   cloudEvent(consumer, cloudEventHandler(handler, { consumer, log: jsonLog((line) => lines.push(line)) }));
@@ -166,7 +169,8 @@ test('the Firebase recipe keeps a document deleted when older changes arrive lat
       source: '//firestore.googleapis.com/projects/demo/databases/(default)',
       subject: `documents/products/${document}`,
       time: `2024-05-01T10:00:00.${microseconds}Z`,
-      // A DocumentEventData with an empty `value`, or only an empty `old_value` for a delete.
+      // A protobuf-encoded DocumentEventData. A delete has only an empty `old_value` field, and other changes have only
+      // an empty `value` field.
       data: Uint8Array.of(change === 'deleted' ? 0x12 : 0x0a, 0),
     };
     assert.equal(await send(event), 204);

@@ -189,14 +189,17 @@ async function settle(turns: number, stepMs: number): Promise<void> {
     await sweep();
   }
 }
-/** Delays some calls by half a second, so that a kill hits deliveries before, during and after those calls. */
+/**
+ * Returns a fault rule that delays the `nth` calls of a method by 500 ms. When the process is killed, some deliveries
+ * are then before such a call, some in it and some past it.
+ */
 const slow = (service: string, method: string, nth: readonly number[]) => ({
   service,
   method,
   nth,
   action: { type: 'delay', ms: 500 },
 });
-/** Kills and restarts the process once `calls` delayed calls have begun. */
+/** Waits until the fault log shows `calls` calls of `method`, then kills and restarts the process. */
 async function killedDuring(name: Program, method: string, calls: number): Promise<void> {
   const met = (): number => stack.faults.log().filter((fault) => fault.method === method).length;
   await until(

@@ -22,16 +22,19 @@ const BASE = {
 type Case = Readonly<{
   relation: `${LimitName} < ${LimitName}`;
   name: string;
-  /** Settings that only just violate the relation. `says` is the expected error. */
+  /**
+   * Environment variables that narrowly violate the required `relation` between two time limits. `says` is the start of
+   * the expected error.
+   */
   refused: Record<string, string>;
   says: string;
-  /** Settings that only just satisfy the relation. */
+  /** Environment variables that narrowly satisfy the required `relation` between two time limits. */
   accepted: Record<string, string>;
 }>;
 
 /**
- * One case for each relation between settings. The relations of store timeouts hold for any lease, and are tested
- * below.
+ * One case for each required relation between two time limits. Store timeouts fit within any lease, so they have a
+ * separate test below.
  */
 const CASES: readonly Case[] = [
   {

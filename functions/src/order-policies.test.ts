@@ -1,6 +1,6 @@
 /**
- * Tests the `fifo` options for two ambiguous cases: one key that arrives from two sources, and a handled sequence
- * number whose content is no longer remembered.
+ * Tests the `fifo` options for two cases. In the first, the same `sequenceKey` arrives from two subscriptions. In the
+ * second, a sequence number is repeated, but the original message is too old to compare it with.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -1,4 +1,7 @@
-/** Tests delayed messages in `pipeline`, which leave through its delay stage and return through its source topic. */
+/**
+ * Tests delayed messages in the `pipeline` function. It stores each one in a task, and receives it again on its source
+ * topic when it is due.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Message, silent } from 'pubsub-guarantees';

@@ -1,6 +1,6 @@
 /**
- * Tests a rolling deployment of the `saga` function. One process has only version 1 of a definition, the other has
- * versions 1 and 2, and each receives the other's events.
+ * Tests a rolling deployment of the `saga` function. The old process has only version 1 of a saga definition, and the
+ * new process has versions 1 and 2. Each process receives events for sagas that the other started.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -31,7 +31,7 @@ const QUEUE = `${LOCATION}/queues/later`;
 const CONSUMER = 'order-sagas';
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
-/** Version 2 has one more step. */
+/** Returns the source of a module that exports the saga versions in `list`. Version 2 adds a `flight` step. */
 const definitions = (list: string): string => `
   import { defineSaga } from ${JSON.stringify(import.meta.resolve('pubsub-guarantees/sagas'))};
   const asked = { do: ({ city }) => ({ city }), replyTimeout: '1h' };
@@ -83,7 +83,8 @@ async function startServers(t: TestContext) {
     folder,
     store,
     /**
-     * Counts the rescheduled messages. No timers are delivered in this test, so every task is a rescheduled message.
+     * Counts the rescheduled messages by listing the queue's tasks. Saga timers never reach the queue in this test, so
+     * every task is a rescheduled message.
      */
     rescheduled: async (): Promise<number> => {
       const [found] = await queues.listTasks({ parent: QUEUE });
@@ -182,7 +183,7 @@ test('S15: during a rolling deployment, each saga instance finishes under its ow
   await after.done('two', 'hotel');
   assert.deepEqual((await instance('two')).steps, 'hotel done, flight doing, letter idle');
 
-  // An instance of version 1 keeps its plan, even in a process that has version 2.
+  // A saga that started on version 1 keeps the steps of version 1, even in a process that also has version 2.
   await after.done('one', 'hotel');
   assert.deepEqual((await instance('one')).steps, 'hotel done, letter doing');
   await before.done('one', 'letter');

@@ -120,7 +120,7 @@ const trip = defineSaga<{ city: string }>('trip', { version: 1 })
 
 type Inbox = ReturnType<typeof memoryInbox>;
 
-/** `between` wraps or replaces the function's inbox. */
+/** Starts the `saga` function with in-memory stores. A test can pass `between` to wrap or replace the inbox store. */
 async function running(between: (inbox: Inbox) => Inbox = (inbox) => inbox, more: Partial<Ports> = {}) {
   const clock = virtualClock();
   const published: OutgoingMessage[] = [];
@@ -215,7 +215,7 @@ test('an event that meets transaction contention is rescheduled instead of nacke
     [5_000],
   );
   assert.equal(published.length, 0);
-  // No claim blocks the event when it returns.
+  // The failed attempt left no deduplication claim, so the rescheduled event is handled.
   assert.deepEqual(await deliver(start, 'm2'), ack('handled'));
 });
 
@@ -224,7 +224,7 @@ test('the saga function acks an event and leaves its command to the outbox relay
   const start = trip.start('t1', { city: 'Ulm' }, { topic: 'saga' });
   const withoutRelay = await running(undefined, { publisher });
   assert.equal((await withoutRelay.deliver(start, 'm1')).kind, 'retry');
-  // Only the presence of the relay matters here.
+  // An empty object is enough as the outbox, because the function only checks whether it has a relay.
   const withRelay = await running(undefined, { publisher, outbox: {} as Ports['outbox'] });
   assert.deepEqual(await withRelay.deliver(start, 'm1'), ack());
 });

@@ -29,7 +29,10 @@ const PROJECT = 'demo-project';
 const SECOND_MS = 1_000;
 /** The subscription's name as it appears in a push. */
 const SOURCE = `projects/${PROJECT}/subscriptions/fifo-in-sub`;
-/** The `late` function is deployed after its publishers. Their collections use the prefix `shop`. */
+/**
+ * The environment variables of the three test functions. `late` simulates a function that is deployed after publishing
+ * has begun. It shares the collection prefix `shop` with its publishers.
+ */
 const FUNCTIONS = {
   fifo: { OUTBOX: 'on', ORDER_GAP_TIMEOUT: '30s' },
   late: { OUTBOX: 'on', ORDER_GAP_TIMEOUT: '30s', ORDER_START: 'counter', COLLECTION_PREFIX: 'shop' },
@@ -174,7 +177,8 @@ async function post(name: Name, path: string, body = '', headers: Record<string,
 }
 
 /**
- * Waits until a `fifo` stream is stored as waiting for a sequence number. On a busy machine, that lags behind the push.
+ * Waits until Firestore shows that the stream is waiting for a missing sequence number, and returns the time at which
+ * the wait began. On a busy machine, that write can come after the push's response.
  */
 async function waiting(key: string): Promise<number> {
   const streams = firestore.collectionGroup('pubsub-guarantees-order-streams').where('key', '==', key);
@@ -236,8 +240,9 @@ test('a wake-up retries a failed message without a sweep, and the held messages 
   assert.deepEqual(await arrived('fifo-out'), []);
   const { tasks } = stack.state() as unknown as { tasks: { pending: number } };
   assert.equal(tasks.pending, 1, 'one task, however often it was asked for');
-  // PERMISSION_DENIED has a backoff of ten seconds, rounded up to a whole second. The function estimates the store's
-  // time from its last read, so real time on a busy machine adds to the wait.
+  // Advance by one second at a time until the retry has run. The backoff for PERMISSION_DENIED is ten seconds, rounded
+  // up to a whole second. It can be longer on a busy machine, because the function adds elapsed real time to its
+  // estimate of the store's time.
   const out: string[] = [];
   for (let seconds = 0; seconds < 60 && out.length < 3; seconds += 1) {
     await stack.clock.advance(SECOND_MS);
@@ -343,7 +348,7 @@ test('the sweep repairs a gap by republishing the lost message from its outbox r
 test('with ORDER_START=counter, a new consumer joins an old stream without skipping its backlog', async () => {
   const counters = firestoreCounters(firestore, { collection: 'shop-counters' });
   await counters.take('old', { id: 'before', count: 200_000, epoch: 'e' });
-  // Three of the existing sequence numbers are in the backlog, out of order.
+  // Publish the counter's last three sequence numbers out of order, as the backlog that the new consumer finds.
   await publish('late', 'old', [200_000, 199_998, 199_999]);
   await sweep('late');
   assert.deepEqual(await arrived('late-out'), []);
@@ -367,10 +372,11 @@ test('with ORDER_START=counter, a new stream from an outbox under COLLECTION_PRE
 });
 
 test('P18: on SIGTERM during a batch, fifo saves its progress and releases the stream', async () => {
-  // The clock is frozen, so a lease would never expire. The first publish succeeds and the second is delayed.
+  // The clock is frozen, so the stream's lease never expires and the function must release it. The rule lets the first
+  // publish succeed and delays the second.
   const rule = { service: 'pubsub', method: 'Publish', resource: '*/ending-out', nth: 2, times: 1 };
   stack.faults.set({ rules: [{ ...rule, action: { type: 'delay', ms: 4 * SECOND_MS } }] });
-  // Another ordering key puts 2 and 3 into a second request.
+  // Messages 2 and 3 have a different ordering key from message 1, so they are forwarded in a second Publish request.
   await publish('ending', 'k', [2, 3], 'other');
   const publishing = publish('ending', 'k', [1]);
   const streams = firestore.collectionGroup('ending-order-streams');

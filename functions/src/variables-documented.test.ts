@@ -19,7 +19,10 @@ const sourceOf = (...patterns: string[]): string =>
     .map(read)
     .join('\n');
 
-/** Returns the second cell for each name in the first column of the tables with this heading. */
+/**
+ * Reads the tables whose first column has this heading. Maps each name in the first column to the text of the second
+ * column.
+ */
 const rowsOf = (heading: string): ReadonlyMap<string, string> =>
   new Map(
     page

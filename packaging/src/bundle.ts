@@ -1,6 +1,7 @@
 /**
- * Bundles this repository's code. Third-party packages stay outside, because Google's clients read files beside their
- * own. Dynamic imports become separate chunks, so a process loads only the code that its configuration needs.
+ * Bundles this repository's code. Third-party packages are not bundled, because Google's clients read data files from
+ * their own folders. Dynamic imports become separate chunks, so a process loads only the code that its configuration
+ * needs.
  *
  * The output is reproducible, because it contains only paths relative to the repository.
  */

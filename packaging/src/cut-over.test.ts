@@ -50,7 +50,8 @@ test("after a seek to the old subscription's snapshot, each message is handled e
   await topic.createSubscription('orders-once-push');
   await publish('3', '4', '5');
   const before = await handled(client.subscription('worker', flow), 3);
-  // 2. Snapshot the stopped worker's subscription. The worker has handled some of the messages that both received.
+  // 2. Snapshot the stopped worker's subscription. The worker has already handled some messages that are also in the
+  // new subscription.
   const [snapshot] = await client.subscription('worker').createSnapshot('cut-over');
   // 3. Seek the new subscription to the snapshot.
   await client.subscription('orders-once-push').seek(snapshot.name);

@@ -1,9 +1,9 @@
 /**
- * Describes the folders that Google's builders receive. `gcp-build` is empty, so the build runs no script that could
- * need a development dependency.
+ * Describes the packages that are uploaded to Google Cloud. Their `gcp-build` script is empty, so Google's build runs
+ * nothing that could need a development dependency.
  */
 
-/** The two tested runtimes. An open range would let a builder choose a newer version. */
+/** The two tested Node versions. With an open-ended range, Google's build could choose a newer version. */
 const ENGINES = { node: '^22.0.0 || ^24.0.0' };
 
 /** Keeps a local node_modules folder out of the upload, because the builder installs its own. */
@@ -42,7 +42,10 @@ export type Deployable = Readonly<{
    * version.
    */
   entry: string;
-  /** The files that are included only with a command-line option, by option. Paths are relative to the root. */
+  /**
+   * Maps each command-line option to the source files that are packaged only with that option. Paths are relative to
+   * the repository root.
+   */
   optional: Readonly<Record<string, readonly string[]>>;
   engines: Readonly<Record<string, string>>;
   /** The `start` script, which Cloud Run, App Engine and local runs use. */

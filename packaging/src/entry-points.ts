@@ -28,8 +28,9 @@ export function listExports(folder: string): Exports {
 }
 
 /**
- * Maps each public entry point of the library, such as `./dedup`, to the module that has its current API. That module
- * is the first one that the entry point exports, and has no deprecated aliases. A deprecated entry point is left out.
+ * Maps each public entry point of the library, such as `./dedup`, to the module that has its current API without
+ * deprecated aliases. That module is the target of the entry point's first `export *`. Deprecated entry points are left
+ * out.
  */
 export function currentModules(): ReadonlyMap<string, string> {
   const entries = Object.entries(listExports(LIBRARY)).flatMap(([entry, { source = '' }]) => {

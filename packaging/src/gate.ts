@@ -10,7 +10,7 @@ export type Gate = Readonly<{
   close(): Promise<void>;
 }>;
 
-/** Starts a closed proxy that forwards to `behind`, a `host:port`. */
+/** Starts a proxy to `behind`, a `host:port`. It holds all connections until `open()` is called. */
 export async function gate(behind: string): Promise<Gate> {
   const [host = '', port = ''] = behind.split(':');
   const sockets = new Set<Socket>();

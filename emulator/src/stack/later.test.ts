@@ -95,8 +95,8 @@ for (const route of ['delay', 'pipeline']) {
     await purge();
     await stack.clock.advance(5 * MINUTE_MS);
     assert.deepEqual(await texts(out), []);
-    // A schedule counts as lost ten minutes after its due time. The sweep after the first `advance` creates a task, and
-    // the second `advance` runs it.
+    // The sweep recreates a schedule's task once the schedule is ten minutes overdue. That happens after the first
+    // `advance` below, and the second `advance` runs the new task.
     await stack.clock.advance(10 * MINUTE_MS);
     await stack.clock.advance(SECOND_MS);
     assert.deepEqual(await texts(out), ['purged']);
@@ -140,7 +140,7 @@ test('delays from 0 s to ten years each arrive once, on time, using the expected
       `${delay} s`,
     );
   }
-  // Each hop covers at most 29.5 days.
+  // One task covers at most 29.5 days, so a longer delay needs several consecutive tasks.
   const tasks = seconds.map((delay) => Math.ceil(delay / (29.5 * 86_400)));
   assert.equal(
     held().tasks.dispatched - dispatched,

@@ -1,6 +1,6 @@
 /**
- * Tests pull subscribers during clock moves, using Google's Node client with its own ack batching. The same cases for
- * Google's Python and Go clients are in emulator/polyglot.
+ * Tests pull subscribers while the stack's clock is being advanced. It uses Google's Node client, which batches its
+ * acks. The same cases for Google's Python and Go clients are in emulator/polyglot.
  */
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
@@ -163,7 +163,7 @@ test('a message left unacked while the clock is advanced is redelivered without 
     for (let move = 0; move < 7; move += 1) await stack.clock.advance((45 * DAY_MS) / 7);
   });
   assert.ok(turns < 60_000, `the moves waited for ${turns} turns`);
-  // A message is redelivered at most once per move, not at every ack deadline.
+  // A message is redelivered at most once per `advance()` call, not at every ack deadline that the call passes.
   assert.ok(arrivals.length <= 3 * 8, `${arrivals.length} arrivals`);
   assert.ok(arrivals.length > 3, 'no message was delivered again');
   assert.deepEqual([...new Set(arrivals.map(({ deliveryAttempt }) => deliveryAttempt))], [1]);

@@ -8,7 +8,10 @@ import { type Message, PubSub } from '@google-cloud/pubsub';
 import { until } from '../until.ts';
 import { startToolkit } from './toolkit.ts';
 
-/** The count is 600 in `npm test -- --lane deep`. Each message adds a step to the clock move. */
+/**
+ * The number of delayed messages, which is 600 in `npm test -- --lane deep`. Each message makes `advance()` take one
+ * more step.
+ */
 const COUNT = Math.ceil(Number(process.env['TEST_SCHEDULES'] ?? 300) / 5);
 const DAY_MS = 86_400_000;
 

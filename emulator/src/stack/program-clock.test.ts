@@ -46,7 +46,7 @@ test('sync() calls made during a clock request share one new request instead of 
   const first = request();
   const later = Array.from({ length: 500 }, request);
   assert.equal(sent.length, 1);
-  // The stack's clock moves while the first reading is in flight.
+  // The first request returns an old time, as if the stack's clock had been advanced while the request was in flight.
   sent[0]?.resolve({ nowMs: 1_000, frozen: true });
   await first;
   assert.equal(sent.length, 2);

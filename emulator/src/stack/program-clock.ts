@@ -1,13 +1,15 @@
 /**
- * Gives a local program the stack's wall clock, which can be frozen and moved. child-preload.ts installs it as `Date`.
+ * Gives a local program the stack's wall clock, which can be frozen and advanced. child-preload.ts installs it as
+ * `Date`.
  *
- * The stack moves its clock only while no request is in flight, so one `sync()` per request is enough. Concurrent
- * requests share a reading. Durations within a request, such as leases, use the process's monotonic clock.
+ * The stack advances its clock only while no request is in flight, so one `sync()` per request is enough. Concurrent
+ * requests share one call to the stack's clock API. Durations within a request, such as leases, use the process's
+ * monotonic clock.
  */
 export type ProgramClock = Readonly<{
-  /** Returns whole milliseconds since the epoch, or undefined before the first reading. */
+  /** Returns whole milliseconds since the epoch, or undefined before the first successful `sync()`. */
   now(): number | undefined;
-  /** Reads the stack's time. If the reading fails, this rejects and the clock continues from the previous reading. */
+  /** Fetches the stack's time. If that fails, it rejects and the clock continues from the last time that it fetched. */
   sync(): Promise<void>;
 }>;
 
@@ -18,8 +20,8 @@ export function programClock(readTime: ReadTime, monotonicNow: () => number): Pr
   let lastReading: Readonly<{ nowMs: number; frozen: boolean; at: number }> | undefined;
   let activeReading: Promise<void> | undefined;
   /**
-   * The queued reading. Calls that arrive during a reading share the next reading, because the clock may have moved
-   * since the current reading started.
+   * The next request for the stack's time. All `sync()` calls made while a request is in flight wait for this one,
+   * because the clock may have been advanced since that request started.
    */
   let queuedReading: Promise<void> | undefined;
 
@@ -52,7 +54,10 @@ export function programClock(readTime: ReadTime, monotonicNow: () => number): Pr
   };
 }
 
-/** Allows for an overloaded machine, within a delivery's deadline of sixty seconds. */
+/**
+ * The timeout for reading the stack's time. It is long enough for an overloaded machine, and shorter than a delivery's
+ * 60-second deadline.
+ */
 const READ_TIMEOUT_MS = 20_000;
 
 /**

@@ -20,7 +20,10 @@ export type ProvisionPorts = Readonly<{
   functions: FunctionUrls;
 }>;
 
-/** Moving the clock by weeks must not delete unused subscriptions. Deployed subscriptions have the same policy. */
+/**
+ * Makes a subscription never expire, so that advancing the clock by weeks does not delete it. Deployed subscriptions
+ * have the same policy.
+ */
 export const NO_EXPIRATION_POLICY = { expirationPolicy: {} };
 
 /** Desk receives dead letters at this path of the control address. */
@@ -53,8 +56,8 @@ export async function provision(ports: ProvisionPorts): Promise<void> {
       if (name !== undefined)
         await createIfMissing(call('CreateQueue', { parent, queue: { name, retryConfig } }));
     };
-    // Delay tasks have unlimited attempts, because a delayed message must survive a republisher outage. Wake-up tasks
-    // do not need to.
+    // The delay queue has unlimited attempts (-1), because a delayed message must survive a republisher outage. The
+    // wake-up queue stops after five attempts.
     await Promise.all([create(queues.delay, -1), create(queues.wake, 5)]);
   });
 }

@@ -34,7 +34,7 @@ let stack: Stack;
 let toolkit: Toolkit;
 let target: Server;
 let targetUrl: string;
-/** The paths that the target received, with the stack's time of each request. */
+/** The requests that the test's HTTP server has received: each one's path and its arrival time on the stack's clock. */
 let asked: { path: string; atMs: number }[] = [];
 
 type Clients = Readonly<{

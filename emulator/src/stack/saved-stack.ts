@@ -11,7 +11,10 @@ export type SavedStack = Readonly<{
   pubsub?: object;
   firestore?: object;
   tasks?: object;
-  /** A toolkit's function URLs. A stack that loads the state uses them to redirect pushes to its own functions. */
+  /**
+   * The URLs of the saving stack's functions, by name. A stack that loads the state replaces these push endpoints with
+   * the URLs of its own functions.
+   */
   functions?: Readonly<Record<string, string>>;
 }>;
 
@@ -34,7 +37,7 @@ export type StatefulServers = Readonly<Partial<Record<Service, StatefulServer>>>
  */
 export const MAX_CLOCK_MS = Date.UTC(9999, 0, 1);
 
-/** Captures the state of all servers. Long lists are iterators. */
+/** Captures the state of all servers. Long lists in the result are lazy iterators instead of arrays. */
 export function captureServers(servers: StatefulServers, now: number): SavedStack {
   const serverStates = SERVICES.flatMap((name) => {
     const server = servers[name];
@@ -83,8 +86,8 @@ export function parseSavedStack(savedState: unknown, servers: StatefulServers): 
 
 /**
  * Lets each server build its new state while it keeps serving from its current state. If a server throws, this rejects
- * and nothing changes. Returns a function that installs all parts in one event loop turn, and moves the clock to the
- * saved time if that is in the future.
+ * and nothing changes. The returned function installs all the new states in one event loop turn. It also advances the
+ * clock to the saved time if that time is in the future.
  */
 export async function prepareServers(
   servers: StatefulServers,

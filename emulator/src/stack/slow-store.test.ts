@@ -26,10 +26,14 @@ test('pipeline delivers complete streams in order when every store call takes 40
   }));
   await post('v1/projects/PROJECT/topics/pipeline-in:publish', { messages });
   const arrivedByKey = new Map<string, number[]>();
-  /** Returns the sequence numbers in order of first arrival, because a busy machine may repeat a message. */
+  /**
+   * Returns the key's sequence numbers in order of first arrival. It ignores duplicates, which can occur on a busy
+   * machine.
+   */
   const firstsOf = (key: string): readonly number[] => [...new Set(arrivedByKey.get(key))];
   const keys = Array.from({ length: KEYS }, (_, index) => `key-${index}`);
-  // If the lease is too short for this store, such as 6 s, only one message is handled in half a minute.
+  // Wait until every message has arrived. If the lease were too short for this slow store (6 s, for example), only one
+  // message would be handled in half a minute.
   await until(
     async () => {
       for (const { attributes } of await pulled('pipeline-out-sub')) {

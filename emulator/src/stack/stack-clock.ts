@@ -20,7 +20,7 @@ export type StackClock = Readonly<{
   runUntilIdle(limitMs: number): Promise<number>;
 }>;
 
-/** `afterMove` is awaited at the end of each move. */
+/** Creates the stack's public clock. `advance` and `runUntilIdle` await `afterMove` before they resolve. */
 export function stackClock(clock: MovableClock, afterMove: () => Promise<void>): StackClock {
   const finishMove = async (move: Promise<number>): Promise<number> => {
     const firedCount = await move;

@@ -10,7 +10,10 @@ export type StackFaults = Pick<
   'set' | 'clear' | 'plan' | 'fired' | 'log' | 'dropped' | 'restart' | 'attachCaller'
 >;
 
-/** `set` also throws for a rule about a service that is not running, and UnsupportedError for an external emulator. */
+/**
+ * Wraps `faults` so that `set` rejects rules that could never fire. It throws PlanError for a service that is not
+ * running, and UnsupportedError for a service on an external emulator.
+ */
 export function stackFaults(faults: Faults, servers: Servers): Faults {
   return {
     ...faults,

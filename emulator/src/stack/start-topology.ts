@@ -1,4 +1,4 @@
-/** Runs a topology on a stack. Startup either makes everything ready or leaves nothing running. */
+/** Starts a stack with a topology's resources and functions. If any part fails to start, nothing is left running. */
 import { pathToFileURL } from 'node:url';
 import { programPath } from '../assets.ts';
 import { assertFree } from '../edge/grpc-server.ts';
@@ -19,14 +19,14 @@ export type TopologyOptions = Omit<StackOptions, 'services' | 'project' | 'appEn
     outcomes?: boolean;
     isolate?: boolean;
     swept?: readonly string[];
-    /** Returns further Firestore triggers, once the functions have their ports. */
+    /** Returns additional Firestore triggers. It is called once the functions' URLs are known. */
     functionTriggers?: (urls: FunctionUrls) => readonly Trigger[];
     /** External stores that the stack does not control. If set, the state cannot be saved, loaded or reset. */
     outside?: ExternalStores;
   }>;
 
 type ExternalStores = Readonly<{
-  /** Completes the sentence "Cannot save the state, because …". */
+  /** The reason why the state cannot be saved. It completes the error message "Cannot save the state, because …". */
   unsavable: string;
   addresses: Readonly<{ postgres?: string }>;
   /** Variables for Desk. They can hold passwords. */
@@ -92,7 +92,10 @@ async function loadDesk(): Promise<OpenDesk> {
   return deskModule.localDesk;
 }
 
-/** The programs take the ports after those of the servers. Without a base, they take any free ports. */
+/**
+ * Chooses the URLs of the republisher and the functions. Their ports follow the servers' ports. Without `portBase`, any
+ * free ports are used.
+ */
 async function chooseUrls(
   { functions }: LocalTopology,
   portBase: number | undefined,

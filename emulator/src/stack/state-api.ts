@@ -18,7 +18,10 @@ const HTTP_METHOD_BY_PATH: Readonly<Record<string, 'GET' | 'POST'>> = {
   '/load': 'POST',
 };
 
-/** Loads and resets run in the order in which their bodies arrived: a reset would otherwise overtake a long parse. */
+/**
+ * Creates the handler for the state routes. Loads and resets run one at a time in arrival order. Otherwise a reset
+ * could finish while an earlier load is still parsing its body.
+ */
 export function stateApi(stack: StatePorts): RestHandler {
   let requestQueue: Promise<RestResponse | undefined> = Promise.resolve(undefined);
   return (method, path, _, body) => {

@@ -33,7 +33,7 @@ export type StateManagerPorts = Readonly<{
   servers: Servers;
   movable: MovableClock;
   faults: Pick<Faults, 'clear' | 'up'>;
-  /** See extension.ts. */
+  /** The toolkit's hooks for saving and loading state, if any. See extension.ts. */
   extension: Pick<Extension, 'saved' | 'adopt' | 'unsavable'> | undefined;
   /** Counts the stack's requests that are waiting for a response. */
   inFlight: () => number;
@@ -42,7 +42,10 @@ export type StateManagerPorts = Readonly<{
   log: (line: string) => void;
 }>;
 
-/** Long enough for a function's calls to fail and be retried once, even on an overloaded machine. */
+/**
+ * How long a load or reset waits for the functions to finish their requests. It allows their calls to fail and be
+ * retried once, even on an overloaded machine.
+ */
 const DRAIN_TIMEOUT_MS = 60_000;
 const POLL_INTERVAL_MS = 5;
 
@@ -88,8 +91,8 @@ export function createStateManager(ports: StateManagerPorts): StateManager {
 
   let replacementQueue: Promise<unknown> = Promise.resolve();
   /**
-   * Replacements run one at a time, so that a long load cannot undo a later reset. A service that is missing from
-   * `saved` gets its state from `emptyState`.
+   * Replaces the servers' state. Calls run one at a time, so that a slow load cannot overwrite a later reset. A service
+   * that is missing from `savedState` gets its state from `emptyState`.
    */
   function replaceState(savedState: SavedStack, emptyState: SavedStack): Promise<void> {
     const replacement = replacementQueue.then(async () => {
@@ -120,7 +123,7 @@ export function createStateManager(ports: StateManagerPorts): StateManager {
       const emptyState = assertSupported('reset');
       faults.clear();
       await replaceState(stateAfterReset ?? emptyState, emptyState);
-      // End outages after the replacement, so that the services come back with the new state.
+      // End simulated outages only after replacing the state, so that the services restart with the new state.
       await faults.up();
       movable.resume();
     },

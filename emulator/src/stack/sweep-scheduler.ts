@@ -15,7 +15,10 @@ export type SweepScheduler = Readonly<{
   close(): Promise<void>;
 }>;
 
-/** Sweeping every function runs hundreds of queries, so a shorter interval would keep an idle stack's CPU busy. */
+/**
+ * The time between sweeps. Sweeping all functions runs hundreds of queries, so a shorter interval would keep an idle
+ * stack's CPU busy.
+ */
 export const SWEEP_INTERVAL_MS = 5_000;
 
 /** `functionUrls` maps the name of each function to sweep to its base URL. */
@@ -49,7 +52,7 @@ export function startSweeping(
     if (isPaused) return;
     await Promise.all([...functionUrls].filter(([name]) => !runningSweeps.has(name)).map(sweepFunction));
   };
-  // Use real time, or moving the clock by a month would run half a million sweeps.
+  // Use a real timer. On the stack's clock, advancing by a month would run half a million sweeps.
   const timer = setInterval(() => void sweepAll(), SWEEP_INTERVAL_MS);
   return {
     running: () => runningSweeps.size,

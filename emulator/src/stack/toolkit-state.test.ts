@@ -30,7 +30,10 @@ type Pulled = Readonly<{ receivedMessages?: readonly { message: { attributes: Re
 /** Longer than the maximum backoff of a push. */
 const BACKOFF_MS = 10_000;
 
-/** The maximum number of polls, because pushes can lag behind the clock on a busy machine. */
+/**
+ * The maximum number of times that `arrived` pulls the subscription. One pull may not be enough, because pushes can be
+ * slow on a busy machine.
+ */
 const LOOKS = 20;
 
 /**

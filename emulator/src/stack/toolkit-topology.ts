@@ -1,6 +1,7 @@
 /**
- * Derives the topology of `npm start` from toolkit.yaml. Programs and saved states depend on its names and settings, which
- * differ from a project's: one shared dead-letter topic, fast retries without a limit, and a subscription on each output.
+ * Derives the topology of `npm start` from toolkit.yaml. It differs from a user project's topology: it has one shared
+ * dead-letter topic, fast and unlimited retries, and a subscription on each output topic. Programs and saved states
+ * depend on these names and settings.
  */
 import { assetPath } from '../assets.ts';
 import {
@@ -31,8 +32,8 @@ export type ToolkitProfile = Readonly<{
   sagas: string;
   keepDeadLetters: boolean;
   /**
-   * With a retry policy, Google's emulator (0.8.20) stops pushing a message after it has failed for a few seconds.
-   * Without a policy, it retries every second.
+   * Whether push subscriptions get a retry policy. With a policy, Google's emulator (0.8.20) stops pushing a message
+   * after it has failed for a few seconds. Without one, it retries every second.
    */
   hasRetryPolicy: boolean;
   /** The variables that select the claim store of `dedup` and `pipeline`. */
@@ -79,7 +80,7 @@ function localFunction(
   const usesClaims = derivedFunction.kind === 'dedup' || derivedFunction.kind === 'pipeline';
   return {
     ...derivedFunction,
-    // `--sagas` can name any steps, so their topics are left to the user.
+    // Create no topics for saga steps. The `--sagas` file can define any steps, so the user creates their topics.
     ...(derivedFunction.kind === 'saga' && { module: sagas, targets: [] }),
     variables: { ...withoutLimits(derivedFunction.variables), ...(usesClaims && claimStore) },
   };

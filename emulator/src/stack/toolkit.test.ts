@@ -158,7 +158,8 @@ test('the saga function accepts events from the outbox trigger', async (t) => {
   t.after(() => firestore.terminate());
   const resource = '*/documents/pubsub-guarantees-outbox-rows';
   const rule = { service: 'firestore', method: 'trigger', resource, times: 1 };
-  // The logged duplicate proves that the trigger fired. Neither copy should need a retry.
+  // Inject a duplicate trigger event, because its entry in the fault log proves that the trigger fired. The function
+  // should accept both copies without a retry.
   stack.faults.set({ rules: [{ ...rule, action: { type: 'duplicate' } }] });
   await firestore.doc('pubsub-guarantees-outbox-rows/no-row-of-ours').set({ state: 'unknown' });
   for (let turn = 0; turn < 4_800 && stack.faults.log().length === 0; turn++) await wait(25);
@@ -166,7 +167,7 @@ test('the saga function accepts events from the outbox trigger', async (t) => {
     stack.faults.log().map(({ method, action }) => [method, action]),
     [['trigger', 'duplicate']],
   );
-  // A clock move waits for requests in flight.
+  // Advancing the clock also waits until the requests in flight have finished.
   await stack.clock.advance(1);
   stack.faults.clear();
   assert.deepEqual(

@@ -38,7 +38,7 @@ export type ToolkitOptions = Omit<StackOptions, 'services' | 'project' | 'appEng
     outcomes?: boolean;
     /**
      * Stores dead letters in Desk and gives each function a return topic for retries. The first dead letter loads Desk
-     * into this process, and fault plans count its calls. Default: false.
+     * into this process. Desk's API calls then count toward the rules of a fault plan. Default: false.
      */
     keepDeadLetters?: boolean;
     /** Also starts a Postgres with the job tables. You then cannot save, load or reset the state. Default: false. */
@@ -130,8 +130,8 @@ async function startWithStores(
 }
 
 /**
- * An external claim store. It outlives the stack, whose topics and messages are new on every run, so each run uses its
- * own namespace.
+ * A deduplication store in Redis or Postgres. Its claims outlive the stack, but the stack's topics and messages are new
+ * on every run. Each run therefore uses its own key prefix or schema.
  */
 type ExternalClaimStore = Readonly<{
   where: string;
@@ -152,7 +152,7 @@ async function usePostgresClaims(
   url: string | undefined,
   log: ToolkitOptions['log'],
 ): Promise<ExternalClaimStore> {
-  // `claims migrate` checks the rest of the URL.
+  // Check only the URL's scheme here. The `claims migrate` command validates the rest.
   if (url === undefined || !/^postgres(?:ql)?:\/\/\S/.test(url))
     throw new Error('--postgres-url is not a Postgres URL. Expected: postgresql://user@host:5432/database.');
   const schema = `claims_${randomUUID().slice(0, 8)}`;

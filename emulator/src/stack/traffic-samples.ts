@@ -17,8 +17,8 @@ export type Samples = Readonly<{
 const SAMPLE_INTERVAL_SECONDS = 5;
 const MAX_SAMPLES = 720;
 /**
- * Failures are counted for at most this many of the oldest waiting messages. Other messages' failures count when those
- * messages finish.
+ * The maximum number of waiting messages whose failures a sample counts, oldest first. The failures of any other
+ * message are counted once it leaves the backlog.
  */
 const MAX_INSPECTED_MESSAGES = 1_000;
 
@@ -49,7 +49,8 @@ export function startSampling(
       acknowledged: ratePerSecond(totals.acks, previousSamples.at(-1)?.acks),
       retried: ratePerSecond(failures, previousSamples.at(-1)?.failures),
     };
-    // Drop samples that are not older than this sample, because the clock may be frozen or reset.
+    // Keep only earlier samples with an older timestamp. If the clock was frozen or reset, an earlier sample can have
+    // the same or a later timestamp.
     return [...previousSamples.filter((each) => each.atMs < atMs), sample].slice(-MAX_SAMPLES);
   };
   const timer = setInterval(() => {

@@ -1,6 +1,7 @@
 /**
- * Runs the user's command with the stack's environment variables, in the same terminal. If either one stops, so does
- * the other. After a SIGKILL of the stack, the command keeps running.
+ * Runs the user's command with the stack's environment variables, in the same terminal. The stack stops when the
+ * command exits, and the command is stopped when the stack stops. If the stack is killed with SIGKILL, the command
+ * keeps running.
  */
 import { spawn } from 'node:child_process';
 import { constants } from 'node:os';
@@ -14,7 +15,7 @@ export type UserCommand = Readonly<{
 }>;
 
 const SIGKILL_DELAY_MS = 30_000;
-/** The shell's exit code for a command that cannot be run, and its base code for a command that a signal killed. */
+/** Exit codes as in a shell: 127 if the command cannot be run, and 128 plus the signal number if a signal killed it. */
 const EXIT_NOT_RUNNABLE = 127;
 const EXIT_SIGNAL_BASE = 128;
 
@@ -25,7 +26,7 @@ export function runUserCommand(
   onEnd: (code: number, problem?: string) => void,
 ): UserCommand {
   const childProcess = spawn(file, args, { stdio: 'inherit', env: { ...process.env, ...environment } });
-  // A second Ctrl-C exits this process without waiting for the command.
+  // Kill the command when this process exits, because a second Ctrl-C exits without waiting for the command.
   process.once('exit', () => childProcess.kill('SIGKILL'));
   const exitCodePromise = new Promise<number>((resolve) => {
     const reportExit = (code: number, problem?: string): void => {

@@ -56,7 +56,10 @@ function link(target: string, path: string): void {
   symlinkSync(target, path);
 }
 
-/** Links the repository's packages into `tree`. The links to workspaces are relative, so they lead to the copies. */
+/**
+ * Symlinks the repository's `node_modules` packages into `tree`, the copy of the working tree. Workspace links are
+ * relative, so they point to the copied workspaces.
+ */
 function linkDependencies(tree: string, except: readonly string[]): void {
   const modules = join(ROOT, 'node_modules');
   for (const name of listPackages(modules).filter((each) => !except.includes(each))) {

@@ -5,7 +5,7 @@ import { createRequire } from 'node:module';
 const file = process.env['LOADED_PACKAGES_FILE'];
 
 process.once('exit', () => {
-  // The clients are CommonJS, so they are in this cache even if a module imported them.
+  // The client libraries are CommonJS, so they are in the `require` cache even if an ES module imported them.
   const modules = Object.keys(createRequire(import.meta.url).cache);
   const folders = new Set(
     modules.flatMap((path) => /^.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? []),

@@ -35,7 +35,10 @@ function referenceTo(part: Format | Key): object | undefined {
   return name === undefined ? undefined : { $ref: `#/definitions/${name}` };
 }
 
-/** Puts a negative lookahead after the pattern's anchor and its prefix, such as `^OTEL_`. */
+/**
+ * Returns a pattern that also rejects text matching `forbidden`. It inserts a negative lookahead after the pattern's
+ * literal prefix, such as `^OTEL_`.
+ */
 function excluding(pattern: string, forbidden: string | undefined): string {
   if (forbidden === undefined) return pattern;
   const ahead = forbidden.startsWith('^') ? forbidden.slice(1) : `.*${forbidden}`;
@@ -59,7 +62,7 @@ function keySchema(key: Key): object {
     ...(names
       ? { type: 'object', propertyNames: valueSchema(names), additionalProperties: members }
       : members),
-    // Draft 7 ignores every keyword beside `$ref`.
+    // Wrap the reference in `allOf`, because JSON Schema draft 7 ignores all other keywords in an object with `$ref`.
     ...(reference ? { allOf: [reference] } : format && formatSchema(format)),
     default: key.default,
   };
@@ -81,7 +84,10 @@ function objectSchema({ otherKeys }: Key, keys: NonNullable<Key['keys']>): objec
   };
 }
 
-/** Requires the keys that only some kinds of function need, and rejects them for the other kinds. */
+/**
+ * Returns the schema rule for one kind of function. It requires the keys that this kind needs, and rejects the keys
+ * that only other kinds need.
+ */
 function routeSchema(kind: (typeof FUNCTION_KINDS)[number]): object {
   const keys = Object.entries<Key>(FUNCTION_KEYS).filter(([, key]) => key.required && key.kinds);
   const { own = [], foreign = [] } = Object.groupBy(keys, ([, key]) =>

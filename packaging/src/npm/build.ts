@@ -1,4 +1,7 @@
-/** `npm run build:git`: completes the root package after `tsc -b`. */
+/**
+ * `npm run build:git` runs this after `tsc -b`. It writes the emulator's bundled files and checks that the root package
+ * declares everything it imports.
+ */
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeBundled } from './bundled.ts';
@@ -8,7 +11,8 @@ import { readManifest } from './root-manifest.ts';
 const ROOT = join(import.meta.dirname, '../../..');
 
 await writeBundled(ROOT, join(ROOT, 'emulator'));
-// `npm pack --dry-run` would list the files too, but npm 10 runs `prepare` for it even with --ignore-scripts.
+// Find the package's files from its manifest. `npm pack --dry-run` could list them, but npm 10 would run the `prepare`
+// script even with --ignore-scripts.
 const manifest = readManifest('.');
 const exclude = (manifest.files ?? []).flatMap((pattern) =>
   pattern.startsWith('!') ? pattern.slice(1) : [],

@@ -1,6 +1,6 @@
 /**
- * Builds the emulator package's `dist/bundled`. It holds the files that emulator/src/assets.ts reads from source in a
- * clone.
+ * Builds the emulator package's `dist/bundled` folder, which holds the programs and assets that an installed package
+ * needs. In a git clone, emulator/src/assets.ts uses their source files instead.
  */
 import { readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -40,7 +40,7 @@ async function compressDeployables(root: string): Promise<Uint8Array> {
   const variants = VARIANTS.map(
     async (flags) => [flags.join(' '), await buildDeployables(root, flags)] as const,
   );
-  // The compression window spans all variants, so each later variant adds only its differences.
+  // Use Brotli's largest window, so that content shared by the variants is stored only once.
   const params = {
     [constants.BROTLI_PARAM_LGWIN]: constants.BROTLI_MAX_WINDOW_BITS,
     [constants.BROTLI_PARAM_QUALITY]: 9,

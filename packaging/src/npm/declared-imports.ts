@@ -1,4 +1,7 @@
-/** In the monorepo every package can import every other's dependencies. An installed package can import only its own. */
+/**
+ * Checks that a package declares everything it imports. An undeclared import works in the monorepo, where dependencies
+ * are shared, but fails once the package is installed.
+ */
 import { isBuiltin } from 'node:module';
 import { posix } from 'node:path';
 import { build } from 'esbuild';

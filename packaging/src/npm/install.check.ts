@@ -149,7 +149,8 @@ async function checkGuarantees(t: TestContext, project: string): Promise<void> {
         forwarded.push(Buffer.from(message.data, 'base64').toString());
         await call('POST', `${results}:acknowledge`, { ackIds: [ackId] });
       }
-      // Every copy of every message has been processed, so a duplicate or an early delivery would be listed.
+      // Wait until every message and duplicate has been processed, so that the assertions below would catch a duplicate
+      // or an early delivery.
       const state = JSON.parse(await call('GET', '/state'));
       const isIdle = state.pubsub.backlog + state.pubsub.outstanding === 0 && state.tasks.pending >= tasks;
       return isIdle && forwarded.length >= expected.length && handled().length >= expected.length;

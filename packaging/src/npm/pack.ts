@@ -38,7 +38,8 @@ async function packTarball(
     throw new Error(`${workspace} is not built. Run "npm run build" first.`);
   const staged = join(out, manifest.name);
   await rm(staged, { recursive: true, force: true });
-  // npm applies the exclusions when it packs. The asynchronous `cp` takes several times the CPU time.
+  // Ignore the `!` patterns in `files`, because npm applies them when it packs. Copy with `cpSync`, because the
+  // asynchronous `cp` takes several times the CPU time.
   const included = (manifest.files ?? []).filter((path) => !path.startsWith('!'));
   const compilations = await compilationsOf(from);
   const filter = (path: string): boolean =>
@@ -55,7 +56,10 @@ async function packTarball(
 
 type Compilation = Readonly<{ outDir: string; rootDir: string }>;
 
-/** The emulator also compiles folders of the library, each with a `tsconfig.NAME.json`. The main project comes last. */
+/**
+ * Returns the output and source folder of each TypeScript project in a package, with the main project last. The
+ * emulator has extra projects (`tsconfig.NAME.json`) that compile folders of the library.
+ */
 async function compilationsOf(folder: string): Promise<readonly Compilation[]> {
   const projects = globSync('tsconfig.*.json', { cwd: folder }).map((name) => readJson(join(folder, name)));
   const others = (await Promise.all(projects)) as Readonly<{ compilerOptions: Compilation }>[];

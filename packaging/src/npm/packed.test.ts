@@ -49,11 +49,11 @@ const run = promisify(execFile);
 let scratch: string;
 let project: string;
 let tarballs: readonly Tarball[];
-/** Why the project could not be installed. */
+/** The reason why the test project's dependencies could not be installed, or undefined if they were. */
 let missing: string | undefined;
 
 before(async () => {
-  // `npm run check` checks the sources; a test below checks the declarations.
+  // Build without type checking. `npm run check` checks the sources, and a test below checks the declaration files.
   await run(process.execPath, [TSC, '-b', 'shared', 'emulator', '--noCheck'], { cwd: ROOT });
   scratch = await mkdtemp(join(tmpdir(), 'packaging-npm-'));
   tarballs = await packTarballs(ROOT, scratch);
@@ -89,7 +89,7 @@ async function writeProject(): Promise<void> {
     };
   }
   packages[''] = { ...root, dependencies };
-  // The lock file was resolved with these overrides.
+  // Copy the repository's npm `overrides`, because its lock file was resolved with them.
   const { overrides } = JSON.parse(await readFile(join(ROOT, 'package.json'), 'utf8')) as {
     overrides: object;
   };

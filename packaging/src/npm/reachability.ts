@@ -43,7 +43,7 @@ function listReferences(file: string, text: string): readonly string[] {
   if (!/\.[jt]s$/.test(file)) return [];
   const code = text.replaceAll(COMMENT_LINE, '');
   const imports = [...code.matchAll(RELATIVE_IMPORT)].map(([, path]) => resolve(path));
-  // Declarations keep the `.ts` extension of the source's imports.
+  // A declaration file's imports end in `.ts`, as in the source, so map them to the compiled `.js` files.
   if (file.endsWith('.d.ts')) return imports.map((path) => path.replace(/\.ts$/, '.js'));
   const maps = [...text.matchAll(SOURCE_MAP)].map(([, path]) => resolve(path));
   const isCompiled = file.startsWith('dist/') && !file.startsWith('dist/bundled/');

@@ -1,4 +1,7 @@
-/** Runs a release's `guarantees()` program with its config file under the installed `pubsub-guarantees dev`. */
+/**
+ * Runs a program from an earlier release, with its config file, under the currently installed `pubsub-guarantees dev`
+ * command.
+ */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,7 +17,10 @@ type Step = Readonly<{
   commands?: readonly (readonly string[])[];
   /** Moves the stack's clock by this duration as soon as a task is waiting. */
   advance?: string;
-  /** All lines that the program prints during the step. Only the lines within one list have a fixed order. */
+  /**
+   * The lines that the program must print during the step, in groups. Lines within a group must be in order, but groups
+   * may interleave.
+   */
   prints: readonly (readonly string[])[];
   /** The program ends in this step, with exit code 0. */
   exits?: true;
