@@ -1,4 +1,7 @@
-/** Runs `npm run accept` against the fake Google APIs, which also contain the unrelated project `demo-project`. */
+/**
+ * Runs `npm run accept` against the fake Google APIs. The fake also contains an unrelated project, `demo-project`,
+ * which the run must not touch.
+ */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -30,9 +33,9 @@ type Setup = Readonly<{
 type Ended = Readonly<{
   code: number | null;
   output: string;
-  /** Empty if no report was written. */
+  /** The text of the run's report, or an empty string if no report was written. */
   report: string;
-  /** The IDs of the projects that the run tried to create. `deleted` has those that it tried to delete. */
+  /** The IDs of the projects that the run tried to create. `deleted` lists the projects that it tried to delete. */
   created: readonly unknown[];
   deleted: readonly string[];
 }>;
@@ -40,9 +43,12 @@ type Ended = Readonly<{
 export type Acceptance = Readonly<{
   apis: GoogleApis;
   folder: string;
-  /** Signals the process group, as a terminal does. */
+  /** Sends a signal to the command's whole process group, as a terminal does. */
   signal(name: NodeJS.Signals): void;
-  /** Rejects if a request went to another host or referred to the unrelated project. */
+  /**
+   * Resolves when the command exits. Rejects if the command sent a request to another host or referred to the unrelated
+   * project `demo-project`.
+   */
   ended: Promise<Ended>;
 }>;
 
@@ -98,8 +104,8 @@ export async function startAcceptance(t: TestContext, setup: Setup = {}): Promis
 export const isCreation = ({ method, path }: Call): boolean => method === 'POST' && path === 'projects';
 
 /**
- * The fake APIs only store settings. This adds the responses of a running project, such as open alerts and finished
- * scheduler jobs.
+ * Simulates the activity of a live project, such as open alerts and finished scheduler jobs. Without this, the fake
+ * APIs only return the settings that they have stored.
  */
 function imitateRunningProject({ api, method, path }: Call, resources: Resources): Reply | undefined {
   if (method !== 'GET') return undefined;

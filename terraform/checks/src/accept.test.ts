@@ -14,7 +14,7 @@ const terraformThat = (acts: string): string =>
   `#!/bin/sh\nif [ "$1" = version ]; then echo 'Terraform v1.11.4'; exit; fi\n${acts}\n`;
 const terraform = terraformThat('echo "planted failure" >&2; exit 1');
 
-/** Ends the run right after the project was created. */
+/** Fails the billing request, which stops the run right after it has created its project. */
 const rejectBilling = ({ path }: Call): Reply | undefined =>
   path.endsWith('/billingInfo') ? failure(400, 'FAILED_PRECONDITION', 'Billing quota exceeded.') : undefined;
 

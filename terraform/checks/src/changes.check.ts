@@ -1,6 +1,6 @@
 /**
- * Plans changes against the state of an applied deployment. Repeating the plan must change nothing. Terraform must
- * reject a change that would lose messages, and the `lost` check must report it.
+ * Plans changes to a deployment that has already been applied. An unchanged configuration must produce an empty plan.
+ * If a change would lose messages, Terraform must reject it, and the `lost` check must report it.
  */
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -14,12 +14,12 @@ import { terraform } from './terraform.ts';
 const there = await terraform({ newProject: true });
 const EXAMPLE = 'examples/complete';
 
-// The runner does not count a skipped suite, so this test makes the skip visible.
+// The test runner does not count a skipped suite. This empty test appears as skipped if the tools are missing.
 test('Terraform and the Google provider are installed', needsProvider, () => {});
 
 type Variables = Readonly<Record<string, string>>;
 const APPLIED = { app_engine_location: 'europe-west', app_engine_service: 'default' };
-/** Skips the refresh to save time. Only one test depends on what the APIs return. */
+/** The Terraform flag that skips the state refresh, to save time. Only one test depends on what the APIs return. */
 const AS_STORED = '-refresh=false';
 const QUEUES = '-target=module.queues';
 
@@ -112,7 +112,8 @@ describe('Terraform plans safe changes to an applied deployment and rejects chan
   });
 
   test("changing a function's filter, source or name is rejected because it replaces the subscription", async () => {
-    // Three of the four functions get one change each.
+    // Change the filter of one function, the source of a second and the name of a third. The fourth function is
+    // unchanged.
     const edits = {
       '= each.value.function\n': '= each.value.function\n  filter = each.key == "ledger-fifo" ? "x" : null\n',
       'source = "orders", target': 'source = "ledger", target',

@@ -41,8 +41,8 @@ async function tables(): Promise<void> {
 async function plans(): Promise<void> {
   const sources = await digestOfSources();
   const names = process.argv.length > 3 ? process.argv.slice(3) : KEPT;
-  // The cases run concurrently, because an apply mostly waits. One failure must not end the process while other cases
-  // are running.
+  // The plans are recorded concurrently, because `terraform apply` spends most of its time waiting. `allSettled` keeps
+  // one failure from ending the process while other recordings are running.
   const results = await Promise.allSettled(
     names.map(async (name) => {
       const { description, resources } = await record(name);

@@ -112,7 +112,7 @@ test('deploy --with gcloud creates, updates and destroys a deployment', {
   skip: fullOnly.skip || needsGcloud.skip,
   concurrency: 3,
 }, async (t) => {
-  // The quota allows one new account every 15 seconds, so that even the slow gcloud exceeds it.
+  // Set a quota of one new service account every 15 seconds, which is low enough that even the slow gcloud exceeds it.
   const { resources, calls, deploy } = await open(t, new Map(), {
     accountsPerMinute: 1,
     now: () => Date.now() * 4,

@@ -1,4 +1,7 @@
-/** `pubsub-guarantees deploy --with gcloud`, against the fake gcloud. deploy-gcloud-lifecycle.check.ts uses the real one. */
+/**
+ * Tests `pubsub-guarantees deploy --with gcloud` against a fake gcloud. deploy-gcloud-lifecycle.check.ts uses the real
+ * gcloud.
+ */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,7 +23,10 @@ const YES = { with: 'gcloud', yes: true } as const;
 const DRY_RUN = { with: 'gcloud', dryRun: true } as const;
 const DESTROY = { with: 'gcloud', destroy: true, input: 'demo-project\n' } as const;
 
-/** `list` returns the names of the project's resources, which are files in `state`. */
+/**
+ * Creates a project folder that deploys with the fake gcloud. The fake stores each resource as a file in the folder
+ * `state`, and `list` returns the names of those files.
+ */
 async function withFakeGcloud(
   t: TestContext,
 ): Promise<readonly [UserProject, list: () => string, state: string]> {
@@ -34,7 +40,7 @@ async function withFakeGcloud(
       CALLED: `${state} calls`,
       CLOUDSDK_AUTH_ACCESS_TOKEN: 'made-up-token',
     },
-    // Bash defines the fake as a function before it runs this script.
+    // This script calls the fake gcloud, a shell function that Bash loads from `BASH_ENV` at startup.
     { ...sha256sum(), gcloud: '#!/usr/bin/env bash\ngcloud "$@"\n' },
   );
   t.after(async () => Promise.all([project.close(), all.close()]));
@@ -214,7 +220,8 @@ functions:
   assert.equal(finished.code, 0, finished.output);
   assert.doesNotMatch(finished.output, /subscription later|function once|database pubsub-guarantees/);
   assert.deepEqual(
-    // Google deletes the grants on a resource with the resource, but the fake does not.
+    // Ignore grants on individual resources. Google deletes them together with the resource, but the fake gcloud does
+    // not.
     resourcesIn(list()).filter((name) => !/^grant (?!projects)|@appspot/.test(name)),
     [
       'app',

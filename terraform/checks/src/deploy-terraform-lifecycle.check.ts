@@ -16,8 +16,8 @@ const IS_FULL = fullOnly.skip === false;
 type Files = Readonly<{ whole: string; reduced: string; retire: readonly string[] }>;
 
 /**
- * Uses the config file that `init` writes, with its commented settings enabled. The reduced file retires its only
- * subscriber.
+ * Returns two config files. `whole` is the file that `init` writes, with its commented-out settings enabled. `reduced`
+ * is the same file without its only subscriber.
  */
 function initFiles(folder: string): Files {
   const command = join(import.meta.dirname, '../../../shared/bin/pubsub-guarantees.js');
@@ -50,7 +50,10 @@ functions:
   return { whole, reduced, retire: ['ledger', 'pay'] };
 }
 
-/** Each kind of resource that `--destroy` may keep, with the output line that must mention it. */
+/**
+ * The resources that `--destroy` may keep. Each entry has a pattern for the resource, and a pattern for the output line
+ * that must report it as kept.
+ */
 const MAY_REMAIN: readonly (readonly [key: RegExp, line: RegExp])[] = [
   [/^serviceusage\//, /the enabled APIs/],
   [/^cloudtasks\/.*\/queues\/delay$/, /the emptied queue delay/],
@@ -138,7 +141,8 @@ async function runLifecycle(
   assert.ok(apis.resources.has(subscription));
 
   if (IS_FULL) {
-    // A new deployment of the same file must work although the app, the queues and the role still exist.
+    // Deploying the same config file again must succeed, although `--destroy` kept the App Engine app, the queues and
+    // the role.
     await run(0, whole, { yes: true });
     assert.match(await run(0, whole, { dryRun: true }), /No changes\./);
   }
@@ -148,7 +152,8 @@ async function runLifecycle(
 }
 
 /**
- * Shortens the modules' waits from minutes to two seconds. With `STRICT`, an API works one second after it is enabled.
+ * Replaces `sleep`, so that the Terraform modules wait two seconds instead of minutes. That is long enough, because
+ * with `STRICT` an API works one second after it is enabled.
  */
 const SHORT_SLEEP = 'exec /bin/sleep 2';
 const STRICT: Options = { enableDelayMs: 1000, accountsPerMinute: 5, operationMs: 3000 };

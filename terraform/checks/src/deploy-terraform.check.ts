@@ -133,7 +133,7 @@ describe(
       rmSync(join(project.folder, '.pubsub-guarantees'), { recursive: true });
     });
 
-    // The next test deploys to another project with this state.
+    // This test leaves a Terraform state behind, which the next test reuses to deploy to a different project.
     test('a first apply that fails shows the error and saves its state', async () => {
       apis.resources.set('cloudresourcemanager/projects/unpaid', {
         projectId: 'unpaid',
@@ -205,7 +205,7 @@ describe('deploy applies the first plan, and afterwards stops at unsafe changes'
     'prevent_destroy and --check-plan reject unsafe changes if you run Terraform yourself',
     fullOnly,
     async () => {
-      // The previous test left a root module with the unsafe config.
+      // Reuse the Terraform root module that the previous test generated from the unsafe config file.
       const terraform = 'terraform -chdir=.pubsub-guarantees/deploy/pubsub-guarantees/terraform';
       await assert.rejects(shell(`${terraform} plan -out=plan.out`), /prevent_destroy/);
       await shell(`${terraform} show -json plan.out >plan.json`);

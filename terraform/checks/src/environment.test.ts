@@ -15,7 +15,9 @@ type Environment = Readonly<Record<string, string>>;
 type ReadConfig = (environment: Environment, target?: string) => Readonly<Record<string, unknown>>;
 type CheckTimeouts = (windows: object) => readonly Readonly<{ code: string }>[];
 
-/** Imports by path, because the deployed workspaces are not dependencies of this one. */
+/**
+ * Imports a module by its path in the repository, because this workspace does not depend on the workspaces under test.
+ */
 const imported = async (path: string): Promise<unknown> =>
   import(new URL(`../../../${path}`, import.meta.url).href);
 const { readConfig: readFunction } = (await imported('functions/src/config.ts')) as {
@@ -33,7 +35,7 @@ const ofType = (type: string): readonly Planned[] =>
   resources.filter((one) => one.type === type && !one.address.startsWith('module.desk'));
 const variables = (value: Json | undefined): Environment => value as Environment;
 
-/** The name of every environment variable that the code has read. */
+/** The names of the environment variables that the functions and the republisher have read so far. */
 const asked = new Set<string>();
 const watched = (environment: Environment): Environment =>
   new Proxy(environment, {

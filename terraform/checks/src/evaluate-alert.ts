@@ -1,6 +1,6 @@
 /**
- * Evaluates a metric alert's condition at the end of per-minute time series. Only the syntax that the modules use is
- * supported, and any other syntax throws.
+ * Evaluates whether a metric alert fires at the last point of a time series with one value per minute. Only the syntax
+ * that the Terraform modules use is supported, and any other syntax throws.
  */
 import { at, text } from './facts/values.ts';
 import type { JsonObject } from './module.ts';
@@ -11,8 +11,8 @@ export type Series = Readonly<{
   /** The resource and metric labels, keyed as `resource.labels.x` and `metric.labels.y`. */
   labels: Readonly<Record<string, string>>;
   /**
-   * One value per minute, with the newest last, and undefined for a minute without data. For a distribution, the value
-   * is the percentile itself.
+   * One value per minute, oldest first. A minute without data is undefined. For a distribution metric, give the
+   * percentile that the alert checks.
    */
   points: readonly (number | undefined)[];
 }>;

@@ -1,5 +1,6 @@
 /**
- * Runs the Firebase recipe's commands for failed events exactly as printed, with the real gcloud and fake Google APIs.
+ * Tests the commands that the Firebase recipe gives for handling failed events. They run exactly as printed, with the
+ * real gcloud and fake Google APIs.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';

@@ -33,7 +33,9 @@ type Client = {
   terminate(): Promise<void>;
 };
 
-/** Imports by path, because the deployed workspaces are not dependencies of this one. */
+/**
+ * Imports a module by its path in the repository, because this workspace does not depend on the workspaces under test.
+ */
 async function imported<Name extends string>(path: string, ...names: Name[]): Promise<Record<Name, Made>> {
   const module = (await import(new URL(`../../../${path}`, import.meta.url).href)) as Record<Name, Made>;
   for (const name of names) assert.equal(typeof module[name], 'function', `${path} has no ${name}`);
@@ -117,7 +119,10 @@ client.request = (method, body, ...rest) => {
   return request.call(client, method, body, ...rest);
 };
 
-/** The `file:line` of each `where` and `orderBy` call that ran. `asked` has the queried fields. */
+/**
+ * `places` records the `file:line` of each `where` and `orderBy` call that has run. `asked` records the fields that
+ * those calls queried.
+ */
 const places = new Set<string>();
 const asked = new Set<string>();
 const query = Object.getPrototypeOf(Object.getPrototypeOf(client.collection('any'))) as Query;
@@ -132,8 +137,8 @@ for (const name of ['where', 'orderBy'] as const) {
 }
 
 /**
- * Returns the queried field's name. The per-shard fields of `pendingAt` count as the map itself, because they inherit
- * its index.
+ * Returns the name of a queried field. A per-shard field inside the map `pendingAt` is reported as `pendingAt`, because
+ * it inherits the map's index.
  */
 function nameAsked(field: unknown): string {
   const path = field as { formattedName?: string };
@@ -159,7 +164,7 @@ const inbox = firestoreInbox(client, { collection: suffixed('claims'), outbox })
 const instances = sagas.firestoreSagas(client, { collection: suffixed('sagas') });
 sagaStoreContract('the planned indexes', under({ store: instances, inbox }));
 
-/** A participant's own collection, which no Terraform module manages. */
+/** A collection for a saga participant's application data. No Terraform module manages it. */
 const numbers = client.collection('numbers') as Numbers;
 const numberAt = (name: string): NumberRef => numbers.doc(name.replaceAll('/', '~'));
 choreographyContract(
@@ -273,7 +278,8 @@ test('every queried library collection exempts its other fields from indexing', 
   const named = planned.filter(({ field }) => field === '*').map(({ collection }) => collection);
   assert.deepEqual(
     collections.filter((name) => !named.includes(name)),
-    // The first release's collections: the upgrade reads them by ID and adds no document to them.
+    // These two collections of the first release need no exemption. The upgrade only reads them by ID, and adds no
+    // document to them.
     [suffixed('outbox'), suffixed('order-keys')],
   );
 });

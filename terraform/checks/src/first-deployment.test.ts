@@ -66,7 +66,8 @@ test('the default runtime is nodejs24', () => {
 test('the App Engine stub service returns 503 for GET and POST requests', async (t) => {
   const server = createServer();
   t.after(() => server.close());
-  // The stub would listen on every interface, so its listener runs in this server on loopback.
+  // The stub service would listen on every network interface. This fake `http` module attaches its request listener to
+  // a loopback server instead.
   const http = {
     createServer: (listener: RequestListener) => ({
       listen: (port: string) => server.on('request', listener).listen(Number(port), '127.0.0.1'),

@@ -18,7 +18,7 @@ async function deployOver(variables: readonly string[]): Promise<Ran> {
 }
 
 test('the script stops if the App Engine service runs another program', async () => {
-  // A subscriber that delays messages has this variable too.
+  // `DEAD_LETTER_TOPIC` is not enough to identify a republisher, because a subscriber that delays messages sets it too.
   const { code, err, changes } = await deployOver(['DEAD_LETTER_TOPIC']);
   assert.deepEqual([code, changes], [1, []]);
   assert.match(err, /service default runs another program \(version live\)/);

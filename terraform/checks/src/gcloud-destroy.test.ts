@@ -1,6 +1,6 @@
 /**
  * Tests `deploy/gcloud.sh --destroy`. It removes the running services and keeps the resources that hold messages. It
- * can be resumed after an interruption, and a new deployment reverses it.
+ * can be resumed after an interruption, and deploying again restores everything that it removed.
  */
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';

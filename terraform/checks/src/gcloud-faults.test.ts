@@ -1,6 +1,7 @@
 /**
- * `deploy/gcloud.sh` when a command fails: it retries for a bounded time while a change propagates, skips resources
- * that are already gone, and stops on everything else. The fake gcloud does not really sleep.
+ * Tests how `deploy/gcloud.sh` handles a failed gcloud command. The script retries for a bounded time while a change
+ * propagates, and skips resources that are already deleted. Any other error stops it. The fake gcloud skips the waits
+ * between retries.
  */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';

@@ -1,6 +1,6 @@
 /**
- * Runs `deploy/gcloud.sh` with the real gcloud against a loopback stand-in for Google's APIs. A gcloud call costs about
- * a second, so the whole life cycle only runs with TEST_GCLOUD=full.
+ * Runs `deploy/gcloud.sh` with the real gcloud against fake Google APIs on loopback. A gcloud call takes about a
+ * second, so the test that deploys, destroys and redeploys runs only with TEST_GCLOUD=full.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -21,7 +21,10 @@ const monitoringTitles = (resources: Resources): readonly string[] =>
     .map(([, { displayName }]) => displayName as string)
     .toSorted();
 
-/** The display names of the alert policies and the dashboard in a dry run, which other tests compare with Terraform. */
+/**
+ * Returns the display names of the alert policies and the dashboard that a dry run would create. Other tests check that
+ * the dry run matches Terraform.
+ */
 async function plannedTitles(all: Projects, args: readonly string[]): Promise<readonly string[]> {
   const { out } = await all.run([...args, '--dry-run']);
   return [...factsOfDryRun(out).keys()]
@@ -67,7 +70,7 @@ test('gcloud lists and deletes App Engine versions as the script expects', needs
   const [all, apis] = await Promise.all([projects(), googleApis()]);
   t.after(async () => Promise.all([all.close(), apis.close()]));
   const service = 'apps/demo-project/services/republisher';
-  // From the oldest to the newest.
+  // Create App Engine versions, from the oldest to the newest.
   for (const [day, id] of ['serving', 'site', 'c', 'e', 'a', 'd', 'b'].entries()) {
     const name = `${service}/versions/${id}`;
     const envVariables = id === 'site' ? {} : { ALLOWED_TOPICS: 'due', DEAD_LETTER_TOPIC: 'lost' };

@@ -1,6 +1,6 @@
 /**
- * Tests `deploy/gcloud.sh` with a fake gcloud. Its dry run must match the Terraform plan. It must change nothing before
- * all checks have passed, and must not recreate existing resources.
+ * Tests `deploy/gcloud.sh` with a fake gcloud. The script's dry run must match the Terraform plan. The script must
+ * change nothing until all of its checks have passed, and must not recreate existing resources.
  */
 import assert from 'node:assert/strict';
 import { execFile, spawnSync } from 'node:child_process';

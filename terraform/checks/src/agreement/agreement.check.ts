@@ -1,6 +1,6 @@
 /**
- * Checks that the config loader, Terraform, the deploy script and the running code treat generated config files alike.
- * The test uses a fixed sample of the files, or all of them with TEST_AGREEMENT=full.
+ * Checks that the config loader, Terraform, the deploy script and the running code accept and reject the same generated
+ * config files. The test uses a fixed sample of the files. Set TEST_AGREEMENT=full to use all of them.
  */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
@@ -22,7 +22,9 @@ const BATCH_SIZE = 80;
 const there = await terraform();
 after(async () => there?.close());
 
-/** Sorting by hash keeps most of the sample the same when the config model changes. */
+/**
+ * Picks a fixed sample of the files. Sorting by hash keeps most of the sample the same when the config model changes.
+ */
 function sampleOf(files: readonly string[]): readonly string[] {
   const hashOf = (text: string): string => createHash('sha256').update(text).digest('hex');
   return files.toSorted((left, right) => hashOf(left).localeCompare(hashOf(right))).slice(0, SAMPLE_SIZE);

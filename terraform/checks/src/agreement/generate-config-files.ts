@@ -21,14 +21,14 @@ import {
 import { isDuration } from '../generate/model.ts';
 
 type Kind = FunctionKind | 'subscriber';
-/** Setting values by path, such as `debounce.wait`. */
+/** A consumer's settings, keyed by dotted path, such as `debounce.wait`. */
 type Settings = Readonly<Record<string, unknown>>;
 type Consumer = Readonly<{ kind: Kind; settings: Settings }>;
 
 const KINDS: readonly Kind[] = ['subscriber', ...FUNCTION_KINDS];
 /**
- * The kinds of consumer that are tested downstream of a function. The deploy script cannot deploy a subscriber, so a
- * pipeline is used too.
+ * The kinds of consumer that are tested downstream of a function. `pipeline` is included because the deploy script
+ * cannot deploy a subscriber.
  */
 const CHAIN_ENDS: readonly Kind[] = ['subscriber', 'pipeline'];
 const ERRORS = fileRules();
@@ -52,7 +52,7 @@ const accepts = (kind: Kind, path: string): boolean =>
   (kind === 'subscriber' ||
     [path, parentOf(path)].every((each) => keysOf(kind).get(each)?.kinds?.includes(kind) ?? true));
 
-/** Returns a valid value that enables the key. */
+/** Returns a valid sample value for a config key. For a boolean or an enum, the value turns the option on. */
 function sampleOf({ format = {}, default: standard }: Key): unknown {
   if (format.enum !== undefined) return format.enum.find((value) => value !== standard);
   if (format.type === 'boolean') return true;
@@ -60,7 +60,9 @@ function sampleOf({ format = {}, default: standard }: Key): unknown {
   return standard ?? format.minimum ?? 'body:/id';
 }
 
-/** Valid and invalid values of a key, including the limits that the rules mention. */
+/**
+ * Returns valid and invalid test values for a config key, including values around the limits in the validation rules.
+ */
 function valuesOf(path: string, { format = {} }: Key): unknown[] {
   const limits = RULES.flatMap(conditionsOf)
     .map(parseCondition)
@@ -84,7 +86,10 @@ function around(milliseconds: number): string[] {
   return [-1, 0, 1].map((step) => `${milliseconds / millisecondsOf(`1${unit}`) + step}${unit}`);
 }
 
-/** Sets a key and its required sibling keys. For a key with nested keys, it sets the first nested key. */
+/**
+ * Returns the consumer with the config key `path` set, along with any required keys in the same section. If `path`
+ * names a section, the section's first key is set.
+ */
 function set({ kind, settings }: Consumer, path: string, value?: unknown): Consumer {
   const keys = [...keysOf(kind)];
   const [leaf, key] = keys.find(([each]) => parentOf(each) === path) ?? [path, keysOf(kind).get(path)];
@@ -133,7 +138,10 @@ function toFile(chain: readonly Consumer[]): string {
   return JSON.stringify({ project: 'my-shop', region: 'europe-west1', alerts: false, ...sections });
 }
 
-/** Yields each key for each consumer kind, and each of its values for a subscriber and for one function kind. */
+/**
+ * Yields consumers that test one config key at a time. Every consumer kind gets each key with a sample value. The full
+ * list of test values is used only for a subscriber and for one function kind.
+ */
 function* singles(): Generator<Consumer[]> {
   for (const kind of KINDS) {
     for (const path of pathsOf(kind)) {
@@ -145,7 +153,10 @@ function* singles(): Generator<Consumer[]> {
   }
 }
 
-/** Returns the guarantee and policy keys that a kind accepts. Setting a policy also sets its required keys. */
+/**
+ * Returns the paths of the guarantee and policy options that a kind of consumer accepts. Setting a policy also sets its
+ * required keys.
+ */
 const optionsOf = (kind: Kind): string[] =>
   pathsOf(kind).filter((path) => accepts(kind, path) && parentOf(path) !== 'env' && path !== 'maxInstances');
 
@@ -172,8 +183,8 @@ function* chains(): Generator<Consumer[]> {
 type Chain = Readonly<{ upstream: Consumer; own: Consumer }>;
 
 /**
- * Returns variants of the chain that satisfy the condition. For a comparison, the variants have values around its
- * limit.
+ * Returns copies of the consumer chain with settings that make `condition` true. If the condition is a comparison, the
+ * copies have values just below, at and just above its limit.
  */
 function satisfying(chain: Chain, condition: string): Chain[] {
   const assign = (each: Chain, path: string, value?: unknown): Chain => {
@@ -193,7 +204,10 @@ function satisfying(chain: Chain, condition: string): Chain[] {
 const isAccepted = ({ kind, settings }: Consumer): boolean =>
   Object.keys(settings).every((path) => accepts(kind, path));
 
-/** Yields every way to violate the rule and every exception to it, for each kind that has the rule's keys. */
+/**
+ * Yields test cases for one validation rule: every way to violate it, and every exception to it. The cases cover each
+ * consumer kind that accepts the rule's keys.
+ */
 function* casesOf({ keys, when, all = [], unless = [] }: Rule): Generator<Consumer[]> {
   const apply = (each: readonly Chain[], condition: string): Chain[] =>
     each.flatMap((one) => satisfying(one, condition));
@@ -221,7 +235,7 @@ function* casesOf({ keys, when, all = [], unless = [] }: Rule): Generator<Consum
   }
 }
 
-/** Returns the texts of the files, without duplicates. They are JSON, which is also YAML. */
+/** Returns the text of every generated config file, without duplicates. The text is JSON, which is also valid YAML. */
 export const generateFiles = (): string[] => [
   ...new Set(
     [...singles(), ...pairs(), ...chains(), ...RULES.flatMap((rule) => [...casesOf(rule)])].map(toFile),

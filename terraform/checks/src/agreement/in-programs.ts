@@ -26,7 +26,10 @@ const SAGAS = fileURLToPath(new URL('../../../../examples/src/sagas/definitions.
 /** Placeholders for variables that a deployment adds. They are never used, because no message is delivered. */
 const WAKE = { WAKE_URL: 'https://127.0.0.1', WAKE_SERVICE_ACCOUNT: 'push@my-shop.iam.gserviceaccount.com' };
 
-/** Writes the file to `path` and loads it. The folder must contain the module sagas.ts. */
+/**
+ * Writes the config text to `path`, and returns the loader's errors and warnings. The same folder must contain the
+ * module sagas.ts.
+ */
 export async function inLoader(text: string, path: string): Promise<Verdict> {
   writeFileSync(path, text);
   const withoutLine = (line: string): string => line.replace(/^.*?:\d+: (warning: )?/, '');
@@ -42,8 +45,8 @@ export async function inLoader(text: string, path: string): Promise<Verdict> {
 }
 
 /**
- * Builds a config without validation, because the script and the code must also be tested with files that the loader
- * rejects.
+ * Builds a config without validating it, so that the deploy script and the running code can be tested with files that
+ * the loader rejects.
  */
 const unchecked = (text: string): Config => ({
   ...withDefaults(JSON.parse(text) as ConfigFile),
@@ -51,7 +54,10 @@ const unchecked = (text: string): Config => ({
   locate: () => 'unchecked',
 });
 
-/** Returns undefined if the script has no option for a part of the file, such as a subscriber. */
+/**
+ * Returns the deploy script's errors and warnings for a config file. Returns undefined if the file uses a feature that
+ * the script has no option for, such as a subscriber.
+ */
 export async function inScript(text: string, env: NodeJS.ProcessEnv): Promise<Verdict | undefined> {
   const config = unchecked(text);
   let options: readonly string[];
@@ -67,11 +73,12 @@ export async function inScript(text: string, env: NodeJS.ProcessEnv): Promise<Ve
     );
   for (const [name, { kind, env: variables }] of Object.entries(config.functions)) {
     if (Object.keys(variables).some((variable) => !isPassed(name, variable))) return undefined;
-    // On a saga, --outbox adds topics, which a config file cannot do.
+    // Skip a saga with an outbox. The script's --outbox option also adds topics to a saga, which a config file cannot
+    // express.
     if (kind === 'saga' && 'OUTBOX' in variables) return undefined;
   }
-  // The script prints its first line after all checks have passed. Closing the pipe there saves the time of printing
-  // the commands.
+  // The script prints its first line only after all checks have passed. `head` then closes the pipe, which saves the
+  // time of printing the remaining commands.
   const command = ['-c', 'bash "$@" | head -n 1', 'bash', SCRIPT, '--dry-run', ...options];
   const { stdout, stderr } = await promisify(execFile)('bash', command, { env });
   const isAccepted = stdout.startsWith('# Dry run');

@@ -1,9 +1,10 @@
 /**
- * Evaluates the stack's checks for many config files in one Terraform run, without a provider.
+ * Evaluates the stack module's validations for many config files in one Terraform run, without a provider.
  *
- * A failed validation stops a plan and does not name its module instance. So the modules are copied without their
- * resources, and every validation, precondition and `check` block becomes an entry of the output `verdict`. The
- * expressions are unchanged, and so are the arguments that the stack passes to the guarantee module.
+ * A normal plan cannot do this, because a failed validation stops the plan and does not name its module instance. So
+ * this file copies the modules without their resources. It turns every validation, precondition and `check` block into
+ * an entry of the output `verdict`. The copies keep the original expressions, and the arguments that the stack passes
+ * to the guarantee module.
  */
 import { cp, mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -51,7 +52,10 @@ export async function inTerraform(there: Terraform, texts: readonly string[]): P
   return Object.values(planned.outputs.verdicts.value);
 }
 
-/** Copies a module, and the modules that it calls. */
+/**
+ * Copies a Terraform module and the modules that it calls. Each copy has no resources, and reports its validation
+ * results in the output `verdict`.
+ */
 async function copyChecks(from: string, to: string, name: string): Promise<void> {
   const module = await readModule(join(from, name), name);
   const calls = [...module.calls].filter(([call]) => name !== 'stack' || /^(config|functions)$/.test(call));
@@ -76,7 +80,10 @@ async function copyChecks(from: string, to: string, name: string): Promise<void>
   await writeFile(join(to, name, 'main.tf.json'), JSON.stringify({ ...JSON.parse(text), locals }));
 }
 
-/** A real plan evaluates the functions only if the config module has accepted the file. */
+/**
+ * Removes `depends_on` from a module call. If the call has `for_each`, it is skipped when the config module rejects the
+ * file, as in a real plan.
+ */
 function withoutDependencies({ depends_on: _dependencies, ...call }: JsonObject): JsonObject {
   if (call['for_each'] === undefined) return call;
   const accepted = 'length(module.config.verdict.errors) == 0';
@@ -116,11 +123,14 @@ function usedLocals(text: string, locals: Module['locals']): JsonObject {
   return Object.fromEntries([...locals].filter(([name]) => used.has(name)));
 }
 
-/** The parser wraps an expression in `${…}`. */
+/** Removes the `${…}` that the HCL parser puts around an expression. */
 const unwrap = (value: JsonObject[string] | undefined): string =>
   textOf(value).replace(/^\$\{(.*)\}$/s, '$1');
 
-/** The parser unescapes the literal parts of a template, but not its expressions. */
+/**
+ * Converts a parsed string template back to an HCL expression. A template with interpolations becomes a heredoc,
+ * because the parser unescapes its literal parts but not its expressions.
+ */
 const asExpression = (template: string): string =>
   template.includes('${') ? `<<TEXT\n${template}\nTEXT\n` : JSON.stringify(template);
 

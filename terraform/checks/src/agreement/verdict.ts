@@ -12,22 +12,22 @@ export type Verdicts = Readonly<
 >;
 
 /**
- * Matches a conflict from `checkTimeouts`. A function only logs such a conflict, so Terraform and the script must
- * accept the file.
+ * Matches a timeout conflict reported by `checkTimeouts`. A running function only logs such a conflict, so Terraform
+ * and the deploy script must accept the config file.
  */
 const TIMEOUT_CONFLICT = /^\w+: [A-Z_]+: /;
 
 /**
- * Matches loader errors that do not keep the code from starting. A function ignores the variables of other kinds, and
- * cannot check its platform's limits or a downstream subscriber.
+ * Matches loader errors that do not prevent a function from starting. A function ignores variables meant for other
+ * kinds of function. It also cannot check its platform's limits or a downstream subscriber.
  */
 const HARMLESS_AT_STARTUP = /^functions\.\w+\.(env\.|maxInstances)|^[A-Z_]+ of |would lose the order/;
 
 const accepts = ({ errors }: Verdict): boolean => errors.length === 0;
 
 /**
- * Normalizes warnings for comparison, because the guarantee module writes `sequence_key` and the script writes
- * `SELECT_SEQUENCE_KEY`.
+ * Normalizes warnings so that they can be compared. The validators spell a key differently: the guarantee module writes
+ * `sequence_key`, and the deploy script writes `SELECT_SEQUENCE_KEY`.
  */
 const linesOf = (warnings: readonly string[]): string[] =>
   warnings
@@ -42,11 +42,12 @@ export function disagreements(text: string, { loader, ...routes }: Verdicts): st
     if (verdict === undefined) return [];
     if (!accepts(verdict)) return accepts(loader) ? `${route} rejects it: ${verdict.errors.join(' ')}` : [];
     if (accepts(loader)) {
-      // A running function has no information about its upstream function.
+      // Do not expect a running function to warn about its upstream function, because it has no information about it.
       const isVisible = (line: string): boolean =>
         route !== 'code' || hasSubscriber || !line.startsWith('Behind ');
       const [found, expected] = [linesOf(verdict.warnings), linesOf(loader.warnings.filter(isVisible))];
-      // The script names a whole policy by one of its variables, so only the text after the key is compared.
+      // Compare the warnings without the key name. The deploy script names one of a policy's variables instead of the
+      // policy itself.
       const reasons = (lines: readonly string[]) =>
         lines.map((line) => line.replace(/\w+ of /, '')).toSorted();
       const isSame = isDeepStrictEqual(reasons(found), reasons(expected));
@@ -55,8 +56,8 @@ export function disagreements(text: string, { loader, ...routes }: Verdicts): st
     const unexcused = loader.errors.filter(
       (error) => !TIMEOUT_CONFLICT.test(error) && !(route === 'code' && HARMLESS_AT_STARTUP.test(error)),
     );
-    // For compatibility, Terraform and the script only warn about some values that the loader rejects. The code must
-    // start with such a value.
+    // For backward compatibility, Terraform and the deploy script accept some values with a warning, although the
+    // loader rejects them. That is allowed only if the running code also accepts the value.
     const isTolerated = route !== 'code' && verdict.warnings.length > 0 && accepts(routes.code);
     return unexcused.length === 0 || isTolerated
       ? []

@@ -9,7 +9,10 @@ import { text } from 'node:stream/consumers';
 /** Test options for the cases that are too slow for CI. */
 export const fullOnly = { skip: process.env['TEST_DEPLOY'] !== 'full' && 'runs with TEST_DEPLOY=full' };
 
-/** The doctor runs only with default credentials. Nothing reads this file, because the tests also set a token. */
+/**
+ * `deploy` runs its `doctor` check only if default credentials are set. The file need not exist, because the tests also
+ * set an access token.
+ */
 export const WITH_DOCTOR = { GOOGLE_APPLICATION_CREDENTIALS: 'unused.json' };
 
 const DEPLOY = new URL('../../../../emulator/src/commands/deploy/index.ts', import.meta.url).href;
@@ -45,7 +48,9 @@ export type UserProject = Readonly<{
   close(): Promise<void>;
 }>;
 
-/** `programs` maps command names to the scripts that replace them. */
+/**
+ * Creates the temporary project folder. `programs` maps command names to stub scripts, which are put first on the PATH.
+ */
 export async function userProject(
   environment: NodeJS.ProcessEnv,
   programs: Readonly<Record<string, string>> = {},

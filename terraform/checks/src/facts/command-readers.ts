@@ -1,4 +1,7 @@
-/** Converts each gcloud command of `deploy/gcloud.sh` to facts. The command's prefix selects the reader. */
+/**
+ * Converts each gcloud command of `deploy/gcloud.sh` to facts: the name and settings of each resource that it creates.
+ * The command's first words select its entry in `COMMANDS`.
+ */
 import { alertOf } from './alert-commands.ts';
 import { environmentText, type Fact } from './facts.ts';
 import { reachOfCommand, redisOf } from './redis.ts';
@@ -36,10 +39,10 @@ const field = (name: string, flag: (name: string) => string): string =>
 const displayNameOf = (json: string): string => (JSON.parse(json) as { displayName: string }).displayName;
 
 export const COMMANDS: readonly CommandReader[] = [
-  // Terraform needs no matching resource: Pub/Sub's service account is created with the first topic. The resource
-  // exists only in google-beta.
+  // This command is not compared with Terraform. Pub/Sub's service account is created with the first topic, so
+  // Terraform needs no resource for it. Only the google-beta provider has such a resource.
   { prefix: 'beta services identity create', read: () => [] },
-  // Terraform's Cloud Run resource has this setting by default.
+  // This command is not compared with Terraform, whose Cloud Run resource routes traffic this way by default.
   { prefix: 'run services update-traffic', read: () => [] },
   {
     prefix: 'services enable',

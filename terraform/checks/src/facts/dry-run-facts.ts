@@ -1,11 +1,11 @@
-/** Extracts deployment facts from the output of `deploy/gcloud.sh --dry-run`. */
+/** Extracts the resources and their settings from the output of `deploy/gcloud.sh --dry-run`. */
 import { PROJECT_NUMBER } from '../google/projects.ts';
 import { type AppYaml, COMMANDS } from './command-readers.ts';
 import type { Fact, Facts } from './facts.ts';
 
 type Command = Readonly<{ words: readonly string[]; flags: Readonly<Record<string, string>> }>;
 
-/** Throws for an unknown command, so that no command escapes the comparison. */
+/** Throws for an unknown gcloud command, so that every command is compared with the Terraform plan. */
 export function factsOfDryRun(output: string): Facts {
   const facts: Fact[] = [];
   const app: AppYaml = { service: '', variables: {} };

@@ -1,4 +1,4 @@
-/** Extracts deployment facts from a Terraform plan. */
+/** Extracts the resources and their settings from a Terraform plan, for comparison with `deploy/gcloud.sh`. */
 import { type JsonObject, listOf } from '../module.ts';
 import type { Planned } from '../plans.ts';
 import type { Fact, Facts, Reader } from './facts.ts';
@@ -14,11 +14,11 @@ const NOT_COMPARED = new Set([
   'google_storage_bucket_object',
   // The app is created once per project, by hand. docs/deploy.md has the command.
   'google_app_engine_application',
-  // Part of `gcloud app deploy --promote`.
+  // The script sets the traffic split as part of `gcloud app deploy --promote`.
   'google_app_engine_service_split_traffic',
 ]);
 
-/** Throws for an unknown resource type, so that no resource escapes the comparison. */
+/** Throws for an unknown resource type, so that every planned resource is compared with the gcloud commands. */
 export function factsOfPlan(resources: readonly Planned[]): Facts {
   return new Map(resources.filter(({ type }) => !NOT_COMPARED.has(type)).flatMap(factOf));
 }
@@ -30,7 +30,10 @@ function factOf({ type, values, address }: Planned): readonly Fact[] {
   return of(values);
 }
 
-/** Terraform adds this condition so that it never removes a user's own grant. The script keeps such grants instead. */
+/**
+ * An IAM condition that always holds. Terraform adds it to distinguish its grant from a user's identical grant, so that
+ * it never removes the user's grant. The deploy script needs no condition, because it never removes such grants.
+ */
 const ALWAYS_TRUE = 'request.time > timestamp("2000-01-01T00:00:00Z")';
 
 const grant = (on: string, values: JsonObject): readonly Fact[] => [
@@ -40,7 +43,10 @@ const grant = (on: string, values: JsonObject): readonly Fact[] => [
   ],
 ];
 
-/** A policy without a TTL means never. Without a policy, a subscription expires after 31 days. */
+/**
+ * A subscription never expires if it has an expiration policy without a TTL. If it has no policy, it expires after 31
+ * days.
+ */
 const neverExpires = (values: JsonObject): boolean =>
   listOf(values['expiration_policy']).some((policy) => text(at(policy, 'ttl')) === '');
 

@@ -1,4 +1,7 @@
-/** Extracts facts from the planned functions, republisher, scheduler jobs, alerts and dashboard. */
+/**
+ * Extracts the names and settings of the functions, republisher, scheduler jobs, alerts and dashboard from a Terraform
+ * plan.
+ */
 import { type JsonObject, listOf, objectOf, textOf } from '../module.ts';
 import { environmentText, type Reader } from './facts.ts';
 import { PLANNED_REDIS, reachOfPlan } from './redis.ts';

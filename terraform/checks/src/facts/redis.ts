@@ -1,6 +1,6 @@
 /**
- * Extracts Redis facts from a Terraform plan and from gcloud commands: the instance, its secrets and a function's
- * access to them.
+ * Extracts Redis settings from a Terraform plan and from gcloud commands. They cover the instance, its secrets and a
+ * function's access to them.
  */
 import { type JsonObject, objectOf } from '../module.ts';
 import type { Fact, Reader } from './facts.ts';

@@ -18,13 +18,14 @@ export const WITH_APIS = [
 /** Returns a command without its arguments, for example `pubsub topics add-iam-policy-binding`. */
 const verbOf = (command: string): string => command.replace(/ (--|[\w.@*-]+ --).*/, '');
 
-/** Outside deep mode, only every sixth kind of command is tested. */
+/** By default, only every sixth kind of command is tested. `npm test -- --lane deep` tests every kind. */
 const EVERY_SO_MANY = 6;
 
 /**
- * Returns the first command of each kind, with its 1-based position. Commands of one kind leave states that differ only
- * in names, so one per kind is enough. Without `isDeep`, it returns a sample. With TEST_EVERY=1, it returns every
- * command, which takes minutes to test.
+ * Selects the commands at which a test interrupts the script, each with its 1-based position. With `isDeep`, it selects
+ * the first command of each kind. That is enough, because commands of the same kind differ only in resource names.
+ * Without `isDeep`, it selects a sample of the kinds. With TEST_EVERY=1, it selects every command, which takes minutes
+ * to test.
  */
 export function kindsOf(
   commands: readonly string[],

@@ -1,5 +1,6 @@
 /**
- * Runs `deploy/gcloud.sh` against a fake gcloud (`gcloud.bash`) that keeps a project in a folder, one file per resource.
+ * Runs `deploy/gcloud.sh` against a fake gcloud (`gcloud.bash`). The fake stores a project's state in a folder, with
+ * one file per resource.
  */
 import { spawn } from 'node:child_process';
 import { cpSync, readFileSync } from 'node:fs';
@@ -16,7 +17,7 @@ export type Ran = Readonly<{
   code: number;
   out: string;
   err: string;
-  /** The commands that change something, in order. */
+  /** The gcloud commands that modified the project, in order. */
   changes: readonly string[];
   /** Every command, including reads, quoted for a shell. */
   calls: readonly string[];
@@ -31,8 +32,8 @@ export type Faults = Readonly<
 
 export type Projects = Readonly<{
   /**
-   * Runs the script on a copy of the project `state`, or on an empty project. `failAt` is the number of the change that
-   * fails.
+   * Runs the script on a copy of the project in the folder `state`, or on an empty project. If `failAt` is n, the n-th
+   * gcloud command that modifies the project fails.
    */
   run(
     args: readonly string[],

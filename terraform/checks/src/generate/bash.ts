@@ -1,4 +1,7 @@
-/** Writes the config model as data for deploy/gcloud.sh, which sets a function's options as environment variables. */
+/**
+ * Generates the Bash form of the config model for deploy/gcloud.sh. That script takes a function's options as
+ * environment variables.
+ */
 import {
   DATABASE_KEYS,
   ENV_SECTION,
@@ -22,8 +25,8 @@ import {
 } from './model.ts';
 
 /**
- * Returns a pattern for the values that the loader rejects but that released versions of the script deploy. They cause
- * only a warning.
+ * Returns a pattern for invalid values that cause only a warning. The config loader rejects these values, but released
+ * versions of the deploy script accept them.
  */
 function toleratedAs(path: string, format: Format): string {
   if (!path.startsWith('env.')) return '';
@@ -32,7 +35,10 @@ function toleratedAs(path: string, format: Format): string {
   return path === 'env.ORDER_MAX_ATTEMPTS' || path === 'env.ORDER_START' ? '^[1-9][0-9]*$' : '';
 }
 
-/** OUTBOX_RETENTION without an outbox is only a warning, because released versions of the script deploy it. */
+/**
+ * Returns a rule's severity. Setting OUTBOX_RETENTION without an outbox is only a warning, because released versions of
+ * the deploy script accept that combination.
+ */
 const levelOf = ({ level, keys, unless }: LeveledRule): string =>
   keys.includes('env.OUTBOX_RETENTION') && unless.includes('env.OUTBOX=on') ? 'warning' : level;
 
@@ -41,10 +47,13 @@ const quote = (word: string | number): string =>
 
 const call = (...words: readonly (string | number)[]): string => `  ${words.map(quote).join(' ')}`;
 
-/** POSIX regular expressions have no `\S`. */
+/** Returns the format's pattern in POSIX syntax, which has no `\S`. */
 const posix = (format: Format): string => patternOf(format).replaceAll('\\S', '[^[:space:]]');
 
-/** Replaces the keys of the config file in a message with the script's variables and options. */
+/**
+ * Rewords an error message for the deploy script, by replacing config file keys with the script's variables and
+ * options.
+ */
 const reword = (text: string): string =>
   POLICY_KEYS.reduce(
     (result, { path, variable }) => result.replaceAll(path, variable),

@@ -9,7 +9,7 @@ export function toHcl(value: unknown): string {
   return `{ ${attributes.map(([name, member]) => `${name} = ${toHcl(member)}`).join(', ')} }`;
 }
 
-/** Writes a list with one row on each line, as the value of a local. */
+/** Formats a list as HCL with one item per line, indented for use in a `locals` block. */
 export const rows = (list: readonly unknown[]): string =>
   `[\n${list.map((row) => `    ${toHcl(row)},\n`).join('')}  ]`;
 

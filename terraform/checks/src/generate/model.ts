@@ -12,7 +12,10 @@ import {
 
 export const HEADER = '# Generated from shared/src/config by `npm run generate`. Do not edit.';
 
-/** A `chain` rule is a warning that depends on the upstream function. */
+/**
+ * A validation rule with its severity. The level `chain` marks a warning whose condition depends on the upstream
+ * function.
+ */
 export type LeveledRule = Required<Rule> & Readonly<{ level: 'error' | 'warning' | 'chain' }>;
 
 const withLevel = (level: LeveledRule['level'], rule: Rule): LeveledRule => {
@@ -28,7 +31,7 @@ export const RULES: readonly LeveledRule[] = [
 /** The policies that at least one kind of function accepts. */
 export const FUNCTION_POLICIES = Object.entries<Key>(POLICIES).filter(([, { kinds }]) => kinds?.length !== 0);
 
-/** The keys of `FUNCTION_POLICIES`. `path` is `POLICY.NAME`. */
+/** A flat list of the config keys of every policy in `FUNCTION_POLICIES`. Each `path` has the form `POLICY.NAME`. */
 export const POLICY_KEYS = FUNCTION_POLICIES.flatMap(([policy, { keys = {} }]) =>
   Object.entries(keys).map(([name, { format = {}, required = false, variable = '' }]) => ({
     policy,
@@ -45,7 +48,7 @@ export const isDuration = (format: Format | undefined): boolean =>
 
 export const typesOf = (format: Format): readonly string[] => [format.type ?? 'string'].flat();
 
-/** Returns the pattern for a string, or for each string of a list. */
+/** Returns the regular expression that a string value must match. For a list, each item must match it. */
 export function patternOf(format: Format): string {
   if (format.enum !== undefined) return `^(${format.enum.join('|')})$`;
   return format.pattern ?? (format.items === undefined ? '' : patternOf(format.items));

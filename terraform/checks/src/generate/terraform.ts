@@ -30,8 +30,8 @@ export function rulesModule(): string {
 }
 
 /**
- * Returns a pattern for the JSON of values that the loader rejects but that released versions of the stack module
- * deploy. They cause only a warning.
+ * Returns a pattern for the JSON form of invalid values that cause only a warning. The config loader rejects these
+ * values, but released versions of the stack module accept them.
  */
 function toleratedAt(path: string, format: Format | undefined): string | undefined {
   if (path.startsWith('functions.*.env.') && isDuration(format)) return '^"0[0-9]{1,8}[smhd]"$';
@@ -43,7 +43,10 @@ function toleratedAt(path: string, format: Format | undefined): string | undefin
   }[path];
 }
 
-/** Terraform converts silently between types, so a value's type is read from its JSON. */
+/**
+ * Returns a pattern that checks a value's type by matching its JSON form. A direct type check would not work, because
+ * Terraform converts silently between types.
+ */
 function jsonPatternOf(format: Format): string {
   const patterns: Readonly<Record<string, string>> = {
     string: '".*',
@@ -60,7 +63,10 @@ function jsonPatternOf(format: Format): string {
 const MAPPING: Format = { type: 'object', errorMessage: 'Use a mapping, or {}' };
 const OTHER_VARIABLES = `${/\w+/.exec(ENV_SECTION.otherKeys.pattern)?.[0]}*`;
 
-/** Lists a key and the keys inside it. `*` stands for a name that the user chooses. */
+/**
+ * Yields one table row for a config key, and one for each key nested in it. In a path, `*` stands for a name that the
+ * user chooses.
+ */
 function* keyRows(parent: string, name: string, key: Omit<Key, 'description'>): Generator<object> {
   const { format = MAPPING, keys = {}, names, otherKeys, required } = key;
   const path = parent + name;

@@ -1,6 +1,6 @@
 /**
- * A stateful fake of the Google APIs that a deployment uses. It enforces the documented rules that a deployment can
- * break, and returns resources with the server's defaults. It checks no permissions.
+ * A stateful fake of the Google APIs that a deployment uses. It enforces the documented API rules that a deployment
+ * could violate, and fills in Google's default values. It checks no permissions.
  */
 import { addApp, appEngine } from './app-engine.ts';
 import { type Call, failure, lastPart, listOf, notFound, type Reply, stringOf } from './call.ts';
@@ -52,7 +52,7 @@ export const APIS: Readonly<Record<string, Api>> = {
   eventarc: { hasOperations: true },
   firestore,
   iam,
-  // The resources of Identity-Aware Proxy exist implicitly, and have only a policy.
+  // Identity-Aware Proxy resources are never created explicitly. They have only an IAM policy.
   iap: { handle: iamPolicy },
   monitoring,
   pubsub,
@@ -113,7 +113,8 @@ function parse(cloud: Cloud, call: Call): Request {
     action: verb ?? call.method,
     key: `${call.api}/${path}`,
     kind: parts.filter((_, index) => index % 2 === 0).join('/'),
-    // Collections and IDs alternate, but the name of a storage object may contain slashes.
+    // A path alternates collection names and IDs, so an odd number of segments means a collection. Storage objects are
+    // the exception, because their names may contain slashes.
     isCollection: parts.length % 2 === 1 && !/^b\/[^/]+\/o\//.test(path),
   };
 }

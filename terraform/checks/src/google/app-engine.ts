@@ -1,4 +1,7 @@
-/** App Engine: one permanent app per project, with services, versions and traffic splits. */
+/**
+ * A fake App Engine API. Each project has one app, which cannot be deleted. An app has services, versions and traffic
+ * splits.
+ */
 import type { JsonObject } from '../module.ts';
 import {
   alreadyExists,
@@ -20,7 +23,7 @@ const MAX_VERSIONS = 210;
 /** The version fields that are returned only with `view=FULL`. */
 const FULL_VIEW_FIELDS = new Set(['envVariables', 'deployment', 'entrypoint', 'handlers', 'inboundServices']);
 
-/** An app comes with a staging bucket and a default service account. */
+/** Creates an App Engine app, together with its staging bucket and its default service account. */
 export function addApp(cloud: Cloud, id: string, fields: JsonObject): JsonObject {
   const codeBucket = `staging.${id}.appspot.com`;
   const serviceAccount = `${id}@appspot.gserviceaccount.com`;

@@ -5,7 +5,7 @@ export type Call = Readonly<{
   /** The first label of the API's host name, such as `cloudtasks`. */
   api: string;
   method: string;
-  /** Decoded, and without the API version. */
+  /** The URL path, decoded and without the API version. */
   path: string;
   query: URLSearchParams;
   body: JsonObject;
@@ -31,7 +31,7 @@ export const lastPart = (path: string): string => path.slice(path.lastIndexOf('/
 /** The first `count` segments of a path. */
 export const firstParts = (path: string, count: number): string => path.split('/').slice(0, count).join('/');
 
-/** The fields that are maps. Their entries are kept even if they are empty. */
+/** Matches the names of map fields. A map keeps its entries even if their values are empty. */
 const MAP_FIELD =
   /^(labels|userLabels|annotations|attributes|headers|allocations|env(ironment)?Variables|labelExtractors)$/;
 

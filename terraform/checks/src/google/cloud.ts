@@ -7,41 +7,47 @@ export type Resources = Map<string, JsonObject>;
 
 export type Options = Readonly<{
   /**
-   * `demo-project` starts as a new project does: it has no App Engine app, and an API rejects calls until it is
-   * enabled. By default it has an app with a default service, and every API accepts calls.
+   * If true, `demo-project` starts like a newly created project: it has no App Engine app, and each API rejects calls
+   * until it is enabled. By default, the project has an app with a default service, and every API accepts calls.
    */
   newProject?: boolean;
   /** For how long an API still rejects calls after it was enabled. Default 0. */
   enableDelayMs?: number;
   /** How many service accounts can be created per minute. Google allows 5. Default: no limit. */
   accountsPerMinute?: number;
-  /** How long an operation takes. Its change is visible only afterwards. Default 0. */
+  /** How long a long-running operation takes. Its change is visible only after it finishes. Default 0. */
   operationMs?: number | ((call: Call) => number);
-  /** The clock for these limits, in milliseconds. A test can pass a faster one. */
+  /** Returns the current time in milliseconds, for the delays and quotas above. A test can pass a faster clock. */
   now?: () => number;
 }>;
 
-/** A normalized call. Its path has the project ID instead of a project number or `-`, and no custom verb. */
+/**
+ * A normalized API call. Its path always has the project ID, not a project number or `-`. A custom verb such as
+ * `:purge` is moved from the path to `action`.
+ */
 export type Request = Call &
   Readonly<{
     /** The custom verb, or else the HTTP method. */
     action: string;
-    /** Empty if the path names no project. */
+    /** The project ID, or an empty string if the path names no project. */
     project: string;
-    /** The key of `path` in the resources. */
+    /** The key under which `Cloud.resources` stores the resource at `path`. */
     key: string;
     /** The path without its IDs, such as `projects/locations/queues`. */
     kind: string;
     isCollection: boolean;
   }>;
 
-/** How one API differs from the standard methods in `standard-methods.ts`. */
+/** The behavior of one fake API that differs from the standard methods in `standard-methods.ts`. */
 export type Api = Readonly<{
   /** Whether a change returns a long-running operation. */
   hasOperations?: boolean;
-  /** Serves a custom method or rejects a call. Undefined leaves the call to the standard method. */
+  /** Handles a custom method or rejects a call. If it returns undefined, the standard method handles the call. */
   handle?(cloud: Cloud, request: Request): Reply | undefined;
-  /** Adds the server's defaults and output fields to a resource before it is stored, and creates its dependents. */
+  /**
+   * Adds Google's default values and output-only fields to a resource before it is stored. It also creates any
+   * resources that depend on it.
+   */
   complete?(cloud: Cloud, resource: JsonObject, request: Request): JsonObject;
 }>;
 

@@ -36,7 +36,10 @@ type Environment = Readonly<Record<string, string>>;
 const all = (names: string, value: string): Environment =>
   Object.fromEntries(names.split(' ').map((name) => [name, value]));
 
-/** `home` is an empty folder for the tools' settings. */
+/**
+ * Returns the environment variables for fake APIs that listen on `port`. `home` is an empty folder for the settings of
+ * gcloud and Terraform.
+ */
 export async function createEnvironment(port: number, home: string): Promise<Environment> {
   const address = `127.0.0.1:${port}`;
   return {
@@ -50,12 +53,14 @@ export async function createEnvironment(port: number, home: string): Promise<Env
 }
 
 async function forGcloud(port: number, home: string): Promise<Environment> {
-  // Some commands probe the metadata server despite check_gce_metadata, unless this cached result is still fresh.
+  // Cache a "not on Compute Engine" result, dated tomorrow so that it stays fresh. Without it, some gcloud commands
+  // probe the metadata server even though check_gce_metadata is off.
   const tomorrow = new Date(Date.now() + 86_400_000);
   await writeFile(join(home, 'gce'), 'False');
   await utimes(join(home, 'gce'), tomorrow, tomorrow);
   return {
-    // gcloud ignores the path of some endpoints, so the API is in the host name. The proxy resolves it.
+    // Put the API's name in the host name, because gcloud ignores the path of some endpoints. The HTTP proxy resolves
+    // these host names.
     ...Object.fromEntries(
       Object.keys(APIS).map((api) => [
         `CLOUDSDK_API_ENDPOINT_OVERRIDES_${api.toUpperCase()}`,
@@ -87,7 +92,7 @@ async function forTerraform(address: string, home: string): Promise<Environment>
     GOOGLE_OAUTH_ACCESS_TOKEN: 'made-up-token',
     TF_CLI_CONFIG_FILE: settings,
     CHECKPOINT_DISABLE: '1',
-    // Runs are short, so less frequent garbage collection saves CPU time at little cost in memory.
+    // Terraform runs are short, so making Go collect garbage less often saves CPU time and costs little memory.
     GOGC: '800',
     GOMEMLIMIT: '600MiB',
   };
