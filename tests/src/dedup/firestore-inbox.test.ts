@@ -120,7 +120,7 @@ async function bank(
     transaction.set(account, { balance: balance(await transaction.get(account)) + 10 });
     return options.handler === undefined ? ack() : options.handler(message, context);
   };
-  // This clock's timers may fire slightly early, which the lease expiry tolerates.
+  // Uses the wall time as the monotonic time. Timers may then fire slightly early, which does not affect lease expiry.
   const clock = { ...time, monotonic: time.now };
   /** Uses a long call timeout, because a busy machine can delay a healthy store's response. */
   const storeWith = (own: FirestoreInboxOptions = {}) =>
@@ -159,7 +159,7 @@ test("publishing an inbox handler's messages costs one extra commit, and one ext
   assert.equal(said(await deliver()), 'handled');
   assert.deepEqual([calls, publisher.published.length], [{ batchGetDocuments: 1, commit: 3 }, 2]);
   assert.equal(said(await deliver()), 'duplicate');
-  // Only the first duplicate of a process also checks for unmigrated rows.
+  // The second query checks for rows in the old storage format. It runs only for the first duplicate in each process.
   assert.deepEqual(calls, { batchGetDocuments: 2, commit: 4, runQuery: 2 });
   assert.equal(said(await deliver()), 'duplicate');
   assert.deepEqual(calls, { batchGetDocuments: 3, commit: 5, runQuery: 3 });
@@ -222,7 +222,8 @@ test('if every commit is aborted, nothing is written and the next delivery can c
 });
 
 test("B47: the lease is renewed while a slow handler's transaction is open", async (t) => {
-  // Counts batch writes too. Writes in the same event loop turn, such as after a stall, are sent as a batch.
+  // Counts batch writes too, because the store batches writes that happen in the same event loop turn, such as after a
+  // stall.
   const commits = (): number => (calls['commit'] ?? 0) + (calls['batchWrite'] ?? 0);
   const { deliver, read, calls, runs } = await bank(t, {
     inbox: { lease: '1s' },

@@ -13,7 +13,10 @@ process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
 type Rule = Pick<FaultRule, 'method' | 'action'>;
 
-/** Starts a Firestore server. `calls` returns the request count per method since its previous call. */
+/**
+ * Starts a Firestore emulator. The returned `calls` function counts the requests of each method since `calls` was last
+ * called.
+ */
 async function bed(t: TestContext) {
   const faults = createFaults();
   const server = await startFirestore({ clock: systemClock(), faults });

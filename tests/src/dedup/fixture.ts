@@ -8,7 +8,8 @@ type Method = 'create' | 'read' | 'update' | 'remove';
 export type Call = Readonly<{ method: Method; detail: string; key: string; number: number }>;
 
 /**
- * `plan` chooses the fault for each call. `calls` lists the calls as `create claim`, `update done`, `read` and so on.
+ * Wraps a claim store with injected network faults. `plan` chooses the fault for each call. The returned `calls` array
+ * logs each call, such as `create claim`, `update done` or `read`.
  */
 export function faultyDocuments(
   inner: ClaimDocuments,

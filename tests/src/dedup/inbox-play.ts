@@ -1,7 +1,7 @@
 /**
- * Runs one schedule against the inbox in virtual time and returns the violations. Three processes share one store.
- * Their requests can be lost, delayed or repeated, and they can be paused or killed at any await. Messages are
- * redelivered until they are acked. The faults stop after a while, and all work must then finish.
+ * Runs one simulation of the inbox in virtual time and returns the violated guarantees. Three processes share one
+ * store. Their requests can be lost, delayed or repeated, and the processes can be paused or killed at any await.
+ * Messages are redelivered until they are acked. The faults stop after a while, and all work must then finish.
  */
 import { type Clock, sleep } from '#shared/core/clock.ts';
 import { PermanentError, storeUnavailable } from '#shared/core/errors.ts';
@@ -55,7 +55,7 @@ export async function playInbox(
     ...faultyDocuments(memory, clock, fault),
   };
 
-  /** For each key, the runs whose messages were published. */
+  /** For each dedupId, the numbers of the handler runs whose outgoing messages were published. */
   const left = new Map<string, Set<string>>();
   const publisher: Publisher = {
     async publish({ data, attributes }) {
@@ -68,7 +68,10 @@ export async function playInbox(
   };
 
   let started = 0;
-  /** Returns the committed runs of a key. Each run writes its own record without reading it first. */
+  /**
+   * Returns the numbers of the handler runs that committed for a dedupId. Each run writes its own record, without
+   * reading it first.
+   */
   const committed = (key: string): string[] =>
     Array.from({ length: started }, (_, index) => String(index + 1)).filter((run) =>
       memory.peek(`${key}/${run}`),
@@ -152,7 +155,9 @@ export async function playInbox(
   return broken;
 }
 
-/** Removes repeats from a fault. A client never sends a commit twice, so the caller gets an unknown outcome instead. */
+/**
+ * Replaces a fault that duplicates a request with a lost reply or a delay, because a client never sends a commit twice.
+ */
 function unrepeated(fault: NetworkFault | undefined): NetworkFault | undefined {
   if (fault?.kind === 'repeated') return { kind: 'reply lost' };
   return fault?.kind === 'late copy' ? { kind: 'delayed', byMs: fault.byMs } : fault;

@@ -16,7 +16,10 @@ export type InboxSchedule = Readonly<{
   }>[];
   faults: readonly (NetworkFault | undefined)[];
   pauses: readonly Readonly<{ at: number; worker: number; milliseconds: number }>[];
-  /** The process that reaches `site` for the `hit`-th time dies there. */
+  /**
+   * The planned crashes. `site` is an index into `deathSites`, and the process that reaches that point for the `hit`-th
+   * time crashes there.
+   */
   deaths: readonly Readonly<{ site: number; hit: number }>[];
 }>;
 
@@ -25,7 +28,7 @@ const fault = drawnFaults(
   [{ kind: 'refused' }, { kind: 'reply lost' }, { kind: 'repeated' }],
   'late copy',
 );
-/** Rarely reached crash sites, which get extra weight. */
+/** Crash points that a simulation rarely reaches, so they are chosen more often. */
 const RARE: readonly Site[] = [
   'after take-over',
   'after claim',

@@ -10,10 +10,15 @@ import { type Mutation, playInbox } from './inbox-play.ts';
 import { proveInbox } from './inbox-proof.ts';
 import { type InboxSchedule, schedules } from './inbox-schedule.ts';
 
-/** `npm test -- --lane deep` runs 3,000 schedules, and requires a crash at every await. */
+/**
+ * `npm test -- --lane deep` runs this many simulations. It then also requires that a process crashed at every await at
+ * least once.
+ */
 const DEEP = 3_000;
 const SCHEDULES = Number(process.env['TEST_SCHEDULES'] ?? 300);
-/** The seed is fixed, so that the counts are the same in each run. A failure prints the seed and the schedule. */
+/**
+ * The seed is fixed, so that every test run produces the same crash counts. A failure prints the seed and the schedule.
+ */
 const seed = Number(process.env['TEST_SEED'] ?? 20_260_101);
 
 test('the inbox applies each effect exactly once and loses no message in random schedules', async (t) => {
@@ -24,8 +29,8 @@ test('the inbox applies each effect exactly once and loses no message in random 
 });
 
 /**
- * Reproduces B32: commits the writes and messages under a separate record, and marks the message as done in a second
- * commit.
+ * A deliberately broken inbox that reproduces bug B32. It commits the handler's writes and messages first, and marks
+ * the message as done in a second commit.
  */
 const twoCommits: Mutation = (documents) => ({
   ...documents,
@@ -46,7 +51,10 @@ const twoCommits: Mutation = (documents) => ({
     if (done.kind === 'refused') throw new TransientError('TRANSACTION_REFUSED', 'another revision');
   },
 });
-/** Removes fencing: commits under the claim's current revision, even if another delivery has taken the claim. */
+/**
+ * A deliberately broken inbox without fencing. It commits under the claim's current revision, even if another delivery
+ * has taken the claim.
+ */
 const noFence: Mutation = (documents) => ({
   ...documents,
   transact: (attempt) =>
@@ -56,7 +64,7 @@ const noFence: Mutation = (documents) => ({
       return { held: found.kind === 'found' ? { ...held, revision: found.revision } : held, rows };
     }),
 });
-/** Acks a duplicate without checking for unpublished messages. */
+/** A deliberately broken inbox that acks a duplicate without checking for unpublished messages. */
 const noLook: Mutation = (documents) => ({
   ...documents,
   outbox: { ...documents.outbox, first: async () => undefined },

@@ -214,7 +214,7 @@ describe('a relay sweep publishes the rows that crashed deliveries left unpublis
   const LEASE_MS = 30_000;
   const { signal } = new AbortController();
 
-  /** Creates rows from processes that committed and then died before publishing. */
+  /** Creates unpublished outbox rows by simulating processes that crash between their commit and their publish. */
   const leftBehind = async (letters: Readonly<Record<string, readonly OutgoingMessage[]>>) => {
     const { clock, store, start } = world();
     for (const [id, messages] of Object.entries(letters)) {

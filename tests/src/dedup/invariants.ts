@@ -1,6 +1,6 @@
 /**
- * The simulation's invariants. They are checked at each step of the model handler, when a message is settled, and at
- * the end.
+ * The guarantees that the deduplication simulation checks. They are checked at each step of the simulated handler, when
+ * a message is settled, and at the end.
  */
 import { type Clock, sleep } from '#shared/core/clock.ts';
 import type { Context, Handler } from '#shared/core/handler.ts';
@@ -12,11 +12,11 @@ import type { Recorded } from './recorded.ts';
 import type { Run } from './schedule.ts';
 
 export type Invariant =
-  /** A message was acked, or dead-lettered as a conflict, before any run of its key completed. */
+  /** A message was acked, or dead-lettered as a conflict, before any handler run for its dedupId had completed. */
   | 'acked unworked'
   /**
-   * Two runs of one key hold a lease. Either both consider their lease valid, or one does after the store gave the
-   * claim to another delivery.
+   * Two handler runs for one key overlapped. Either both considered their lease valid, or one run still did after the
+   * store gave the claim to another delivery.
    */
   | 'two live leases'
   /** A message was never acked, or its effect never happened, even after the faults stopped. */
@@ -40,8 +40,8 @@ export type Watched = Readonly<{
 const IDLE: Run = { steps: [], ends: 'ack', isDeaf: false };
 
 /**
- * `names` are the messages' `dedupId`s. While faults are active, a handler returns its run's planned outcome. After
- * that, it acks.
+ * Creates the simulated handler and checks the invariants while it runs. `names` lists the messages' `dedupId`s. While
+ * faults are active, the handler returns the outcome planned in `runs`. After that, it acks.
  */
 export function watch(
   clock: Clock,

@@ -14,14 +14,17 @@ import { hasRedisServer, startRedis } from './redis-server.ts';
 // Without this, the clients probe for Google's metadata server and log a warning.
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
-/** The default is low because each kill starts a new process. `npm test -- --lane kills` uses 50. */
+/**
+ * The number of worker processes to kill. The default is low because each kill starts a new process. `npm test --
+ * --lane kills` uses 50.
+ */
 const KILLS = Number(process.env['TEST_KILLS'] ?? 2);
 
 type Counts = Readonly<{ lost: readonly string[]; effects: number; recoveries: number; repeats: number }>;
 
 /**
- * Checks each message's log lines against the guarantee: at least one effect, and a second effect only if that is
- * allowed.
+ * Counts lost messages, effects, recoveries and repeats in the workers' log. It asserts that an effect repeats only
+ * after a run was killed before its ack or lost its lease.
  */
 function countOutcomes({ messages, lines, killed }: KillReport): Counts {
   const byText = Map.groupBy(lines, ({ text }) => text);
@@ -40,7 +43,7 @@ function countOutcomes({ messages, lines, killed }: KillReport): Counts {
     // Runs that were killed in the handler, so that another process had to recover the message.
     const broken = runs.filter((run) => killed.has(run[0]?.worker ?? '') && run.at(-1)?.what === 'begun');
     if (broken.length > 0) recoveries += 1;
-    // An effect may be repeated if its run was killed before it was settled, or had lost its lease by then.
+    // An effect may happen again if the earlier run was killed before its ack, or had lost its lease by then.
     const unsettled = done.filter((run) => !did(run, 'settled') || did(run, 'stolen'));
     assert.ok(
       done.length <= unsettled.length + 1,
@@ -70,7 +73,7 @@ type Started = Readonly<{
   close(): Promise<void>;
 }>;
 
-/** `missing` is the reason for skipping the store on this machine. */
+/** A claim store to test. If `missing` is set, the test is skipped with that reason. */
 type Store = Readonly<{ name: string; missing?: string; start(): Promise<Started> }>;
 
 const [postgres] = postgresBinaries();

@@ -163,7 +163,8 @@ describe("the heartbeat renews a claim's lease, and aborts its signal if the lea
       return retry(new Error('failed'));
     }, [dedup(other, { clock })]);
     const first = failing(message, aContext(clock));
-    // The second delivery's first create arrives at 4 s, just after the release. Its poll at 5.75 s finds that claim.
+    // The second delivery's first claim request reaches the store late, at 4 s, just after the first delivery releases
+    // the key. When the second delivery polls at 5.75 s, it finds its own claim.
     const late: NetworkFault = { kind: 'late copy', byMs: 4_000 };
     const faulty = faultyDocuments(documents, clock, ({ number, detail }) => {
       if (number === 1) return late;

@@ -46,7 +46,7 @@ const markLast: Dedup =
     return outcome;
   };
 
-/** Writes to the current record without checking who owns it. */
+/** A deliberately broken store that writes to the current record without checking who owns it. */
 const noOwnerCheck: Dedup = (documents, { clock, guardClock, newId }) => {
   const blind: ClaimDocuments = {
     ...documents,
@@ -62,7 +62,10 @@ const noOwnerCheck: Dedup = (documents, { clock, guardClock, newId }) => {
   return dedup(documentClaims(blind, guardClock, STORE_TIMEOUT_MS), { clock, newId });
 };
 
-/** Does not wait for the renewal, which rewrites the claim without checking its state. */
+/**
+ * A deliberately broken store that renews in the background. The renewal rewrites the claim even if the message has
+ * completed meanwhile.
+ */
 const racingHeartbeat = overStore((store, documents) => ({
   ...store,
   async renew(held, nonce) {
@@ -107,7 +110,9 @@ const deafToLoss = overStore((store) => ({
   renew: async (held, nonce) => ({ kind: 'renewed', held, nonce }),
 }));
 
-/** Releases a key after a completion of unknown outcome. */
+/**
+ * A deliberately broken store that deletes the record if it cannot tell whether marking the message as done succeeded.
+ */
 const releaseOfUnknown = overStore((store, documents) => ({
   ...store,
   async complete(held) {

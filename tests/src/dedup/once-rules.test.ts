@@ -87,7 +87,8 @@ describe('dedup keeps its guarantees when claim requests are delayed or their re
       },
     );
     const outcome = await clock.until(deliver(aMessage('1'), aContext(clock)));
-    // The first renewal was sent at 10 s. The renewal that found it was sent at 23 s.
+    // The lease ends 30 s after the renewal that was sent at 10 s, although the worker learned only at 23 s that this
+    // renewal had succeeded.
     assert.equal(abortedAt, 40_000);
     assert.equal(codeIn(outcome), 'LEASE_LOST');
   });
@@ -222,7 +223,7 @@ describe('dedup keeps its guarantees when claim requests are delayed or their re
     });
     const first = holder.deliver(aMessage('1'), aContext(clock));
     const slow: NetworkFault = { kind: 'none', beforeMs: 1_000 };
-    // Polls at 250 ms, 750 ms and 1,750 ms; the wait ends at 2 s.
+    // This delivery polls the store at 250 ms, 750 ms and 1,750 ms. Its wait budget ends at 2 s, during the last poll.
     const { deliver } = start(done, {
       waitBudget: '2s',
       plan: ({ method }) => (method === 'create' && clock.monotonic() > 1_500 ? slow : undefined),

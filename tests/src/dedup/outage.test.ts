@@ -14,7 +14,10 @@ process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
 type Policy = 'retry' | 'process';
 
-/** Kills a real Redis process. It has no persistence, so completed records are lost too. */
+/**
+ * Provides an outage that kills a real Redis process. Redis has no persistence here, so the records of completed
+ * messages are lost too.
+ */
 async function withRedis(run: (outage: Outage) => Promise<void>): Promise<void> {
   const port = await freePort();
   let server = await startRedis(port);
@@ -46,7 +49,7 @@ async function withFirestore(run: (outage: Outage) => Promise<void>): Promise<vo
       async takeDown() {
         await faults.restart('firestore', { state: 'kept', downMs: DOWN_MS });
         up = pause(DOWN_MS);
-        // Also fails every call, because on a busy machine the port reopens before the test ends the outage.
+        // Also fails every call, because on a busy machine the port may reopen before the test ends the outage.
         const action = { type: 'fail', code: 'UNAVAILABLE' };
         faults.set({ rules: [{ service: 'firestore', method: '*', action }] });
       },
@@ -58,7 +61,10 @@ async function withFirestore(run: (outage: Outage) => Promise<void>): Promise<vo
   }
 }
 
-/** How long the port stays closed. On an idle machine, this is longer than the load test's outage. */
+/**
+ * How long Firestore's port stays closed. On an idle machine, this is longer than the outage that `loadThroughOutage`
+ * waits for.
+ */
 const DOWN_MS = 2_000;
 
 function check(policy: Policy, result: LoadResult, keepsRecords: boolean): void {

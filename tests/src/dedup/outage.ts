@@ -29,7 +29,10 @@ export type LoadResult = Readonly<{
   ackedUnworked: number;
   /** The number of runs that started during the outage, with and without `possibleDuplicate`. */
   whileDown: Readonly<{ marked: number; unmarked: number }>;
-  /** The number of `possibleDuplicate` runs, and of timed-out claims, before the outage. */
+  /**
+   * `markedBefore` counts the runs with `possibleDuplicate` before the outage. `unansweredBefore` counts the claims
+   * that timed out before the outage.
+   */
   markedBefore: number;
   unansweredBefore: number;
   /** The number of messages acked during the outage. */
@@ -102,7 +105,7 @@ export async function loadThroughOutage(
   };
 
   const ids: string[] = [];
-  /** Creates new messages at least until the outage has ended. */
+  /** Returns the ID of a new message. Returns undefined after the outage has ended and enough messages were sent. */
   const publish = (): string | undefined => {
     if (state === 'after' && ids.length >= LEAST) return undefined;
     ids.push(`message-${ids.length}`);
@@ -115,14 +118,15 @@ export async function loadThroughOutage(
     for (let turn = 0; turn < 2_000 && acked.size < BEFORE; turn += 1) await pause(5);
     state = 'going';
     await takeDown();
-    // Waits until runs with an earlier claim have started and pending responses have been read.
+    // Before the outage counts as started, lets deliveries that already have a claim start their handlers, and lets the
+    // client read pending responses.
     await pause(100);
     for (let turn = 0; turn < TURNS; turn += 1) await new Promise((resolve) => setImmediate(resolve));
     state = 'down';
-    // Adds workers, because the first workers may all be stuck completing their claims.
+    // Adds workers, because the existing workers may all be stuck trying to mark their messages as done.
     const more = Array.from({ length: AT_ONCE }, work);
     await pause(DOWN_MS);
-    // Waits for at least one delivery, because a process that got no CPU time may have finished none.
+    // Waits until at least one delivery has finished during the outage. On a busy machine, none may have finished yet.
     for (let turn = 0; turn < 2_000 && answeredWhileDown === 0; turn += 1) await pause(5);
     state = 'after';
     await bringUp();
@@ -134,7 +138,7 @@ export async function loadThroughOutage(
 
   const kindOf = async (id: string): Promise<string> => {
     let outcome = await deliverOnce(id);
-    // On a busy machine, a claim sent during the outage may arrive even later.
+    // Retries while the key is claimed, because on a busy machine a claim request from the outage can arrive very late.
     for (let attempt = 0; attempt < TRIES && outcome.kind === 'retry'; attempt += 1) {
       await pause(LEASE_MS / 20);
       outcome = await deliverOnce(id);
@@ -147,8 +151,8 @@ export async function loadThroughOutage(
       kinds.push(...(await Promise.all(ids.slice(first, first + AT_ONCE).map(kindOf))));
     return kinds;
   };
-  // A claim sent during the outage may have arrived after it. No delivery holds that claim, so this waits for it to
-  // expire.
+  // Waits for orphaned claims to expire. A claim request sent during the outage may have reached the store afterwards,
+  // and no delivery holds that claim.
   await pause(LEASE_MS + 200);
   const again = await redeliver();
   return {

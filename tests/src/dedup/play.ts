@@ -40,13 +40,16 @@ export type Kind<Records extends object> = Readonly<{
   through(call: Process['call'], records: Records, site: (call: Call) => string): Records;
 }>;
 
-/** `guardClock` is used for the timeouts of store calls. */
+/** The dependencies of one process's middleware. `guardClock` is the clock for the timeouts of store calls. */
 type Parts = Readonly<{ clock: Clock; guardClock: Clock; newId: () => string }>;
 
 export const asBuilt: Dedup = (documents, { clock, guardClock, newId }) =>
   dedup(documentClaims(documents, guardClock, STORE_TIMEOUT_MS), { clock, newId });
 
-/** The places where a process can be killed. Each death is reported as `when site`. */
+/**
+ * `places` lists the points in the source at which the simulation can kill a process. `died` is called for each kill,
+ * with a label of the form `before file.ts:line` or `after file.ts:line`.
+ */
 export type Deaths = Readonly<{ places: readonly Place[]; died(place: string): void }>;
 
 export const STORE_TIMEOUT_MS = 5_000;
@@ -56,7 +59,7 @@ const BACK_OFF_MS = 10_000;
 const REDRIVE_MS = 5_000;
 const FAULTS_END_MS = 300_000;
 const ATTEMPTS = 200;
-/** Longer than all attempts take together. */
+/** The time limit of a simulation. It is longer than all delivery attempts of a message take together. */
 const LIMIT_MS = (ACK_DEADLINE_MS + BACK_OFF_MS + REDRIVE_MS) * ATTEMPTS;
 
 const documentsKind: Kind<ClaimDocuments> = {
@@ -109,7 +112,10 @@ export async function playOver<Records extends object>(
     return place === undefined ? [] : [{ ...place, place: `${place.when} ${place.site}`, hit }];
   });
   const due = plannedDeaths(planned, died);
-  /** Looks up the call's source location only if a death is still planned there, because the lookup is slow. */
+  /**
+   * Returns the call's source location if a crash is still planned for this kind of call. Otherwise it returns the
+   * call's name, because reading the stack trace is slow.
+   */
   const siteIfDue = (call: Call): string => {
     if (!hasFaults()) return call;
     const open = due.open();
@@ -159,7 +165,8 @@ export async function playOver<Records extends object>(
       ]);
       const isConflict = outcome.kind === 'deadLetter' && codeOf(outcome.error) === 'DEDUP_CONFLICT';
       if (outcome.kind === 'ack' || isConflict) return watched.settled(message, outcome);
-      // An operator inspects a dead letter and sends it again.
+      // Waits before the next delivery. For a dead letter, this simulates an operator who inspects it and sends it
+      // again.
       await sleep(clock, outcome.kind === 'deadLetter' ? REDRIVE_MS : BACK_OFF_MS);
     }
     watched.settled(message, undefined);

@@ -61,7 +61,8 @@ export async function claimsUnderTest(
   return {
     // Uses a long timeout for busy machines, because this suite does not test timeouts.
     store: database.open({ callTimeout: '2m' }),
-    // Waits in real time. The suite measures how long its calls take, and aging the rows would distort that.
+    // Waits in real time instead of moving the rows' expiry times, because the contract suite measures how long its
+    // calls take.
     pass: (milliseconds) => pause(milliseconds),
     plantUnrecognised: [
       {

@@ -392,7 +392,7 @@ for (const level of ['repeatable read', 'serializable']) {
     const pool = poolOf({ ...server.config, options });
     const winner = await own.pool.connect();
     t.after(() => winner.release(true));
-    // The store holds a connection until its clock advances.
+    // The store holds a connection until this clock advances, so the cleanup must advance it before the pool can end.
     const clock = virtualClock();
     t.after(() => Promise.all([clock.advance(2_000), pool.end()]));
     const first = request();

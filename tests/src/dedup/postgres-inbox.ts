@@ -27,7 +27,10 @@ export type OpenInbox = InboxUnderTest<PostgresTransaction> &
     storeWith(options: Partial<PostgresInboxOptions>, pool?: pg.Pool): PostgresInbox;
   }>;
 
-/** `close` stops the server. To test a different pool than the one for `config`, pass it to `storeWith`. */
+/**
+ * Creates the inbox and account tables in the database at `config`. `close` must stop the server. To test with another
+ * pool, pass that pool to `storeWith`.
+ */
 export async function openInbox(config: pg.PoolConfig, close: () => Promise<void>): Promise<OpenInbox> {
   const pool = poolOf(config);
   const end = async (): Promise<void> => {

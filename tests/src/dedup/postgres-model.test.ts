@@ -1,6 +1,6 @@
 /**
- * Checks that the Postgres statements and their in-memory model return the same results, and that removing any rule
- * from the model changes them.
+ * Checks that the claim statements return the same results in Postgres and in their in-memory model. It also checks
+ * that the results differ if any rule is removed from the model.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -18,8 +18,8 @@ const DAY_MS = 86_400_000;
 const PATIENT = { callTimeout: '2m' } as const;
 
 /**
- * Creates a store whose first cleanup runs on its 500th claim. A cleanup on a random claim could interfere with the
- * test.
+ * Creates a store that first deletes expired rows on its 500th claim. Normally the first cleanup runs on a random
+ * claim, which could interfere with a test.
  */
 function tidyingLate<Store>(make: () => Store): Store {
   const random = mock.method(Math, 'random', () => 1);
@@ -96,7 +96,8 @@ if (binaries === undefined) {
           assert.deepEqual([token, seen?.state], [undefined, key === done.key ? 'done' : 'claimed']);
         }
         assert.equal(statements, 2);
-        // https://www.postgresql.org/docs/current/functions-info.html: null, if the transaction has written nothing.
+        // `pg_current_xact_id_if_assigned()` is null if the transaction has written nothing. See
+        // https://www.postgresql.org/docs/current/functions-info.html.
         const [written] = await query('select pg_current_xact_id_if_assigned() as id');
         assert.equal(written?.['id'], null);
         await rows.take(request());
@@ -115,7 +116,7 @@ if (binaries === undefined) {
           );
           return [Number(counts?.['all']), Number(counts?.['hot'])];
         };
-        // The counts also include this connection's earlier transactions.
+        // Reads the initial update counts, because they include this connection's earlier transactions.
         const [all = 0, hot = 0] = await updates();
         for (const last of ['finish', 'free'] as const) {
           const asked = request();

@@ -77,7 +77,7 @@ function work(task: WorkerTask, store: ClaimStore): void {
     await pause(50 + Math.random() * 250);
     signal.throwIfAborted();
     note(run, text, 'effect');
-    // Widens the window in which the effect is written but the completion is not.
+    // Waits after the effect, so that a kill is more likely to happen before the message is marked as done.
     await pause(Math.random() * 20);
     return ack();
   };
@@ -122,7 +122,7 @@ async function storeOf({ store }: WorkerTask): Promise<ClaimStore> {
 process.once('disconnect', () => process.exit());
 const task = JSON.parse(process.argv[2] ?? '') as WorkerTask;
 const store = await storeOf(task);
-// Writes the compile cache for later processes: a killed process would not write it.
+// Writes Node's compile cache now, so that later workers can use it. A process that is killed cannot write it at exit.
 flushCompileCache();
 process.once('message', () => {
   work(task, store);

@@ -26,8 +26,8 @@ export type KillReport = Readonly<{
 }>;
 
 /**
- * Speeds up ack deadlines, so that a killed process's messages are redelivered soon. The client's initial 10 s deadline
- * becomes 2.5 s, slightly more than the lease.
+ * The factor by which the emulator's clock runs fast, so that a killed process's messages are redelivered soon. The
+ * client's initial 10 s ack deadline becomes 2.5 s, slightly more than the lease.
  */
 const SPEED = 4;
 const WORKERS = 2;
@@ -46,7 +46,10 @@ export type KillPlan = Readonly<{
   halfway?: (() => Promise<void>) | undefined;
 }>;
 
-/** Uses only the loopback interface, and stops every process that it started. */
+/**
+ * Runs workers against a local Pub/Sub emulator and kills them `kills` times. It uses only the loopback interface, and
+ * stops every process that it started.
+ */
 export async function killWorkers(
   store: WorkerTask['store'],
   { kills, compiled, halfway }: KillPlan,
@@ -71,7 +74,7 @@ export async function killWorkers(
       });
       children.add(child);
       const ready = heard(child).then(() => ({ child, name, begun: Promise.resolve() }));
-      // A spare may be ended before the test waits for it.
+      // Avoids an unhandled rejection if the test stops this spare process without ever using it.
       ready.catch(() => {});
       spares.push(ready);
     };

@@ -1,6 +1,6 @@
 /**
  * Records a store's actual state, on the store's clock: which owner has the live claim on a key, and whether the key
- * was ever completed. The invariants compare each run's view with this record.
+ * was ever completed. The invariant checks compare this state with each handler's belief that it holds the lease.
  */
 import type { Clock } from '#shared/core/clock.ts';
 import type { ClaimDocuments, ClaimWrite, WriteResult } from '#shared/dedup/document-claims.ts';
@@ -15,7 +15,10 @@ export type Recorded = Readonly<{
 
 type Claim = { owner: string; sinceMs: number; leaseMs: number };
 
-/** Wrap fault injection around this store, so that it records only the requests that arrive. */
+/**
+ * Wraps a claim store to record its state. Apply fault injection outside this wrapper, so that it records only the
+ * requests that reach the store.
+ */
 export function recorded(
   inner: ClaimDocuments,
   clock: Clock,

@@ -27,7 +27,7 @@ function connectQuickly(t: TestContext, port: number): ClaimStore {
   return connection.claims('test:');
 }
 
-/** Thirty keys reach every node of a cluster. */
+/** Returns whether the store can claim 30 new keys, which are enough to reach every node of a cluster. */
 async function canClaim(store: ClaimStore): Promise<boolean> {
   const claims = await Promise.allSettled(Array.from({ length: 30 }, () => store.claim(request())));
   return claims.every(({ status }) => status === 'fulfilled');

@@ -19,7 +19,10 @@ const hashed = (fields: Parameters<typeof request>[0] = {}) => {
   return request({ ...asked, key: hashOf(asked.key), fingerprint: hashOf(asked.fingerprint) });
 };
 
-/** Hashes `text` unless it is already a hash, as the values in a returned claim are. */
+/**
+ * Hashes `text` unless it is already a hash. The key and fingerprint of a claim that the store returned are already
+ * hashes.
+ */
 const hashOnce = (text: string): string => (/^[\w-]{43}$/.test(text) ? text : hashOf(text));
 
 /**
@@ -178,7 +181,7 @@ if (!hasRedisServer()) {
       withStore(async (redis, store) => {
         await store.claim(hashed());
         let refused = 0;
-        // Simulates the response of a cluster behind a proxy.
+        // Simulates a Redis cluster behind a proxy, which rejects a script with several keys with a CROSSSLOT error.
         const proxied = new Proxy(redis, {
           get(target, name) {
             if (name !== 'evalsha') return Reflect.get(target, name, target) as unknown;

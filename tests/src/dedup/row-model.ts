@@ -1,9 +1,10 @@
 /**
- * An in-memory model of the statements in `postgres-rows.ts`. The simulation runs on it, and a test compares its
- * results with a real Postgres. One rule can be removed to create a bug that both must detect.
+ * An in-memory model of the SQL statements in `postgres-rows.ts`. The simulation runs on this model, and a test
+ * compares the model's results with a real Postgres. You can remove one rule to create a bug that both the simulation
+ * and the comparison must detect.
  *
- * The clock for tokens is off by up to a minute, by a different amount for each statement, as it can be after a
- * failover. Leases use `clock`.
+ * Fencing tokens come from a clock that is off by up to a minute, by a different amount for each statement, as it can
+ * be after a failover. Leases use the accurate `clock`.
  */
 import type { Clock } from '#shared/core/clock.ts';
 import type { ClaimRequest } from '#shared/dedup/claim-store.ts';

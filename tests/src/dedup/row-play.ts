@@ -1,6 +1,6 @@
 /**
- * Runs the deduplication schedules on the model of the Postgres statements instead of in-memory documents. The
- * schedules must detect each rule that is removed from the model.
+ * Runs the deduplication simulation on the in-memory model of the Postgres claim statements. If a rule is removed from
+ * the model, the simulation must detect the resulting bug.
  */
 import type { Clock } from '#shared/core/clock.ts';
 import { storeUnavailable } from '#shared/core/errors.ts';
@@ -14,7 +14,10 @@ import type { Recorded } from './recorded.ts';
 import { modelRows, type Rule } from './row-model.ts';
 import type { Schedule } from './schedule.ts';
 
-/** The rule to remove from the model, if any, and the middleware that a process builds on the model. */
+/**
+ * A variant to simulate. `without` is the rule to remove from the Postgres model, if any. `way` builds a process's
+ * deduplication middleware.
+ */
 export type RowWay = Readonly<{ without?: Rule; way: Way<ClaimRows> }>;
 
 const dedupOverRows: Way<ClaimRows> = (rows, { clock, guardClock, newId }) =>

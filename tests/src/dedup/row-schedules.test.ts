@@ -6,10 +6,15 @@ import { playRows, rowMutants, rowsAsBuilt } from './row-play.ts';
 import { proveRows, rowPlaces } from './row-proof.ts';
 import { schedules } from './schedule.ts';
 
-/** `npm test -- --lane deep` runs 3,000 schedules, and requires a crash at every await. */
+/**
+ * `npm test -- --lane deep` runs this many simulations. It then also requires that a process crashed at every await at
+ * least once.
+ */
 const DEEP = 3_000;
 const SCHEDULES = Number(process.env['TEST_SCHEDULES'] ?? 300);
-/** The seed is fixed, so that the counts are the same in each run. A failure prints the seed and the schedule. */
+/**
+ * The seed is fixed, so that every test run produces the same crash counts. A failure prints the seed and the schedule.
+ */
 const SEED = Number(process.env['TEST_SEED'] ?? 20_260_101);
 
 test(`the row-based store keeps every invariant in ${SCHEDULES} random schedules with crashes`, async (t) => {

@@ -30,7 +30,10 @@ export const steps = fc.array(step, { minLength: 20, maxLength: 40 });
 
 export type Side = Readonly<{ rows: ClaimRows; pass(milliseconds: number): Promise<unknown> }>;
 
-/** Returns one side's result for each step. A token is compared only with earlier tokens of the same side. */
+/**
+ * Runs the steps on Postgres or on the model, and returns each result as text. Fencing tokens differ between the two,
+ * so a result shows only whether its token increased.
+ */
 export async function answersOf(
   { rows, pass }: Side,
   name: string,
@@ -93,7 +96,7 @@ function shownTaking({ token, seen }: TakeResult, last: bigint): string {
     token === undefined ? 'refused' : BigInt(token) > last ? 'taken' : 'taken with a token of before';
   if (seen === undefined) return taken;
   const { state, owner, fingerprint, messageId, leftMs } = seen;
-  // The remaining time of a free row is meaningless.
+  // Omits the remaining time of a released row, because it has no meaning.
   const hours = state === 'free' ? '' : ` for ${Math.ceil(leftMs / HOUR_MS)} h`;
   return `${taken}, seen ${state}${hours} of ${owner} ${fingerprint} ${messageId}`;
 }

@@ -22,8 +22,8 @@ export type Schedule = Readonly<{
   outages: readonly Readonly<{ at: number; milliseconds: number }>[];
   pauses: readonly Readonly<{ at: number; worker: number; milliseconds: number | 'for ever' }>[];
   /**
-   * The process that reaches the await for the `hit`-th time dies there. `site` is an index, modulo the count, into the
-   * awaits whose names contain `among`.
+   * The planned crashes. Each selects one of the awaits whose names contain `among`, by the index `site` modulo their
+   * number. The process that reaches that await for the `hit`-th time crashes there.
    */
   crashes: readonly Readonly<{ site: number; hit: number; among: string }>[];
 }>;
@@ -64,7 +64,10 @@ const anything: fc.Arbitrary<Schedule> = fc.record({
   crashes: fc.array(crash(''), { minLength: 1, maxLength: 3 }),
 });
 
-/** Builds a schedule with one key and one kind of fault, for cases that `anything` rarely generates. */
+/**
+ * Builds a generator for one specific scenario, with one key and one kind of fault. The general generator `anything`
+ * rarely produces these scenarios.
+ */
 const story = (parts: {
   at: fc.Arbitrary<number[]>;
   runs: fc.Arbitrary<Run>[];
@@ -93,7 +96,8 @@ const givenBack = story({
 });
 
 /**
- * A process is paused past its lease. It then settles its claim while another process runs and more deliveries arrive.
+ * A process is paused until its lease has expired. It then completes or releases its claim, while another process runs
+ * the handler and more deliveries arrive.
  */
 const overtaken = story({
   at: fc.tuple(
@@ -111,8 +115,8 @@ const overtaken = story({
 });
 
 /**
- * The second call, a renewal, is applied but its reply is lost. Then either the handler ends or the next renewal
- * detects it.
+ * A lease renewal is stored, but its reply is lost. Then either the handler ends, or the next renewal discovers that
+ * the first renewal succeeded.
  */
 const lostRenewal = (least: number, most: number, how: Run['ends'], among: string): fc.Arbitrary<Schedule> =>
   story({
@@ -127,7 +131,7 @@ const lostRenewal = (least: number, most: number, how: Run['ends'], among: strin
     crash: crash(among),
   });
 
-/** The completion does not arrive, or its reply is lost. */
+/** The request that marks the message as done does not reach the store, or its reply is lost. */
 const lostCompletion = story({
   at: fc.tuple(fc.constant(0), fc.nat(20_000)),
   runs: [run(0, 9_000, 'ack', false)],
@@ -135,7 +139,10 @@ const lostCompletion = story({
   crash: crash(' complete: sleep'),
 });
 
-/** There are more deliveries than processes, so the deliveries share polls. */
+/**
+ * There are more deliveries of one message than processes. Deliveries that wait in the same process then share one loop
+ * that polls the store for the claim.
+ */
 const crowd = story({
   at: fc.array(fc.nat(8_000), { minLength: 6, maxLength: 8 }),
   runs: [run(5_000, 20_000, 'ack', false), run(0, 8_000, 'retry', false)],
