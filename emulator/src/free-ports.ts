@@ -12,8 +12,8 @@ import { createServer } from 'node:net';
 const FIRST_PORT = 20_000;
 const PORT_COUNT = 12_000;
 /**
- * Each reservation uses a file descriptor, so the oldest are released. By then their servers are listening or have
- * exited.
+ * The maximum number of ports that stay reserved, because each reservation uses a file descriptor. Beyond it, the
+ * oldest reservation is released. By then, that port's server is listening or has exited.
  */
 const MAX_RESERVATIONS = 256;
 

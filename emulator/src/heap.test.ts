@@ -67,6 +67,7 @@ test('adding and removing an item in a heap of 100,000 takes a logarithmic numbe
     heap.remove(first);
     heap.add(counted(next(1e9), 100_000 + index));
   }
-  // There are 17 levels. Each takes two comparisons going down and one going up, with up to four reads per comparison.
+  // The heap has 17 levels. Per level, a removal makes two comparisons and an insertion makes one. Each comparison
+  // reads `dueMs` up to four times.
   assert.ok(reads / 1000 < 17 * 12, `${reads / 1000} reads per item`);
 });

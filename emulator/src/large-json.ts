@@ -7,9 +7,15 @@ import { isObject } from './edge/proto-json.ts';
 import { checkJsonDepth, MAX_DOCUMENT_DEPTH } from './input/index.js';
 import type { Steps } from './steps.ts';
 
-/** The target length of a chunk. It takes about a millisecond to build, and much longer while V8 marks a large heap. */
+/**
+ * The target length of an output chunk. Building a chunk takes about a millisecond, or much longer while the garbage
+ * collector is marking a large heap.
+ */
 const CHUNK_LENGTH = 32 * 1024;
-/** A chunk also ends after this many tokens, because tokens can be empty. */
+/**
+ * The maximum number of tokens per chunk. The length limit is not enough, because skipped list items produce empty
+ * tokens.
+ */
 const MAX_TOKENS_PER_CHUNK = 2_000;
 /** Values up to this many bytes are parsed with a single JSON.parse call. */
 const MAX_DIRECT_PARSE_BYTES = 64 * 1024;

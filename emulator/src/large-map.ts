@@ -1,6 +1,7 @@
 /**
- * A Map for millions of entries. V8 copies a whole Map or Set when it doubles, which stalls the servers for hundreds of
- * milliseconds at that size. This map adds another Map as a segment instead, and a lookup checks each segment in turn.
+ * A Map for millions of entries. When a Map or Set outgrows its capacity, V8 copies all its entries, which stalls the
+ * servers for hundreds of milliseconds at that size. This map stores its entries in several smaller Maps, called
+ * segments, and a lookup checks each segment in turn.
  */
 
 /** Like Map, it iterates in insertion order, and an iterator reflects changes made during iteration. */
@@ -18,8 +19,8 @@ export type LargeMap<Key, Value> = Readonly<{
 }>;
 
 /**
- * A power of two, like V8's table sizes. The last doubling copies half this many entries, and a million entries need
- * eight segments.
+ * The maximum number of entries per segment. It is a power of two, like V8's hash table sizes. V8 then copies at most
+ * half this many entries when a segment grows, and a million entries need eight segments.
  */
 const SEGMENT_SIZE = 2 ** 17;
 

@@ -38,7 +38,10 @@ export type MovableClock = Clock &
 
 type Timer = HeapItem & { readonly callback: () => void };
 
-/** `waitUntilSettled` must resolve when no work is in flight that the next timer could overtake. */
+/**
+ * Creates the clock. While it is moved forward, it awaits `waitUntilSettled` before it fires the next timer. That
+ * function must resolve once all work that should precede the timer has finished.
+ */
 export function movableClock(
   waitUntilSettled: () => Promise<void>,
   realClock: Clock = systemClock(),
@@ -46,7 +49,8 @@ export function movableClock(
   const timers = createHeap<Timer>();
   let nextSequence = 0;
   /**
-   * The offset from the real clock while running. It is undefined while stopped, and `stoppedAtMs` then holds the time.
+   * The difference between this clock and the real clock, in milliseconds. It is undefined while this clock is stopped,
+   * and `stoppedAtMs` then holds the time.
    */
   let offset: number | undefined = 0;
   let stoppedAtMs = 0;
@@ -54,7 +58,10 @@ export function movableClock(
   let moveQueue: Promise<unknown> = Promise.resolve();
   let currentMove: Move | undefined;
   let shouldStayFrozen = false;
-  /** Counts successful `startAt` calls. A move fails if this count has changed since the move was requested. */
+  /**
+   * The number of successful `startAt` calls. A pending `advance` or `runUntilIdle` call is rejected if this number
+   * changes.
+   */
   let startCount = 0;
 
   const now = (): number => (offset === undefined ? stoppedAtMs : realClock.now() + offset);
@@ -92,8 +99,8 @@ export function movableClock(
   }
 
   /**
-   * Queues a move. Moves run one at a time with real time paused, and the clock then returns to its running or frozen
-   * mode.
+   * Queues an `advance` or `runUntilIdle` call. The calls run one at a time, with real time paused. Afterwards, the
+   * clock runs again unless it is frozen.
    */
   function queueMove(
     end: (start: number) => number,
@@ -131,7 +138,7 @@ export function movableClock(
         if (shouldAdvanceToEnd) stoppedAtMs = Math.max(stoppedAtMs, targetTimeMs);
       } finally {
         currentMove = undefined;
-        // `freeze` or `resume` may have been called during the move.
+        // Checks the flag only now, because `freeze` or `resume` may have been called while the clock was advancing.
         if (!shouldStayFrozen) resumeRealTime();
         for (const action of endCallbacks) action();
       }

@@ -27,8 +27,8 @@ import { breakCycle } from './wait-graph.ts';
 
 export type Locks<R, C> = Readonly<{
   /**
-   * Creates an owner. With `retry`, the owner shares read locks only with its predecessor, if the predecessor is still
-   * known.
+   * Creates a lock owner. Pass `retry` for a retried transaction. Its read locks are then exclusive, except that it
+   * shares them with its previous attempt, `retry.predecessor`, if that is set.
    */
   owner(
     age: number,
@@ -36,8 +36,9 @@ export type Locks<R, C> = Readonly<{
     retry?: Readonly<{ predecessor: LockOwner | undefined }>,
   ): LockOwner;
   /**
-   * Resolves with the result of `run`. Rejects with the error from `plan`, with the error passed to `release`, or with
-   * ABORTED. ABORTED means that the owner has ended, because it was a deadlock victim or it waited for LOCK_WAIT_MS.
+   * Waits for the locks, then resolves with the result of `attempt.run`. Rejects with an error from `attempt.plan`,
+   * with the error passed to `release`, or with ABORTED. ABORTED means that the owner was ended to resolve a deadlock
+   * or because it waited for LOCK_WAIT_MS.
    */
   request<T>(owner: LockOwner, attempt: LockAttempt<R, C, T>, signal?: AbortSignal): Promise<T>;
   /** Ends an owner, releases its locks and rejects its waiting requests with the error. Safe to call twice. */
@@ -49,7 +50,8 @@ export type Locks<R, C> = Readonly<{
 }>;
 
 /**
- * A longer lock wait fails with a contention error, as in the real service. The client's own timeouts are 60 s or more.
+ * The maximum time that a request waits for a lock. It then fails with a contention error, as in the real service. The
+ * client's own timeouts are 60 s or more.
  */
 export const LOCK_WAIT_MS = 30_000;
 
@@ -72,7 +74,8 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
     request.ahead = new Set();
     try {
       rangeLockTable.block(request);
-      // Looking up a query's documents is expensive, so it only happens when the query's range is available.
+      // Running the query to find its documents is expensive, so it is skipped while a queued write blocks the query's
+      // range.
       const lockTargets = isBlocked(request) ? undefined : request.attempt.look();
       queues.move(request, lockTargets?.documents ?? []);
       queues.block(request);
@@ -122,7 +125,10 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
     retryAffectedRequests();
   }
 
-  /** Retries, in arrival order, every request that the changed or ended owners may affect, until nothing changes. */
+  /**
+   * Retries, in arrival order, the waiting requests that may have been unblocked by an owner in `changedOwners` or
+   * `endedOwners`. It repeats until both sets are empty.
+   */
   function retryAffectedRequests(): void {
     if (isRetrying) return;
     isRetrying = true;
@@ -131,7 +137,7 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
         const [changedSet, endedSet] = [new Set(changedOwners), new Set(endedOwners)];
         changedOwners.clear();
         endedOwners.clear();
-        // `waiting` is in arrival order. Requests that are still blocked are skipped, because checking them is
+        // `waitingRequests` is in arrival order. Requests that are still blocked are skipped, because checking them is
         // expensive.
         for (const request of [...waitingRequests].filter((each) => needsRetry(each, changedSet, endedSet))) {
           if (!request.settled && !attempt(request)) resolveDeadlock(request);
@@ -236,7 +242,8 @@ function needsRetry(
   let [hasHolderEnded, hasOwnerAheadEnded] = [false, false];
   for (const endedOwner of endedSet) {
     hasHolderEnded = holders.delete(endedOwner) || hasHolderEnded;
-    // If an owner ahead has ended, another owner may now be the nearest ahead in the queue.
+    // If an owner that was earlier in the queue has ended, the request must be checked again, because it may now have
+    // to wait behind a different owner.
     hasOwnerAheadEnded = ahead.delete(endedOwner) || hasOwnerAheadEnded;
   }
   if (hasOwnerAheadEnded || changedSet.has(owner) || intersects(ahead, changedSet)) return true;

@@ -22,13 +22,13 @@ export type VectorSearch = Readonly<{
   measure: DistanceMeasure;
   limit: number;
   threshold: number | undefined;
-  /** The field of each returned document that receives the distance. */
+  /** The field in which each returned document reports its distance from the query vector. */
   resultField: FieldPath | undefined;
 }>;
 
 type DistanceMeasure = keyof typeof DISTANCE_MEASURES;
 
-/** The maximum number of neighbours per query, from the documentation linked above. */
+/** The maximum number of results of a vector search (https://firebase.google.com/docs/firestore/vector-search). */
 const MAX_NEIGHBOURS = 1_000;
 
 const DISTANCE_MEASURES = {

@@ -112,8 +112,8 @@ export function parseUnaryOperator(operator: string | number, location: string):
 }
 
 /**
- * A null or NaN operand matches nothing, not even itself. Only the unary operators match these values. Nested inside
- * another value, they compare as equal.
+ * Returns false for a null or NaN operand, which matches no stored value in a field filter. Only unary operators such
+ * as IS_NULL match these values. Inside an array or a map, however, null and NaN each equal themselves.
  */
 const isMatchable = (value: Value): boolean => !isNull(value) && !isNaNValue(value);
 

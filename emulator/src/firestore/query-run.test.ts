@@ -112,7 +112,8 @@ describe('a query that uses an index reads only the matching documents and gives
           const scanned = () => found({ ...store, ordered: () => undefined });
           const [snapshot, before] = [store.snapshot(), scanned()];
           const stretches = parsed.flatMap((each) => indexRangesOf(store, each));
-          // Twice, so that documents change again at a later stage of the build.
+          // Applies the changes twice, the second time with `n` and `m` swapped, so that documents change again later
+          // in the index build.
           for (const { i, n, m } of [
             ...changes,
             ...changes.map((each) => ({ ...each, n: each.m, m: each.n })),

@@ -1,10 +1,10 @@
 /**
- * Runs a query on a view and returns the range of changes that would alter its result. A transaction locks that range
- * to prevent phantom reads.
+ * Runs a query on a view. It returns the matching documents and the range in which a write would alter the result. A
+ * transaction locks that range to prevent phantom reads.
  *
- * A query with an equality, a range or a limit reads a contiguous part of an index. The index has the equality fields
- * first, then the order fields. Each branch of `in` or `or` reads its own part. Any other query scans the collections
- * in its scope.
+ * A query with an equality filter, a range filter or a limit reads a contiguous part of an index. The index has the
+ * equality fields first, then the sort fields. Each branch of `in` or `or` reads its own part. Any other query scans
+ * the collections in its scope.
  */
 import { type Change, type Doc, fieldOf } from './doc.ts';
 import { groupPath, type View } from './documents.ts';
@@ -61,7 +61,9 @@ export function runQuery(view: View, query: Query): QueryResult {
   };
 }
 
-/** Returns the widest range that the query could cover, for use before the query has run. */
+/**
+ * Returns a range that covers every matching document, ignoring the query's limit. It is used before the query has run.
+ */
 export const rangeOf = (query: Query): QueryRange => ({
   query,
   covers: (doc) => isInScope(doc, query.scope) && entryOf(doc, query) !== undefined,
@@ -169,7 +171,8 @@ export function indexRangesOf(view: View, query: Query): readonly IndexRange[] {
   const narrowsIndexRange = ({ equal, bounds }: Omit<IndexRange, 'index'>): boolean =>
     equal.length + bounds.length > 0;
   let plans = (filter?.branches() ?? [UNCONSTRAINED]).map(planOf);
-  // If the branches need more indexes than the cache holds, every run would rebuild them all.
+  // Falls back to a single plan for the whole filter if an OR branch would read an entire index. It also does so if the
+  // branches need more indexes than the cache holds, because every run would rebuild them.
   if (
     !plans.every(narrowsIndexRange) ||
     new Set(plans.map(({ fields }) => JSON.stringify(fields))).size > MAX_INDEXES

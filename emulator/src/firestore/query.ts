@@ -43,7 +43,7 @@ export type Query = Readonly<{
   end: Cursor | undefined;
   offset: number;
   limit: number;
-  /** The vector search to run on the documents that the fields above select. */
+  /** The vector search, if any. It runs on the documents that the rest of the query selects. */
   nearest: VectorSearch | undefined;
   /** The fields to return. Undefined means all fields. */
   select: readonly FieldPath[] | undefined;
@@ -90,7 +90,10 @@ function parseOrder({ field, direction }: WireQuery['orderBy'][number]): Order {
   throw invalidArgument(`the direction ${direction} of ${formatFieldPath(path)} is not known`);
 }
 
-/** Appends the inequality fields sorted by name, then `__name__`. They use the direction of the last explicit order. */
+/**
+ * Adds Firestore's implicit sort fields after the explicit ones: the fields of inequality filters in name order, then
+ * `__name__`. They use the direction of the last explicit sort field.
+ */
 function completeOrders(explicitOrders: readonly Order[], filter: Filter | undefined): readonly Order[] {
   const sign = explicitOrders.at(-1)?.sign ?? 1;
   const explicitPaths = new Set(explicitOrders.map(({ path }) => formatFieldPath(path)));

@@ -62,7 +62,10 @@ function readDocuments(names: readonly DocumentName[]) {
   };
 }
 
-/** Returns at least one response, and adds the ID of a new transaction to the first. */
+/**
+ * Adds the ID of a newly begun transaction, if any, to the first response. An empty list is first replaced by
+ * `emptyResponse`, so there is always at least one response.
+ */
 export function withTransaction<T extends object>(
   responses: readonly T[],
   emptyResponse: object,

@@ -36,7 +36,10 @@ import { fromWire, type Microseconds } from './time.ts';
 
 type ParsedDatabase = Readonly<{ name: string; docs: readonly Doc[]; latestTime: Microseconds }>;
 
-/** A JavaScript number represents microsecond timestamps exactly until the year 2255. */
+/**
+ * The latest time that a saved state may contain. A JavaScript number represents microsecond timestamps exactly only
+ * until the year 2255.
+ */
 const MAX_TIME_MICROSECONDS: Microseconds = Number.MAX_SAFE_INTEGER;
 
 const micros: Reader<Microseconds> = (value, location) => {

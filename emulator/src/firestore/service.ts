@@ -31,8 +31,8 @@ type HandlerContext = Readonly<{ follow: AbandonedTransactionTracker; log: (line
 type Method<Request, Answer> = (request: Request, signal: AbortSignal) => Promise<Answer> | Answer;
 
 /**
- * A shared instance, because every call aborts its signal when it ends, and creating an error each time would capture a
- * stack trace.
+ * The abort reason for all calls. Every call aborts its signal when it ends, so one error is reused to avoid capturing
+ * a stack trace per call.
  */
 const CANCELLED_ERROR = new StatusError(status.CANCELLED, 'the call was cancelled');
 

@@ -12,8 +12,8 @@ const MAX_VALUE_BYTES = 1_048_487;
 
 const stringSize = (text: string): number => Buffer.byteLength(text) + 1;
 /**
- * Returns the size of a document name, given its path. Each ID counts one extra byte, represented here by its slash or
- * the end of the path.
+ * Returns the storage size of a document name, given its path. Firestore counts one extra byte per ID. The path's
+ * slashes and the one byte that `stringSize` adds account for those bytes.
  */
 export const nameSize = (path: string): number => stringSize(path) + 16;
 

@@ -1,6 +1,7 @@
 /**
- * A sorted list of index entries, stored in runs of bounded length so that a write only shifts one run. With a single
- * array, a write would shift all later entries, and draining a queue from the front would take quadratic time.
+ * A sorted list of index entries. It is split into short arrays, called runs, so that a write shifts the elements of
+ * only one run. With a single array, a write would shift all later entries, and draining a queue from the front would
+ * take quadratic time.
  */
 import { compareEntries, type Entry, firstNotBefore, type Order } from './entries.ts';
 
@@ -21,14 +22,15 @@ export type SortedEntries = Readonly<{
 }>;
 
 /**
- * A longer run is split in half. A write then moves at most 4 KiB of pointers, and inserting 100,000 entries creates at
- * most 400 runs.
+ * The maximum number of entries in one of the list's arrays (runs). A longer run is split in half. With this limit, a
+ * write moves at most 4 KiB of pointers, and inserting 100,000 entries creates at most 400 runs.
  */
 const MAX_RUN_LENGTH = 512;
 
 export function sortedEntries(orders: readonly Order[], maxRunLength = MAX_RUN_LENGTH): SortedEntries {
   const halfLength = Math.ceil(maxRunLength / 2);
-  // No run is empty. Short runs are not merged, because only insertions create runs.
+  // The sorted entries, split into non-empty arrays. Short arrays are never merged, because only insertions can
+  // increase their number.
   const runs: Entry[][] = [];
 
   const sortsBefore =

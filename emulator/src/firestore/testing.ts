@@ -40,8 +40,8 @@ export async function testBed(
   const clients: Firestore[] = [];
   const raw = new Client(server.address, credentials.createInsecure());
   const client = (projectId = 'test-project', databaseId = '(default)'): Firestore => {
-    // The client reads FIRESTORE_EMULATOR_HOST when it is created, and then needs no credentials. Detection is disabled
-    // because there is no metadata server.
+    // The client reads FIRESTORE_EMULATOR_HOST when it is created, and then needs no credentials. Its search for a
+    // Google Cloud metadata server is disabled, because the tests have none.
     process.env['FIRESTORE_EMULATOR_HOST'] = server.address;
     process.env['METADATA_SERVER_DETECTION'] = 'none';
     const firestore = new Firestore({ projectId, databaseId });

@@ -43,7 +43,8 @@ describe('transactions lock the data that they read, so concurrent clients lose 
     await until(() => bed.server.stats().openTransactions <= 1);
     const { openTransactions, heldLocks, waitingRequests } = bed.server.stats();
     await bed.close();
-    // The client never ends a read-only transaction: it expires.
+    // One transaction is still open. It is read-only, and the client leaves such transactions to expire instead of
+    // ending them.
     assert.deepEqual([openTransactions, heldLocks, waitingRequests], [1, 0, 0]);
   });
 

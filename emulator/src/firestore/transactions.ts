@@ -37,10 +37,10 @@ export type Transactions = Readonly<{
   /** Runs a call that belongs to the transaction. The transaction does not count as idle during the call. */
   during<T>(transaction: Transaction, call: () => Promise<T>): Promise<T>;
   /**
-   * Aborts the earlier transaction that this one retries, if it still holds locks. The error is retryable.
+   * If `transaction` is a retry, aborts the earlier attempt with a retryable error if that attempt still holds locks.
    *
-   * Call this just before the commit and no earlier, because the earlier transaction may still be in use. For example,
-   * if two threads run the same decorated function, the Python client marks one thread's transaction as a retry of the
+   * Call this only just before the commit, because the earlier transaction may still be in use. For example, if two
+   * threads run the same decorated function, the Python client marks one thread's transaction as a retry of the
    * other's.
    */
   supersede(transaction: Transaction): void;
@@ -97,7 +97,10 @@ export function transactions(
     return id;
   }
 
-  /** A retry keeps the age of its predecessor, so that it eventually wins conflicts. */
+  /**
+   * Returns the age (the priority in lock conflicts) stored in the ID of the transaction being retried. The retry keeps
+   * that age, so that it eventually wins conflicts.
+   */
   function inheritedAge(retriedId: Uint8Array): number | undefined {
     const id = Buffer.from(retriedId);
     if (id.length !== ID_BYTES)
@@ -146,8 +149,8 @@ export function transactions(
     Math.min(startedAt + MAX_LIFETIME_MS, calls > 0 ? Number.POSITIVE_INFINITY : usedAt + IDLE_TIMEOUT_MS);
 
   /**
-   * Sets the transaction's single expiry timer. If the transaction was used in the meantime, the timer is set again
-   * when it fires.
+   * Sets the transaction's only expiry timer. When the timer fires, it ends the transaction, or is set again if recent
+   * use has postponed the expiry.
    */
   function scheduleExpiry(entry: TransactionEntry): void {
     entry.cancel = clock.after(Math.min(expiryTimeOf(entry) - clock.now(), IDLE_TIMEOUT_MS), () => {

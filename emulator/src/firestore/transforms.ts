@@ -160,8 +160,8 @@ function addNumbers(currentValue: Value, operand: Value): Value {
 }
 
 /**
- * Returns the maximum (`sign` is 1) or minimum (`sign` is -1). A tie keeps the stored value, and NaN wins in both
- * cases.
+ * Returns the maximum (`sign` is 1) or minimum (`sign` is -1) of the two values. If they are equal, the stored value is
+ * kept. If either is NaN, the result is NaN.
  */
 function maxOrMin(currentValue: Value, operand: Value, sign: 1 | -1): Value {
   const currentNumber = numberOf(currentValue);

@@ -52,7 +52,7 @@ export type TriggerPorts = Readonly<{
   log: (line: string) => void;
 }>;
 
-/** The retry backoff of Eventarc's own subscriptions, from the page linked above. */
+/** The retry backoff of Eventarc's own subscriptions (https://cloud.google.com/eventarc/docs/retry-events). */
 const BACKOFF_MS = { min: 10_000, max: 600_000 };
 const RETRY_WINDOW_MS = 86_400_000;
 /** The timeout for an endpoint's response. It uses real time, because the endpoint runs in real time. */
@@ -115,7 +115,8 @@ export function firestoreTriggers(ports: TriggerPorts): Triggers {
     activeDeliveries.add(delivery);
     const sendEvent = (onResult: (outcome: DeliveryResult) => void) => {
       sender.send({ url: trigger.url, method: 'POST', ...event, deadlineMs: DEADLINE_MS }, onResult);
-      // A request in flight cannot be cancelled individually. Only closing the sender ends it.
+      // The returned abort function does nothing, because the sender cannot cancel a single request. Only closing the
+      // sender ends its requests.
       return () => undefined;
     };
     faultInjector.send(place, sendEvent, (result) => {

@@ -19,7 +19,10 @@ export type TtlPolicy = Readonly<{ collectionGroup: string; field: string }>;
 
 type TtlFieldsByGroup = ReadonlyMap<string, FieldPath>;
 
-/** The real service is slower: "typically within 24 hours" (https://firebase.google.com/docs/firestore/ttl). */
+/**
+ * The interval between sweeps for expired documents. The real service is slower, and deletes them "typically within 24
+ * hours" (https://firebase.google.com/docs/firestore/ttl).
+ */
 const SWEEP_INTERVAL_MS = 3_600_000;
 
 /** Throws if a name or field path is invalid, or if a collection group has more than one TTL field. */
@@ -67,8 +70,8 @@ export function expiringDatabase(
   }
 
   /**
-   * Keeps a single timer, set to the first full hour at which a document is due. An overdue document is due at the next
-   * full hour.
+   * Schedules the sweep for the first full hour at or after `dueMs`, unless an earlier sweep is already scheduled. If
+   * that hour has passed, it uses the next full hour.
    */
   function scheduleSweep(dueMs: number): void {
     const atMs =

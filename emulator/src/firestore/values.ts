@@ -29,7 +29,7 @@ export type WireValue = Value | Readonly<{ valueType?: string }> | null | undefi
 
 /** Maps and arrays may nest this deep (https://firebase.google.com/docs/firestore/quotas, 20 levels). */
 const MAX_DEPTH = 20;
-/** The maximum length of a field name in UTF-8 bytes, from the same quotas page. */
+/** The maximum length of a field name in UTF-8 bytes (https://firebase.google.com/docs/firestore/quotas). */
 const MAX_FIELD_NAME_BYTES = 1_500;
 /**
  * The maximum number of dimensions of a vector embedding (https://firebase.google.com/docs/firestore/vector-search).
@@ -45,7 +45,8 @@ export const arrayOf = (values: readonly Value[]): ArrayOf => ({
 
 /** Creates a fields object without a prototype, because a field may be named `constructor`. */
 export function fieldsOf(entries: Iterable<readonly [string, Value]>): Fields {
-  // V8 would give each `Object.create(null)` object its own hash table, which is three times as large.
+  // Avoids `Object.create(null)`, because V8 stores such an object as a hash table, which takes three times as much
+  // memory.
   const fields = Object.setPrototypeOf({}, null) as Record<string, Value>;
   for (const [name, value] of entries) fields[name] = value;
   return fields;
@@ -104,8 +105,8 @@ export function checkValue(wireValue: WireValue, location: string, depth = 0): V
       );
     case 'mapValue':
       return checkMap(wireValue.mapValue.fields, location, depth);
-    // The most common types are copied to save memory, because the decoder's objects reserve space for two more
-    // properties.
+    // Integers and strings, the most common types, are copied into smaller objects to save memory. The protobuf
+    // decoder's objects reserve space for two unused properties.
     case 'integerValue':
       return { valueType: 'integerValue', integerValue: wireValue.integerValue };
     case 'stringValue':

@@ -7,7 +7,7 @@
 import type { LockOwner, LockRequest } from './lock-types.ts';
 
 export type DeadlockActions = Readonly<{
-  /** Retries a request, which lets it skip requests that wait for its own owner. */
+  /** Tries to grant the request again, which lets it move ahead of queued requests that are waiting for its owner. */
   retry(request: LockRequest): void;
   abort(owner: LockOwner): void;
 }>;
@@ -49,7 +49,7 @@ export function createWaitsForCheck(to: LockOwner): (from: LockOwner) => boolean
   };
 }
 
-/** Resolves every cycle that goes through the request's owner. */
+/** Resolves every deadlock that involves the request's owner. */
 export function breakCycle(request: LockRequest, actions: DeadlockActions): void {
   const retriedRequests = new Set<LockRequest>();
   while (!request.settled) {

@@ -39,7 +39,7 @@ export function createPermissionCheck({
     for (const { permission, path } of needs[method] ?? []) {
       const name = owner(valueAt(request, path), permission);
       const policyHolder = name === '' ? undefined : tryFindHolder(() => resource(name).holder);
-      // If the resource does not exist, the method itself reports that.
+      // A missing resource passes this check, so that the method's handler can report it as not found.
       if (policyHolder !== undefined && !isPermitted(policies.get(policyHolder), member, permission)) {
         return refusal(permission, name);
       }

@@ -1,7 +1,7 @@
 /**
- * The three methods of google.iam.v1.IAMPolicy for one server's resources, as plain functions that throw a StatusError.
- * They run as the project's administrator and are never denied, because otherwise no policy could be set.
- * TestIamPermissions reports the permissions of the configured caller.
+ * Implements the three methods of google.iam.v1.IAMPolicy for one server's resources, as plain functions that throw a
+ * StatusError. These calls are never denied, as if the project's administrator made them, because otherwise no policy
+ * could be set. TestIamPermissions reports the permissions of the configured caller.
  */
 import { status } from '@grpc/grpc-js';
 import { invalidArgument, StatusError, unimplemented } from '../edge/status.ts';

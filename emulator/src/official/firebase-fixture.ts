@@ -30,7 +30,7 @@ export async function startFirebase(
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   const exited = once(firebase, 'exit');
-  // Use SIGTERM, because SIGKILL would leave its two JVMs running.
+  // Stops firebase-tools with SIGTERM, because SIGKILL would leave its two Java emulator processes running.
   t.after(() => (firebase.kill('SIGTERM'), exited));
   let written = '';
   for (const stream of [firebase.stdout, firebase.stderr]) {
@@ -72,7 +72,8 @@ function isolated(t: TestContext): NodeJS.ProcessEnv {
   mkdirSync(path('configstore'));
   // A recent fetch time keeps firebase-tools from downloading its message of the day.
   writeFileSync(path('configstore/firebase-tools.json'), JSON.stringify({ motd: { fetched: Date.now() } }));
-  // If its Pub/Sub emulator stops slowly, firebase-tools kills every such emulator that `ps` lists.
+  // Replaces `ps` with a script that prints nothing. If its own Pub/Sub emulator is slow to stop, firebase-tools kills
+  // every Pub/Sub emulator that `ps` lists.
   mkdirSync(path('bin'));
   writeFileSync(path('bin/ps'), '#!/bin/sh\n', { mode: 0o755 });
   return {

@@ -35,7 +35,8 @@ void test('a Firebase function gets messages that the toolkit has delayed, order
   t.after(() => Promise.all([pubsub.close(), firestore.terminate()]));
   const publish = (text: string, attributes: Record<string, string>): Promise<string> =>
     pubsub.topic('pipeline-in').publishMessage({ data: Buffer.from(text), attributes });
-  // Google's emulator assigns message IDs in publish order.
+  // Waits for `count` messages and returns them sorted by message ID. Google's emulator assigns the IDs in publish
+  // order.
   const waitForArrivals = async (count: number) => {
     const readArrivals = async () => (await firestore.collection('arrivals').get()).docs;
     await until(

@@ -1,6 +1,6 @@
 /**
- * Finds gcloud's SDK folder. It follows the `gcloud` on the PATH first. Running gcloud takes over a second, so that is
- * only the fallback for wrapper scripts.
+ * Finds gcloud's SDK folder by resolving the real path of the `gcloud` on the PATH. If that is a wrapper script, it
+ * runs `gcloud info` instead, which takes over a second.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, realpathSync } from 'node:fs';

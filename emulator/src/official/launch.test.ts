@@ -17,7 +17,8 @@ async function failure(options: LaunchOptions): Promise<Error> {
   });
   assert.ok(error instanceof Error);
   assert.ok(!error.message.includes('\n'), 'one line');
-  // The bound is far below the three-minute startup timeout, but allows for a slow child process.
+  // The launch must fail long before the three-minute startup timeout. The limit on event loop turns still allows for a
+  // slow child process.
   assert.ok(turns < 60_000, `${turns} turns`);
   return error;
 }
@@ -81,7 +82,8 @@ test('launch times out if the emulator logs that it is ready but never responds'
     ...options,
     answers: () => Promise.resolve(false),
     limitMs: 600,
-    // Trigger the timeout on the ready line, because the startup time depends on the machine's load.
+    // Fires the timeout as soon as the child logs its line, instead of after a fixed time, because the startup time
+    // depends on the machine's load.
     log: () => over(),
     timer(_milliseconds, reached) {
       over = reached;

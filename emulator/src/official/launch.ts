@@ -1,9 +1,9 @@
 /**
- * Starts one of Google's emulators and waits until it logs that it is ready and responds to a call. A response alone
- * proves nothing: if the port is taken, the Pub/Sub emulator keeps running and the other process responds.
+ * Starts one of Google's emulators and waits until it logs that it is ready and responds to a call. Both checks are
+ * needed: if another process has the port, that process responds while the Pub/Sub emulator keeps running.
  *
- * Its output is always drained, because a full pipe would block it. No process remains after a failed start (see
- * spawn-tied.ts).
+ * The emulator's output is always read, because a full pipe would block it. No process remains after a failed start
+ * (see spawn-tied.ts).
  */
 import { createInterface } from 'node:readline';
 import { setTimeout as wait } from 'node:timers/promises';

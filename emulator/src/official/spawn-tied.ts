@@ -1,6 +1,6 @@
 /**
- * Starts a program that exits with this process. On Linux, `setpriv` makes the kernel kill the program when its parent
- * dies. That covers the case in which the parent and the guard are killed together.
+ * Starts a program that exits with this process. A guard process (see guard.ts) kills the program when this process
+ * ends. On Linux, `setpriv` also makes the kernel kill it, in case the guard is killed at the same time.
  *
  * The kernel treats the starting thread as the parent, so a program started in a worker ends with that worker.
  */
@@ -14,8 +14,8 @@ export type TiedProcess = Readonly<{
 }>;
 
 /**
- * Runs the command only if the parent is still alive. If the parent exited before the death signal was requested, the
- * signal would never arrive.
+ * A shell script that runs the command only if its parent process is still alive. If the parent exited before `setpriv`
+ * requested a signal on the parent's death, that signal would never arrive.
  */
 const EXEC_IF_PARENT_ALIVE = `[ "$PPID" = "$0" ] && exec "$@"`;
 

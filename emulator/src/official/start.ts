@@ -37,8 +37,8 @@ export type OfficialFirestore = RunningOfficial &
 
 const FIRESTORE_MAIN_CLASS = 'com.google.cloud.datastore.emulator.firestore.CloudFirestore';
 /**
- * Another process can take a free port before Java binds it. Startup is retried only if the port was chosen
- * automatically.
+ * The number of times to try starting an emulator, because another process can take a free port before Java binds it.
+ * Startup is retried only if the port was chosen automatically.
  */
 const MAX_START_ATTEMPTS = 3;
 
@@ -128,7 +128,8 @@ async function startOnPort(
 }
 
 /**
- * Checks whether the server responds, with any status of its own, to a request whose first field is a resource name.
+ * Sends a gRPC request whose first field is `resource`, and returns whether the server responded. An error status
+ * counts as a response, except for UNAVAILABLE and DEADLINE_EXCEEDED.
  */
 async function isResponding(port: number, path: string, resource: string): Promise<boolean> {
   const resourceBytes = Buffer.from(resource);

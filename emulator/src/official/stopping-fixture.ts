@@ -1,7 +1,10 @@
 /**
- * Runs a real emulator (`java`) or a stand-in, and prints the PIDs and the port as JSON. It exits on a signal. On
- * SIGUSR2 it closes the emulator (`close`) or throws (`throw`), depending on its first argument. `guard-only` disables
- * the kernel's parent-death signal.
+ * A test program that starts Google's emulator or a fake one, and prints the PIDs and the port as JSON. It exits on a
+ * signal.
+ *
+ * The first argument sets the response to SIGUSR2: `close` closes the emulator, and `throw` throws an error. If the
+ * second argument is `java`, the real emulator is used. If the third is `guard-only`, the kernel's parent-death signal
+ * is disabled.
  */
 import { freePort } from '../free-ports.ts';
 import { onOrphaned } from '../stack/orphan.ts';

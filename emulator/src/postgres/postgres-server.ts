@@ -19,7 +19,7 @@ export type RunningPostgres = Readonly<{
   port: number;
   /** The configuration for a `pg` client or pool that connects as the server's owner. */
   config: PostgresAddress;
-  /** The PID from the first start. It stays valid until the server is killed. */
+  /** The PID of the first server process. It is out of date after `kill` or `restart`. */
   pid: number;
   /** The folder that contains all of the server's files. */
   directory: string;
@@ -138,8 +138,8 @@ export async function startPostgres(
   const logFile = join(directory, 'postgres.log');
   const spawnServer = async (): Promise<ChildProcess> => {
     const log = openSync(logFile, 'w');
-    // Use a separate process group, so that Ctrl-C does not reach the server. Its children exit when they detect that
-    // it has exited.
+    // Starts Postgres in a separate process group, so that Ctrl-C does not reach it. Its child processes exit by
+    // themselves when the main process has exited.
     const child = spawn(join(folder, 'postgres'), ['-D', dataDirectory, ...flags], {
       stdio: ['ignore', 'ignore', log],
       detached: true,

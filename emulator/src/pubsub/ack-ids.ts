@@ -1,11 +1,11 @@
 /**
- * Generates and validates ack IDs, one per delivery. A well-formed ID from a finished delivery or an earlier server run
- * is stale and is ignored, as on a normal subscription of the real service. An exactly-once subscription instead lists
- * both stale and malformed IDs in its response.
+ * Generates and validates ack IDs, one per delivery. An ID is stale if its delivery has finished or it comes from an
+ * earlier server run. As in the real service, a normal subscription ignores stale IDs. An exactly-once subscription
+ * lists both stale and malformed IDs in its response.
  */
 import { invalidArgument } from '../edge/status.ts';
 
-/** An ack ID consists of the server run, the subscription number and the delivery number, each in base 36. */
+/** An ack ID has three parts in base 36: an ID of the server run, the subscription number and the delivery number. */
 const ACK_ID_PATTERN = /^[0-9a-z]{6,16}-[0-9a-z]{1,11}-[0-9a-z]{1,11}$/;
 
 /** The service's size limit for an Acknowledge or ModifyAckDeadline request. */

@@ -1,6 +1,6 @@
 /**
- * The runtime state of one subscription: its delivery and, for a push subscription, its push consumer. When the
- * subscription is removed, its open calls fail and its outstanding messages can no longer be settled.
+ * The runtime state of one subscription: its message delivery and, for a push subscription, its push consumer. When the
+ * subscription is removed, its open calls fail and its outstanding messages can no longer be acked or nacked.
  */
 import type { Clock } from '../clock.ts';
 import type { Faults } from '../faults/faults.ts';
@@ -30,7 +30,7 @@ export type ActiveSubscriptionPorts = Readonly<{
   faults: Faults | undefined;
   /** Whether pushes may go to addresses on other machines. */
   remoteTargets: boolean;
-  /** Whether a nack of a push pauses the whole subscription. */
+  /** If true, one failed push pauses all pushes of the subscription for a while. */
   pushBackoff: boolean;
   topics: Readonly<{ has(name: string): boolean }>;
   publish: (topic: string, messages: readonly PubsubMessage[]) => Readonly<{ deliver(): void }>;

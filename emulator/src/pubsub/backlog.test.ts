@@ -134,7 +134,10 @@ test('the backlog loses no message and keeps per-key order under random deliveri
         ['a', []],
         ['b', []],
       ]);
-      /** Counts later messages of the key that finished before this message, which happens if it was put back. */
+      /**
+       * Counts the later messages with this ordering key that have already finished. They can finish first if this
+       * message was returned to the backlog.
+       */
       const skipped = (key: string, serial: number): number =>
         [...done].filter((entry) => entry.message.orderingKey === key && entry.serial > serial).length;
       for (const { act, key, pick } of steps) {

@@ -59,13 +59,16 @@ export type ConsumerCapacity = Readonly<{
   /** Take at most one message per ordering key at a time. */
   oneOfAKey: boolean;
   /**
-   * The number of messages after which the next consumer gets its turn. This limit does not split a batch of messages
-   * with the same ordering key.
+   * The number of messages to deliver to this consumer before moving on to the next consumer. A batch of messages with
+   * the same ordering key may exceed this limit.
    */
   turn: number;
 }>;
 
-/** The time at which a message may be redelivered, and the `Deadlines` whose clock that time refers to. */
+/**
+ * When a message may be redelivered: `at` is the time, and `among` is the scheduler on whose clock that time is
+ * measured.
+ */
 export type RedeliveryTime = Readonly<{ at: number; among: Deadlines }>;
 
 export type Backlog = Readonly<{
@@ -73,7 +76,7 @@ export type Backlog = Readonly<{
   hasReady(): boolean;
   /** Takes as many messages as fit, in order. Messages for which `isStale` returns true are dropped. */
   take(capacity: ConsumerCapacity, isStale: (entry: Entry) => boolean): Entry[];
-  /** Marks the message as finished, because it was acknowledged or forwarded. */
+  /** Marks the message as finished, because it was acknowledged or sent to a dead-letter topic. */
   done(entry: Entry): void;
   /**
    * Returns the message to the backlog. It becomes deliverable at `redeliveryTime`, or immediately without it. Returns the later

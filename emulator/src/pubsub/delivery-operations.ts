@@ -1,4 +1,4 @@
-/** The operations of one subscription's delivery, which delivery.ts implements. */
+/** The interface for delivering one subscription's messages, implemented in delivery.ts. */
 import type { Steps } from '../steps.ts';
 import type { Entry, UnackedMessage } from './backlog.ts';
 import type { Consumer, Lease } from './lease.ts';
@@ -6,7 +6,7 @@ import type { Waiting } from './waiting-message.ts';
 import type { StoredMessage } from './stored-messages.ts';
 
 export type Delivery = Readonly<{
-  /** Adds a published message. Consumers that have already joined do not get it until `admit` is called. */
+  /** Adds a published message. Consumers that are already connected do not receive it until `admit` is called. */
   enqueue(storedMessage: StoredMessage): void;
   /** Makes the enqueued messages available and dispatches them. */
   admit(): void;
@@ -26,11 +26,11 @@ export type Delivery = Readonly<{
   unordered(ackIds: readonly string[]): readonly string[];
   /**
    * Sets each ID's ack deadline in seconds, where 0 is a nack. Returns the IDs without a valid lease. The order of the
-   * IDs does not matter: a nack that revokes later messages of its ordering key does not invalidate their IDs in the
+   * IDs does not matter. A nack revokes the later messages of its ordering key, but their IDs stay valid within the
    * same call.
    */
   modifyAckDeadlines(secondsByAckId: ReadonlyMap<string, number>): readonly string[];
-  /** Takes the messages back as if they had never been delivered. */
+  /** Returns the leased messages to the backlog as if they had never been delivered. */
   takeBack(leases: readonly Lease[]): void;
   /** Returns all waiting and outstanding messages that are still within the retention period. */
   unacked(): readonly Entry[];
@@ -47,8 +47,8 @@ export type Delivery = Readonly<{
   restore(unacked: readonly UnackedMessage[], acked: Set<StoredMessage>): Steps;
   outstanding(): number;
   /**
-   * Counts the work that must finish before the clock can be advanced further, such as leases in their grace period and
-   * messages that were just nacked.
+   * Counts the pending work that must finish before the clock can be advanced further. Examples are overdue leases
+   * whose ack may still be in transit, and messages that were just nacked.
    */
   awaited(): number;
   backlog(): number;

@@ -43,8 +43,8 @@ export function createDelivery(
   const consumers: Consumer[] = [];
   const unackedEntries = largeMap<Entry, Entry>();
   /**
-   * A lower bound on all publish times. While it is within the retention period, a save does not need to check each
-   * message.
+   * No message in the backlog was published before this time. While this time is within the retention period, `unacked`
+   * can skip checking the age of each message.
    */
   let oldestPublishMs = Number.POSITIVE_INFINITY;
   let pendingMessages: StoredMessage[] = [];
@@ -53,7 +53,10 @@ export function createDelivery(
   );
   const realClock = clock.moves?.real ?? clock;
   let deadlines: Deadlines;
-  /** The delays after nacks. They use real time, because the clients that close their streams run in real time. */
+  /**
+   * The timers that delay redelivery after a nack. They use real time, because the delay gives a client time to close
+   * its stream.
+   */
   let nackDelays: Deadlines;
   let backlog: Backlog;
   const resetBacklog = (): void => {
@@ -148,8 +151,8 @@ export function createDelivery(
     const entriesToRequeue = sortedLeases
       .filter((activeLease) => !countFailure(activeLease))
       .map(({ entry }) => entry);
-    // Put the messages back in reverse order, so that each key keeps its order and the backoff of its first message
-    // applies.
+    // Puts the messages back last to first. Each ordering key then keeps its order, and waits for the backoff of its
+    // first message.
     for (const entry of entriesToRequeue.toReversed()) {
       putBack(
         entry,
@@ -157,7 +160,10 @@ export function createDelivery(
       );
     }
   };
-  /** Resolves all IDs before any lease is changed. Duplicate IDs count once. */
+  /**
+   * Looks up the lease of each ack ID without changing any lease, and lists the IDs that have none. Duplicate IDs count
+   * once.
+   */
   const findLeases = (
     ids: Iterable<string>,
   ): Readonly<{ found: readonly Lease[]; invalid: readonly string[] }> => {
@@ -222,8 +228,8 @@ export function createDelivery(
     },
     dispatch,
     join(consumer) {
-      // Make pending messages available first, because a client that starts pulling after a publish has already
-      // received the publish response.
+      // Moves newly published messages into the backlog first. A client that starts pulling after a publish has already
+      // received the publish response, so they need not be held back.
       admitPending();
       consumers.push(consumer);
       dispatch();

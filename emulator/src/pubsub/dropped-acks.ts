@@ -25,8 +25,8 @@ export function skipDropAck(findSubscription: FindSubscription): GetSkipReason {
 }
 
 /**
- * For acks and deadline changes sent on a stream. They count as calls of the unary method, but only `drop-ack` rules
- * apply to them.
+ * Applies the `drop-ack` fault to acks and deadline changes that arrive on a streaming pull. They count as Acknowledge
+ * or ModifyAckDeadline calls, but no other fault applies to them.
  */
 export function dropsAck(faults: Faults | undefined, findSubscription: FindSubscription): DropsAck {
   if (faults === undefined) return () => false;

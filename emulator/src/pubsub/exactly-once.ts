@@ -15,7 +15,10 @@ const INVALID_ACK_IDS_MESSAGE =
   'Some acknowledgement ids in the request were invalid. This could be because the acknowledgement ids have expired or the acknowledgement ids were malformed.';
 const INVALID_ACK_ID_REASON = 'PERMANENT_FAILURE_INVALID_ACK_ID';
 const UNORDERED_ACK_ID_REASON = 'TRANSIENT_FAILURE_UNORDERED_ACK_ID';
-/** HTTP/2 peers reject headers over 64 KiB, and base64 adds a third. IDs beyond this size are left out of the error. */
+/**
+ * The maximum size of the error details. Ack IDs that do not fit are left out. HTTP/2 peers reject headers over 64 KiB,
+ * and base64 encoding adds a third to the size.
+ */
 const MAX_DETAIL_BYTES = 32_768;
 /** The size of a metadata entry without its ID: the value plus three tags with their lengths. */
 const ENTRY_OVERHEAD_BYTES = UNORDERED_ACK_ID_REASON.length + 8;
@@ -23,8 +26,9 @@ const ENTRY_OVERHEAD_BYTES = UNORDERED_ACK_ID_REASON.length + 8;
 export type RejectedAckIds = Omit<Confirmation, 'ackIds'>;
 
 /**
- * With ordering keys, the service only accepts acks in order (see the page linked above). An out-of-order ack fails
- * with a transient error and keeps its lease, so the client retries it.
+ * Acknowledges the IDs and returns those that were rejected. With ordering keys, the service accepts acks only in order
+ * (https://cloud.google.com/pubsub/docs/exactly-once-delivery). An out-of-order ack fails with a transient error and
+ * keeps its lease, so the client retries it.
  */
 export function acknowledgeInOrder(delivery: Delivery, ackIds: readonly string[]): RejectedAckIds {
   const unorderedIds = new Set(delivery.unordered(ackIds));

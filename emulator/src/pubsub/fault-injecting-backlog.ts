@@ -44,7 +44,10 @@ function withDeliveryFaults(
   config: () => Subscription,
 ): Backlog {
   const heldMessages = new Set<HeldBackMessage>();
-  /** Messages whose fault has been applied. They are delivered before any other message. */
+  /**
+   * Messages that a fault delayed, reordered or duplicated, and that are now ready. They are delivered before any other
+   * message.
+   */
   const dueEntries: Entry[] = [];
   /**
    * Delayed messages that were put back into their ordering key's queue. The fault rules are not applied to them again.
@@ -101,7 +104,10 @@ function withDeliveryFaults(
       takenEntries.push(entry);
       takenBytes += entry.bytes;
     };
-    /** Returns false if the next due message does not fit. */
+    /**
+     * Adds the messages in `dueEntries` to the batch. Returns false if one of them exceeds the consumer's remaining
+     * capacity.
+     */
     const takeDueEntries = (): boolean => {
       for (let dueEntry = dueEntries[0]; dueEntry !== undefined; dueEntry = dueEntries[0]) {
         const freeCapacity = remainingCapacity();

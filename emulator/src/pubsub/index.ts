@@ -46,7 +46,7 @@ export type PubsubOptions = Readonly<{
   caller?: GetCaller;
   /** Allows pushes to addresses on other machines. Default: false, and such a push fails. */
   remoteTargets?: boolean;
-  /** A nack of a push pauses the whole subscription for up to 60 s, as in Pub/Sub. Default: false. */
+  /** If true, a failed push pauses the whole subscription for up to 60 s, as in Pub/Sub. Default: false. */
   pushBackoff?: boolean;
 }>;
 
@@ -66,7 +66,8 @@ export type RunningPubsub = RunningServer &
     stats(): PubsubStats;
     look: PubsubLook;
     /**
-     * Counts the work that a clock move waits for: pushes, and acks that pull clients have not had real time to send.
+     * Counts the work that must finish before the clock can be advanced: pushes in flight, and acks that pull clients
+     * have not yet had time to send.
      */
     inFlight(): number;
     /** @deprecated Use `inFlight`. */
@@ -88,7 +89,10 @@ export type RunningPubsub = RunningServer &
     prepare(savedState: unknown): Generator<void, () => void, void>;
   }>;
 
-/** Several times the number of event loop turns that @grpc/grpc-js needs to write the trailers of ending calls. */
+/**
+ * The number of event loop turns to wait at shutdown, so that @grpc/grpc-js can send the final status of each open
+ * call. This is several times the number that it needs.
+ */
 const SHUTDOWN_EVENT_LOOP_TURNS = 20;
 
 /**

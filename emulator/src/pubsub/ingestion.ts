@@ -81,7 +81,7 @@ type RawSettings = Readonly<Record<string, unknown>>;
 
 function parseCloudStorage(settings: RawSettings): object {
   const { bucket, matchGlob, minimumObjectCreateTime } = settings;
-  // "Without any prefix like gs://": google/pubsub/v1/pubsub.proto
+  // The bucket name must be given "without any prefix like gs://" (google/pubsub/v1/pubsub.proto).
   if (String(bucket).includes('/')) throw invalidArgument(`Invalid bucket name: ${String(bucket)}`);
   const format = STORAGE_FORMATS.find((name) => settings[name]) ?? 'textFormat';
   return {

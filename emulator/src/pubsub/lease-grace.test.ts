@@ -71,7 +71,8 @@ test('without an ack, each clock.advance() expires one lease and counts no deliv
   }
   await until(() => received.length === 7);
   assert.deepEqual(attempts(received), [1, 1, 1, 1, 1, 1, 1]);
-  // The last lease was granted during the last move, so it gets its full deadline after the move.
+  // The last lease was granted during the last `clock.advance` call, so its full 10 s ack deadline starts when that
+  // call ends.
   real.advance(9_999);
   assert.deepEqual([server.inFlight(), server.stats().outstanding], [0, 1]);
   real.advance(1);

@@ -1,15 +1,17 @@
 /**
- * A grace period for leases that would expire because the clock was moved. Clients run in real time, so a move past an
- * ack deadline leaves them no time to ack or to extend the lease.
+ * A grace period for leases that would expire because the clock was advanced. Clients run in real time, so advancing
+ * past an ack deadline leaves them no time to ack or to extend the lease.
  *
  * Such a lease does not expire immediately, because its ack may be in transit (Google's clients batch acks for up to
- * 100 ms). The move pauses and waits in real time while the client keeps responding, up to a limit.
+ * 100 ms). The clock pauses and waits in real time while the client keeps responding, up to a limit.
  *
  * If the lease then expires, that does not count as a delivery attempt. The exception is a message that a unary pull
- * received before the move. Such a client does not extend leases automatically, and the move is meant to expire its
- * lease. One move expires at most one lease per message. A later lease gets its full deadline after the move.
+ * received before the clock was advanced. Such a client does not extend leases automatically, so the expiry is
+ * intended.
  *
- * Pushes need no grace period, because a move already waits for pending push requests.
+ * One advance of the clock (a `Move`) expires at most one lease per message. The message's next lease gets its full
+ * deadline after the advance ends. Pushes need no grace period, because the clock already waits for pending push
+ * requests.
  */
 import type { Cancel, Clock, Move } from '../clock.ts';
 import type { Entry } from './backlog.ts';
@@ -40,13 +42,15 @@ export type LeaseGracePorts = Readonly<{
 }>;
 
 /**
- * The grace period in real milliseconds. It starts at the delivery, the last extension or the client's last response to
- * another message, whichever is latest. It far exceeds the clients' 100 ms ack batching, to allow for busy machines.
+ * How long to wait for an ack, in real milliseconds, after the clock is advanced past a lease's deadline. The time
+ * counts from the delivery, the last extension or the client's last ack or nack, whichever is latest. It far exceeds
+ * the clients' 100 ms ack batching, to allow for busy machines.
  */
 const GRACE_MS = 2_000;
 /**
- * The grace period for a message that a unary pull received before the move. It is short because such a client sends
- * acks immediately and is often itself waiting for the move. Redelivery tests should not take seconds.
+ * The grace period for a message that a unary pull received before the clock was advanced. It is short so that
+ * redelivery tests do not take seconds. Such a client sends acks immediately, and is often itself waiting for the clock
+ * to finish advancing.
  */
 const UNARY_PULL_GRACE_MS = 150;
 /** The maximum grace period, even if the client keeps responding to other messages. */
@@ -60,8 +64,8 @@ export function createLeaseGrace(clock: Clock, ports: LeaseGracePorts): LeaseGra
   const graceTimers = new Map<Lease, Cancel>();
   const lastResponseMs = new WeakMap<Consumer, number>();
   /**
-   * For each client, the clock move during which its grace period ran out. The client's other leases get no grace
-   * period during that move.
+   * For each client, the clock advance during which it failed to respond within its grace period. The client's other
+   * leases get no grace period during that same advance.
    */
   const timedOutInMove = new WeakMap<Consumer, Move>();
   const expiredInMove = new WeakMap<Entry, Move>();
@@ -127,7 +131,7 @@ export function createLeaseGrace(clock: Clock, ports: LeaseGracePorts): LeaseGra
   };
 }
 
-/** Whether a unary pull received the message before the move. */
+/** Whether a unary pull received the message before the clock started advancing. */
 const wasPulledBeforeMove = ({ consumer, givenIn }: Lease): boolean =>
   consumer.kind === 'pull' && givenIn === undefined;
 

@@ -1,4 +1,4 @@
-/** Types for an unsettled delivery (a lease) and the consumer that holds it. */
+/** Types for a lease, which is a delivery that awaits an ack or a nack, and for the consumer that holds it. */
 import type { Move } from '../clock.ts';
 import type { Entry, ConsumerCapacity } from './backlog.ts';
 import type { Alarm } from './deadlines.ts';
@@ -11,9 +11,9 @@ export type Lease = {
   /** The attempt number that the subscriber sees. It is 0 without a dead-letter policy. */
   readonly deliveryAttempt: number;
   readonly deadline: Alarm;
-  /** When the lease was granted or last extended, in both clock time and real time. */
+  /** When the lease was granted or last extended, both on the emulator's clock and in real time. */
   since: Readonly<{ clockMs: number; realMs: number }>;
-  /** The clock move during which the lease was granted, if any. */
+  /** The clock advance that was in progress when the lease was granted, if any. */
   readonly givenIn: Move | undefined;
 };
 

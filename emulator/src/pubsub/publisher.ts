@@ -79,7 +79,8 @@ export function publisherMethods(
           topic,
           validateAndAnnotate(registry.schemas, schemaSettings, messages),
         );
-        // Deliver after the response is sent, because programs match received messages against the ID from that response.
+        // Delivers the messages only after the publish response is sent. Programs need the message IDs from that
+        // response to recognize the messages that they receive.
         afterReply(call.getPeer(), deliver);
         return { messageIds };
       },

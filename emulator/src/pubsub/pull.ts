@@ -19,16 +19,17 @@ export type PullCall = Readonly<{
 }>;
 
 /**
- * Kept short so that a polling loop on an empty subscription stays responsive. The service guarantees no particular
- * wait.
+ * How long a pull waits for a first message. It is short so that a client that polls an empty subscription stays
+ * responsive. The real service guarantees no particular wait.
  */
 const LONG_POLL_MS = 1000;
 /** The service's own maximum. A larger `max_messages` is accepted but capped. */
 export const MAX_MESSAGES = 1000;
 /**
- * The maximum size of the data and attributes in a response, except for a single larger message. gRPC clients accept 4
- * MiB by default, and Google's clients only raise that limit for the real service. The remainder leaves space for IDs,
- * timestamps and attribute framing.
+ * The maximum size of the data and attributes in a response. A single larger message is still delivered.
+ *
+ * gRPC clients accept 4 MiB by default, and Google's clients raise that limit only for the real service. This value
+ * leaves space within 4 MiB for IDs, timestamps and attribute framing.
  */
 export const MAX_RESPONSE_BYTES = 3_000_000;
 

@@ -1,16 +1,16 @@
 /**
  * A model of Pub/Sub's push backoff, which pauses a whole subscription after a nack.
  *
- * Google documents two points and no formula (https://cloud.google.com/pubsub/docs/push#push_backoff). One nack a
- * second gives a delivery about every 500 ms, and five give one every 30 to 60 s. This model passes through both: each
- * further nack within a second triples the pause.
+ * Google documents two examples but no formula (https://cloud.google.com/pubsub/docs/push#push_backoff). With one nack
+ * per second, a message is delivered about every 500 ms. With five nacks per second, a message is delivered every 30 to
+ * 60 s. This model matches both examples: each further nack within a second triples the pause.
  */
 import type { Cancel, Clock } from '../clock.ts';
 
 const NACK_WINDOW_MS = 1_000;
 const FIRST_PAUSE_MS = 500;
 const MAX_PAUSE_MS = 60_000;
-/** This many nacks within the window reach the longest pause. */
+/** With this many nacks within `NACK_WINDOW_MS`, the pause reaches `MAX_PAUSE_MS`. */
 const MAX_COUNTED_NACKS = 6;
 
 export type PushBackoff = Readonly<{ recordNack(): void; isPaused(): boolean; cancel(): void }>;

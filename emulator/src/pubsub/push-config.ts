@@ -48,8 +48,8 @@ export const envelopeVersion = (config: PushConfig | null): string | undefined =
   config?.attributes[VERSION_ATTRIBUTE];
 
 /**
- * Uses `urlToHttpOptions` because Node decodes the user name and password on each request, and throws if they contain
- * an invalid escape.
+ * Returns whether the text is a usable HTTP(S) URL. `urlToHttpOptions` also throws for an invalid escape in the user
+ * name or password, which would otherwise make every request throw.
  */
 function isHttpUrl(text: string): boolean {
   try {

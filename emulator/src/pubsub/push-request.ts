@@ -9,7 +9,7 @@ import type { PubsubMessage, PushConfig } from './wire.ts';
 export type PushRequest = Readonly<{
   body: Buffer;
   headers: Readonly<Record<string, string>>;
-  /** One log message for each part of the message that the request cannot carry. */
+  /** One log line for each attribute or ordering key that could not be sent as an HTTP header. */
   left: readonly string[];
 }>;
 
@@ -116,7 +116,8 @@ function findHeaderProblem(name: string, value: string): string | undefined {
   } catch {
     return 'its name is no name of a header';
   }
-  // Header parsers trim whitespace, so two different values would arrive as the same value.
+  // Rejects leading or trailing whitespace, because header parsers trim it and the endpoint would receive a different
+  // value.
   if (/^[ \t]|[ \t]$/.test(value)) return 'its value begins or ends with a space or a tab';
   try {
     validateHeaderValue(name, encodeHeaderValue(value));

@@ -24,13 +24,13 @@ import type { PushConfig, Subscription } from './wire.ts';
 export type Push = Readonly<{
   /** Counts the requests that are waiting for a response. */
   inFlight(): number;
-  /** Stops sending new requests. Requests in flight still settle their messages. */
+  /** Stops sending new requests. The responses to requests in flight still ack or nack their messages. */
   stop(): void;
-  /** Like `stop`, but also aborts the requests in flight without settling their messages. */
+  /** Like `stop`, but also aborts the requests in flight without acking or nacking their messages. */
   abort(): void;
 }>;
 
-/** https://cloud.google.com/pubsub/docs/push#receive_push */
+/** The HTTP statuses that acknowledge a push: https://cloud.google.com/pubsub/docs/push#receive_push */
 const SUCCESS_STATUSES = new Set([102, 200, 201, 202, 204]);
 const MAX_IN_FLIGHT = 256;
 /**
@@ -49,7 +49,7 @@ export type PushPorts = Readonly<{
   faults: Faults | undefined;
   /** Whether the endpoint may be on another machine. */
   remoteTargets: boolean;
-  /** Whether a nack pauses the whole subscription. */
+  /** If true, one failed push pauses all pushes of the subscription for a while. */
   pushBackoff: boolean;
 }>;
 
@@ -96,7 +96,7 @@ export function startPush(ports: PushPorts, subscription: () => Subscription, co
   const pushMessage = (lease: Lease): void => {
     const settlePush = ({ success, why }: PushResult): void => {
       if (!inFlightRequests.has(lease)) return;
-      // Remove the request before settling the message, because settling delivers the next message.
+      // Removes the request before the ack or nack, because either one immediately starts the next delivery.
       inFlightRequests.delete(lease);
       if (success) recordSuccess();
       else recordFailure(lease, why);
@@ -173,7 +173,8 @@ export function startPush(ports: PushPorts, subscription: () => Subscription, co
 type PushResult = Readonly<{ success: boolean; why: string }>;
 
 /**
- * Reports a failure without sending a request. Like `post`, it calls `settle` asynchronously, as `createOutgoingFaults` requires.
+ * Reports a failed push without sending a request. It calls `settle` asynchronously, because `createOutgoingFaults`
+ * requires that.
  */
 function failWithoutSending(reason: string, settle: (result: PushResult) => void): Abort {
   queueMicrotask(() => settle({ success: false, why: reason }));

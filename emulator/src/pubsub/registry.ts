@@ -41,7 +41,7 @@ import {
 export type Registry = Readonly<{
   /** Whether pushes can carry OIDC tokens. */
   signs: boolean;
-  /** `retained` holds the messages that the topic starts with, for example from a saved state. */
+  /** Creates a topic. `retainedMessages` holds the messages that it starts with, for example from a saved state. */
   createTopic(topic: Topic, retainedMessages?: Set<StoredMessage>): Topic;
   /** These lookups throw NOT_FOUND, or INVALID_ARGUMENT for a malformed name. */
   topic(name: string): Topic;
@@ -275,7 +275,8 @@ export function createRegistry({
     replaceSubscription(config) {
       const state = getSubscription(config.name);
       const hasPushChanged = state.current.pushConfig !== config.pushConfig;
-      // Record the activity under the old policy, because a shorter new ttl might make the subscription expire at once.
+      // Resets the idle time before the new configuration applies. Otherwise a shorter ttl could make the subscription
+      // expire at once.
       state.expiration.used();
       state.current = config;
       if (config.pushConfig !== null) endCalls(state, notPullableError());

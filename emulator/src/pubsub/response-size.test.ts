@@ -10,7 +10,9 @@ const CLIENT_LIMIT_BYTES = 4 * 1024 * 1024;
 const SUB = 'orders-sub';
 const { Pull, StreamingPull } = pubsubServiceDefinitions().subscriber;
 const attributes = Object.fromEntries(Array.from({ length: 100 }, (_, index) => [`k${index}`, '']));
-/** Messages that are large because of their framing or because of their data. */
+/**
+ * Two ways to fill a response: messages with the encoding overhead of many attributes, and messages with large data.
+ */
 const SHAPES = {
   'many attributes': { count: 700, message: { attributes, data: Buffer.alloc(7_000) } },
   'large data': { count: 6, message: { data: Buffer.alloc(1_000_000) } },
