@@ -5,8 +5,8 @@ import type { NetworkFault } from '#shared/testing/engine/faults.ts';
 const milliseconds = fc.integer({ min: 0, max: 32_000 });
 
 /**
- * Generates no fault (`undefined`), one of the `lost` faults, a slow request or a late request. `weights` applies to
- * the first two. The last two have weight 1.
+ * Generates the fault of one request: none (`undefined`), one of the `lost` faults, a slow request or a late request.
+ * `weights` sets how often "none" and `lost` are chosen. Slow and late requests each have weight 1.
  */
 export const drawnFaults = (
   weights: Readonly<{ none: number; lost: number }>,

@@ -1,6 +1,6 @@
 /**
- * Registers tests that each mutant breaks its expected invariant, and that the real implementation breaks none in the
- * same random schedules.
+ * Registers mutation tests. Each mutant (a deliberately broken implementation) must violate its expected invariant in
+ * some random fault schedule. The real implementation must violate none in the same schedules.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -14,7 +14,7 @@ export type Property<Way, Schedule, Invariant extends string> = Readonly<{
   play(way: Way, schedule: Schedule): Promise<readonly Readonly<{ invariant: Invariant }>[]>;
 }>;
 
-/** The maximum number of schedules in which a mutant must break its invariant. */
+/** The default seed and number of random schedules. Each mutant must violate its invariant in at least one of them. */
 const SCHEDULES: Runs = { seed: 20_260_101, numRuns: 250 };
 
 export function catchMutants<Way, Schedule, Invariant extends string>(
@@ -23,7 +23,10 @@ export function catchMutants<Way, Schedule, Invariant extends string>(
 ): void {
   const { asBuilt, mutants, schedules, play } = property;
 
-  /** Counts the schedules that break each invariant. Stops when `sought` breaks. */
+  /**
+   * Runs the schedules against one implementation, and counts how many violate each invariant. Stops at the first
+   * violation of the invariant `sought`.
+   */
   const broken = async (way: Way, sought?: Invariant) => {
     const counts = new Map<Invariant, number>();
     let played = 0;

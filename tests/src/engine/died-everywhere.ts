@@ -1,11 +1,16 @@
-/** Checks that a search crashed processes at every crash point, often enough to cover many states. */
+/**
+ * Checks that the random schedules crashed a simulated process at every crash point, often enough to cover many states.
+ */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 
-/** The minimum number of crashes at each crash point in a deep search. */
+/** The minimum number of crashes at each crash point in a long run (`--lane deep`). */
 const LEAST = 20;
 
-/** Reports the number of crashes at each crash point. A deep search fails if a point has fewer than 20. */
+/**
+ * Reports the number of simulated crashes at each crash point. If `isDeep` is true, it also asserts that each point has
+ * at least 20.
+ */
 export function diedEverywhere(
   t: Pick<TestContext, 'diagnostic'>,
   deaths: readonly (readonly [place: string, count: number])[],

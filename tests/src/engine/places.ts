@@ -1,6 +1,7 @@
 /**
- * Crash points for simulated processes, identified by request name or by the source line that awaits the request. Crash
- * counts are only meaningful if the list of points is complete, so the list is read from the source files.
+ * The points at which a simulated process can crash. A point is identified by a request name, or by the source line
+ * that awaits the request. The list of lines is read from the source files, because crash counts are only meaningful if
+ * no point is missing.
  */
 import { readFileSync } from 'node:fs';
 import { getCallSites } from 'node:util';
@@ -16,7 +17,7 @@ export const placesOf = <Request extends string>(requests: readonly Request[]): 
 /** A pattern match in a source file. */
 export type Matched = Readonly<{
   file: string;
-  /** Starts at 1. */
+  /** The line number, starting at 1. */
   line: number;
   match: RegExpMatchArray;
   /** The whole line. */
@@ -41,7 +42,8 @@ export function matchesIn(folder: URL, files: readonly string[], pattern: RegExp
  * Returns `file.ts:line` of the innermost stack frame whose file matches the pattern. The pattern's first group is the
  * file name.
  *
- * Only `frames` frames are inspected, because each takes time. Frames from before an await are not available.
+ * The parameter `frames` limits how much of the stack is inspected, because inspection is slow. Frames from before an
+ * await are not available.
  */
 export function callerIn(files: RegExp, frames = 24): string | undefined {
   for (const { scriptName, lineNumber } of getCallSites(frames + 1).slice(1)) {
@@ -51,17 +53,17 @@ export function callerIn(files: RegExp, frames = 24): string | undefined {
   return undefined;
 }
 
-/** The process that reaches `place` on pass number `hit` crashes there. Passes count from 1. */
+/** A planned crash. It happens the `hit`-th time that any process reaches the crash point `place`, counting from 1. */
 export type Death<Place extends string> = Readonly<{ place: Place; hit: number }>;
 
 export type Deaths<Place extends string> = Readonly<{
-  /** Whether the process crashes at this point. Each call counts as one pass. */
+  /** Records that a process has reached this crash point, and returns whether it must crash now. */
   dies(place: Place): boolean;
   /** The crash points with a planned crash that has not happened yet. */
   open(): readonly Place[];
 }>;
 
-/** `died` is called for each death. */
+/** Tracks when each planned crash in `deaths` is due. Calls `died` with the crash point whenever one happens. */
 export function plannedDeaths<Place extends string>(
   deaths: readonly Death<Place>[],
   died: (place: Place) => void = () => {},

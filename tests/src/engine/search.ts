@@ -1,8 +1,9 @@
 /**
- * Checks a property over random schedules. A failure reports its seed and the smallest schedule that fast-check found.
+ * Checks invariants over random fault schedules. A failure reports its seed and the smallest failing schedule that
+ * fast-check found.
  *
- * Searches can run in worker threads, because the test runner tracks every promise in its own thread. That tracking
- * takes longer than the schedules do.
+ * The schedules can run in worker threads. In the main thread, node:test tracks every promise, which takes longer than
+ * running the schedules.
  */
 import { parentPort, Worker, workerData } from 'node:worker_threads';
 import fc from 'fast-check';
@@ -68,15 +69,21 @@ export async function searchInThreads<Task extends Runs>(module: string, task: T
   return { deaths, ...(failure !== undefined && { failure }) };
 }
 
-/** Call this in the module that the worker threads load. It does nothing in the main thread. */
+/**
+ * In a worker thread that `searchInThreads` started, calls `run` with the thread's task and sends the result to the
+ * parent. Does nothing in the main thread.
+ */
 export async function asThread<Task extends Runs>(run: (task: Task) => Promise<Searched>): Promise<void> {
   if (parentPort === null) return;
-  // Stack traces of injected faults would take a sixth of a search's time.
+  // Disables stack traces. Capturing them for injected errors would take a sixth of the run time.
   Error.stackTraceLimit = 0;
   parentPort.postMessage(await run(workerData as Task));
 }
 
-/** `stop` terminates the thread and resolves the search with an empty result. */
+/**
+ * Runs a task's schedules in a new worker thread. The returned `stop` terminates the thread, and `searched` then
+ * resolves with an empty result.
+ */
 function inThread<Task extends Runs>(
   module: string,
   task: Task,

@@ -27,7 +27,10 @@ import { poolOf } from './postgres-jobs.ts';
 
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
-/** By default each part is killed once, because each kill needs a process start. Set `TEST_KILLS` for more. */
+/**
+ * The total number of process kills. By default each stage of the pipeline is killed only once, because restarting a
+ * process is slow.
+ */
 const KILLS = process.env['TEST_KILLS'];
 /**
  * Speeds up ack deadlines and push backoff by this factor, so that a killed process's messages are redelivered soon.
@@ -138,7 +141,7 @@ for (const way of Object.keys(WAYS) as Way[]) {
       }
     };
     const share = (index: number): number => Math.floor((kills + parts.length - 1 - index) / parts.length);
-    /** Kills Postgres halfway through the other kills, while messages arrive. */
+    /** Kills and restarts Postgres after half of the process kills, while messages are still being published. */
     const killPostgres = async (): Promise<void> => {
       const half = (): boolean => [...killed.values()].reduce((sum, count) => sum + count, 0) >= kills / 2;
       while (!half() || messages === 0) await pause(20);
@@ -158,12 +161,14 @@ for (const way of Object.keys(WAYS) as Way[]) {
       return outstanding + backlog === 0;
     };
     const areDone = async (): Promise<boolean> => {
-      // A job that was interrupted by three kills is correctly dead. Relaunch it, as an operator would.
+      // A job is marked as dead after three kills interrupt it, which is expected here. Relaunch it, as an operator
+      // would.
       const { items } = await store.dead({ limit: 100 });
       relaunched += await store.relaunch(items.map(({ id }) => id));
       return (await count('jobs.job')) + (await count('jobs.job_dead')) === 0;
     };
-    // The stages are checked in pipeline order, because work never returns to an earlier stage.
+    // The loop below checks that each stage is idle, in pipeline order. That is enough, because work never returns to
+    // an earlier stage.
     const isPublished = async (): Promise<boolean> =>
       (await count('outbox.outbox_row where due_ms is not null')) === 0;
     while (!isIdle() || !(await areDone()) || !(await isPublished()) || !isIdle()) {

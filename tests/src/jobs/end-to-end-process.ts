@@ -1,8 +1,8 @@
 /**
- * One stage of the pipeline from a message to its effect, as a process that runs until it is killed.
+ * A child process that runs one stage of a message pipeline until it is killed.
  *
- * end-to-end-kills.test.ts starts the process. It reports when it has loaded, starts work on its parent's first
- * message, and exits with its parent.
+ * end-to-end-kills.test.ts starts the process. The process tells its parent when it has loaded, and starts work when
+ * the parent sends an IPC message. It exits when the parent does.
  */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage } from 'node:http';
@@ -26,8 +26,8 @@ import { relay } from '#shared/outbox/relay.ts';
 import { httpEndpoint } from '#shared/receive/http-endpoint.ts';
 
 /**
- * The stages of the two pipelines. A job's worker publishes when it completes the job. An inbox commits its writes
- * together with the outgoing messages.
+ * The stages of the two pipelines under test. In `job`, the worker writes its outgoing message when it completes the
+ * job. In `inbox`, the handler commits its writes together with its outgoing message.
  */
 export const WAYS = {
   job: ['intake', 'worker', 'relay', 'subscriber'],
@@ -49,7 +49,9 @@ export type Begun = Readonly<{ pushEndpoint?: string }>;
 
 export const PROJECT = 'demo-project';
 
-/** Imported lazily, because Google's clients take most of a process's startup time. */
+/**
+ * Creates a Pub/Sub client. The library is imported lazily, because loading it takes most of a process's startup time.
+ */
 async function pubsubAt(apiEndpoint: string): Promise<PubSub> {
   const { PubSub: Client } = await import('@google-cloud/pubsub');
   return new Client({ apiEndpoint, projectId: PROJECT });
@@ -156,7 +158,10 @@ const PARTS_AT_WORK: Readonly<Record<Part, (task: PartTask) => Promise<() => Pro
     };
   },
 
-  /** Each committed run creates a new document, so a duplicate run is visible as a second document. */
+  /**
+   * Creates a new Firestore document in each committed run of the handler, so a message that is handled twice leaves
+   * two documents.
+   */
   async subscriber({ pubsub, firestore: address, leaseMs }) {
     const [{ Firestore }, { firestoreInbox }, { inbox }, { receive }] = await Promise.all([
       import('@google-cloud/firestore'),
@@ -197,7 +202,7 @@ async function bodyOf(request: IncomingMessage): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-// The test also imports this module, and must not start a stage.
+// Starts a stage only if this file is the main script, because the test also imports it.
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   process.once('disconnect', () => process.exit());
   const task = JSON.parse(process.argv[2] ?? '') as PartTask;
@@ -205,7 +210,8 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   process.once('message', () => {
     void begin().then((begun) => process.send?.(begun));
   });
-  // Writes the compile cache for later processes: a killed process would not write it.
+  // Saves Node's compile cache now, so that later processes start faster. Node would otherwise save it on exit, which a
+  // killed process skips.
   flushCompileCache();
   process.send?.('loaded');
 }

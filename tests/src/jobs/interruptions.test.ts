@@ -1,4 +1,4 @@
-/** After a hung store call or a network outage, every job is done within `RECOVERY_MS`. */
+/** Tests that every job completes within `RECOVERY_MS` after a hung store call or a network outage. */
 import { catchMutants } from '../engine/catch-mutants.ts';
 import { interruptedSchedules } from './interruptions.ts';
 import type { Mutant } from './mutants.ts';

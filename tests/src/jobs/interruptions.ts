@@ -1,6 +1,6 @@
 /**
- * Faults that must delay jobs but never harm them: a store call that never returns, and a network outage that outlasts the
- * lease while the store keeps running. The schedules have no other faults, so every job must end as done.
+ * Simulates two faults: a store call that never returns, and a network outage that outlasts a lease while the store
+ * keeps running. They may delay jobs, but every job must still complete, because the schedules contain no other faults.
  */
 import fc from 'fast-check';
 import type { Clock } from '#shared/core/clock.ts';
@@ -11,8 +11,8 @@ import type { Violation } from './invariants.ts';
 import type { Interruptions, Kind, Schedule } from './schedule.ts';
 
 /**
- * The time allowed after the last fault and the last enqueue: a 30 s call timeout, a 60 s backoff and two rounds of 40
- * s jobs.
+ * How soon all jobs must finish after the last fault and the last enqueue. It allows for a 30 s call timeout, a 60 s
+ * backoff and two rounds of jobs that take 40 s.
  */
 const RECOVERY_MS = 170_000;
 
@@ -53,7 +53,7 @@ const never = (): Promise<never> => new Promise(() => {});
 
 export type Interrupter = Readonly<{
   wrap(network: Network): Network;
-  /** Call after the schedule has ended. */
+  /** Returns a violation for each job that is late or dead. Call it after the schedule has ended. */
   violations(table: JobTable): readonly Violation[];
 }>;
 
@@ -68,7 +68,8 @@ export function interrupter(clock: Clock, { interruptions, jobs }: Schedule): In
     wrap: (network) => (request, send) => {
       const nowMs = clock.monotonic();
       if (partition !== undefined && nowMs >= partition.at && nowMs < partitionEndMs) {
-        // `get` is the handler's own statement, which only `runTimeout` limits.
+        // A `get` request fails instead of hanging. It is the handler's own query, so only `runTimeout` would end the
+        // hang.
         const isSilent = partition.isSilent && request !== 'get';
         return isSilent ? never() : Promise.reject(storeUnavailable('the network is down'));
       }

@@ -36,9 +36,9 @@ export type SeenRun = {
 };
 
 export type Seen = Readonly<{
-  /** In start order. */
+  /** Every handler run, in start order. */
   runs: readonly SeenRun[];
-  /** Job IDs whose enqueue was confirmed, with the number of their key. */
+  /** The jobs whose enqueue the store confirmed. `key` is the number in the job's deduplication key, if it has one. */
   confirmed: readonly Readonly<{ id: string; key: number | undefined }>[];
   /** The violations that were detected while the schedule ran. */
   violations: readonly Violation[];

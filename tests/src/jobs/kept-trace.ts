@@ -5,8 +5,8 @@ import type { JobStore } from '#shared/jobs/job-store.ts';
 import { registerSdk } from '../telemetry/sdk.ts';
 
 /**
- * Asserts that a job keeps the span that enqueued it after it is dead and relaunched. A repeated enqueue in another
- * trace must not conflict.
+ * Asserts that a job keeps the trace context of its enqueue, even after it dies and is relaunched. Enqueuing the same
+ * job again outside that trace must count as a repeat, not a conflict.
  */
 export async function assertKeepsTrace<Tx>(store: JobStore<Tx>): Promise<void> {
   const job = { role: 'traced', kind: 'k', payload: 1, key: 'traced', maxAttempts: 1 };
@@ -16,7 +16,7 @@ export async function assertKeepsTrace<Tx>(store: JobStore<Tx>): Promise<void> {
     .startActiveSpan('request', (span) => store.submit([job]).then(() => span.spanContext()))
     .finally(sdk.close);
   assert.equal((await store.submit([job]))[0]?.kind, 'repeated');
-  // The lease is already expired when the job is claimed, so the rescue marks the job as dead.
+  // The negative lease expires immediately. The job has only one attempt, so `store.rescue` then marks it as dead.
   const claim = { roles: [{ role: job.role, leaseMs: -1_000 }], limit: 1, suspect: true, ageingMs: 0 };
   for (const call of [1, 2]) {
     const [run] = (await store.exchange('w', call, { renew: [], settle: [], claim })).claimed;

@@ -18,7 +18,7 @@ type KilledDatabase = Readonly<{
   store: Pick<JobStore<unknown>, 'look' | 'dead' | 'relaunch'>;
   /** Enqueues the job in an application transaction. */
   enqueue(job: NewJob): Promise<readonly Enqueued[]>;
-  /** Jobs that are unfinished or dead, counted in one read. */
+  /** Counts the jobs that are unfinished or dead, in a single query. */
   open(): Promise<number>;
   /** `ends` has one entry for each logged completion, and `effects` has one for each effect. */
   ends(): Promise<readonly Readonly<{ id: string; attempts: number }>[]>;
@@ -61,7 +61,8 @@ async function postgres(): Promise<KilledDatabase> {
 }
 
 async function mongodb(members: number): Promise<KilledDatabase> {
-  // A killed worker's transaction locks its job until the server aborts it, by default after a minute.
+  // Shortens MongoDB's transaction limit from its default of one minute. A killed worker's transaction keeps its job
+  // locked until the server aborts it.
   const server = await startMongodb(['--setParameter=transactionLifetimeLimitSeconds=10'], members);
   const db = new MongoClient(server.url).db();
   await migrateMongodbJobs(db);

@@ -41,5 +41,6 @@ if ('postgres' in task) {
   work(mongodbJobs(db, options), (session, id) => db.collection('effect').insertOne({ id }, { session }));
 }
 process.send?.('begun');
-// Writes the compile cache for later processes: a killed process would not write it.
+// Saves Node's compile cache now, so that later processes start faster. Node would otherwise save it on exit, which a
+// killed process skips.
 flushCompileCache();

@@ -11,7 +11,7 @@ import { until } from 'pubsub-guarantees-emulator';
 import { end, heard } from '../servers/child-processes.ts';
 import { DATABASES } from './killed-databases.ts';
 
-/** The default is small because each kill needs a process start. Set `TEST_KILLS` for more. */
+/** The number of worker processes to kill. The default is small, because restarting a process is slow. */
 const KILLS = Number(process.env['TEST_KILLS'] ?? 3);
 /** The minimum number of jobs. Enqueuing continues until the last kill, so that each kill interrupts work. */
 const JOBS = KILLS * 30;
@@ -75,7 +75,7 @@ for (const { name, skip, open } of DATABASES) {
     let jobs = 0;
     const enqueuing = (async () => {
       while (jobs < JOBS || !isOver) {
-        // Keeps enqueuing while the server is down.
+        // If the database is down, assumes an empty backlog, so that enqueuing continues.
         const { ready, running } = await store.look().catch(() => ({ ready: 0, running: 0 }));
         const room = Math.min(AT_ONCE, BACKLOG - ready - running);
         await Promise.all(Array.from({ length: room }, () => enqueue((jobs += 1))));
@@ -109,7 +109,8 @@ for (const { name, skip, open } of DATABASES) {
     await enqueuing;
 
     let relaunched = 0;
-    // A job that was interrupted by three kills is correctly dead. Relaunch it, as an operator would.
+    // Waits until all jobs are done. A job is marked as dead after three kills interrupt it, so the loop relaunches
+    // dead jobs, as an operator would.
     while ((await database.open()) > 0) {
       const { items } = await store.dead({ limit: 100 });
       relaunched += await store.relaunch(items.map(({ id }) => id));

@@ -1,4 +1,7 @@
-/** Mutants that each remove one rule of job limits, to check that the schedules detect it. */
+/**
+ * Deliberately broken versions (mutants) of the job concurrency and rate limits. Each omits one rule, to check that the
+ * random schedules detect the bug.
+ */
 import { chooseWithinLimits, type Usage } from '#shared/jobs/limits.ts';
 import type { StoreRules } from '#shared/jobs/memory/index.ts';
 import type { Invariant, Way } from './limits-play.ts';
@@ -9,7 +12,7 @@ const judging = (change: (usage: Usage) => Partial<Usage>): Way => ({
   chooseWithin: (records, query, usage) => chooseWithinLimits(records, query, { ...usage, ...change(usage) }),
 });
 type ChooseWithin = StoreRules['chooseWithin'];
-/** Replaces the limits in the claim query. */
+/** Returns a job selection function that applies `change` to each role's limits before it chooses the jobs to claim. */
 const asking =
   (change: (limits: object) => object): ChooseWithin =>
   (records, query, usage) => {

@@ -1,9 +1,10 @@
 /**
- * Runs one schedule of workers with limited roles in virtual time, and returns the violated invariants.
+ * Simulates workers whose job queues have concurrency and rate limits. Runs one fault schedule in virtual time, and
+ * returns the violated invariants.
  *
  * Three processes share one store, and each claims four jobs at a time. A process can be paused, or crash at any
- * request and be replaced. Requests can be lost, late or repeated. The store defines which jobs are running, so the
- * limits are checked at each claim.
+ * request and be replaced. Requests can be lost, late or repeated. A job counts as running if the store records it as
+ * running, so the limits are checked at each claim.
  */
 import fc from 'fast-check';
 import { storeUnavailable, TransientError } from '#shared/core/errors.ts';

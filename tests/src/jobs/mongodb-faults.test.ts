@@ -1,5 +1,6 @@
 /**
- * Jobs in a real MongoDB under contention, silent connections and elections, and with unusual client settings.
+ * Tests jobs in a real MongoDB under contention, unresponsive connections and primary elections, and with unusual
+ * client settings.
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, type TestContext, test } from 'node:test';

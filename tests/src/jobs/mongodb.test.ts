@@ -74,7 +74,7 @@ function suites(): void {
       cwd: import.meta.dirname,
       env: { ...process.env, DATABASE_URL: server.url.replace('/test', `/${subject.db.databaseName}`) },
     });
-  /** Runs a program until `collection` has a document. Rejects if the program fails. */
+  /** Runs a Node program with `args`, and waits until `collection` has a document. Rejects if the program fails. */
   const untilWritten = async (t: TestContext, collection: string, ...args: string[]) => {
     const ended = node(...args);
     t.after(() => endProcess(ended.child));

@@ -1,4 +1,7 @@
-/** Mutants that each remove one rule of the lease protocol, to check that the schedules detect it. */
+/**
+ * Deliberately broken versions (mutants) of the job lease protocol. Each omits one rule, to check that the random
+ * schedules detect the bug.
+ */
 import { type JobRecord, chooseJobs, claim, promote, renew, rescue, settle } from '#shared/jobs/decide.ts';
 import type { Invariant } from './invariants.ts';
 import type { Way } from './play.ts';

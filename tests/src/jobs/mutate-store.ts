@@ -1,4 +1,4 @@
-/** The mutants that change what a worker's calls do in the store. */
+/** Wraps a job store to inject a bug: it either ignores the grace period for expired leases, or never renews leases. */
 import type { MemoryJobs } from '#shared/jobs/memory/index.ts';
 
 export function mutateStore(

@@ -39,11 +39,11 @@ import {
   FAULTS_END_MS,
 } from './schedule.ts';
 
-/** The behavior that a mutant replaces. */
+/** The bugs to inject into the store or the worker. An empty object gives the real implementation. */
 export type Way = Readonly<{
   store?: Partial<StoreRules>;
   worker?: Partial<WorkerRules>;
-  /** Chooses the store's clock, so that a mutant can use the process's skewed clock. */
+  /** Chooses whether the store uses the correct clock or the worker process's skewed clock. */
   storeClock?: (right: Clock, wrong: Clock) => Clock;
   /** Leases are never renewed. */
   renews?: false;
@@ -60,16 +60,16 @@ export const asBuilt: Way = {};
 const SEATS = 3;
 const LEASE_MS = 30_000;
 const MAX_RUN_MS = 150_000;
-/** Longer than all attempts of all jobs run in sequence. */
+/** The maximum virtual time of a schedule. It is long enough to run all attempts of all jobs one after another. */
 const LIMIT_MS = FAULTS_END_MS + 36_000_000;
 /** A fault can explain a lost lease if it began at most this long before the lease expired. */
 const CAUSE_MS = 3 * LEASE_MS;
 const FORGOTTEN_MS = 20_000;
-/** If at most `MOST_LOST` of the last `RECENT` calls lose their reply, no lease may expire because of that. */
+/** A worker must keep its leases if it loses the replies to at most `MOST_LOST` of its last `RECENT` store calls. */
 const RECENT = 20;
 const MOST_LOST = 6;
 const RETRY_MS = 10_000;
-/** The limit on one job's starts after the faults stop: twenty attempts and a margin. */
+/** The most times that one job may start after the faults stop: twenty attempts plus a margin. */
 const MOST_STARTS = 25;
 
 type Payload = Readonly<{ workMs: number; number: number }>;
@@ -90,10 +90,10 @@ export async function play(
   const seen: Violation[] = [];
   const confirmed: Readonly<{ id: string; key: number | undefined }>[] = [];
   const say = (invariant: Invariant, text: string): void => void seen.push({ invariant, text });
-  /** For each owner, the times of faults that could make the process lose a lease. */
+  /** For each worker ID, the times of network faults that could make the worker lose a lease. */
   const disturbances = new Map<string, number[]>();
   const dead = new Set<string>();
-  /** For each owner, the time until which a pause can explain a lost lease. */
+  /** For each worker ID, the latest time at which a lost lease can still be attributed to a pause of that worker. */
   const pausedUntil = new Map<string, number>();
   const failedAt = new Map<string, number>();
   const cancelledMs = new Map<string, number>();
@@ -309,7 +309,7 @@ export async function play(
   };
   for (const [number, job] of schedule.jobs.entries()) clock.after(job.at, () => void enqueue(number, job));
 
-  // Advances past the last request in flight.
+  // Advances the clock one minute past the end of the faults, so that every delayed request has finished.
   await clock.advance(FAULTS_END_MS + 60_000);
   while (table.jobs.size > 0 && seen.length === 0 && clock.monotonic() < LIMIT_MS)
     await clock.advance(60_000);

@@ -1,4 +1,7 @@
-/** Jobs in a real Postgres under silent connections, stopped processes, foreign locks and a failover. */
+/**
+ * Tests jobs in a real Postgres with unresponsive connections, paused processes, locks held by other sessions and a
+ * failover.
+ */
 import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';
 import { after, before, describe, test } from 'node:test';
@@ -86,7 +89,10 @@ describe('jobs in Postgres complete despite hung connections, paused workers and
   });
   const submit = (role: string, count: number) =>
     postgresJobs(pool).submit(Array.from({ length: count }, () => ({ role, kind: 'effect', payload: 0 })));
-  /** The effect's primary key makes a job dead if it commits twice. */
+  /**
+   * Asserts that each of the role's jobs completes exactly once. A second commit of a job would violate the primary key
+   * of `public.effect` and make the job dead.
+   */
   const assertCompletesOnce = async (role: string, count: number): Promise<void> => {
     await untilNone(pool, 'jobs.job where role = $1', role);
     const effects = `jobs.job_log g join public.effect e on e.id = g.id::text where role = $1 and outcome = 'done'`;
@@ -140,7 +146,7 @@ describe('jobs in Postgres complete despite hung connections, paused workers and
         await migrate(own);
         await own.query(EFFECT_TABLE);
         await postgresJobs(own).submit([{ role: 'r', kind: 'effect', payload: 0 }]);
-        // The table lock holds the worker inside its transaction until it has been stopped.
+        // Locks the table so that the worker blocks inside its transaction until the test has sent it SIGSTOP.
         const gate = await own.connect();
         await gate.query('begin; lock public.effect');
         const task = JSON.stringify({ postgres: { ...config, application_name: 'stopped' } });
@@ -218,7 +224,7 @@ describe('jobs in Postgres complete despite hung connections, paused workers and
           settle,
           claim: claimOf('locked', 600_000),
         }),
-        // While most of the lease is left, the worker keeps the job and tries again.
+        // Renewing a locked job fails with a retryable error if most of its lease is left, so the worker keeps the job.
         assert.rejects(store.exchange('locked', 3, { renew: renewal(1, 600_000), settle: [] }), {
           code: 'TRANSACTION_CONTENTION',
         }),
@@ -238,7 +244,7 @@ describe('jobs in Postgres complete despite hung connections, paused workers and
         for (const resource of resources.toReversed()) await resource.close();
       });
       const pair = await startPostgresPair((resource) => (resources.push(resource), resource));
-      // Sets up version 4 tables and an account without server privileges.
+      // Creates the job tables at schema version 4, and a database account without server privileges.
       await pair.query(readRecording({ commit: 'ac5f078a', format: 2 }, 'postgres/schema.sql'));
       await pair.query(`insert into jobs.job_version values (4, now()) on conflict do nothing; ${EFFECT_TABLE};
         create role app login; grant all on public.effect to app; ${jobGrantStatements('jobs', { app: '*' }).join(';')}`);

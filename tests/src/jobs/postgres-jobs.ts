@@ -36,7 +36,10 @@ export function poolOf(config: pg.PoolConfig): pg.Pool {
   return pool;
 }
 
-/** `direct` is the connection for `listen`. If it is undefined, the store does not listen. */
+/**
+ * Creates the job tables and opens a store on them. `direct` configures the connection for LISTEN notifications. If it
+ * is undefined, the store does not listen.
+ */
 export async function openJobs(
   config: pg.PoolConfig,
   direct: pg.ClientConfig | undefined,

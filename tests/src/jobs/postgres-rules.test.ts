@@ -77,7 +77,7 @@ if (binaries === undefined) {
     });
 
     test('T18: a periodic full scan claims a job that committed late with an earlier run time', async () => {
-      // This clock makes every claim appear slow.
+      // This clock advances by 30 ms each time it is read, so the store measures every claim query as slow.
       let nowMs = 0;
       const clock = { ...systemClock(), monotonic: () => (nowMs += 30) };
       const store = open({ clock });
@@ -171,7 +171,8 @@ if (binaries === undefined) {
         () => (isDone = true),
       );
       const store = open({ schema: 'busy' });
-      // Each store call has a 5 s timeout, so it would fail if it waited for the long transaction.
+      // Waits until the migration is blocked on the table lock, and then claims jobs. A claim that queued behind that
+      // lock would fail on its 5 s timeout.
       const waits = `select count(*) from pg_locks where relation = 'busy.job'::regclass and not granted`;
       while ((await count(waits)) === 0);
       for (let call = 0; call < 20; call += 1) assert.deepEqual(await claim(store, 'r'), []);
@@ -259,8 +260,8 @@ if (binaries === undefined) {
     type Scans = Readonly<{ whole: string; ready: string }>;
 
     /**
-     * Measures the blocks that a claim of ten jobs reads on a connection with cached plans. Rolls the claim back by
-     * default.
+     * Measures how many Postgres blocks a claim of ten jobs reads, on a connection with cached query plans. The claim
+     * is rolled back unless `isKept` is true.
      */
     const blocks = async (
       role: string,
@@ -302,7 +303,10 @@ if (binaries === undefined) {
       const asked = { renew: [], settle: [], claim: { ...query(role), roles } };
       return (await open({ schema }).exchange('w', 1, asked)).claimed;
     };
-    /** Claims jobs while another claim of the same role is uncommitted, and then commits that claim. */
+    /**
+     * Starts a second claim of jobs while a first claim for the same role is uncommitted, and then commits the first.
+     * Reports whether the second claim waited, and how many jobs it got.
+     */
     const besideOpenClaim = async (role: string, schema: string) => {
       await inTransaction(pool, (tx) => open({ schema }).write(tx, [job(role), job(role), job(role)]));
       const first = new Client(server.config);

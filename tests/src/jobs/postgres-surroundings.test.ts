@@ -61,8 +61,8 @@ function suite(): void {
 
   test('T15: a completion that hits a serialization failure succeeds when it is sent again', async () => {
     await migrate(pool, { schema: 'strict' });
-    // Fails twice: in the exchange, and when the settlement is retried separately. A sequence counts this because
-    // rollbacks do not reset it.
+    // The trigger fails the job's completion twice: in the batched request, and when the store retries it separately.
+    // It counts the calls with a sequence, because a rollback does not reset a sequence.
     await pool.query(`create sequence strict.sent;
       create function strict.fail() returns trigger language plpgsql as $$ begin
         if nextval('strict.sent') <= 2 then raise serialization_failure; end if; return old; end $$;
@@ -82,7 +82,8 @@ function suite(): void {
     const client = await other.connect();
     const send = client.query.bind(client);
     const cancelled = Object.assign(new Error('statement timeout'), { code: '57014' });
-    // Fails the separate query that looks up a settlement with no matching run.
+    // Injects a timeout into the follow-up query on `job_log`. The store sends that query if a reported job result
+    // matches no running job.
     t.mock.method(client, 'query', (text: string, values: unknown[]) =>
       text.includes('job_log') ? Promise.reject(cancelled) : send(text, values),
     );

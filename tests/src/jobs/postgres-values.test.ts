@@ -1,4 +1,6 @@
-/** Values that other programs write to the job tables, and databases as they are set up in production. */
+/**
+ * Tests unusual values that other programs may write to the job tables, and database setups that occur in production.
+ */
 import assert from 'node:assert/strict';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import type pg from 'pg';
@@ -41,7 +43,10 @@ describe('the Postgres job store preserves unusual job values and rejects invali
     await pool.end();
     await server.close();
   });
-  /** Ends the pool in the background, because it waits for the store's reserved connection. */
+  /**
+   * Opens another pool. The test does not await `end()`, because that waits for a connection that the store keeps
+   * reserved.
+   */
   const connect = (t: TestContext, config: pg.PoolConfig): pg.Pool => {
     const other = poolOf({ ...server.config, ...config });
     t.after(() => void other.end());

@@ -1,4 +1,7 @@
-/** Mutants that each remove one rule of recurring jobs, to check that the schedules detect it. */
+/**
+ * Deliberately broken versions (mutants) of recurring jobs. Each omits one rule, to check that the random schedules
+ * detect the bug.
+ */
 import { selectDueTimes, keyOf } from '#shared/jobs/recurrence.ts';
 import type { Invariant, Way } from './recurring-play.ts';
 

@@ -45,7 +45,7 @@ export type Invariant =
 
 type Store = JobStore<MemoryJobTransaction>;
 
-/** The behavior that a mutant replaces. */
+/** The bugs to inject into the recurring job logic or the store. An empty object gives the real implementation. */
 export type Way = Readonly<{
   rules?: Partial<RecurrenceRules>;
   mayDecide?: StoreRules['mayDecide'];
@@ -60,7 +60,7 @@ export type Schedule = Readonly<{
   /** Whether the second process uses a different cron expression. */
   isMixed: boolean;
   faults: readonly (NetworkFault | undefined)[];
-  /** Delays commit number `hit` by `milliseconds`. */
+  /** Each entry delays the `hit`-th request that creates recurring jobs by `milliseconds`. */
   stalls: readonly Readonly<{ hit: number; milliseconds: number }>[];
   pauses: readonly Readonly<{ at: number; slot: number; milliseconds: number }>[];
   deaths: readonly Death<Site>[];
@@ -73,7 +73,7 @@ export type Schedule = Readonly<{
 const FAULTS_END_MS = 1_800_000;
 const QUIET_MS = 900_000;
 const LOOK_MS = 30_000;
-/** After this time, every process is running and polls on time. */
+/** The time by which the faults have worn off: every process is running and polls the store on time. */
 const CALM_MS = FAULTS_END_MS + 600_000;
 
 export const schedules: fc.Arbitrary<Schedule> = fc.record({
@@ -112,7 +112,7 @@ export const schedules: fc.Arbitrary<Schedule> = fc.record({
   skews: fc.tuple(fc.integer({ min: -90_000, max: 90_000 }), fc.integer({ min: -90_000, max: 90_000 })),
 });
 
-/** Both expressions are due every sixth minute. */
+/** Two cron expressions for the same recurring job. Their due times coincide every sixth minute. */
 const CRONS = ['*/2 * * * *', '*/3 * * * *'] as const;
 
 export async function play(
@@ -201,12 +201,14 @@ function violations(
     const at = Number(payload);
     if (made.has(at)) say('a due time is one job', at);
     if (createdMs < at) say('none is made before its time', at);
-    // Due times of different expressions have no common order.
+    // Checks the creation order only if both processes use the same cron expression, because each expression advances
+    // independently.
     if (!isMixed && at < lastMs) say('due times are made in order', at);
     made.add(at);
     lastMs = at;
   }
-  // Only the `all` policy creates jobs that were missed during the faults. Every policy must create the later jobs.
+  // With `missed: 'all'`, every due time must have a job. With the other policies, only the due times after the faults
+  // must.
   const fromMs = startMs + (missed === 'all' ? 0 : CALM_MS);
   const toMs = startMs + FAULTS_END_MS + QUIET_MS - 2 * LOOK_MS;
   for (const { dueTimes } of known) {

@@ -6,13 +6,16 @@ import { search } from '../engine/search.ts';
 import { mutants } from './recurring-mutants.ts';
 import { asBuilt, play, schedules, sites } from './recurring-play.ts';
 
-/** `npm test -- --lane deep` runs 3,000 schedules, which must crash a process at every request. */
+/**
+ * The number of random schedules that `npm test -- --lane deep` runs. With this many, the test also requires simulated
+ * crashes before and after every kind of store request.
+ */
 const DEEP = 3_000;
 const SCHEDULES = Number(process.env['TEST_SCHEDULES'] ?? 300);
 const SEED = Number(process.env['TEST_SEED'] ?? 20_260_101);
 
-// For speed, the search runs without stack traces and before the first test, after which node:test tracks every
-// promise.
+// For speed, the schedules run without stack traces and before the first test. Once a test has started, node:test
+// tracks every promise, which is slow.
 Error.stackTraceLimit = 0;
 const runs = { seed: SEED, numRuns: SCHEDULES };
 const { failure, deaths } = await search(schedules, (one, died) => play(asBuilt, one, died), runs);

@@ -1,4 +1,7 @@
-/** Random schedules of jobs and of faults in the processes that enqueue and run them. A seed reproduces a schedule. */
+/**
+ * Generates random test schedules. A schedule lists the jobs to enqueue and the faults to inject into the worker
+ * processes. A seed reproduces a schedule.
+ */
 import fc from 'fast-check';
 import { drawnFaults } from '../engine/arbitraries.ts';
 import type { NetworkFault } from '#shared/testing/engine/faults.ts';
@@ -42,7 +45,7 @@ export type PlannedJob = Readonly<{
   at: number;
   seat: number;
   kind: Kind;
-  /** The number of the job's key. 3 means that the job has no key. */
+  /** Selects the job's deduplication key by number. 3 means that the job has no key. */
   key: number;
   workMs: number;
   maxAttempts: number;
@@ -51,9 +54,15 @@ export type PlannedJob = Readonly<{
 }>;
 
 export type Interruptions = Readonly<{
-  /** The first such request from `at` on never returns. */
+  /**
+   * The first request of this kind at or after the time `at` never returns. If `isApplied` is true, the store still
+   * executes it.
+   */
   hang: Readonly<{ at: number; request: Request; isApplied: boolean }>;
-  /** No process reaches the store, which keeps running. If `isSilent`, calls hang instead of failing. */
+  /**
+   * A network outage: no process can reach the store, which keeps running. If `isSilent` is true, calls hang instead of
+   * failing.
+   */
   partition: Readonly<{ at: number; milliseconds: number; isSilent: boolean }> | undefined;
 }>;
 
@@ -145,9 +154,9 @@ const plainJobs = (count: number, everyMs: number, workMs: number): PlannedJob[]
 
 const calm = { faults: [undefined], outage: undefined, pauses: [], deaths: [], skews: [0, 0, 0] } as const;
 
-/** Narrow windows that random schedules rarely hit. */
+/** Fixed schedules for rare timings that random schedules seldom produce. */
 export const directedSchedules: Schedule[] = [
-  // Every seventh reply arrives just before the worker abandons its call.
+  // Every seventh store reply takes 27 s, so it arrives just before the worker's call times out.
   {
     ...calm,
     jobs: plainJobs(12, 9_000, 25_000),
@@ -160,9 +169,9 @@ export const directedSchedules: Schedule[] = [
     faults: [{ kind: 'none', afterMs: 2_000 }],
     pauses: [0, 1, 2].map((paused) => ({ at: 10_500, seat: paused, milliseconds: 40_000 })),
   },
-  // An outage begins just after a claim and ends before its first renewal.
+  // A store outage begins just after jobs are claimed, and ends before their leases are first renewed.
   { ...calm, jobs: plainJobs(3, 0, 25_000), outage: { at: 3_000, milliseconds: 3_000 } },
-  // A process starts as the store restarts, so it has not seen the outage.
+  // A replacement worker starts just as the store restarts, so that worker has not observed the outage.
   {
     ...calm,
     jobs: [

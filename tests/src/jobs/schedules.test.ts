@@ -11,7 +11,7 @@ import { sites } from './schedule.ts';
 const DEEP = 3_000;
 const ASKED = Number(process.env['TEST_SCHEDULES'] ?? 300);
 const SCHEDULES = ASKED < DEEP ? ASKED : Number(process.env['TEST_PROGRAMS'] ?? Math.max(ASKED, 10_000));
-/** The seed is fixed, so that the counts are the same in each run. A failure prints the seed and the schedule. */
+/** The seed is fixed, so that the crash counts are the same in each run. A failure prints the seed and the schedule. */
 const SEED = Number(process.env['TEST_SEED'] ?? 20_260_101);
 
 test(`the job invariants hold in ${SCHEDULES} random schedules with crashes at every request`, async (t) => {

@@ -61,7 +61,8 @@ test('T3: a job is released without using an attempt if its lease is nearly over
   };
   await enqueue('x');
   const { process } = start({ handle, faults: { 'exchange 1': { kind: 'none', afterMs: 29_000 } } });
-  // The worker releases the job before another worker could take it over.
+  // The claim's reply arrives after 29 s, when the lease has nearly expired. The worker must release the job before
+  // another worker could take it over.
   await clock.advance(28_000);
   assert.equal([...table.jobs.values()][0]?.state, 'running');
   await clock.advance(3_000);
@@ -80,7 +81,7 @@ test("T4: a run's deadline counts from when the claim was sent, even if the repl
       });
     });
   await enqueue('x');
-  // The reply takes 15 s, and every call after it is lost.
+  // The reply to the first claim takes 15 s, and every later claim or lease renewal fails.
   const lost = Object.fromEntries(
     Array.from({ length: 50 }, (_, n): [string, Fault] => [`exchange ${n + 2}`, { kind: 'refused' }]),
   );
@@ -201,7 +202,10 @@ test('a worker runs jobs that were interrupted by a crash one after another, wit
   assert.equal(ends().length, 5);
 });
 
-/** Loses the reply to the first claim, and then rejects the given number of `adopt` calls. */
+/**
+ * Returns faults that lose the reply to the first claim, and then reject the first `adoptions` attempts to recover the
+ * claimed jobs (`adopt`).
+ */
 const outage = (adoptions: number): Record<string, Fault> => ({
   'exchange 1': { kind: 'reply lost' },
   ...Object.fromEntries(Array.from({ length: adoptions }, (_, n) => [`adopt ${n + 1}`, { kind: 'refused' }])),

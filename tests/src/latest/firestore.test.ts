@@ -87,7 +87,7 @@ test('the latest middleware uses the number of Firestore operations that docs/co
   const page = readFileSync(new URL('../../../docs/costs.md', import.meta.url), 'utf8');
   const [, fresh, dropped] = rowOf(page, 'Newest wins');
   assert.deepEqual([await measure(1), await measure(2)], [fresh, fresh]);
-  // A duplicate, then an outdated version.
+  // Sends a duplicate of version 2, and then the outdated version 1. Each must cost as much as a dropped message.
   assert.deepEqual([await measure(2), await measure(1)], [dropped, dropped]);
 });
 

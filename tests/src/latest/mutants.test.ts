@@ -6,7 +6,9 @@ import { catchMutants } from '../engine/catch-mutants.ts';
 import { asBuilt, type Invariant, play, type Way } from './play.ts';
 import { schedules } from './schedule.ts';
 
-/** Creates a mutant that alters each record that is written with the given state. */
+/**
+ * Creates a deliberately broken store (a mutant) that applies `changes` to every record written with the given `state`.
+ */
 const writing = (state: LatestRecord['state'], changes: Partial<LatestRecord>): Way => ({
   ...asBuilt,
   server: (store) => ({

@@ -32,7 +32,10 @@ const REDELIVERY_MS = 10_000;
 const ACK_DEADLINE_MS = 70_000;
 const HORIZON_MS = 3_600_000;
 
-/** Consecutive versions differ by so little that they are equal as JavaScript numbers or Dates. */
+/**
+ * Formats a version number as a large integer or a timestamp. Consecutive versions differ by so little that they would
+ * be equal as JavaScript numbers or Dates.
+ */
 const FORMATS = {
   integer: (version: number) => String(2n ** 62n + BigInt(version)),
   time: (version: number) => `2030-01-01T00:00:00.00000000${version}Z`,
@@ -82,7 +85,8 @@ export async function play(way: Way, schedule: Schedule, died?: (place: string) 
       const version = Number(data.toString());
       const { takesMs = 0, fails = false } = plannedRuns.shift() ?? {};
       let isRunning = true;
-      // A paused process cannot notice that it lost its lease. The fencing token covers that case.
+      // A run does not count as live while its process is paused, because the process cannot notice that it lost its
+      // lease. The fencing token protects against such runs.
       const isLive = () =>
         isRunning && process.alive() && pause.untilMs < clock.monotonic() && !signal.aborted;
       observeStart({ key, version, token: BigInt(fencingToken), isLive });

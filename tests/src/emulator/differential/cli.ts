@@ -1,10 +1,10 @@
 /**
- * `npm run differential -- [--programs N] [--seed N] [--only SERVICE]` runs random programs against the local servers
- * and Google's emulators, half of them for each service.
+ * `npm run differential -- [--programs N] [--seed N] [--only SERVICE]` runs random programs (sequences of API calls)
+ * against the local servers and Google's emulators. Half of the programs use Pub/Sub, and half use Firestore.
  *
- * It prints the count of each known (decided) difference, and the shortest programs for the first unknown differences.
- * It exits with 1 if it finds an unknown difference. If Google's emulators are not installed, it prints one line and
- * skips the run.
+ * The command prints how often each known difference occurred, and the shortest programs for the first unknown
+ * differences. It exits with 1 if it finds an unknown difference. If Google's emulators are not installed, it prints
+ * one line and skips the run.
  */
 import { parseArgs } from 'node:util';
 import fc from 'fast-check';
@@ -33,7 +33,10 @@ import { firestoreSession } from './firestore.ts';
 import { pubsubPrograms, pubsubSession } from './pubsub.ts';
 
 const AT_ONCE = 8;
-/** Only a few differences are shrunk, because shrinking runs a program dozens of times. */
+/**
+ * The number of differences that are reduced to a minimal program. It is small, because each reduction runs a program
+ * dozens of times.
+ */
 const MOST_SHRUNK = 5;
 const CALL_LIMIT_MS = 120_000;
 /** How far each step advances a local server's clock. Longer than the server's backoff after a nack. */
@@ -80,7 +83,10 @@ async function fuzz<Step>(
   const decided: Decision<Step>[] = [];
   let [projects, alike, undecided] = [0, 0, 0];
 
-  /** Each worker has its own server and clock, so that programs do not advance each other's clocks. */
+  /**
+   * Compares the servers on each program in `queue`. Each concurrent call has its own local server and clock, so that
+   * one program cannot advance another's clock.
+   */
   async function work(queue: Iterable<readonly Step[]>, google: GrpcClient): Promise<void> {
     const clock = manualClock();
     const server = await START[service].ours({ clock });

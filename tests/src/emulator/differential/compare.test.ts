@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { compare, type Decision, type Open, shrink } from './compare.ts';
 
-/** Two counters as fake servers. The second counter stops at 2. */
+/** Opens two fake servers that are simple counters. The one that stands for Google's emulator stops counting at 2. */
 const open: Open<string> = () => {
   const counter =
     (most: number, count = 0) =>

@@ -11,7 +11,10 @@ export type Session<Step> = (step: Step) => Promise<unknown>;
 /** Opens a session on each server, in an unused project. */
 export type Open<Step> = () => Readonly<{ ours: Session<Step>; google: Session<Step> }>;
 
-/** An error response is represented by the name of its status code. */
+/**
+ * A step at which the two servers responded differently. An error response is represented by the name of its status
+ * code.
+ */
 export type Difference<Step> = Readonly<{
   before: readonly Step[];
   step: Step;
@@ -29,7 +32,10 @@ export type Decision<Step> = Readonly<{
 
 export type Rules<Step> = Readonly<{
   decisions: readonly Decision<Step>[];
-  /** A difference in a step that writes ends the program, because the servers' states may have diverged. */
+  /**
+   * Whether a step leaves the server's state unchanged. The comparison stops after a difference in any other step,
+   * because the servers' states may have diverged.
+   */
   isReadOnly(step: Step): boolean;
 }>;
 
@@ -66,7 +72,7 @@ export async function compare<Step>(
   return { alike, decided };
 }
 
-/** Removes steps until every remaining step is needed to reproduce an undecided difference. */
+/** Removes steps from the program until every remaining step is needed to reproduce an unexplained difference. */
 export async function shrink<Step>(
   found: Difference<Step>,
   open: Open<Step>,
@@ -80,7 +86,9 @@ export async function shrink<Step>(
   return shortest.before.length < found.before.length ? await shrink(shortest, open, rules) : shortest;
 }
 
-/** An error without a gRPC status is a bug in the session, so it ends the run. */
+/**
+ * Returns the name of an error's gRPC status. An error without a status is a bug in the test code, so it is rethrown.
+ */
 function codeOf(error: unknown): string {
   const name = status[(error as ServiceError).code];
   if (name === undefined) throw error;

@@ -7,7 +7,10 @@ import type { Difference, Rules } from './compare.ts';
 import type { FirestoreStep } from './firestore-programs.ts';
 import type { PubsubStep } from './pubsub.ts';
 
-/** Whether earlier steps on the same subscription match these predicates, in this order. */
+/**
+ * Whether the steps before the difference include a match for each predicate, in the given order. Only steps on the
+ * same subscription count.
+ */
 function follows(
   { before, step }: Difference<PubsubStep>,
   ...tests: ((step: PubsubStep) => boolean)[]

@@ -1,7 +1,7 @@
 /**
- * Random programs for Firestore, in Google's JSON form. In names, `~` stands for the root of the program's database.
- * There are few fields and values, so that filters match. The values are edge cases of Firestore's ordering across
- * types.
+ * Generates random sequences of Firestore calls, in Google's JSON form. In document names, `~` stands for the database
+ * root. The calls use few distinct fields and values, so that filters often match. The values are edge cases of
+ * Firestore's ordering across types.
  */
 import fc from 'fast-check';
 

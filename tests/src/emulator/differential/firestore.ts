@@ -48,8 +48,8 @@ export function firestoreSession(client: GrpcClient, project: string): Session<F
   });
 
   /**
-   * Returns the documents that a listener sees after a write. When a second target becomes current, all changes from
-   * the write have arrived.
+   * Listens to a query, writes a document, and returns the documents that the listener then has. To know when the
+   * write's changes have all arrived, it adds a second Listen target and waits until that target is CURRENT.
    */
   async function listen(structuredQuery: object, written: object): Promise<readonly Document[]> {
     const stream = client.stream('Listen', { 'google-cloud-resource-prefix': database });

@@ -1,9 +1,9 @@
 /**
- * Random programs for Pub/Sub. Ack deadlines are ten minutes and each receive drains the subscription, so that no
- * response depends on a server's speed.
+ * Generates and runs random sequences of Pub/Sub calls. Ack deadlines are ten minutes, and each receive step takes all
+ * available messages, so no response depends on a server's speed.
  *
- * The conformance cases cover filters and retry policies. Google's emulator ignores filters and waits in real time for
- * retries.
+ * Filters and retry policies are left to the conformance cases, because Google's emulator ignores filters and waits in
+ * real time for retries.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import fc from 'fast-check';
@@ -66,7 +66,10 @@ export const pubsubPrograms: fc.Arbitrary<readonly PubsubStep[]> = fc
 type Pulled = Readonly<{ receivedMessages: readonly ReceivedMessage[] }>;
 
 const DEADLINE_SECONDS = 600;
-/** Google's emulator serves a stream every 50 ms. Messages that have not arrived after this time are pulled. */
+/**
+ * How long a StreamingPull stays open. Google's emulator sends messages to a stream every 50 ms. Any remaining messages
+ * are then fetched with Pull.
+ */
 const STREAM_MS = 80;
 
 export function pubsubSession(

@@ -1,6 +1,6 @@
 /**
- * `npm test -- --lane polyglot` runs Google's unmodified Python and Go clients against the local stack. A language that is
- * not installed is skipped. An installed language fails if it cannot fetch its libraries.
+ * `npm test -- --lane polyglot` runs Google's unmodified Python and Go clients against the local stack. A language's
+ * test is skipped if the language is not installed, and fails if the client libraries cannot be downloaded.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';

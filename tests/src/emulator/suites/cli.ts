@@ -1,6 +1,7 @@
 /**
  * `npm run suites -- [NAME…]` runs third-party test suites against Google's emulators and the local servers. `npm run
- * suites -- --in FOLDER -- COMMAND…` runs a suite that is not in a registry. `--ours` skips Google's emulators.
+ * suites -- --in FOLDER -- COMMAND…` runs a suite from a local folder instead of a package registry. `--ours` skips
+ * Google's emulators.
  *
  * Exits with 1 if a suite ran no tests, or if a test fails on the local servers without a reason in
  * suites/reasons.yaml.
@@ -18,7 +19,10 @@ import { startStack } from '../../../../emulator/src/stack/stack.ts';
 import { CACHE, type Command, FOLDER, type Suite, SUITES } from './fetch.ts';
 import { type Outcome, outcomesIn } from './outcomes.ts';
 
-/** Reasons for known failures, keyed by suite, server side and test name pattern. */
+/**
+ * Reasons for known test failures. The keys are the suite, then the server (Google's, the local one or both), then a
+ * pattern of test names.
+ */
 type Reasons = Record<string, Partial<Record<Side | 'both', Record<string, string>>> | undefined>;
 type Side = 'google' | 'ours';
 

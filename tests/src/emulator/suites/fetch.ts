@@ -68,7 +68,8 @@ function python(name: string, tests: string): Command {
   const program = join(CACHE, 'venv/bin/python');
   if (!existsSync(cwd)) {
     run(CACHE, 'python3', '-m', 'venv', 'venv');
-    // Without `-I`, pip would skip packages on the caller's PYTHONPATH, which the suites do not inherit.
+    // Without Python's `-I` (isolated mode), pip would treat packages on the caller's PYTHONPATH as installed. The
+    // suites do not inherit that path, so they would miss those packages.
     run(CACHE, program, '-I', '-m', 'pip', 'install', '-r', requirements);
     run(CACHE, program, '-m', 'pip', 'download', '--no-deps', `--no-binary=${name}`, pinned);
     run(CACHE, 'tar', 'xf', `${cwd}.tar.gz`);

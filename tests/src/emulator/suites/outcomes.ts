@@ -3,8 +3,8 @@
 export type Outcome = 'passed' | 'failed' | 'skipped';
 
 /**
- * The first matching pattern wins. A started Go test counts as failed until a later line gives its result, because it
- * may hang.
+ * Maps output lines to test outcomes. The first matching pattern wins. A Go test counts as failed from its start until
+ * a later line gives its result, so a test that hangs is a failure.
  */
 const LINES: readonly (readonly [RegExp, Outcome])[] = [
   [/^=== RUN +(\S+)/, 'failed'],

@@ -1,4 +1,7 @@
-/** A search for the engine's own test. Each schedule reports one crash, at a crash point named after its seed. */
+/**
+ * A worker thread module for testing `searchInThreads`. Each schedule reports one crash, at a crash point named after
+ * its seed.
+ */
 import fc from 'fast-check';
 import { asThread, type Runs, search } from '../search.ts';
 
