@@ -109,7 +109,8 @@ test('afterCommit publishes a row that commits just as an earlier afterCommit on
       const answer = await send();
       if (request === 'after') {
         looks += 1;
-        // Delays the response to the read after the release, so that the second row commits while it is in flight.
+        // Delays the reply to the relay's second read, which follows the release of its lease. The second row commits
+        // during that delay.
         if (looks === 2) await sleep(clock, 1_000);
       }
       return answer;

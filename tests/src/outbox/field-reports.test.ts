@@ -1,6 +1,6 @@
 /**
- * Outbox tests for inputs that caused bugs in other systems, labelled with their report numbers. Other reports, such as
- * B10 and B37, are tested with the code that they concern.
+ * Tests the outbox with inputs that caused bugs in other systems. Each title starts with the ID of its rule in
+ * tests/RULES.md. Other such rules, including B10 and B37, are tested with the code that they concern.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -182,7 +182,7 @@ test('B52: the relay publishes a row if afterCommit is not called', async () => 
   for (const slot of [K, {}]) {
     const { clock, texts, relay, add } = withFastPath(slot);
     await add('dropped');
-    // An unordered row is leased to its writer for 30 s.
+    // An unordered row is leased to its writer for 30 s, so the relay can publish it only after that time.
     await clock.advance(31_000);
     await relay.sweep({ signal });
     assert.deepEqual(texts(), ['dropped']);

@@ -62,7 +62,8 @@ for (const [name, open] of firestoreServers('enforce')) {
       const { repair } = relay(store, publisher, { log: silent });
       await assert.rejects(repair.republish('a', { from: 1, to: 3 }), { code: 'OUTBOX_PENDING' });
       await (await rowOf('a', 2)).update({ v: 3 });
-      // The row is due again one second after the failure, by the slower of the two clocks.
+      // The failed row becomes due again after one second, as measured by the slower of the local clock and the
+      // server's clock.
       await until(async () => {
         await relayed.sweep({ signal });
         return texts().length >= 4;

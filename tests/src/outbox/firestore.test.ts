@@ -64,7 +64,8 @@ for (const [name, open] of servers) {
       const clock = { ...systemClock(), now: () => Date.now() + frozenMs };
       const frozen = firestoreOutbox(firestore, { rows, clock });
       const reading = frozen.bound();
-      // The reply is handled ten minutes after the server's time in it. Then both clocks agree again.
+      // Simulates a process that is frozen for ten minutes before it handles the reply, so the server time in the reply
+      // is outdated. Afterwards the local and server clocks agree again.
       frozenMs = 600_000;
       await reading;
       frozenMs = 0;
@@ -186,8 +187,8 @@ for (const [name, open] of servers) {
         flush: '3 reads, 3 writes',
         reserveLoose: '1 reads, 1 writes',
         flushLoose: '1 reads, 1 writes',
-        // A pass reads the time from which it scans, each shard and the count of blocked streams. The first pass also
-        // runs three queries for unmigrated data.
+        // Each relay pass reads the start time of its scan, queries each shard and counts the blocked streams. The
+        // first pass also runs three queries for unmigrated data.
         firstPass: '22 reads, 1 writes',
         idlePass: '18 reads, 0 writes',
       });

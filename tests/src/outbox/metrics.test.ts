@@ -51,7 +51,7 @@ test('outbox metrics report publishes, failures, lag and blocked streams, withou
   await relay.sweep({ signal });
   assert.deepEqual((await collected())('pending.age'), once(0));
 
-  // The fast path records the same metrics as the relay.
+  // Publishing through `afterCommit` records the same metrics as a relay pass.
   const box = outbox(store, { clock, relay });
   for (const slot of [{}, { sequenceKey: 'fine' }]) {
     const added = await store.transact(async (transaction) =>

@@ -64,7 +64,10 @@ const rowLeases = overRelay(({ store, publisher, newId }) => ({
   },
 }));
 
-/** B16: the scan bound advances to the last row that was read, even if it was not published. */
+/**
+ * A mutant for rule B16. The start time of the relay's scan advances past the last row that was read, even if that row
+ * was not published.
+ */
 const lastSeen = overStore((store) => ({
   async pending(...args) {
     const page = await store.pending(...args);
@@ -119,15 +122,18 @@ const fastWithoutLease = overRelay(({ store, publisher }) => ({
   },
 }));
 
-/** B7: an unknown outcome counts as published. */
+/** A mutant for rule B7. A publish with an unknown outcome counts as successful. */
 const unknownCounts = over(({ publisher }) => ({
   publisher: { publish: (outgoing) => publisher.publish(outgoing).catch(() => 'perhaps') },
 }));
 
-/** B1: the scan bound is always five minutes ago, even if an older row is pending. */
+/** A mutant for rule B1. The relay's scan always starts five minutes in the past, even if an older row is pending. */
 const boundByLag = overStore((_store, { clock }) => ({ bound: async () => clock.now() - 300_000 }));
 
-/** Parks rows without marking their stream as parked, so no query finds them again. */
+/**
+ * Removes a stream's rows from the relay's scans ("parks" them) without recording that in the stream's state. No query
+ * finds those rows again.
+ */
 const parkedAlone = overStore((store) => ({
   writeStream: (ref, version, state, sent, selection) =>
     store.writeStream(

@@ -70,15 +70,21 @@ export const withTrigger: Way = {
   },
 };
 
-/** The delays of a row's trigger events after its commit, in milliseconds: lost, once, twice, late, or two at once. */
+/**
+ * The possible delivery patterns of a row's trigger event: lost, once, twice, late, or twice at the same time. Each
+ * number is a delay after the row's commit, in milliseconds.
+ */
 const EVENTS: readonly (readonly number[])[] = [[], [100], [100, 2_000], [40_000], [300, 300]];
-/** Chooses by the row's ID, so that a schedule is reproducible. */
+/** Derives a number below `among` from a row's ID, so that a schedule is reproducible. */
 const drawnBy = (id: string, among: number): number =>
   Buffer.from(hashOf('event', id)).readUInt32BE(0) % among;
 
 const WORKERS = 3;
 const PASS_EVERY_MS = 60_000;
-/** Several times the sum of a lease, a process pause and the longest backoff. */
+/**
+ * The simulation's time limit. The time after the last fault is several times the sum of a lease, a process pause and
+ * the longest backoff.
+ */
 const LIMIT_MS = FAULTS_END_MS + 1_800_000;
 
 export async function play(
@@ -185,7 +191,7 @@ export async function play(
 
   await clock.advance(FAULTS_END_MS);
   const isOut = (): boolean => table.rows().every(({ state }) => state === 'sent');
-  // At least one more pass after the last delayed request has arrived.
+  // Leaves time for at least one more relay pass after the last delayed request has arrived.
   await clock.advance(60_000);
   while (!isOut() && clock.monotonic() < LIMIT_MS) await clock.advance(60_000);
   for (let slot = 0; slot < workers.size; slot += 1) workers.at(slot).end.abort();

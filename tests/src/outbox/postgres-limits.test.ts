@@ -1,4 +1,4 @@
-/** The Postgres outbox with more bytes, locks or expired rows than one statement or transaction can take. */
+/** Tests the Postgres outbox with more bytes, locks or expired rows than one statement or transaction can handle. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { until } from 'pubsub-guarantees-emulator';

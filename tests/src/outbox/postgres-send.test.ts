@@ -1,4 +1,7 @@
-/** Writing in a transaction that the caller holds with `pg`. The ORMs are checked by `npm test -- --lane projects orms`. */
+/**
+ * Tests outbox writes inside a transaction that the caller opened with `pg`. `npm test -- --lane projects orms` tests
+ * the ORMs.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type LogFields, silent } from '#shared/core/log.ts';

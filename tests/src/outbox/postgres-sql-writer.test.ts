@@ -201,7 +201,7 @@ test('messages that are written to the outbox with plain SQL are published by th
     const { insert, publish } = await open();
     const client = await connect(t);
     const row = insert(`values (default, 'order', '1', 'T', '1')`);
-    // The first round races for a new counter, and the others for an existing one.
+    // In the first round, the two inserts race to create the key's counter. In later rounds, they race to update it.
     for (const level of ['repeatable read', 'repeatable read', 'serializable']) {
       await client.query(`begin isolation level ${level}; select 1`);
       await pool.query(row);

@@ -1,4 +1,4 @@
-/** Log tailing against a real Postgres. The relays poll once a day unless a test says otherwise. */
+/** Tests log tailing against a real Postgres. The relays poll only once a day unless a test sets another interval. */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,7 +19,10 @@ const skip = binaries === undefined && 'no postgres on this machine';
 const server = binaries && (await startPostgres(binaries, { wal_level: 'logical' }));
 after(() => server?.close());
 
-/** Runs a relay whose tail pings and backs off `speed` times faster than in production. */
+/**
+ * Runs a relay with log tailing. The tailing connection's pings and backoffs run `speed` times faster than in
+ * production.
+ */
 function startRelay(
   t: TestContext,
   store: RelayStore,
@@ -69,7 +72,8 @@ test('log tailing publishes commits without polling, and a stopped relay leaves 
   await createPublication();
   const { published, warnings, counts, stop } = startRelay(t, store, { connection: url, schema });
   await until(() => counts.starts === 1);
-  // Writes more rows than the initial passes could find, so that tailing must publish some.
+  // Writes rows one at a time. The relay's startup passes cannot find them all, so log tailing must trigger some of the
+  // publishes.
   for (const [index, key] of ['a', undefined, 'a', 'b', undefined].entries()) {
     await write(String(index), key);
     await until(() => published.length > index);
@@ -92,7 +96,7 @@ test("an idle outbox's replication slot retains no WAL while other tables change
   const hasPassed =
     'select from pg_replication_slots where database = current_database() and restart_lsn >= $1';
   const isReleased = async (): Promise<boolean> => {
-    // A checkpoint logs the open transactions, which lets a slot advance.
+    // A checkpoint writes the list of open transactions to the WAL, which lets the replication slot advance.
     await pool.query('checkpoint');
     return (await pool.query(hasPassed, [rows[0].position])).rowCount === 1;
   };

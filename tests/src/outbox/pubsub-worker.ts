@@ -1,6 +1,7 @@
 /**
- * A process that commits orders with their messages, publishes them on the fast path and relays other processes' rows,
- * until it is killed. The kills.test.ts files here and in order/ start it, and it exits with its parent.
+ * A process that commits orders with their messages and publishes them right after the commit. It also relays other
+ * processes' rows, and runs until it is killed. The kills.test.ts files here and in order/ start it, and it exits with
+ * its parent.
  */
 import { randomUUID } from 'node:crypto';
 import { flushCompileCache } from 'node:module';
@@ -47,7 +48,8 @@ for (let count = 0; ; count += 1) {
     hasBegun = true;
     await afterCommit();
   } catch {
-    // The cause is contention or a server that is going down. Continue with a new order.
+    // The commit or publish failed because of contention or a server that is going down. The loop continues with a new
+    // order.
   }
   if (task.pauseMs !== undefined) await pause(Math.random() * task.pauseMs);
 }

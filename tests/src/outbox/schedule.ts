@@ -35,7 +35,10 @@ export type Site = Named<Request>;
 export const sites: readonly Site[] = placesOf(REQUESTS);
 
 export type Schedule = Readonly<{
-  /** A `key` of 2 means no key. A `fast` call publishes after its commit. Other calls leave that to the relays. */
+  /**
+   * The outbox writes. If `key` is 2, the messages have no sequence key. If `fast` is true, the writer publishes them
+   * right after its commit. Otherwise a relay publishes them.
+   */
   calls: readonly Readonly<{ at: number; worker: number; key: number; count: number; fast: boolean }>[];
   faults: readonly (NetworkFault | undefined)[];
   /** Periods in which no relay runs. */

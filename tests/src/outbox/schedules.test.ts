@@ -8,7 +8,7 @@ import { proveTold } from './trigger-proof.ts';
 /** `npm test -- --lane deep` runs 3,000 schedules, which must crash a process at every request. */
 const DEEP = 3_000;
 const SCHEDULES = Number(process.env['TEST_SCHEDULES'] ?? 300);
-/** The seed is fixed, so that the counts are the same in each run. A failure prints the seed and the schedule. */
+/** The seed is fixed, so that the crash counts are the same in each run. A failure prints the seed and the schedule. */
 const SEED = Number(process.env['TEST_SEED'] ?? 20_260_101);
 
 test(`the outbox invariants hold in ${SCHEDULES} random schedules with crashes at every request`, async (t) => {
@@ -18,7 +18,10 @@ test(`the outbox invariants hold in ${SCHEDULES} random schedules with crashes a
   diedEverywhere(t, counts, SCHEDULES >= DEEP);
 });
 
-/** Fewer schedules suffice, because trigger events only change what happens between relay passes. */
+/**
+ * The number of schedules that include trigger events. Fewer are needed, because trigger events only change what
+ * happens between relay passes.
+ */
 const TOLD = Math.ceil(SCHEDULES / 3);
 
 test(`the outbox invariants hold in ${TOLD} schedules with lost, late and duplicate trigger events`, async () => {

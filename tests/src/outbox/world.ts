@@ -51,7 +51,8 @@ export function world(options: Partial<MemoryOutboxOptions> = {}) {
   };
   const relayOf = (own: RelayOptions = {}, over: RelayStore = store): Relay =>
     relay(over, publisher, { clock, log: silent, ...own });
-  // IDs and epochs decide a row's shard, and so the page and the pass that read it. Counting makes runs repeatable.
+  // IDs come from a counter so that runs are repeatable. A row's ID and epoch determine its shard, and therefore which
+  // page and relay pass read it.
   let ids = 0;
   const box = outbox(store, { clock, newId: () => `id-${++ids}` });
   const add = (text: string, slot: SlotOptions = {}): Promise<Added> =>

@@ -9,7 +9,7 @@ import { firestorePayloads } from '#shared/payload/firestore/index.ts';
 import type { PayloadRef } from '#shared/payload/payload-store.ts';
 import { watchSelected } from '../servers/firestore-client.ts';
 
-// Otherwise the client probes for Google's metadata server, even with an emulator, and logs a warning.
+// Disables the client's probe for Google's metadata server. The probe runs even with an emulator, and logs a warning.
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
 type Operations = Readonly<{ reads: number; writes: number; deletes: number }>;

@@ -115,7 +115,8 @@ for (const [name, open] of servers) {
 
     test("the sweep keeps a payload's chunks after a concurrent put of the same payload failed halfway", async () => {
       const [owner, content] = [randomUUID(), bytesOf(TWO_COMMITS)];
-      // Neither put finds a manifest. The second put's first commit is applied last, and then that put fails.
+      // Runs two puts of the same payload, and neither finds a manifest. The held put's first commit is applied after
+      // the other put has finished. The held put then fails.
       const held = subject.holdCommit(1);
       const second = put(content, owner);
       await held.reached;

@@ -1,4 +1,7 @@
-/** The message policies in the ready-made functions, with Google's client. The tests share one local stack and its clock. */
+/**
+ * Tests the message policies of the ready-made functions with Google's client. The tests share one local stack and its
+ * clock.
+ */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -93,7 +96,8 @@ const backlog = (): number => (stack.state().pubsub as { backlog: number }).back
 
 test('selectors read the dedup ID, delay and sequence from the body of a message without attributes', async (t) => {
   const booked = await watch(t, 'booked');
-  // The first three IDs round to the same double. Joined with "/", the two keys would be equal.
+  // The test data would expose two bugs. The first three IDs become equal if they are parsed as doubles. The two
+  // sequence keys become equal if their parts are joined with "/".
   const entry = (id: string, key: string, number: number, wait: string): string =>
     `{ "id": ${id}, ${key}, "number": ${number}, "wait": "${wait}" }`;
   const [one, other] = ['"bank": "a/b", "account": "c"', '"bank": "a", "account": "b/c"'];
@@ -141,7 +145,7 @@ test('a body that a selector cannot read is dead-lettered, and a repeated ID is 
 test("debounce delivers only a key's last edit, and no later than maxWait if edits continue", async (t) => {
   const settled = await watch(t, 'settled');
   for (const edit of [1, 2, 3]) await publish('edits', { id: 'quiet', edit });
-  // Edits at 0, 40, 80, 120 and 160 s. Without maxWait, the last would be due at 220 s.
+  // Publishes edits at 0, 40, 80, 120 and 160 s. Without `maxWait`, the last edit would be due at 220 s.
   for (const edit of [1, 2, 3, 4, 5]) {
     await publish('edits', { id: 'busy', edit });
     await stack.clock.advance(40_000);

@@ -23,7 +23,8 @@ const [binaries] = postgresBinaries();
 const LIMIT_MS = 120_000;
 
 test('the process survives a server that accepts and terminates a connection in one packet', async (t) => {
-  // https://www.postgresql.org/docs/current/protocol-message-formats.html: AuthenticationOk, ReadyForQuery, ErrorResponse.
+  // The packet contains three Postgres messages: AuthenticationOk, ReadyForQuery and ErrorResponse. See
+  // https://www.postgresql.org/docs/current/protocol-message-formats.html.
   const packet = [
     ['R', '\0\0\0\0'],
     ['Z', 'I'],

@@ -1,4 +1,7 @@
-/** Work in Postgres completes, and no server connection is left behind, after silent connections and stopped processes. */
+/**
+ * Tests that the Postgres stores finish their work and leak no server connection after a connection hangs or a process
+ * is paused.
+ */
 import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -40,12 +43,15 @@ suite('a hung connection or paused process does not block the Postgres stores in
   const backends = async (condition: string): Promise<number> =>
     (await admin.query(`select from pg_stat_activity where ${condition}`)).rows.length;
 
-  /** Returns the number of statements sent. `until` gives each step two minutes. */
+  /**
+   * Runs the workload, and makes the connection hang at statement number `position`. Returns the number of statements
+   * sent. Each workload step is retried for up to two minutes.
+   */
   async function runSilencing(position: number, silence: Silence): Promise<number> {
     const schema = `${silence}-${position}`;
     await migrateAll(admin, schema);
     let statements = 0;
-    // A simple query starts with Q, and an extended query with P.
+    // In the Postgres wire protocol, a simple query starts with Q and an extended query starts with P.
     const proxy = await startSilentProxy(server.port, (chunk) =>
       /^[QP]/.test(chunk) && (statements += 1) === position ? silence : undefined,
     );
@@ -61,7 +67,7 @@ suite('a hung connection or paused process does not block the Postgres stores in
         await until(succeeds, () => `${schema}: ${String(failure)}`, 200);
       }
       assert.equal((await admin.query(`select from "${schema}".effect`)).rows.length, 1, schema);
-      // The proxy still holds the server's side of the silent connection open.
+      // The hung connection's backend must end, even though the proxy keeps its socket to the server open.
       const own = `application_name = '${schema}'`;
       await until(async () => (await backends(own)) <= pool.idleCount, `${schema}: no backend is left`, 200);
       return statements;
@@ -138,7 +144,7 @@ suite('a hung connection or paused process does not block the Postgres stores in
 
   test('abandoning a client does not terminate a server connection that a pooler has already reclaimed', async () => {
     const pooled = await admin.connect();
-    // Behind a pooler, the client's process ID is not the backend's.
+    // Behind a pooler, the process ID that the client sees is not the ID of the Postgres backend.
     const abandoned = { processID: 1 };
     await pooled.query(tagStatement(abandoned, 'select 1'));
     const terminated = Promise.withResolvers();

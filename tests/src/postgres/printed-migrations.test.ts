@@ -1,4 +1,4 @@
-/** The SQL of `migrate --print`, applied with psql, against the schema that `migrate` creates. */
+/** Applies the SQL from `migrate --print` with psql, and compares the result with the schema that `migrate` creates. */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** Takes the locks that `liveness.test.ts` names, and then stops itself inside the transaction. */
+/**
+ * A child process of `liveness.test.ts`. It takes the requested locks in a transaction, and then pauses itself with
+ * SIGSTOP.
+ */
 import { Pool, type PoolConfig } from 'pg';
 import { outbox } from '#shared/outbox/outbox.ts';
 import { inTransaction } from '#shared/postgres/transaction.ts';

@@ -50,7 +50,10 @@ export function storesIn(pool: Pool, schema: string, callTimeout: Duration = '60
   };
 }
 
-/** Each step rejects until its work is done, and may be repeated as a redelivery would repeat it. */
+/**
+ * Returns steps that together use every store. A step rejects if its work is not done yet, and can be retried like a
+ * redelivered message.
+ */
 export function workload(
   pool: Pool,
   schema: string,

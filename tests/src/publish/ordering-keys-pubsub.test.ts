@@ -117,8 +117,8 @@ test('failed publishes and lost replies do not change the order within a key', a
 });
 
 test('a hung publish fails the later publishes of its key but does not delay other keys', async (t) => {
-  // Repeats the test if this process was starved of CPU for a whole timeout, because the other publishes then time out
-  // too.
+  // Repeats the test if this process was starved of CPU for a whole publish timeout, because the other keys' publishes
+  // then time out too.
   for (let isTimely = false, left = 20; !isTimely; left -= 1) {
     assert.ok(left > 0, 'other keys are free within the timeout in one of twenty tries');
     const { send, insist, received } = await setUp(t, [{ nth: [1], action: { type: 'delay', ms: 3_000 } }], {

@@ -21,7 +21,7 @@ const { PublishRequest, PublishResponse } = protos.google.pubsub.v1;
 type Request = protos.google.pubsub.v1.PublishRequest;
 type Handle = handleUnaryCall<Request, string[]>;
 
-// Otherwise the client probes for Google's metadata server and logs a warning.
+// Disables the client's probe for Google's metadata server, which would log a warning.
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 
 const BIN = Buffer.from('AP/+gMMo', 'base64');

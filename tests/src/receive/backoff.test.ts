@@ -15,7 +15,7 @@ import { createNackBackoff } from '#shared/receive/nack-backoff.ts';
 import { receive, type ReceiveOptions } from '#shared/receive/pubsub.ts';
 import { refusal } from '#shared/fixtures/option-error.ts';
 
-// Otherwise the client probes for Google's metadata server and logs a warning.
+// Disables the client's probe for Google's metadata server, which would log a warning.
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 
 const nothing = (async () => undefined) as unknown as Handler;

@@ -9,7 +9,7 @@ import { ack } from '#shared/core/outcome.ts';
 import { drainOnSigterm } from '#shared/async/drain-on-sigterm.ts';
 import { receive } from '#shared/receive/pubsub.ts';
 
-// Otherwise the client probes for Google's metadata server and logs a warning.
+// Disables the client's probe for Google's metadata server, which would log a warning.
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 
 async function setUp(t: TestContext) {
@@ -44,7 +44,7 @@ test('on SIGTERM, a receiver acks its running message, nacks waiting messages an
   await until(() => server.stats().outstanding === 2, 'b waits there');
   child.kill('SIGTERM');
   await until(() => server.stats().outstanding === 1, 'b is given back');
-  // The platform sends SIGTERM twice.
+  // Sends a second SIGTERM, because the hosting platform sends the signal twice.
   child.kill('SIGTERM');
   child.send('finish');
   assert.deepEqual(await exited, [null, 'SIGTERM']);

@@ -8,7 +8,10 @@ import { subscriptionWindows } from '#shared/receive/pubsub.ts';
 
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
-/** The client is closed first, because the server waits for open connections. */
+/**
+ * Creates a client. After the test, the client is closed before the server, because the server waits for open
+ * connections.
+ */
 function connect(t: TestContext, address: string, closeServer: () => unknown): PubSub {
   const client = new PubSub({ projectId: 'p', apiEndpoint: address, emulatorMode: true });
   t.after(async () => {

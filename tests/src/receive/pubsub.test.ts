@@ -14,7 +14,7 @@ import { receive, type ReceiveOptions } from '#shared/receive/pubsub.ts';
 import { ackOrNack } from '#shared/receive/pubsub-message.ts';
 import { refusal } from '#shared/fixtures/option-error.ts';
 
-// Otherwise the client probes for Google's metadata server and logs a warning.
+// Disables the client's probe for Google's metadata server, which would log a warning.
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 
 type SubscriptionOptions = Parameters<PubSub['createSubscription']>[2] & object;

@@ -1,4 +1,4 @@
-/** Unwrapped pushes over real HTTP: from the local stack's Pub/Sub to `readPush`. */
+/** Tests unwrapped push deliveries over real HTTP. The local Pub/Sub server sends them, and `readPush` parses them. */
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';

@@ -160,7 +160,8 @@ test('the runner runs only the named files and rejects a path that is not a test
 });
 
 test('--searches selects the randomized test files, and --long selects mutant and process-kill tests', (t) => {
-  // Uses a variable, so that the runner does not classify this file as a search.
+  // Keeps the name in a variable. Otherwise the runner would find it in this file's text and treat this file as a
+  // randomized test.
   const name = 'TEST_SCHEDULES';
   const search = `${IMPORTS}test(\`\${process.env['${name}']} schedules\`, () => {});\n`;
   const { lines } = suite(t, { 'a.test.ts': PASSES, 'b.test.ts': search }, '--searches');

@@ -24,7 +24,10 @@ import { type Ran, runUnits } from './run.ts';
 import { countsOf, type FileRow, rowsOf } from './tally.ts';
 import { testFiles } from './test-files.ts';
 
-/** The timeout for one test. It is longer than `until` waits on a busy machine. Searches in `--lane deep` need more. */
+/**
+ * The timeout for one test. It exceeds the time that the `until` helper waits on a busy machine. The randomized tests
+ * of `--lane deep` use the longer timeout below.
+ */
 const TEST_TIMEOUT_MS = 300_000;
 const SEARCH_TIMEOUT_MS = 3_600_000;
 const ROWS = 25;
@@ -90,7 +93,7 @@ function ended(ran: Ran): void {
   const empty = counts.failed > 0 ? [] : own.filter(({ tests }) => tests === 0);
   silent.push(...empty.map(({ file }) => `${file} ran no test`));
   for (const event of ran.events) {
-    // Drops each unit's summary, which could be mistaken for the totals of the whole run.
+    // Drops each test process's own summary, which could be mistaken for the totals of the whole run.
     if (event.type === 'test:summary' || (event.type === 'test:diagnostic' && event.data.file === undefined))
       continue;
     reporter.write(event);
@@ -102,7 +105,8 @@ const mark = `${process.pid}.${Date.now()}:`;
 const planned = units(root, chosen);
 await runUnits(isDeep ? planned.flatMap(apart) : planned, {
   root,
-  // Files that start processes mostly wait, so they get their own slots in addition to the CPU-bound files.
+  // Test files that start child processes spend most of their time waiting. They get their own concurrency slots, in
+  // addition to the slots for CPU-bound files.
   slots: { waiting: cores, working: cores },
   testTimeoutMs: isDeep ? SEARCH_TIMEOUT_MS : TEST_TIMEOUT_MS,
   mark,

@@ -1,6 +1,6 @@
 /**
- * Lanes that run one command instead of test files, because they need a registry, another toolchain or much time.
- * `--lane all` leaves them out. Arguments after the lane's name are passed on.
+ * Test groups ("lanes") that run one command instead of test files, because they need a registry, another toolchain or
+ * a long time. `--lane all` excludes them. Arguments after the lane's name are passed to the command.
  */
 import { spawnSync } from 'node:child_process';
 

@@ -47,6 +47,9 @@ export const LANES: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-/** Returns undefined for a file that `npm test` runs. `file` is relative to the repository. */
+/**
+ * Returns the lane (test group) that a file belongs to, or undefined if plain `npm test` runs the file. `file` is
+ * relative to the repository.
+ */
 export const laneOf = (file: string): string | undefined =>
   Object.keys(LANES).find((lane) => LANES[lane]?.some((pattern) => matchesGlob(file, pattern)));

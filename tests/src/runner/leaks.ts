@@ -9,7 +9,10 @@ export const MARK = 'TEST_SUITE_UNIT';
 const PATIENCE_MS = 5_000;
 const STEP_MS = 50;
 
-/** Returns a line for each other running process whose mark starts with `prefix`. */
+/**
+ * Describes each leaked process in one line. A process is leaked if it is still running and the value of its `MARK`
+ * variable starts with `prefix`.
+ */
 export async function leaked(prefix: string, patienceMs = PATIENCE_MS): Promise<readonly string[]> {
   for (let waited = 0; ; waited += STEP_MS) {
     const found = marked(prefix);

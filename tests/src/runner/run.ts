@@ -1,6 +1,6 @@
 /**
- * Runs the suite's units concurrently, each in its own process with node:test's `run()`. A unit's events are forwarded
- * when it ends, so that the output of two units never interleaves.
+ * Runs groups of test files ("units") concurrently, each in its own process with node:test's `run()`. A unit's events
+ * are forwarded when it ends, so that the output of two units never interleaves.
  */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -34,20 +34,26 @@ export type Ran = Readonly<{ unit: Unit; events: readonly TestEvent[]; seconds: 
 export type Running = Readonly<{
   root: string;
   /**
-   * The concurrency for units that start processes (`waiting`) and for other units (`working`). An idle slot takes
-   * units of the other kind.
+   * How many test processes run at once. `waiting` slots are for files that start child processes, and `working` slots
+   * are for all other files. An idle slot takes files of the other kind.
    */
   slots: Readonly<{ waiting: number; working: number }>;
   /** The timeout for one test. */
   testTimeoutMs: number;
-  /** The prefix of the mark that identifies each process for leak detection. */
+  /**
+   * The prefix of an environment variable's value in each test process. The leak check uses it to find processes that
+   * this run started.
+   */
   mark: string;
   ended(ran: Ran): void;
 }>;
 
 const TOGETHER = fileURLToPath(new URL('./together.ts', import.meta.url));
 const USAGE_FILE = new URL('./usage.ts', import.meta.url).href;
-/** A unit's timeout in test timeouts. It only stops hangs, because a unit has many tests and may share the CPUs. */
+/**
+ * The timeout of a whole test process, as a multiple of the timeout for one test. It is generous and only stops hangs,
+ * because a process runs many tests and may share the CPUs.
+ */
 const UNIT_TIMEOUTS = 6;
 
 export async function runUnits(all: readonly Unit[], running: Running): Promise<void> {

@@ -1,4 +1,4 @@
-/** Counts the units' test results, and each file's tests and duration. */
+/** Counts the results of each test process, and each file's tests and duration. */
 import { isAbsolute, join } from 'node:path';
 import type { Ran, TestEvent } from './run.ts';
 
@@ -6,7 +6,8 @@ export type Counts = Readonly<{ passed: number; failed: number; skipped: number 
 export type FileRow = Readonly<{ file: string; seconds: number; cpuSeconds: number; tests: number }>;
 
 /**
- * Counts one unit's results. A failure outside a test, such as a load error or a failed hook, counts as one failure.
+ * Counts the results of one test process. A failure outside a test, such as a load error or a failed hook, counts as
+ * one failure.
  */
 export function countsOf({ events }: Ran): Counts {
   const all = events.filter(
@@ -26,7 +27,10 @@ export function countsOf({ events }: Ran): Counts {
   };
 }
 
-/** Excludes suites, and files without tests, which node:test reports as tests. A skipped suite counts as one test. */
+/**
+ * Whether the event belongs to a real test. node:test also reports suites and files without tests, which are excluded.
+ * A skipped suite counts as one test.
+ */
 const isTest = ({ data: { name, details, skip } }: TestEvent): boolean =>
   (details?.type !== 'suite' || isSkipped(skip)) && !(name !== undefined && isAbsolute(name));
 
@@ -34,7 +38,8 @@ const isTest = ({ data: { name, details, skip } }: TestEvent): boolean =>
 const isSkipped = (skip: string | boolean | undefined): boolean => skip !== undefined && skip !== false;
 
 /**
- * Returns a row for each file of a unit. A shared process's CPU time is divided in proportion to each file's duration.
+ * Returns a report row for each file that a test process ran. If several files shared the process, its CPU time is
+ * divided in proportion to their durations.
  */
 export function rowsOf({ unit, events, seconds, cpuSeconds }: Ran, root: string): readonly FileRow[] {
   const ended = events.filter(({ type }) => type === 'test:pass' || type === 'test:fail');

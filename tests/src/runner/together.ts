@@ -21,8 +21,8 @@ const [kind, ...files] = process.argv.slice(2);
 /** Describes the process state that a file could leak to the next file, one line per item. */
 function traces(): readonly string[] {
   const settings = [`${Error.stackTraceLimit} lines of a stack trace`, `folder ${process.cwd()}`];
-  // Clients and parsers add globals and listeners on first use, and keep connections briefly after they are closed.
-  // Files that may use them are only checked for changed settings, and the process must exit.
+  // Files that may use network clients or parsers are only checked for changed settings, and their process must exit.
+  // Those libraries add globals and listeners on first use, and keep connections briefly after they are closed.
   if (kind !== 'memory') return settings;
   return [
     ...settings,

@@ -25,8 +25,8 @@ const AT_LOAD =
   /^(?:(?:Object\.assign\()?process\.|globalThis\.|Error\.|await |(?:const|let) .*= await |before(?:Each)?\(|after(?:Each)?\()/m;
 const HOOKS_OF_A_TEST = /^(?:before|after)(?:Each)?\(/gm;
 /**
- * This assignment is allowed, because every shared process already sets the variable to disable the metadata server
- * probe.
+ * Matches the assignment that disables the metadata server probe. A file that contains it can still share a process,
+ * because every shared process already sets that variable.
  */
 const NO_METADATA_SERVER = /^process\.env\['METADATA_SERVER_DETECTION'\]/m;
 /** The maximum number of files per process, which balances the load across CPUs. */
@@ -47,7 +47,10 @@ export function canShare({ sources }: Reached, read: (file: string) => string): 
   });
 }
 
-/** Assigns every file to exactly one unit. Within each kind, shared units come first because they take longest. */
+/**
+ * Groups the test files into units, each of which runs in one process. Within each kind, units with several files come
+ * first because they take longest.
+ */
 export function units(root: string, files: readonly string[]): readonly Unit[] {
   const reachedFrom = importReader();
   const texts = new Map<string, string>();
@@ -68,7 +71,7 @@ export function units(root: string, files: readonly string[]): readonly Unit[] {
   });
 }
 
-/** Gives each file of the unit its own process, so that long searches run in parallel. */
+/** Gives each file of the unit its own process, so that long randomized tests run in parallel. */
 export const apart = ({ kind, files }: Unit): readonly Unit[] =>
   files.map((file) => ({ kind, isShared: false, files: [file] }));
 

@@ -14,7 +14,8 @@ if (path !== undefined) process.on('exit', () => writeFileSync(path, String(cpuS
 
 function cpuSeconds(): number {
   try {
-    // After the name in brackets: utime, stime, cutime and cstime are fields 14 to 17 of proc(5).
+    // Sums utime, stime, cutime and cstime, which are fields 14 to 17 in proc(5). They follow the process name, which
+    // is in parentheses.
     const fields = readFileSync('/proc/self/stat', 'utf8').split(') ').at(-1)?.split(' ') ?? [];
     return fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) / TICKS;
   } catch {

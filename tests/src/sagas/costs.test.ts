@@ -1,6 +1,6 @@
 /**
- * Measures the Firestore operations of one saga step from the client's requests. The difference between a six-step and
- * a two-step saga excludes the start, the end and timers.
+ * Measures the Firestore operations of one saga step from the client's requests. It subtracts the cost of a two-step
+ * saga from that of a six-step saga, which cancels out the start, the end and the timers.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -1,5 +1,6 @@
 /**
- * The invariants at the end of every saga program. They are checked against the instances and the committed effects.
+ * The invariants that must hold at the end of every random saga scenario. They are checked against the saga instances
+ * and the committed effects.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { type Instance, isEnded } from '#shared/sagas/instance.ts';

@@ -1,16 +1,16 @@
 /**
- * Each mutant must break its expected invariant in the same random programs that the real implementation passes
- * (programs.test.ts).
+ * Each mutant must break its expected invariant in the random scenarios that the real implementation passes in
+ * programs.test.ts.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { forgetful, mutants } from './mutants.ts';
 import { firstBroken, PROGRAMS } from './proof.ts';
 
-// Stack traces of injected faults would take a sixth of the time.
+// Disables stack traces. Capturing them for injected faults would take a sixth of the run time.
 Error.stackTraceLimit = 0;
-// The search runs before the first test. After that, node:test tracks every promise, which takes longer than the
-// programs.
+// The random scenarios run before the first test starts. Inside a test, node:test tracks every promise, which takes
+// longer than the scenarios themselves.
 const found = [];
 for (const mutant of [...mutants, forgetful]) found.push({ ...mutant, program: await firstBroken(mutant) });
 

@@ -1,6 +1,6 @@
 /**
- * Saga mutants that each remove one rule, to check that the random programs detect it. Each name starts with the rule
- * in tests/RULES.md that it breaks.
+ * Saga mutants that each remove one rule, to check that the random scenarios detect the change. Each name starts with
+ * the rule in tests/RULES.md that the mutant breaks.
  */
 import { codeOf } from '#shared/core/errors.ts';
 import { ack } from '#shared/core/outcome.ts';
@@ -211,7 +211,8 @@ export const mutants: readonly Mutant[] = [
           records.change(ref, (found) => {
             const decision = rule(found);
             if (decision.record?.state === 'started') return { answer: decision.answer };
-            // The call has finished but has no `started` record, so supply one for the rule to replace.
+            // The external call has finished, but this mutant never stored its `started` record. Pass a stand-in
+            // record, so that the result is still stored.
             const isMissed = found === undefined && (decision.answer as unknown) === false;
             return isMissed ? rule({ ref, state: 'started', reply: '' }) : decision;
           }),
@@ -260,8 +261,8 @@ export const mutants: readonly Mutant[] = [
 ];
 
 /**
- * A mutant for programs that lose the record of a completed step. Those sagas must park instead of ending with a wrong
- * result.
+ * A mutant for scenarios in which the record of a completed step is lost. A correct saga must then park instead of
+ * ending with a wrong result.
  */
 export const forgetful: Mutant = {
   name: 'S18: a completed step is reported as undone if its record is missing',

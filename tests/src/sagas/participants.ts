@@ -1,6 +1,6 @@
 /**
- * The participants of a random saga program. Their effects are counted when they commit, in the store or in a service
- * that is idempotent by key. The program determines their refusals.
+ * The participants of a random saga scenario. Their effects are counted when they commit, either in the store or in a
+ * service that is idempotent by key. The scenario determines which commands they refuse.
  */
 import type { MemoryTransaction } from '#shared/dedup/inbox/memory.ts';
 import type { OutsideStep } from '#shared/sagas/outside-participant.ts';
@@ -13,7 +13,9 @@ export type Effect = Readonly<{ id: string; step: string; what: 'do' | 'undo' }>
 
 export type Effects = Readonly<{
   log: Effect[];
-  /** Returns true for the first `limit` calls of this step and action. */
+  /**
+   * Whether the participant refuses this call. It refuses the first `limit` calls for each saga ID, step and action.
+   */
   refuses(id: string, step: string, what: 'do' | 'undo', limit: number): boolean;
   /** The service's responses, by idempotency key. */
   answers: Map<string, 'done' | 'refused' | 'undone'>;

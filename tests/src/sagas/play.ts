@@ -1,9 +1,9 @@
 /**
- * Runs one random saga program in virtual time, and returns the violated invariants.
+ * Runs one random saga scenario in virtual time, and returns the violated invariants.
  *
  * Two processes share one store, and each runs the orchestrator and all participants. The second process has only
- * version 1. Requests can fail, and messages can be late, duplicated, reordered or lost. A process can pause or crash
- * at any await. The faults eventually stop, and every saga must then end.
+ * version 1 of the saga definition. Requests can fail, and messages can be late, duplicated, reordered or lost. A
+ * process can pause or crash at any await. The faults eventually stop, and every saga must then end.
  */
 import { sleep } from '#shared/core/clock.ts';
 import { documentInbox } from '#shared/dedup/inbox/documents.ts';
@@ -58,7 +58,7 @@ export type Way = Readonly<{
   /** Returns the saga definitions that the second process has. */
   secondKnows?: (one: SagaDefinition, two: SagaDefinition) => readonly SagaDefinition[];
   answers?: (outcome: Outcome) => Outcome;
-  /** Disables the sweep, while ticks can still be lost. */
+  /** Disables the sweep. The saga's timer messages can still be lost. */
   hasNoSweep?: true;
   /** Deletes the record of a completed step. */
   forgets?: true;
@@ -262,8 +262,8 @@ export async function playSagas(
   return broken;
 
   /**
-   * Deletes one step record per saga. It picks a step that completed on its first attempt, so that none of its commands
-   * is still in flight.
+   * Deletes one step record per saga. It picks a step that completed on its first attempt, so that no command for that
+   * step is still in flight.
    */
   function forget(): void {
     const forgotten = new Set<string>();

@@ -1,6 +1,6 @@
 /**
- * Random saga programs: the steps and their behavior, the start times, and the faults in processes, requests and
- * messages. A fast-check seed reproduces a program.
+ * Generates random saga scenarios: the steps and their behavior, the start times, and the faults in processes, requests
+ * and messages. A fast-check seed reproduces a scenario.
  */
 import fc from 'fast-check';
 import { drawnFaults } from '../engine/arbitraries.ts';
@@ -9,7 +9,9 @@ import type { Duration } from '#shared/core/duration.ts';
 import { defineSaga, type SagaDefinition } from '#shared/sagas/definition.ts';
 
 export type StepProgram = Readonly<{
-  /** `once` refuses its first run, and would accept a second one. */
+  /**
+   * How often the participant refuses this step. With `once`, it refuses the first run and would accept a second run.
+   */
   refuses: 'never' | 'once' | 'always';
   undoRefusals: number;
   /** Whether the step's effect is a call to an external service that is idempotent by key. */
@@ -34,8 +36,8 @@ export type Fate = Readonly<{
   /** The delay of a duplicate delivery, if there is one. */
   copyMs: number | undefined;
   /**
-   * Whether the message is dead-lettered or lost with its task. Start messages are never lost, and ticks only if there
-   * is a sweep.
+   * Whether the message never arrives, because it is dead-lettered or its task is lost. Start messages always arrive.
+   * Timer messages are lost only in scenarios that run a sweep.
    */
   isDead: boolean;
 }>;
@@ -124,7 +126,8 @@ export const schedulesOf = (sites: number): fc.Arbitrary<SagaSchedule> =>
   });
 
 /**
- * Removes all faults, delays and duplicates. The guarantee for a lost step record does not cover commands in flight.
+ * Removes all faults, delays and duplicates from a scenario. Tests of lost step records need this, because their
+ * guarantee does not hold while commands are in flight.
  */
 export const calm = (schedule: SagaSchedule): SagaSchedule => ({
   ...schedule,

@@ -5,8 +5,8 @@ import { deathSites } from './play.ts';
 import { PROGRAMS, proveSagas } from './proof.ts';
 
 /**
- * The schedule count that `npm test -- --lane deep` sets. This test then runs more programs and requires crashes at every
- * await.
+ * The value of TEST_SCHEDULES in `npm test -- --lane deep`. At this value, the test runs more scenarios and requires a
+ * crash at every await.
  */
 const DEEP = 3_000;
 const DEEP_PROGRAMS = Number(process.env['TEST_PROGRAMS'] ?? 10_000);

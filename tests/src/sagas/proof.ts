@@ -1,4 +1,6 @@
-/** Checks the saga invariants over random programs, and finds the first program in which a mutant breaks one. */
+/**
+ * Checks the saga invariants in random scenarios, and finds the first scenario in which a mutant breaks an invariant.
+ */
 import fc from 'fast-check';
 import { asThread, type Runs, search, type Searched, searchInThreads } from '../engine/search.ts';
 import type { Mutant } from './mutants.ts';
@@ -9,7 +11,7 @@ import type { Violation } from './invariants.ts';
 /** The runs to perform. With `forgets`, step records are lost. */
 export type Task = Runs & Readonly<{ forgets?: true }>;
 
-/** The default programs. The seed is fixed, so that crash counts are reproducible. */
+/** The default seed and number of scenarios. The seed is fixed, so that crash counts are reproducible. */
 export const PROGRAMS: Runs = { seed: 20_260_101, numRuns: 300 };
 
 export const proveSagas = (task: Task): Promise<Searched> => searchInThreads(import.meta.url, task);
@@ -22,8 +24,8 @@ await asThread<Task>(({ forgets, ...runs }) => {
 });
 
 /**
- * Returns the number of the first program in which the mutant breaks its invariant. It alternates between the programs
- * of the two threads of `proveSagas(PROGRAMS)`, and does not shrink.
+ * Returns the number of the first scenario in which the mutant breaks its invariant. It uses the same scenarios as
+ * `proveSagas(PROGRAMS)`, alternating between those of its two threads. A failing scenario is not shrunk.
  */
 export async function firstBroken({ breaks, way }: Mutant): Promise<number | undefined> {
   const { seed, numRuns } = PROGRAMS;
@@ -38,7 +40,10 @@ export async function firstBroken({ breaks, way }: Mutant): Promise<number | und
   return undefined;
 }
 
-/** If a record is lost, a saga that ends must have the right result. It may also stay parked forever. */
+/**
+ * Runs a scenario that loses step records. It only checks that a saga that ends has the right result, because such a
+ * saga may also stay parked forever.
+ */
 async function forgetting(schedule: SagaSchedule, way: Way): Promise<readonly Violation[]> {
   const violations = await playSagas(schedule, () => {}, way);
   return violations.filter(({ invariant }) => invariant === 'all or nothing');

@@ -5,7 +5,8 @@ import type { SagaStore } from '#shared/sagas/saga-store.ts';
 import type { Violation } from './invariants.ts';
 
 /**
- * Reports a violation if a command is resent before its wait has passed, counted from the commit of its previous send.
+ * Wraps the store to report a command that is resent before its reply timeout has passed. The timeout starts at the
+ * commit of the previous send.
  */
 export function watchedStore(
   store: SagaStore<MemoryTransaction>,

@@ -1,6 +1,6 @@
 /**
- * Runs a program through debounce and checks the observed history. Message `Wn` is newer than every message with a
- * lower n.
+ * Runs a random scenario through the debounce middleware and checks what was published. Messages are named `W0`, `W1`
+ * and so on, and a higher number means a newer message.
  */
 import type { Message } from '#shared/core/message.ts';
 import { arrivalsOf, type Program } from './programs.ts';
@@ -16,7 +16,7 @@ export type Invariant =
 
 const WAIT_MS = 10_000;
 const MAX_WAIT_MS = 30_000;
-/** A publish can follow its due time by at most three ledger latencies of 1.5 s each. */
+/** How late a publish may be. It can follow its due time by at most three ledger calls of 1.5 s each. */
 const SLACK_MS = 4_500;
 
 /** Makes publish times a day old, as in a backlog, and rounds them down to two seconds so that many are equal. */

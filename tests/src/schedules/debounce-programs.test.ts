@@ -5,7 +5,7 @@ import { debounceViolations } from './debounce-model.ts';
 import { bursts } from './programs.ts';
 import type { Way } from './run-program.ts';
 
-/** `npm test -- --lane deep` runs 3,000 programs. */
+/** The number of random scenarios. `npm test -- --lane deep` runs 3,000. */
 const RUNS = Number(process.env['TEST_SCHEDULES'] ?? 100);
 
 const search = (way: Way, numRuns: number): Promise<void> =>

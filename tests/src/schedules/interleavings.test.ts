@@ -11,7 +11,10 @@ import { play, reasonOf } from './play.ts';
 const KEY = 'k';
 type Actor = 'task' | 'writer';
 
-/** The task's steps are read, commit, publish, read and commit. The writer's steps are read and commit. */
+/**
+ * The number of steps of each actor. The task reads, commits, publishes, reads and commits. The writer reads and
+ * commits.
+ */
 const STEPS = { task: 5, writer: 2 };
 
 function orders(task: number, writer: number): Actor[][] {
@@ -23,7 +26,10 @@ function orders(task: number, writer: number): Actor[][] {
   ];
 }
 
-/** Each step waits at a gate until the interleaving releases it. All gates open when the interleaving ends. */
+/**
+ * Creates gates that control the order of the actors' steps. Each step waits at its gate until the test releases it.
+ * All gates open when the interleaving ends.
+ */
 function gates() {
   const waiting = { task: [] as (() => void)[], writer: [] as (() => void)[] };
   let isOpen = true;
@@ -161,7 +167,8 @@ for (const { name, write, success, late, mayBoth } of writers) {
       assert.equal(status, 204, what);
       assert.ok(said === success || said === late, what);
       if (said === late) assert.deepEqual([published, state], [['old'], 'delivered'], what);
-      // After a success, the old message must not be published unless it was delivered before the write.
+      // If the cancel or replacement succeeded, the old message must not be published, unless it was delivered before
+      // that write.
       if (said === success && !mayBoth) assert.deepEqual([published, state], [[], 'cancelled'], what);
       if (said === success && late !== '-') assert.equal(published.length, before, what);
       if (said === success && mayBoth) assert.ok(published.length <= 1 && state !== 'delivered', what);

@@ -1,6 +1,6 @@
 /**
- * The expected history of a schedule program. A small reference model covers programs without faults. Invariants over
- * the observed history cover the rest.
+ * Checks the results of a random scheduling scenario. A small reference model predicts the publishes of a scenario
+ * without faults. Other scenarios are checked against invariants.
  */
 import { arrivalsOf, type Op, type Program, sentAt } from './programs.ts';
 import type { History, Publish, Write } from './run-program.ts';
@@ -44,7 +44,10 @@ export type Invariant =
   | 'once while nothing fails'
   | 'every message is answered';
 
-/** Allows for calls of up to three seconds each, and for a task that loses a race and is retried ten seconds later. */
+/**
+ * How late a publish may be without faults. It allows for calls of up to three seconds each, and for a task that loses
+ * a race and is retried ten seconds later.
+ */
 const IN_TIME_MS = 90_000;
 
 export function violations(history: History, { ops, faults }: Program): readonly Invariant[] {
@@ -80,8 +83,8 @@ const isSuccess = ({ answer, dueTimeMs }: Write): boolean =>
   answer === (dueTimeMs === null ? 'cancelled' : 'scheduled');
 
 /**
- * Returns true only if `one` is certainly newer. A transaction's version is some store time between its start and its
- * result.
+ * Returns true only if the write `one` is certainly newer than `other`. A transaction's version is not known exactly:
+ * it is a store timestamp between the transaction's start and end.
  */
 function isNewer(one: Write, other: Write): boolean {
   if (one.by === 'message' && other.by === 'message') return one.sentMs > other.sentMs;

@@ -1,4 +1,4 @@
-/** Ledger mutants that each remove one rule, to check that the random programs detect it. */
+/** Ledger mutants that each remove one rule, to check that the random scenarios detect the change. */
 import { decodeDelayed } from '#shared/tasks/task-body.ts';
 import type { Delayed } from '#shared/tasks/task-body.ts';
 import type { TaskQueue } from '#shared/tasks/task-queue.ts';
@@ -47,7 +47,8 @@ const INVARIANT = 'a success is final';
 
 export const mutants: readonly Mutant[] = [
   {
-    // The generation changes whenever the due time does, so task names collide only if both are omitted.
+    // A schedule's generation changes whenever its due time does. Task names therefore collide only if they omit both
+    // values.
     name: 'a name without the due time (and without the generation, which implies it)',
     breaks: 'in time while nothing fails',
     way: { wrapQueue: naming(({ key, topic, attempt, hop }) => [key, topic, `${attempt}`, `${hop}`]) },

@@ -36,7 +36,7 @@ export type PlayOptions = Readonly<{
   debounce?: Pick<DebounceOptions, 'wait' | 'maxWait'> | undefined;
   /** Wraps the ledger for the middleware, the republisher and the sweep. `wrapQueue` does the same for the queue. */
   wrapLedger?: (ledger: MemoryLedger) => Ledger;
-  /** Wraps the republisher's ledger instead of `wrapLedger`. */
+  /** Wraps only the republisher's ledger. For the republisher, this overrides `wrapLedger`. */
   wrapFiring?: (ledger: MemoryLedger) => Ledger;
   wrapQueue?: (queue: MemoryTasks) => TaskQueue;
   republisher?: Partial<RepublishOptions>;

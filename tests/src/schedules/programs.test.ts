@@ -5,7 +5,10 @@ import { expected, violations } from './model.ts';
 import { calmPrograms, programs } from './programs.ts';
 import { runProgram } from './run-program.ts';
 
-/** The number of programs with faults. A quarter as many run without faults. `npm test -- --lane deep` runs 3,000. */
+/**
+ * The number of random scenarios with faults. A quarter as many run without faults. `npm test -- --lane deep` runs
+ * 3,000.
+ */
 const RUNS = Number(process.env['TEST_SCHEDULES'] ?? 300);
 
 test('without faults, schedules are delivered on time as the reference model predicts', async () => {

@@ -1,11 +1,15 @@
 /**
- * Random programs for one schedule key. Messages schedule, replace and cancel, and can be late, duplicated or
- * reordered. Transactions do the same. The queue can be purged, and calls can fail before or after they take effect.
+ * Generates random scenarios ("programs") for one schedule key. Messages and transactions create, replace and cancel
+ * the schedule. Messages can be late, duplicated or reordered. The task queue can be purged, and calls can fail before
+ * or after they take effect.
  */
 import fc from 'fast-check';
 import type { NetworkFault } from '#shared/testing/engine/faults.ts';
 
-/** Times are milliseconds from the start. They are on a grid, so that their order is unambiguous. */
+/**
+ * One operation of a scenario. Times are milliseconds from the start, in fixed steps, so that the order of events is
+ * unambiguous.
+ */
 export type Op =
   | Readonly<{
       kind: 'message';
@@ -31,7 +35,7 @@ export type Program = Readonly<{
 const GRID_MS = 500;
 const time = (seconds: number) =>
   fc.integer({ min: 0, max: (seconds * 1_000) / GRID_MS }).map((n) => n * GRID_MS);
-/** Due times fall between grid points, so that nothing is due at the time of an event. */
+/** Due times are offset by half a time step, so that a schedule is never due at the same moment as another event. */
 const dueTime = fc.option(
   time(90).map((ms) => ms + GRID_MS / 2),
   { freq: 3, nil: null },
@@ -57,7 +61,7 @@ const fault = fc.record({
 
 const latencies = fc.array(fc.integer({ min: 0, max: 1_500 }), { minLength: 1, maxLength: 5 });
 
-/** Programs without faults or latency, which the reference model can predict. */
+/** Scenarios without faults or latency, whose results the reference model can predict. */
 export const calmPrograms: fc.Arbitrary<Program> = fc.record({
   ops: fc.array(fc.oneof({ weight: 3, arbitrary: message }, { weight: 1, arbitrary: program }), {
     minLength: 1,
@@ -92,7 +96,7 @@ const burstMessages = fc
       .map((op, index) => ({ ...op, sentMs: index * gapMs })),
   );
 
-/** Programs for debounce. Half have no faults, because the time limits are only guaranteed without faults. */
+/** Scenarios for debounce. Half have no faults, because the time limits are only guaranteed without faults. */
 export const bursts: fc.Arbitrary<Program> = fc
   .tuple(
     burstMessages,
@@ -107,7 +111,10 @@ export const bursts: fc.Arbitrary<Program> = fc
     latencies: latenciesMs,
   }));
 
-/** Gives each event its own millisecond. Events with equal times keep their program order. */
+/**
+ * Returns an operation's send time, offset by its index so that no two events share a millisecond. Operations with
+ * equal times keep their order in the scenario.
+ */
 export const sentAt = (op: Op, index: number): number => op.sentMs + index * 7;
 export const arrivalsOf = (op: Op, index: number): readonly number[] =>
   op.kind === 'message'

@@ -92,7 +92,9 @@ test("a large message's stored payload is released if the queue rejects its task
   assert.equal(ended.length, 1);
 });
 
-/** Adds a transactional `put` and a sweep that records its log lines to the rejecting fixture. */
+/**
+ * Extends the fixture whose queue rejects tasks. Adds a transactional `put`, and a sweep that records its log lines.
+ */
 function program() {
   const stage = refusing();
   const lines: (readonly [string, unknown])[] = [];

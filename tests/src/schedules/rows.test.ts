@@ -87,7 +87,8 @@ test('L3: put and cancel return tooLate while a replaced schedule may still be p
   const cancel = () => memory.transact((tx) => schedules.cancel(tx, KEY));
   assert.deepEqual([(await put()).answer, entry(KEY)?.state], ['tooLate', 'scheduled']);
   assert.deepEqual([(await cancel()).answer, entry(KEY)?.state], ['tooLate', 'cancelled']);
-  // The task's last step clears the in-flight marker. A crashed run's marker expires a minute after it began.
+  // The task's last step clears the entry's record that a publish is in flight. If the task crashes, that record
+  // expires one minute after the run began.
   await memory.change(id, markDelivered({ generation, token: 't' }));
   assert.equal((await cancel()).answer, 'cancelled');
   assert.equal(entry(KEY)?.state, 'cancelled');
@@ -196,7 +197,8 @@ test('L8: the sweep backs off when it recreates tasks for a queue that is stoppe
 });
 
 test('L9: a fast clock does not deliver a schedule early, and a slow clock does not create endless tasks', async () => {
-  // The longest hop is 29.5 days, so the first task for `hop` runs seconds before its due time.
+  // A single task covers at most 29.5 days. The `hop` message's first task therefore runs 30 seconds before the message
+  // is due.
   const delays = { soon: 10, plain: 15, hop: 29.5 * 86_400 + 30, far: 40 * 86_400 };
   for (const skewMs of [20_000, -20_000]) {
     const { clock, deliver, message, publishedAt, published, tasks, passed } = play({ skewMs });

@@ -1,7 +1,4 @@
-/**
- * Runs a program to completion in virtual time, and returns the observable history: the results of writes and the
- * publishes.
- */
+/** Runs a scenario to completion in virtual time. Returns the result of each write and the published messages. */
 import { sleep } from '#shared/core/clock.ts';
 import { TransientError } from '#shared/core/errors.ts';
 import { decodeDelayed } from '#shared/tasks/task-body.ts';
@@ -44,7 +41,10 @@ export type Way = Readonly<{
   wrapLedger?: (ledger: MemoryLedger, pause: () => Promise<void>) => Ledger;
   wrapQueue?: (queue: TaskQueue) => TaskQueue;
   received?: (message: Message, nowMs: number) => Message;
-  /** Puts two of every three messages in a payload store, whose calls share the queue's faults. */
+  /**
+   * Makes two of every three messages large enough to need the payload store. The faults planned for the queue also
+   * apply to payload store calls.
+   */
   isLarge?: true;
   /** Messages are debounced, and their due times are ignored. */
   debounce?: PlayOptions['debounce'];

@@ -31,7 +31,10 @@ const TEXTS = ['Too much contention on these documents', 'Aborted due to cross-t
 
 type Refusal = Readonly<{
   code?: number;
-  /** From this commit on, failed commits are still applied, as when the client resends a request after a lost reply. */
+  /**
+   * Starting with this commit number, a commit is applied even though it reports a failure. This happens if the client
+   * resends a request after a lost reply.
+   */
   applied?: number;
   /** The reads to abort after the last failed commit: a single read, or the reads of a transaction. */
   blind?: 'read' | 'transaction';

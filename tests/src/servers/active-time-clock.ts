@@ -5,7 +5,7 @@
 import type { Clock } from 'pubsub-guarantees-emulator';
 
 const TICK_MS = 10;
-/** The maximum time that can pass between two ticks. */
+/** The most that the clock advances between two ticks. Any longer pause is not counted. */
 const LONGEST_TICK_MS = 50;
 
 /** `close` stops the background ticks. */

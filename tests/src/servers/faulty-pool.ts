@@ -4,7 +4,10 @@
  */
 import type pg from 'pg';
 
-/** `lost` means that the statement is not sent. A function is awaited before the statement is sent. */
+/**
+ * A fault for one statement. With `lost`, the statement is not sent. With `reply lost`, it is applied and then the
+ * connection breaks. A function is awaited before the statement is sent.
+ */
 type PostgresFault = 'lost' | 'reply lost' | (() => Promise<void>);
 
 /**

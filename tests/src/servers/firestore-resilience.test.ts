@@ -102,7 +102,8 @@ let prefixes = 0;
 
 recordsContract(NAME, () => firestoreRecords(shared.firestore, `desk-${(prefixes += 1)}`, systemClock()));
 
-// Only older clients lose the query limit when they resume, so this test matters in `npm test -- --lane oldest`.
+// Only older Firestore clients drop the query limit when they resume a query. `npm test -- --lane oldest` runs this
+// test with such a client.
 test('a page keeps its size if the query stream breaks after its last document', async () => {
   const records = firestoreRecords(shared.firestore, 'desk-pages', systemClock());
   await records.commit(

@@ -14,7 +14,7 @@ test('a Firestore client with the gRPC keepalive settings replaces an unresponsi
   const firestore = clientOf(`127.0.0.1:${proxy.port}`, shortened);
   const claims = firestoreClaims(firestore, { callTimeout: '60s' });
   const canClaim = (): Promise<boolean> => claims.claim(request()).then(Boolean, () => false);
-  // Runs after the proxy has closed its sockets, which the server would otherwise wait for.
+  // This hook runs after the proxy has closed its sockets. Otherwise closing the server would wait for those sockets.
   t.after(async () => {
     await firestore.terminate();
     await server.close();

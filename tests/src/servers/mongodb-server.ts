@@ -23,7 +23,7 @@ export const hasMongod = (): boolean => spawnSync('mongod', ['--version'], { std
 
 export const mongodbUrl = (port: number): string => `mongodb://127.0.0.1:${port}/test?directConnection=true`;
 
-/** A fifth of the default, so that a test waits less for a failover. */
+/** The election timings are a fifth of MongoDB's defaults, so that a failover is faster in tests. */
 const ELECTIONS = { electionTimeoutMillis: 2_000, heartbeatIntervalMillis: 400 };
 
 /** Starts a replica set of `size` members. */

@@ -5,7 +5,10 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 
-/** `request` drops this chunk and all later traffic. `reply` delivers this chunk first. */
+/**
+ * When a connection goes silent. With `request`, the client's current chunk and all later traffic are dropped. With
+ * `reply`, the chunk still reaches the server, but its reply is dropped.
+ */
 export type Silence = 'request' | 'reply';
 
 export type SilentProxy = Readonly<{
@@ -15,7 +18,10 @@ export type SilentProxy = Readonly<{
   close(): Promise<void>;
 }>;
 
-/** `rule` sees each chunk that a client sends on a working connection, as Latin-1 text. */
+/**
+ * Starts the proxy. `rule` receives each chunk that a client sends on a working connection, as Latin-1 text, and can
+ * silence that connection.
+ */
 export async function startSilentProxy(
   port: number,
   rule: (chunk: string) => Silence | undefined = () => undefined,

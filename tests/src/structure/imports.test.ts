@@ -64,7 +64,10 @@ function layerOf(file: string): number {
   return layer;
 }
 
-/** A file at the root counts as its own folder. The test kit is one folder, and so is all test support. */
+/**
+ * Returns the folder that a file belongs to in the cycle check. A file at the root counts as its own folder. All of
+ * `testing/` counts as one folder, and so do `contracts/` and `fixtures/` together.
+ */
 function folderOf(file: string): string {
   if (file.startsWith('testing/')) return 'testing';
   if (/^(?:contracts|fixtures)\//.test(file)) return 'test support';

@@ -1,4 +1,7 @@
-/** The trace context of outbox rows. Every store keeps the same encoded row. */
+/**
+ * Tests the trace context in outbox rows. The memory store is sufficient, because every store keeps the same encoded
+ * row.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { trace } from '@opentelemetry/api';

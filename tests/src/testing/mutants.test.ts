@@ -1,6 +1,7 @@
 /**
- * The test kit must detect each mutant of the four simulations with the fault case listed here, or `MISSED` must give a
- * reason. The deep suite also requires the search to find a case.
+ * Checks that the test kit detects the mutants from the dedup, ordering, outbox and schedule simulations. Each mutant
+ * needs either a fault case in `CAUGHT` or a reason in `MISSED`. In `--lane deep`, the test kit's search must also find
+ * a failing case by itself.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -77,8 +78,8 @@ const isDeep = Number(process.env['TEST_SCHEDULES'] ?? 0) >= 3_000;
 
 // Injected faults need no stack traces.
 Error.stackTraceLimit = 0;
-// The searches run before the first test. After that, node:test tracks every promise, which takes longer than the
-// searches.
+// The fault searches run before the first test starts. Inside a test, node:test tracks every promise, which takes
+// longer than the searches themselves.
 const searches = new Map<object, Promise<unknown>>();
 for (const { asBuilt, mutants } of Object.values(CAPABILITIES)) {
   const caught = mutants

@@ -28,7 +28,7 @@ const charging =
     return ack();
   };
 
-/** Longer than a lease, so that the lease must be renewed. */
+/** The handler's duration. It is longer than a lease, so that the lease must be renewed. */
 const WORK_MS = 40_000;
 
 const once = (way: typeof onceAsBuilt): CaseRunner =>
@@ -103,7 +103,8 @@ function later({ wrapQueue, wrapLedger, received }: SchedulesWay): CaseRunner {
       { data: 'replaced', scheduleKey: 'call', delay: '3m' },
       { data: 'moved', scheduleKey: 'call', delay: '4m' },
     ],
-    // Two stalls take less than five minutes; a task that the sweep has to replace takes longer.
+    // The limit is five minutes after the due time. Two process stalls stay within it, but a task that the sweep must
+    // recreate does not.
     invariants: {
       'the last one comes in time': ({ effects: { card } }) =>
         card.applied.some(({ args, atMs }) => args[0] === 'moved' && atMs < 540_000),

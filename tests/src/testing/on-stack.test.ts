@@ -40,12 +40,12 @@ test('exploreOnStack injects crashes, stalls and lost replies into real processe
   assert.deepEqual(runs, [
     'alive 0', // no fault
     'alive 75', // a crash before the mail
-    'alive 0, alive 75', // its reply is lost
-    'alive 75', // it fails
-    'alive 75, alive 75', // a stall
+    'alive 0, alive 75', // the mail call's reply is lost
+    'alive 75', // the mail call fails
+    'alive 75, alive 75', // the process stalls
     'killed 0, alive 75', // a crash before the ack
     'alive 0, alive 75', // the ack fails
-    'alive 0, alive 20', // delivered again
+    'alive 0, alive 20', // the message is redelivered
   ]);
   assert.deepEqual(pids.filter(isRunning), []);
 });

@@ -83,7 +83,8 @@ test('an upgrade that is killed and repeated produces the same documents as an u
 
   const { firestore, port } = await open(t, documents);
   const before = await comparableDocuments(firestore);
-  // The byte budgets add up to less than a full run, so each of these runs is killed.
+  // Each run is killed after it has sent this many bytes. The limits add up to less than a full run, so no run
+  // finishes.
   const budgets = [0.1, 0.25, 0.35].map((share) =>
     Math.round(whole.sentBytes * (share + Math.random() * 0.08)),
   );

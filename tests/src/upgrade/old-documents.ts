@@ -49,7 +49,7 @@ export function oldSchedule(prefix: string, key: string, changes: DocumentData =
       until: null,
       underWay: [{ token: 't', untilMs: PAST_MS }],
       at: past(),
-      // Written with `lostAfter: '1h'`.
+      // The sweep time is one hour after the due time, as written with the option `lostAfter: '1h'`.
       sweep: `${hashOf('billing')}/${padded(PAST_MS + 3_600_000)}/${id}`,
       byKey: `${scope}/${key}`,
       byInstant: `${scope}/${padded(PAST_MS)}/${id}`,
@@ -86,7 +86,10 @@ export function oldInboxRow(prefix: string, key: string, position: number, topic
   ];
 }
 
-/** A stream of the consumer `billing` that is done up to number 2, followed by its held messages. */
+/**
+ * Builds the documents of a stream of the consumer `billing` that has completed messages 1 and 2. Returns the stream
+ * document first, and then its held messages.
+ */
 export function oldStream(
   prefix: string,
   key: string,
@@ -140,7 +143,10 @@ export async function store(firestore: Firestore, documents: readonly OldDocumen
   await batch.commit();
 }
 
-/** All documents, with commit times masked. Every time that the builders write is in 2024 or after 2100. */
+/**
+ * Returns all documents with their commit timestamps masked. Timestamps from the builders in this file stay unmasked,
+ * because they are all in 2024 or after 2100.
+ */
 export async function comparableDocuments(firestore: Firestore): Promise<unknown> {
   const json = JSON.stringify(await dumpDocuments(firestore));
   return JSON.parse(json.replaceAll(/"\$timestamp":"20(?!24)[^"]+"/g, '"$timestamp":"commit time"'));

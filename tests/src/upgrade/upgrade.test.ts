@@ -344,8 +344,8 @@ test('an upgrade that fails after any commit is completed by the next run', asyn
   const reference = await open(t, everyKind(P));
   await upgrade(reference, OPTIONS);
   const expected = await comparableDocuments(reference);
-  // A full upgrade makes 12 commits: 4 for schedules, outbox and inbox, 2 for streams, 2 copies, 2 deletions, 1 for the
-  // flag and 1 for the consumer's document.
+  // Loses the reply to each commit in turn. A full upgrade makes 12 commits: 4 for schedules, outbox and inbox, 2 for
+  // streams, 2 copies, 2 deletions, 1 for the flag and 1 for the consumer's document.
   for (let nth = 1; nth <= 12; nth += 1) {
     const firestore = await open(t, everyKind(P));
     const restore = loseReply(firestore, 'commit', nth);
