@@ -2,8 +2,8 @@
  * Builds a deployable's files: the bundle, a manifest with exact versions, and a matching lock file, so `npm ci
  * --omit=dev` installs the tested versions. The output is reproducible.
  *
- * The code that `pubsub-guarantees package` shares with this workspace is in the emulator package. It is imported by
- * path, because a clone's command runs without the `source` condition.
+ * This module shares code with the `pubsub-guarantees package` command, which is in the emulator package. It imports
+ * that code by file path, because in a git clone the command runs without the `source` export condition.
  */
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -29,8 +29,8 @@ export async function buildDeployables(root: string, chosen: readonly string[]):
 }
 
 /**
- * `root` is the repository's absolute path, and `chosen` lists the options whose optional files to include. Rejects if
- * the lock file lacks a required package.
+ * Returns a deployable's files, by path. `root` is the repository's absolute path. `chosen` lists command-line options,
+ * such as `--postgres`, that add optional files. Rejects if the lock file lacks a required package.
  */
 export async function deployedFiles(
   root: string,
@@ -60,7 +60,10 @@ export async function deployedFiles(
   ]);
 }
 
-/** Returns the repository's overrides for the packed packages. The lock file is invalid without them. */
+/**
+ * Returns the repository's npm `overrides` that apply to these packages. The generated lock file is invalid without
+ * them.
+ */
 async function overridesOf(root: string, packages: readonly string[]): Promise<object | undefined> {
   const { overrides = {} } = (await readJson(join(root, 'package.json'))) as Readonly<{ overrides?: object }>;
   const used = Object.entries(overrides).filter(([name]) => packages.includes(name));

@@ -1,6 +1,6 @@
 /**
- * Extracts the part of a lock file that some packages need. It resolves nothing again and names no registry, so every
- * version is a tested one. Throws if the lock file lacks a package.
+ * Extracts from a lock file the entries that a set of packages needs. Versions are copied, never resolved again, so
+ * every version is a tested one. Registry URLs are removed. Throws if the lock file lacks a package.
  *
  * Packages keep their paths under node_modules, so each still resolves the same dependencies.
  */

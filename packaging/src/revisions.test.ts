@@ -37,13 +37,15 @@ test("two revisions of a function deduplicate each other's messages, but a renam
 
   const [old, canary] = [await revision('orders-once'), await revision('orders-once')];
   const ids = Array.from({ length: 20 }, (_, index) => `order-${index}`);
-  // The canary gets first copies in one round, and duplicates of the old revision's messages in the other.
+  // Deliver every ID twice, and send a tenth of them to the canary revision each time. The canary gets new messages in
+  // the first round, and duplicates of the old revision's messages in the second.
   for (const round of [0, 1])
     for (const [index, id] of ids.entries()) await deliver(index % 10 === round ? canary : old, id);
   await canary.signal('SIGTERM');
   for (const id of ids) await deliver(old, id);
   await deliver(await revision('orders-once-2'), 'order-5');
-  // The emulator delivers in publish order, so an extra forwarded message would displace this last message.
+  // Send a final marker message. The emulator delivers in publish order, so a wrongly forwarded duplicate would take
+  // its place among the first 22.
   await deliver(old, 'last');
   assert.deepEqual(await servers.delivered(22), [...ids, 'order-5', 'last'].toSorted());
 });

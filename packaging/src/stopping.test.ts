@@ -18,8 +18,8 @@ import { type Started, started } from './start-packaged.ts';
 const ROOT = fileURLToPath(new URL('../..', import.meta.url)).replace(/\/$/, '');
 const AT_ONCE = 5;
 /**
- * The exit code of an orderly shutdown. A process exits with 1 at its own limit of eight seconds, below the platforms'
- * ten.
+ * The exit codes after SIGTERM. A process exits with 0 if it shuts down in time. After eight seconds it gives up and
+ * exits with 1, before the platform's ten-second limit.
  */
 const IN_TIME = 0;
 const TOO_LATE = 1;
@@ -70,7 +70,10 @@ function delivery(target: Target): Sent {
 
 const isDone = (status: number): boolean => status === 204 || status === 200;
 
-/** On App Engine the republisher waits one second, which a busy machine can exceed. This stretches its timers. */
+/**
+ * A Node option that makes timers six times longer after SIGTERM. On App Engine, the republisher waits only one second
+ * for its requests, which is too short on a busy test machine.
+ */
 const SLOW_SHUTDOWN = `--import=data:text/javascript,${encodeURIComponent(`
   const start = setTimeout;
   process.once('SIGTERM', () => (globalThis.setTimeout = (run, ms, ...args) => start(run, ms * 6, ...args)));
@@ -130,7 +133,7 @@ describe('a function releases the deliveries that it cannot finish after SIGTERM
 });
 
 describe('a function exits after an unhandled error outside of a request', () => {
-  /** Runs `bug` in an instance while a delivery is waiting for its publish. */
+  /** Makes a function process run the JavaScript in `bug` while a delivery is waiting for its publish to finish. */
   async function during(t: TestContext, bug: string) {
     const held = await gate(servers.env[PUBSUB] ?? '');
     t.after(held.close);

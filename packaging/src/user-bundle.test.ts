@@ -1,4 +1,7 @@
-/** A user's program, bundled by esbuild without any setting for this library, in a folder that has no node_modules. */
+/**
+ * Tests a user's program that esbuild has bundled with no special setting for this library. It runs in a folder without
+ * node_modules.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -72,7 +75,8 @@ test("a user's bundle loads every entry point and runs a subscriber with dedupli
     outfile: join(folder, 'main.cjs'),
     bundle: true,
     platform: 'node',
-    // The `source` condition makes a build unnecessary. `module` is esbuild's default.
+    // The `source` condition resolves the library to its TypeScript files, so it need not be built. `module` is
+    // esbuild's default condition.
     conditions: ['source', 'module'],
     logLevel: 'silent',
   });

@@ -1,7 +1,7 @@
 /**
- * Programs written against a release keep working. `tests/releases/RELEASE/programs` holds the examples of each
- * release with their tests. Apart from `CORRECTIONS`, they are unchanged. They are type-checked and run against
- * today's tarballs. Programs that need `pubsub-guarantees dev` are listed in the folder's dev-runs.json.
+ * Checks that programs written for earlier releases still work. `tests/releases/RELEASE/programs` holds each release's
+ * examples and their tests. They are type-checked and run against the current tarballs, with no changes except
+ * `CORRECTIONS`. Programs that need `pubsub-guarantees dev` are listed in the folder's dev-runs.json.
  *
  * Run with `npm test -- --lane releases`, which builds the packages first.
  */
@@ -34,7 +34,8 @@ const NODE_OPTIONS: Readonly<Record<string, string>> = {
 
 /** Patches for old tests that expect a result that has since been corrected. docs/upgrades.md lists each of them. */
 const CORRECTIONS = [
-  // A push token can expire on its way, so it is accepted for five more minutes.
+  // A push's OIDC token is accepted for five minutes after it expires, because it can expire in transit. The test needs
+  // an older token.
   {
     release: 'cd87276a',
     file: 'examples/src/recipes/push-hono.test.ts',
@@ -63,7 +64,7 @@ async function installPackages(): Promise<void> {
 /** Resolves with the standard output. If Node exits with an error, the assertion shows all of its output. */
 async function runNode(release: string, args: readonly string[]): Promise<string> {
   const cwd = join(project, release);
-  // With NODE_TEST_CONTEXT, a nested test runner skips its files and exits with 0.
+  // Unset NODE_TEST_CONTEXT. Otherwise the nested test runner would skip its files and exit with 0.
   const env = {
     ...process.env,
     NODE_TEST_CONTEXT: undefined,

@@ -1,6 +1,6 @@
 /**
- * A git install gets the repository's root package, so the root manifest describes the library and the emulator package
- * as one. `npm run generate` runs this file, which copies those fields from the two workspaces.
+ * Generates the root package.json's publishing fields from the library's and the emulator's manifests. Installing from
+ * git installs only the root package, so it must describe both. `npm run generate` runs this file.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
@@ -22,11 +22,12 @@ export function deriveRootFields(library: Manifest, emulator: Manifest): Manifes
         `The library needs ${name} ${other}, but the emulator needs ${version}. Use one version.`,
       );
   }
-  // The library must share the user's clients, so they stay peers although the emulator depends on them.
+  // Leave the library's peer dependencies out of `dependencies`, even if the emulator depends on them. The library must
+  // use the same copy of each client as the user's code.
   const dependencies = Object.entries({ ...emulator.dependencies, ...library.dependencies }).filter(
     ([name]) => library.peerDependencies?.[name] === undefined,
   );
-  // `./src/*` exists only for the alias of the tests.
+  // Drop the `./src/*` export, which only this repository's tests use.
   const { './src/*': _sources, ...entryPoints } = library.exports ?? {};
   const exports = Object.entries(entryPoints).map(
     ([name, paths]) => [name, paths && prefixValues('./shared', paths)] as const,

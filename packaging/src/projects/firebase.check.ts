@@ -39,7 +39,8 @@ async function createProject(admin: number): Promise<string> {
   manifest.engines.node = process.versions.node.split('.')[0];
   if (admin === 14) {
     manifest.dependencies['firebase-admin'] = '^14.0.0';
-    // This package of the template does not accept firebase-admin 14, with or without the library.
+    // Remove the template's `firebase-functions-test`, which does not support firebase-admin 14. The conflict is
+    // unrelated to this library.
     delete manifest.devDependencies['firebase-functions-test'];
   }
   writeFileSync(join(folder, 'package.json'), JSON.stringify(manifest));
@@ -92,7 +93,8 @@ for (const admin of [13, 14]) {
       json: object,
       attributes: Record<string, string>,
     ): Promise<void> => {
-      // If the emulator kills a failed function before it responds, only the failed request is logged.
+      // Also match "Request to function failed". It is the only line logged if the emulator kills a failed function
+      // before it responds.
       const ended = new RegExp(`Finished "us-central1-${name}"|Request to function failed`);
       const finished = (): number => output().split(ended).length;
       const before = finished();
@@ -125,7 +127,7 @@ for (const admin of [13, 14]) {
         await waitFor(() =>
           output().includes('Your function was killed because it raised an unhandled error'),
         );
-        // The emulator never redelivers.
+        // Create the missing account and publish the message again, because the Firebase emulator never redelivers.
         await firestore.doc('accounts/b').create({ cents: 0 });
         await call('book', 'orders', ...order);
         assert.equal(await read('b', 'cents'), 5, output());
@@ -138,7 +140,7 @@ for (const admin of [13, 14]) {
       assert.deepEqual(await read('a', 'entries'), ['first'], output());
       await firestore.doc('accounts/c').create({});
       assert.equal(await read('c', 'entries'), undefined);
-      // The emulator has no scheduler.
+      // Run the scheduled function directly, because the Firebase emulator has no scheduler.
       const sweep = ['-e', "require('./lib').sweepLedger.run({})"];
       const variables = { FIRESTORE_EMULATOR_HOST: hosts.firestore, GCLOUD_PROJECT: projectId };
       await waitFor(

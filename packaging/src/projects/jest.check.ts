@@ -1,4 +1,4 @@
-/** The Jest recipe: a CommonJS project with ts-jest, and no mapping or transform for the library. */
+/** Tests the Jest example, a CommonJS project with ts-jest. It needs no module mapping or transform for the library. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { installProject, run } from './project.ts';

@@ -1,4 +1,7 @@
-/** A standalone Next.js build, which has no setting for this library, run under `pubsub-guarantees dev`. */
+/**
+ * Tests a standalone Next.js build under `pubsub-guarantees dev`. The Next.js config needs no special setting for this
+ * library.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { cpSync } from 'node:fs';
@@ -12,7 +15,7 @@ import { env, installProject, run, temporaryFolder } from './project.ts';
 const COMMAND = 'node_modules/.bin/pubsub-guarantees';
 const NO_TELEMETRY = { NEXT_TELEMETRY_DISABLED: '1' };
 
-/** A standalone server treats port 0 as 3000. */
+/** Finds a free port. Passing port 0 would not work, because a standalone Next.js server treats it as 3000. */
 async function freePort(): Promise<number> {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -25,7 +28,7 @@ test('Next.js: a standalone build handles a duplicate once and a delayed message
   const folder = await installProject(t, 'nextjs', { emulator: true });
   if (folder === undefined) return;
   await run(folder, 'npm', ['run', 'build'], NO_TELEMETRY);
-  // Outside the project, the server cannot fall back on the project's node_modules.
+  // Copy the build out of the project, so that the server cannot load missing packages from the project's node_modules.
   const deployed = temporaryFolder('standalone');
   cpSync(join(folder, '.next/standalone'), deployed, { recursive: true, verbatimSymlinks: true });
   const port = await freePort();

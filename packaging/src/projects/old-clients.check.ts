@@ -1,4 +1,7 @@
-/** The packed library installs and type-checks beside older clients. `npm test -- --lane oldest` tests its behaviour there. */
+/**
+ * Tests that the packed library installs and type-checks with older client libraries. `npm test -- --lane oldest` tests
+ * its runtime behavior with them.
+ */
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** Six ORMs with the packed library, a real Postgres and the Pub/Sub emulator. The cases are in the project's `verify`. */
+/**
+ * Tests the packed library with six ORMs, a real Postgres and the Pub/Sub emulator. The test cases are in
+ * examples/projects/orms/verify.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { postgresBinaries, startPostgres, startPubsub, systemClock } from 'pubsub-guarantees-emulator';
@@ -7,7 +10,8 @@ import { installProject, run } from './project.ts';
 const CLIENTS = ['prisma', 'drizzle', 'drizzle-unguarded', 'kysely', 'knex', 'typeorm', 'postgres-js'];
 const [binaries] = postgresBinaries();
 
-// `prisma generate` needs no schema engine. Naming any existing file keeps Prisma from downloading one.
+// Point Prisma's schema engine path at any existing file, so that Prisma does not download the engine. `prisma
+// generate` does not use it.
 const PRISMA_OFFLINE = { CHECKPOINT_DISABLE: '1', PRISMA_SCHEMA_ENGINE_BINARY: process.execPath };
 
 test('the packed library works with each ORM', {

@@ -10,7 +10,7 @@ import { noRegistry } from '../npm/published.ts';
 
 export const ROOT = resolve(import.meta.dirname, '../../..');
 
-// This applies to the checks' own clients and, through `env`, to their child processes.
+// Stop Google's clients from searching for a metadata server. Child processes inherit this variable through `env`.
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 
 /**

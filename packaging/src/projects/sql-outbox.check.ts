@@ -1,4 +1,7 @@
-/** psql and Python write the outbox, and the packed `outbox relay` publishes it to Google's client. */
+/**
+ * Tests the outbox without the Node library: psql and Python insert rows, the packed `outbox relay` command publishes
+ * them, and Google's client receives them.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';

@@ -63,7 +63,9 @@ export function inboxContract<Tx>(name: string, start: () => Promise<InboxUnderT
       const group = first?.id.slice(0, first.id.lastIndexOf('.'));
       return group === undefined ? [] : store.outbox.behind(group, `${group}.`, 100);
     };
-    /** Adds ten to the balance. It is not idempotent, so a repeated effect shows. */
+    /**
+     * Adds ten to the account's balance. It is not idempotent, so the balance reveals a message that was handled twice.
+     */
     const deposit = async (transaction: Tx, account: string): Promise<void> =>
       subject.set(transaction, account, (await subject.get(transaction, account)) + 10);
     const working = (handler: InboxHandler<Tx>, options: InboxOptions = {}) => {

@@ -1,4 +1,7 @@
-/** The contract suite for claim stores. It simulates client retries by repeating calls and by making them late. */
+/**
+ * The contract suite for claim stores. To simulate a client's retries, it repeats calls and sends some of them after
+ * later calls.
+ */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import type { ClaimAnswer, ClaimRequest, ClaimStore, HeldClaim } from '../../dedup/claim-store.ts';
@@ -7,7 +10,10 @@ export type ClaimStoreUnderTest = Readonly<{
   store: ClaimStore;
   /** Advances the store's clock. */
   pass(milliseconds: number): Promise<void>;
-  /** Each entry writes a record that the store must not recognize under the given key. `what` describes the record. */
+  /**
+   * Test cases for records in an unknown format. `plant` writes such a record under the given key, and `what` describes
+   * it.
+   */
   plantUnrecognised?: readonly Readonly<{ what: string; plant(key: string): Promise<void> }>[];
   close(): Promise<void>;
 }>;
@@ -99,7 +105,8 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
     });
 
     test('a renewed claim outlives its first lease', async () => {
-      // If a slow machine renews too late, the attempt proves nothing, so retry with a longer lease.
+      // Repeat the test with a doubled lease until every renewal is on time. On a slow machine the lease can expire
+      // first, and that run proves nothing.
       for (let isTimely = false, leaseMs = SHORT_MS * 4; !isTimely; leaseMs *= 2) {
         const key = newKey();
         let [asked, longestMs] = [performance.now(), 0];
@@ -163,7 +170,8 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
     });
 
     test('repeating a claim does not extend its lease', async () => {
-      // If the claim expires before it is repeated, the attempt proves nothing, so retry with a longer lease.
+      // Repeat the test with a doubled lease if the claim expires before the second `claim` call, because that run
+      // proves nothing.
       for (let halfMs = SHORT_MS; halfMs < LONG_MS / 2; halfMs *= 2) {
         const asked = request({ leaseMs: halfMs * 2 });
         await claimed(store, asked);

@@ -1,4 +1,7 @@
-/** Job contract cases for keys: each key has one job, even under concurrency. */
+/**
+ * Job store contract cases for idempotency keys. Enqueueing the same key several times creates only one job, even
+ * concurrently.
+ */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';

@@ -17,7 +17,7 @@ export type JobsUnderTest<Tx> = Readonly<{
   another(): JobStore<Tx>;
   /** Runs `work` in a caller's transaction, which rolls back if `work` throws. */
   transact<Result>(work: (tx: Tx) => Promise<Result>): Promise<Result>;
-  /** Ages all stored data by this duration. */
+  /** Simulates the passing of this much time for all stored data. */
   age(milliseconds: number): Promise<void>;
   /** Simulates a handler's own write. `isThere` reports whether it was committed. */
   put(tx: Tx, name: string): Promise<void>;
@@ -36,7 +36,10 @@ export const NOTHING: Exchange = { renew: [], settle: [] };
 
 export type JobKit = ReturnType<typeof jobKit>;
 
-/** `opened` is called only inside tests. */
+/**
+ * Creates the helpers that the job tests share. `opened` returns the store under test. It is called only while a test
+ * runs.
+ */
 export function jobKit<Tx>(opened: () => JobsUnderTest<Tx>) {
   let calls = 0;
   const roleOf = (): string => `r${randomUUID().slice(0, 8)}`;

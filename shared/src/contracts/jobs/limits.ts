@@ -1,4 +1,7 @@
-/** Job contract cases for limits. They apply across workers, and one key never blocks another key's jobs. */
+/**
+ * Job store contract cases for concurrency and rate limits. The limits apply across all workers. A `limitKey` that has
+ * reached its limit never blocks jobs with another key.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type JobKit, type JobsUnderTest, LEASE_MS } from './kit.ts';
@@ -35,7 +38,7 @@ export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit)
     assert.deepEqual(await within(role, limits), []);
     await end(runs.slice(0, 2));
     assert.equal((await atOnce(role, limits)).length, 2);
-    // A crashed run counts against the limit until its expired lease is rescued.
+    // A job whose worker crashed still counts toward the limit after its lease expires, until `rescue` requeues it.
     await opened().age(LEASE_MS + 1_000);
     assert.deepEqual(await within(role, limits), []);
     await expire();

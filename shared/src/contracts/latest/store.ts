@@ -28,7 +28,10 @@ export function latestStoreContract(
   store: LatestStore,
   pass: (ms: number) => Promise<unknown>,
 ): void {
-  /** Returns a fresh key. `send` resolves with the ack reason, or the outcome's kind and error code. */
+  /**
+   * Creates a `latest` middleware for a new random key. Returns the key's record ID and `send`, which delivers one
+   * version. `send` resolves with the ack reason, or else with the outcome's kind and error code.
+   */
   const newKey = (options: Partial<LatestOptions> = {}) => {
     const key = crypto.randomUUID();
     const stage = latest(store, { key: () => key, version: 'attribute:version', ...options });

@@ -99,7 +99,8 @@ export function deliveryContract(name: string, open: () => Promise<OpenedStreams
       await Promise.all(all.flat().map(([key, number]) => deliver(key, number)));
       await Promise.all(keys.map((key) => deliver(key, 3)));
       const sweep = processes[0]?.sweep(handler);
-      // If the server abandoned a worker's call, the sweep has to finish that stream.
+      // Sweep until every message is handled. If a store call failed, a stream can be left with held messages that only
+      // a sweep handles.
       while ([...ran.values()].some((numbers) => numbers.length < 12) && clock.monotonic() < enough) {
         await sweep?.(contextOf(clock, consumer));
         await sleep(clock, 100);

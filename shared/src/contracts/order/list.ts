@@ -90,7 +90,8 @@ export function listContract(store: () => StreamStore & StreamAdmin): void {
     const ref = newStream();
     const now = (await store().read(ref)).nowMs;
     const other = { ...ref, source: 'another source' };
-    // The time that `list` uses may lag behind the store's clock, so both streams are overdue by more than that lag.
+    // Make both streams more than ten seconds overdue, because `list` may use a time that is slightly behind the
+    // store's clock.
     await create(ref, { last: 3, readyAt: now - 12_000 });
     await create(other, { last: 7, readyAt: now - 11_000 });
     const { streams } = await store().list(ref.consumer, { state: 'due', limit: 10 });

@@ -304,8 +304,8 @@ export function streamStoreContract(name: string, open: () => Promise<OpenedStre
     });
 
     test("a stream and its held messages cannot change between a transaction's read and its commit", async () => {
-      // The transaction releases the stream if nothing is held, and races with a commit that holds a message. Some
-      // servers make the loser wait for seconds, so the rounds have a time limit.
+      // Two writes race: a transaction that clears `readyAt` if the stream has no held message, and a commit that adds
+      // a held message. The loop has a time limit, because some servers block the losing write for seconds.
       const enough = clock.monotonic() + 4_000;
       for (let round = 0; round < 12 && (round === 0 || clock.monotonic() < enough); round += 1) {
         const ref = newStream();

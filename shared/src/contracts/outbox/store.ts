@@ -42,7 +42,10 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       assert.ok(ref !== undefined);
       return ref;
     };
-    /** Returns all pending rows, and asserts that each shard pages them in order of due time. */
+    /**
+     * Returns the pending rows of all shards, reading `limit` rows per page. Asserts that each shard's rows are sorted
+     * by due time.
+     */
     const pendingRows = async (limit: number): Promise<PendingRow[]> => {
       const { store } = opened;
       const shards = Array.from({ length: store.shards }, async (_, shard) => {
@@ -219,7 +222,8 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       assert.equal(new Set(all.map(({ id }) => id)).size, all.length);
       assert.deepEqual(new Set(mine.map(({ place }) => place?.number)), new Set([1, 2, 3, 4]));
       assert.equal(mine.length, 4);
-      // A stream's rows are in one shard, and a read can start at a given due time.
+      // Read each shard from the last row's due time. Exactly one shard must return rows of this stream, including that
+      // last row.
       const latest = Math.max(...mine.map(({ dueMs }) => dueMs));
       const shards = Array.from({ length: store.shards }, (_, shard) => shard);
       const pages = await Promise.all(shards.map((shard) => store.pending(shard, latest, undefined, 100)));
@@ -418,7 +422,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       const idOf = (n: number): string => `${name}.${n}`;
       const lease = { owner: 'writer', leaseMs: 60_000 };
       await opened.transact(async (transaction) => {
-        // The client requires a read before the first write.
+        // Read first, because the store's client requires a read before a transaction's first write.
         await store.readSlot(transaction, idOf(0), undefined);
         store.writeSlot(transaction, { rows: group, lease });
       });
