@@ -9,7 +9,8 @@ const TICKS_PER_SECOND = 100;
 
 /**
  * Counts this process's event loop turns while `work` runs, at most one per millisecond. On an idle machine, that is
- * about the number of milliseconds that `work` waited. Use it to measure waiting, because computation makes few turns.
+ * about the number of milliseconds that `work` waited. Use it to measure waiting time, because synchronous computation
+ * blocks the event loop and adds few turns.
  *
  * @example
  * ```ts

@@ -1,11 +1,14 @@
-/** The files of a running `dev` in the project's work folder. They are deleted when the process exits. */
+/**
+ * The files that the `dev` command keeps in the project's work folder while it runs. They are deleted when the process
+ * exits.
+ */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeFileAtomically } from '../stack/environment.ts';
 
 export type DevFiles = Readonly<{
   envFile: string;
-  /** The variables that keep Google's clients away from the user's real credentials. */
+  /** Environment variables that stop Google's clients from using the user's real credentials. */
   withoutCredentials: Readonly<Record<string, string>>;
   /** Writes dev.env in the format of `node --env-file`. */
   writeEnvironment(environment: Readonly<Record<string, string>>): void;
@@ -52,7 +55,7 @@ function createExclusively(file: string): boolean {
 }
 
 function isRunning(pid: number): boolean {
-  // In a container, each run can get the same process ID.
+  // A lock with this process's own ID is stale, because in a container each run can get the same process ID.
   if (!Number.isInteger(pid) || pid <= 0 || pid === process.pid) return false;
   try {
     return process.kill(pid, 0);
@@ -62,9 +65,10 @@ function isRunning(pid: number): boolean {
 }
 
 /**
- * `dev` sets GOOGLE_CLOUD_PROJECT to a real project's ID, so a client without an emulator (Cloud Storage, for example)
- * would reach that project with the user's login. With these credentials it fails before it sends anything, and its
- * error names the missing token file. Clients of the emulators load credentials too, but never ask for a token.
+ * Returns fake credentials that cannot produce an access token. The `dev` command sets GOOGLE_CLOUD_PROJECT to a real
+ * project's ID, so a client without an emulator (Cloud Storage, for example) could reach that project with the user's
+ * login. With these credentials, such a client fails before it sends anything, and its error names the missing token
+ * file. Clients of the emulators also load the credentials, but never request a token.
  */
 const unusableCredentials = (folder: string): object => ({
   type: 'external_account',
@@ -74,7 +78,10 @@ const unusableCredentials = (folder: string): object => ({
   credential_source: { file: join(folder, 'google-credentials-are-disabled-by-pubsub-guarantees-dev') },
 });
 
-/** Node has no escapes inside quotes, so the value needs a kind of quote that it does not contain. */
+/**
+ * Formats one line of an env file. Node's parser has no escape sequences for quotes, so the value is wrapped in a quote
+ * character that it does not contain.
+ */
 function envLine([name, value]: readonly [string, string]): string {
   const quote = ["'", '`', '"'].find((each) => !value.includes(each)) ?? '';
   return `${name}=${/^[\w./:-]*$/.test(value) ? value : `${quote}${value}${quote}`}\n`;

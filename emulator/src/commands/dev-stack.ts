@@ -30,7 +30,10 @@ export const EXPIRING_COLLECTIONS: readonly string[] = [
   'schedules',
 ];
 
-/** Desk always runs locally, so every function has a return topic. */
+/**
+ * Starts the local stack for a config file. Desk is always enabled locally, whatever the config says, so every function
+ * gets a return topic.
+ */
 export async function startDevStack(
   config: Config,
   options: Pick<StackOptions, 'portBase' | 'log'> = {},
@@ -52,7 +55,10 @@ export async function startDevStack(
   return { ...runningTopology, topology, environment };
 }
 
-/** Bundles the definitions as `deploy` does. Node cannot run every TypeScript file that the bundler accepts. */
+/**
+ * Bundles a function's saga definitions in the same way as `deploy`, because Node cannot directly run every TypeScript
+ * file that the bundler accepts.
+ */
 async function withBundledSagas(derivedFunction: DerivedFunction, config: Config): Promise<DerivedFunction> {
   if (derivedFunction.module === undefined) return derivedFunction;
   const bundle = await packDefinitions(derivedFunction.module).catch((error: Error) => {

@@ -4,7 +4,10 @@ import type { DevStack } from './dev-stack.ts';
 
 const GUARANTEES = ['once', 'inOrder', 'later'] as const;
 
-/** `envFile` is mentioned if the user has to start their own program. */
+/**
+ * Pass `envFile` if the user starts their program separately. The summary then shows how to run the program with that
+ * file.
+ */
 export function devSummary({ topology, addresses }: DevStack, envFile: string | undefined): string {
   const rows = consumerRows(topology);
   return [

@@ -1,4 +1,7 @@
-/** `pubsub-guarantees dev`: runs the project of a config file on the local stack, with the user's command beside it. */
+/**
+ * Implements `pubsub-guarantees dev`. It runs a config file's topics and functions on the local stack, and optionally
+ * runs the user's command too.
+ */
 import { Console } from 'node:console';
 import { relative } from 'node:path';
 import { checkConfig, type Config, configWarnings, loadConfig } from '../config-loader/index.ts';
@@ -41,7 +44,8 @@ async function startDevSession({
   const files = lockAndCreateDevFiles(createWorkFolder(config));
   await checkConfig(config);
 
-  // If there is a command, standard output is reserved for it.
+  // If the user gave a command to run, logs go to standard error, so that standard output has only that command's
+  // output.
   const terminal = new Console(command.length > 0 ? process.stderr : process.stdout);
   const nameWidth = Math.max(...['republisher', ...Object.keys(config.functions)].map((name) => name.length));
   let now: (() => number) | undefined;
@@ -56,7 +60,8 @@ async function startDevSession({
   now = stack.clock.now;
 
   const environment = { ...stack.environment, ...files.withoutCredentials };
-  // Desk runs in this process, and Google's clients prefer inherited variables to their options.
+  // Sets the variables in this process too, because Desk runs here. Google's clients give environment variables
+  // precedence over their options.
   Object.assign(process.env, environment);
   files.writeEnvironment(environment);
   for (const warning of configWarnings(config)) terminal.log(warning);

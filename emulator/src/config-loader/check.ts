@@ -1,4 +1,7 @@
-/** The checks that need more than the file: the functions' own code, and the saga modules. */
+/**
+ * Config checks that go beyond the file's contents. They run each function's own settings validation and check that the
+ * saga modules exist.
+ */
 import { statSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { programPath } from '../assets.ts';
@@ -26,7 +29,7 @@ export async function checkConfig(config: Config): Promise<void> {
     if (module !== undefined && statSync(module, { throwIfNoEntry: false })?.isFile() !== true) {
       problems.push({ keys: ['functions', name, 'module'], text: `${name}: there is no file ${module}` });
     }
-    // The address of the wake-up queue's target is not known before the function runs.
+    // Leaves `WAKE_QUEUE` out of the check, because the URL that its tasks call is not known until the function runs.
     const { WAKE_QUEUE: _queue, ...environment } = variables;
     const subscription = subscriptions.find(({ pushTo }) => pushTo === name);
     for (const problem of checkFunction(kind, environment, subscriptionTimingsOf(subscription))) {

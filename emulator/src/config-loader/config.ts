@@ -36,7 +36,7 @@ export type Config = Readonly<{
 
 export type ConfigPath = readonly (string | number)[];
 
-/** A mistake in the file, at the key that has it. */
+/** An error in the config file. `keys` is the path of the invalid setting. */
 export type ConfigProblem = Readonly<{ keys: ConfigPath; text: string }>;
 
 export function withDefaults(file: ConfigFile): Omit<Config, 'path' | 'locate'> {
@@ -46,7 +46,8 @@ export function withDefaults(file: ConfigFile): Omit<Config, 'path' | 'locate'> 
     region: file.region,
     topics: mapValues(file.topics, (topic) => ({ existing: false, ...topic })),
     functions: mapValues(file.functions, (each) => ({ ...each, env: mapValues(each.env, String) })),
-    // Other keys get no default here, because it would change PUBSUB_GUARANTEES in every deployment.
+    // Only these three subscriber options get defaults here. Another default would change the PUBSUB_GUARANTEES
+    // environment variable in every existing deployment.
     subscribers: mapValues(file.subscribers, (each) => ({
       once: false,
       inOrder: false,

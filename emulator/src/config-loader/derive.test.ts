@@ -1,4 +1,7 @@
-/** terraform/checks compares the derived values with those of Terraform and gcloud. */
+/**
+ * These tests cover `deriveTopology` by itself. The checks in terraform/checks compare its results with the Terraform
+ * and gcloud deployments.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { load } from './config-fixture.ts';

@@ -20,7 +20,9 @@ import { envVariables, maxBytesInFlight, timeoutsOf, usesReturnTopic } from './f
 import { publishersTo } from './rules.ts';
 import type { DerivedFunction, DerivedSubscriber, Subscription, Topology } from './topology.ts';
 
-/** The names that differ between a project and the stack of `npm start`. */
+/**
+ * The naming rules for resources whose names differ between a user's project and the local stack that `npm start` runs.
+ */
 export type ResourceNaming = Readonly<{
   delayQueue: string;
   wakeQueue: string;

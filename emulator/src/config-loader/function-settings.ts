@@ -1,4 +1,7 @@
-/** Applies a function's `env:` to the defaults of terraform/modules/policy. */
+/**
+ * Computes a function's environment variables from its `env:` section, with the same defaults as
+ * terraform/modules/policy.
+ */
 import {
   DEDUPLICATING_KINDS,
   DELAYING_KINDS,
@@ -9,7 +12,7 @@ import {
 } from '../model/index.js';
 import type { FunctionConfig, Variables } from './config.ts';
 
-/** Terraform takes these as numbers of seconds, and writes them back as `120s`. */
+/** Duration variables that are normalized to seconds, such as `120s`, to match the values that Terraform deploys. */
 const SECONDS_VARIABLES = [
   'HANDLER_TIMEOUT',
   'DEDUP_LEASE',
@@ -17,7 +20,7 @@ const SECONDS_VARIABLES = [
   'ORDER_LEASE',
   'ORDER_GAP_TIMEOUT',
 ];
-/** Terraform leaves these out if they have their default. */
+/** Variables that Terraform does not set on a function if they have their default value. */
 const OMITTED_IF_DEFAULT = ['LOG_LEVEL', 'STRICT_ATTRIBUTES', 'CHECK_WINDOWS', 'OUTBOX'] as const;
 
 const toSeconds = (duration: string): number => millisecondsOf(duration) / 1_000;
@@ -30,11 +33,17 @@ export const usesReturnTopic = (functionConfig: FunctionConfig): boolean =>
   DELAYING_KINDS.includes(functionConfig.kind) &&
   POLICY_NAMES.some((policy) => functionConfig[policy] !== undefined);
 
-/** A process needs 160 MiB without any message, and 5 bytes for each byte in flight. */
+/**
+ * Returns how many bytes of messages a process with this much memory can handle at once. An idle process needs 160 MiB,
+ * and each message byte in flight needs 5 more bytes.
+ */
 export const maxBytesInFlight = (memoryBytes: number): string =>
   String(Math.floor((memoryBytes - 160 * 2 ** 20) / 5));
 
-/** The platform's timeout and the ack deadline follow the handler's timeout, so that they cannot conflict. */
+/**
+ * Derives the function timeout and the ack deadline from the handler timeout, so that they cannot conflict. All values
+ * are in seconds.
+ */
 export function timeoutsOf(
   env: Variables,
 ): Readonly<{ handler: number; platform: number; ackDeadline: number }> {
@@ -42,7 +51,10 @@ export function timeoutsOf(
   return { handler: handlerSeconds, platform: handlerSeconds + 10, ackDeadline: handlerSeconds + 30 };
 }
 
-/** Returns the variables of `env:` with their defaults, and those that follow from them. */
+/**
+ * Returns a function's environment variables: the values in `env:`, the defaults, and derived values such as
+ * `FUNCTION_TIMEOUT`.
+ */
 export function envVariables({ kind, env }: FunctionConfig): Variables {
   const omittedDefaults = defaultVariables(...OMITTED_IF_DEFAULT);
   const variables = {

@@ -19,7 +19,8 @@ export function loadConfig(path: string = CONFIG_FILE): Config {
   if (document.value === undefined)
     throw new InputError(path, undefined, 'the file is empty. Declare a function or a subscriber');
   const portabilityErrors = portabilityProblems(source, document.value);
-  // The validator cannot report on a key that is not valid Unicode.
+  // Reports an unpaired surrogate before schema validation, because the validator cannot report errors for a key that
+  // is not valid Unicode.
   if (/\\ud[89a-f]/i.test(JSON.stringify(document.value))) throwIfProblems(path, portabilityErrors);
   const schemaErrors = schemaProblems(document.value);
   const config: Config = {
@@ -29,7 +30,8 @@ export function loadConfig(path: string = CONFIG_FILE): Config {
   };
   const otherErrors = [...schemaErrors, ...ruleProblems(config), ...wiringProblems(config)]
     .map(({ keys, text }) => ({ line: document.lineOf(keys), text }))
-    // Omits other errors on a line with a YAML portability problem, because that problem usually causes them.
+    // If a line has YAML that Terraform would read differently, its other errors are omitted, because that YAML usually
+    // causes them.
     .filter(({ line }) => !portabilityErrors.some((problem) => problem.line === line));
   throwIfProblems(path, [...portabilityErrors, ...otherErrors]);
   return config;

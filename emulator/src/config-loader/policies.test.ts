@@ -5,10 +5,10 @@ import { configWarnings, deriveTopology } from './index.ts';
 
 const withLines = (section: string, ...lines: readonly string[]): string =>
   `${section}:\n  one:\n${lines.map((line) => `    ${line}\n`).join('')}`;
-/** The given lines start at line 6. */
+/** Builds a config file with one function. The extra `lines` start at line 6 of the file. */
 const withFunction = (kind: string, ...lines: readonly string[]): string =>
   withLines('functions', `kind: ${kind}`, 'from: input', 'to: output', ...lines);
-/** The given lines start at line 4. */
+/** Builds a config file with one subscriber. The extra `lines` start at line 4 of the file. */
 const withSubscriber = (...lines: readonly string[]): string =>
   withLines('subscribers', 'topic: input', ...lines);
 

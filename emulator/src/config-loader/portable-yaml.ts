@@ -64,7 +64,8 @@ export function portabilityProblems(source: string, value: unknown): LineProblem
 }
 
 function checkLine(line: string, isFlowStyle: boolean): string | undefined {
-  // Terraform ends a line, and so a comment, at U+0085, U+2028 and U+2029.
+  // Rejects invisible characters. For example, Terraform treats U+0085, U+2028 and U+2029 as line breaks, so they would
+  // end a comment early.
   const invisibleCharCode = /(?!\t)[\p{Cc}\u2028\u2029\uFEFF\uFFFE\uFFFF]/u.exec(line)?.[0].charCodeAt(0);
   if (invisibleCharCode !== undefined)
     return `the line has the invisible character U+${invisibleCharCode.toString(16).toUpperCase().padStart(4, '0')}. Remove it`;

@@ -1,4 +1,7 @@
-/** Applies the rules and the warnings of the config model to the functions and subscribers of a file. */
+/**
+ * Checks each function and subscriber in a config file against the config model's rules, and reports errors and
+ * warnings.
+ */
 import {
   chainWarnings,
   describeFinding,

@@ -27,7 +27,10 @@ export type DerivedFunction = Readonly<{
   module?: string;
   subscription: string;
   deadLetterTopic: string;
-  /** The name of the return topic and its subscription. It is set only with Desk or `RETURN_TOPIC`. */
+  /**
+   * The name of the return topic and its subscription. It is set only if Desk is enabled or the function has a
+   * `RETURN_TOPIC` variable.
+   */
   returnTopic?: string;
   /** With `OUTBOX: "on"` in `env:`, the topics that the sweep may publish to. */
   outboxTopics?: readonly string[];
@@ -59,7 +62,10 @@ export type Topology = Readonly<{
   queues: Readonly<{ delay?: string; wake?: string }>;
   functions: readonly DerivedFunction[];
   subscribers: Readonly<Record<string, DerivedSubscriber>>;
-  /** Absent if no consumer delays messages. The address is for App Engine, and a Cloud Run deployment replaces it. */
+  /**
+   * The republisher's settings, absent if no consumer delays messages. `service` is an App Engine service, which a
+   * Cloud Run deployment replaces with its own address.
+   */
   republisher?: Readonly<{
     service: string;
     allowedTopics: readonly string[];

@@ -29,7 +29,8 @@ const TYPE_ADVICE: Readonly<Record<string, string>> = {
 export function schemaProblems(file: unknown): ConfigProblem[] {
   const { errors } = new Validator(schema, '7', false).validate(file);
   const errorsByLocation = new Map<string, OutputUnit>();
-  // The validator reports `required` and `additionalProperties` once for each key, but `explainSchemaError` covers all keys.
+  // Keeps one error per location and keyword. The validator reports each missing or unknown key separately, but
+  // `explainSchemaError` explains all of an object's keys from one error.
   for (const error of errors)
     errorsByLocation.set(`${error.instanceLocation} ${error.keywordLocation}`, error);
   return [...errorsByLocation.values()]

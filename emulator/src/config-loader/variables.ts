@@ -1,4 +1,7 @@
-/** Explains why `env:` rejects some variables that a function reads. */
+/**
+ * The environment variables that users cannot set in a function's `env:` section, each with the reason for the error
+ * message.
+ */
 import { POLICY_NAMES } from '../model/index.js';
 
 const UNSETTABLE_VARIABLES: readonly (readonly [RegExp, string])[] = [

@@ -33,7 +33,8 @@ function* findReservedNames(config: Config): Generator<ConfigProblem> {
 }
 
 function* findNameCollisions(config: Config): Generator<ConfigProblem> {
-  // `dev` always runs Desk, so the names of its return topics are taken even without `desk: true`.
+  // Derives the names with Desk enabled, because the `dev` command always runs Desk. The return topics that Desk needs
+  // are therefore reserved even without `desk: true`.
   const { functions, subscribers } = deriveTopology({ ...config, desk: true });
   const topics = new Map<string | undefined, string>([
     [`republisher${NAME_SUFFIXES.deadLetterTopic}`, 'the dead-letter topic of the republisher'],
@@ -76,7 +77,10 @@ function* topicMentions({
 
 const targetKey = ({ kind }: FunctionConfig): string => (kind === 'saga' ? 'steps' : 'to');
 
-/** Reports each loop once, at the function that closes it. */
+/**
+ * Finds cycles of topics, in which a message would be forwarded forever. Each cycle is reported once, at the function
+ * that completes it.
+ */
 function* findTopicLoops({ functions }: Config): Generator<ConfigProblem> {
   const nextTopics = new Map<string, readonly string[]>();
   for (const [name, each] of Object.entries(functions)) {
@@ -135,7 +139,10 @@ function* findSharedSources({ functions, subscribers }: Config): Generator<Confi
   }
 }
 
-/** A subscriber handles messages concurrently, which would undo a function's ordering without any error. */
+/**
+ * Finds subscribers that read an ordering function's output without `inOrder`. They handle messages concurrently, which
+ * would silently lose the order.
+ */
 function* findLostOrdering({ functions, subscribers }: Config): Generator<ConfigProblem> {
   const orderingFunctions = Object.entries(functions).filter(([, { kind }]) => ORDERING_KINDS.includes(kind));
   for (const [name, { topic, inOrder, debounce, latest }] of Object.entries(subscribers)) {

@@ -30,7 +30,10 @@ const REPLY_EVENT_LOOP_TURNS = 3;
 /** The timeout for a client that does not acknowledge the PING, because it is stopped or disconnecting. */
 const PING_TIMEOUT_MS = 100;
 
-/** Call this after the HTTP/2 server has been created. Throws like `onCall`. */
+/**
+ * Call this after the HTTP/2 server has been created. Throws if @grpc/grpc-js no longer exposes its HTTP/2 servers (see
+ * `onCall`).
+ */
 export function createAfterReply(server: Server): AfterReply {
   const connections = new Map<string, PingState>();
   onCall(server, (_, stream) => {

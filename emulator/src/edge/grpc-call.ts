@@ -66,8 +66,8 @@ export function createGrpcClient(
 }
 
 /**
- * Calls carry encoded bytes instead of message objects, because V8 keeps a finished call until its next full garbage
- * collection.
+ * A no-op serializer. Messages are encoded and decoded outside the gRPC call, because a finished call and any objects
+ * that it references stay in memory until V8's next full garbage collection.
  */
 const passThrough = (bytes: Buffer): Buffer => bytes;
 

@@ -20,8 +20,8 @@ import { withUnknownFieldCheck } from './unknown-fields.ts';
 /** Larger than any response. A Pub/Sub message can have 10 MB. */
 const MAX_RESPONSE_BYTES = 32 * 1024 * 1024;
 /**
- * The services check request sizes themselves and return INVALID_ARGUMENT. Clients would retry RESOURCE_EXHAUSTED
- * forever.
+ * Disables gRPC's own request size limit, because clients would retry its RESOURCE_EXHAUSTED error forever. The
+ * services check request sizes themselves and return INVALID_ARGUMENT.
  */
 const UNLIMITED_SIZE = -1;
 

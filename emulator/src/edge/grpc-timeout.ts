@@ -25,7 +25,10 @@ export function boundedTimeout(value: string): string {
   return milliseconds > MAX_TIMEOUT_SECONDS * 1_000 ? `${MAX_TIMEOUT_SECONDS}S` : value;
 }
 
-/** Caps the deadline of every later call to the server. Throws like `onCall`. */
+/**
+ * Caps the deadline of every later call to the server. Throws if @grpc/grpc-js no longer exposes its HTTP/2 servers
+ * (see `onCall`).
+ */
 export function capCallDeadlines(server: Server): void {
   onCall(server, (headers) => {
     const timeout = headers['grpc-timeout'];

@@ -1,6 +1,7 @@
 /**
- * Loads the three services' descriptors from the protos in Google's client packages. The codecs, JSON mapping, REST
- * routes, fault methods and field table are all derived from them. Each file is read once, on first use.
+ * Loads the Pub/Sub, Firestore and Cloud Tasks descriptors from the protos in Google's client packages. The codecs,
+ * JSON mapping, REST routes, method names for fault rules and field table are all derived from them. Each file is read
+ * once, on first use.
  */
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -123,7 +124,8 @@ function loadProtos(...files: string[]): protobuf.Root {
   const cachedRoot = rootCache.get(files.join());
   if (cachedRoot !== undefined) return cachedRoot;
   const root = new protobuf.Root();
-  // Skips google/api, which only declares options. The parser keeps options without their declarations.
+  // Skips imports from google/api, which only declare proto options. protobufjs parses options even without their
+  // declarations.
   root.resolvePath = (_, file) => (file.startsWith('google/api/') ? null : findProtoFile(file));
   root.loadSync(files).resolveAll();
   rootCache.set(files.join(), root);

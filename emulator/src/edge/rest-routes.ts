@@ -34,7 +34,8 @@ export function createRouter(definition: Definition): (method: string, path: str
         .concat(EXTRA_BINDINGS[rpc.path] ?? [])
         .map((rule) => ({ name, rpc, ...rule, pattern: patternOf(rule.template) })),
     )
-    // Custom verbs come first, because `…/a:listRevisions` would also match as a name that contains a colon.
+    // Tries routes with a custom verb first. Otherwise `…/a:listRevisions` would match a plain route, as a resource
+    // named `a:listRevisions`.
     .toSorted((a, b) => Number(b.template.includes(':')) - Number(a.template.includes(':')));
   return (method, path) => {
     for (const { verb, pattern, template, ...route } of routes) {
@@ -49,7 +50,10 @@ export function createRouter(definition: Definition): (method: string, path: str
   };
 }
 
-/** Firestore's document and collection templates overlap. A document path has an even number of segments. */
+/**
+ * The regular expression for each path wildcard. The first two match only pairs of segments, which distinguishes
+ * Firestore's document paths from its collection paths.
+ */
 const WILDCARD_PATTERNS: Readonly<Record<string, string>> = {
   '/*/**': '(?:/[^/]+/[^/]+)+',
   '/**': '(?:/[^/]+/[^/]+)*',

@@ -111,7 +111,10 @@ function readParameter({ rpc }: Route, name: string, rawValues: readonly string[
   return field.repeated ? values : values.at(-1);
 }
 
-/** A non-object is left unchanged, so that `fromJson` rejects it with its location. */
+/**
+ * Returns a copy of `json` with `value` set at the field path. A non-object is left unchanged, so that `fromJson`
+ * rejects it and reports its location.
+ */
 function withField(json: unknown, [name, ...remainingPath]: readonly string[], value: unknown): unknown {
   if (name === undefined) return value;
   return isObject(json) ? { ...json, [name]: withField(json[name] ?? {}, remainingPath, value) } : json;

@@ -1,14 +1,17 @@
 /** The status errors that all three services return, over gRPC and REST. */
 import { status } from '@grpc/grpc-js';
 
-/** A character takes up to nine bytes in a header, and HTTP/2 peers reject headers over 64 KiB. */
+/**
+ * The length to which a long status message is truncated. The message is sent in a header, where a character takes up
+ * to nine bytes, and HTTP/2 peers reject headers over 64 KiB.
+ */
 const MAX_CHARACTERS = 4_000;
 /** A message up to this size is not truncated, so that it can include a document name of up to 6 KiB. */
 const MAX_UNTRUNCATED_BYTES = 8_000;
 
 /**
- * Makes a message that quotes request data safe to send in a status. A truncated quote may contain half of a surrogate
- * pair, which would make @grpc/grpc-js throw and crash the process.
+ * Truncates a long status message and replaces unpaired surrogates. A message that quotes truncated request data may
+ * contain half of a surrogate pair, which would make @grpc/grpc-js throw and crash the process.
  */
 export const toSafeStatusMessage = (text: string): string =>
   (text.length > MAX_CHARACTERS && Buffer.byteLength(text) > MAX_UNTRUNCATED_BYTES

@@ -24,7 +24,10 @@ export type UnimplementedCounter = Readonly<{
   counts(): Readonly<Record<string, number>>;
 }>;
 
-/** Clients choose the names, so any names beyond this limit share one counter. */
+/**
+ * Limits the number of distinct method names that are counted, because clients can send any name. Further names share
+ * one counter.
+ */
 const MAX_METHOD_NAMES = 1_000;
 const OVERFLOW_NAME = 'others';
 

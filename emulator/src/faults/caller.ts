@@ -1,6 +1,7 @@
 /**
- * Lets a test attach the process that calls the stack. Only code in the stack's own process can do this. A fault plan
- * cannot name a process ID, so a control API request cannot kill an arbitrary process.
+ * Lets a test register the client process that calls the local stack, so that a fault rule can kill it. Only code in
+ * the stack's own process can register a client. A fault plan cannot name a process ID, so a control API request cannot
+ * kill an arbitrary process.
  */
 import type { Action, Service } from './plan.ts';
 

@@ -1,6 +1,6 @@
 /**
- * Decides which calls a rule affects. The result depends only on the seed, the rule and the call's identity, so the
- * interleaving of processes does not change it.
+ * Decides which calls a fault rule affects. The result depends only on the seed, the rule and the call's identity, so
+ * it does not change with the timing of concurrent processes.
  */
 import { createHash } from 'node:crypto';
 import type { Rule, Service } from './plan.ts';
@@ -9,7 +9,8 @@ import type { Rule, Service } from './plan.ts';
 export type Call = Readonly<{ service: Service; method: string; resource: string; n: number }>;
 
 /**
- * For `share`, the first 32 bits of a SHA-256 hash of the seed, rule and call are used as a fraction between 0 and 1.
+ * Returns whether a fault rule applies to a call. A rule with `share` applies to that fraction of calls. They are
+ * selected by the first 32 bits of a SHA-256 hash of the seed, rule and call.
  */
 export function ruleFires(seed: number, index: number, rule: Rule, call: Call): boolean {
   if (rule.nth !== undefined) return rule.nth.includes(call.n);

@@ -1,4 +1,4 @@
-/** Keeps the republisher apart from a user's own App Engine services, and deletes its old versions. */
+/** Stops the republisher from replacing a user's own App Engine service, and deletes the republisher's old versions. */
 import type { DeployTarget } from './deployer.ts';
 import type { GoogleProject } from './google-project.ts';
 import { plannedCreations, type Plan } from './plan.ts';
@@ -15,8 +15,8 @@ type AppEngineService = Readonly<{ split?: Readonly<{ allocations?: Readonly<Rec
 const RETAINED_IDLE_VERSIONS = 4;
 
 /**
- * Recognizes a republisher by two variables that it requires in every release. The `doctor` command and the gcloud
- * script use the same rule.
+ * Recognizes a republisher version by two environment variables that every release requires. The `doctor` command and
+ * the gcloud script use the same rule.
  */
 const isRepublisher = ({ envVariables: variables = {} }: Pick<AppEngineVersion, 'envVariables'>): boolean =>
   'ALLOWED_TOPICS' in variables && 'DEAD_LETTER_TOPIC' in variables;
@@ -45,7 +45,10 @@ async function readVersions(
   return { serving: versions.filter(hasTraffic), idle: versions.filter((each) => !hasTraffic(each)) };
 }
 
-/** Throws if the plan needs an app that the project does not have, or would take the traffic of a user's service. */
+/**
+ * Throws if the Terraform plan needs an App Engine app that the project does not have, or would redirect traffic away
+ * from the user's own service.
+ */
 export async function checkAppEngine(
   google: GoogleProject,
   config: DeployTarget['config'],
@@ -105,7 +108,10 @@ export async function deleteOldVersions(google: GoogleProject, service: string):
   return oldVersions.length;
 }
 
-/** App Engine cannot delete `default`, and a service that has one of the user's versions must be kept. */
+/**
+ * Returns false for the `default` service, which App Engine cannot delete, and for a service that has a version of the
+ * user's own code.
+ */
 export async function canDeleteService(google: GoogleProject, service: string): Promise<boolean> {
   if (service === 'default') return false;
   const { serving, idle } = await readVersions(google, service);

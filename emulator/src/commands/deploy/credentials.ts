@@ -58,7 +58,7 @@ function parseKey(key: string): object {
   try {
     return JSON.parse(key) as object;
   } catch {
-    // The parser's message would quote part of the key.
+    // Discards the JSON parser's error, because its message would reveal part of the secret key.
     throw new Error('the key is not valid JSON');
   }
 }

@@ -6,7 +6,7 @@ export type DeployTarget = Readonly<{
   config: Config & Readonly<{ project: string; region: string }>;
   /** A folder for working files. Git ignores it, and users may delete it. */
   folder: string;
-  /** Plans for an empty project, without any call to Google. Such a plan is never applied. */
+  /** If true, the plan assumes an empty project and makes no call to Google. Such a plan is never applied. */
   offline: boolean;
   /** Writes the zips, the Terraform modules and the script, and returns their paths. */
   writePackages: () => Promise<Readonly<{ folder: string; modules: string; script: string }>>;
@@ -28,7 +28,7 @@ export type DeployProposal = Readonly<{
   details: string;
   /** Warnings and the expected time, for the user to read before confirming. */
   notes?: readonly string[];
-  /** Call this only if the user has accepted every loss. */
+  /** Deploys the planned changes. Call it only if the user has accepted every risk in `losses`. */
   apply(): Promise<DeployResult>;
 }>;
 
@@ -44,21 +44,27 @@ export type RemovalProposal = Readonly<{
   database: string | undefined;
   /** The deleted resources that hold no data, such as "function ledger". */
   others: readonly string[];
-  /** Every other resource that stays in the project, with the reason. The texts are in `RETAINED_DESCRIPTIONS`. */
+  /** Descriptions of all other resources that are not deleted, each with the reason (see `RETAINED_DESCRIPTIONS`). */
   kept: readonly string[];
   /** Call this only after the user has typed the project ID. It can be repeated after an interruption. */
   apply(): Promise<void>;
 }>;
 
 export type Deployer = Readonly<{
-  /** Reads only variables and files. Google's own lookup would also probe the metadata server. */
+  /**
+   * Checks for credentials in environment variables and files only. Google's auth library would also probe the metadata
+   * server.
+   */
   hasCredentials(): boolean;
   /** Tells the user how to provide credentials. */
   login: string;
   /** Throws if the tool cannot deploy this config. */
   check?(config: Config): void;
-  /** Changes nothing outside `target.folder`. */
+  /** Plans a deployment. It changes nothing outside `target.folder`. */
   propose(target: DeployTarget): Promise<DeployProposal>;
-  /** Changes nothing outside `target.folder`. Returns undefined if nothing is deployed. */
+  /**
+   * Plans the removal of a deployment, or returns undefined if nothing is deployed. It changes nothing outside
+   * `target.folder`.
+   */
   proposeRemoval(target: DeployTarget): Promise<RemovalProposal | undefined>;
 }>;

@@ -1,4 +1,7 @@
-/** Compares a plan with the project, to find the mistakes that Terraform would only report halfway through an apply. */
+/**
+ * Compares a Terraform plan with the project's existing resources. This finds conflicts that Terraform would only
+ * report halfway through an apply.
+ */
 import { warnAboutAccounts } from './account-quota.ts';
 import type { Api, GoogleProject } from './google-project.ts';
 import { plannedCreations, nameOf, type Plan, type ResourceChange } from './plan.ts';
@@ -40,8 +43,9 @@ const RESOURCE_KINDS: Readonly<Record<string, ResourceKind>> = {
 };
 
 /**
- * Returns the resources that an earlier deployment left behind and that the plan would create again. Throws if the plan
- * would create any other existing resource, which indicates a lost state. `stateName` names the state in that error.
+ * Returns the resources that an earlier deployment left behind and that the plan would create again. Throws if any
+ * other resource that the plan would create already exists, because the Terraform state is then probably lost.
+ * `stateName` describes the state's location in that error.
  */
 export async function findLeftovers(
   google: GoogleProject,
@@ -52,7 +56,7 @@ export async function findLeftovers(
     plannedCreations(plan, type).map(async (resource) => {
       const id = `projects/${google.id}/${path(resource)}`;
       const existingResource = await google.get<ExistingResource>(api, id);
-      // The provider restores a deleted role itself.
+      // A soft-deleted IAM role is not a conflict, because the Terraform provider restores it automatically.
       if (existingResource === undefined || existingResource.deleted === true) return [];
       return {
         address: resource.address,

@@ -6,7 +6,7 @@ import {
   policySettings,
 } from '../../config-loader/index.ts';
 
-/** The script sets these variables to fixed values. */
+/** deploy/gcloud.sh always sets these environment variables to these values, so a config file cannot change them. */
 const FIXED_VARIABLES: Readonly<Record<string, string>> = {
   HANDLER_TIMEOUT: '60s',
   DEDUP_LEASE: '30s',
@@ -63,7 +63,9 @@ export function checkGcloudSupport(config: Config): void {
   if (problems.length > 0) throw new Error(problems.join('\n'));
 }
 
-/** The variables that the file sets, with the values that are deployed. */
+/**
+ * Returns the environment variables that the config file sets for a function, with the values that will be deployed.
+ */
 const configuredVariables = (
   config: Config,
   { name, variables }: DerivedFunction,

@@ -1,4 +1,7 @@
-/** Finds a deployment of deploy/gcloud.sh in a project, and reconstructs its layout. */
+/**
+ * Finds the resources that deploy/gcloud.sh has deployed in a project, and reconstructs the deployment's settings from
+ * them.
+ */
 import { basename } from 'node:path';
 import type { Topology } from '../../config-loader/index.ts';
 import type { DeployTarget } from './deployer.ts';
@@ -15,7 +18,7 @@ export type CloudFunction = LabeledResource &
   }>;
 
 export type Inventory = Readonly<{
-  /** The functions of this toolkit that a config file can declare. */
+  /** The deployed Cloud Functions of the kinds that a config file can declare. */
   functions: readonly CloudFunction[];
   /** Desk's worker and the user's own functions. */
   otherFunctions: readonly CloudFunction[];
@@ -54,8 +57,8 @@ export async function readInventory(project: GcloudProject): Promise<Inventory> 
 }
 
 /**
- * Whether any function has its push subscription. If none has, the deployment has received no message and stored no
- * record.
+ * Returns whether any function's push subscription exists. Without a subscription, the deployment has never received a
+ * message or stored a record.
  */
 export const hasSubscriptions = (
   { functions, subscriptions }: Inventory,
@@ -101,8 +104,8 @@ const returnSettingsOf = (variables: Readonly<Record<string, string>>) => ({
 });
 
 /**
- * Builds the layout that is currently deployed. A project-wide setting, such as the region, comes from `desiredLayout` unless
- * a deployed function has a different value.
+ * Reconstructs the settings that are currently deployed. A project-wide setting, such as the region, is read from the
+ * deployed functions. It defaults to the value in `desiredLayout`.
  */
 export function deployedLayout(
   { functions, subscriptions }: Pick<Inventory, 'functions' | 'subscriptions'>,
@@ -111,7 +114,8 @@ export function deployedLayout(
   const findDifferingValue = (readValue: (each: CloudFunction) => string | undefined, value: string | null) =>
     functions.map(readValue).find((deployedValue) => deployedValue !== undefined && deployedValue !== value);
   const functionLayouts = new Map<string, DeploymentLayout['functions'][string]>();
-  // A subscription outlives its function after `gcloud.sh --destroy`, and still holds messages.
+  // `gcloud.sh --destroy` deletes a function but keeps its subscription, which may still hold messages. Such a function
+  // still counts as deployed.
   for (const [name, each] of Object.entries(desiredLayout.functions)) {
     const from = subscriptions.get(`${name}-push`)?.topic;
     if (from !== undefined) functionLayouts.set(name, { ...each, from });
@@ -142,8 +146,8 @@ export function deployedLayout(
 }
 
 /**
- * Describes a function's republisher. Queues other than `delay` are included, because the new republisher would reject
- * their tasks.
+ * Describes the republisher that a deployed function uses, for comparison with the config. The description names any
+ * non-default queues, because a redeployed republisher would reject their tasks.
  */
 function describeRepublisher(cloudFunction: CloudFunction): string | undefined {
   const { DELAY_QUEUES: queues, REPUBLISHER_SERVICE: service } = variablesOf(cloudFunction);

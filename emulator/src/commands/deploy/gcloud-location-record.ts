@@ -1,6 +1,9 @@
 /**
- * Remembers where `deploy --with gcloud` deployed a config file, because a changed project looks like an empty project.
- * For NAME.yaml the record is NAME.gcloud.json. It is not in the working folder, which git ignores and users may delete.
+ * Records the project and region to which `deploy --with gcloud` deployed a config file. Without this record, editing
+ * `project` in the file would look like a first deployment, and the old deployment would go unnoticed.
+ *
+ * The record for NAME.yaml is NAME.gcloud.json. It is stored next to the config file, because git ignores the working
+ * folder and users may delete it.
  */
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join, parse } from 'node:path';

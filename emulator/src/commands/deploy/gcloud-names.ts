@@ -9,8 +9,8 @@ export type ResourceNames = Readonly<{
   /** Includes retired functions and Desk's worker. */
   functions: readonly string[];
   /**
-   * The service accounts that run a function are listed, and so deleted, last. They are the only evidence of a function
-   * that was removed from the config file.
+   * The service accounts, in deletion order. The accounts that run functions come last, because they are the only way
+   * to find a function that was removed from the config file.
    */
   accounts: readonly string[];
   subscriptions: readonly string[];
@@ -21,8 +21,8 @@ export type ResourceNames = Readonly<{
 }>;
 
 /**
- * Also finds components that were removed from the config file, because their service accounts remain and their display
- * names identify them.
+ * Returns the names of the deployment's resources. This includes components that were removed from the config file,
+ * which are found by the display names of their remaining service accounts.
  */
 export function namesOf(config: Config, accounts: Accounts): ResourceNames {
   const removedFunctions = [...accounts].flatMap(([id, { title }]) => {

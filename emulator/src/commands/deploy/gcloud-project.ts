@@ -2,13 +2,19 @@
 import { isToolkitVersion } from './app-engine.ts';
 import { runTool } from './run-tool.ts';
 
-/** gcloud exits with 1 for every error, so only the text shows that a resource, or a region of an API, is missing. */
+/**
+ * Matches gcloud's error text for a missing resource or an unsupported region. The exit code does not help, because
+ * gcloud exits with 1 for every error.
+ */
 const NOT_FOUND_PATTERN = /not[ _]found|not a valid location|does not contain an App Engine application/i;
 
 export type AppVersion = Readonly<{ id: string; isOurs: boolean }>;
 
 export class GcloudProject {
-  /** The environment for gcloud and the script, which requires the active project to be its target. */
+  /**
+   * The environment for running gcloud and deploy/gcloud.sh. It sets gcloud's active project, which the script requires
+   * to be the project that it deploys to.
+   */
   readonly env: NodeJS.ProcessEnv;
   readonly id: string;
   #enabledApis: Promise<string> | undefined;
@@ -30,13 +36,16 @@ export class GcloudProject {
     });
   }
 
-  /** Runs a list command. A new project has its APIs disabled, and therefore nothing to list. */
+  /** Runs a gcloud list command. Returns an empty list if the API is disabled, as it is in a new project. */
   async list<T>(api: string, ...command: readonly string[]): Promise<readonly T[]> {
     if (!(await this.#isEnabled(api))) return [];
     return JSON.parse(await this.run(...command, '--format=json')) as T[];
   }
 
-  /** Like `list`, but returns the comma-separated `fields` of each resource. A missing parent has no resources. */
+  /**
+   * Like `list`, but returns one row per resource with the values of `fields`, a comma-separated list of field names.
+   * Returns no rows if the parent resource does not exist.
+   */
   async rows(api: string, fields: string, ...command: readonly string[]): Promise<readonly string[][]> {
     if (!(await this.#isEnabled(api))) return [];
     const lines = (await this.runIfPresent(...command, `--format=value(${fields})`)).split('\n');
@@ -55,7 +64,7 @@ export class GcloudProject {
     for (const id of (
       await this.rows('appengine', 'id', 'app', 'versions', 'list', serviceFlag, ...filterFlags)
     ).flat()) {
-      // A list of versions omits their variables.
+      // Describes each version separately, because `gcloud app versions list` omits environment variables.
       const variables = await this.run(
         'app',
         'versions',

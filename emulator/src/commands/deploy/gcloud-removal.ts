@@ -1,7 +1,9 @@
 /**
- * `deploy --destroy --with gcloud`. `gcloud.sh --destroy` removes everything that runs. This file then deletes the data
- * that the script keeps, and the leftovers of functions that were retired earlier. There is no state, so resources are
- * recognized by name, and those that identify the deployment are deleted last.
+ * Implements `deploy --destroy --with gcloud`. First, `gcloud.sh --destroy` removes the running components. This module
+ * then deletes the data that the script keeps, and any resources of previously retired functions.
+ *
+ * There is no state file, so resources are recognized by name. The resources that identify the deployment are deleted
+ * last.
  */
 import { basename } from 'node:path';
 import { deriveTopology } from '../../config-loader/index.ts';
@@ -44,8 +46,8 @@ export async function proposeRemoval({
   const functions = findFunctions(config, inventory, resourceNames);
   const subscriptions = resourceNames.subscriptions.filter((name) => inventory.subscriptions.has(name));
   const derivedTopics = resourceNames.topics.filter((name) => inventory.topics.has(name));
-  // The file's topics, the database and the build account do not prove a gcloud deployment, because Terraform may have
-  // created them.
+  // Looks for service accounts that prove a gcloud deployment. The config file's topics, the database and the build
+  // account are not proof, because Terraform may have created them.
   const hasAccounts = resourceNames.accounts.some(
     (id) => accounts.has(id) && (id !== BUILD_ACCOUNT || hasLocationRecord(config)),
   );
@@ -71,7 +73,8 @@ export async function proposeRemoval({
 
   const applyRemoval = async (): Promise<void> => {
     const packages = await writePackages();
-    // Passes `default`, because the script would delete any other service, even if it has the user's own versions.
+    // Passes `default` as the republisher's App Engine service, so that the script deletes no service. It would delete
+    // any other service, even one that has the user's own versions.
     const options = {
       ...config,
       desk: resourceNames.hasDesk,
@@ -141,7 +144,10 @@ export async function proposeRemoval({
   };
 }
 
-/** Throws if the file does not describe the deployed functions, because it would then name the wrong resources. */
+/**
+ * Returns the names of the deployed functions. Throws if they do not match the config file, because the removal would
+ * then delete the wrong resources.
+ */
 function findFunctions(
   config: Config,
   inventory: Inventory,
@@ -188,7 +194,7 @@ async function findDeletableResources(
     const rows = await project
       .rows('monitoring', 'name,displayName', ...gcloudCommandPrefix, 'list')
       .catch((error: unknown) => {
-        // A deployment without alerts needs no monitoring role.
+        // Ignores a permission error if alerts are disabled, because the user then needs no Cloud Monitoring role.
         if (config.alerts === false && /PERMISSION_DENIED|not have permission/.test(String(error))) return [];
         throw error;
       });
@@ -243,7 +249,10 @@ async function findQueues(project: GcloudProject, config: Config, { hasRepublish
   };
 }
 
-/** Nothing proves that the script created a database, so only a database with the default name is deleted. */
+/**
+ * Decides whether the database is deleted or kept. There is no record of who created a database, so it is deleted only
+ * if it has this toolkit's default name.
+ */
 async function findDatabase(project: GcloudProject, { database: { name, existing } }: Config) {
   const existingIds = await project.ids('firestore', 'firestore', 'databases', 'list');
   if (!existingIds.includes(name)) return { deleted: undefined, kept: [] };

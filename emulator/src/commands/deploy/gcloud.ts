@@ -1,4 +1,7 @@
-/** Deploys with deploy/gcloud.sh. There is no state, so the config is compared with the deployed resources. */
+/**
+ * Deploys with deploy/gcloud.sh. There is no state file, so changes are found by comparing the config with the deployed
+ * resources.
+ */
 import { writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { deriveTopology } from '../../config-loader/index.ts';
@@ -48,7 +51,8 @@ async function proposeDeployment({
   const inventory = offline ? EMPTY_INVENTORY : await readAndCheckInventory(project, config);
   const isFirstDeployment = !hasSubscriptions(inventory, config);
   if (isFirstDeployment && !offline) await checkRegion(config, locationsOf(project));
-  // A first deployment that failed in another region may have left a function, which has never received a message.
+  // A failed first deployment may have left a function in another region. It is safe to delete, because it has never
+  // received a message.
   const abandonedFunctions = inventory.functions.filter(
     (each) => isFirstDeployment && regionOf(each) !== config.region,
   );
@@ -147,7 +151,8 @@ async function checkAccountQuota(project: GcloudProject, commands: string): Prom
 }
 
 const LOCATION_COMMANDS = {
-  // The script needs an existing app, so only the app's location matters.
+  // The script cannot create an App Engine app, so this reads the existing app's location instead of listing all App
+  // Engine regions.
   appengine: ['app', 'describe'],
   cloudscheduler: ['scheduler', 'locations', 'list'],
   cloudtasks: ['tasks', 'locations', 'list'],
@@ -158,7 +163,10 @@ const locationsOf =
   async (api) =>
     (await project.rows(api, 'locationId', ...LOCATION_COMMANDS[api])).flat();
 
-/** Deletes the function last, so that a rerun after an interruption still finds it. */
+/**
+ * Deletes a function with its subscriptions and sweep job. The function itself is deleted last, so that a rerun after
+ * an interruption still finds it.
+ */
 async function deleteFunction(
   project: GcloudProject,
   cloudFunction: CloudFunction,

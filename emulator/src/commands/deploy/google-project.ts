@@ -3,7 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { gaxios } from 'google-auth-library';
 import { findTerraformCredentials } from './credentials.ts';
 
-/** For each API: its name in the provider's GOOGLE_NAME_CUSTOM_ENDPOINT, and its version. */
+/**
+ * Maps each API to its version and to the NAME in `GOOGLE_NAME_CUSTOM_ENDPOINT`, the variable that overrides its
+ * endpoint for the Terraform provider.
+ */
 const APIS = {
   appengine: ['APP_ENGINE', 'v1'],
   cloudresourcemanager: ['RESOURCE_MANAGER', 'v1'],

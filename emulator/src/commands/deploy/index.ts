@@ -98,7 +98,8 @@ function checkPlan(file: string, retiredNames: readonly string[]): number {
   } catch {
     // The check below reports invalid JSON like any other file that is not a plan.
   }
-  // Without a plan file, `terraform show -json` prints the state, which has no changes and would always pass.
+  // Rejects a Terraform state passed by mistake. `terraform show -json` prints the state if it gets no plan file, and a
+  // state lists no changes, so it would pass the message loss check.
   if (plan?.planned_values === undefined) {
     throw new Error(`${file} is not a Terraform plan in JSON. Write it with: terraform show -json PLAN_FILE`);
   }
@@ -110,7 +111,7 @@ function checkPlan(file: string, retiredNames: readonly string[]): number {
 }
 
 function createTarget(config: Config, isOffline: boolean): DeployTarget {
-  // The topology has placeholders for a missing project or region.
+  // `deriveTopology` supplies placeholder values if the config has no project or region.
   const { project, region } = deriveTopology(config);
   const folder = join(createWorkFolder(config), 'deploy', parse(config.path).name);
   mkdirSync(folder, { recursive: true });

@@ -10,7 +10,10 @@ type FunctionLayout = Readonly<{
   debounces?: boolean;
 }>;
 
-/** The settings that waiting messages and stored records depend on. The `stack` module stores them in its state. */
+/**
+ * The deployment settings that pending messages and stored records depend on. The Terraform `stack` module stores them
+ * in its state.
+ */
 export type DeploymentLayout = Readonly<{
   project: string;
   region: string;

@@ -33,8 +33,8 @@ const DELETION_CONSEQUENCES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Resources that are safe to delete: a lost wake-up only causes a delay, and no message depends on the build and sweep
- * accounts.
+ * Resources that are safe to delete. Losing a task in the wake-up queue only delays a stream, and no message depends on
+ * the build and sweep service accounts.
  */
 const SAFE_DELETION_PATTERN = /\bmodule\.(wake_queue|sweeps)\[|\.google_service_account\.build\b/;
 
@@ -67,7 +67,9 @@ function describeRemoval(resource: ResourceChange): string {
   return `${resource.address} (${nameOf(resource)}) is ${outcome}: ${DELETION_CONSEQUENCES[resource.type]}.`;
 }
 
-/** The function, subscriber or shared service of the `stack` module that a resource belongs to. */
+/**
+ * Returns the name of the function, subscriber or shared service that owns a resource in the Terraform `stack` module.
+ */
 function ownerOf({ address }: ResourceChange): string | undefined {
   if (/\bmodule\.(queues|republisher)\[0\]/.test(address)) return 'republisher';
   if (/\bmodule\.desk\[0\]/.test(address)) return 'desk';
@@ -82,7 +84,8 @@ function lossOfRemoval(resource: ResourceChange): MessageLossRisk {
   if (resource.type === 'google_firestore_database') return { problem, remedy: `Keep it. ${stateRmHint}` };
   const owner = ownerOf(resource);
   if (owner === undefined && resource.type === 'google_pubsub_topic') {
-    // A topic can have the name of a function, and retiring the function must not delete it.
+    // The `topics/` prefix distinguishes a topic from a function of the same name. Retiring the function must not
+    // authorize deleting the topic.
     const remedy = `Keep it under \`topics:\` until nothing uses it. ${stateRmHint}`;
     return { name: `topics/${nameOf(resource)}`, problem, remedy };
   }
@@ -101,7 +104,8 @@ export function findLosses(plan: Plan): readonly MessageLossRisk[] {
     ({ type, change }) =>
       change.before !== null && change.importing === undefined && DATA_RESOURCE_TYPES.test(type),
   );
-  // A first apply that failed early has nothing to lose, except a topic that the user may have subscribed to.
+  // The deployment has no stored data yet, as after a first apply that failed early. Only deleting a topic is risky
+  // then, because the user may have subscribed to it.
   if (hasData !== true) {
     return riskyRemovals(plan)
       .filter(({ type }) => type === 'google_pubsub_topic')
@@ -112,11 +116,13 @@ export function findLosses(plan: Plan): readonly MessageLossRisk[] {
       ? compareLayouts(before['input'] as DeploymentLayout, after?.['input'] as DeploymentLayout | undefined)
       : [],
   );
-  // A new project, region or database replaces nearly everything. One line explains that better than a list.
+  // Changing the project, region or database replaces nearly every resource. Reports only the changed setting, which is
+  // clearer than a list of all those resources.
   if (layoutLosses.some(({ name }) => name === undefined)) return layoutLosses;
   const explainedNames = new Set(layoutLosses.map(({ name }) => name));
   const removalLosses = riskyRemovals(plan).map((resource) => {
-    // Desk has a subscription on the dead letters of each function and subscriber, and of the republisher.
+    // Desk subscribes to the dead-letter topic of each function, each subscriber and the republisher. Removing any of
+    // these consumers also removes Desk's subscription.
     const causingConsumer = /\.google_pubsub_subscription\.store\["([^"]+)"\]$/.exec(resource.address)?.[1];
     return {
       ...lossOfRemoval(resource),

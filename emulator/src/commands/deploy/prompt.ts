@@ -8,7 +8,7 @@ export async function promptLine(question: string): Promise<string> {
     terminal.once('line', resolve).once('close', () => resolve(undefined));
   });
   terminal.close();
-  // The prompt's line already ends with a newline only if the user typed a reply in a terminal.
+  // Ends the prompt's line, unless the terminal already did so by echoing the user's Enter key.
   if (!process.stdin.isTTY || input === undefined) process.stdout.write('\n');
   return input?.trim() ?? '';
 }

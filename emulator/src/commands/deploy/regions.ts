@@ -1,4 +1,7 @@
-/** Rejects a region that lacks a service which the config file needs. Functions and Firestore exist in more regions. */
+/**
+ * Rejects a region that lacks a Google service that the deployment needs. Cloud Functions and Firestore are not
+ * checked, because they are available in more regions than the checked services.
+ */
 import { deriveTopology } from '../../config-loader/index.ts';
 import type { DeployTarget } from './deployer.ts';
 
@@ -10,7 +13,9 @@ export type ListLocations = (api: RegionalApi) => Promise<readonly string[] | un
 const numberedRegions = (area: string, ...numbers: readonly number[]): readonly string[] =>
   numbers.map((number) => `${area}${number}`);
 
-/** https://cloud.google.com/tasks/docs/locations. App Engine has the same regions. */
+/**
+ * The regions that have Cloud Tasks (https://cloud.google.com/tasks/docs/locations). App Engine has the same regions.
+ */
 const TASKS_REGIONS: readonly string[] = [
   ...numberedRegions('asia-east', 1, 2),
   ...numberedRegions('asia-northeast', 1, 2, 3),
@@ -26,7 +31,7 @@ const TASKS_REGIONS: readonly string[] = [
   ...numberedRegions('us-west', 1, 2, 3, 4),
 ];
 
-/** https://cloud.google.com/scheduler/docs/locations */
+/** The regions that have Cloud Scheduler: https://cloud.google.com/scheduler/docs/locations */
 const SCHEDULER_REGIONS: readonly string[] = [
   ...TASKS_REGIONS,
   'asia-south2',
@@ -38,7 +43,7 @@ const SCHEDULER_REGIONS: readonly string[] = [
   'us-south1',
 ];
 
-/** App Engine names two regions without their number. */
+/** Converts an App Engine location to a region name. App Engine omits the final 1 from europe-west1 and us-central1. */
 export const regionOfLocation = (location: string): string =>
   location.replace(/^(europe-west|us-central)$/, '$&1');
 
@@ -63,8 +68,9 @@ function neededServices(config: DeployTarget['config']): readonly RegionalServic
 }
 
 /**
- * Throws if the region lacks a service. A new project cannot list locations because its APIs are disabled, so the
- * built-in lists are used. If an API is enabled, its live list can also admit a newer region.
+ * Throws if the region lacks a required service. It uses built-in region lists, because a new project cannot list
+ * locations while its APIs are disabled. A region that is missing from these lists is accepted if the service's API is
+ * enabled and lists it.
  */
 export async function checkRegion(
   config: DeployTarget['config'],

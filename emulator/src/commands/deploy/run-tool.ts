@@ -34,7 +34,8 @@ export async function runTool(
   const stdioMode = visible ? 'inherit' : 'pipe';
   const child = spawn(command, args, { ...options, stdio: ['ignore', stdioMode, stdioMode] });
   if (onLine !== undefined && child.stdout !== null) createInterface(child.stdout).on('line', onLine);
-  // Terraform needs time to save its state. The terminal sends it Ctrl-C directly, and a second signal would abort it.
+  // Keeps this process alive on Ctrl-C, so that Terraform can save its state. SIGINT is not forwarded, because the
+  // terminal already sends it to Terraform and a second signal would abort it.
   const ignoreSigint = () => {};
   const forwardSigterm = () => child.kill('SIGTERM');
   process.on('SIGINT', ignoreSigint).on('SIGTERM', forwardSigterm);

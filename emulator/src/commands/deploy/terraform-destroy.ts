@@ -1,6 +1,6 @@
 /**
- * `--destroy` with Terraform. It applies a root module without resources, so it removes what the state has and not what
- * the config file says. `removed` blocks name the resources that stay.
+ * Implements `deploy --destroy` with Terraform. It applies a root module without resources, so it removes the resources
+ * in the Terraform state, regardless of the config file. `removed` blocks name the resources that must not be deleted.
  */
 import { readFileSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -15,9 +15,10 @@ import { locateState, type StateResource, attributeValues } from './terraform-st
 import { print } from './run-tool.ts';
 
 /**
- * Terraform only drops these types from its state. `apply` deletes the database and the App Engine service itself,
- * because the provider rejects a database that its state marks as protected. Field settings are deleted with their
- * database, or kept so that its records still expire.
+ * Resource types that Terraform removes from its state without deleting them. This module deletes the database and the
+ * App Engine service through the REST API, because the provider refuses to delete a database that its state marks as
+ * protected. Firestore field settings are deleted with their database. If the database is kept, they are kept too, so
+ * that its records still expire.
  */
 const STATE_ONLY_REMOVAL_TYPES =
   /^google_(cloud_tasks_queue|project_iam_custom_role|project_service|(firestore|app_engine)_\w+)$/;
@@ -31,7 +32,8 @@ const isDefaultAccountGrant = ({ attributes: { member, condition } }: StateResou
 
 export async function proposeRemoval({ config, folder }: DeployTarget): Promise<RemovalProposal | undefined> {
   const root = new TerraformRoot(join(folder, 'terraform-destroy'), locateState(config.path));
-  // A plain `terraform apply` in this folder would remove everything without asking for the project ID.
+  // Deletes the backend settings on exit. Otherwise a manual `terraform apply` in this folder would remove the
+  // deployment without asking the user to confirm the project ID.
   process.once('exit', () => rmSync(join(root.folder, 'backend.tf'), { force: true }));
   root.write('versions.tf', readFileSync(join(assetPath('terraformModules'), 'stack/versions.tf'), 'utf8'));
   print('Running terraform init and terraform plan…');
@@ -70,13 +72,14 @@ export async function proposeRemoval({ config, folder }: DeployTarget): Promise<
     }
   };
   const applyRemoval = async (): Promise<void> => {
-    // These steps come first, because a repeated run finds nothing in the state after the apply.
+    // Deletes the data before `terraform apply`. The apply empties the state, so a rerun after an interruption could no
+    // longer find these resources.
     print('Deleting the messages and records, and then the other resources…');
     await purgeQueues();
     for (const service of services) await deleteService(google, service);
     if (removalSummary.database !== undefined) await deleteDatabase(google, removalSummary.database);
     await root.apply(plan);
-    // The functions could add tasks until they were deleted.
+    // Purges the queues again, because the functions may have added tasks before they were deleted.
     await purgeQueues();
   };
   return { ...removalSummary, apply: applyRemoval };
@@ -91,7 +94,7 @@ async function deleteDatabase(google: GoogleProject, name: string): Promise<void
     `${path}?updateMask=deleteProtectionState`,
     disableProtectionPatch,
   );
-  // Like gcloud, this does not wait. The operation lasts until Google has erased every document.
+  // Like gcloud, this does not wait for the delete operation, which lasts until Google has erased every document.
   await google.request('DELETE', 'firestore', path);
 }
 

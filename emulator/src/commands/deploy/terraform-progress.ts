@@ -1,4 +1,7 @@
-/** Turns the events of `terraform apply -json` into short progress lines. Terraform's own output has thousands. */
+/**
+ * Turns the events of `terraform apply -json` into a few short progress lines, because Terraform's own output has
+ * thousands of lines.
+ */
 import {
   plannedCreations,
   describeResource,
@@ -29,7 +32,10 @@ const PAST_TENSE: Readonly<Record<string, string>> = {
   delete: 'deleted',
 };
 
-/** A rough lower bound from Google's documented times, or undefined for a plan that takes seconds. */
+/**
+ * Estimates the minimum minutes that applying the plan takes, from Google's documented times. Returns undefined if it
+ * takes only seconds.
+ */
 export function estimateMinutes(plan: Plan): number | undefined {
   const changes = pendingChanges(plan).filter(({ change }) => change.actions.join() !== 'delete');
   const hasChangeOfType = (type: RegExp) => changes.some((each) => type.test(each.type));
@@ -65,7 +71,8 @@ export class ApplyProgressReporter {
       const { severity, summary, detail, address, snippet } = diagnostic;
       const text = [summary, address && `  in ${address}`, detail].filter(Boolean).join('\n');
       if (severity === 'error') this.errors.push(`Error: ${text}`);
-      // The modules' check blocks have the warnings about the config file, which `deploy` has already printed.
+      // Skips warnings from the Terraform modules' `check` blocks. They are about the config file, and `deploy` has
+      // already printed them.
       else if (snippet?.context !== 'check "pubsub_guarantees"') this.#print(`Warning: ${text}`);
     }
     const resource = this.#changes.get(hook?.resource?.addr ?? '');
@@ -94,7 +101,10 @@ export class ApplyProgressReporter {
   }
 }
 
-/** A wrapper script around Terraform may print lines of its own. */
+/**
+ * Returns an empty event for a line that is not JSON, because a wrapper script around Terraform may print its own
+ * lines.
+ */
 function parseEvent(line: string): TerraformEvent {
   try {
     return (JSON.parse(line) ?? {}) as TerraformEvent;

@@ -15,7 +15,10 @@ const change = (type: string, name: string, action: string) => ({
 const accounts = (count: number) =>
   Array.from({ length: count }, (_, index) => change('google_service_account', `a${index}`, 'create'));
 
-/** Every plan but the last fails with `errors`. Returns the number of applies. */
+/**
+ * Runs `applyWithinQuotas` with one fake plan for each entry of `changes`. Every apply except the last fails with
+ * `errors`. Returns the number of applies.
+ */
 async function run(changes: readonly NonNullable<Plan['resource_changes']>[], errors = [RATE_LIMIT]) {
   const plans = changes.map((each) => ({ resource_changes: each }));
   let applies = 0;

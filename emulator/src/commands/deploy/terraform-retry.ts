@@ -14,8 +14,9 @@ const isRateLimit = (error: unknown): boolean =>
   error.errors.every((text) => /\bError 429\b/.test(text));
 
 /**
- * The provider retries a request that exceeds a per-minute quota, but not for long enough to create dozens of service
- * accounts. This repeats the apply as long as it makes progress and removes nothing that the user has not seen.
+ * Applies a plan, and retries after rate limit errors. The Terraform provider retries too, but not for long enough to
+ * create dozens of service accounts. Retries stop if an apply makes no progress, or if the new plan has a risky
+ * deletion that the user has not confirmed.
  */
 export async function applyWithinQuotas(confirmedPlan: Plan, terraform: TerraformOperations): Promise<void> {
   const confirmedRemovals = new Set(riskyRemovals(confirmedPlan).map(({ address }) => address));

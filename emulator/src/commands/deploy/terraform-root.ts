@@ -14,7 +14,10 @@ import {
 } from './terraform-state.ts';
 import { print, runTool, shortPath } from './run-tool.ts';
 
-/** A database has 49 field settings that take minutes each. Terraform's default would apply ten at a time. */
+/**
+ * The number of concurrent Terraform operations. The default of ten is too slow, because a database has 49 field
+ * settings that take minutes each.
+ */
 const APPLY_PARALLELISM = 64;
 
 /** `terraform apply` failed. Its state is saved, so the run can continue with a new plan. */
@@ -33,7 +36,8 @@ export class TerraformRoot {
   /** The file with the text of the last plan. */
   readonly details: string;
   readonly state: StateLocation;
-  // Another run in this folder must not replace the plan between its check and its apply.
+  // The file name is unique, so that a concurrent run cannot overwrite the plan after it is checked and before it is
+  // applied.
   readonly #planFile = `plan-${randomUUID()}.out`;
   readonly #env: NodeJS.ProcessEnv = {
     ...process.env,
@@ -41,7 +45,8 @@ export class TerraformRoot {
     TF_IN_AUTOMATION: '1',
     TF_INPUT: '0',
     TF_DATA_DIR: undefined,
-    // Another workspace would keep a local state in the working folder.
+    // Forces Terraform's default workspace. Any other workspace would store its local state in the working folder,
+    // which users may delete.
     TF_WORKSPACE: undefined,
   };
 
@@ -71,7 +76,8 @@ export class TerraformRoot {
   async init(isOffline: boolean): Promise<readonly StateResource[]> {
     const { state, folder } = this;
     this.write('backend.tf', isOffline ? localBackend('empty.tfstate') : state.backend);
-    // Without the last run's backend settings, Terraform neither migrates a state nor remembers a deleted backend.
+    // Deletes the cached backend settings of the last run. Otherwise Terraform would try to migrate the state, or would
+    // remember a backend that the user has removed.
     rmSync(join(folder, '.terraform/terraform.tfstate'), { force: true });
     await this.run(['init']);
     if (isOffline) return [];
@@ -92,7 +98,7 @@ export class TerraformRoot {
     return JSON.parse(await this.run(['show', '-json', this.#planFile], env)) as Plan;
   }
 
-  /** Applies the last plan, which the caller passes in for the progress lines. */
+  /** Applies the plan file that the last `plan` call wrote. The `plan` argument is used only to report progress. */
   async apply(plan: Plan): Promise<void> {
     const progress = new ApplyProgressReporter(plan, print);
     try {
@@ -108,7 +114,8 @@ export class TerraformRoot {
         const advice = `Its progress is saved in ${this.state.name}. Fix the error above and run the command again.`;
         throw new ApplyError(`${errors}\n\nterraform apply failed. ${advice}`, progress.errors);
       }
-      // This is the only copy of the new state, so it must leave the working folder.
+      // `errored.tfstate` is the only copy of the new state. It is moved out of the working folder, which users may
+      // delete.
       const rescuedStateFile = `${this.state.file}.errored`;
       renameSync(erroredStateFile, rescuedStateFile);
       throw new Error(

@@ -9,7 +9,10 @@ export type StateLocation = Readonly<{
   /** The Terraform code that selects the backend. */
   backend: string;
   isLocal: boolean;
-  /** The local state file. With a backend, it is only a leftover. */
+  /**
+   * The path of the local state file. If the user configured a backend, this file is unused, but may remain from an
+   * earlier deployment.
+   */
   file: string;
   backendFile: string;
   /** Describes the state's location in messages to the user. */

@@ -57,7 +57,8 @@ async function proposeDeployment(target: DeployTarget): Promise<DeployProposal> 
   rootModule = {
     ...rootModule,
     config: google === undefined ? config : await withoutExistingApp(google, config, resources),
-    // Cloud Tasks blocks the name of a deleted queue for days, and an unused queue is free.
+    // Keeps existing queues even if they are no longer used. Cloud Tasks blocks the name of a deleted queue for days,
+    // and an unused queue costs nothing.
     keepQueues: attributeValues(resources, 'google_cloud_tasks_queue', 'name'),
   };
   let plan = await runPlan();
@@ -118,7 +119,10 @@ async function listLocations(
   return (await google.list<{ locationId: string }>(api, path, 'locations'))?.map((each) => each.locationId);
 }
 
-/** An app outlives `--destroy`, so `createApp` has no effect if the project has an app that is not in the state. */
+/**
+ * Turns off `createApp` if the project already has an App Engine app that is not in the Terraform state. This happens
+ * after `--destroy`, because an app cannot be deleted.
+ */
 async function withoutExistingApp(
   google: GoogleProject,
   config: DeployTarget['config'],
@@ -132,7 +136,10 @@ async function withoutExistingApp(
   return { ...config, republisher: { ...config.republisher, createApp: shouldCreateApp } };
 }
 
-/** The deployment works with its old versions too, so a failure here is only a warning. */
+/**
+ * Deletes the republisher's old App Engine versions. A failure is only a warning, because old versions do not affect
+ * the deployment.
+ */
 async function cleanUpVersions(google: GoogleProject, config: DeployTarget['config']): Promise<void> {
   if (deriveTopology(config).republisher === undefined || config.republisher.image !== undefined) return;
   try {
@@ -147,7 +154,8 @@ function writeRootModule(
   root: TerraformRoot,
   { modules, config, projectNumber, keepQueues = [], imports = [] }: RootModule,
 ): void {
-  // Terraform gets the validated values, because it reads neither UTF-16 nor YAML exactly as the loader does.
+  // Passes the validated config to Terraform as JSON. Terraform cannot read UTF-16 files, and it parses YAML
+  // differently from the config loader.
   root.write('config.json', JSON.stringify({ ...config, path: undefined }));
   root.write(
     'main.tf',
@@ -173,8 +181,9 @@ ${imports.map(({ address, id }) => `\nimport {\n  to = ${address}\n  id = "${id}
 }
 
 /**
- * `prevent_destroy` ends a plan at the first protected resource, and would make `--retire` impossible. The loss check
- * covers the same resources, so the copied modules drop the protection while the plan runs.
+ * Disables `prevent_destroy` in the copied Terraform modules while `work` runs. That setting aborts a plan at the first
+ * protected resource, which would make `--retire` impossible. The check for message loss protects the same resources
+ * instead.
  */
 async function withoutPreventDestroy<T>(modules: string, work: () => Promise<T>): Promise<T> {
   const files = globSync('*/*.tf', { cwd: modules }).map((name) => {
@@ -191,7 +200,10 @@ async function withoutPreventDestroy<T>(modules: string, work: () => Promise<T>)
   }
 }
 
-/** Google's provider calls Google and the metadata server even if the plan needs no API. A local proxy rejects it all. */
+/**
+ * Runs `work` with environment variables that send all requests to a local proxy, which rejects them. Otherwise
+ * Terraform's Google provider would call Google and the metadata server, even for a plan that needs no API.
+ */
 async function withoutNetwork<T>(work: (env: NodeJS.ProcessEnv) => Promise<T>): Promise<T> {
   const proxy = createServer((_, response) => response.writeHead(403).end());
   proxy.on('connect', (_, socket) => socket.on('error', () => {}).end('HTTP/1.1 403 Forbidden\r\n\r\n'));

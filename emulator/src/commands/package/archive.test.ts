@@ -43,7 +43,8 @@ test('archive gives every entry a fixed time and a world-readable mode in any ti
   const [utc, ...others] = made;
   for (const other of others) assert.deepEqual(other, utc);
   const central = utc!.indexOf(Buffer.from([0x50, 0x4b, 0x01, 0x02]));
-  // https://pkware.cachefly.net/webdocs/casestudies/APPNOTE.TXT, 4.3.12: time, date, external attributes.
+  // Checks the time, date and external attributes in the zip's central directory header. The offsets are from section
+  // 4.3.12 of https://pkware.cachefly.net/webdocs/casestudies/APPNOTE.TXT
   assert.equal(utc!.readUInt16LE(central + 12), 0);
   assert.equal(utc!.readUInt16LE(central + 14), (0 << 9) | (1 << 5) | 1);
   assert.equal(utc!.readUInt32LE(central + 38) >>> 16, 0o100644);

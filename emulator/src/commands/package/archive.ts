@@ -4,7 +4,10 @@
  */
 import { type Zippable, zipSync } from 'fflate';
 
-/** The earliest time that a zip can store. Zips store local time, so these fields are the same in every time zone. */
+/**
+ * The earliest time that a zip can store. The date is built in local time because zips store local time, so the bytes
+ * are the same in every time zone.
+ */
 const zipEpoch = (): Date => new Date(1980, 0, 1, 0, 0, 0);
 /** The zip format's ID for Unix. The mode below is a regular file that its owner can write and everyone can read. */
 const UNIX_OS_ID = 3;

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 /** Contents by relative path, with forward slashes. */
 export type Files = ReadonlyMap<string, Uint8Array>;
 
-/** Module tests, and whatever Terraform leaves in a folder where it has run. */
+/** Excludes the Terraform modules' tests, and the hidden files and state files that running Terraform creates. */
 const EXCLUDED_FILE_PATTERN = /^\.|^tests$|\.tfstate/;
 
 /** Reads a folder of Terraform modules or scripts. */

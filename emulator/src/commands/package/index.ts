@@ -13,7 +13,7 @@ type DeploymentOptions = Readonly<{
   out: string;
   /** The absolute paths of saga modules, by their file name in functions.zip. */
   sagas?: Readonly<Record<string, string>>;
-  /** Whether to include that database's client. */
+  /** `postgres` and `mongodb` add the client library for that database to the packages. */
   postgres?: boolean;
   mongodb?: boolean;
 }>;
@@ -76,7 +76,7 @@ async function packSagas(sagas: Readonly<Record<string, string>>): Promise<Files
   return files;
 }
 
-/** Returns the modules of the config's saga functions, under the names that their `SAGA_MODULE` has when deployed. */
+/** Maps the deployed file name (`SAGA_MODULE`) of each saga function's module to the absolute path of its source. */
 export const sagaFiles = ({ path, functions }: Config): Record<string, string> =>
   Object.fromEntries(
     Object.entries(functions).flatMap(([name, functionConfig]) =>
@@ -94,9 +94,13 @@ type PackageOptions = Readonly<{
   mongodb: boolean;
 }>;
 
-/** The config file is optional: the other Terraform modules and the script work without it. */
+/**
+ * Runs the `package` command. The config file is optional, because the gcloud script and some Terraform modules work
+ * without it.
+ */
 export async function runPackage({ config, out, sagas, postgres, mongodb }: PackageOptions): Promise<number> {
-  // An unset shell variable would otherwise fill the current folder.
+  // Rejects an empty `--out`, as from an unset shell variable, because it would write the files into the current
+  // folder.
   if (out === '') throw new Error('--out is empty. Name a folder, such as infra.');
   const hasConfig = config !== undefined || existsSync(CONFIG_FILE);
   const { deployables, modules, script } = await writeDeployment({

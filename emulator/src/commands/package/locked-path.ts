@@ -1,4 +1,7 @@
-/** Returns the key in a lock file's `packages` that Node resolves `name` to when the package at `importerPath` imports it. */
+/**
+ * Resolves an import of `name` from the package at `importerPath`, as Node does. Returns the matching key in the lock
+ * file's `packages`, or undefined if there is none.
+ */
 export function lockedPath(
   packages: Readonly<Record<string, object>>,
   importerPath: string,

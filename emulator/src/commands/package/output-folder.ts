@@ -1,6 +1,6 @@
 /**
- * Writes generated files into a folder that may also hold the user's files. A record in the folder has the hash of
- * each generated file, so a later run replaces or deletes only files that it wrote and that nobody has edited.
+ * Writes generated files into a folder that may also hold the user's files. A manifest in the folder stores the hash of
+ * each generated file, so a later run replaces or deletes only generated files that the user has not edited.
  */
 import {
   chmodSync,
@@ -43,7 +43,10 @@ export function updateFolder(outputFolder: string, files: Files): void {
   );
 }
 
-/** Overwrites each file atomically. The modes ignore the umask, because Google's builders read as another account. */
+/**
+ * Overwrites each file atomically. File modes are set regardless of the umask, because Google's build process reads the
+ * files as a different user.
+ */
 export function writeFiles(outputFolder: string, files: Files): void {
   for (const [path, content] of files) {
     const file = join(outputFolder, path);

@@ -1,6 +1,7 @@
 /**
- * Bundles a user's sagas into one file for the `saga` function. The file contains the packages that the definitions
- * import, including the library, because the function's own copy is inside its bundle.
+ * Bundles a user's sagas into one file for the `saga` function. The bundle includes the packages that the definitions
+ * import. It includes this library too, because the function's own copy is inside the function's bundle and cannot be
+ * imported.
  *
  * The output does not depend on the sources' location, because minifying whitespace also removes esbuild's path
  * comments.
@@ -18,13 +19,14 @@ const REQUIRE_SHIM =
   "const require = process.getBuiltinModule('node:module').createRequire(import.meta.url);";
 
 /**
- * `file` is absolute. The bundle runs in any folder, unless it is for functions.zip. Rejects with esbuild's own errors,
- * and if the file has no default export.
+ * Bundles the saga definitions at the absolute path `file`. The bundle is self-contained, except that with `forZip` it
+ * imports `@opentelemetry/api` from functions.zip. Rejects if esbuild fails or the file has no default export.
  */
 export async function packDefinitions(file: string, { forZip } = { forZip: false }): Promise<Uint8Array> {
   const { build } = await import('esbuild');
   const { outputFiles, metafile } = await build({
-    // The wrappers of CommonJS modules contain paths, which are relative to this folder.
+    // esbuild writes paths relative to this folder into its CommonJS wrappers. Using the source's folder keeps the
+    // bundle independent of the project's location.
     absWorkingDir: dirname(file),
     entryPoints: [file],
     outdir: 'out',
@@ -57,7 +59,8 @@ function librarySourcesPlugin(forZip: boolean): Plugin {
   return {
     name: 'library-sources',
     setup(esbuild) {
-      // The zip has this package at a locked version. A bundled copy would vary with the project's lock file.
+      // Leaves `@opentelemetry/api` out of the bundle, because functions.zip already has it at a locked version. A
+      // bundled copy would vary with the user's lock file.
       esbuild.onResolve({ filter: /^@opentelemetry\/api$/ }, ({ importer }) =>
         forZip && importer.startsWith(join(folder, 'src')) ? { external: true } : undefined,
       );
