@@ -206,3 +206,10 @@ test('forward rejects a message that has a scheduleKey with SCHEDULE_KEY_UNSUPPO
     );
   }
 });
+
+test('forward omits originMessageId if the message ID is too long for an attribute', async () => {
+  const originIdOf = async (id: string) =>
+    (await forwarded(message({ dedupId: 'order-1' }, { id }))).attributes['originMessageId'];
+  assert.equal(await originIdOf('1'.repeat(1_024)), '1'.repeat(1_024));
+  assert.equal(await originIdOf('1'.repeat(1_025)), undefined);
+});

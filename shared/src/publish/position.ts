@@ -3,7 +3,7 @@
  * Every hop gives a message a new ID and publish time, so attributes carry both.
  */
 import { ATTRIBUTE } from '../core/attributes.ts';
-import type { Attributes, Message } from '../core/message.ts';
+import { type Attributes, byteLength, LIMITS, type Message } from '../core/message.ts';
 import { parseTimestamp } from '../core/timestamp.ts';
 import { dueMsOf, firstPublishMsOf } from './origin.ts';
 
@@ -41,11 +41,12 @@ export function forwardedIdOf(message: Message, source: string): string | undefi
 
 /**
  * The `originMessageId` attribute for a copy of `message` that has `dedupId`. It is empty if `dedupId` contains the ID,
- * and for a schedule, whose retry must win a tie.
+ * if the ID is too long for an attribute, and for a schedule, whose retry must win a tie.
  */
 export function firstIdAttribute(message: Message, dedupId: string): Attributes {
   if (ATTRIBUTE.scheduleKey in message.attributes) return {};
   const id = firstIdOf(message);
+  if (byteLength(id) > LIMITS.attributeValueBytes) return {};
   return idInDedupId({ [ATTRIBUTE.dedupId]: dedupId }) === id ? {} : { [ATTRIBUTE.originMessageId]: id };
 }
 
