@@ -23,7 +23,7 @@ export class EventError extends Error {}
 
 /** Ten minutes. A longer wait is treated as a mistake in the file. */
 export const LONGEST_MS = 600_000;
-/** The toolkit adds up to four attributes: dedupId, originPublishTime, deliveredAfter and fencingToken. */
+/** The checker needs four of the toolkit's attributes: dedupId, originPublishTime, deliveredAfter and fencingToken. */
 const OWN_ATTRIBUTES = 4;
 /** Bytes reserved for the toolkit's attributes, which the checker needs. A derived dedupId is the longest of them. */
 const OWN_BYTES = 4_096;

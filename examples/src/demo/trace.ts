@@ -26,7 +26,7 @@ type Building = { logical: Logical; arrivals: Matched[]; deadLetters: DeadLetter
  */
 const DELIVERY_OPTIONS = ['delay', 'deliverAt', 'scheduleKey'];
 /** Attributes that the toolkit adds. */
-const ADDED = ['dedupId', 'originPublishTime', 'deliveredAfter', 'fencingToken'];
+const ADDED = ['dedupId', 'originPublishTime', 'originMessageId', 'deliveredAfter', 'fencingToken'];
 
 export function traceAll(observed: Observed): Readonly<{ traces: Trace[]; violations: Violation[] }> {
   const traces = logicalMessages(observed.published).map(
