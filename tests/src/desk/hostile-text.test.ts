@@ -141,6 +141,9 @@ function deployed(desk: Desk) {
 
 type Outputs = Map<string, string>;
 
+/** A page omits what it could not read in time, so a page without the text is reloaded. Every load is checked. */
+const MAX_LOADS = 3;
+
 async function pagesOf(
   open: (path: string) => Promise<Response>,
   calls: ReadonlyMap<string, Call>,
@@ -152,12 +155,15 @@ async function pagesOf(
   ];
   const pages: Outputs = new Map();
   for (const [place, path] of paths) {
-    const response = await open(path);
-    const text = await response.text();
-    assert.equal(response.status, 200, place);
-    if (response.headers.get('content-disposition')?.startsWith('attachment')) continue;
-    assertHarmlessInBrowser(text, place);
-    pages.set(place, text);
+    for (let load = 1; load <= MAX_LOADS; load += 1) {
+      const response = await open(path);
+      const text = await response.text();
+      assert.equal(response.status, 200, place);
+      if (response.headers.get('content-disposition')?.startsWith('attachment')) break;
+      assertHarmlessInBrowser(text, place);
+      pages.set(place, text);
+      if (fieldsIn(text).length > 0) break;
+    }
   }
   return pages;
 }
