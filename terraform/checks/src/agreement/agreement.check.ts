@@ -60,7 +60,7 @@ test(
       ['one', 'two'].flatMap((name) => [name, `${name}-return`]).map((name) => [name, {}]),
     );
     const seed = seedFrom({ project: 'my-shop', topics: { messages: { subscriptions } } });
-    const stack = await startStack({ portBase: 0, project: 'my-shop', seed });
+    const stack = await startStack({ project: 'my-shop', seed });
     t.after(async () => stack.close());
     const { LOCAL_STACK_CONTROL: _control, ...addresses } = environmentOf(stack.addresses);
     Object.assign(process.env, addresses);
