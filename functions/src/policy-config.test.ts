@@ -102,10 +102,10 @@ test('a function loads policy modules only if a policy is on', () => {
       load: (url, context, next) => ((loaded ||= url.includes('/shared/src/policies/')), next(url, context)),
     });
     await import('./serve.ts');
-    const [{ readConfig }, { pipeline }] = [await import('./config.ts'), await import('./pipelines.ts')];
+    const [{ readConfig }, { createPipeline }] = [await import('./config.ts'), await import('./pipelines.ts')];
     for (const [kind, environment] of ${JSON.stringify([...environments, ['dedup', { ...BASE, ...EXPIRE }]])}) {
       // The modules are loaded before the missing ports are noticed.
-      await pipeline(readConfig(environment, kind), {}).catch(() => {});
+      await createPipeline(readConfig(environment, kind), {}).catch(() => {});
       console.log(loaded);
     }`;
   const flags = ['--conditions=source', '--input-type=module', '--eval', program];
