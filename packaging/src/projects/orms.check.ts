@@ -35,7 +35,7 @@ test('the packed library works with each ORM', {
         GOOGLE_CLOUD_PROJECT: 'shop',
         PUBSUB_EMULATOR_HOST: pubsub.address,
       });
-      assert.match(output, /^ok \d+ - the inbox has one effect per message under SIGKILL$/m);
+      assert.match(output, /^ok \d+ - the inbox .* killed with SIGKILL$/m);
       each.diagnostic(output.match(/(?<=^# )(?:pass \d+|\d+ of .*)/gm)?.join('; ') ?? '');
     });
   }
