@@ -24,7 +24,7 @@ const STORES = suites(
 );
 const GOOGLE = [
   ...STORES,
-  ...suites('publish/pubsub', 'receive/pubsub', 'receive/pubsub-process', 'receive/pubsub-windows'),
+  ...suites('publish/pubsub', 'receive/pubsub', 'receive/pubsub-process', 'receive/pubsub-timeouts'),
   ...suites('app/guarantees', 'credentials', 'servers/firestore-resilience'),
 ];
 
