@@ -50,7 +50,7 @@ async function startDevSession({
   const nameWidth = Math.max(...['republisher', ...Object.keys(config.functions)].map((name) => name.length));
   let now: (() => number) | undefined;
   const stack = await startDevStack(config, {
-    ...(portBase !== 0 && { portBase }),
+    portBase,
     log(line) {
       // Hides info lines during startup. If startup fails, the error quotes the program's last lines.
       if (now === undefined && readLogLine(line).severity === 'info') return;

@@ -209,17 +209,16 @@ function sharedOptions(values: Values, environment: Environment, portCount: numb
     throw new OptionError(`--indexes is ${JSON.stringify(indexes)}. Expected: ${INDEX_MODES.join(', ')}.`);
   }
   const definitions = values['index-file'] === undefined ? undefined : readIndexes(values['index-file']);
-  const parsedPortBase = parsePort('port-base', values['port-base'], 65_536 - portCount) ?? DEFAULT_PORT_BASE;
+  const portBase = parsePort('port-base', values['port-base'], 65_536 - portCount) ?? DEFAULT_PORT_BASE;
   const ports: PortOptions = Object.fromEntries(
     LISTENERS.flatMap((name) => {
       const port = parsePort(`${name}-port`, values[`${name}-port`], 65_535);
       return port === undefined ? [] : [[name, port] as const];
     }),
   );
-  const portBase = parsedPortBase === 0 ? undefined : parsedPortBase;
   withOptionError(() => resolvePorts(ports, portBase));
   return {
-    ...optionalField('portBase', portBase),
+    portBase,
     ports,
     official,
     remoteTargets: values['remote-targets'],

@@ -31,13 +31,13 @@ export type Ports = Readonly<Record<Listener, number>>;
 export const DEFAULT_PORT_BASE = 8700;
 
 /**
- * Resolves each listener's port: from `overrides`, else from `portBase`, else any free port. Throws an error that names an
- * invalid or duplicate port.
+ * Resolves each listener's port: from `overrides`, else from `portBase`. A `portBase` of 0 means free ports. Throws an
+ * error that names an invalid or duplicate port.
  */
-export function resolvePorts(overrides: PortOptions = {}, portBase?: number): Ports {
+export function resolvePorts(overrides: PortOptions = {}, portBase = 0): Ports {
   const listenerByPort = new Map<number, string>();
   const entries = LISTENERS.map((name, index) => {
-    const port = overrides[name] ?? (portBase === undefined ? 0 : portBase + index);
+    const port = overrides[name] ?? (portBase === 0 ? 0 : portBase + index);
     if (!Number.isInteger(port) || port < 0 || port > 65_535) {
       throw new Error(`The ${name} port is ${port}. Expected: an integer from 0 (any free port) to 65535.`);
     }

@@ -7,7 +7,7 @@ import { type PortOptions, validateProjectId, type Service, SERVICES } from './s
 export type StackOptions<S extends Service = Service> = Readonly<{
   /** The services to start. Default: all three. */
   services?: readonly S[];
-  /** The first of four consecutive ports: Pub/Sub, Firestore, Cloud Tasks and the control API. Default: free ports. */
+  /** The first of four consecutive ports: Pub/Sub, Firestore, Cloud Tasks and the control API. Default: 0, free ports. */
   portBase?: number;
   /** Individual ports, which override `portBase`. 0 picks a free port. */
   ports?: PortOptions;

@@ -343,3 +343,11 @@ test('a reset that is requested during a long load runs after the load', async (
   ]);
   assert.deepEqual(Object.keys(stack.documents()), Object.keys(before));
 });
+
+test('a portBase of 0 picks free ports instead of counting up from 0', async (t) => {
+  const started = await startStack({ portBase: 0 });
+  t.after(() => started.close());
+  const { pubsub, firestore, control } = started.addresses;
+  const ports = [pubsub, firestore, control].map((address) => Number(address.split(':').at(-1)));
+  assert.ok(Math.min(...ports) > 1_023, String(ports));
+});

@@ -93,20 +93,17 @@ async function loadDesk(): Promise<OpenDesk> {
 }
 
 /**
- * Chooses the URLs of the republisher and the functions. Their ports follow the servers' ports. Without `portBase`, any
- * free ports are used.
+ * Chooses the URLs of the republisher and the functions. Their ports follow the servers' ports. A `portBase` of 0 means
+ * free ports.
  */
-async function chooseUrls(
-  { functions }: LocalTopology,
-  portBase: number | undefined,
-): Promise<ChildSettings['urls']> {
+async function chooseUrls({ functions }: LocalTopology, portBase = 0): Promise<ChildSettings['urls']> {
   const programCount = 1 + functions.length;
   const ports =
-    portBase === undefined
+    portBase === 0
       ? await freePorts(programCount)
       : Array.from({ length: programCount }, (_, index) => portBase + LISTENERS.length + index);
   // Check the ports one at a time, so that the error names the lowest busy port.
-  if (portBase !== undefined) for (const port of ports) await assertFree(port);
+  if (portBase !== 0) for (const port of ports) await assertFree(port);
   const urlAt = (index: number): string => `http://127.0.0.1:${ports[index]}`;
   return {
     republisher: urlAt(0),
