@@ -4,7 +4,7 @@ import type { Rule } from './evaluate.ts';
 import { FUNCTION_KINDS, type FunctionKind, type Key } from './key.ts';
 import { POLICIES } from './subscriber.ts';
 
-const TIMING_SELECTORS = ['select.delay', 'select.deliverAt', 'select.scheduleKey'];
+export const TIMING_SELECTORS = ['select.delay', 'select.deliverAt', 'select.scheduleKey'];
 const ORDER_SELECTORS = ['select.sequence', 'select.sequenceKey'];
 const SUBSCRIBER_CONDITIONS = ['kind=subscriber'];
 

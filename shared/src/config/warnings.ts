@@ -5,8 +5,8 @@
  * A path that starts with `upstream.` is a key of a function that publishes to the consumer's topic.
  */
 import { conditionsOf, describeFinding, evaluateRules, type Rule } from './evaluate.ts';
+import { TIMING_SELECTORS } from './rules.ts';
 
-const TIMING_SELECTORS = ['select.delay', 'select.deliverAt', 'select.scheduleKey'];
 const UPSTREAM_TIMING_SELECTORS = TIMING_SELECTORS.map((path) => `upstream.${path}`);
 const STREAM_DELAY_REASON = 'because a message in a stream cannot be delayed';
 
