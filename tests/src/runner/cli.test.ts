@@ -1,6 +1,7 @@
 /** Tests the test runner on temporary folders with failing and leaking test files. */
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -122,15 +123,18 @@ test('a test file whose process is killed counts as a failure', (t) => {
 test('the leak check reports a leftover process and names the test file that started it', {
   skip: process.platform !== 'linux' && 'no /proc',
 }, async (t) => {
-  const child = spawn(process.execPath, ['-e', 'setInterval(() => {}, 1_000)'], {
+  const program = 'console.log(); setInterval(() => {}, 1_000)';
+  const child = spawn(process.execPath, ['-e', program], {
     env: { ...process.env, [MARK]: `leaks-${process.pid}:one/src/a.test.ts` },
-    stdio: 'ignore',
+    stdio: ['ignore', 'pipe', 'ignore'],
   });
   const gone = new Promise((resolve) => child.on('exit', resolve));
   t.after(() => child.kill('SIGKILL'));
+  // spawn() can return before the kernel shows the child's environment in /proc.
+  await once(child.stdout, 'data');
   const found = await leaked(`leaks-${process.pid}:`, 0);
   assert.deepEqual(found, [
-    `one/src/a.test.ts left process ${child.pid} behind: ${process.execPath} -e setInterval(() => {}, 1_000)`,
+    `one/src/a.test.ts left process ${child.pid} behind: ${process.execPath} -e ${program}`,
   ]);
   child.kill('SIGKILL');
   await gone;
