@@ -19,6 +19,12 @@ type ConfigCheck = Readonly<{
   ): readonly Readonly<{ variables: readonly string[]; text: string }>[];
 }>;
 
+/** A function requires the URL of its store, which only `dev` or a secret knows. The check never connects. */
+const PLACEHOLDER_URLS: Readonly<Record<string, Variables>> = {
+  postgres: { POSTGRES_URL: 'postgres://localhost/placeholder' },
+  redis: { REDIS_URL: 'redis://localhost' },
+};
+
 /** Rejects, in the format of `loadConfig`, if a function would not start or has conflicting timeouts or retention periods. */
 export async function checkConfig(config: Config): Promise<void> {
   const { functions, subscriptions } = deriveTopology(config);
@@ -31,8 +37,13 @@ export async function checkConfig(config: Config): Promise<void> {
     }
     // Leaves `WAKE_QUEUE` out of the check, because the URL that its tasks call is not known until the function runs.
     const { WAKE_QUEUE: _queue, ...environment } = variables;
+    const storeUrl = PLACEHOLDER_URLS[variables['DEDUP_STORE'] ?? ''];
     const subscription = subscriptions.find(({ pushTo }) => pushTo === name);
-    for (const problem of checkFunction(kind, environment, subscriptionTimingsOf(subscription))) {
+    for (const problem of checkFunction(
+      kind,
+      { ...environment, ...storeUrl },
+      subscriptionTimingsOf(subscription),
+    )) {
       const [keys = ['env']] = problem.variables
         .map((variable) => configPathOfVariable(config, name, variable))
         .filter((each) => each !== undefined);

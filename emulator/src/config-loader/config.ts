@@ -7,6 +7,7 @@ import {
   type FunctionOptions,
   type FunctionRoute,
   REPUBLISHER_KEYS,
+  type Stores,
 } from '../model/index.js';
 
 export const CONFIG_FILE = 'pubsub-guarantees.yaml';
@@ -28,6 +29,7 @@ export type Config = Readonly<{
   functions: Readonly<Record<string, FunctionConfig>>;
   subscribers: Readonly<Record<string, SubscriberConfig>>;
   database: Readonly<{ name: string; existing: boolean; prefix: string }>;
+  stores: Stores;
   republisher: Readonly<{ service: string; createApp: boolean; image?: string }>;
   serviceAccount: string | undefined;
   alerts: false | Readonly<{ channels: readonly string[] }>;
@@ -55,6 +57,7 @@ export function withDefaults(file: ConfigFile): Omit<Config, 'path' | 'locate'> 
       ...each,
     })),
     database: { ...(defaultsOf(DATABASE_KEYS) as Config['database']), ...file.database },
+    stores: file.stores ?? {},
     republisher: {
       ...(defaultsOf(REPUBLISHER_KEYS) as Config['republisher']),
       ...serviceOverride,

@@ -7,6 +7,7 @@ import {
   ORDERING_KINDS,
   policyVariables,
   QUEUE_NAMES,
+  settingsVersion,
   usesQueue,
 } from '../model/index.js';
 import {
@@ -92,7 +93,7 @@ export function deriveTopology(config: Config, naming: ResourceNaming = DEPLOYED
     subscribers,
     ...(republisher && { republisher }),
     app: {
-      version: 1,
+      version: settingsVersion(Object.values(subscribers)),
       project,
       firestore: { database: config.database.name, prefix: config.database.prefix },
       ...(republisher && { delay: { queues: [delayQueue], republisher: { service: republisher.service } } }),
@@ -107,7 +108,7 @@ function deriveFunction(
   context: DerivationContext,
 ): DerivedFunction {
   const { config, naming } = context;
-  const { kind, from } = functionConfig;
+  const { kind, from, store = 'firestore' } = functionConfig;
   const subscription = naming.pushSubscription(name, from);
   const deadLetterTopic = naming.deadLetterTopic(name);
   const returnTopic = returnTopicOf(name);
@@ -136,6 +137,7 @@ function deriveFunction(
         : { TARGET_TOPIC: functionConfig.to }),
       ...(kind === 'pipeline' && { SOURCE_TOPIC: from }),
       ...((hasOutbox || !isStateless) && databaseVariables(config)),
+      ...(store !== 'firestore' && { DEDUP_STORE: store }),
       ...(ORDERING_KINDS.includes(kind) && { WAKE_QUEUE: context.wakeQueue }),
       ...(DELAYING_KINDS.includes(kind) && {
         DELAY_QUEUES: context.delayQueue,

@@ -145,7 +145,7 @@ test('loadConfig rejects env variables that are derived, unknown, secret or for 
     /^8: unknown variable "LOG_LEVL" .* Did you mean "LOG_LEVEL"\?/,
     /^9: unknown variable .* lists the variables/,
     /^10: "OTEL_TOKEN" cannot be set .* secret/,
-    /^11: "DEDUP_STORE" cannot be set .* only supports Firestore/,
+    /^11: "DEDUP_STORE" cannot be set .* derived from the key store/,
     /^12: .*DEDUP_LEASE is 30\. .* with a unit/,
   );
   await assertProblems(

@@ -24,18 +24,18 @@ type Consumer = Readonly<{
   settings: Readonly<{ kind: string }>;
 }>;
 
-const consumersOf = ({ functions, subscribers }: Config): Consumer[] => [
+const consumersOf = ({ functions, subscribers, stores }: Config): Consumer[] => [
   ...Object.entries(functions).map(([name, settings]) => ({
     section: 'functions',
     name,
     topic: settings.from,
-    settings,
+    settings: { ...settings, stores },
   })),
   ...Object.entries(subscribers).map(([name, each]) => ({
     section: 'subscribers',
     name,
     topic: each.topic,
-    settings: { ...each, kind: 'subscriber' },
+    settings: { ...each, kind: 'subscriber', stores },
   })),
 ];
 
@@ -47,12 +47,17 @@ const configPathOf = ({ section, name }: Consumer, path: string): ConfigPath => 
 
 export function ruleProblems(config: Config): ConfigProblem[] {
   const rules = fileRules();
-  return consumersOf(config).flatMap((consumer) =>
-    evaluateRules(rules, consumer.settings).map((finding) => ({
-      keys: configPathOf(consumer, finding.key),
-      text: describeFinding(consumer.name, finding),
-    })),
-  );
+  const problemsOf = (path: ConfigPath, name: string, settings: Consumer['settings']): ConfigProblem[] =>
+    evaluateRules(rules, settings).map((finding) => ({
+      keys: [...path, ...finding.key.split('.')],
+      text: describeFinding(name, finding),
+    }));
+  return [
+    ...problemsOf(['stores'], 'stores', { ...config.stores, kind: 'stores' }),
+    ...consumersOf(config).flatMap(({ section, name, settings }) =>
+      problemsOf([section, name], name, settings),
+    ),
+  ];
 }
 
 /** Returns the functions that publish to a topic, by name. */

@@ -2,7 +2,7 @@
  * The resources and settings derived from a config file, as plain data. Names are short IDs unless a comment says
  * otherwise.
  */
-import type { DeployedSubscriber, FunctionKind } from '../model/index.js';
+import type { DeployedSubscriber, FunctionKind, SettingsVersion } from '../model/index.js';
 import type { SubscriberConfig, Variables } from './config.ts';
 
 /** A derived subscription. It is configured never to expire. */
@@ -35,7 +35,10 @@ export type DerivedFunction = Readonly<{
   /** With `OUTBOX: "on"` in `env:`, the topics that the sweep may publish to. */
   outboxTopics?: readonly string[];
   swept: boolean;
-  /** The function's environment, excluding the addresses `WAKE_URL`, `WAKE_SERVICE_ACCOUNT` and the emulator hosts. */
+  /**
+   * The function's environment, excluding the addresses: `WAKE_URL`, `WAKE_SERVICE_ACCOUNT`, the emulator hosts and the
+   * URL of its `DEDUP_STORE`.
+   */
   variables: Variables;
 }>;
 
@@ -45,7 +48,7 @@ export type DerivedSubscriber = DeployedSubscriber &
 
 /** The value of the variable `PUBSUB_GUARANTEES`. */
 type AppSettings = Readonly<{
-  version: 1;
+  version: SettingsVersion;
   project: string;
   firestore: Readonly<{ database: string; prefix: string }>;
   /** `queues` holds full resource names. */

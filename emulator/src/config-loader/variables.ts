@@ -19,9 +19,10 @@ const UNSETTABLE_VARIABLES: readonly (readonly [RegExp, string])[] = [
     'it is derived. Remove it',
   ],
   [
-    /^(?:DEDUP_STORE$|REDIS_|POSTGRES_)/,
-    'this file only supports Firestore. Use the Terraform module "guarantee" for Redis or Postgres',
+    /^(?:DEDUP_STORE|REDIS_URL|POSTGRES_URL)$/,
+    'it is derived from the key store and the top-level key stores',
   ],
+  [/^(?:REDIS|POSTGRES)_/, 'this file uses its default. Use the Terraform module "guarantee" to change it'],
   [/^ORDER_GAP$/, 'it is deprecated. Use ORDER_ON_GAP'],
   [/^ORDER_POISON$/, 'it is deprecated. Use ORDER_ON_POISON'],
   [/PASSWORD|SECRET|TOKEN|API_?KEY/, 'everybody who may view the function could read the secret'],

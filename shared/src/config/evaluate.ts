@@ -2,8 +2,8 @@
 
 /**
  * A test of one function or subscriber. A path is a key such as `later`, `debounce.wait` or `env.OUTBOX`. `kind` is the
- * function's kind, or `subscriber`. `route` is `script` in gcloud.sh. Defaults are not applied, and a comparison with a
- * key that is not set is false.
+ * function's kind, or `subscriber`. `route` is `script` in gcloud.sh. `stores` is the file's section of that name.
+ * Defaults are not applied, and a comparison with a key that is not set is false.
  *
  * - `PATH`: the key is set. A flag that is false counts as not set.
  * - `PATH=TEXT`: the key has this value.

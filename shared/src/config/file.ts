@@ -8,6 +8,7 @@ import {
   type Key,
   type KeyTable,
 } from './key.ts';
+import { STORE_KEY, type StoreName, type Stores, STORES_KEYS } from './stores.ts';
 import { POLICIES, type Policies, SUBSCRIBER_OPTIONS, type SubscriberOptions } from './subscriber.ts';
 
 export type FileSubscriber = SubscriberOptions & Readonly<{ topic: string }>;
@@ -17,7 +18,7 @@ export type FunctionRoute =
   /** `module` is relative to the config file. */
   | Readonly<{ kind: 'saga'; from: string; steps: readonly string[]; module: string }>;
 
-export type FunctionOptions = Policies & Readonly<{ maxInstances?: number }>;
+export type FunctionOptions = Policies & Readonly<{ store?: StoreName; maxInstances?: number }>;
 
 type FunctionEnv = Readonly<{ env?: Readonly<Record<string, string | number>> }>;
 type Topic = Readonly<{ existing?: boolean }>;
@@ -32,6 +33,7 @@ export type ConfigFile = Readonly<{
   functions?: Readonly<Record<string, FunctionRoute & FunctionOptions & FunctionEnv>>;
   subscribers?: Readonly<Record<string, FileSubscriber>>;
   database?: Database;
+  stores?: Stores;
   republisher?: Republisher;
   serviceAccount?: string;
   alerts?: false | Alerts;
@@ -85,6 +87,7 @@ export const FUNCTION_KEYS: KeyTable<RouteKeys & FunctionOptions & FunctionEnv> 
     kinds: ['saga'],
     otherKinds: 'only a saga has a module',
   },
+  store: { description: 'Holds the deduplication records.', ...STORE_KEY, kinds: ['dedup', 'pipeline'] },
   ...POLICIES,
   maxInstances: {
     description:
@@ -185,6 +188,7 @@ export const FILE_KEYS: KeyTable<ConfigFile> = {
     keys: SUBSCRIBER_KEYS,
   },
   database: { description: 'The Firestore database.', keys: DATABASE_KEYS },
+  stores: { description: 'Postgres and Redis, for the key store and for your own code.', keys: STORES_KEYS },
   republisher: {
     description: 'The service that publishes delayed messages when they are due.',
     keys: REPUBLISHER_KEYS,

@@ -8,5 +8,7 @@ export * from './file.ts';
 export * from './key.ts';
 export * from './names.ts';
 export * from './rules.ts';
+export * from './stores.ts';
 export * from './subscriber.ts';
+export * from './version.ts';
 export * from './warnings.ts';

@@ -3,13 +3,16 @@ import { test } from 'node:test';
 import {
   conditionsOf,
   evaluateRules,
+  FILE_KEYS,
   fileRules,
   flattenKeys,
   FUNCTION_KEYS,
   parseCondition,
   POLICIES,
   type Rule,
+  STORES_KEYS,
   SUBSCRIBER_KEYS,
+  VERSION_2_RULES,
   WARNINGS,
 } from './index.ts';
 
@@ -52,8 +55,9 @@ test('a rule applies if its key is set and its "when", "all" and "unless" condit
 });
 
 test('every path in a rule or a warning is a key of the config model', () => {
-  const known = [...flattenKeys(SUBSCRIBER_KEYS), ...flattenKeys(FUNCTION_KEYS)].map(([path]) => path);
-  const used = [...fileRules(), ...WARNINGS].flatMap((rule) => [
+  const tables = [SUBSCRIBER_KEYS, FUNCTION_KEYS, STORES_KEYS, { stores: FILE_KEYS.stores }];
+  const known = tables.flatMap((table) => flattenKeys(table)).map(([path]) => path);
+  const used = [...fileRules(), ...WARNINGS, ...VERSION_2_RULES].flatMap((rule) => [
     ...rule.keys,
     ...conditionsOf(rule)
       .map(parseCondition)

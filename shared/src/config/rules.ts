@@ -1,7 +1,9 @@
 /** The settings that a function or subscriber must not have. Run `npm run generate` after a change. */
 import { ENV_SECTION } from './env.ts';
 import type { Rule } from './evaluate.ts';
+import { FUNCTION_KEYS } from './file.ts';
 import { FUNCTION_KINDS, type FunctionKind, type Key } from './key.ts';
+import { DECLARABLE_STORES } from './stores.ts';
 import { POLICIES } from './subscriber.ts';
 
 export const TIMING_SELECTORS = ['select.delay', 'select.deliverAt', 'select.scheduleKey'];
@@ -19,8 +21,25 @@ export const COMBINATION_RULES: readonly Rule[] = [
   {
     keys: ['select.dedupId'],
     when: SUBSCRIBER_CONDITIONS,
-    unless: ['once'],
+    unless: ['once', 'inbox'],
     reason: 'has no effect without once: true',
+  },
+  {
+    keys: ['inbox'],
+    when: ['once'],
+    reason: 'cannot be combined with once, because the inbox already drops duplicates. Remove once',
+  },
+  {
+    keys: ['inbox'],
+    when: ['store=redis'],
+    reason:
+      'needs transactions, which Redis lacks. Use store: postgres or firestore, or once instead of inbox',
+  },
+  {
+    keys: ['store'],
+    all: [...SUBSCRIBER_CONDITIONS, 'store=redis'],
+    unless: ['once', 'inbox'],
+    reason: 'has no effect without once: true, because Redis holds only the records of once',
   },
   {
     keys: TIMING_SELECTORS,
@@ -73,6 +92,36 @@ export const COMBINATION_RULES: readonly Rule[] = [
     reason: 'needs Firestore. Remove DEDUP_STORE',
   },
 ];
+
+/** Only a config file can break these rules, because a running subscriber or function does not know its `stores`. */
+const STORE_RULES: readonly Rule[] = [
+  ...DECLARABLE_STORES.map((store) => ({
+    keys: ['store'],
+    when: [`store=${store}`],
+    unless: [`stores.${store}`],
+    reason: `is ${store}, which the file does not declare. Add ${store}: {} under the top-level key stores`,
+  })),
+  {
+    keys: ['latest'],
+    when: DECLARABLE_STORES.map((store) => `store=${store}`),
+    unless: SUBSCRIBER_CONDITIONS,
+    reason: 'needs Firestore in a function. Remove store',
+  },
+];
+
+/** The rules of the section `stores`. It is evaluated like a consumer whose name and `kind` are `stores`. */
+const STORES_SECTION_RULES: readonly Rule[] = DECLARABLE_STORES.flatMap((store) => [
+  {
+    keys: [`${store}.create`],
+    when: [`${store}.secret`],
+    reason: 'cannot be combined with secret, which names an existing instance. Remove one of them',
+  },
+  {
+    keys: [`${store}.create`],
+    unless: ['network', `${store}.secret`],
+    reason: 'needs stores.network, because the instance has only a private address',
+  },
+]);
 
 const maxDurationRule = (key: string, limit: string, reason = `must be at most ${limit}`): Rule => ({
   keys: [key],
@@ -184,18 +233,23 @@ const unsupportedKeys = (
   );
 
 const kindRules = (kind: FunctionKind): Rule[] =>
-  [...Map.groupBy(unsupportedKeys({ ...POLICIES, env: ENV_SECTION }, kind), ({ only }) => only)].map(
-    ([allowedKinds, keys]) => ({
-      keys: keys.map(({ path }) => path),
-      when: [`kind=${kind}`],
-      reason: `does not apply to the kind ${kind}, only to ${allowedKinds}. Remove it`,
-    }),
-  );
+  [
+    ...Map.groupBy(
+      unsupportedKeys({ store: FUNCTION_KEYS.store, ...POLICIES, env: ENV_SECTION }, kind),
+      ({ only }) => only,
+    ),
+  ].map(([allowedKinds, keys]) => ({
+    keys: keys.map(({ path }) => path),
+    when: [`kind=${kind}`],
+    reason: `does not apply to the kind ${kind}, only to ${allowedKinds}. Remove it`,
+  }));
 
 /** Returns every rule of a config file, including those that follow from the `kinds` of the policies and variables. */
 export const fileRules = (): Rule[] => [
   ...FUNCTION_KINDS.flatMap(kindRules),
   ...COMBINATION_RULES,
+  ...STORE_RULES,
+  ...STORES_SECTION_RULES,
   ...POLICY_LIMITS,
   ...ENV_RULES,
 ];

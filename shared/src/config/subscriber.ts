@@ -3,6 +3,7 @@
  * run `npm run generate`.
  */
 import { type Format, FORMATS, FORWARDING_KINDS, type Key, ORDERING_KINDS, type KeyTable } from './key.ts';
+import { STORE_KEY, type StoreName } from './stores.ts';
 
 type Duration = `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`;
 
@@ -34,6 +35,10 @@ export type PolicyName = keyof Policies;
 type Guarantees = Readonly<{
   /** Drops duplicates (default: false). */
   once?: boolean;
+  /** Drops duplicates, and commits the handler's `transaction` together with the record (default: false). */
+  inbox?: boolean;
+  /** Holds the records of `once`, `inbox` and saga steps (default: `firestore`). */
+  store?: StoreName;
   /** Handles the messages of a stream in sequence order (default: false). */
   inOrder?: boolean;
   /** Applies `delay`, `deliverAt` and `scheduleKey` (default: false). */
@@ -194,6 +199,12 @@ export const policyKeys = (policy: PolicyName): [name: string, key: PolicyKey][]
 
 export const SUBSCRIBER_OPTIONS: KeyTable<SubscriberOptions> = {
   once: { description: 'Drop duplicates.', format: FORMATS.flag, default: false },
+  inbox: {
+    description: "Drop duplicates, and commit the handler's writes and messages in the same transaction.",
+    format: FORMATS.flag,
+    default: false,
+  },
+  store: { description: 'Holds the records of once, inbox and saga steps.', ...STORE_KEY },
   inOrder: {
     description: 'Deliver messages in the order of their sequence numbers.',
     format: FORMATS.flag,

@@ -2,6 +2,7 @@
 import {
   type DeployedSubscriber,
   FORMATS,
+  type Key,
   type OptionName,
   SUBSCRIBER_OPTIONS,
   type SubscriberEntry,
@@ -12,16 +13,20 @@ import {
   flag,
   isObject,
   listOf,
+  oneOf,
   required,
   type Shape,
   text,
 } from '../core/options.ts';
 
 // Each stage checks its own options when its subscriber starts.
-const optionChecks = Object.entries(SUBSCRIBER_OPTIONS).map(([name, { format, keys }]) => [
-  name,
-  format === FORMATS.flag ? flag : keys === undefined ? acceptAnyValue : isObject,
-]);
+function checkOf({ format, keys }: Key): Check {
+  if (format === FORMATS.flag) return flag;
+  if (format?.enum !== undefined) return oneOf(...format.enum);
+  return keys === undefined ? acceptAnyValue : isObject;
+}
+
+const optionChecks = Object.entries(SUBSCRIBER_OPTIONS).map(([name, key]) => [name, checkOf(key)]);
 
 export const SUBSCRIBER_SHAPE: Shape<Required<SubscriberEntry>> = {
   subscription: text,

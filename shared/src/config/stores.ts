@@ -1,0 +1,45 @@
+/** The section `stores`, which declares Postgres and Redis, and the key `store`, which selects one of them. */
+import { FORMATS, type Key, type KeyTable } from './key.ts';
+
+/** Firestore is always available, so only these stores are declared. */
+export const DECLARABLE_STORES = ['postgres', 'redis'] as const;
+export type DeclarableStore = (typeof DECLARABLE_STORES)[number];
+export type StoreName = 'firestore' | DeclarableStore;
+
+/** The variable that gives a store's URL to the user's code. */
+export const STORE_URL_VARIABLES = { postgres: 'DATABASE_URL', redis: 'REDIS_URL' } as const;
+
+/** `dev` ignores both keys. */
+type Store = Readonly<{ secret?: string; create?: boolean }>;
+
+export type Stores = Readonly<{ postgres?: Store; redis?: Store; network?: string }>;
+
+const INSTANCE_KEYS: KeyTable<Store> = {
+  secret: {
+    description: 'The ID of the Secret Manager secret that holds the URL of an existing instance.',
+    format: {
+      type: 'string',
+      pattern: '^[A-Za-z0-9_-]{1,255}$',
+      errorMessage: 'Use the ID of a secret that holds the URL, such as shop-database-url',
+    },
+  },
+  create: { description: 'deploy creates the instance.', format: FORMATS.flag, default: false },
+};
+
+export const STORES_KEYS: KeyTable<Stores> = {
+  postgres: { description: 'A Postgres database. dev starts a temporary one.', keys: INSTANCE_KEYS },
+  redis: { description: 'A Redis server. dev starts a temporary one.', keys: INSTANCE_KEYS },
+  network: {
+    description: 'The VPC network through which a private instance is reached. create requires it.',
+    format: {
+      type: 'string',
+      pattern: '^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$',
+      errorMessage: 'Use the name of a VPC network, such as default',
+    },
+  },
+};
+
+export const STORE_KEY = {
+  format: { enum: ['firestore', ...DECLARABLE_STORES] },
+  default: 'firestore',
+} as const satisfies Partial<Key>;
