@@ -1,0 +1,46 @@
+/**
+ * Gives `startProject` and `explore` access to an app, without loading either of them. They find the hooks through
+ * registered symbols, because a test runner may load more than one copy of the library.
+ */
+import type { Handler } from '../core/handler.ts';
+import type { Runtime } from './runtime.ts';
+import { findSubscriber, type Subscriber } from './settings.ts';
+import { runSimulated, type Simulation } from './simulation.ts';
+import { type AppHandler, type BatchSubscribeOptions, toHandler } from './subscribe.ts';
+
+/** The key of an app's `TestHooks`. */
+export const TEST_HOOKS = Symbol.for('pubsub-guarantees.test-hooks');
+/** The key of a global set that exists while `startProject` runs. emulator/src/project/apps.ts reads its members. */
+const PROJECT_APPS = Symbol.for('pubsub-guarantees.project-apps');
+
+type Options = Partial<BatchSubscribeOptions<unknown>>;
+
+export type TestHooks = Readonly<{
+  /** Remembers the options of a `subscribe` call. */
+  recordOptions(name: string, options: Options): void;
+  /** Throws ConfigError for an unknown name. `options` is empty if the app has not subscribed. */
+  describe(name: string): Readonly<{ subscriber: Subscriber; options: Options }>;
+  /** Wraps a handler as `subscribe` does, without the guarantees. Its calls to an app go to the simulation. */
+  simulate(name: string, handler: AppHandler<unknown>, simulation: Simulation): Handler;
+}>;
+
+/** Adds the hooks to the app as a hidden property, and registers the runtime with a running `startProject`. */
+export function attachTestHooks(app: object, runtime: Runtime): TestHooks {
+  const optionsByName = new Map<string, Options>();
+  const describe: TestHooks['describe'] = (name) => ({
+    subscriber: findSubscriber(runtime.settings, name),
+    options: optionsByName.get(name) ?? {},
+  });
+  const hooks: TestHooks = {
+    recordOptions: (name, options) => void optionsByName.set(name, options),
+    describe,
+    simulate(name, userHandler, simulation) {
+      const { subscriber, options } = describe(name);
+      const handler = toHandler(userHandler, options.schema ?? runtime.schemaOf(subscriber.topic));
+      return (message, context) => runSimulated(simulation, () => handler(message, context));
+    },
+  };
+  Object.defineProperty(app, TEST_HOOKS, { value: hooks });
+  (Reflect.get(globalThis, PROJECT_APPS) as Set<Runtime> | undefined)?.add(runtime);
+  return hooks;
+}
