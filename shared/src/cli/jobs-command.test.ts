@@ -81,7 +81,7 @@ test('an invalid jobs command line gets a specific error that omits the password
     [['discard', '0'], /^ID is "0"/],
     [['health', '--backlog', '-1'], /^--backlog needs a value/],
     [['health', '--pick-up-p95', '5'], /^--pick-up-p95 is "5"\. Expected: a duration such as "30s"/],
-    [['migrate', '--also', 'inbox,mail'], /^--also is "mail"\. Expected: outbox, inbox, sagas\. See/],
+    [['migrate', '--also', 'inbox,mail'], /^--also is "mail"\. Expected: outbox, inbox, sagas, claims\. See/],
     [['list', '--also', 'inbox'], /^Unknown option "--also"/],
     [['migrate', '--grant', 'app'], /^--grant is "app"\. Expected: ACCOUNT=ROLE,ROLE/],
     [['migrate', '--grant', 'a"b=c'], /^The account in --grant is "a."b"\. Expected: a name of letters/],

@@ -73,7 +73,7 @@ const LIST_PARAMETERS = {
   page: jobIdParameter(p.PAGE_TOKEN.help),
   pageSize: p.PAGE_SIZE,
 };
-const ADDITIONAL_STORE_NAMES: readonly AdditionalStoreName[] = ['outbox', 'inbox', 'sagas'];
+const ADDITIONAL_STORE_NAMES: readonly AdditionalStoreName[] = ['outbox', 'inbox', 'sagas', 'claims'];
 
 const parseAdditionalStores = (text: string, label: string): readonly AdditionalStoreName[] =>
   text
@@ -170,7 +170,7 @@ export const JOBS_COMMANDS: readonly Command[] = [
     example: '--also outbox,inbox --grant worker=export,mail',
     parameters: {
       also: p.customParameter(
-        'also migrate outbox, inbox or sagas, each in the schema of that name',
+        'also migrate outbox, inbox, sagas or claims, each in the schema of that name',
         parseAdditionalStores,
         'NAME,NAME',
       ),

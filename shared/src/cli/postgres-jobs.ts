@@ -1,5 +1,6 @@
 /** Opens a Postgres pool and job store for a command. `pg` is loaded on first use. */
 import type pg from 'pg';
+import { migrateClaims } from '../dedup/postgres/index.ts';
 import { migrateInbox } from '../dedup/postgres-inbox/index.ts';
 import { ConfigError } from '../core/errors.ts';
 import { jobs } from '../jobs/jobs.ts';
@@ -54,6 +55,7 @@ const MIGRATIONS: Readonly<Record<AdditionalStoreName, typeof migrateOutbox>> = 
   outbox: migrateOutbox,
   inbox: migrateInbox,
   sagas: migrateSagas,
+  claims: migrateClaims,
 };
 
 async function loadPg(): Promise<typeof pg> {

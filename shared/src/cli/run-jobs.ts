@@ -14,7 +14,7 @@ import { OUTBOX_MIGRATION_NOTICE } from '../outbox/postgres/tables.ts';
 import { formatColumns, type CommandOutput, escapeForTerminal } from './usage.ts';
 
 /** The features that have their own tables in Postgres. */
-export type AdditionalStoreName = 'outbox' | 'inbox' | 'sagas';
+export type AdditionalStoreName = 'outbox' | 'inbox' | 'sagas' | 'claims';
 /** The roles that each database account may run. */
 export type Grants = Readonly<Record<string, '*' | readonly string[]>>;
 

@@ -108,18 +108,18 @@ if (binaries === undefined) {
       ]);
     });
 
-    test('jobs migrate --also creates the outbox, inbox and saga tables, and can be repeated', async () => {
+    test('jobs migrate --also creates the outbox, inbox, saga and claim tables, and can be repeated', async () => {
       for (let time = 0; time < 2; time += 1) {
-        const { object } = await run('migrate', '--also', 'outbox,inbox,sagas');
+        const { object } = await run('migrate', '--also', 'outbox,inbox,sagas,claims');
         assert.deepEqual(object, { migrated: true });
       }
       const { rows } = await pool.query<{ v: number }>(
         `select v from outbox.outbox_version union all select v from inbox.inbox_version
-          union all select v from sagas.saga_version`,
+          union all select v from sagas.saga_version union all select v from claims.claim_version`,
       );
       assert.deepEqual(
         rows.map(({ v }) => v),
-        [1, 2, 3, 1, 1],
+        [1, 2, 3, 1, 1, 1],
       );
     });
 
