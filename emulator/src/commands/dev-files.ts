@@ -3,7 +3,7 @@
  * exits.
  */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { writeFileAtomically } from '../stack/environment.ts';
 
 export type DevFiles = Readonly<{
@@ -24,10 +24,9 @@ export function lockAndCreateDevFiles(folder: string): DevFiles {
     for (const file of [envFile, credentialsFile, lockFile]) rmSync(file, { force: true });
   });
   rmSync(envFile, { force: true });
-  writeFileAtomically(credentialsFile, JSON.stringify(unusableCredentials(folder)));
   return {
     envFile,
-    withoutCredentials: { GOOGLE_APPLICATION_CREDENTIALS: credentialsFile },
+    withoutCredentials: disableCredentials(credentialsFile),
     writeEnvironment: (environment) => writeFileAtomically(envFile, Object.entries(environment).map(envLine)),
   };
 }
@@ -62,6 +61,12 @@ function isRunning(pid: number): boolean {
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === 'EPERM';
   }
+}
+
+/** Writes unusable credentials to `file`, and returns the variables that make Google's clients load them. */
+export function disableCredentials(file: string): Readonly<Record<string, string>> {
+  writeFileAtomically(file, JSON.stringify(unusableCredentials(dirname(file))));
+  return { GOOGLE_APPLICATION_CREDENTIALS: file };
 }
 
 /**

@@ -1,8 +1,7 @@
 /** Runs a project's topology on the local stack. Only addresses and Desk are added to the derived topology. */
-import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Config, type DerivedFunction, deriveTopology, type Topology } from '../config-loader/index.ts';
-import { environmentOf } from '../stack/environment.ts';
+import { environmentOf, writeFileAtomically } from '../stack/environment.ts';
 import type { StackOptions } from '../stack/stack-options.ts';
 import { type RunningTopology, startTopology } from '../stack/start-topology.ts';
 import type { DeskSubscription } from '../stack/topology.ts';
@@ -67,7 +66,8 @@ async function withBundledSagas(derivedFunction: DerivedFunction, config: Config
     });
   });
   const module = join(createWorkFolder(config), `sagas-${derivedFunction.name}.mjs`);
-  await writeFile(module, bundle);
+  // Test files that run in parallel each start a stack, and share this file.
+  writeFileAtomically(module, Buffer.from(bundle).toString());
   return { ...derivedFunction, module };
 }
 

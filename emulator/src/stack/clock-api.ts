@@ -59,7 +59,7 @@ export async function handleClockRequest(
 class DurationError extends Error {}
 
 /** Parses a duration such as `10m`. Throws an error that names the field, its value and the expected format. */
-function parseDuration(text: unknown, name: string): number {
+export function parseDuration(text: unknown, name: string): number {
   const match = typeof text === 'string' ? /^(\d{1,12})(ms|s|m|h|d)$/.exec(text) : null;
   const milliseconds = match === null ? NaN : Number(match[1]) * UNIT_MS[match[2] as keyof typeof UNIT_MS];
   if (milliseconds <= MAX_DURATION_MS) return milliseconds;

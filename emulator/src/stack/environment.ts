@@ -1,5 +1,6 @@
 /** The environment variables that point programs at a running stack, and the shell lines that export them. */
 import { closeSync, fsyncSync, openSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { threadId } from 'node:worker_threads';
 import { shellWord } from '../input/index.js';
 
 export type EnvironmentSource = Readonly<{
@@ -42,7 +43,7 @@ export function environmentOf(addresses: EnvironmentSource): Readonly<Record<str
 export const exportLines = (environment: Readonly<Record<string, string>>): readonly string[] =>
   Object.entries(environment).map(([name, value]) => `export ${name}=${shellWord(value)}`);
 
-const temporaryPathOf = (file: string): string => `${file}.${process.pid}.tmp`;
+const temporaryPathOf = (file: string): string => `${file}.${process.pid}-${threadId}.tmp`;
 
 /** Throws an error that names the file if `writeFileAtomically` could not write it. Leaves the file unchanged. */
 export function assertWritable(file: string): void {

@@ -7,6 +7,7 @@ import { freePorts } from '../free-ports.ts';
 import { adoptState } from './adopt-state.ts';
 import type { ChildSettings } from './children.ts';
 import type { OpenDesk } from './desk.ts';
+import type { Looks } from './inspectors.ts';
 import { openStack } from './open-stack.ts';
 import { type FunctionControl, type Programs, startPrograms } from './programs.ts';
 import { LISTENERS } from './services.ts';
@@ -37,6 +38,7 @@ export type RunningTopology = Omit<Stack, 'addresses'> &
   Readonly<{
     addresses: StackAddresses & Readonly<{ functions: FunctionUrls; republisher?: string }>;
     functions: FunctionControl;
+    looks: Looks;
   }>;
 
 export async function startTopology(
@@ -48,6 +50,7 @@ export async function startTopology(
   const { database, prefix } = topology.app.firestore;
   let programs: Programs | undefined;
   let controlUrl = '';
+  let looks: Looks = {};
   const stack = await openStack(
     {
       ...stackOptions,
@@ -68,6 +71,7 @@ export async function startTopology(
       ...(outside && { unsavable: outside.unsavable }),
       async start(addresses, closers, log, view) {
         controlUrl = addresses.control;
+        looks = view.looks;
         programs = await startPrograms(
           { topology, urls, addresses, log, outcomes, isolate, swept },
           closers,
@@ -82,6 +86,7 @@ export async function startTopology(
     ...stack,
     addresses: stack.addresses as RunningTopology['addresses'],
     functions: programs.functions,
+    looks,
   };
 }
 
