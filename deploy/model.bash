@@ -112,6 +112,7 @@ model_rules() {
   rule error postgres.create '' '' 'network postgres.secret' 'needs stores.network, because the instance has only a private address'
   rule error redis.create redis.secret '' '' 'cannot be combined with secret, which names an existing instance. Remove one of them'
   rule error redis.create '' '' 'network redis.secret' 'needs stores.network, because the instance has only a private address'
+  rule error subnetwork '' '' network 'has no effect without stores.network'
   rule error debounce.maxWait 'debounce.maxWait<debounce.wait debounce.maxWait>7d' '' '' 'must be between DEBOUNCE_WAIT and 7d'
   rule error latest.retention 'latest.retention<=30s' '' env.DEDUP_LEASE 'must be longer than the lease of 30s, or a version would be forgotten while its message is processed'
   rule error latest.retention 'latest.retention<=env.DEDUP_LEASE' '' '' 'must be longer than DEDUP_LEASE, or a version would be forgotten while its message is processed'

@@ -250,6 +250,7 @@ export const fileRules = (): Rule[] => [
   ...COMBINATION_RULES,
   ...STORE_RULES,
   ...STORES_SECTION_RULES,
+  { keys: ['subnetwork'], unless: ['network'], reason: 'has no effect without stores.network' },
   ...POLICY_LIMITS,
   ...ENV_RULES,
 ];

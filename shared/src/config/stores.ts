@@ -12,7 +12,7 @@ export const STORE_URL_VARIABLES = { postgres: 'DATABASE_URL', redis: 'REDIS_URL
 /** `dev` ignores both keys. */
 type Store = Readonly<{ secret?: string; create?: boolean }>;
 
-export type Stores = Readonly<{ postgres?: Store; redis?: Store; network?: string }>;
+export type Stores = Readonly<{ postgres?: Store; redis?: Store; network?: string; subnetwork?: string }>;
 
 const INSTANCE_KEYS: KeyTable<Store> = {
   secret: {
@@ -26,6 +26,8 @@ const INSTANCE_KEYS: KeyTable<Store> = {
   create: { description: 'deploy creates the instance.', format: FORMATS.flag, default: false },
 };
 
+const NETWORK_PATTERN = '^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$';
+
 export const STORES_KEYS: KeyTable<Stores> = {
   postgres: { description: 'A Postgres database. dev starts a temporary one.', keys: INSTANCE_KEYS },
   redis: { description: 'A Redis server. dev starts a temporary one.', keys: INSTANCE_KEYS },
@@ -33,8 +35,16 @@ export const STORES_KEYS: KeyTable<Stores> = {
     description: 'The VPC network through which a private instance is reached. create requires it.',
     format: {
       type: 'string',
-      pattern: '^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$',
+      pattern: NETWORK_PATTERN,
       errorMessage: 'Use the name of a VPC network, such as default',
+    },
+  },
+  subnetwork: {
+    description: "The network's subnetwork in the region, /26 or larger. The default is the network's name.",
+    format: {
+      type: 'string',
+      pattern: NETWORK_PATTERN,
+      errorMessage: 'Use the name of a subnetwork, such as default',
     },
   },
 };

@@ -104,6 +104,7 @@ locals {
     { parent = "stores.redis.", name = "secret", json = "^(\".*)$", pattern = "^[A-Za-z0-9_-]{1,255}$", advice = "Use the ID of a secret that holds the URL, such as shop-database-url" },
     { parent = "stores.redis.", name = "create", default = false, json = "^(true|false)$", advice = "Use true or false" },
     { parent = "stores.", name = "network", json = "^(\".*)$", pattern = "^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$", advice = "Use the name of a VPC network, such as default" },
+    { parent = "stores.", name = "subnetwork", json = "^(\".*)$", pattern = "^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$", advice = "Use the name of a subnetwork, such as default" },
     { parent = "", name = "republisher", json = "^(\\{.*)$", advice = "Use a mapping, or {}" },
     { parent = "republisher.", name = "service", default = "republisher", json = "^(\".*)$", pattern = "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$", advice = "Use at most 63 lowercase letters, digits and hyphens" },
     { parent = "republisher.", name = "createApp", default = false, json = "^(true|false)$", advice = "Use true or false" },

@@ -55,6 +55,7 @@ locals {
     { source = "network", path = "network", operator = "set" },
     { source = "redis.create", path = "redis.create", operator = "set" },
     { source = "redis.secret", path = "redis.secret", operator = "set" },
+    { source = "subnetwork", path = "subnetwork", operator = "set" },
     { source = "debounce.maxWait", path = "debounce.maxWait", operator = "set" },
     { source = "debounce.maxWait<debounce.wait", path = "debounce.maxWait", operator = "<", other = "debounce.wait" },
     { source = "debounce.maxWait>7d", path = "debounce.maxWait", operator = ">", milliseconds = 604800000 },
@@ -101,6 +102,7 @@ locals {
     { source = "upstream.expire.onExpired=ack", path = "upstream.expire.onExpired", operator = "=", text = "ack" },
     { source = "upstream.kind=pipeline", path = "upstream.kind", operator = "=", text = "pipeline" },
     { source = "upstream.expire", path = "upstream.expire", operator = "set" },
+    { source = "store=firestore", path = "store", operator = "=", text = "firestore" },
   ]
 
   rules = [
@@ -149,6 +151,7 @@ locals {
     { level = "error", keys = ["postgres.create"], when = [], all = [], unless = ["network", "postgres.secret"], reason = "needs stores.network, because the instance has only a private address" },
     { level = "error", keys = ["redis.create"], when = ["redis.secret"], all = [], unless = [], reason = "cannot be combined with secret, which names an existing instance. Remove one of them" },
     { level = "error", keys = ["redis.create"], when = [], all = [], unless = ["network", "redis.secret"], reason = "needs stores.network, because the instance has only a private address" },
+    { level = "error", keys = ["subnetwork"], when = [], all = [], unless = ["network"], reason = "has no effect without stores.network" },
     { level = "error", keys = ["debounce.maxWait"], when = ["debounce.maxWait<debounce.wait", "debounce.maxWait>7d"], all = [], unless = [], reason = "must be between debounce.wait and 7d" },
     { level = "error", keys = ["latest.retention"], when = ["latest.retention<=30s"], all = [], unless = ["env.DEDUP_LEASE"], reason = "must be longer than the lease of 30s, or a version would be forgotten while its message is processed" },
     { level = "error", keys = ["latest.retention"], when = ["latest.retention<=env.DEDUP_LEASE"], all = [], unless = [], reason = "must be longer than DEDUP_LEASE, or a version would be forgotten while its message is processed" },
@@ -181,5 +184,7 @@ locals {
     { level = "chain", keys = ["debounce"], when = ["upstream.kind=fifo", "upstream.kind=pipeline"], all = ["upstream.expire"], unless = ["latest"], reason = "can drop a message that expires in the function, because Desk retries it without its sequence number. Move expire to the subscriber" },
     { level = "chain", keys = ["latest"], when = ["upstream.debounce"], all = [], unless = [], reason = "can miss the newest version, because the function's debounce does not compare versions. Move debounce next to latest" },
     { level = "chain", keys = ["debounce"], when = ["upstream.latest"], all = [], unless = ["latest"], reason = "can end on an older version, because it does not see the function's versions. Move latest next to debounce" },
+    { level = "version", keys = ["inbox"], when = [], all = [], unless = [], reason = "would run without deduplication" },
+    { level = "version", keys = ["store"], when = [], all = [], unless = ["store=firestore"], reason = "would keep its records in Firestore" },
   ]
 }
