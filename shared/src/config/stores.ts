@@ -53,3 +53,10 @@ export const STORE_KEY = {
   format: { enum: ['firestore', ...DECLARABLE_STORES] },
   default: 'firestore',
 } as const satisfies Partial<Key>;
+
+/** `dev` lists the server of each store variable here, as a query string, so that the library can detect a replaced one. */
+export const DEV_STORES_VARIABLE = 'LOCAL_STACK_STORES';
+
+/** Returns the host and port of a URL, without its password. A value that is not a URL is a host name. */
+export const serverOf = (value: string): string =>
+  value.includes('://') ? (URL.parse(value)?.host ?? '') : value;

@@ -18,15 +18,15 @@ import {
   isDuration,
   patternOf,
   POLICY_KEYS,
-  RULES,
+  TERRAFORM_RULES,
   typesOf,
 } from './model.ts';
 
 /** Returns the generated model.tf of modules/policy/rules. */
 export function rulesModule(): string {
-  const conditions = new Set(RULES.flatMap((rule) => [...rule.keys, ...conditionsOf(rule)]));
+  const conditions = new Set(TERRAFORM_RULES.flatMap((rule) => [...rule.keys, ...conditionsOf(rule)]));
   const parsed = [...conditions].map((source) => ({ source, ...parseCondition(source) }));
-  return `${HEADER}\n\n${locals({ conditions: rows(parsed), rules: rows(RULES) })}`;
+  return `${HEADER}\n\n${locals({ conditions: rows(parsed), rules: rows(TERRAFORM_RULES) })}`;
 }
 
 /**

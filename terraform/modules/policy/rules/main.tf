@@ -22,7 +22,7 @@ locals {
 
   # Each consumer is checked by itself, and once for each function in front of it.
   cases = flatten([for name, settings in local.settings : [
-    { name = name, levels = ["error", "warning"], prefix = "", settings = settings },
+    { name = name, levels = ["error", "warning", "version"], prefix = "", settings = settings },
     [for upstream in lookup(var.upstreams, name, []) : {
       name     = name
       levels   = ["chain"]
@@ -60,7 +60,7 @@ locals {
 }
 
 output "findings" {
-  description = "One entry for each key that breaks a rule. `level` is error, warning, or chain for a warning about the function in front."
+  description = "One entry for each key that breaks a rule. `level` is error, warning, chain for a warning about the function in front, or version for a key that needs version 2 of PUBSUB_GUARANTEES."
   value = flatten([for index, case in local.cases : [
     for rule in local.candidates[index] : [
       for key in rule.keys : {
