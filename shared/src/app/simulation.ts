@@ -12,6 +12,9 @@ export type Simulation = Readonly<{
   reject(method: string): never;
 }>;
 
+/** The key of an app's `TestHooks`. It is defined here so that `explore` can find them without loading the app. */
+export const TEST_HOOKS = Symbol.for('pubsub-guarantees.test-hooks');
+
 const simulations = new AsyncLocalStorage<Simulation>();
 
 export const runSimulated = <Result>(simulation: Simulation, work: () => Result): Result =>

@@ -5,11 +5,9 @@
 import type { Handler } from '../core/handler.ts';
 import type { Runtime } from './runtime.ts';
 import { findSubscriber, type Subscriber } from './settings.ts';
-import { runSimulated, type Simulation } from './simulation.ts';
+import { runSimulated, type Simulation, TEST_HOOKS } from './simulation.ts';
 import { type AppHandler, type BatchSubscribeOptions, toHandler } from './subscribe.ts';
 
-/** The key of an app's `TestHooks`. */
-export const TEST_HOOKS = Symbol.for('pubsub-guarantees.test-hooks');
 /** The key of a global set that exists while `startProject` runs. emulator/src/project/apps.ts reads its members. */
 const PROJECT_APPS = Symbol.for('pubsub-guarantees.project-apps');
 
