@@ -120,6 +120,8 @@ const formatConfigPath = (keys: ConfigPath): string =>
 function formatValue(value: unknown): string {
   if (value === null) return 'empty';
   if (typeof value === 'object') return Array.isArray(value) ? 'a list' : 'a map';
+  // A user may write a store's URL where the ID of its secret belongs.
+  if (typeof value === 'string' && /:\/\/.*(?:@|password=)/is.test(value)) return 'a URL';
   const isLong = typeof value === 'string' && value.length > MAX_VALUE_LENGTH;
   // Escapes make invisible characters visible.
   return JSON.stringify(isLong ? `${value.slice(0, MAX_VALUE_LENGTH)}…` : value).replaceAll(
