@@ -10,8 +10,8 @@ export type DevFiles = Readonly<{
   envFile: string;
   /** Environment variables that stop Google's clients from using the user's real credentials. */
   withoutCredentials: Readonly<Record<string, string>>;
-  /** Writes dev.env in the format of `node --env-file`. */
-  writeEnvironment(environment: Readonly<Record<string, string>>): void;
+  /** Writes dev.env in the format of `node --env-file`. Only its owner can read a private file. */
+  writeEnvironment(environment: Readonly<Record<string, string>>, isPrivate: boolean): void;
 }>;
 
 /** Throws if another `dev` is running in this folder. Replaces the files of a `dev` that was killed. */
@@ -27,7 +27,8 @@ export function lockAndCreateDevFiles(folder: string): DevFiles {
   return {
     envFile,
     withoutCredentials: disableCredentials(credentialsFile),
-    writeEnvironment: (environment) => writeFileAtomically(envFile, Object.entries(environment).map(envLine)),
+    writeEnvironment: (environment, isPrivate) =>
+      writeFileAtomically(envFile, Object.entries(environment).map(envLine), isPrivate ? 0o600 : undefined),
   };
 }
 

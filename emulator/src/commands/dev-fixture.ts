@@ -17,10 +17,12 @@ export type Project = Readonly<{
   ready(run: Run): Promise<NodeJS.Dict<string>>;
 }>;
 
+/** `environment` is added to the variables that `dev` inherits. */
 export function project(
   t: TestContext,
   config: string,
   files: Readonly<Record<string, string>> = {},
+  environment: Readonly<Record<string, string>> = {},
 ): Project {
   const path = folder(t);
   for (const [name, text] of Object.entries({ ...files, 'pubsub-guarantees.yaml': config }))
@@ -31,6 +33,7 @@ export function project(
       const ports = args.includes('--port-base') ? [] : ['--port-base', '0'];
       const started = spawn(process.execPath, [libraryCommand(), 'dev', ...ports, ...args], {
         cwd: path('.'),
+        env: { ...process.env, ...environment },
         stdio: ['ignore', 'pipe', 'pipe'],
       });
       t.after(() => started.kill('SIGKILL'));

@@ -1,10 +1,12 @@
-/** Runs a project's topology on the local stack. Only addresses and Desk are added to the derived topology. */
+/** Runs a project's topology on the local stack. Only addresses, stores and Desk are added to the derived topology. */
 import { join } from 'node:path';
 import { type Config, type DerivedFunction, deriveTopology, type Topology } from '../config-loader/index.ts';
+import { DECLARABLE_STORES } from '../model/index.js';
 import { environmentOf, writeFileAtomically } from '../stack/environment.ts';
 import type { StackOptions } from '../stack/stack-options.ts';
 import { type RunningTopology, startTopology } from '../stack/start-topology.ts';
 import type { DeskSubscription } from '../stack/topology.ts';
+import { type DevStores, startDevStores, type StoreUrls } from './dev-stores.ts';
 import { packDefinitions } from './package/saga-definitions.ts';
 import { createWorkFolder } from './work-folder.ts';
 
@@ -13,6 +15,8 @@ export type DevStack = RunningTopology &
     topology: Topology;
     /** The variables for the user's code. */
     environment: Readonly<Record<string, string>>;
+    /** Inherited variables that the user's code and Desk must not see. Delete them from `process.env`. */
+    unsetVariables: readonly string[];
   }>;
 
 /** The collections that have a TTL policy in terraform/modules/store-firestore, without their prefix. */
@@ -35,7 +39,7 @@ export const EXPIRING_COLLECTIONS: readonly string[] = [
  */
 export async function startDevStack(
   config: Config,
-  options: Pick<StackOptions, 'portBase' | 'log'> = {},
+  { postgresUrl, redisUrl, ...options }: Pick<StackOptions, 'portBase' | 'log'> & StoreUrls = {},
 ): Promise<DevStack> {
   const topology = deriveTopology({ ...config, desk: true });
   const ttlPolicies = EXPIRING_COLLECTIONS.map((suffix) => ({
@@ -43,15 +47,40 @@ export async function startDevStack(
     field: 'expiresAt',
   }));
   const functions = await Promise.all(topology.functions.map((each) => withBundledSagas(each, config)));
+  const stores = await startDevStores(config, { postgresUrl, redisUrl });
+  const storeNames = DECLARABLE_STORES.filter((store) => config.stores[store] !== undefined);
+  const outside = {
+    unsavable: `the config file declares ${storeNames.join(' and ')} under stores`,
+    addresses: {},
+    secrets: stores.variables,
+  };
   const runningTopology = await startTopology(
-    { ...topology, functions, deskSubscriptions: deskSubscriptions(topology) },
-    { ...options, ttl: ttlPolicies, outcomes: true },
-  );
+    {
+      ...topology,
+      functions: functions.map((each) => withStoreUrl(each, stores)),
+      deskSubscriptions: deskSubscriptions(topology),
+      stores: storeNames,
+    },
+    { ...options, ttl: ttlPolicies, outcomes: true, ...(storeNames.length > 0 && { outside }) },
+  ).catch(async (error: unknown) => {
+    await stores.close();
+    throw error;
+  });
   const environment = {
     ...environmentOf(runningTopology.addresses),
+    ...stores.variables,
     PUBSUB_GUARANTEES: JSON.stringify(topology.app),
   };
-  return { ...runningTopology, topology, environment };
+  const close = (): Promise<void> => runningTopology.close().finally(stores.close);
+  return { ...runningTopology, topology, environment, unsetVariables: stores.unsetVariables, close };
+}
+
+/** A function gets only the URL of its own `DEDUP_STORE`. */
+function withStoreUrl(derivedFunction: DerivedFunction, stores: DevStores): DerivedFunction {
+  const name = `${derivedFunction.variables['DEDUP_STORE']?.toUpperCase()}_URL`;
+  const url = stores.variables[name];
+  if (url === undefined) return derivedFunction;
+  return { ...derivedFunction, variables: { ...derivedFunction.variables, [name]: url } };
 }
 
 /**

@@ -1,19 +1,26 @@
 /** The text that `dev` prints when everything is ready. */
-import type { Topology } from '../config-loader/index.ts';
+import type { Config, Topology } from '../config-loader/index.ts';
+import { DECLARABLE_STORES, STORE_URL_VARIABLES } from '../model/index.js';
 import type { DevStack } from './dev-stack.ts';
+import type { StoreUrls } from './dev-stores.ts';
 
-const GUARANTEES = ['once', 'inOrder', 'later'] as const;
+const GUARANTEES = ['once', 'inbox', 'inOrder', 'later'] as const;
 
 /**
  * Pass `envFile` if the user starts their program separately. The summary then shows how to run the program with that
  * file.
  */
-export function devSummary({ topology, addresses }: DevStack, envFile: string | undefined): string {
+export function devSummary(
+  { topology, addresses }: DevStack,
+  stores: readonly string[],
+  envFile: string | undefined,
+): string {
   const rows = consumerRows(topology);
   return [
     `Ready. The project ${topology.project} runs on local emulators.`,
     '',
     ...(rows.length === 0 ? [] : [...formatTable([['NAME', 'KIND', 'FROM', 'TO'], ...rows]), '']),
+    ...stores,
     `Desk, the operator console: ${addresses.control}/desk/`,
     ...(envFile === undefined ? [] : [`Run your code with: node --env-file=${envFile} FILE`]),
     'Press Ctrl-C to stop.',
@@ -21,11 +28,29 @@ export function devSummary({ topology, addresses }: DevStack, envFile: string | 
   ].join('\n');
 }
 
+/** Lists where each store's URL comes from. Only a temporary URL is shown, because others can hold a password. */
+export function storeLines({ stores }: Config, { environment }: DevStack, urls: StoreUrls): string[] {
+  if (DECLARABLE_STORES.every((store) => stores[store] === undefined)) return [];
+  return DECLARABLE_STORES.flatMap((store) => {
+    const variable = STORE_URL_VARIABLES[store];
+    if (stores[store] === undefined)
+      return process.env[variable]
+        ? `${variable}: inherited, because the config file does not declare ${store}`
+        : [];
+    return urls[`${store}Url`] === undefined
+      ? `${variable}: ${environment[variable]} (temporary)`
+      : `${variable}: the value of --${store}-url`;
+  });
+}
+
 function consumerRows({ functions, subscribers }: Topology): (readonly string[])[] {
   return [
     ...functions.map(({ name, kind, from, targets }) => [name, kind, from, targets.join(', ')]),
     ...Object.entries(subscribers).map(([name, each]) => {
-      const enabledGuarantees = GUARANTEES.filter((guarantee) => each[guarantee]).join(', ');
+      const enabledGuarantees = [
+        ...GUARANTEES.filter((guarantee) => each[guarantee]),
+        ...(each.store === undefined ? [] : [`store: ${each.store}`]),
+      ].join(', ');
       return [
         name,
         'subscriber',

@@ -12,15 +12,17 @@ import { DEFAULT_PORT_BASE } from '../stack/services.ts';
 import { portCount } from '../stack/topology.ts';
 import { lockAndCreateDevFiles } from './dev-files.ts';
 import { startDevStack } from './dev-stack.ts';
-import { devSummary } from './dev-summary.ts';
+import type { StoreUrls } from './dev-stores.ts';
+import { devSummary, storeLines } from './dev-summary.ts';
 import { createWorkFolder } from './work-folder.ts';
 
-export type DevOptions = Readonly<{
-  config?: string;
-  /** The first of the consecutive ports, or 0 for any free ports. Default: 8700. */
-  portBase?: number;
-  command: readonly string[];
-}>;
+export type DevOptions = StoreUrls &
+  Readonly<{
+    config?: string;
+    /** The first of the consecutive ports, or 0 for any free ports. Default: 8700. */
+    portBase?: number;
+    command: readonly string[];
+  }>;
 
 const MIN_PORT = 1_024;
 const MAX_PORT = 65_535;
@@ -37,6 +39,8 @@ export async function runDev(options: DevOptions): Promise<number> {
 async function startDevSession({
   config: path,
   portBase = DEFAULT_PORT_BASE,
+  postgresUrl,
+  redisUrl,
   command,
 }: DevOptions): Promise<StartedStack> {
   const config = loadConfig(path);
@@ -51,6 +55,8 @@ async function startDevSession({
   let now: (() => number) | undefined;
   const stack = await startDevStack(config, {
     portBase,
+    postgresUrl,
+    redisUrl,
     log(line) {
       // Hides info lines during startup. If startup fails, the error quotes the program's last lines.
       if (now === undefined && readLogLine(line).severity === 'info') return;
@@ -63,9 +69,17 @@ async function startDevSession({
   // Sets the variables in this process too, because Desk runs here. Google's clients give environment variables
   // precedence over their options.
   Object.assign(process.env, environment);
-  files.writeEnvironment(environment);
+  for (const name of stack.unsetVariables) delete process.env[name];
+  // A URL that the user passes can hold a password.
+  files.writeEnvironment(environment, (postgresUrl ?? redisUrl) !== undefined);
   for (const warning of configWarnings(config)) terminal.log(warning);
-  terminal.log(devSummary(stack, command.length > 0 ? undefined : shellWord(relative('.', files.envFile))));
+  terminal.log(
+    devSummary(
+      stack,
+      storeLines(config, stack, { postgresUrl, redisUrl }),
+      command.length > 0 ? undefined : shellWord(relative('.', files.envFile)),
+    ),
+  );
   return {
     environment,
     shutdown: [stack.close],

@@ -1,27 +1,31 @@
 /**
- * A guard process that jobs-database.ts starts. When the stack exits for any reason, it stops the stack's Postgres and
- * deletes its files.
+ * A guard process that jobs-database.ts starts before Postgres. When the stack exits for any reason, the kernel closes
+ * this process's standard input. The guard then stops the Postgres whose PID it has read, and deletes its files.
  */
 import { rmSync } from 'node:fs';
+import { text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 
-const [pid, directory = ''] = [Number(process.argv[2]), process.argv[3]];
 const POLL_INTERVAL_MS = 50;
+/** Postgres stops within five seconds, but its PID stays in use if no init process reaps it. */
+const MAX_POLLS = 200;
 
-const isRunning = (): boolean => {
+const [directory = ''] = process.argv.slice(2);
+// The last line is the running server's PID, or 0 if no server runs.
+const pid = Number((await text(process.stdin)).trim().split('\n').at(-1));
+
+/** Returns false if the server is not running. */
+function signalServer(signal: NodeJS.Signals | 0): boolean {
   try {
-    return process.kill(pid, 0);
+    return pid > 0 && process.kill(pid, signal);
   } catch {
     return false;
   }
-};
+}
 
-process.on('disconnect', () => {
-  // SIGQUIT shuts down immediately, without a final checkpoint:
-  // https://www.postgresql.org/docs/current/server-shutdown.html
-  if (isRunning()) process.kill(pid, 'SIGQUIT');
-  const pollTimer = setInterval(() => {
-    if (isRunning()) return;
-    clearInterval(pollTimer);
-    rmSync(directory, { recursive: true, force: true });
-  }, POLL_INTERVAL_MS);
-});
+// SIGQUIT shuts down immediately, without a final checkpoint:
+// https://www.postgresql.org/docs/current/server-shutdown.html
+signalServer('SIGQUIT');
+for (let polls = 0; polls < MAX_POLLS && signalServer(0); polls += 1) await sleep(POLL_INTERVAL_MS);
+// Retries, because `initdb` may still be writing.
+rmSync(directory, { recursive: true, force: true, maxRetries: 20 });

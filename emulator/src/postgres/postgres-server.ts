@@ -30,6 +30,9 @@ export type RunningPostgres = Readonly<{
   close(): Promise<void>;
 }>;
 
+/** Provides the server's empty folder, and is notified of each server process before it is ready. */
+export type ServerOwner = Readonly<{ directory: string; onSpawn(server: ChildProcess): void }>;
+
 const OWNER_USER = 'postgres';
 /** About one minute of restart attempts, to allow for a busy machine. */
 const MAX_RESTART_ATTEMPTS = 600;
@@ -99,8 +102,9 @@ export function unprivileged(): Readonly<{ uid: number; gid: number }> | undefin
 export async function startPostgres(
   { folder }: PostgresBinaries,
   settings: Readonly<Record<string, string>> = {},
+  owner?: ServerOwner,
 ): Promise<RunningPostgres> {
-  const directory = await mkdtemp(join(tmpdir(), 'postgres-'));
+  const directory = owner?.directory ?? (await mkdtemp(join(tmpdir(), 'postgres-')));
   const account = unprivileged();
   if (account !== undefined) chownSync(directory, account.uid, account.gid);
   const port = await freePort();
@@ -146,6 +150,7 @@ export async function startPostgres(
       cwd: directory,
       ...account,
     });
+    owner?.onSpawn(child);
     closeSync(log);
     await answering(child, config).catch((cause: unknown) => {
       const lastLogLine = readFileSync(logFile, 'utf8').trim().split('\n').at(-1);

@@ -5,7 +5,7 @@ import { SWEEP_INTERVAL_MS } from './sweep-scheduler.ts';
 import { type LocalSubscription, urlOfFunction } from './topology.ts';
 
 export function describeToolkit(settings: ChildSettings) {
-  const { project, republisher, functions, app } = settings.topology;
+  const { project, republisher, functions, app, stores = [] } = settings.topology;
   return {
     version: 1,
     project,
@@ -18,6 +18,7 @@ export function describeToolkit(settings: ChildSettings) {
     }),
     functions: functions.map((each) => describeFunction(each, settings)),
     ...(Object.keys(app.subscribers).length > 0 && { app }),
+    ...(stores.length > 0 && { stores: Object.fromEntries(stores.map((store) => [store, {}])) }),
   };
 }
 

@@ -57,11 +57,11 @@ export function assertWritable(file: string): void {
   }
 }
 
-/** Writes a file atomically. Throws an error that names the file. */
-export function writeFileAtomically(file: string, text: string | Iterable<string>): void {
+/** Writes a file atomically. `mode` is its permissions. Throws an error that names the file. */
+export function writeFileAtomically(file: string, text: string | Iterable<string>, mode?: number): void {
   const temporaryPath = temporaryPathOf(file);
   try {
-    const descriptor = openSync(temporaryPath, 'w');
+    const descriptor = openSync(temporaryPath, 'w', mode);
     try {
       for (const chunk of typeof text === 'string' ? [text] : text) writeFileSync(descriptor, chunk);
       fsyncSync(descriptor);

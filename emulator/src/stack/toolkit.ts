@@ -156,7 +156,7 @@ async function usePostgresClaims(
   if (url === undefined || !/^postgres(?:ql)?:\/\/\S/.test(url))
     throw new Error('--postgres-url is not a Postgres URL. Expected: postgresql://user@host:5432/database.');
   const schema = `claims_${randomUUID().slice(0, 8)}`;
-  await runMigrations('claims', url, schema);
+  await runMigrations('claims', url, { schema });
   log?.(`Deduplication claims are in the Postgres schema ${schema}. All other state is in Firestore.`);
   return {
     where: 'the claims are in Postgres',

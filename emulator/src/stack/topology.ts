@@ -1,5 +1,6 @@
 /** A derived topology, with the parts that only the local stack adds. */
 import type { Subscription, Topology } from '../config-loader/index.ts';
+import type { DeclarableStore } from '../model/index.js';
 import { LISTENERS } from './services.ts';
 
 export type LocalSubscription = Subscription & Readonly<{ ordered?: boolean }>;
@@ -14,6 +15,8 @@ export type LocalTopology = Omit<Topology, 'subscriptions'> &
   Readonly<{
     subscriptions: readonly LocalSubscription[];
     deskSubscriptions: readonly DeskSubscription[];
+    /** The stores that the config file declares (default: none). */
+    stores?: readonly DeclarableStore[];
   }>;
 
 /** The base URL of each function, by name. */

@@ -1,6 +1,7 @@
 /** The commands that create, run and deploy a project with a pubsub-guarantees.yaml. */
 import { choice, flag, required, withDefault } from '../desk/core/parameters.ts';
 import { type Command, command } from './command.ts';
+import { checkPostgresUrl } from './database-options.ts';
 import * as p from './parameters.ts';
 
 const CONFIG_PARAMETER = p.customParameter(
@@ -29,7 +30,7 @@ export const DEV_COMMAND: Command = command({
   name: 'dev',
   summary: 'Run the project on local emulators, with your own program after "--".',
   details:
-    'Starts Pub/Sub, Firestore, Cloud Tasks, the declared functions, the republisher and Desk. ' +
+    'Starts Pub/Sub, Firestore, Cloud Tasks, the declared functions and stores, the republisher and Desk. ' +
     'Their environment variables are also written to .pubsub-guarantees/dev.env.',
   example: '-- node subscriber.mts',
   operands: ['command'],
@@ -37,6 +38,16 @@ export const DEV_COMMAND: Command = command({
     command: p.repeatableParameter(p.string('a program to run against the emulators; put "--" before it')),
     config: CONFIG_PARAMETER,
     portBase: p.integer('the first port to listen on, or 0 for free ports (default: 8700)', 0, 65_535),
+    postgresUrl: p.customParameter(
+      'use and migrate this database for stores.postgres (default: a temporary server)',
+      checkPostgresUrl,
+      'URL',
+    ),
+    redisUrl: p.customParameter(
+      'use this server for stores.redis (default: a temporary server)',
+      (url) => url,
+      'URL',
+    ),
   },
   read: p.omitUndefined,
   run: emulatorPackageRunner('runDev'),
