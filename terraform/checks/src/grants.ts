@@ -72,6 +72,7 @@ export const GRANTS: Readonly<Record<string, readonly string[]>> = {
     'cloud_tasks_queue (each of app_delays): roles/cloudtasks.enqueuer to app',
     'project: ${module.republisher[0].target.app_engine_role} to app',
     'service_account (caller): roles/iam.serviceAccountUser to app',
+    'secret_manager_secret: roles/secretmanager.secretAccessor to app',
   ],
   'modules/sweep': ['cloud_run_service: roles/run.invoker to sweep'],
   'modules/outbox-trigger': [

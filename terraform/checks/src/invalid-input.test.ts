@@ -66,9 +66,12 @@ const REFUSED: Readonly<Record<string, readonly [settings: object, says: RegExp]
     { network, redis: { ...store, region: 'us-central1' } },
     /redis\.region must be the function's region/,
   ],
-  'redis-without-network': [{ network: null, redis: store }, /network must be set together with redis/],
+  'redis-without-network': [
+    { network: null, redis: { ...store, ca_secret: 'ca' } },
+    /network must be set together with redis/,
+  ],
   'postgres-without-network': [
-    { network: null, postgres: store },
+    { network: null, postgres: { ...store, ca_secret: 'ca' } },
     /network must be set together with postgres/,
   ],
   'window-without-unit': [{ windows: { delay_spread: '5' } }, /windows must be durations/],

@@ -13,6 +13,7 @@ locals {
       from         = try(function.from, "")
       to           = try(function.to, null)
       steps        = try(function.steps, [])
+      store        = try(function.store, "firestore")
       maxInstances = try(function.maxInstances, null)
       env          = tomap({ for key, value in try(function.env, {}) : key => tostring(value) })
       policies     = { for key, value in function : key => value if contains(local.policy_names, key) }
@@ -32,6 +33,11 @@ locals {
       [for function in local.functions : [function.from, function.to, function.steps]],
       [for subscriber in local.subscribers : subscriber.topic],
     ]))) : name => merge(local.defaults["topics.*."], try(local.file.topics[name], {}))
+  }
+  stores_section = try(local.file.stores, {})
+  stores = {
+    for name, store in local.stores_section : name => { secret = try(store.secret, null), create = try(store.create, false) }
+    if contains(["postgres", "redis"], name)
   }
   creates_app = try(local.file.republisher.createApp, false)
   republisher = merge(local.defaults["republisher."], { image = null }, local.creates_app ? { service = "default" } : {}, try(local.file.republisher, {}))
@@ -84,6 +90,7 @@ locals {
     [for name in keys(local.topics) : "The topic ${name} is not valid. ${local.topic_format.advice}." if !can(regex(local.topic_format.pattern, name))],
     [for name in keys(local.topics) : "The topic name ${name} is reserved. Choose another." if contains(local.derived_topics, name) || startswith(name, "goog")],
     local.republisher.image != null && (local.republisher.createApp || local.republisher.service != local.defaults["republisher."].service) ? ["republisher.image selects Cloud Run, but service and createApp are for App Engine. Remove one or the other."] : [],
+    [for name, store in local.stores : "stores.${name} needs secret or create: true for a deployment." if store.secret == null && !store.create],
     local.presence_problems,
     local.function_problems,
     local.rule_problems,

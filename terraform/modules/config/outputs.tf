@@ -1,5 +1,5 @@
 output "config" {
-  description = "The config with defaults filled in. `topics` lists every topic that the file names. Each function's `seconds` has the durations from its `env`, in seconds. `warnings` has, by name, the warnings about the function in front of a subscriber or function."
+  description = "The config with defaults filled in. `topics` lists every topic that the file names. Each function's `seconds` has the durations from its `env`, in seconds. `stores` has the declared stores, and `network` their network and subnetwork. `version` is the version of PUBSUB_GUARANTEES. `warnings` has, by name, the warnings about the function in front of a subscriber or function."
   value = {
     project        = try(local.file.project, "")
     region         = try(local.file.region, "")
@@ -8,6 +8,9 @@ output "config" {
     topics         = local.topics
     functions      = local.functions
     subscribers    = local.subscribers
+    stores         = local.stores
+    network        = try({ network = local.file.stores.network, subnetwork = try(local.file.stores.subnetwork, local.file.stores.network) }, null)
+    version        = anytrue([for finding in module.rules.findings : finding.level == "version" && can(local.subscribers[finding.name])]) ? 2 : 1
     republisher    = local.republisher
     database       = merge(local.defaults["database."], try(local.file.database, {}))
     alerts         = { enabled = try(local.file.alerts, true) != false, channels = try(local.file.alerts.channels, []) }

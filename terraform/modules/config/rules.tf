@@ -12,12 +12,19 @@ module "rules" {
   }
 }
 
+# A separate call, because a function or subscriber may also be named stores.
+module "stores_rules" {
+  source = "../policy/rules"
+
+  consumers = { stores = merge(local.stores_section, { kind = "stores" }) }
+}
+
 locals {
   consumers = merge(
-    try(local.file.functions, {}),
-    { for name, subscriber in local.subscribers : name => merge(subscriber, { kind = "subscriber" }) },
+    { for name, function in try(local.file.functions, {}) : name => merge(function, { stores = local.stores_section }) },
+    { for name, subscriber in local.subscribers : name => merge(subscriber, { kind = "subscriber", stores = local.stores_section }) },
   )
-  rule_problems = [for finding in module.rules.findings : finding.text if finding.level == "error"]
+  rule_problems = [for finding in concat(module.stores_rules.findings, module.rules.findings) : finding.text if finding.level == "error"]
   warnings = concat(
     [for finding in local.value_findings : finding.text if finding.is_tolerated],
     # The guarantee module shows the warnings about a function's own options.

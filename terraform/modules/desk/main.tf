@@ -14,12 +14,14 @@ locals {
     COLLECTION_PREFIX  = var.firestore.collection_prefix
   }
 
+  stores = merge(var.stores, { for claims in var.claims[*] : claims.store => claims })
+
   # Only for accounts that can write. Secret IDs, keyed by environment variable and by the folder that mounts ca.pem.
   secret_variables = merge(
-    var.claims == null ? {} : { "${upper(var.claims.store)}_URL" = var.claims.url_secret },
+    { for name, store in local.stores : "${upper(name)}_URL" => store.url_secret },
     var.database_url_secret == null ? {} : { DATABASE_URL = var.database_url_secret },
   )
-  certificates = var.claims == null ? {} : var.claims.ca_secret == null ? {} : { "/etc/${var.claims.store}" = var.claims.ca_secret }
+  certificates = { for name, store in local.stores : "/etc/${name}" => store.ca_secret if store.ca_secret != null }
   writer_environment = merge(
     local.environment,
     contains(keys(local.certificates), "/etc/redis") ? { NODE_EXTRA_CA_CERTS = "/etc/redis/ca.pem" } : {},

@@ -101,6 +101,21 @@ variable "claims" {
   }
 }
 
+variable "stores" {
+  description = "Like `claims`, but for both stores, and also for an instance with a public address. The keys are redis and postgres."
+  type = map(object({
+    url_secret = string
+    ca_secret  = optional(string)
+  }))
+  default  = {}
+  nullable = false
+
+  validation {
+    condition     = length(setsubtract(keys(var.stores), ["redis", "postgres"])) == 0 && (var.claims == null || length(var.stores) == 0)
+    error_message = "stores may have only the keys redis and postgres, and cannot be combined with claims."
+  }
+}
+
 variable "database_url_secret" {
   description = "The ID of a secret with the URL of the database for jobs (Postgres or MongoDB) and sagas (Postgres). Build Desk with `pubsub-guarantees package --postgres` or `--mongodb` to include the client."
   type        = string

@@ -350,7 +350,7 @@ variable "environment" {
 }
 
 variable "network" {
-  description = "The network and subnetwork (/26 or larger, in the function's region) for direct VPC egress to Redis or Postgres. With `all_traffic`, all outgoing requests use it, and the subnetwork needs Private Google Access."
+  description = "The network and subnetwork (/26 or larger, in the function's region) for direct VPC egress to a private Redis or Postgres. With `all_traffic`, all outgoing requests use it, and the subnetwork needs Private Google Access."
   type = object({
     network     = string
     subnetwork  = string
@@ -359,13 +359,13 @@ variable "network" {
   default = null
 
   validation {
-    condition     = var.network != null || var.redis == null
-    error_message = "network must be set together with redis, because the function connects to a private address."
+    condition     = var.network != null || (var.redis == null ? true : var.redis.ca_secret == null)
+    error_message = "network must be set together with redis.ca_secret, because Memorystore has only a private address."
   }
 
   validation {
-    condition     = var.network != null || var.postgres == null
-    error_message = "network must be set together with postgres, because the function connects to a private address."
+    condition     = var.network != null || (var.postgres == null ? true : var.postgres.iam == null && var.postgres.ca_secret == null)
+    error_message = "network must be set together with postgres.iam or postgres.ca_secret, because the function connects to a private address of Cloud SQL."
   }
 }
 

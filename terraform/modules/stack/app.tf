@@ -8,7 +8,7 @@ locals {
 
   app_settings = merge(
     {
-      version   = 1
+      version   = local.config.version
       project   = local.project
       firestore = { database = module.store.firestore.database, prefix = module.store.firestore.collection_prefix }
       subscribers = {

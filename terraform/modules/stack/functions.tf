@@ -41,6 +41,9 @@ module "functions" {
   target_topic = each.value.to
   return_topic = local.config.desk
   firestore    = module.store.firestore
+  postgres     = each.value.store == "postgres" ? local.stores["postgres"] : null
+  redis        = each.value.store == "redis" ? local.stores["redis"] : null
+  network      = each.value.store == "firestore" ? null : local.config.network
   wake_queue   = contains(local.ordering_functions, each.key) ? module.wake_queue[0].id : null
   saga         = each.value.kind == "saga" ? { module = "sagas-${each.key}.js", topics = each.value.steps } : null
   delay = contains(keys(local.delaying_functions), each.key) ? {

@@ -32,12 +32,13 @@ locals {
     local.on_cloud_run ? ["cloudtasks.googleapis.com", "run.googleapis.com"] : [],
     length(var.keep_queues) > 0 ? ["cloudtasks.googleapis.com"] : [],
     local.on_app_engine ? ["appengine.googleapis.com"] : [],
+    [for api in local.store_services : "${api}.googleapis.com"],
   ))
 }
 
 # Changing one of these values can strand messages without destroying a resource. `deploy` compares them with the state.
 resource "terraform_data" "topology" {
-  input = {
+  input = merge({
     project     = local.project
     region      = local.region
     database    = local.config.database.name
@@ -47,10 +48,13 @@ resource "terraform_data" "topology" {
       for name, function in local.functions : name => merge(
         { kind = function.kind, from = function.from, to = function.to },
         contains(local.returning_functions, name) ? { returns = true, debounces = can(function.policies.debounce) } : {},
+        function.store == "firestore" ? {} : { store = function.store },
       )
     }
     subscribers = local.subscribers
-  }
+    }, {
+    for stores in [local.config.stores] : "stores" => stores if length(stores) > 0
+  })
 }
 
 module "project" {

@@ -1,7 +1,7 @@
 # Desk, the operator console, and the alerts.
 
 locals {
-  description = {
+  description = merge({
     version       = 1
     project       = local.project
     projectNumber = var.project_number
@@ -11,7 +11,9 @@ locals {
       merge(function.description, { sweep = contains(keys(module.sweeps), name) ? module.sweeps[name].description : null })
     ]
     app = length(local.subscribers) > 0 ? merge(local.app_settings, { account = local.app_email }) : null
-  }
+    }, {
+    for names in [keys(local.config.stores)] : "stores" => { for name in names : name => {} } if length(names) > 0
+  })
 
   # Only the doctor reads a function's URL, which is unknown until the function exists. With an unknown variable, the
   # provider would stop the update of Desk's worker with "Provider produced inconsistent final plan".
@@ -40,6 +42,10 @@ module "desk" {
   bundle                = { bucket = module.project[0].bucket.name, zip = "${local.packages}/functions.zip" }
   description           = jsonencode(local.worker_description)
   firestore             = module.store.firestore
+  stores                = local.stores
+  database_url_secret   = contains(keys(local.config.stores), "postgres") ? local.stores["postgres"].url_secret : null
+  outbox_schema         = contains(keys(local.config.stores), "postgres") ? "outbox" : null
+  network               = length(local.config.stores) == 0 ? null : local.config.network
   dead_letter_topics    = local.dead_letters
   topics = flatten([
     [for function in module.functions : tolist(function.topics)],

@@ -1,9 +1,15 @@
 output "environment" {
   description = "The environment variables that `guarantees()` reads. Set them on the service that runs your code."
-  value = {
-    GOOGLE_CLOUD_PROJECT = local.project
-    PUBSUB_GUARANTEES    = jsonencode(local.app_settings)
-  }
+  value = merge(
+    { GOOGLE_CLOUD_PROJECT = local.project, PUBSUB_GUARANTEES = jsonencode(local.app_settings) },
+    # Memorystore's certificates are signed by a private authority.
+    { for path in keys(local.app_secrets) : "NODE_EXTRA_CA_CERTS" => path if path == "/etc/redis/ca.pem" },
+  )
+}
+
+output "secrets" {
+  description = "The IDs of the secrets to mount on the service that runs your code, keyed by environment variable or file path."
+  value       = local.app_secrets
 }
 
 output "service_account" {

@@ -32,6 +32,13 @@ variable "keep_queues" {
   }
 }
 
+variable "create_peering" {
+  description = "Whether to set up private services access for a Postgres instance with `create: true`. Set false if the network already has it."
+  type        = bool
+  default     = true
+  nullable    = false
+}
+
 variable "labels" {
   description = "Labels for every resource that supports them."
   type        = map(string)
@@ -39,7 +46,7 @@ variable "labels" {
 }
 
 variable "kms_key" {
-  description = "The full name of a Cloud KMS key for topics and a new database. If null, Google manages the key."
+  description = "The full name of a Cloud KMS key for topics, a new database and created stores. If null, Google manages the key."
   type        = string
   default     = null
 }

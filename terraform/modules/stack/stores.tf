@@ -1,0 +1,82 @@
+# Postgres and Redis. Each is an existing instance whose URL is in a secret, or is created here.
+
+locals {
+  creates = { for name in ["postgres", "redis"] : name => try(local.config.stores[name].create, false) }
+  created = { postgres = one(module.created_postgres[*].postgres), redis = one(module.created_redis[*].secrets) }
+
+  # By store, the value for the guarantee module's variable of the same name.
+  stores = { for name, store in local.config.stores : name => merge({ url_secret = store.secret, ca_secret = null }, local.created[name]) }
+
+  network_id = local.config.network == null ? null : "projects/${local.project}/global/networks/${local.config.network.network}"
+
+  store_services = flatten([
+    length(local.config.stores) > 0 ? ["secretmanager"] : [],
+    local.creates.postgres ? ["compute", "servicenetworking", "sqladmin"] : [],
+    local.creates.redis ? ["redis"] : [],
+  ])
+
+  # Transactions and jobs use Postgres without a key in the file, but only a subscriber's `store` uses Redis.
+  app_stores = {
+    for name, store in local.stores : name => store
+    if name == "postgres" || contains([for subscriber in local.subscribers : try(subscriber.store, "")], name)
+  }
+  # Secret IDs, keyed by the variable or file through which your code reads them.
+  app_secrets = merge(
+    { for name, store in local.app_stores : { postgres = "DATABASE_URL", redis = "REDIS_URL" }[name] => store.url_secret },
+    { for name, store in local.app_stores : "/etc/${name}/ca.pem" => store.ca_secret if local.creates[name] },
+  )
+}
+
+# Your code and Desk connect with a plain URL, so they cannot use IAM login. uuid() returns 128 random bits and needs no
+# other provider. The value is not the `input`, because Terraform would copy that to an `output` that plans show.
+resource "terraform_data" "postgres_password" {
+  count = local.creates.postgres ? 1 : 0
+
+  triggers_replace = sensitive(uuid())
+
+  lifecycle {
+    ignore_changes = [triggers_replace]
+  }
+}
+
+module "created_postgres" {
+  source = "../store-postgres"
+  count  = local.creates.postgres ? 1 : 0
+
+  project_id         = local.project
+  region             = local.region
+  labels             = var.labels
+  kms_key            = var.kms_key
+  network            = local.network_id
+  create_peering     = var.create_peering
+  iam_authentication = false
+  password           = sensitive(terraform_data.postgres_password[0].triggers_replace)
+
+  depends_on = [module.project, terraform_data.services]
+}
+
+module "created_redis" {
+  source = "../store-redis"
+  count  = local.creates.redis ? 1 : 0
+
+  project_id     = local.project
+  region         = local.region
+  labels         = var.labels
+  kms_key        = var.kms_key
+  network        = local.network_id
+  secret_regions = [local.region]
+
+  # Both instances peer with the network, which allows one peering operation at a time.
+  depends_on = [module.project, terraform_data.services, module.created_postgres]
+}
+
+resource "google_secret_manager_secret_iam_member" "app" {
+  for_each = local.app_secrets
+
+  project   = local.project
+  secret_id = each.value
+  role      = "roles/secretmanager.secretAccessor"
+  member    = local.app
+
+  depends_on = [module.project, terraform_data.services]
+}
