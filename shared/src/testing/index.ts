@@ -18,6 +18,7 @@ export { type MemoryLedger, memoryLedger, type MemoryLedgerOptions } from '../sc
 export { memoryCounters } from '../sequence/memory.ts';
 export { type MemoryTasks, memoryTasks } from '../tasks/memory.ts';
 export { checkCommutes, type CommutesOptions } from './check-commutes.ts';
+export type { ExploreAppOptions } from './explore/app.ts';
 export {
   type AppliedCall,
   type AppliedCalls,

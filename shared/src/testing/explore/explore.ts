@@ -8,6 +8,7 @@ import { describedOptionError } from '../../core/errors.ts';
 import type { Handler } from '../../core/handler.ts';
 import { callable, checkOptions, isObject, oneOf, required, type Shape } from '../../core/options.ts';
 import { START_MS } from '../virtual-clock.ts';
+import { exploreApp, type ExploreAppOptions, isForApp } from './app.ts';
 import type { Doubles, Effects } from './effect.ts';
 import { runExploration, SEARCH_SHAPE, type SearchOptions, scenarioOf } from './options.ts';
 import { type HandlerParts, inMemoryCaseRunner } from './run-in-memory.ts';
@@ -78,11 +79,34 @@ export type ExploreOptions<Name extends StageName, Given extends Effects> = Sear
  */
 export async function explore<Name extends StageName, Given extends Effects = Record<never, never>>(
   options: ExploreOptions<Name, Given>,
+): Promise<Explored>;
+/**
+ * Runs a handler of `app.subscribe` with the guarantees and the schema of one of the app's subscribers. The handler's
+ * calls to `app.publish` are simulated.
+ *
+ * Also rejects with ConfigError `INVALID_OPTION` if the subscriber has an inbox, a policy, batches or
+ * `onPoison: 'skip'`, or if the handler uses the app's transactions, jobs or sagas.
+ *
+ * @example
+ * await explore({
+ *   app,
+ *   subscriber: 'billing',
+ *   effects: { card: effect<Card>({ idempotentBy: (order) => order.key }) },
+ *   handler: ({ card }) => chargeOrder(card),
+ *   messages: [{ data: { order: 1 }, dedupId: 'order-1' }],
+ * });
+ */
+export async function explore<Given extends Effects = Record<never, never>, Body = unknown>(
+  options: ExploreAppOptions<Given, Body>,
+): Promise<Explored>;
+export async function explore(
+  options: ExploreOptions<StageName, Effects> | ExploreAppOptions<Effects, unknown>,
 ): Promise<Explored> {
+  if (isForApp(options)) return exploreApp(options);
   checkOptions<ExploreOptions<StageName, Effects>>(options, EXPLORE_OPTIONS_SHAPE);
   return runExploration(
     `explore ${options.stage}`,
-    createCaseRunner(STAGES[options.stage](), options),
+    createCaseRunner(STAGES[options.stage]() as Stage<HandlerOf[StageName]>, options),
     options,
   );
 }

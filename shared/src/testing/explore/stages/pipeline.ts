@@ -1,8 +1,9 @@
 /** The `pipeline` stage: delayed delivery, ordering and deduplication around one handler, composed as in `guarded`. */
+import { ATTRIBUTE } from '../../../core/attributes.ts';
 import { memoryDocuments } from '../../../dedup/memory.ts';
 import { retryLater } from '../../../delay/retry-later.ts';
 import { guarded } from '../../../guarded.ts';
-import type { Handler } from '../../../core/handler.ts';
+import type { Handler, Middleware } from '../../../core/handler.ts';
 import { TOPIC } from '../messages.ts';
 import { DEAD_LETTER_TOPIC } from '../observed.ts';
 import { runForMessage, deliverTo, type Stage, observeHandler } from '../stage.ts';
@@ -10,7 +11,12 @@ import { openStreams, createSweepPass } from './in-order.ts';
 import { openDelays } from './later.ts';
 import { withClaimSteps, defaultDedup } from './once.ts';
 
-export const pipelineStage = (): Stage<Handler> => ({
+type Guarantees = Readonly<{ later: boolean; inOrder: boolean; once: boolean }>;
+
+const ALL_GUARANTEES: Guarantees = { later: true, inOrder: true, once: true };
+
+/** A subscriber of an app passes the guarantees that it declares, which may be none. */
+export const pipelineStage = ({ later, inOrder, once }: Guarantees = ALL_GUARANTEES): Stage<Handler> => ({
   open(runContext) {
     const claims = memoryDocuments({ clock: runContext.world.clock });
     const delays = openDelays(runContext);
@@ -22,27 +28,33 @@ export const pipelineStage = (): Stage<Handler> => ({
         const streamDelivery = streams.start(simulatedProcess);
         const documents = withClaimSteps(claims, simulatedProcess, 'once', runContext);
         const dedupMiddleware = defaultDedup(documents, { clock, guardClock: clock, newId });
-        const observedHandler = observeHandler(runContext, handler, {
-          endsBy: 'ack',
-          isLeased: true,
-          isTimed: true,
-        });
-        const guardedHandler = guarded(streams.inTurn(observedHandler), {
+        const observe = (isLeased: boolean): Handler =>
+          observeHandler(runContext, handler, { endsBy: 'ack', isLeased, isTimed: later });
+        const [leasedHandler, unleasedHandler] = [observe(true), observe(false)];
+        // A stream's lease covers only its numbered messages.
+        const observedHandler: Handler = (message, context) =>
+          once || (inOrder && message.attributes[ATTRIBUTE.sequence] !== undefined)
+            ? leasedHandler(message, context)
+            : unleasedHandler(message, context);
+        const dedupForMessage: Middleware = (next) => {
+          const dedupHandler = dedupMiddleware(next);
+          return (message, context) =>
+            runForMessage(runContext, message, () => dedupHandler(message, context));
+        };
+        const guardedHandler = guarded(inOrder ? streams.inTurn(observedHandler) : observedHandler, {
           publisher,
           deadLetterTopic: DEAD_LETTER_TOPIC,
-          retryLater: retryLater(queue, { clock, topic: TOPIC }),
-          later: middleware,
-          inOrder: streamDelivery.middleware,
-          once: (next) => {
-            const dedupHandler = dedupMiddleware(next);
-            return (message, context) =>
-              runForMessage(runContext, message, () => dedupHandler(message, context));
-          },
+          ...(later && { retryLater: retryLater(queue, { clock, topic: TOPIC }), later: middleware }),
+          ...(inOrder && { inOrder: streamDelivery.middleware }),
+          ...(once && { once: dedupForMessage }),
         });
         return {
           deliver: deliverTo(guardedHandler, simulatedProcess),
           task,
-          passes: [...passes, createSweepPass(streamDelivery, guardedHandler.inner, simulatedProcess)],
+          passes: [
+            ...(later ? passes : []),
+            ...(inOrder ? [createSweepPass(streamDelivery, guardedHandler.inner, simulatedProcess)] : []),
+          ],
         };
       },
       hasWork: () => delays.hasWork() || streams.hasWork(),
