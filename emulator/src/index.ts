@@ -26,6 +26,7 @@ export {
   startPostgres,
   unprivileged,
 } from './postgres/postgres-server.ts';
+export { type Project, type ProjectOptions, startProject } from './project/start-project.ts';
 export type { PubsubLook, SubscriptionLook, TopicLook } from './pubsub/inspector.ts';
 export type { Waiting } from './pubsub/waiting-message.ts';
 export type { Ended } from './pubsub/recent-deliveries.ts';

@@ -9,7 +9,6 @@ import { seedFrom, startStack } from 'pubsub-guarantees-emulator';
 
 const runs = process.env['TEST_KILLS'] === undefined ? 3 : 2_000;
 
-// #region inbox
 const stack = await startStack({ seed: seedFrom({ topics: { receipts: {}, orders: {} } }) });
 after(() => stack.close());
 
@@ -24,7 +23,6 @@ test('inbox: books a payment once, wherever the process is killed', async () => 
     runs,
   });
 });
-// #endregion
 
 test('outbox: stores an order together with its event, wherever the process is killed', async () => {
   await exploreOnStack(stack, {

@@ -1,0 +1,88 @@
+/**
+ * Divides a project's unfinished work into two kinds. Work that can proceed now keeps the project busy. Work that waits
+ * for the stack's clock has a due time instead: a delayed message, a retry in backoff or a stream's retry.
+ */
+import { setTimeout as wait } from 'node:timers/promises';
+import type { DevStack } from '../commands/dev-stack.ts';
+import type { Waiting } from '../pubsub/waiting-message.ts';
+import { subscriptionName } from '../stack/topology.ts';
+import type { Apps } from './apps.ts';
+
+export type Activity = Readonly<{
+  /** Resolves when nothing is busy. Rejects with a list of the busy parts after `timeoutMs` of real time. */
+  idle(timeoutMs: number): Promise<void>;
+  /** The earliest time at which waiting work is due, or Infinity. */
+  nextDueMs(): number;
+}>;
+
+const POLL_INTERVAL_MS = 10;
+/** Tasks are listed in order of due time, so the first few show whether any is due. */
+const MAX_TASKS = 100;
+
+/** `signal` ends a running `idle` with its reason. */
+export function projectActivity(stack: DevStack, apps: Apps, signal: AbortSignal): Activity {
+  const { topology, looks, clock } = stack;
+  const subscriptions = topology.subscriptions
+    // The others hold dead letters.
+    .filter(({ deadLetter }) => deadLetter !== undefined)
+    .map(({ name, pushTo }) => ({ name, pushTo, fullName: subscriptionName(topology.project, name) }));
+
+  /** A subscriber that the test has not started never takes its messages, so only those in flight count. */
+  function backlogs(): readonly Readonly<{ name: string; messages: readonly Waiting[] }>[] {
+    const pulled = new Set(apps.open().flatMap((app) => app.subscriptions()));
+    return subscriptions.map(({ name, pushTo, fullName }) => {
+      const isRead = pushTo !== undefined || pulled.has(fullName);
+      const messages = looks.pubsub?.waiting(fullName, Infinity) ?? [];
+      return { name, messages: messages.filter(({ state }) => isRead || state === 'in flight') };
+    });
+  }
+
+  const tasks = () => looks.tasks?.tasks(MAX_TASKS) ?? [];
+  const streamRetryTimes = (): readonly number[] => apps.open().flatMap((app) => app.nextDueMs() ?? []);
+
+  async function busyParts(): Promise<readonly string[]> {
+    const busyFlags = await Promise.all(apps.open().map((app) => app.isBusy()));
+    const nowMs = clock.now();
+    const isActive = ({ state, untilMs = nowMs }: Waiting): boolean =>
+      state === 'backing off' ? untilMs <= nowMs : state !== 'behind its key';
+    const counts: readonly (readonly [number, string])[] = [
+      ...backlogs().map(
+        ({ name, messages }) => [messages.filter(isActive).length, `messages of "${name}"`] as const,
+      ),
+      [tasks().filter(({ isInFlight, dueMs }) => isInFlight || dueMs <= nowMs).length, 'due tasks'],
+      [streamRetryTimes().filter((dueMs) => dueMs <= nowMs).length, 'apps with a due stream retry'],
+      [busyFlags.filter(Boolean).length, 'apps with a running handler, job, transaction or publish'],
+    ];
+    return counts.filter(([count]) => count > 0).map(([count, part]) => `${part} (${count})`);
+  }
+
+  const deliveryTotals = (): string =>
+    JSON.stringify(subscriptions.map(({ fullName }) => looks.pubsub?.totals(fullName)));
+
+  return {
+    async idle(timeoutMs) {
+      const deadlineMs = performance.now() + timeoutMs;
+      // The parts are read at different moments, and work can move between them. It takes two quiet checks in a row,
+      // with no finished delivery in between, to show that there is none.
+      let totalsWhenQuiet: string | undefined;
+      for (;;) {
+        signal.throwIfAborted();
+        const totalsBefore = deliveryTotals();
+        const parts = await busyParts();
+        if (parts.length === 0 && totalsWhenQuiet === deliveryTotals()) return;
+        totalsWhenQuiet = parts.length === 0 ? totalsBefore : undefined;
+        if (parts.length > 0 && performance.now() > deadlineMs)
+          throw new Error(`The project is still busy after ${timeoutMs} ms: ${parts.join(', ')}.`);
+        await wait(POLL_INTERVAL_MS);
+      }
+    },
+    nextDueMs: () =>
+      [
+        ...backlogs().flatMap(({ messages }) =>
+          messages.flatMap(({ state, untilMs }) => (state === 'backing off' ? (untilMs ?? []) : [])),
+        ),
+        ...tasks().map(({ dueMs }) => dueMs),
+        ...streamRetryTimes(),
+      ].reduce((earliest, dueMs) => Math.min(earliest, dueMs), Infinity),
+  };
+}

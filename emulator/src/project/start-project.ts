@@ -1,0 +1,147 @@
+/** Runs the project of a config file for a test, whose own process runs the user's modules unchanged. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { disableCredentials } from '../commands/dev-files.ts';
+import type { DevStack } from '../commands/dev-stack.ts';
+import { parseDuration } from '../stack/clock-api.ts';
+import { type Closers, closers as createClosers } from '../stack/closers.ts';
+import { readLogLine, terminalLine } from '../stack/log-line.ts';
+import { projectActivity } from './activity.ts';
+import { type Apps, collectApps } from './apps.ts';
+import { type DeadLetter, listDeadLetters, publishUnchecked } from './topics.ts';
+
+export type ProjectOptions = Readonly<{
+  /** The config file (default: pubsub-guarantees.yaml in the current folder). */
+  config?: string;
+  /** How long `idle` and each step of `advance` may wait, in real time (default `60s`). */
+  idleTimeout?: string;
+}>;
+
+/** A running project. It knows the `guarantees()` objects that this process creates after `startProject`. */
+export type Project = Readonly<{
+  /** Publishes `body` as JSON, or unchanged if it is a Uint8Array. It validates neither the body nor the attributes. */
+  publish(topic: string, body: unknown, attributes?: Readonly<Record<string, string>>): Promise<void>;
+  /**
+   * Resolves when no message, task, job, transaction or publish is running or ready to run. It does not wait for work
+   * that is due later, such as a retry in backoff, or for a subscriber that has not started. After `idleTimeout`, it
+   * rejects with a list of the busy parts.
+   */
+  idle(): Promise<void>;
+  /**
+   * Moves the clock by a duration such as `24h`. It stops at each due time on the way, runs the sweeps and waits until
+   * idle, so the retries and delays that handlers cause also run. Jobs, Postgres and Redis stay on real time.
+   */
+  advance(by: string): Promise<void>;
+  /** Lists the dead letters of a subscriber or function, oldest first. Throws for an unknown name. */
+  deadLetters(consumer: string): readonly DeadLetter[];
+  /** Closes the apps, stops the stack and its stores, and restores `process.env`. You can call it more than once. */
+  close(): Promise<void>;
+}>;
+
+/** Due times that are closer together share a step, so that a burst of messages does not need one step for each. */
+const MIN_STEP_MS = 1_000;
+
+/**
+ * Starts the stack of `pubsub-guarantees dev` on free ports and sets its variables in `process.env`. Call it before you
+ * import a module that calls `guarantees()`. Rejects if the config file is invalid, if a store cannot start, or if this
+ * process already runs a project.
+ *
+ * @example
+ * const project = await startProject();
+ * const { app } = await import('./app.ts');
+ * await app.publish('reminders', { orderId: 17 }, { delay: '24h' });
+ * await project.advance('24h');
+ * await project.close();
+ */
+export async function startProject(options: ProjectOptions = {}): Promise<Project> {
+  const { config, idleTimeoutMs } = readOptions(options);
+  const apps = collectApps();
+  const closers = createClosers();
+  closers.add(async () => apps.stopCollecting());
+  try {
+    const stack = await startStackWithEnvironment(config, closers);
+    return projectOf(stack, apps, closers, idleTimeoutMs);
+  } catch (error) {
+    await closers.close();
+    throw error;
+  }
+}
+
+function readOptions(options: unknown): Readonly<{ config: string | undefined; idleTimeoutMs: number }> {
+  if (typeof options !== 'object' || options === null)
+    throw new TypeError('startProject takes an object, for example { config: "pubsub-guarantees.yaml" }.');
+  const { config, idleTimeout = '60s', ...unknownOptions } = options as Readonly<Record<string, unknown>>;
+  const [unknownName] = Object.keys(unknownOptions);
+  if (unknownName !== undefined)
+    throw new TypeError(`${unknownName} is not an option of startProject. Expected: config, idleTimeout.`);
+  if (config !== undefined && typeof config !== 'string')
+    throw new TypeError('config is not a string. Expected: the path of the config file.');
+  return { config, idleTimeoutMs: parseDuration(idleTimeout, 'idleTimeout') };
+}
+
+async function startStackWithEnvironment(path: string | undefined, closers: Closers): Promise<DevStack> {
+  // Loaded on demand, so that a program that only starts an emulator does not load the config model.
+  const { checkConfig, loadConfig } = await import('../config-loader/index.ts');
+  const { startDevStack } = await import('../commands/dev-stack.ts');
+  const config = loadConfig(path);
+  await checkConfig(config);
+  const folder = mkdtempSync(join(tmpdir(), 'pubsub-guarantees-project-'));
+  closers.add(async () => rmSync(folder, { recursive: true, force: true }));
+  const savedVariables = new Map<string, string | undefined>();
+  // Restored after the stack has stopped, because Desk runs in this process and reads them.
+  closers.add(async () => {
+    for (const [name, value] of savedVariables) {
+      if (value === undefined) Reflect.deleteProperty(process.env, name);
+      else process.env[name] = value;
+    }
+  });
+  const stack = await closers.started(startDevStack(config, { portBase: 0, log: printProblem }));
+  const environment = { ...stack.environment, ...disableCredentials(join(folder, 'no-credentials.json')) };
+  for (const name of [...Object.keys(environment), ...stack.unsetVariables]) {
+    savedVariables.set(name, process.env[name]);
+    Reflect.deleteProperty(process.env, name);
+  }
+  Object.assign(process.env, environment);
+  return stack;
+}
+
+function printProblem(line: string): void {
+  if (readLogLine(line).severity === 'info') return;
+  process.stderr.write(`${terminalLine(line, Date.now())}\n`);
+}
+
+function projectOf(stack: DevStack, apps: Apps, closers: Closers, idleTimeoutMs: number): Project {
+  const closeController = new AbortController();
+  closers.add(async () => {
+    closeController.abort(new Error('The project is closed.'));
+    await Promise.all(apps.open().map((app) => app.close()));
+  });
+  const activity = projectActivity(stack, apps, closeController.signal);
+  const idle = (): Promise<void> => activity.idle(idleTimeoutMs);
+  const { clock } = stack;
+  return {
+    idle,
+    async publish(topic, body, attributes) {
+      closeController.signal.throwIfAborted();
+      await publishUnchecked(stack, topic, body, attributes);
+    },
+    async advance(by) {
+      const durationMs = parseDuration(by, 'The duration');
+      await idle();
+      const endMs = clock.now() + durationMs;
+      do {
+        const nowMs = clock.now();
+        const stepMs = Math.min(Math.max(activity.nextDueMs() - nowMs, MIN_STEP_MS), endMs - nowMs);
+        await clock.advance(Math.max(stepMs, 0));
+        await Promise.all(apps.open().map((app) => app.clock.sync().then(() => app.sweep())));
+        await idle();
+      } while (clock.now() < endMs);
+    },
+    deadLetters(consumer) {
+      closeController.signal.throwIfAborted();
+      return listDeadLetters(stack, consumer);
+    },
+    close: closers.close,
+  };
+}
