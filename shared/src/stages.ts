@@ -105,7 +105,8 @@ export function assembleStages(parts: ConsumerParts): Readonly<{ outer: Handler;
   const checkExpiry = expiryCheck(parts);
   const handler = (checkExpiry && traitsOf(parts.handler).withStartCheck?.(checkExpiry)) ?? parts.handler;
   const innerHandler = compose(handler, buildMiddleware(STAGE_LIST.slice(FIRST_INNER_STAGE_INDEX)));
-  const isUnordered = !parts.inOrder && (parts.debounce ?? parts.latest ?? traitsOf(handler).ignoresOrder);
+  const isUnordered =
+    !parts.inOrder && (parts.debounce ?? parts.latest ?? traitsOf(parts.handler).ignoresOrder);
   if (isUnordered) withTraits(innerHandler, { withoutSequence: sequenceRemover(parts) });
   return {
     outer: compose(innerHandler, buildMiddleware(STAGE_LIST.slice(0, FIRST_INNER_STAGE_INDEX))),

@@ -11,6 +11,9 @@ import type { AppClock } from './time.ts';
 
 const SWEEP_INTERVAL_MS = 60_000;
 
+/** The consumer name of sweeps that cover the whole database, so that a process runs each of them once. */
+export const SHARED_SWEEP_CONSUMER = 'app';
+
 export type Task = Readonly<{
   /** Unique among the tasks of one consumer. */
   name: string;
@@ -20,15 +23,20 @@ export type Task = Readonly<{
   run(context: SweepContext): Promise<unknown>;
 }>;
 
+const keyOf = ({ consumer, name }: Task): string => JSON.stringify([consumer, name]);
+
 export class Background {
   readonly #clock: AppClock;
   readonly #log: Log;
-  readonly #repeatingTaskKeys = new Set<string>();
+  readonly #repeatingTasks = new Map<string, Task>();
+  /** The calls of `runAt` that have not started. */
+  readonly #waitingRuns = new Set<Readonly<{ atMs: number }>>();
   readonly #runningTasks = new Map<Promise<void>, Task>();
   /** How many times in a row each repeating task has failed. */
   readonly #failureCounts = new WeakMap<Task, number>();
   readonly #scheduleController = new AbortController();
   readonly #runController = new AbortController();
+  #activeRunCount = 0;
 
   constructor(clock: AppClock, log: Log) {
     this.#clock = clock;
@@ -38,9 +46,8 @@ export class Background {
 
   /** Runs the task now and then every minute. A task that is already repeating is ignored. */
   repeat(task: Task): void {
-    const key = JSON.stringify([task.consumer, task.name]);
-    if (this.#repeatingTaskKeys.has(key)) return;
-    this.#repeatingTaskKeys.add(key);
+    if (this.#repeatingTasks.has(keyOf(task))) return;
+    this.#repeatingTasks.set(keyOf(task), task);
     const { signal } = this.#scheduleController;
     const repeatUntilPaused = async (): Promise<void> => {
       while (!signal.aborted) {
@@ -51,11 +58,38 @@ export class Background {
     this.#track(task, repeatUntilPaused());
   }
 
+  /** For a task that has its own loop. The loop continues after `pause`, until `stop` aborts its signal. */
+  loop(task: Task, runLoop: (signal: AbortSignal) => Promise<void>): void {
+    this.#repeatingTasks.set(keyOf(task), task);
+    this.#track(task, runLoop(this.#runController.signal));
+  }
+
+  /** Runs each repeating task now, besides its schedule. */
+  async sweep(): Promise<void> {
+    if (this.#scheduleController.signal.aborted) return;
+    await Promise.all([...this.#repeatingTasks.values()].map((task) => this.#runTask(task)));
+  }
+
+  /** Whether a task is running, as opposed to waiting for its time. */
+  isBusy(): boolean {
+    return this.#activeRunCount > 0;
+  }
+
+  /** The earliest time for which a call of `runAt` is waiting. */
+  nextDueMs(): number | undefined {
+    let earliestMs: number | undefined;
+    for (const { atMs } of this.#waitingRuns) earliestMs = Math.min(atMs, earliestMs ?? atMs);
+    return earliestMs;
+  }
+
   /** Runs the task once. It is lost if the process ends first, so a sweep must cover the same work. */
   runAt(atMs: number, task: Task): void {
     const { signal } = this.#scheduleController;
     const waitAndRun = async (): Promise<void> => {
+      const waitingRun = { atMs };
+      this.#waitingRuns.add(waitingRun);
       await this.#clock.sleepUntil(atMs, signal);
+      this.#waitingRuns.delete(waitingRun);
       if (!signal.aborted) await untraced(() => this.#runTask(task));
     };
     this.#track(task, waitAndRun());
@@ -94,6 +128,7 @@ export class Background {
     const removeListener = onAbort(this.#runController.signal, () => abortController.abort());
     const { signal } = abortController;
     let startedMs = clock.now();
+    this.#activeRunCount += 1;
     try {
       await clock.sync();
       startedMs = clock.now();
@@ -109,6 +144,7 @@ export class Background {
         else reportStall(log, 'sweep', text, { ...fields, failures });
       }
     }
+    this.#activeRunCount -= 1;
     cancelTimeout();
     removeListener();
     return startedMs;

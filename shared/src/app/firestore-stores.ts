@@ -1,6 +1,7 @@
 /** The Firestore client of `guarantees()` and its stores, under the collection names that the functions use. */
 import { Firestore, type Transaction } from '@google-cloud/firestore';
 import type { Clock } from '../core/clock.ts';
+import type { Duration } from '../core/duration.ts';
 import { describedOptionError } from '../core/errors.ts';
 import { firestoreClaims, firestoreInbox } from '../dedup/firestore/index.ts';
 import { tryProjectOf } from '../firestore/project.ts';
@@ -37,7 +38,8 @@ export function firestoreStores(settings: Settings, providedClient: Firestore | 
     outbox: createOutbox,
     claims: () => firestoreClaims(getClient(), options('claims')),
     latest: () => firestoreLatest(getClient(), options('claims')),
-    inbox: () => firestoreInbox(getClient(), { ...options('claims'), outbox: createOutbox() }),
+    inbox: (attemptTimeout: Duration = '60s') =>
+      firestoreInbox(getClient(), { ...options('claims'), outbox: createOutbox(), attemptTimeout }),
     streams: () => firestoreStreams(getClient(), options('order')),
     ledger: () => firestoreLedger(getClient(), options('schedules')),
     payloads: () => firestorePayloads(getClient(), options('payload')),

@@ -58,7 +58,7 @@ test('without PUBSUB_GUARANTEES, the error suggests the dev command even if a pr
 
 test('readSettings rejects a malformed or newer PUBSUB_GUARANTEES but ignores unknown keys', () => {
   assert.throws(() => readSettings({ PUBSUB_GUARANTEES: '{version:1}' }, {}), /not JSON.*single quotes/);
-  assert.throws(() => read({ ...VARIABLE, version: 2 }), /version is 2.*Upgrade pubsub-guarantees/);
+  assert.throws(() => read({ ...VARIABLE, version: 3 }), /version is 3.*Upgrade pubsub-guarantees/);
   assert.throws(() => read([]), { code: 'INVALID_OPTION' });
   const billing = { ...VARIABLE.subscribers.billing, once: 'false' };
   assert.throws(

@@ -1,32 +1,46 @@
-/** One object for a program's subscribers, publishers and sagas. */
+/** One object for a program's subscribers, publishers, transactions, jobs and sagas. */
+import { standardSchema } from '../body-schema.ts';
 import type { Duration } from '../core/duration.ts';
-import { optionError } from '../core/errors.ts';
-import { checkOptions, duration, log as checkLog, port } from '../core/options.ts';
+import { describedOptionError, optionError, TransientError } from '../core/errors.ts';
+import {
+  callable,
+  checkOptions,
+  duration,
+  isObject,
+  log as checkLog,
+  port,
+  recordOf,
+  text,
+} from '../core/options.ts';
 import type { Log } from '../core/log.ts';
 import { propertyOf } from '../core/format-value.ts';
+import type { OpenOrmTransaction } from '../dedup/postgres-inbox/orm-attempt.ts';
+import { assertDevStores } from '../environment/dev-stores.ts';
 import { checkedFirestore } from '../firestore/client-sdk.ts';
+import type { PostgresPool } from '../postgres/client-types.ts';
+import type { PostgresTransaction } from '../postgres/transaction.ts';
 import type { Saga, SagaDefinition } from '../sagas/definition.ts';
-import type { Firestore } from './firestore-stores.ts';
-import { composeMessage, explainMissingTopic, type PublishOptions } from './publish.ts';
+import { toFullTopicName } from '../sagas/topic-names.ts';
+import type { App, Schemas } from './app.ts';
+import type { Firestore, Transaction } from './firestore-stores.ts';
+import type { AppJobHandler, JobOptions } from './jobs.ts';
+import { publish } from './publish.ts';
 import { projectOfClient, type PubSub } from './pubsub-transport.ts';
 import { Runtime } from './runtime.ts';
-import { type AppSaga, sagaClient } from './saga-client.ts';
+import { sagaClient } from './saga-client.ts';
 import { findOrchestrator, SagaConsumers } from './saga-consumers.ts';
-import type { AppStep } from './saga-steps.ts';
 import {
   type DelaySettings,
   findSubscriber,
   OVERRIDES_SHAPE,
   readSettings,
+  type Subscriber,
   type SubscriberOverride,
 } from './settings.ts';
-import {
-  type AppBatchHandler,
-  type AppHandler,
-  type BatchSubscribeOptions,
-  type SubscribeOptions,
-  subscriberConsumer,
-} from './subscribe.ts';
+import { assertNotSimulated } from './simulation.ts';
+import type { RedisClient } from './store-clients.ts';
+import { type AppHandler, type BatchSubscribeOptions, subscriberConsumer } from './subscribe.ts';
+import { attachTestHooks } from './test-hooks.ts';
 
 /** The options of `guarantees`. They take precedence over the variable PUBSUB_GUARANTEES. */
 export type GuaranteesOptions = Readonly<{
@@ -34,10 +48,12 @@ export type GuaranteesOptions = Readonly<{
   pubsub?: PubSub;
   /** Your Firestore client, which `close` leaves open. `later` requires the republisher's database (default: a new client). */
   firestore?: Firestore;
+  /** Your `ioredis` client for subscribers with `store: redis`, which `close` leaves open (default: none). */
+  redis?: RedisClient;
   /** Default: JSON lines on standard error, or readable lines under `dev`. */
   log?: Log;
   /**
-   * How long a shutdown waits for running handlers before it aborts their signals (default `30s`, at least `0s`).
+   * How long a shutdown waits for running handlers and jobs before it aborts their signals (default `30s`, at least `0s`).
    * Everything ends within seven more seconds, so use `3s` on Cloud Run, which allows ten.
    */
   closeTimeout?: Duration;
@@ -54,42 +70,55 @@ export type GuaranteesOptions = Readonly<{
   delay?: DelaySettings;
 }>;
 
-/** A program's subscribers, publishers and sagas. */
-export type Guarantees = Readonly<{
-  /** Starts the subscriber and its sweeps. Throws ConfigError for an unknown name or an invalid option. */
-  subscribe<Body = undefined>(
-    name: string,
-    handler: AppHandler<Body>,
-    // Without `batch` here, TypeScript would type a batch handler's parameter as a single message.
-    options?: SubscribeOptions<Body> & Readonly<{ batch?: never }>,
-  ): void;
-  /** With `batch`, the handler receives a list of messages. It cannot be combined with `inOrder` or `latest`. */
-  subscribe<Body = undefined>(
-    name: string,
-    handler: AppBatchHandler<Body>,
-    options: BatchSubscribeOptions<Body>,
-  ): void;
-  /**
-   * Publishes `body` as JSON, or unchanged if it is a Uint8Array, and returns the message ID. `undefined` sends no
-   * data. Rejects with PermanentError for an invalid message and with TransientError if Pub/Sub is unavailable.
-   */
-  publish<Body>(topic: string, body: NoInfer<Body>, options?: PublishOptions<Body>): Promise<string>;
-  /**
-   * Runs the saga's orchestrator and the participants of `steps`. Without `steps` it runs nothing, and only starts
-   * instances and reads results. While instances of older versions remain, pass `[current, ...older]`.
-   */
-  saga<Data>(
-    definition: Saga<Data> | readonly [Saga<Data>, ...SagaDefinition[]],
-    steps?: Readonly<Record<string, AppStep>>,
-  ): AppSaga<Data>;
-  /**
-   * Waits for publishes and, for up to `closeTimeout`, for running handlers. Then it closes the clients that it
-   * created. It resolves within seven more seconds, even during an outage, and never rejects.
-   * Do not await it inside a handler, which would wait for itself.
-   */
-  close(): Promise<void>;
-}>;
+/** The options that `guarantees` has for every database. `All` is the type of `schemas`. */
+type CommonOptions<All extends Schemas> = GuaranteesOptions &
+  Readonly<{
+    /**
+     * One Standard Schema for each topic and job, by name. It types and validates every publish, delivery and job, and
+     * the compiler rejects any other name (default: none).
+     */
+    schemas?: All;
+  }>;
 
+type PostgresOptions<All extends Schemas> = CommonOptions<All> &
+  Readonly<{
+    /**
+     * Your `pg` pool, which `close` leaves open. It makes Postgres the database of transactions, inbox handlers and saga
+     * steps, enables jobs and starts the relay.
+     */
+    postgres: PostgresPool;
+  }>;
+
+type AllOptions = CommonOptions<Schemas> &
+  Readonly<{ postgres?: PostgresPool | undefined; transaction?: OpenOrmTransaction<unknown> | undefined }>;
+
+/**
+ * An app whose transactions are those of your ORM. `transaction` must open one on the database of `postgres`, at the
+ * isolation level READ COMMITTED.
+ *
+ * @example
+ * const app = guarantees({
+ *   postgres: pool,
+ *   transaction: (run) => prisma.$transaction((tx) => run(fromPrisma(tx))),
+ * });
+ */
+export function guarantees<Tx, All extends Schemas = Schemas>(
+  options: PostgresOptions<All> & Readonly<{ transaction: OpenOrmTransaction<Tx> }>,
+): App<Tx, All>;
+/**
+ * An app whose transactions are those of `pg`.
+ *
+ * @example
+ * const app = guarantees({ postgres: pool });
+ * await app.transaction(async (transaction) => {
+ *   await transaction.query('insert into orders (id) values ($1)', [17]);
+ *   await app.publish('orders', { id: 17 }, { transaction });
+ * });
+ */
+export function guarantees<All extends Schemas = Schemas>(
+  // Without `never` here and below, TypeScript would leave `run` untyped in the first overload.
+  options: PostgresOptions<All> & Readonly<{ transaction?: never }>,
+): App<PostgresTransaction, All>;
 /**
  * Reads the variable PUBSUB_GUARANTEES, which `pubsub-guarantees dev` and a deployment supply. Throws ConfigError if
  * it is invalid, or if it is missing and the options do not replace it. SIGTERM and SIGINT drain the subscribers.
@@ -99,14 +128,28 @@ export type Guarantees = Readonly<{
  * app.subscribe('billing', (message) => console.log(message.json()));
  * await app.publish('orders', { id: 17 }, { dedupId: 'order-17', delay: '5m' });
  */
-export function guarantees(options: GuaranteesOptions = {}): Guarantees {
-  checkOptions<GuaranteesOptions>(options, {
+export function guarantees<All extends Schemas = Schemas>(
+  options?: CommonOptions<All> & Readonly<{ postgres?: never }>,
+): App<Transaction, All>;
+export function guarantees(options: AllOptions = {}): unknown {
+  checkOptions<AllOptions>(options, {
     pubsub: port(['getClientConfig', 'subscription'], 'a Pub/Sub client, for example new PubSub()'),
     firestore: (_path, client) => void checkedFirestore(client as Firestore),
+    postgres: port(['query', 'connect'], 'a pool of pg, for example new Pool({ connectionString })'),
+    transaction: callable,
+    redis: port(['evalsha', 'eval', 'once'], 'an ioredis client, for example new Redis(url)'),
+    schemas: recordOf(standardSchema),
     log: checkLog,
     closeTimeout: duration,
     ...OVERRIDES_SHAPE,
   });
+  if (options.transaction !== undefined && options.postgres === undefined)
+    throw describedOptionError(
+      'postgres',
+      'not set',
+      "a pool of pg on the database of your ORM's transaction",
+    );
+  if (options.postgres ?? options.redis) assertDevStores(process.env);
   const settings = readSettings(process.env, options, projectOfClient(options.pubsub));
   const runtime = new Runtime(settings, process.env, options);
   for (const name of settings.replaced) {
@@ -114,21 +157,42 @@ export function guarantees(options: GuaranteesOptions = {}): Guarantees {
       `The option subscribers.${name} replaces the config file's whole entry, including its guarantees and policies. To merge the two, remove deadLetterTopic from the option.`,
     );
   }
+  return createApp(runtime, options.schemas);
+}
+
+function createApp(runtime: Runtime, schemas: Schemas = {}): App<unknown> {
+  const { settings, transactions, jobs } = runtime;
   const sagas = new SagaConsumers(runtime);
-  return {
-    subscribe<Body>(
-      name: string,
-      handler: AppHandler<Body> | AppBatchHandler<Body>,
-      subscribeOptions: Partial<BatchSubscribeOptions<Body>> = {},
-    ) {
-      runtime.start([subscriberConsumer(runtime, findSubscriber(settings, name), handler, subscribeOptions)]);
+  const jobSchemas = new Map(Object.entries(schemas));
+  const app: App<unknown> = {
+    subscribe(name: string, handler: unknown, options: object = {}) {
+      const subscriber = findSubscriber(settings, name);
+      const subscribeOptions = withTopicSchema(runtime, subscriber, options);
+      runtime.start([
+        subscriberConsumer(runtime, subscriber, handler as AppHandler<unknown>, subscribeOptions),
+      ]);
+      testHooks.recordOptions(name, subscribeOptions);
     },
-    publish: (topic, body, publishOptions = {}) =>
-      runtime.track(
-        composeMessage(topic, body, publishOptions, runtime.clock)
-          .then(runtime.transport.publish)
-          .catch(explainMissingTopic),
-      ),
+    publish: (topic, body, options = {}) => publish(runtime, topic, body, options),
+    async transaction(run) {
+      assertNotSimulated('app.transaction');
+      callable('work', run);
+      if (runtime.closed.aborted)
+        throw new TransientError('PUBLISHER_CLOSED', 'Cannot start a transaction after close().');
+      return runtime.track(transactions.run({ run }));
+    },
+    job(name: string, handler: unknown, options: JobOptions = {}) {
+      runtime.assertCanStart(name);
+      jobs.declare(name, handler as AppJobHandler, jobSchemas.get(name), options);
+    },
+    enqueue(name, body, options = {}) {
+      const composeJob = async () => {
+        assertNotSimulated('app.enqueue');
+        return jobs.compose(name, body, jobSchemas.get(name), options);
+      };
+      if (transactions.isRequested(options)) return transactions.addJob(options, composeJob);
+      return runtime.track(composeJob().then((job) => jobs.submit(job)));
+    },
     saga(definition, steps) {
       const versions = toVersions(definition);
       const [currentVersion] = versions;
@@ -136,8 +200,29 @@ export function guarantees(options: GuaranteesOptions = {}): Guarantees {
       if (steps !== undefined) sagas.start(orchestrator, versions, steps);
       return sagaClient(runtime, orchestrator, currentVersion);
     },
+    ready: () => runtime.ready(),
     close: () => runtime.close(),
   };
+  const testHooks = attachTestHooks(app, runtime);
+  return app;
+}
+
+type SubscribeOptions = Partial<BatchSubscribeOptions<unknown>>;
+
+/** Replaces the option `topic` with the topic's schema. Throws ConfigError if the subscriber reads another topic. */
+function withTopicSchema(runtime: Runtime, subscriber: Subscriber, options: object): SubscribeOptions {
+  isObject('options', options);
+  const { topic, ...otherOptions } = options as SubscribeOptions & Readonly<{ topic?: string }>;
+  if (topic !== undefined) {
+    text('topic', topic);
+    if (
+      subscriber.topic !== undefined &&
+      toFullTopicName(topic, runtime.settings.project) !== subscriber.topic
+    )
+      throw optionError('topic', topic, `the topic that "${subscriber.name}" reads (${subscriber.topic})`);
+  }
+  const schema = otherOptions.schema ?? runtime.schemaOf(topic ?? subscriber.topic);
+  return { ...otherOptions, ...(schema && { schema }) };
 }
 
 type SagaVersions<Data> = readonly [Saga<Data>, ...SagaDefinition[]];

@@ -1,12 +1,15 @@
-/** Builds an outgoing message from a body and its options. */
+/** `app.publish`: builds a message from a body and its options, and sends it now or with a transaction. */
 import { type BodySchema, standardSchema, validateBody } from '../body-schema.ts';
+import type { Clock } from '../core/clock.ts';
 import { TransientError } from '../core/errors.ts';
 import type { OutgoingMessage } from '../core/message.ts';
 import { acceptAnyValue, checkOptions } from '../core/options.ts';
 import { propertyOf } from '../core/format-value.ts';
 import { type MessageParts, outgoing } from '../publish/compose-message.ts';
 import { jsonOf } from '../sagas/json.ts';
-import type { AppClock } from './time.ts';
+import type { Runtime } from './runtime.ts';
+import { currentSimulation } from './simulation.ts';
+import type { TransactionOption } from './transactions.ts';
 
 /** The guarantees that a message asks for, its attributes and its schema. */
 export type PublishOptions<Body = unknown> = Omit<MessageParts, 'data'> &
@@ -16,14 +19,40 @@ export type PublishOptions<Body = unknown> = Omit<MessageParts, 'data'> &
       Readonly<{ '~standard': Readonly<{ types?: Readonly<{ input: Body }> | undefined }> }>;
   }>;
 
+type Options = PublishOptions & TransactionOption<unknown>;
+
+/** Returns the message ID or, in a transaction, the `dedupId`. Never throws. */
+export function publish(runtime: Runtime, topic: string, body: unknown, options: Options): Promise<string> {
+  const { clock, transactions, transport } = runtime;
+  const isCancellation = body === undefined && propertyOf(options, 'cancel') !== undefined;
+  const topicSchema = isCancellation ? undefined : runtime.schemaOf(topic);
+  if (transactions.isRequested(options)) {
+    const prepare = async () => {
+      const { transaction: _, sequenceKey, ...otherOptions } = options;
+      // Without a `sequence`, the outbox adds the key together with the number.
+      const isNumbered = options.sequence !== undefined || options.attributes?.['sequence'] !== undefined;
+      const messageOptions = isNumbered ? { ...otherOptions, sequenceKey } : otherOptions;
+      const message = await composeMessage(topic, body, messageOptions, clock, topicSchema);
+      return { message, sequenceKey: isNumbered ? undefined : sequenceKey };
+    };
+    return transactions.addMessage(options, prepare, ({ dedupId }) => dedupId);
+  }
+  const simulation = currentSimulation();
+  const message = composeMessage(topic, body, options, simulation?.clock ?? clock, topicSchema);
+  if (simulation !== undefined) return message.then((composed) => simulation.publisher.publish(composed));
+  return runtime.track(message.then(transport.publish).catch(explainMissingTopic));
+}
+
 export async function composeMessage<Body>(
   topic: string,
   body: unknown,
   options: PublishOptions<Body>,
-  clock: AppClock,
+  clock: Pick<Clock, 'now'>,
+  topicSchema?: BodySchema<unknown>,
 ): Promise<OutgoingMessage> {
   // `outgoing` checks the values.
-  checkOptions<PublishOptions>(options, {
+  checkOptions<Options>(options, {
+    transaction: acceptAnyValue,
     schema: standardSchema,
     attributes: acceptAnyValue,
     orderingKey: acceptAnyValue,
@@ -36,7 +65,7 @@ export async function composeMessage<Body>(
     sequenceKey: acceptAnyValue,
     sequenceEpoch: acceptAnyValue,
   });
-  const { schema, ...messageParts } = options;
+  const { schema = topicSchema, ...messageParts } = options;
   const data = body === undefined || body instanceof Uint8Array ? body : jsonOf('body', body);
   const message = outgoing(topic, { ...messageParts, data }, { clock });
   // The schema's output is not sent, because the subscriber applies the same transformations.
@@ -48,7 +77,7 @@ export async function composeMessage<Body>(
 const NOT_FOUND = 5;
 
 /** Rethrows the error of a publish, with advice if its topic does not exist. */
-export function explainMissingTopic(error: unknown): never {
+function explainMissingTopic(error: unknown): never {
   if (!(error instanceof TransientError) || propertyOf(error.cause, 'code') !== NOT_FOUND) throw error;
   const advice =
     'Check the name, or declare it under "topics" in pubsub-guarantees.yaml, then restart `dev` or deploy again.';

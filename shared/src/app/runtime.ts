@@ -1,25 +1,35 @@
 /**
  * The shared state of one `guarantees()` object, and its shutdown.
  *
- * Receivers, streams and sweeps stop starting work together. Running handlers have `closeTimeout`, and everything
- * else must end by one deadline after that. Work that misses the deadline is abandoned, which is as safe as a crash.
+ * Receivers, streams, job workers and sweeps stop starting work together. Running handlers have `closeTimeout`, and then
+ * the relay stops. Everything else must end by one deadline after that. Work that misses the deadline is abandoned, which
+ * is as safe as a crash.
  */
 import { drainOnSigterm } from '../async/drain-on-sigterm.ts';
 import { withTimeLimit } from '../async/time-limit.ts';
+import type { BodySchema } from '../body-schema.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
-import { ConfigError, textOf } from '../core/errors.ts';
+import { ConfigError, describedOptionError, textOf, TransientError } from '../core/errors.ts';
 import { compose } from '../core/compose.ts';
 import type { Handler, Middleware } from '../core/handler.ts';
 import { consoleLog, type Log, withHashedIdentifiers } from '../core/log.ts';
+import type { OpenOrmTransaction } from '../dedup/postgres-inbox/orm-attempt.ts';
 import { emulators, type Environment, optional } from '../environment/index.ts';
+import type { PostgresPool } from '../postgres/client-types.ts';
 import type { ReceiveOptions, Receiver } from '../receive/pubsub.ts';
+import { toFullTopicName } from '../sagas/topic-names.ts';
 import { Background, type Task } from './background.ts';
 import { devLog, withFailureReports } from './dev-log.ts';
 import { type Firestore, firestoreStores, type Stores } from './firestore-stores.ts';
+import { AppJobs } from './jobs.ts';
 import { checkCombinations, logWarnings } from './policies.ts';
 import { type PubSub, Transport } from './pubsub-transport.ts';
 import type { Settings, Subscriber } from './settings.ts';
+import { type RedisClient, StoreClients } from './store-clients.ts';
 import { type AppClock, appClock } from './time.ts';
+import { firestoreDatabase } from './firestore-database.ts';
+import { postgresDatabase } from './postgres-database.ts';
+import { Transactions } from './transactions.ts';
 
 /** A subscriber that is ready to start. Building one starts nothing, so a ConfigError leaves nothing running. */
 export type Consumer = Readonly<{
@@ -34,6 +44,10 @@ export type Consumer = Readonly<{
 type RuntimeOptions = Readonly<{
   pubsub?: PubSub;
   firestore?: Firestore;
+  postgres?: PostgresPool | undefined;
+  transaction?: OpenOrmTransaction<unknown> | undefined;
+  redis?: RedisClient;
+  schemas?: Readonly<Record<string, BodySchema<unknown>>>;
   log?: Log;
   closeTimeout?: Duration;
 }>;
@@ -53,7 +67,11 @@ export class Runtime {
   readonly log: Log;
   readonly transport: Transport;
   readonly stores: Stores;
+  readonly clients: StoreClients;
   readonly background: Background;
+  readonly jobs: AppJobs;
+  readonly transactions: Transactions;
+  readonly #topicSchemas: ReadonlyMap<string, BodySchema<unknown>>;
   /** The caller's log or that of `dev`. Undefined if the defaults apply. */
   readonly #logFor: (source: string) => Log | undefined;
   readonly #consumers = new Map<string, Consumer>();
@@ -71,7 +89,7 @@ export class Runtime {
   #closePromise: Promise<void> | undefined;
 
   constructor(settings: Settings, environment: Environment, runtimeOptions: RuntimeOptions) {
-    const { pubsub, firestore, log, closeTimeout = '30s' } = runtimeOptions;
+    const { pubsub, firestore, log, closeTimeout = '30s', schemas = {} } = runtimeOptions;
     this.#closeTimeoutMs = toMilliseconds(closeTimeout, 'closeTimeout');
     const clock = appClock(environment);
     this.settings = settings;
@@ -91,7 +109,28 @@ export class Runtime {
       log: this.log,
     });
     this.stores = firestoreStores(settings, firestore, clock);
+    this.clients = new StoreClients(runtimeOptions, settings.prefix, clock, this.log);
     this.background = new Background(clock, this.log);
+    this.jobs = new AppJobs(this.clients, { log: this.#logFor('jobs') ?? consoleLog(), closeTimeout });
+    this.transactions = new Transactions({
+      settings,
+      clock,
+      log: this.log,
+      transport: this.transport,
+      jobs: this.jobs,
+      openDatabase: () =>
+        this.clients.hasPostgres
+          ? postgresDatabase(this, runtimeOptions.transaction)
+          : firestoreDatabase(this),
+    });
+    this.#topicSchemas = new Map(
+      Object.entries(schemas).map(([name, schema]) => [
+        toFullTopicName(name, settings.project) ?? name,
+        schema,
+      ]),
+    );
+    // A crashed process may have left rows, so the relay does not wait for the first transaction.
+    if (this.clients.hasPostgres) this.transactions.database();
     // The clients stay open: a server with its own SIGTERM listener may still publish while it finishes its requests.
     this.#removeSigtermHandler = drainOnSigterm(() => this.#drain());
   }
@@ -105,18 +144,65 @@ export class Runtime {
   start(consumers: readonly Consumer[]): void {
     for (const { subscriber } of consumers) {
       checkCombinations(subscriber);
-      if (this.#drainPromise !== undefined) {
-        throw new ConfigError(
-          'INVALID_OPTION',
-          `Cannot start "${subscriber.name}" after close() or SIGTERM.`,
-        );
-      }
+      this.assertCanStart(subscriber.name);
       if (this.#consumers.has(subscriber.name)) {
         const text = `The subscriber "${subscriber.name}" already has a handler. Declare one subscriber for each handler.`;
         throw new ConfigError('SUBSCRIPTION_IN_USE', text);
       }
     }
     for (const consumer of consumers) this.#startConsumer(consumer);
+  }
+
+  /** Throws ConfigError during or after a shutdown. */
+  assertCanStart(name: string): void {
+    if (this.#drainPromise === undefined) return;
+    throw new ConfigError('INVALID_OPTION', `Cannot start "${name}" after close() or SIGTERM.`);
+  }
+
+  /** Throws ConfigError unless the subscriber's store is the app's database, which gives `transaction` its type. */
+  assertSharesDatabase({ name, store }: Subscriber): void {
+    const database = this.clients.hasPostgres ? 'postgres' : 'firestore';
+    if (store === database) return;
+    throw describedOptionError(
+      `subscribers.${name}.store`,
+      `${store}, but this app's transactions are in ${database}`,
+      database === 'postgres'
+        ? '"store: postgres", or a second guarantees() without the option postgres'
+        : '"store: firestore", or a pool of pg in guarantees({ postgres })',
+    );
+  }
+
+  /** `topic` is an ID or a full name. */
+  schemaOf(topic: string | undefined): BodySchema<unknown> | undefined {
+    if (typeof topic !== 'string') return undefined;
+    return this.#topicSchemas.get(toFullTopicName(topic, this.settings.project) ?? topic);
+  }
+
+  async ready(): Promise<void> {
+    if (this.#drainPromise === undefined) await this.clients.check();
+    if (this.#drainPromise !== undefined) throw new TransientError('STOPPING', 'The app is shutting down.');
+  }
+
+  /** The full names of the subscriptions that this app pulls. */
+  subscriptions(): readonly string[] {
+    return [...this.#consumers.values()].flatMap(({ subscriber: { subscription, returnSubscription } }) =>
+      returnSubscription === undefined ? [subscription] : [subscription, returnSubscription],
+    );
+  }
+
+  sweep(): Promise<void> {
+    return this.background.sweep();
+  }
+
+  nextDueMs(): number | undefined {
+    return this.background.nextDueMs();
+  }
+
+  /** Whether a call, a handler, a background task or a job is unfinished. */
+  async isBusy(): Promise<boolean> {
+    const hasWork = (): boolean =>
+      this.#pendingCalls.size + this.#runningHandlers.size > 0 || this.background.isBusy();
+    return hasWork() || (await this.jobs.isBusy()) || hasWork();
   }
 
   /** Makes a shutdown wait for the call. */
@@ -174,11 +260,17 @@ export class Runtime {
       const stopStreams = () => orderedConsumers.map(async ({ stop }) => stop?.());
       this.background.pause();
       const receiverClosePromises = this.#receivers.map((receiver) => receiver.close());
+      const jobsStopped = this.jobs.stop();
       // The sweep of an ordered subscriber may be running the user's handler.
       const runningSweeps = orderedConsumers.map(({ subscriber }) =>
         this.background.finished(subscriber.name),
       );
-      await this.#waitUntil(abortAtMs, [...receiverClosePromises, ...stopStreams(), ...runningSweeps]);
+      await this.#waitUntil(abortAtMs, [
+        ...receiverClosePromises,
+        ...stopStreams(),
+        ...runningSweeps,
+        jobsStopped,
+      ]);
 
       const releasePromises = [this.background.stop(), ...stopStreams()];
       const releaseDeadlineMs = this.clock.monotonic() + RELEASE_TIMEOUT_MS;
@@ -188,6 +280,7 @@ export class Runtime {
         ...receiverClosePromises,
         ...stopStreams(),
         ...this.#pendingCalls,
+        jobsStopped,
       ]);
       if (isDone) return;
       this.log.error('The shutdown passed its deadline and abandoned unfinished work.', {

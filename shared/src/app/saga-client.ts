@@ -3,16 +3,20 @@ import { type BackoffRange, exponentialBackoffMs } from '../async/backoff.ts';
 import { sleep } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { TransientError } from '../core/errors.ts';
-import { checkOptions, duration, text } from '../core/options.ts';
+import type { OutgoingMessage } from '../core/message.ts';
+import { acceptAnyValue, checkOptions, duration, text } from '../core/options.ts';
 import type { Saga } from '../sagas/definition.ts';
 import { type SagaView, viewOf } from '../sagas/view.ts';
+import type { Transaction } from './firestore-stores.ts';
 import type { Runtime } from './runtime.ts';
 import type { Orchestrator } from './saga-consumers.ts';
+import { assertNotSimulated } from './simulation.ts';
+import type { TransactionOption } from './transactions.ts';
 
 /** The instances of one saga. */
-export type AppSaga<Data> = Readonly<{
+export type AppSaga<Data, Tx = Transaction> = Readonly<{
   /** Publishes the start of an instance. Repeating the call with the same ID and data starts nothing new. */
-  start(id: string, data: Data): Promise<void>;
+  start(id: string, data: Data, options?: TransactionOption<Tx>): Promise<void>;
   /**
    * Waits until the instance is `completed` or `compensated`. After `timeout` (default `60s`) it rejects with
    * TransientError `SAGA_NO_ANSWER`. The saga continues, and you can call `result` again from any process.
@@ -26,13 +30,25 @@ export function sagaClient<Data>(
   runtime: Runtime,
   { name, topic }: Orchestrator,
   saga: Saga<Data>,
-): AppSaga<Data> {
-  const { clock, transport, stores, closed } = runtime;
+): AppSaga<Data, unknown> {
+  const { clock, transport, stores, closed, transactions } = runtime;
   return {
-    async start(id, data) {
-      await runtime.track(transport.publish(saga.start(id, data, { topic })));
+    start(id, data, options = {}) {
+      const composeStart = async (): Promise<OutgoingMessage> => {
+        assertNotSimulated('saga.start');
+        checkOptions<typeof options>(options, { transaction: acceptAnyValue });
+        return saga.start(id, data, { topic });
+      };
+      if (!transactions.isRequested(options))
+        return runtime.track(composeStart().then(transport.publish)).then(() => {});
+      return transactions.addMessage(
+        options,
+        async () => ({ message: await composeStart() }),
+        () => {},
+      );
     },
     async result(id, options = {}) {
+      assertNotSimulated('saga.result');
       text('id', id);
       checkOptions<typeof options>(options, { timeout: duration });
       const { timeout = '60s' } = options;

@@ -5,8 +5,8 @@ import { compose } from '../core/compose.ts';
 import type { Handler, Middleware } from '../core/handler.ts';
 import { isObject } from '../core/options.ts';
 import { ack } from '../core/outcome.ts';
+import { inbox } from '../dedup/inbox/inbox.ts';
 import { guarded } from '../guarded.ts';
-import { relay } from '../outbox/relay.ts';
 import { parseCommand, SAGA_ATTRIBUTE } from '../sagas/attributes.ts';
 import type { SagaDefinition } from '../sagas/definition.ts';
 import { orchestrator } from '../sagas/orchestrator.ts';
@@ -14,9 +14,11 @@ import { toFullTopicName } from '../sagas/topic-names.ts';
 import { retryUnknownStep } from '../sagas/participant.ts';
 import { sweepSagas } from '../sagas/sweep.ts';
 import type { Consumer, Runtime } from './runtime.ts';
-import { type AppStep, checkStep, inTransaction, stepHandler } from './saga-steps.ts';
+import { type AppStep, checkStep, stepHandler } from './saga-steps.ts';
 import { DECLARE_SUBSCRIBER_HINT, type Settings, type Subscriber } from './settings.ts';
-import { SHARED_SWEEP_CONSUMER, subscriberStages } from './stages.ts';
+import { subscriberStages } from './stages.ts';
+import { POSTGRES_CONCURRENCY } from './subscribe.ts';
+import { firestoreOutboxSweep } from './firestore-database.ts';
 
 export type Orchestrator = Subscriber & Readonly<{ topic: string }>;
 
@@ -64,7 +66,7 @@ export class SagaConsumers {
   start(
     sagaOrchestrator: Orchestrator,
     versions: readonly SagaDefinition[],
-    steps: Readonly<Record<string, AppStep>>,
+    steps: Readonly<Record<string, AppStep<unknown>>>,
   ): void {
     isObject('steps', steps);
     const plan = versions.flatMap((version) => version.plan);
@@ -84,9 +86,9 @@ export class SagaConsumers {
         step,
         versions.flatMap(({ functions }) => functions[name] ?? []),
       );
-      const handler = stepHandler(this.#runtime, name, step, sagaOrchestrator.topic);
       for (const topic of topics) {
         const subscriber = findParticipant(this.#runtime.settings, name, topic);
+        const handler = stepHandler(this.#runtime, subscriber, name, step, sagaOrchestrator.topic);
         routes.set(toRouteKey(subscriber.name, sagaOrchestrator.name, name), handler);
         if (!this.#participants.has(subscriber.name)) newParticipants.set(subscriber.name, subscriber);
       }
@@ -109,6 +111,10 @@ export class SagaConsumers {
   #buildOrchestrator(subscriber: Orchestrator, versions: readonly SagaDefinition[]): Consumer {
     const { stores, transport, clock, settings } = this.#runtime;
     const { name, topic } = subscriber;
+    if (subscriber.store !== 'firestore') {
+      const expectedValue = "no store, because a saga's orchestrator is always in Firestore";
+      throw describedOptionError(`subscribers.${name}.store`, subscriber.store, expectedValue);
+    }
     const store = stores.sagas();
     // Orchestrators that share a topic each receive the other's events.
     const skipOtherSagas: Middleware = (next) => async (message, context) => {
@@ -117,10 +123,9 @@ export class SagaConsumers {
         ? ack()
         : next(message, context);
     };
-    const handler = inTransaction(
-      this.#runtime,
-      orchestrator(store, versions, { topic, projectId: settings.project }),
-    );
+    const projectId = settings.project;
+    const inTransaction = inbox(stores.inbox(), { clock, publisher: transport, projectId });
+    const handler = inTransaction(orchestrator(store, versions, { topic, projectId }));
     const consumer = this.#buildConsumer(subscriber, handler);
     const sweep = { name: 'saga sweep', consumer: name, run: sweepSagas(store, transport, { topic, clock }) };
     return {
@@ -148,17 +153,16 @@ export class SagaConsumers {
         'no message policy on a subscriber of a saga',
       );
     }
-    const { stores, transport, clock, log } = this.#runtime;
     const { stages, sweeps } = subscriberStages(this.#runtime, subscriber);
-    const { sweep } = relay(stores.outbox(), transport, { clock, log, payloads: stores.payloads() });
     return {
       subscriber,
       handler: guarded(handler, {
-        publisher: transport,
+        publisher: this.#runtime.transport,
         deadLetterTopic: subscriber.deadLetterTopic,
         ...stages,
       }),
-      sweeps: [...sweeps, { name: 'outbox sweep', consumer: SHARED_SWEEP_CONSUMER, run: sweep }],
+      sweeps: [...sweeps, firestoreOutboxSweep(this.#runtime)],
+      ...(subscriber.store === 'postgres' && { options: { concurrency: POSTGRES_CONCURRENCY } }),
     };
   }
 }

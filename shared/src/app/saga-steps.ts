@@ -3,27 +3,26 @@ import { describedOptionError } from '../core/errors.ts';
 import type { Handler } from '../core/handler.ts';
 import { callable, checkOptions } from '../core/options.ts';
 import { propertyOf } from '../core/format-value.ts';
-import { inbox } from '../dedup/inbox/inbox.ts';
-import type { InboxHandler } from '../dedup/inbox/run.ts';
 import { publishing } from '../publish/publishing.ts';
 import type { StepFunctions } from '../sagas/definition.ts';
 import { type OutsideContext, outsideParticipant, type Voided } from '../sagas/outside-participant.ts';
 import { done, participant, type Refused, type StepContext, undone } from '../sagas/participant.ts';
 import type { Firestore, Transaction } from './firestore-stores.ts';
 import type { Runtime } from './runtime.ts';
+import type { Subscriber } from './settings.ts';
 
-/** The context of `do` and `undo`. Build document references with `firestore` and use them in `transaction`. */
-type TransactionContext = StepContext<Transaction> & Readonly<{ firestore: Firestore }>;
+/** The context of `do` and `undo`. In Firestore, build the references for `transaction` with `firestore`. */
+type TransactionContext<Tx> = StepContext<Tx> & Readonly<{ firestore: Firestore }>;
 
 /**
  * The work of one step: either `do` and `undo`, or `call` and `refund`. Returning completes the step and throwing
  * retries it. Return `refused(code)` to reject the step, or `done(reply)` to send a reply to the saga.
  */
-export type AppStep = Readonly<{
-  /** Runs in a Firestore transaction that commits once. The function itself may run several times. */
-  do?(body: unknown, context: TransactionContext): unknown;
+export type AppStep<Tx = Transaction> = Readonly<{
+  /** Runs in a transaction of the app's database that commits once. The function itself may run several times. */
+  do?(body: unknown, context: TransactionContext<Tx>): unknown;
   /** Compensates `do`, also in a transaction. */
-  undo?(body: unknown, context: TransactionContext): unknown;
+  undo?(body: unknown, context: TransactionContext<Tx>): unknown;
   /** Calls another service, possibly several times. Pass `context.saga.key` as the idempotency key. */
   call?(body: unknown, context: OutsideContext): unknown;
   /** Compensates `call`. */
@@ -31,9 +30,13 @@ export type AppStep = Readonly<{
 }>;
 
 /** Throws ConfigError unless the step can run every command that its definitions send. */
-export function checkStep(name: string, step: AppStep, definitions: readonly StepFunctions[]): void {
+export function checkStep(name: string, step: AppStep<unknown>, definitions: readonly StepFunctions[]): void {
   const path = `steps.${name}`;
-  checkOptions<AppStep>(step, { do: callable, undo: callable, call: callable, refund: callable }, path);
+  checkOptions<AppStep<unknown>>(
+    step,
+    { do: callable, undo: callable, call: callable, refund: callable },
+    path,
+  );
   if (isExternalStep(step) && (step.do !== undefined || step.undo !== undefined)) {
     throw describedOptionError(path, 'both transactional and external', 'do and undo, or call and refund');
   }
@@ -54,17 +57,19 @@ export function checkStep(name: string, step: AppStep, definitions: readonly Ste
   }
 }
 
-const isExternalStep = (step: AppStep): boolean => step.call !== undefined || step.refund !== undefined;
+const isExternalStep = (step: AppStep<unknown>): boolean =>
+  step.call !== undefined || step.refund !== undefined;
 
-/** Commits the handler's writes, the message's claim and the outgoing messages together. */
-export function inTransaction(runtime: Runtime, handler: InboxHandler<Transaction>): Handler {
-  const { stores, clock, transport: publisher, settings } = runtime;
-  return inbox(stores.inbox(), { clock, publisher, projectId: settings.project })(handler);
-}
+const STEP_TIMEOUT_MS = 60_000;
 
-export function stepHandler(runtime: Runtime, name: string, step: AppStep, replyTopic: string): Handler {
-  const { stores, transport, settings } = runtime;
-  const stepRecords = stores.stepRecords();
+export function stepHandler(
+  runtime: Runtime,
+  subscriber: Subscriber,
+  name: string,
+  step: AppStep<unknown>,
+  replyTopic: string,
+): Handler {
+  const { stores, transport, settings, transactions } = runtime;
   const options = { replyTo: [replyTopic], projectId: settings.project };
   if (isExternalStep(step)) {
     const functions = {
@@ -80,21 +85,28 @@ export function stepHandler(runtime: Runtime, name: string, step: AppStep, reply
       }),
     };
     return publishing(transport)(
-      outsideParticipant(stepRecords, { ...options, steps: { [name]: functions } }),
+      outsideParticipant(stores.stepRecords(), { ...options, steps: { [name]: functions } }),
     );
   }
+  runtime.assertSharesDatabase(subscriber);
   const firestore = stores.client();
+  const inTransaction =
+    <Success extends Readonly<{ kind: string }>>(action: 'do' | 'undo', successResult: Success) =>
+    (body: unknown, context: StepContext<unknown>) =>
+      transactions.joinInbox(context, {
+        run: async (transaction) =>
+          toStepResult(successResult, await step[action]?.(body, { ...context, transaction, firestore })),
+        isKept: ({ kind }) => kind !== 'refused',
+      });
   const functions = {
-    ...(step.do && {
-      do: async (body: unknown, context: StepContext<Transaction>) =>
-        toStepResult(done(), await step.do?.(body, { ...context, firestore })),
-    }),
-    ...(step.undo && {
-      undo: async (body: unknown, context: StepContext<Transaction>) =>
-        toStepResult(undone(), await step.undo?.(body, { ...context, firestore })),
-    }),
+    ...(step.do && { do: inTransaction('do', done()) }),
+    ...(step.undo && { undo: inTransaction('undo', undone()) }),
   };
-  return inTransaction(runtime, participant(stepRecords, { ...options, steps: { [name]: functions } }));
+  const stepRecords = transactions.database().stepRecords();
+  return transactions.inbox(
+    participant(stepRecords, { ...options, steps: { [name]: functions } }),
+    STEP_TIMEOUT_MS,
+  );
 }
 
 /** Ignores any value that is not a step result, such as the transaction that `transaction.set` returns. */

@@ -4,6 +4,7 @@ import {
   POLICY_NAMES,
   type Policies,
   type PolicyName,
+  type StoreName,
   type SubscriberEntry,
   type SubscriberOptions,
   usesQueue,
@@ -81,6 +82,8 @@ export type Subscriber = Readonly<{
   returnTopic: string | undefined;
   returnSubscription: string | undefined;
   once: boolean;
+  inbox: boolean;
+  store: StoreName;
   inOrder: boolean;
   /** Messages can wait in the queue: `later` or `debounce` is set. */
   later: boolean;
@@ -107,8 +110,8 @@ export const OVERRIDES_SHAPE: Shape<Required<Overrides>> = {
 /** In the variable, an unknown key comes from a newer deployment. */
 const checkDeployedSettings = looseObjectOf({
   version: required((path, value) => {
-    if (value !== 1)
-      throw optionError(path, value, '1. Upgrade pubsub-guarantees to the version that deployed it');
+    if (value !== 1 && value !== 2)
+      throw optionError(path, value, '1 or 2. Upgrade pubsub-guarantees to the version that deployed it');
   }),
   project: required(text),
   firestore: required(looseObjectOf({ database: required(text), prefix: required(text) })),
@@ -198,7 +201,7 @@ function mergeEntry(
 }
 
 function resolveSubscriber(project: string, name: string, entry: SubscriberSettings): Subscriber {
-  const { once = false, inOrder = false } = entry;
+  const { once = false, inbox = false, store = 'firestore', inOrder = false } = entry;
   const usesDelayQueue = usesQueue(entry);
   const path = `subscribers.${name}`;
   const resolve = (kind: 'topics' | 'subscriptions', key: 'topic' | 'returnTopic' | 'returnSubscription') =>
@@ -211,6 +214,8 @@ function resolveSubscriber(project: string, name: string, entry: SubscriberSetti
     returnTopic: resolve('topics', 'returnTopic'),
     returnSubscription: resolve('subscriptions', 'returnSubscription'),
     once,
+    inbox,
+    store,
     inOrder,
     later: usesDelayQueue,
     policies: entry,

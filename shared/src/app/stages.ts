@@ -9,12 +9,9 @@ import { retryLater } from '../delay/retry-later.ts';
 import { policyStages } from '../policies/stages.ts';
 import { sweepSchedules } from '../schedules/sweep.ts';
 import type { StageOption } from '../stages.ts';
-import type { Task } from './background.ts';
+import { SHARED_SWEEP_CONSUMER, type Task } from './background.ts';
 import type { Runtime } from './runtime.ts';
 import type { Subscriber } from './settings.ts';
-
-/** The consumer name of sweeps that cover the whole database, so that a process runs each of them once. */
-export const SHARED_SWEEP_CONSUMER = 'app';
 
 export const payloadSweep = ({ stores }: Runtime): Task => ({
   name: 'payload sweep',
@@ -65,7 +62,7 @@ type Guarantee = 'once' | 'inOrder' | 'later';
 function requestedGuarantees(attributes: Attributes): readonly Guarantee[] {
   const hasAttribute = (name: string): boolean => attributes[name] !== undefined;
   const isRequested: Record<Guarantee, boolean> = {
-    // The toolkit adds a `dedupId` to every message that it forwards or reschedules.
+    // The toolkit adds a `dedupId` to every message that it forwards, reschedules or publishes in a transaction.
     once: hasAttribute(ATTRIBUTE.dedupId) && !hasAttribute(ATTRIBUTE.originPublishTime),
     // A fencing token shows that an upstream function has already ordered the message.
     inOrder: hasAttribute(ATTRIBUTE.sequence) && !hasAttribute(ATTRIBUTE.fencingToken),
@@ -105,7 +102,8 @@ export function checkRequestedGuarantees({ clock }: Runtime, subscriber: Subscri
         throw new PermanentError('SCHEDULE_KEY_UNSUPPORTED', text);
       }
       for (const guarantee of requestedGuarantees(attributes)) {
-        if (subscriber[guarantee] || reportedWarnings.has(guarantee)) continue;
+        const isApplied = subscriber[guarantee] || (guarantee === 'once' && subscriber.inbox);
+        if (isApplied || reportedWarnings.has(guarantee)) continue;
         reportedWarnings.add(guarantee);
         const text = `A message asks for "${guarantee}" but is handled without it. ${adviceFor(guarantee)}`;
         context.log.warn(text, { event: 'suspicious_attribute', messageId });

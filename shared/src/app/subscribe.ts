@@ -1,22 +1,25 @@
 /** Builds a subscriber: the user's handler inside the guarantees that its settings name. */
 import { type BodySchema, parseBody, standardSchema, validateBody } from '../body-schema.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
-import { PermanentError } from '../core/errors.ts';
+import { describedOptionError, PermanentError } from '../core/errors.ts';
 import { compose } from '../core/compose.ts';
 import type { Context, Handler, SweepContext } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
 import { callable, checkOptions, durationFrom, objectOf, oneOf, integer } from '../core/options.ts';
-import { ack, deadLetter, isOutcome, type Outcome } from '../core/outcome.ts';
+import { deadLetter } from '../core/outcome.ts';
 import { withTraits } from '../core/traits.ts';
 import { deadLettering } from '../dead-letter/dead-lettering.ts';
 import { dedup } from '../dedup/dedup.ts';
+import type { InboxContext } from '../dedup/inbox/run.ts';
 import { guarded, type GuardedOptions } from '../guarded.ts';
 import { orderedDelivery } from '../order/in-order.ts';
 import { BATCH_SHAPE, batched, type BatchMessage, type BatchOptions } from '../policies/batched.ts';
+import { toOutcome } from './handler-result.ts';
 import type { Consumer, Runtime } from './runtime.ts';
 import type { Subscriber } from './settings.ts';
 import { checkRequestedGuarantees, payloadSweep, subscriberStages } from './stages.ts';
 import { streamLimits } from './stream-limits.ts';
+import { firestoreOutboxSweep } from './firestore-database.ts';
 
 /** A message as a subscriber receives it. */
 export type AppMessage<Body = undefined> = Message &
@@ -36,6 +39,12 @@ export type AppMessage<Body = undefined> = Message &
 export type AppHandler<Body = undefined> = (message: AppMessage<Body>, context: Context) => unknown;
 
 /**
+ * A handler that can use `context.transaction` if its subscriber has `inbox: true`. It may then run several times for one
+ * message, but only one run commits. In any other subscriber, reading `transaction` or `afterCommit` throws ConfigError.
+ */
+export type AppInboxHandler<Body, Tx> = (message: AppMessage<Body>, context: InboxContext<Tx>) => unknown;
+
+/**
  * Returning acknowledges every message that was not settled, and throwing retries them. If `json()` or `text()` throws,
  * that message is settled as a dead letter.
  */
@@ -48,9 +57,12 @@ export type AppBatchHandler<Body = undefined> = (
 export type SubscribeOptions<Body = undefined> = Readonly<{
   /** A Standard Schema that validates and types `message.body`. Invalid data is a dead letter (default: none). */
   schema?: BodySchema<Body>;
-  /** How many handlers run at once (default 100, at least 1). Delayed messages have a separate limit of the same size. */
+  /**
+   * How many handlers run at once (default 100, or 4 with the Postgres inbox, at least 1). Delayed messages have a
+   * separate limit of the same size.
+   */
   concurrency?: number;
-  /** How long the handler may take (default `60s`, at most `60m`, and more than `5s` with `once`). */
+  /** How long the handler may take (default `60s`, at most `60m`, and more than `5s` with `once` or `inbox`). */
   handlerTimeout?: Duration;
   /**
    * What a stream does with a message that fails permanently, or ten times. `block` (default) stops the stream until
@@ -67,6 +79,8 @@ export type BatchSubscribeOptions<Body = undefined> = SubscribeOptions<Body> &
   }>;
 
 const DEFAULT_CONCURRENCY = 100;
+/** A handler in a Postgres transaction holds a connection, and a pool of `pg` has ten by default. */
+export const POSTGRES_CONCURRENCY = 4;
 const MIN_STREAM_LEASE_MS = 60_000;
 
 export function subscriberConsumer<Body>(
@@ -84,28 +98,35 @@ export function subscriberConsumer<Body>(
     batch: objectOf(BATCH_SHAPE),
   });
   const { schema, onPoison = 'block', batch, ...limits } = options;
-  const concurrency = limits.concurrency ?? Math.max(DEFAULT_CONCURRENCY, batch?.maxMessages ?? 0);
+  const { inbox, store } = subscriber;
+  if (inbox && batch)
+    throw describedOptionError('batch', 'set for a subscriber with inbox', 'only one of the two options');
+  const defaultConcurrency = inbox && store === 'postgres' ? POSTGRES_CONCURRENCY : DEFAULT_CONCURRENCY;
+  const concurrency = limits.concurrency ?? Math.max(defaultConcurrency, batch?.maxMessages ?? 0);
+  const timeoutMs = toMilliseconds(options.handlerTimeout ?? '60s');
   const receiveOptions = { ...limits, concurrency };
   const { transport: publisher, stores, clock, background } = runtime;
   const { name: consumer, deadLetterTopic, returnSubscription } = subscriber;
-  const { stages, sweeps } = subscriberStages(runtime, subscriber);
+  const { stages, sweeps: stageSweeps } = subscriberStages(runtime, subscriber);
+  const sweeps =
+    inbox && store === 'firestore' ? [...stageSweeps, firestoreOutboxSweep(runtime)] : stageSweeps;
+  const claims = () => (store === 'firestore' ? stores.claims() : runtime.clients.claims(store, consumer));
   const guardedOptions: GuardedOptions = {
     publisher,
     deadLetterTopic,
     attributes: checkRequestedGuarantees(runtime, subscriber),
     ...(returnSubscription !== undefined && { returnSubscription }),
     ...stages,
-    ...(subscriber.once && { once: dedup(stores.claims(), { clock }) }),
+    ...(subscriber.once && { once: dedup(claims(), { clock }) }),
   };
   const baseHandler = batch
     ? toBatchHandler(userHandler as AppBatchHandler<Body>, schema, { ...batch, clock })
-    : toHandler(userHandler as AppHandler<Body>, schema);
+    : toSingleHandler(runtime, subscriber, toHandler(userHandler as AppHandler<Body>, schema), timeoutMs);
   if (!subscriber.inOrder) {
     const handler = guarded(withTraits(baseHandler, { ignoresOrder: true }), guardedOptions);
     return { subscriber, handler, sweeps, options: receiveOptions };
   }
 
-  const timeoutMs = toMilliseconds(options.handlerTimeout ?? '60s');
   const streamLimiter = streamLimits(clock, concurrency, timeoutMs);
   // A stream starts handlers during the first third of its lease.
   const leaseMs = Math.max(MIN_STREAM_LEASE_MS, Math.ceil(1.5 * timeoutMs));
@@ -141,7 +162,48 @@ export function subscriberConsumer<Body>(
   };
 }
 
-function toHandler<Body>(userHandler: AppHandler<Body>, schema: BodySchema<Body> | undefined): Handler {
+/** Runs the handler in the inbox if the subscriber has one. */
+function toSingleHandler(
+  runtime: Runtime,
+  subscriber: Subscriber,
+  handler: Handler,
+  timeoutMs: number,
+): Handler {
+  if (!subscriber.inbox) {
+    const getters = missingInboxGetters(subscriber.name);
+    return (message, context) => handler(message, Object.defineProperties({ ...context }, getters));
+  }
+  runtime.assertSharesDatabase(subscriber);
+  const { transactions } = runtime;
+  return transactions.inbox(
+    (message, context) =>
+      transactions.joinInbox(context, {
+        run: (transaction) => handler(message, { ...context, transaction } as Context),
+        isKept: ({ kind }) => kind === 'ack',
+      }),
+    timeoutMs,
+  );
+}
+
+/** The compiler cannot read the config file. The getters are not enumerable, so a handler can still copy its context. */
+function missingInboxGetters(subscriber: string): PropertyDescriptorMap {
+  const getterFor = (name: string): PropertyDescriptor => ({
+    configurable: true,
+    get() {
+      const expectedValue = `"inbox: true" for the subscriber "${subscriber}" in pubsub-guarantees.yaml`;
+      throw describedOptionError(`context.${name}`, 'not available', expectedValue);
+    },
+    set(this: object, value: unknown) {
+      Object.defineProperty(this, name, { value, enumerable: true, writable: true });
+    },
+  });
+  return { transaction: getterFor('transaction'), afterCommit: getterFor('afterCommit') };
+}
+
+export function toHandler<Body>(
+  userHandler: AppHandler<Body>,
+  schema: BodySchema<Body> | undefined,
+): Handler {
   return async (message, context) => {
     const { data } = message;
     const body = (schema && (await validateBody(schema, data))) as Body;
@@ -180,18 +242,6 @@ function deadLetterOnInvalidData<Body>(
     json: <Value>() => parseOrDeadLetter(message.json<Value>),
     text: () => parseOrDeadLetter(message.text),
   };
-}
-
-const toOutcome = (result: unknown): Outcome => (isIntendedOutcome(result) ? result : ack());
-
-/** A handler such as `(message) => save(message.json())` may return the user's own record with a `kind`. */
-function isIntendedOutcome(value: unknown): value is Outcome {
-  if (!isOutcome(value)) return false;
-  const [requiredKey, ...optionalKeys] = value.kind === 'ack' ? ['reason', 'publish'] : ['error', 'after'];
-  return (
-    requiredKey in value &&
-    Object.keys(value).every((key) => ['kind', requiredKey, ...optionalKeys].includes(key))
-  );
 }
 
 function decodeText(data: Uint8Array): string {

@@ -122,7 +122,7 @@ export const TRANSIENT_CODES = {
   SAGA_VERSION_UNKNOWN: 'This deployment does not have this version of the saga.',
   SCHEDULE_CONTENTION: 'Every attempt to write the schedule conflicted with another writer.',
   SEQUENCE_CONTENTION: 'Every attempt to take a sequence number conflicted with another publisher.',
-  STOPPING: 'The republisher is stopping.',
+  STOPPING: 'The process is shutting down.',
   STORE_REFUSED: 'Postgres rejected a statement for a reason that is unrelated to the message.',
   STORE_UNAVAILABLE: 'The store failed or did not respond in time.',
   STREAM_BUSY: 'Another process is working on the stream, or no handler slot was free.',

@@ -36,7 +36,8 @@ export const transactionOverError = (cause?: unknown): PermanentError =>
 export const isOrmTransaction = (tx: unknown): tx is OrmTransaction =>
   propertyOf(tx, 'transactionId') instanceof Promise;
 
-const disconnectors = new WeakMap<OrmTransaction, () => Promise<void>>();
+/** Keyed by `transactionId`, which a copy of an adapter shares. */
+const disconnectors = new WeakMap<Promise<string>, () => Promise<void>>();
 
 /** `query` runs one statement with `$1` placeholders in the ORM's transaction and returns its rows. */
 export function ormTransaction<Tx>(
@@ -64,12 +65,13 @@ export function ormTransaction<Tx>(
       return { rows: await rowsOf(text, values) };
     },
   };
-  if (closeConnection !== undefined) disconnectors.set(tx, closeConnection);
+  if (closeConnection !== undefined) disconnectors.set(transactionId, closeConnection);
   return tx;
 }
 
 /** For a handler that is still running. Closes the connection if the ORM would accept statements during its ROLLBACK. */
-export const disconnect = async (tx: OrmTransaction): Promise<void> => disconnectors.get(tx)?.();
+export const disconnect = async (tx: OrmTransaction): Promise<void> =>
+  disconnectors.get(tx.transactionId)?.();
 
 /**
  * `driverErrorOf` for a transaction that has begun. Prisma reports P2028 after a forgotten `await`, but also after its own

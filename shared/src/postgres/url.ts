@@ -11,3 +11,12 @@ export function parsePostgresUrl(text: string): URL | undefined {
   if (!/^postgres(?:ql)?:\/\/\S[\S ]*$/.test(text)) return undefined;
   return URL.parse(text) ?? URL.parse(text.replace('@/', '@socket/')) ?? undefined;
 }
+
+/** Names a schema for an operator, with its server and database but without credentials. */
+export function describePostgres(text: string, schema: string): string {
+  const url = parsePostgresUrl(text);
+  // If a password has an unescaped `/`, `?` or `#`, parts of it are parsed as the host and the path.
+  if (url === undefined || `${url.pathname}${url.search}${url.hash}`.includes('@'))
+    return `Postgres, schema ${schema}`;
+  return `Postgres at ${url.searchParams.get('host') ?? url.host}${url.pathname}, schema ${schema}`;
+}

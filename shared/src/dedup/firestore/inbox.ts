@@ -40,7 +40,7 @@ export type FirestoreInboxOptions = Readonly<{
   clock?: Clock;
 }>;
 
-const MAX_TRANSACTION_DURATION = '270s';
+export const MAX_TRANSACTION_DURATION = '270s';
 
 /**
  * Creates an inbox store in Firestore. You own the client and must terminate it yourself. Throws ConfigError if an

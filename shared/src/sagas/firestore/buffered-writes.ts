@@ -6,9 +6,10 @@
  * transaction object, such as an outbox's, therefore works through the proxy too.
  */
 import type { Transaction } from '@google-cloud/firestore';
+import { transactionOverError } from '../../postgres/caller-transaction.ts';
 import type { StepRecords } from '../step-records.ts';
 
-type WriteBuffer = Readonly<{ transaction: Transaction; writes: (() => unknown)[] }>;
+type WriteBuffer = { readonly transaction: Transaction; readonly writes: (() => unknown)[]; isOpen: boolean };
 
 const WRITE_METHODS: ReadonlySet<unknown> = new Set(['create', 'set', 'update', 'delete']);
 
@@ -18,7 +19,8 @@ export function bufferedTransactions(): StepRecords<Transaction>['buffered'] {
     const buffer = buffers.get(transaction) ?? createWriteBuffer(transaction);
     buffers.set(transaction, buffer);
     buffer.writes.length = 0;
-    const { result, isKept } = await work(buffer.transaction);
+    buffer.isOpen = true;
+    const { result, isKept } = await work(buffer.transaction).finally(() => (buffer.isOpen = false));
     const writes = buffer.writes.splice(0);
     if (isKept) for (const write of writes) write();
     return result;
@@ -33,6 +35,8 @@ function createWriteBuffer(realTransaction: Transaction): WriteBuffer {
       if (typeof value !== 'function') return value;
       return (...args: unknown[]): unknown => {
         if (WRITE_METHODS.has(name)) {
+          // After a forgotten `await`, the write would stay in the buffer and be lost without an error.
+          if (!buffer.isOpen) throw transactionOverError();
           writes.push(() => Reflect.apply(value, target, args));
           return transaction;
         }
@@ -42,5 +46,6 @@ function createWriteBuffer(realTransaction: Transaction): WriteBuffer {
       };
     },
   });
-  return { transaction, writes };
+  const buffer = { transaction, writes, isOpen: false };
+  return buffer;
 }

@@ -1,0 +1,102 @@
+/** An app's transactions in Postgres, which `pg` or the user's ORM opens. */
+import { describedOptionError, optionError } from '../core/errors.ts';
+import type { InboxStore } from '../dedup/inbox/store.ts';
+import { postgresInbox } from '../dedup/postgres-inbox/index.ts';
+import type { OpenOrmTransaction } from '../dedup/postgres-inbox/orm-attempt.ts';
+import { INBOX_TABLES } from '../dedup/postgres-inbox/tables.ts';
+import { type Added, outbox } from '../outbox/outbox.ts';
+import { postgresOutbox } from '../outbox/postgres/index.ts';
+import { OUTBOX_TABLES } from '../outbox/postgres/tables.ts';
+import { relay } from '../outbox/relay.ts';
+import { isOrmTransaction, type OrmTransaction } from '../postgres/caller-transaction.ts';
+import { inTransaction, type PostgresTransaction } from '../postgres/transaction.ts';
+import { postgresStepRecords } from '../sagas/postgres/index.ts';
+import { SAGA_TABLES } from '../sagas/postgres/tables.ts';
+import { SHARED_SWEEP_CONSUMER } from './background.ts';
+import type { Services } from './services.ts';
+import type { Database } from './database.ts';
+
+/** Starts the relay. */
+export function postgresDatabase(
+  { clients, transport, clock, log, settings, background }: Services,
+  openInOrm: OpenOrmTransaction<unknown> | undefined,
+): Database<PostgresTransaction> {
+  const pool = clients.pool(OUTBOX_TABLES, 'transactions');
+  const storeOptions = { projectId: settings.project, clock, log };
+  const rows = postgresOutbox(pool, storeOptions);
+  const rowRelay = relay(rows, transport, { clock, log });
+  const box = outbox(rows, { relay: rowRelay, clock });
+  background.loop(
+    { name: 'Postgres outbox sweep', consumer: SHARED_SWEEP_CONSUMER, run: rowRelay.sweep },
+    rowRelay.run,
+  );
+
+  const createInbox = (timeoutMs: number): InboxStore<PostgresTransaction> => {
+    const options = { outbox: rows, attemptTimeout: `${timeoutMs}ms`, clock, log } as const;
+    clients.pool(INBOX_TABLES, 'the inbox');
+    return openInOrm === undefined
+      ? postgresInbox(pool, options)
+      : postgresInbox(pool, { ...options, transaction: exposingAdapter(openInOrm) });
+  };
+  // Each store reserves a connection for its lease renewals, so subscribers share them.
+  const inboxes = new Map<number, InboxStore<PostgresTransaction>>();
+  return {
+    maxMessageBytes: rows.maxMessageBytes,
+    inbox(timeoutMs) {
+      const store = inboxes.get(timeoutMs) ?? createInbox(timeoutMs);
+      inboxes.set(timeoutMs, store);
+      return store;
+    },
+    stepRecords: () => postgresStepRecords(clients.pool(SAGA_TABLES, 'saga steps'), storeOptions),
+    transact: (work) =>
+      openInOrm === undefined ? inTransaction(pool, work) : transactInOrm(openInOrm, work),
+    async join(tx, work) {
+      const groups = await work(isOrmTransaction(tx) ? (tx.orm as object) : tx);
+      const added: Added[] = [];
+      for (const { slot, messages } of groups) added.push(await box.send(tx, messages, slot));
+      return added;
+    },
+  };
+}
+
+async function transactInOrm<Result>(
+  openInOrm: OpenOrmTransaction<unknown>,
+  work: (tx: OrmTransaction) => Promise<Result>,
+): Promise<Result> {
+  let result: Result | undefined;
+  const returnedValue = await openInOrm(async (tx) => {
+    if (!isOrmTransaction(tx))
+      throw optionError('The argument of run', tx, 'an adapter, such as fromPrisma(tx)');
+    result = await work(tx);
+    return tx;
+  });
+  if (isOrmTransaction(returnedValue)) return result as Result;
+  throw describedOptionError(
+    'transaction',
+    'a function that drops the result of run',
+    'a function that returns it',
+  );
+}
+
+/** The inbox passes the adapter's `orm` to its handler, but the outbox and the step records need the adapter itself. */
+const exposingAdapter =
+  (openInOrm: OpenOrmTransaction<unknown>): OpenOrmTransaction<OrmTransaction> =>
+  (run) =>
+    openInOrm((tx) => {
+      if (!isOrmTransaction(tx)) return run(tx);
+      const adapter = withOrderedStatements(tx);
+      return run({ ...adapter, orm: adapter }).then(() => tx);
+    }) as PromiseLike<OrmTransaction<OrmTransaction>>;
+
+/** The step records do not await their writes, and an ORM need not send concurrent statements in order. */
+function withOrderedStatements(tx: OrmTransaction): OrmTransaction {
+  let lastStatement: Promise<unknown> = Promise.resolve();
+  return {
+    ...tx,
+    query(text, values) {
+      const result = lastStatement.then(() => tx.query(text, values));
+      lastStatement = result.catch(() => {});
+      return result;
+    },
+  };
+}

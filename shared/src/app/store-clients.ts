@@ -1,0 +1,104 @@
+/** The user's Postgres pool and Redis client. The app never creates or closes them. */
+import { withTimeLimit } from '../async/time-limit.ts';
+import type { DeclarableStore } from '../config/index.ts';
+import type { Clock } from '../core/clock.ts';
+import { describedOptionError, storeUnavailable, textOf } from '../core/errors.ts';
+import type { Log } from '../core/log.ts';
+import type { ClaimStore } from '../dedup/claim-store.ts';
+import { postgresClaims } from '../dedup/postgres/index.ts';
+import { CLAIM_TABLES } from '../dedup/postgres/tables.ts';
+import { evictionWarning, redisClaims } from '../dedup/redis/index.ts';
+import { redisNames } from '../environment/index.ts';
+import { connectionsOf, type PostgresPool } from '../postgres/connection.ts';
+import type { StoreTables } from '../postgres/migrations.ts';
+import { quote } from '../postgres/names.ts';
+
+/** An `ioredis` client or cluster. The type is structural, so that a program without Redis needs no `ioredis`. */
+export type RedisClient = Readonly<{ evalsha: unknown; ping(): Promise<unknown> }>;
+
+type Tables = Pick<StoreTables, 'defaultSchema' | 'table'>;
+type Clients = Readonly<{ postgres?: PostgresPool | undefined; redis?: RedisClient | undefined }>;
+
+const CHECK_TIMEOUT_MS = 5_000;
+
+export class StoreClients {
+  readonly #clients: Clients;
+  readonly #clock: Clock;
+  readonly #log: Log;
+  readonly #prefix: string;
+  readonly #usedTables = new Set<Tables>();
+  readonly #claimStores: Partial<Record<DeclarableStore, ClaimStore>> = {};
+
+  /** `prefix` is that of the Firestore collections, from which Desk also derives the prefix of the Redis keys. */
+  constructor(clients: Clients, prefix: string, clock: Clock, log: Log) {
+    this.#prefix = prefix;
+    this.#clients = clients;
+    this.#clock = clock;
+    this.#log = log;
+  }
+
+  get hasPostgres(): boolean {
+    return this.#clients.postgres !== undefined;
+  }
+
+  /** Returns the pool, and adds `tables` to those that `check` reads. Throws ConfigError without a pool. */
+  pool(tables: Tables, purpose: string): PostgresPool {
+    const { postgres } = this.#clients;
+    if (postgres === undefined) {
+      const example = 'guarantees({ postgres: new Pool({ connectionString: process.env.DATABASE_URL }) })';
+      throw describedOptionError('postgres', 'not set', `a pool of pg for ${purpose}, as in ${example}`);
+    }
+    this.#usedTables.add(tables);
+    return postgres;
+  }
+
+  /** Subscribers share a store, because it reserves a connection. Throws ConfigError without the store's client. */
+  claims(store: DeclarableStore, subscriber: string): ClaimStore {
+    const purpose = `the subscriber "${subscriber}", which has "store: ${store}"`;
+    return (this.#claimStores[store] ??=
+      store === 'postgres'
+        ? postgresClaims(this.pool(CLAIM_TABLES, purpose), { clock: this.#clock, log: this.#log })
+        : this.#createRedisClaims(purpose));
+  }
+
+  /** Rejects with ConfigError if a table is missing, and with `STORE_UNAVAILABLE` if a server does not respond. */
+  async check(): Promise<void> {
+    await Promise.all([this.#checkPostgres(), this.#checkRedis()]);
+  }
+
+  #createRedisClaims(purpose: string): ClaimStore {
+    const redis = this.#clients.redis as Parameters<typeof redisClaims>[0] | undefined;
+    if (redis === undefined) {
+      const example = 'guarantees({ redis: new Redis(process.env.REDIS_URL) })';
+      throw describedOptionError('redis', 'not set', `an ioredis client for ${purpose}, as in ${example}`);
+    }
+    const { prefix, marker } = redisNames({ COLLECTION_PREFIX: this.#prefix });
+    const store = redisClaims(redis, { prefix, clock: this.#clock });
+    // A flush deletes the marker with the records, which is how the doctor detects it.
+    redis.set(marker, new Date().toISOString(), 'NX').catch(() => {});
+    void evictionWarning(redis).then((text) => text && this.#log.warn(text, { event: 'config_warning' }));
+    return store;
+  }
+
+  async #checkPostgres(): Promise<void> {
+    const { postgres } = this.#clients;
+    if (postgres === undefined) return;
+    const tables = [...this.#usedTables].map(
+      ({ defaultSchema, table }) => `${quote(defaultSchema)}.${table}`,
+    );
+    const { query } = connectionsOf(postgres, this.#clock, CHECK_TIMEOUT_MS);
+    await query('a readiness check', `select 1 from ${tables.join(', ')} limit 1`);
+  }
+
+  async #checkRedis(): Promise<void> {
+    const { redis } = this.#clients;
+    if (redis === undefined) return;
+    const ping = (): Promise<unknown> =>
+      redis.ping().catch((error: unknown) => {
+        throw storeUnavailable(`Redis rejected a PING: ${textOf(error)}`, error);
+      });
+    await withTimeLimit(this.#clock, CHECK_TIMEOUT_MS, ping, () =>
+      storeUnavailable(`Redis did not respond within ${CHECK_TIMEOUT_MS} ms.`),
+    );
+  }
+}

@@ -1,0 +1,85 @@
+/** Prepares the messages of a transaction for the outbox. */
+import { randomUUID } from 'node:crypto';
+import { ATTRIBUTE } from '../core/attributes.ts';
+import { PermanentError } from '../core/errors.ts';
+import { LIMITS, type OutgoingMessage } from '../core/message.ts';
+import { rowOf } from '../outbox/rows.ts';
+import { fullTopicName } from '../publish/topic-name.ts';
+import { checkSequenceKey } from '../sequence/sequencer.ts';
+import type { MessageGroup } from './database.ts';
+
+/** `streamKey` is set if the outbox must number the message. */
+export type PendingMessage = Readonly<{ message: OutgoingMessage; dedupId: string; streamKey?: string }>;
+
+type Limits = Readonly<{ project: string; maxMessageBytes: number; nowMs: number }>;
+
+/** Gives the message its `dedupId` and its stream. Throws the PermanentError that the outbox would throw later. */
+export function toPendingMessage(
+  composedMessage: OutgoingMessage,
+  sequenceKey: string | undefined,
+  limits: Limits,
+): PendingMessage {
+  const dedupId = composedMessage.attributes[ATTRIBUTE.dedupId] ?? randomUUID();
+  const message = withAttribute(composedMessage, ATTRIBUTE.dedupId, dedupId);
+  const streamKey =
+    sequenceKey === undefined ? undefined : toStreamKey(message.topic, sequenceKey, limits.project);
+  const place = streamKey === undefined ? undefined : { key: streamKey, epoch: 'new', number: 1, after: 0 };
+  const rowLimits = { ...limits, maxMessageBytes: Infinity, maxBytes: LIMITS.messageBytes };
+  const size = rowOf('new', message, rowLimits, place).message.length;
+  if (size > limits.maxMessageBytes - RESERVED_BYTES) {
+    const text = `The message takes ${size} bytes, but a transaction can publish at most ${limits.maxMessageBytes - RESERVED_BYTES} per message.`;
+    throw new PermanentError('LIMIT_EXCEEDED', `${text} Store the data elsewhere and publish a reference.`);
+  }
+  return { message, dedupId, ...(streamKey !== undefined && { streamKey }) };
+}
+
+/** Room for the row's ID, its number, its epoch and `originPublishTime`. */
+const RESERVED_BYTES = 1_000;
+
+/** The outbox has one counter per key. If two topics shared a key, the subscribers of each would see gaps. */
+function toStreamKey(topic: string, sequenceKey: string, project: string): string {
+  checkSequenceKey(sequenceKey);
+  const streamKey = `${fullTopicName(topic, project).replace(`projects/${project}/topics/`, '')}:${sequenceKey}`;
+  checkSequenceKey(streamKey);
+  return streamKey;
+}
+
+const withAttribute = (message: OutgoingMessage, name: string, value: string): OutgoingMessage => ({
+  ...message,
+  attributes: { ...message.attributes, [name]: value },
+});
+
+/**
+ * Schedules and bursts are ordered by publish time, but a relay can publish a row late or twice. `originPublishTime`
+ * fixes a message's place when its transaction ends, so a late row cannot revive a canceled schedule.
+ */
+export class OriginStamps {
+  /** The latest stamp of each schedule that is not in the past yet. Two changes in one millisecond must not tie. */
+  readonly #recentStamps = new Map<string, number>();
+  #highestStampMs = 0;
+
+  stamp(message: OutgoingMessage, nowMs: number): OutgoingMessage {
+    const { [ATTRIBUTE.scheduleKey]: scheduleKey, [ATTRIBUTE.originPublishTime]: origin } =
+      message.attributes;
+    if (origin !== undefined) return message;
+    const atMs = scheduleKey === undefined ? nowMs : this.#nextStamp(scheduleKey, nowMs);
+    return withAttribute(message, ATTRIBUTE.originPublishTime, new Date(atMs).toISOString());
+  }
+
+  #nextStamp(scheduleKey: string, nowMs: number): number {
+    if (nowMs > this.#highestStampMs) this.#recentStamps.clear();
+    const atMs = Math.max(nowMs, (this.#recentStamps.get(scheduleKey) ?? 0) + 1);
+    this.#recentStamps.set(scheduleKey, atMs);
+    this.#highestStampMs = Math.max(this.#highestStampMs, atMs);
+    return atMs;
+  }
+}
+
+/** Sorts the groups by key, so that two transactions cannot deadlock on their counters. */
+export const toGroups = (pendingMessages: readonly PendingMessage[]): readonly MessageGroup[] =>
+  [...Map.groupBy(pendingMessages, ({ streamKey }) => streamKey)]
+    .toSorted(([left = ''], [right = '']) => (left < right ? -1 : 1))
+    .map(([sequenceKey, members]) => ({
+      slot: sequenceKey === undefined ? {} : { sequenceKey },
+      messages: members.map(({ message }) => message),
+    }));
