@@ -70,10 +70,10 @@ const requiredKeysOf = (path: string): readonly string[] =>
 
 /**
  * The paths of all optional config keys. A mapping is listed only if it has required keys. Choosing the mapping sets
- * those keys.
+ * those keys. `store` is left out, because it only selects an adapter, and every adapter passes the same contract suite.
  */
 const OPTIONS = [...KEYS].flatMap(([path, { keys, required }]) =>
-  required || (keys && requiredKeysOf(path).length === 0) ? [] : [path],
+  required || path === 'store' || (keys && requiredKeysOf(path).length === 0) ? [] : [path],
 );
 
 function optionsOf(kind: string): readonly string[] {

@@ -29,6 +29,7 @@ const CHECKS = {
   'nothing starts early': nothingStartsEarly,
   'nothing starts after its expiry': nothingStartsExpired,
   'a completed message repeats only after a fault': repeatsHaveCauses,
+  'an inbox commits a message at most once': inboxCommitsOnce,
 } as const satisfies Record<string, Check>;
 
 export type Invariant = keyof typeof CHECKS | 'all work ends';
@@ -138,7 +139,7 @@ function deadLettersAreDelivered(history: History): readonly Breach[] {
  */
 function* predictionsHold(history: History): Iterable<Breach> {
   const { facts, quietMs } = history.observed;
-  const { once, inOrder } = history.consumer;
+  const { once, inbox, inOrder } = history.consumer;
   for (const change of history.inputs) {
     const siblings = history.observed.traffic.changes.filter(
       (other) => other.key === change.key && other !== change,
@@ -148,8 +149,9 @@ function* predictionsHold(history: History): Iterable<Breach> {
       const since = facts.filter(({ atMs }) => atMs >= resent.atMs);
       if (since.some((fact) => fact.kind === 'resent' && siblings.some(({ id }) => id === fact.change)))
         continue;
-      // If a stream failed to record a success, it needs the message again to advance. `once` then skips the handler.
-      if (once && inOrder && history.facts('completed', change).length > 0) continue;
+      // If a stream failed to record a success, it needs the message again to advance. `once` or `inbox` then skips the
+      // handler.
+      if ((once || inbox) && inOrder && history.facts('completed', change).length > 0) continue;
       const results = [...history.facts('started', change), ...history.facts('dead letter', change)];
       if (!results.some((fact) => history.isBefore(resent, fact)))
         yield [change, `did not start, although the dry run said ${resent.detail}`];
@@ -276,5 +278,14 @@ function* repeatsHaveCauses(history: History): Iterable<Breach> {
       if (own !== starts.at(-1) && !history.facts('fault').some(isNear))
         yield [change, `started again after it had completed in ${completed.process}`];
     }
+  }
+}
+
+/** Unlike `once`, the inbox has no exception for faults. */
+function* inboxCommitsOnce(history: History): Iterable<Breach> {
+  if (!history.consumer.inbox) return;
+  for (const change of history.inputs) {
+    const commits = history.facts('completed', change).length;
+    if (commits > 1) yield [change, `committed ${commits} times`];
   }
 }

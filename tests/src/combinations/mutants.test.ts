@@ -107,6 +107,12 @@ const MUTANTS: readonly (readonly [name: string, inCase: string, breaks: Invaria
     hiding('reader', ATTRIBUTE.dedupId),
   ],
   [
+    'a function hides the identity from an inbox',
+    'delay() > subscriber(inbox)',
+    'an inbox commits a message at most once',
+    hiding('reader', ATTRIBUTE.dedupId),
+  ],
+  [
     'a function hides the sequence number',
     'fifo() > subscriber(inOrder)',
     'a stream starts in sequence',

@@ -8,6 +8,8 @@ import { sleep } from '#shared/core/clock.ts';
 import { codeOf, PermanentError } from '#shared/core/errors.ts';
 import type { Message } from '#shared/core/message.ts';
 import { retry } from '#shared/core/outcome.ts';
+import type { MemoryTransaction } from '#shared/dedup/inbox/memory.ts';
+import type { InboxContext } from '#shared/dedup/inbox/run.ts';
 import { settle } from '#shared/receive/settle.ts';
 import { isPending } from '#shared/schedules/entry.ts';
 import { Broker } from './broker.ts';
@@ -145,14 +147,18 @@ function recordPublishes({ record }: World, broker: Broker, consumers: readonly 
 function handlers({ record, random }: World, { changes }: Traffic) {
   const failures = new Map(changes.map((change) => [change.id, [...change.failures]]));
   return (consumer: Consumer, { name, process, clock }: Instance): AppHandler =>
-    async ({ data }) => {
+    async ({ data }, context) => {
       await process.awake();
       const change = changeIdOf(data);
       const about = { consumer: consumer.name, change, process: name };
       record({ kind: 'started', ...about });
       const failure = failures.get(change)?.shift();
       await sleep(clock, random.pick([10, 10, 3_000]));
-      record(failure ? { kind: 'failed', ...about, detail: failure } : { kind: 'completed', ...about });
+      const complete = (): void => record({ kind: 'completed', ...about });
+      // The store calls a written function at the commit. A run that fails writes too, and must be rolled back.
+      if (consumer.inbox) (context as InboxContext<MemoryTransaction>).transaction.set(change, complete);
+      else if (!failure) complete();
+      if (failure) record({ kind: 'failed', ...about, detail: failure });
       if (failure === 'throws') throw new Error('The handler failed.');
       if (failure === 'fails permanently') throw new PermanentError(HANDLER_ERROR, 'The handler failed.');
       return failure && retry(new Error('The handler failed.'), '20s');

@@ -4,11 +4,14 @@ import { readConfig } from '../../../functions/src/config.ts';
 import { createPipeline } from '../../../functions/src/pipelines.ts';
 import { runSweeps } from '../../../functions/src/sweeping.ts';
 import { Background } from '#shared/app/background.ts';
+import type { Database } from '#shared/app/database.ts';
 import type { Stores } from '#shared/app/firestore-stores.ts';
 import type { Runtime } from '#shared/app/runtime.ts';
+import type { Services } from '#shared/app/services.ts';
 import { findSubscriber, readSettings } from '#shared/app/settings.ts';
 import { type AppHandler, subscriberConsumer } from '#shared/app/subscribe.ts';
 import type { AppClock } from '#shared/app/time.ts';
+import { Transactions } from '#shared/app/transactions.ts';
 import { type Clock, sleep } from '#shared/core/clock.ts';
 import { silent } from '#shared/core/log.ts';
 import type { Message } from '#shared/core/message.ts';
@@ -29,6 +32,7 @@ export function subscriberProgram({ app }: Topology, name: string) {
     const background = new Background(clock, silent);
     const stores: Partial<Record<keyof Stores, () => unknown>> = {
       claims: () => instance.claims,
+      outbox: () => instance.inbox.outbox,
       latest: () => instance.latest,
       streams: () => instance.streams,
       ledger: () => instance.ledger,
@@ -37,7 +41,10 @@ export function subscriberProgram({ app }: Topology, name: string) {
     };
     // A real `Runtime` would create Google's clients, so a plain object with the same fields replaces it.
     const transport = { ...instance.publisher, queue: () => instance.tasks };
-    const runtime = { settings, clock, log: silent, background, stores, transport } as unknown as Runtime;
+    const services = { settings, clock, log: silent, background, stores, transport } as unknown as Services;
+    const jobs = { write: () => Promise.reject(new Error('The simulation has no jobs.')), wake() {} };
+    const transactions = new Transactions({ ...services, jobs, openDatabase: () => databaseOf(instance) });
+    const runtime = { ...services, transactions, assertSharesDatabase() {} } as unknown as Runtime;
     // Uses `onPoison: 'skip'`, because with `block` a permanent failure would leave no dead letter for Desk to retry.
     const { handler, sweeps } = subscriberConsumer(runtime, subscriber, handle, { onPoison: 'skip' });
     for (const sweep of sweeps) background.repeat(sweep);
@@ -45,6 +52,13 @@ export function subscriberProgram({ app }: Topology, name: string) {
     return (message) => deliver(handler, message, { ...options, handlerTimeout: '60s' });
   };
 }
+
+/** The simulated handler writes in its transaction, but publishes nothing. */
+const databaseOf = ({ inbox }: Instance): Database =>
+  ({
+    inbox: () => inbox,
+    join: (tx: object, work: (transaction: object) => Promise<unknown>) => work(tx).then(() => []),
+  }) as unknown as Database;
 
 /** Reads the variables once, and returns a function that starts an instance. */
 export function functionProgram({ kind, variables }: DerivedFunction) {

@@ -27,6 +27,7 @@ const EXPECTED_FACTS = [
   'dead letter: REJECTED',
   'failed: asks for a later retry',
   'fault: change schedule: crash when after',
+  'fault: confirm commit: reply lost',
   'fault: publish: reply lost',
   'nacked: process is dead',
   'predicted: duplicate',
@@ -39,7 +40,7 @@ const EXPECTED_FACTS = [
 test('only option combinations that the config model rejects or warns about are left untested', () => {
   const { accepted, warned, rejected } = generateCases();
   const counts = { accepted: accepted.length, warned: warned.length, rejected: rejected.length };
-  assert.deepEqual(counts, { accepted: 629, warned: 106, rejected: 25 });
+  assert.deepEqual(counts, { accepted: 681, warned: 110, rejected: 33 });
   assert.deepEqual(
     rejected.filter((error) => !error.includes('cannot be combined with')),
     [],

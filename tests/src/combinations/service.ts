@@ -2,6 +2,7 @@
 import type { Clock } from '#shared/core/clock.ts';
 import { TransientError } from '#shared/core/errors.ts';
 import { documentClaims } from '#shared/dedup/document-claims.ts';
+import { documentInbox } from '#shared/dedup/inbox/documents.ts';
 import { through } from '#shared/fixtures/simulated-port.ts';
 import type { Publisher } from '#shared/publish/publisher.ts';
 import type { Fault } from '#shared/testing/engine/faults.ts';
@@ -42,8 +43,18 @@ function connect({ stores }: World, broker: Broker, name: string, { call, clock 
     update: 'update claim',
     remove: 'remove claim',
   });
+  // A fault in the first request comes before the commit, and makes the store rerun the handler. A fault in the second
+  // request hides a commit that has happened.
+  const transact: typeof claims.transact = async (attempt) => {
+    await claims.transact(async (transaction) => {
+      const completion = await attempt(transaction);
+      return call('send commit', async () => completion);
+    });
+    await call('confirm commit', async () => {});
+  };
   return {
     publisher,
+    inbox: documentInbox({ ...claims, transact }, clock, CLAIM_TIMEOUT_MS),
     claims: documentClaims(claims, clock, CLAIM_TIMEOUT_MS),
     latest: through(call, stores.latest, { read: 'read version', write: 'write version' }),
     streams: through(call, stores.streams, {

@@ -132,7 +132,7 @@ function encode(consumers: readonly Consumer[], form: Form, change: Change, isSe
   const isMissedBy = (consumer: Consumer | undefined, field: string) =>
     !isSelectable || !selects(consumer, field);
   const ordering = consumers.find(seesNumbers);
-  const identifying = consumers.find((each) => each.once || each.inOrder || each.debounce);
+  const identifying = consumers.find((each) => each.once || each.inbox || each.inOrder || each.debounce);
   const hasSequence = form.isNumbered && isMissedBy(ordering, 'sequence');
   // An upstream consumer would reject a `sequenceKey` without `sequence`, and a `sequence` without any key.
   const hasSequenceKey =

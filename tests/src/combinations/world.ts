@@ -1,5 +1,5 @@
 /** The state that the processes of one simulation share: time, randomness, the stores and the event log. */
-import { type MemoryDocuments, memoryDocuments } from '#shared/dedup/memory.ts';
+import { type MemoryInboxDocuments, memoryInboxDocuments } from '#shared/dedup/inbox/memory.ts';
 import { memoryLatest } from '#shared/policies/latest/memory.ts';
 import type { LatestStore } from '#shared/policies/latest/store.ts';
 import { type Random, randomFrom } from '#shared/testing/engine/random.ts';
@@ -22,6 +22,7 @@ export type Fact = Readonly<{
   /**
    * - `published`: the change reached the consumer's topic. `detail` is the message ID, as for `delivered`.
    * - `started`: the handler started, or a function's message reached its target topic.
+   * - `completed`: the handler succeeded. With `inbox`, its transaction committed.
    * - `acked`, `nacked`, `failed` and `dead letter`: `detail` is the reason.
    * - `predicted` and `resent`: `detail` is the class of Desk's dry run.
    */
@@ -48,7 +49,8 @@ export type World = Readonly<{
   random: Random;
   facts: readonly Fact[];
   stores: Readonly<{
-    claims: MemoryDocuments;
+    /** The records of `once` and of `inbox`. */
+    claims: MemoryInboxDocuments;
     latest: LatestStore;
     streams: MemoryStreams;
     ledger: MemoryLedger;
@@ -71,7 +73,7 @@ export function createWorld(seed: number): World {
     random,
     facts,
     stores: {
-      claims: memoryDocuments({ clock }),
+      claims: memoryInboxDocuments({ clock, shards: 1 }),
       latest: memoryLatest({ clock }),
       streams: memoryStreams({ clock }),
       // Uses one shard, because every sweep reads every shard and the sweeps would otherwise take most of the run time.
