@@ -1,7 +1,7 @@
 /** Starts one `dev` stack for all tests of a file, and provides helpers that wait for the stack's state. */
 import { after, type TestContext } from 'node:test';
 import { PubSub, v1 } from '@google-cloud/pubsub';
-import { type Guarantees, guarantees, type GuaranteesOptions } from 'pubsub-guarantees/app';
+import { type App, guarantees, type GuaranteesOptions } from 'pubsub-guarantees/app';
 import { until } from 'pubsub-guarantees-emulator';
 import { type DevStack, startDev } from './dev-stack.ts';
 
@@ -21,7 +21,7 @@ export async function startSuite(config: string): Promise<Readonly<{ dev: DevSta
   return { dev, pubsub };
 }
 
-export function open(t: TestContext, options: GuaranteesOptions = {}): Guarantees & { problems: string[] } {
+export function open(t: TestContext, options: GuaranteesOptions = {}): App & { problems: string[] } {
   const problems: string[] = [];
   const record = (line: string): void => void problems.push(line);
   const app = guarantees({ log: { info() {}, warn: record, error: record }, ...options });

@@ -1,0 +1,59 @@
+/** Transactions and the inbox of `guarantees()` in Postgres. examples/projects/orms covers the ORMs. */
+import assert from 'node:assert/strict';
+import { after, before, test } from 'node:test';
+import { Pool } from 'pg';
+import { inTransaction } from 'pubsub-guarantees/outbox/postgres';
+import { postgresBinaries, until } from 'pubsub-guarantees-emulator';
+import { open, startSuite } from './suite.ts';
+import { transactionContract, transactionSubscribers } from './transaction-contract.ts';
+
+await defineTests();
+
+async function defineTests() {
+  if (postgresBinaries().length === 0)
+    return void test('transactions in Postgres', { skip: 'Postgres is not installed' });
+  const suite = await startSuite(
+    `stores: { postgres: {} }\n${transactionSubscribers('postgres')}  plain: { topic: plain, inbox: true }\n`,
+  );
+  const pool = new Pool({ connectionString: process.env.DATABASE_URL }).on('error', () => {});
+  before(() => pool.query('create table rows (text text)'));
+  after(() => pool.end());
+
+  test('an inbox subscriber fails at startup if its store is not the database of the app', (t) => {
+    assert.throws(
+      () => open(t).subscribe('billing', () => {}),
+      /subscribers\.billing\.store is postgres, but this app's transactions are in firestore.*guarantees\(\{ postgres \}\)/,
+    );
+    assert.throws(
+      () => open(t, { postgres: pool }).subscribe('plain', () => {}),
+      /subscribers\.plain\.store is firestore, but this app's transactions are in postgres/,
+    );
+  });
+
+  test('an inbox subscriber rejects the option batch', (t) => {
+    const subscribe = () =>
+      open(t, { postgres: pool }).subscribe('billing', () => {}, {
+        batch: { maxMessages: 2, maxWait: '1s' },
+      });
+    assert.throws(subscribe, /batch is set for a subscriber with inbox/);
+  });
+
+  test('the relay publishes rows that the app did not write, without a transaction of its own', async (t) => {
+    await pool.query(`select outbox.outbox_send('events', '"left behind"')`);
+    const bodies = [];
+    open(t, { postgres: pool }).subscribe('events', (message) => bodies.push(message.json()));
+    await until(() => bodies.length > 0);
+    assert.deepEqual(bodies, ['left behind']);
+  });
+
+  transactionContract({
+    ...suite,
+    open: (t) => open(t, { postgres: pool }),
+    write: (transaction, text) => transaction.query('insert into rows values ($1)', [text]),
+    async rows(prefix) {
+      const { rows } = await pool.query('select text from rows where starts_with(text, $1)', [prefix]);
+      return rows.map(({ text }) => text).toSorted();
+    },
+    inForeignTransaction: (work) => inTransaction(pool, work),
+  });
+}
