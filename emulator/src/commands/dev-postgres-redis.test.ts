@@ -1,11 +1,12 @@
 /** Tests `dev` with real Postgres and Redis. */
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, existsSync, mkdirSync, readdirSync, statSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
+import { promisify } from 'node:util';
 import { libraryCommand } from '../assets.ts';
 import { startDatabase } from '../postgres/jobs-database.ts';
 import { postgresBinaries } from '../postgres/postgres-server.ts';
@@ -49,6 +50,13 @@ console.log(JSON.stringify({
   PGHOSTADDR,
 }));
 process.exit(0);
+`;
+
+/** An app with Postgres starts its relay at once. */
+const RELAY = `
+import pg from ${JSON.stringify(skip || import.meta.resolve('pg'))};
+import { guarantees } from ${JSON.stringify(import.meta.resolve('../../../shared/src/app/index.ts'))};
+await guarantees({ postgres: new pg.Pool({ connectionString: process.env.DATABASE_URL }) }).close();
 `;
 
 /** Stands for a deployed database, and counts the connections to it. */
@@ -102,6 +110,22 @@ test('dev gives its own stores to the command, the functions and Desk', { skip }
     const urls = [...run.err().matchAll(/_URL: (\S+) \(temporary\)/g)].map(([, url]) => url);
     assert.deepEqual(await Promise.all(urls.map(isListening)), [false, false]);
   });
+});
+
+test("a second terminal does not reach its shell's database while dev runs", { skip }, async (t) => {
+  const decoy = await startDecoy(t);
+  const shop = project(t, `${STORES}subscribers: { billing: { topic: orders } }`, { 'relay.mjs': RELAY });
+  await shop.ready(shop.dev());
+  const env = { ...process.env, DATABASE_URL: `postgres://me@127.0.0.1:${decoy.port}/shop` };
+  const node = (...args: readonly string[]) =>
+    promisify(execFile)(process.execPath, args, { cwd: shop.path('.'), env });
+
+  await assert.rejects(
+    node('--conditions=source', '--env-file=.pubsub-guarantees/dev.env', 'relay.mjs'),
+    /DATABASE_URL is not the server that `dev` provides/,
+  );
+  assert.match((await node(libraryCommand(), 'desk', 'jobs', 'list')).stdout, /No dead jobs/);
+  assert.equal(decoy.connections(), 0);
 });
 
 test('no server and no data survive a SIGKILL of dev', { skip }, async (t) => {

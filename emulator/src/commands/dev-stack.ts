@@ -71,7 +71,13 @@ export async function startDevStack(
     ...stores.variables,
     PUBSUB_GUARANTEES: JSON.stringify(topology.app),
   };
-  const close = (): Promise<void> => runningTopology.close().finally(stores.close);
+  const close = async (): Promise<void> => {
+    try {
+      await runningTopology.close();
+    } finally {
+      await stores.close();
+    }
+  };
   return { ...runningTopology, topology, environment, unsetVariables: stores.unsetVariables, close };
 }
 
