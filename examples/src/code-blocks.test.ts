@@ -13,7 +13,7 @@ import { codeBlocks } from './code-blocks.ts';
 const ROOT = join(import.meta.dirname, '../..');
 const GUIDES = [
   'README.md',
-  'docs/{first-project,local,deduplication,delayed-delivery,ordering,policies,app,library}.md',
+  'docs/{first-project,shop,local,deduplication,delayed-delivery,ordering,policies,app,library}.md',
   'docs/{transactions,sagas,jobs,testing,guarantees,config-file}.md',
   'docs/recipes/*.md',
 ];
@@ -22,7 +22,7 @@ const NOT_CODE = new Set(['text', 'mermaid']);
 
 /** The names that a block may use without declaring them. */
 const GIVEN = `
-declare const app: import('pubsub-guarantees/app').Guarantees;
+declare const app: import('pubsub-guarantees/app').App;
 declare const claims: import('pubsub-guarantees/dedup').ClaimStore;
 declare const firestore: import('@google-cloud/firestore').Firestore;
 declare const handler: import('pubsub-guarantees').Handler;
