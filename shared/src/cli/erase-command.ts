@@ -1,7 +1,9 @@
 /** The `erase` command. */
+import { readDeployedSettings } from '../app/settings.ts';
 import { hashOf } from '../core/hash.ts';
+import { recordKey } from '../dedup/redis/records.ts';
 import { flag, required } from '../desk/core/parameters.ts';
-import { fullName } from '../environment/index.ts';
+import { type Environment, fullName, redisNames } from '../environment/index.ts';
 import { latestRecordId } from '../policies/latest/store.ts';
 import { type Command, command } from './command.ts';
 import * as p from './parameters.ts';
@@ -37,6 +39,8 @@ export const ERASE_COMMAND: Command = command({
       latestKey === undefined
         ? hashOf(consumer, readSource(), dedupId === undefined ? 'messageId' : 'dedupId', identity)
         : latestRecordId(consumer, identity);
+    if (latestKey === undefined && input.collection === undefined)
+      assertStoredInFirestore(environment, firestore.project, consumer, key);
     return {
       ...firestore,
       command: { key, isDry: dryRun },
@@ -45,3 +49,23 @@ export const ERASE_COMMAND: Command = command({
   },
   run: async (request) => (await import('./firestore-erase.ts')).runErase(request),
 });
+
+/** Firestore would report no record for a subscriber with another store, so the error shows how to erase it there. */
+function assertStoredInFirestore(
+  environment: Environment,
+  project: string,
+  consumer: string,
+  key: string,
+): void {
+  const settings = readDeployedSettings(environment);
+  if (settings?.project !== project) return;
+  const { store = 'firestore', inbox = false } = settings.subscribers[consumer] ?? {};
+  if (store === 'firestore') return;
+  const { prefix } = redisNames({ COLLECTION_PREFIX: settings.firestore.prefix });
+  const table = inbox ? 'inbox.inbox_message' : 'claims.claim';
+  const statement =
+    store === 'redis' ? `DEL ${recordKey(prefix, key)}` : `delete from ${table} where key = '${key}'`;
+  throw new Error(
+    `"${consumer}" keeps its records in ${store}, and erase changes only Firestore. When no handler is running for the message, run \`${statement}\` there.`,
+  );
+}

@@ -46,7 +46,14 @@ async function runInFirestore(request: DeskRequest): Promise<number> {
 export async function runDeployDoctor(descriptionFile: string): Promise<number> {
   // Google's clients read these variables themselves, and would check an emulator instead of the deployed project.
   for (const name of Object.keys(process.env)) if (name.endsWith('_EMULATOR_HOST')) delete process.env[name];
-  return doctorAfterDeploy(await openDeskFromDescription(descriptionFile), PROCESS_OUTPUT);
+  const description = await readDescription(descriptionFile, process.env);
+  // The shell's URLs of a declared store are those of the developer's own app, and may name another database.
+  const environment = {
+    ...process.env,
+    ...(description.stores?.postgres && { DATABASE_URL: undefined, POSTGRES_URL: undefined }),
+    ...(description.stores?.redis && { REDIS_URL: undefined }),
+  };
+  return doctorAfterDeploy(await openDescribedDesk(description, environment), PROCESS_OUTPUT);
 }
 
 const PROCESS_OUTPUT: TerminalOutput = {
@@ -57,7 +64,10 @@ const PROCESS_OUTPUT: TerminalOutput = {
 
 async function openDeskFromDescription(file: string | undefined): Promise<Desk> {
   const environment = await chooseEnvironment(file);
-  const description = await readDescription(file, environment);
+  return openDescribedDesk(await readDescription(file, environment), environment);
+}
+
+async function openDescribedDesk(description: Description, environment: Environment): Promise<Desk> {
   const { openDesk } = await import('../desk/firestore.ts');
   return openDesk(description, { environment, clock: await clockOf(description.localStack) });
 }

@@ -30,7 +30,10 @@ export async function runErase({
   const name = `${collection}/${command.key}`;
   if (!snapshot.exists || snapshot.updateTime === undefined) {
     await firestore.terminate();
-    return { object: { record: name, found: false, erased: false }, lines: [`There is no record ${name}.`] };
+    return {
+      object: { record: name, found: false, erased: false },
+      lines: [`There is no record ${name} in Firestore.`],
+    };
   }
   const { state, writtenAt, doneAt = writtenAt } = dataOf(snapshot) ?? {};
   // Only a newest-wins record can be `failed`. No handler holds its lease.

@@ -1,11 +1,20 @@
 /** The `outbox` commands. */
 import { required } from '../desk/core/parameters.ts';
-import { optional } from '../environment/index.ts';
+import { type Environment, optional } from '../environment/index.ts';
+import { describePostgres } from '../postgres/url.ts';
 import { type Command, commandGroup } from './command.ts';
-import { checkPostgresUrl, parseIdentifier, readDatabase } from './database-options.ts';
+import {
+  checkPostgresUrl,
+  type DatabaseLocation,
+  parseIdentifier,
+  readDatabase,
+} from './database-options.ts';
 import { OUTBOX_RELAY_COMMAND } from './outbox-relay-command.ts';
 import * as p from './parameters.ts';
 import type { OutboxCommand } from './run-outbox.ts';
+import { CommandLineError, type CommandOutput, escapeForTerminal } from './usage.ts';
+
+type Operation = Readonly<{ command: OutboxCommand; isJson: boolean }>;
 
 const outboxSubcommand = commandGroup({
   isLenient: true,
@@ -28,38 +37,83 @@ const outboxSubcommand = commandGroup({
     pageSize: p.IGNORED_OPTION,
   },
   read(input, operation: OutboxCommand, environment) {
-    const databaseUrl = optional(environment, 'DATABASE_URL');
-    const hasPostgres =
-      databaseUrl?.startsWith('postgres') === true || optional(environment, 'PGHOST') !== undefined;
     // A project selects Firestore even if DATABASE_URL is set, because that database may hold only jobs.
-    if ((input.url ?? input.schema) !== undefined || (hasPostgres && input.project === undefined)) {
+    if (
+      (input.url ?? input.schema) !== undefined ||
+      (hasPostgres(environment) && input.project === undefined)
+    ) {
       if ((input.collection ?? input.counters) !== undefined)
         throw new Error('--collection and --counters work only with Firestore.');
-      const url = input.url ?? (databaseUrl && checkPostgresUrl(databaseUrl, 'DATABASE_URL'));
-      return { ...readDatabase({ url, schema: input.schema ?? 'outbox' }, environment), command: operation };
+      return { ...postgresLocation(environment, input), command: operation, isJson: input.json };
     }
     const { prefix, ...firestore } = p.readFirestore(input, environment);
     const collection = p.checkCollection('--collection', input.collection ?? `${prefix}-outbox`);
     return {
       ...firestore,
       command: operation,
+      isJson: input.json,
       rows: `${collection}-rows`,
       streams: `${collection}-streams`,
       counters: p.checkCollection('--counters', input.counters ?? `${prefix}-counters`),
       ...p.omitUndefined({ scope: input.counterScope }),
-      hasPostgres,
+      namesFirestore: (input.database ?? input.collection ?? input.counters) !== undefined,
     };
   },
   async run(request) {
-    if ('schema' in request) return (await import('./postgres-outbox.ts')).runInPostgres(request);
-    const { hasPostgres, ...firestoreRequest } = request;
-    if (hasPostgres)
+    if ('schema' in request) return runInPostgres(request);
+    const { namesFirestore, isJson, ...firestoreRequest } = request;
+    const { project, database, rows, command } = request;
+    if (!namesFirestore && (await import('./declared-stores.ts')).declaresPostgres(process.env)) {
+      if (hasPostgres(process.env))
+        return runInPostgres({ ...postgresLocation(process.env), command, isJson });
+      throw new CommandLineError(
+        'The project declares Postgres, so its outbox is there. Pass --url or set DATABASE_URL. For the outbox in Firestore, pass --database NAME.',
+      );
+    }
+    if (hasPostgres(process.env))
       process.stderr.write(
         'Using the outbox in Firestore. For Postgres, pass --url "$DATABASE_URL" or --schema outbox.\n',
       );
-    return (await import('./firestore-outbox.ts')).runInFirestore(firestoreRequest);
+    const output = await (await import('./firestore-outbox.ts')).runInFirestore(firestoreRequest);
+    return withDatabase(output, request, `Firestore database ${database} of ${project}, collection ${rows}`);
   },
 });
+
+const hasPostgres = (environment: Environment): boolean =>
+  optional(environment, 'DATABASE_URL')?.startsWith('postgres') === true ||
+  optional(environment, 'PGHOST') !== undefined;
+
+function postgresLocation(
+  environment: Environment,
+  { url, schema = 'outbox' }: Readonly<{ url?: string | undefined; schema?: string | undefined }> = {},
+): DatabaseLocation {
+  const databaseUrl = optional(environment, 'DATABASE_URL');
+  return readDatabase(
+    { url: url ?? (databaseUrl && checkPostgresUrl(databaseUrl, 'DATABASE_URL')), schema },
+    environment,
+  );
+}
+
+async function runInPostgres(request: DatabaseLocation & Operation): Promise<CommandOutput> {
+  const { url, schema } = request;
+  const output = await (await import('./postgres-outbox.ts')).runInPostgres(request);
+  const database =
+    url === undefined
+      ? `Postgres at ${process.env['PGHOST']} (PGHOST), schema ${schema}`
+      : describePostgres(url, schema);
+  return withDatabase(output, request, database);
+}
+
+/** An empty list means little without its database. The note goes to standard error, because scripts read the table. */
+function withDatabase(
+  output: CommandOutput,
+  { command, isJson }: Operation,
+  database: string,
+): CommandOutput {
+  if (command.kind !== 'list') return output;
+  if (!isJson) process.stderr.write(`This is the outbox in ${escapeForTerminal(database)}.\n`);
+  return { ...output, object: { ...output.object, database } };
+}
 
 const STREAM_PARAMETERS = {
   key: required(p.string('the sequence key of the stream')),

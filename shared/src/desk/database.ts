@@ -6,6 +6,9 @@ import { loadOnce } from '../async/load-once.ts';
 import { type Environment, optional } from '../environment/index.ts';
 import { ConfigError, describedOptionError } from '../core/errors.ts';
 import { checkIdentifier } from '../postgres/names.ts';
+import { describePostgres } from '../postgres/url.ts';
+import { notReadableError } from './core/deployment.ts';
+import type { Description } from './core/description.ts';
 import type { Desk, Stores } from './core/desk.ts';
 
 const DATABASE_DRIVERS = {
@@ -13,8 +16,16 @@ const DATABASE_DRIVERS = {
   mongodb: { name: 'mongodb', load: () => import('./mongodb-database.ts') },
 } as const;
 
-type Database = Pick<Desk, 'jobs' | 'postgresOutbox'> &
+type Database = Pick<Desk, 'jobs' | 'postgres' | 'postgresOutbox'> &
   Readonly<{ sagasIn(schema: string): Stores['sagas']; close(): Promise<void> }>;
+
+/** A declared Postgres is one database for claims, jobs and the outbox, so either variable locates all of them. */
+export function withDeclaredPostgres({ stores }: Description, environment: Environment): Environment {
+  if (stores?.postgres === undefined) return environment;
+  const url = optional(environment, 'DATABASE_URL') ?? optional(environment, 'POSTGRES_URL');
+  const outboxSchema = optional(environment, 'OUTBOX_SCHEMA') ?? 'outbox';
+  return { ...environment, DATABASE_URL: url, POSTGRES_URL: url, OUTBOX_SCHEMA: outboxSchema };
+}
 
 export function lazyDatabase(environment: Environment): Database {
   const url = optional(environment, 'DATABASE_URL');
@@ -39,11 +50,22 @@ export function lazyDatabase(environment: Environment): Database {
     throw describedOptionError('DATABASE_URL', 'a MongoDB URL', POSTGRES_URL_HELP);
   };
   if (outboxSchema !== undefined) checkIdentifier('OUTBOX_SCHEMA', outboxSchema);
+  const outboxPorts = (schema: string): Pick<Desk, 'postgres' | 'postgresOutbox'> => {
+    const openOutbox = loadOnce(async () => (await openPostgres()).outboxIn(schema));
+    return {
+      postgresOutbox: openOutbox,
+      postgres: {
+        location: describePostgres(url ?? '', schema),
+        async readCounter(key) {
+          if (url === undefined)
+            throw notReadableError('Set DATABASE_URL so that Desk can read the counters.');
+          return (await openOutbox()).readCounter(key);
+        },
+      },
+    };
+  };
   return {
-    postgresOutbox:
-      outboxSchema === undefined
-        ? undefined
-        : loadOnce(async () => (await openPostgres()).outboxIn(outboxSchema)),
+    ...(outboxSchema !== undefined && outboxPorts(outboxSchema)),
     jobs: url === undefined || jobsSchema === 'none' ? undefined : openDatabase,
     sagasIn(schema) {
       const loadSagaStore = loadOnce(async () => (await openPostgres()).sagasIn(schema));

@@ -19,7 +19,7 @@ import { firestoreLedger } from '../schedules/firestore/index.ts';
 import { firestoreCounters } from '../sequence/firestore.ts';
 import type { DescribedFunction, Description } from './core/description.ts';
 import type { Desk, Stores } from './core/desk.ts';
-import { lazyDatabase } from './database.ts';
+import { lazyDatabase, withDeclaredPostgres } from './database.ts';
 import { createClaimReaders } from './diagnosis/firestore-claims.ts';
 import { sendWithQuotaProject } from './diagnosis/quota-project.ts';
 import { googleCloud, localCloud } from './diagnosis/rest-cloud.ts';
@@ -32,7 +32,7 @@ export type DeskOptions = Readonly<{
    * records, and default to those of the first function in the description. Set `REDIS_URL` or `POSTGRES_URL` if you
    * deduplicate in those stores. `DATABASE_URL` locates jobs in Postgres or MongoDB, and sagas in Postgres.
    * `JOBS_SCHEMA` names the job schema or collection (default `jobs`, or `none` to disable it). `OUTBOX_SCHEMA` names
-   * an outbox in the same Postgres database.
+   * an outbox in the same Postgres database. If the description declares Postgres, `DATABASE_URL` is enough.
    */
   environment?: Environment;
   /** Defaults to the system clock. */
@@ -53,7 +53,8 @@ export type OpenedDesk = Desk & Readonly<{ close(): Promise<void> }>;
 export function openDesk(description: Description, options: DeskOptions = {}): OpenedDesk {
   is.withProperties({ project: is.text, functions: is.listOf(is.isObject) })('description', description);
   is.checkOptions<DeskOptions>(options, { environment: is.isObject, clock: is.clock, log: is.log });
-  const { environment = {}, clock = systemClock(), log = consoleLog() } = options;
+  const { clock = systemClock(), log = consoleLog() } = options;
+  const environment = withDeclaredPostgres(description, options.environment ?? {});
   const { project: projectId, functions } = description;
   const emulatorHosts = emulators(environment);
   const clientsByDatabase = new Map<string, Firestore>();
@@ -97,6 +98,7 @@ export function openDesk(description: Description, options: DeskOptions = {}): O
       };
     },
     jobs: database.jobs,
+    postgres: database.postgres,
     postgresOutbox: database.postgresOutbox,
     sagasOf: (orchestrator) =>
       'schema' in orchestrator

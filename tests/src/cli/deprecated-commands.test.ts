@@ -119,6 +119,8 @@ test('the deprecated "outbox troubled" command lists blocked streams and prints 
   await relay(store, publisher, { log: silent }).sweep({ signal });
   const { stdout, stderr } = await runProcess('outbox troubled --json');
   const blocked = { ...(await store.streamOf('k')), sent: 0, number: 1, code: 'BAD', text: 'never' };
-  assert.deepEqual(JSON.parse(stdout), { streams: [blocked], rows: [], retrying: [], retryingRows: [] });
+  const { database, ...lists } = JSON.parse(stdout);
+  assert.deepEqual(lists, { streams: [blocked], rows: [], retrying: [], retryingRows: [] });
+  assert.match(database, /^Firestore database /);
   assert.equal(stderr, 'warning: `outbox troubled` is deprecated; use `outbox list`\n');
 });

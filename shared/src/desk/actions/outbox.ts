@@ -7,17 +7,10 @@ import { resume, skip } from '../../outbox/operations.ts';
 import type { RelayStore } from '../../outbox/outbox-store.ts';
 import { action, type OverviewCheck } from '../core/action.ts';
 import { idOf } from '../core/deployment.ts';
-import type { DescribedFunction } from '../core/description.ts';
-import {
-  type Desk,
-  selectConsumer,
-  notFound,
-  notPossibleError,
-  type Stores,
-  streamRefOf,
-} from '../core/desk.ts';
+import { type Desk, notFound, notPossibleError, streamRefOf } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
-import { link, type Table, type View } from '../core/view.ts';
+import { link, links, type Table, type View } from '../core/view.ts';
+import { firestoreOwnerFor, listOutboxes, selectOutbox } from './outbox-selection.ts';
 
 const consumer = parameter.text(
   'the function or subscriber whose outbox to use, if they have different outboxes',
@@ -28,33 +21,8 @@ const MAX_LISTED_FAILURES = 50;
 /** Firestore reads up to this many rows in each shard. */
 const MAX_LISTED_RETRYING_ROWS = 20;
 
-const storageLocationOf = ({ firestore, environment }: DescribedFunction): string =>
-  JSON.stringify([firestore, environment['COUNTER_SCOPE']]);
-
-/** `app.saga` writes to an outbox and needs `later`. The description does not record which subscribers run a saga. */
-const mayUseOutbox = ({ hasOutbox, kind, delays }: DescribedFunction): boolean =>
-  hasOutbox || (kind === 'subscriber' && delays !== undefined);
-
-/** Consumers with the same prefix share their outbox and counters, which is the usual case. */
-function storesFor({ description, storesOf }: Desk, consumerName: string | undefined): Stores {
-  const candidates = description.functions.filter(
-    (consumerConfig) => mayUseOutbox(consumerConfig) || consumerConfig.streams,
-  );
-  if (candidates.length === 0)
-    throw notFound(
-      'function or subscriber that uses an outbox or counters. Set OUTBOX to "on" for a function, or OUTBOX_SCHEMA for Desk if your outbox is in Postgres',
-    );
-  const locations = new Set(candidates.map(storageLocationOf));
-  return storesOf(
-    selectConsumer(candidates, consumerName ?? (locations.size === 1 ? candidates[0]?.consumer : undefined)),
-  );
-}
-
-/** A named function selects its outbox in Firestore. Otherwise the Postgres outbox takes precedence. */
 const outboxFor = async (desk: Desk, consumerName: string | undefined): Promise<RelayStore> =>
-  consumerName === undefined && desk.postgresOutbox
-    ? desk.postgresOutbox()
-    : storesFor(desk, consumerName).outbox;
+  (await selectOutbox(desk, consumerName)).outbox;
 
 /** The age of the oldest due row, or 0 if no row is due. Costs one read per shard. */
 export async function oldestPendingMs(outbox: RelayStore): Promise<number> {
@@ -96,15 +64,6 @@ export function outboxChecks(desk: Desk): readonly OverviewCheck[] {
   });
 }
 
-/** Names each outbox by the first consumer that uses it. The Postgres outbox has no consumer. */
-function listOutboxes(desk: Desk): readonly Readonly<{ consumer?: string }>[] {
-  const consumersByLocation = Map.groupBy(desk.description.functions.filter(mayUseOutbox), storageLocationOf);
-  const firestoreOutboxes = [...consumersByLocation.values()]
-    .flatMap((group) => group.slice(0, 1))
-    .map(({ consumer }) => ({ consumer }));
-  return desk.postgresOutbox ? [...firestoreOutboxes, {}] : firestoreOutboxes;
-}
-
 /** Counts blocked streams and failed rows up to `max`. */
 export async function countOutboxFailures(desk: Desk, max: number): Promise<number> {
   const failures = await Promise.all(
@@ -125,16 +84,30 @@ const statusAction = action({
   isLive: 'slowly',
   parameters: { consumer },
   async run(desk, input) {
-    const outbox = await outboxFor(desk, input.consumer);
+    const { outbox, database, name } = await selectOutbox(desk, input.consumer);
+    const otherOutboxes = listOutboxes(desk).filter((other) => other.consumer !== name.consumer);
     const [ageMs, failures, retrying = [], retryingRows = []] = await Promise.all([
       oldestPendingMs(outbox),
       outbox.listFailures(MAX_LISTED_FAILURES),
       outbox.listRetrying?.(MAX_LISTED_RETRYING_ROWS),
       outbox.listRetryingRows?.(MAX_LISTED_RETRYING_ROWS),
     ]);
-    return { oldestPendingMs: ageMs, ...failures, retrying, retryingRows };
+    return { database, otherOutboxes, oldestPendingMs: ageMs, ...failures, retrying, retryingRows };
   },
-  view: ({ oldestPendingMs: ageMs, streams, rows, retrying, retryingRows }, input) => [
+  view: (
+    { database, otherOutboxes, oldestPendingMs: ageMs, streams, rows, retrying, retryingRows },
+    input,
+  ) => [
+    { kind: 'text', text: `This is the outbox in ${database}.` },
+    links(
+      ...otherOutboxes.map((other) =>
+        link(
+          `The outbox in ${other.consumer ? `Firestore (${other.consumer})` : 'Postgres'}`,
+          'outbox status',
+          other,
+        ),
+      ),
+    ),
     streams.length + rows.length + retrying.length + retryingRows.length === 0 && {
       kind: 'text',
       text: { tone: 'good', text: 'No blocked streams or failed rows.' },
@@ -265,9 +238,9 @@ const advanceCounter = action({
   },
   operand: 'key',
   async run(desk, input): Promise<ChangeResult> {
-    const { counters } = storesFor(desk, input.consumer);
+    const { counters } = desk.storesOf(firestoreOwnerFor(desk, input.consumer));
     const counter = await counters.read(input.key);
-    if (counter === undefined) throw notFound('counter for this key');
+    if (counter === undefined) throw notFound('counter for this key in Firestore');
     const count = input.to - counter.next;
     if (count <= 0)
       return { isChanged: false, text: `Nothing was changed: the counter is at ${counter.next}.` };

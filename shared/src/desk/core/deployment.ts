@@ -21,6 +21,14 @@ export type Deployment = Readonly<{
   clock: Clock;
   cloud: Cloud;
   storesOf(consumerConfig: DescribedFunction): ReadStores;
+  postgres?: PostgresOutboxInfo | undefined;
+}>;
+
+/** Describes the Postgres outbox, if Desk has one. */
+export type PostgresOutboxInfo = Readonly<{
+  /** The server, database and schema, without credentials. */
+  location: string;
+  readCounter(key: string): Promise<Readonly<{ epoch: string; next: number }> | undefined>;
 }>;
 
 /** The stores of one consumer. Every call has a timeout, and rejects if its store does not respond. */

@@ -63,12 +63,16 @@ export type Orchestrator = Readonly<
   { consumer: string; topic: string } & ({ schema: string } | { collection: string })
 >;
 
+type DeclaredStores = Readonly<{ postgres?: object; redis?: object }>;
+
 type DescriptionFile = Readonly<{
   version: 1;
   project: string;
   projectNumber?: string;
   functions: readonly FunctionEntry[];
   app?: AppEntry;
+  /** The stores that the config file declares. Their URLs come from Desk's own environment. */
+  stores?: DeclaredStores;
   orchestrators?: readonly Orchestrator[];
   republisher?: Service;
   /** The control URL of the local stack. If it is set, Desk calls it instead of Google's admin APIs. */
@@ -90,12 +94,13 @@ export type DescribedFunction = Omit<FunctionEntry, 'kind'> &
     deadLetterTopic: string;
     firestore: Readonly<{ database: string; collectionPrefix: string }>;
     /** `claims`, `streams` and `delays` are undefined if the consumer does not use that feature. */
-    claims: Readonly<{ store: 'firestore' | 'redis' | 'postgres' }> | undefined;
+    claims: Readonly<{ store: 'firestore' | 'redis' | 'postgres'; isInbox?: boolean }> | undefined;
     streams: Readonly<{ scope: 'source' | 'consumer' }> | undefined;
     /** `topic`: where a delayed message is published when it is due. */
     delays:
       | Readonly<{ queues: readonly string[]; topic: string; ledger: 'keys' | 'all' | 'off' }>
       | undefined;
+    /** Whether it is known to write to the outbox in Firestore. */
     hasOutbox: boolean;
   }>;
 
@@ -276,6 +281,7 @@ const FILE_SHAPE: is.Shape<Required<DescriptionFile>> = {
   projectNumber: resourceNameCheck(/^\d+$/, 'the project number as a string'),
   functions: is.required(is.listOf(is.looseObjectOf<FunctionEntry>(FUNCTION_SHAPE))),
   app: checkApp,
+  stores: is.looseObjectOf<DeclaredStores>({ postgres: is.isObject, redis: is.isObject }),
   orchestrators: is.listOf(checkOrchestrator),
   republisher: is.looseObjectOf<Service>(SERVICE_SHAPE),
   localStack: is.text,

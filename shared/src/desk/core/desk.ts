@@ -16,7 +16,7 @@ import type { Ledger } from '../../schedules/ledger.ts';
 import type { CounterStore } from '../../sequence/counter-store.ts';
 import type { DescribedFunction, Description, Orchestrator } from './description.ts';
 import type { Cloud } from './cloud.ts';
-import type { ReadStores } from './deployment.ts';
+import type { PostgresOutboxInfo, ReadStores } from './deployment.ts';
 import type { Records } from './records.ts';
 
 /** The stores under a consumer's database and prefix. The description says which of them the consumer uses. */
@@ -42,8 +42,9 @@ export type Desk = Readonly<{
   publisher: Publisher;
   storesOf(consumerConfig: DescribedFunction): Stores;
   sagasOf(orchestrator: Orchestrator): Stores['sagas'];
-  /** Opens the Postgres outbox. Absent unless `OUTBOX_SCHEMA` is set. */
+  /** Opens the Postgres outbox. Absent unless the description declares Postgres or `OUTBOX_SCHEMA` is set. */
   postgresOutbox?: (() => Promise<RelayStore>) | undefined;
+  postgres?: PostgresOutboxInfo | undefined;
   /** Undefined if Desk has no job database. */
   jobs:
     | (() => Promise<

@@ -1,5 +1,10 @@
 /** The field `app` of `guarantees.json`. Desk treats each subscriber in it like a function that has no service. */
-import { type DeployedSubscriber, policyVariables, usesQueue } from '../../config/index.ts';
+import {
+  type DeployedSubscriber,
+  policyVariables,
+  type SettingsVersion,
+  usesQueue,
+} from '../../config/index.ts';
 import * as is from '../../core/options.ts';
 import { delayQueues, firestoreNames, fullName } from '../../environment/index.ts';
 import { DEPLOYED_SUBSCRIBER_SHAPE } from '../../environment/subscriber-shape.ts';
@@ -13,7 +18,7 @@ type DelayConfig = Readonly<{ queues: readonly string[]; republisher?: Republish
 
 /** The value of `PUBSUB_GUARANTEES`, and the e-mail address of the account that runs the subscribers. */
 export type AppEntry = Readonly<{
-  version?: 1;
+  version?: SettingsVersion;
   project?: string;
   firestore: Readonly<{ database: string; prefix: string }>;
   delay?: DelayConfig;
@@ -29,7 +34,7 @@ const checkSubscriber = is.looseObjectOf<SubscriberEntry>({
 });
 
 export const checkApp = is.looseObjectOf<AppEntry>({
-  version: is.integer(1, 1),
+  version: is.integer(1, 2),
   project: is.text,
   firestore: is.required(
     is.looseObjectOf<AppEntry['firestore']>({ database: is.required(is.text), prefix: is.required(is.text) }),
@@ -61,6 +66,7 @@ export function describeSubscribers(project: string, { firestore, delay, subscri
       fullName(project, kind, `${path}.${key}`, id);
     const usesDelayQueue = usesQueue(subscriber);
     if (usesDelayQueue) is.required(is.isObject)('description.app.delay', delay);
+    const { once = false, inbox = false, store = 'firestore' } = subscriber;
     const returnTopic = resolve('topics', 'returnTopic', subscriber.returnTopic);
     const deadLetterTopic = resolve('topics', 'deadLetterTopic', subscriber.deadLetterTopic);
     return {
@@ -83,12 +89,12 @@ export function describeSubscribers(project: string, { firestore, delay, subscri
       deadLetterTopic,
       deadLetterSubscription: deadLetterTopic.replace('/topics/', '/subscriptions/'),
       firestore: firestoreNames(firestoreVariables),
-      claims: subscriber.once ? ({ store: 'firestore' } as const) : undefined,
+      claims: once || inbox ? { store, ...(inbox && { isInbox: true }) } : undefined,
       streams: subscriber.inOrder ? ({ scope: 'source' } as const) : undefined,
       delays: usesDelayQueue
         ? ({ queues: delayQueues(delayVariables, project), topic: returnTopic, ledger: 'keys' } as const)
         : undefined,
-      hasOutbox: false,
+      hasOutbox: inbox && store === 'firestore',
     } as const;
   });
 }

@@ -10,7 +10,11 @@ import { OUTBOX_TABLES, OUTBOX_VERSION } from './tables.ts';
 
 const CALL_TIMEOUT_MS = 5_000;
 
-type OutboxAdmin = RelayStore & Required<Pick<RelayStore, 'listRetrying' | 'listRetryingRows'>>;
+type Counter = Readonly<{ epoch: string; next: number }>;
+
+type OutboxAdmin = RelayStore &
+  Required<Pick<RelayStore, 'listRetrying' | 'listRetryingRows'>> &
+  Readonly<{ readCounter(key: string): Promise<Counter | undefined> }>;
 
 export function postgresOutboxAdmin(pool: PostgresPool, schema: string): OutboxAdmin {
   const schemaSpec = { schema, table: OUTBOX_TABLES.table, oldest: 1, current: OUTBOX_VERSION };
@@ -18,6 +22,12 @@ export function postgresOutboxAdmin(pool: PostgresPool, schema: string): OutboxA
   const tables = openSchema(pool, systemClock(), CALL_TIMEOUT_MS, schemaSpec);
   return {
     ...postgresRelay(quotedSchema, tables, DEFAULT_SHARDS),
+    async readCounter(key) {
+      const text = `select json_build_object('epoch', epoch, 'next', next)::text as answer
+        from ${quotedSchema}.outbox_counter where key = $1`;
+      const [row] = await tables.query('counter', text, [key]);
+      return row && jsonOf<Counter>(row, 'answer');
+    },
     async listRetrying(limit) {
       // `attempts` has no index, so the search starts from the indexes of pending rows and parked streams.
       const text = `select json_build_object('key', t.key, 'epoch', t.epoch, 'number', r.number,

@@ -201,6 +201,12 @@ export const STORE_CHECKS: Checks = {
     const { markedAtMs } = await storesOf(consumerConfig).redis();
     const remedy = withRunbook('Do not seek or replay.', 'docs/incidents/redis-flushed.md');
     const consequence = 'duplicates of earlier messages will run again';
+    // `deploy` runs the checks before the user has started the subscriber's program.
+    if (markedAtMs === undefined && consumerConfig.kind === 'subscriber')
+      return yield warn(
+        `Redis was flushed, or no subscriber has started yet. After a flush, ${consequence}.`,
+        remedy,
+      );
     if (markedAtMs === undefined)
       return yield fail(`Redis was flushed, or no function has connected to it yet: ${consequence}.`, remedy);
     // A function rewrites a missing marker when it connects, so a marker much newer than the function also indicates a
@@ -249,7 +255,7 @@ async function sampleStreams(consumerConfig: DescribedFunction, { storesOf }: De
 /** Reads the counter after the stream, so that an active publisher cannot make the counter appear to be behind. */
 async function checkCounter(
   consumerConfig: DescribedFunction,
-  { storesOf }: Deployment,
+  { storesOf, postgres }: Deployment,
   stream: ListedStream,
 ): Promise<CheckResult | undefined> {
   if (!('state' in stream) || stream.state.epoch === null) return undefined;
@@ -258,7 +264,12 @@ async function checkCounter(
   const { ref, state } = stream;
   const subject = `The counter of ${ref.key}`;
   const remedy = withRunbook('Stop its publishers.', 'docs/incidents/firestore-restored.md');
-  const counter = await counters.read(ref.key);
+  const firestoreCounter = await counters.read(ref.key);
+  // The epoch shows which database numbered the stream.
+  const postgresCounter =
+    firestoreCounter?.epoch === state.epoch ? undefined : await postgres?.readCounter(ref.key);
+  const counter = postgresCounter ?? firestoreCounter;
+  const readAgain = () => (postgresCounter ? postgres?.readCounter(ref.key) : counters.read(ref.key));
   if (counter === undefined)
     return environment['ORDER_START'] === 'counter'
       ? fail(`${subject} is missing, and ${consumer} will reject numbers from a new counter.`, remedy)
@@ -274,12 +285,15 @@ async function checkCounter(
       `${subject} was replaced, and its epoch no longer matches the stream of ${consumer}.`,
       remedy,
     );
-  const advanceLink = link('Then advance the counter', 'counters advance', { key: ref.key, consumer });
+  // That action changes only counters in Firestore.
+  const advanceLink = postgresCounter
+    ? undefined
+    : link('Then advance the counter', 'counters advance', { key: ref.key, consumer });
   const counterBehindPrefix = `${subject} will issue ${counter.next} next, but ${consumer}`;
   if (counter.next <= state.last)
     return fail(`${counterBehindPrefix} has already processed number ${state.last}.`, remedy, advanceLink);
   const [heldMessage] = await streams.held(ref, counter.next, 1);
-  return heldMessage !== undefined && heldMessage.number >= ((await counters.read(ref.key)) ?? counter).next
+  return heldMessage !== undefined && heldMessage.number >= ((await readAgain()) ?? counter).next
     ? fail(`${counterBehindPrefix} already holds number ${heldMessage.number}.`, remedy, advanceLink)
     : ok(`The sampled counters are ahead of ${consumer}.`);
 }
