@@ -50,8 +50,11 @@ describe_republisher() { # its variables
 }
 
 description() {
-  printf '{"version":1,"project":"%s","projectNumber":"%s","republisher":%s,"functions":[%s]}\n' \
-    "$project" "$number" "$described_republisher" "$(joined , "${described_functions[@]}")"
+  local store declared=''
+  for store in postgres redis; do [ -z "${secrets[$store]:-}" ] || declared+=",\"$store\":{}"; done
+  [ -z "$declared" ] || declared=",\"stores\":{${declared#,}}"
+  printf '{"version":1,"project":"%s","projectNumber":"%s","republisher":%s,"functions":[%s]%s}\n' \
+    "$project" "$number" "$described_republisher" "$(joined , "${described_functions[@]}")" "$declared"
 }
 
 return_topic() { # function, the flags of its push subscription
@@ -62,7 +65,7 @@ return_topic() { # function, the flags of its push subscription
 
 # As terraform/modules/desk without its pages.
 deploy_desk() {
-  local each uri relayed reaches=()
+  local each uri relayed reaches=() mounted=()
   local settings=("COLLECTION_PREFIX=$prefix" "DESK_DESCRIPTION=$(description)" "FIRESTORE_DATABASE=$database" LOG_EXECUTION_ID=true)
   account desk-worker 'Runs desk-worker'
   account desk-push 'Pub/Sub calls desk-worker as this account'
@@ -73,6 +76,12 @@ deploy_desk() {
     topic_grant "$each" "serviceAccount:desk-worker@$domain" roles/pubsub.publisher
   done
   [ -z "$redis" ] || reach_redis desk-worker
+  if [ -n "${secrets[postgres]:-}" ]; then
+    settings+=(JOBS_SCHEMA=jobs OUTBOX_SCHEMA=outbox)
+    mounted+=("DATABASE_URL=${secrets[postgres]}" "POSTGRES_URL=${secrets[postgres]}")
+  fi
+  [ -z "${secrets[redis]:-}" ] || mounted+=("REDIS_URL=${secrets[redis]}")
+  [ ${#mounted[@]} -eq 0 ] || reach_stores desk-worker "${mounted[@]}"
   serve desk-worker dead-letters desk-worker desk-push 5
   for each in "${dead[@]}"; do
     subscribe "$each-dead-letters-store" "$each-dead-letters" --push-endpoint="$uri/$each" \

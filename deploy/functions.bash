@@ -22,6 +22,18 @@ serve() { # name, entry point, IDs of the accounts that run and that push, most 
   fi
 }
 
+# Connects a function to the instances of --secret. Sets the caller's `reaches`.
+reach_stores() { # account's ID, VARIABLE=SECRET …
+  local account=$1 id
+  shift
+  for id in $(unique "${@#*=}"); do
+    run gcloud secrets add-iam-policy-binding "$id" --project="$project" \
+      --member="serviceAccount:$account@$domain" --role=roles/secretmanager.secretAccessor --format=none
+  done
+  reaches=(--set-secrets="$(joined , "${@/%/:latest}")")
+  [ -z "$network" ] || reaches+=(--network="${network%:*}" --subnet="${network#*:}" --direct-vpc-egress=private-ranges-only)
+}
+
 # dedup without an outbox has nothing to sweep.
 is_swept() { [ "${kinds[$1]}" != dedup ] || [ -n "${outbox[$1]:-}" ]; }
 
@@ -56,13 +68,18 @@ deploy_function() { # name, kind, source, target
   else
     settings+=("TARGET_TOPIC=$target")
   fi
-  local of_redis='' reaches=()
+  local of_redis='' store=${stores[$name]:-} reaches=()
   [ "$kind" != dedup ] || of_redis=$redis
   if [ -n "$of_redis" ]; then
     settings+=(DEDUP_STORE=redis)
     reach_redis "$name-run"
   fi
-  if [ -z "$of_redis" ] || [ -n "${outbox[$name]:-}" ]; then
+  if [ -n "$store" ]; then
+    settings+=("DEDUP_STORE=$store")
+    [ "$store" != postgres ] || settings+=(POSTGRES_CONNECTIONS=10 POSTGRES_SCHEMA=claims)
+    reach_stores "$name-run" "${store^^}_URL=${secrets[$store]}"
+  fi
+  if [ "$kind" != dedup ] || [ -z "$of_redis$store" ] || [ -n "${outbox[$name]:-}" ]; then
     database_grant "$name-run" "$name"
     settings+=("COLLECTION_PREFIX=$prefix" "FIRESTORE_DATABASE=$database")
   fi

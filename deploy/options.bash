@@ -20,6 +20,10 @@ usage: deploy/gcloud.sh --project P --region R --function NAME:KIND:SOURCE:TARGE
   --prefix P                          The prefix of the collection names (default: pubsub-guarantees).
   --redis NETWORK:SUBNETWORK          Create a Redis instance in this network for the claims of dedup functions. The
                                       subnetwork must be in the region, and /26 or larger.
+  --secret STORE:ID                   Use an existing postgres or redis instance, whose URL is in this secret (repeatable).
+                                      For postgres, run "pubsub-guarantees package" with --postgres.
+  --store NAME:STORE                  Keep the claims of the dedup or pipeline function NAME in that instance (repeatable).
+  --network NETWORK:SUBNETWORK        Reach the instances of --secret through this network.
   --outbox NAME:TOPIC,TOPIC           Let the function NAME publish pending outbox rows to these topics.
   --outbox-trigger NAME               Notify NAME of each new outbox row through Eventarc. NAME needs --outbox or the kind saga.
   --env NAME:VARIABLE=VALUE           Set an environment variable of the function NAME (repeatable). See docs/variables.md.
@@ -40,14 +44,15 @@ TEXT
 
 project='' region='' packages=build queues=${defaults[delay_queue]} wake_queue=${defaults[wake_queue]} republisher=app-engine
 service=${defaults[service]} database=${defaults[database]} prefix=${defaults[prefix]} runtime=nodejs24 build_account='' channels=''
-new_database=yes new_topics=yes monitoring=yes jobs='' enable='' dry='' redis='' destroy='' desk='' describe=''
-functions=() outboxes=() triggers=() variables=() instance_limits=()
+new_database=yes new_topics=yes monitoring=yes jobs='' enable='' dry='' redis='' network='' destroy='' desk='' describe=''
+functions=() outboxes=() triggers=() variables=() instance_limits=() secret_options=() store_options=()
 
 while [ $# -gt 0 ]; do
   case "$1" in --*=*) set -- "${1%%=*}" "${1#*=}" "${@:2}" ;; esac
   case "$1" in
     --project | --region | --function | --packages | --queues | --wake-queue | --republisher | --app-engine-service | --database | \
-      --build-account | --prefix | --runtime | --notification-channels | --redis | --outbox | --outbox-trigger | --env | --max-instances)
+      --build-account | --prefix | --runtime | --notification-channels | --redis | --outbox | --outbox-trigger | --env | \
+      --max-instances | --secret | --store | --network)
       # A value that looks like an option means that the real value is missing. It must not swallow --dry-run.
       case "${2:-}" in '' | --*) stop "$1 needs a value." ;; esac
       case "$1" in
@@ -69,6 +74,9 @@ while [ $# -gt 0 ]; do
         --outbox-trigger) triggers+=("$2") ;;
         --env) variables+=("$2") ;;
         --max-instances) instance_limits+=("$2") ;;
+        --secret) secret_options+=("$2") ;;
+        --store) store_options+=("$2") ;;
+        --network) network=$2 ;;
       esac
       shift 2
       ;;
@@ -103,7 +111,9 @@ matches "$wake_queue" '^[A-Za-z0-9-]{1,80}$' || stop "--wake-queue is $wake_queu
 matches "$queues" '^[^,]{1,100}(,[^,]{1,100})*$' || stop "--queues is $queues. Expected: IDs of at most 100 characters."
 [ -z "$build_account" ] || matches "$build_account" '^[^@/[:space:]]+@[^@/[:space:]]+$' || stop "--build-account is $build_account. Expected: the email address of a service account."
 [ -z "$channels" ] || matches "$channels" '^projects/[^/,[:space:]]+/notificationChannels/[^/,[:space:]]+(,projects/[^/,[:space:]]+/notificationChannels/[^/,[:space:]]+)*$' || stop "--notification-channels is $channels. Expected: projects/P/notificationChannels/N, separated by commas."
-[ -z "$redis" ] || matches "$redis" '^[a-z]([a-z0-9-]{0,61}[a-z0-9])?:[a-z]([a-z0-9-]{0,61}[a-z0-9])?$' || stop "--redis is $redis. Expected: NETWORK:SUBNETWORK."
+network_pattern='^[a-z]([a-z0-9-]{0,61}[a-z0-9])?:[a-z]([a-z0-9-]{0,61}[a-z0-9])?$'
+[ -z "$redis" ] || matches "$redis" "$network_pattern" || stop "--redis is $redis. Expected: NETWORK:SUBNETWORK."
+[ -z "$network" ] || matches "$network" "$network_pattern" || stop "--network is $network. Expected: NETWORK:SUBNETWORK."
 
 names=() topics=() targets=() delayed='' streams=() sagas=() on_redis=''
 declare -A kinds=() outbox=() max_instances=()
@@ -186,6 +196,23 @@ for each in "${instance_limits[@]}"; do
   max_instances[${each%:*}]=${each#*:}
 done
 
+# The ID of each store's secret, and the store of each function that does not use Firestore.
+declare -A secrets=() stores=()
+[ -z "$redis" ] || [ -z "$network${secret_options[*]}" ] || stop '--redis creates an instance, so it cannot be combined with --secret or --network.'
+for each in "${secret_options[@]}"; do
+  matches "$each" '^(postgres|redis):[A-Za-z0-9_-]{1,255}$' || stop '--secret is not valid. Expected: postgres:ID or redis:ID, with the ID of a secret and not a URL.'
+  secrets[${each%:*}]=${each#*:}
+done
+for each in "${store_options[@]}"; do
+  name=${each%:*} store=${each#*:}
+  if ! matches "$each" '^[a-z][a-z0-9-]*:(firestore|postgres|redis)$' || ! matches "${kinds[$name]:-}" '^(dedup|pipeline)$'; then
+    stop "--store is $each. Expected: NAME:STORE with the name of a dedup or pipeline function, and firestore, postgres or redis."
+  fi
+  [ "$store" != firestore ] || continue
+  [ -n "${secrets[$store]:-}" ] || stop "--store is $each, but that store has no instance. Add --secret $store:ID."
+  stores[$name]=$store
+done
+
 # These values satisfy the rules in terraform/modules/policy.
 handler_timeout=60 function_timeout=70 ack_deadline=90 attempts=20 minimum_backoff=10 maximum_backoff=600
 message_retention=604800 dedup_lease=30 dedup_retention=691200 order_lease=60
@@ -193,6 +220,7 @@ message_retention=604800 dedup_lease=30 dedup_retention=691200 order_lease=60
 services=(artifactregistry cloudbuild cloudfunctions cloudresourcemanager cloudscheduler cloudtasks firestore iam logging monitoring pubsub run storage)
 [ -z "$delayed" ] || [ "$republisher" = cloud-run ] || services+=(appengine)
 [ -z "$redis" ] || services+=(redis secretmanager)
+[ ${#secrets[@]} -eq 0 ] || services+=(secretmanager)
 [ ${#triggers[@]} -eq 0 ] || services+=(eventarc eventarcpublishing)
 
 # A domain-scoped project, example.com:name, is written name.example.com in account addresses.

@@ -133,6 +133,7 @@ for function in "${functions[@]}"; do
   values["$name kind"]=$kind values["$name from"]=$source values["$name to"]=$target values["$name route"]=script
   [ "$kind" = saga ] || [ -z "${outbox[$name]:-}" ] || values["$name env.OUTBOX"]=on
   [ "$kind" != dedup ] || [ -z "$redis" ] || values["$name env.DEDUP_STORE"]=redis
+  [ -z "${stores[$name]:-}" ] || values["$name store"]=${stores[$name]} values["$name stores.${stores[$name]}"]=declared
 done
 for name in "${names[@]}"; do
   upstream=''

@@ -21,15 +21,18 @@ check_tools() {
   for component in alpha beta; do
     grep -q "^$component " <<<"$release" || stop "gcloud has no $component commands. Run: gcloud components install $component"
   done
-  if [ -n "$redis" ]; then # --direct-vpc-egress of gcloud functions deploy
+  if [ -n "$redis$network" ]; then # --direct-vpc-egress of gcloud functions deploy
     sdk=$(sed -n 's/^Google Cloud SDK \([0-9]*\)\..*/\1/p' <<<"$release")
-    [ "${sdk:-0}" -ge 558 ] || stop "gcloud is ${sdk:-of an unknown version}, but --redis needs 558 or later. Run: gcloud components update"
+    [ "${sdk:-0}" -ge 558 ] || stop "gcloud is ${sdk:-of an unknown version}, but ${network:+--network}${redis:+--redis} needs 558 or later. Run: gcloud components update"
   fi
 }
 
 check_packages() {
   [ -f "$packages/functions/package.json" ] || stop "$packages/functions does not exist. Run \"pubsub-guarantees package --out $packages\", or correct --packages."
   [ -z "$delayed" ] || [ -f "$packages/republisher/package.json" ] || stop "$packages/republisher does not exist. Run \"pubsub-guarantees package --out $packages\", or correct --packages."
+  if [ -n "${secrets[postgres]:-}" ] && [ -f "$packages/functions.cdx.json" ] && ! grep -q 'pkg:npm/pg@' "$packages/functions.cdx.json"; then
+    stop "$packages/functions has no client for Postgres. Run \"pubsub-guarantees package --out $packages --postgres\"."
+  fi
   for name in "${sagas[@]}"; do
     file=$packages/functions/$(module_of "$name")
     [ -f "$file" ] || stop "$name needs its saga definitions, but $file does not exist. Run \"pubsub-guarantees package --out $packages --sagas FILE\"."
@@ -92,6 +95,7 @@ check_permissions() {
   [ ${#triggers[@]} -eq 0 ] || permissions+=(eventarc.triggers.create eventarc.triggers.update)
   if [ ${#outbox[@]} -gt 0 ] || [ -n "$desk" ]; then permissions+=(cloudscheduler.jobs.create cloudscheduler.jobs.update); fi
   [ -z "$redis" ] || permissions+=(redis.instances.create redis.instances.getAuthString redis.instances.update secretmanager.secrets.create secretmanager.secrets.setIamPolicy secretmanager.versions.access secretmanager.versions.add)
+  [ ${#secrets[@]} -eq 0 ] || permissions+=(secretmanager.secrets.get secretmanager.secrets.setIamPolicy)
   if [ -n "$delayed" ]; then
     if [ "$republisher" = app-engine ]; then permissions+=(iam.roles.create appengine.services.update appengine.versions.create); else permissions+=(run.services.create run.services.update); fi
   fi
@@ -138,6 +142,10 @@ check_required_resources() {
   if [ -z "$new_database" ]; then
     exists gcloud firestore databases describe --database="$database" --project="$project" || stop "The database $database does not exist. Remove --existing-database to create it."
   fi
+  for id in "${secrets[@]}"; do
+    exists gcloud secrets describe "$id" --project="$project" ||
+      stop "The secret $id does not exist. Put the URL in a file, and run: gcloud secrets create $id --project=$project --data-file=FILE"
+  done
   if [ -z "$new_topics" ]; then
     for topic in "${topics[@]}"; do
       exists gcloud pubsub topics describe "$topic" --project="$project" || stop "The topic $topic does not exist. Remove --existing-topics to create it."
@@ -178,9 +186,10 @@ check_existing_resources() {
     [ "$generation" != GEN_1 ] || stop "A first-generation function named $name already exists. Choose another name."
   done
   [ -z "$delayed" ] || same_topic republisher-dead-letters republisher-dead-letters
+  local subnetwork=${redis#*:}${network#*:}
+  [ -z "$subnetwork" ] || exists gcloud compute networks subnets describe "$subnetwork" --project="$project" --region="$region" ||
+    stop "The subnetwork $subnetwork does not exist in $region."
   if [ -n "$redis" ]; then
-    exists gcloud compute networks subnets describe "${redis#*:}" --project="$project" --region="$region" ||
-      stop "The subnetwork ${redis#*:} does not exist in $region."
     mode=$(value gcloud redis instances describe guarantees --project="$project" --region="$region" --format='value[separator=" "](transitEncryptionMode,authorizedNetwork.basename())')
     [ -z "$mode" ] || [ "$mode" = "SERVER_AUTHENTICATION ${redis%%:*}" ] ||
       stop "The Redis instance guarantees has the TLS mode and network \"$mode\", but needs \"SERVER_AUTHENTICATION ${redis%%:*}\". These settings cannot be changed. Delete the instance, or use another project."

@@ -119,6 +119,22 @@ test(
   },
 );
 
+test('only the functions that use a store, and Desk, are connected to its network', async (t) => {
+  const [project] = await withFakeGcloud(t);
+  const config = `${PLACE}desk: true
+stores: { redis: { secret: redis-url }, network: shop }
+functions:
+  plain: { kind: dedup, from: orders, to: unique }
+  cached: { kind: dedup, from: orders, to: unique, store: redis }
+`;
+  const { code, output } = await project.deploy(config, DRY_RUN, { CLOUDSDK_AUTH_ACCESS_TOKEN: '' });
+  assert.equal(code, 0, output);
+  const file = join(project.folder, '.pubsub-guarantees/deploy/pubsub-guarantees/gcloud-commands.txt');
+  const connected =
+    /(?<=^gcloud functions deploy )\S+(?=.*REDIS_URL=redis-url:latest --network=shop --subnet=shop )/gm;
+  assert.deepEqual(readFileSync(file, 'utf8').match(connected), ['cached', 'desk-worker']);
+});
+
 test("a dry run prints the config file's warnings", async (t) => {
   const [project] = await withFakeGcloud(t);
   const config = `${PLACE}functions:

@@ -61,6 +61,10 @@ async function upgradeStack(t: TestContext, commit: string, config: string): Pro
     t.diagnostic(/^Plan for .*?(?=^Full plan)/ms.exec(output)?.[0] ?? output);
   });
   assert.match((await project.deploy(config, { dryRun: true })).output, /No changes\./);
+  if (fullOnly.skip) return;
+  const onRedis = `${config.replace('once: true', 'once: true, store: redis')}stores: { redis: { create: true }, network: shop }\n`;
+  const { output } = await project.deploy(onRedis, { yes: true });
+  assert.match(output, /nothing was deployed.*"billing" changes its store from firestore to redis/s);
 }
 
 const hasReleases = Object.keys(EXAMPLES).every(

@@ -1,6 +1,7 @@
 /** The interface between the `deploy` command and its two backends, Terraform and gcloud. */
 import type { Config } from '../../config-loader/index.ts';
 import type { MessageLossRisk } from './losses.ts';
+import type { MountedSecrets } from './stores.ts';
 
 export type DeployTarget = Readonly<{
   config: Config & Readonly<{ project: string; region: string }>;
@@ -15,6 +16,7 @@ export type DeployTarget = Readonly<{
 export type DeployResult = Readonly<{
   /** The variables for the user's own code. */
   environment: Readonly<Record<string, string>>;
+  secrets: MountedSecrets;
   serviceAccount?: string;
   /** The text of guarantees.json. */
   description: string;
@@ -42,6 +44,8 @@ export type RemovalProposal = Readonly<{
   queues: readonly string[];
   /** The database, if it is deleted. */
   database: string | undefined;
+  /** The Postgres and Redis instances that are deleted, each with a description of its data. */
+  instances?: readonly string[];
   /** The deleted resources that hold no data, such as "function ledger". */
   others: readonly string[];
   /** Descriptions of all other resources that are not deleted, each with the reason (see `RETAINED_DESCRIPTIONS`). */

@@ -10,6 +10,8 @@ export const RETAINED_DESCRIPTIONS = {
   defaultAccountGrants: 'the roles of the App Engine default account, because your own builds may need them',
   database: (name: string): string => `the database ${name}, with its records, indexes and TTL policies`,
   role: (id: string): string => `the role ${id}, because IAM blocks a deleted ID for weeks`,
+  store: ([store, secret]: readonly [string, string]): string =>
+    `your ${store} instance with its records, and the secret ${secret}`,
   topic: (name: string): string => `the topic ${name}, which the file marks as existing`,
 } as const;
 
@@ -56,7 +58,8 @@ function explainCancellation(typedProjectId: string): string {
     : '--destroy needs the project ID on standard input, even with --yes.';
 }
 
-function describeLosses({ subscriptions, topics, queues, database }: RemovalProposal): readonly string[] {
+function describeLosses(removal: RemovalProposal): readonly string[] {
+  const { subscriptions, topics, queues, database, instances = [] } = removal;
   const describeContents = (name: string) =>
     name.endsWith('-dead-letters') ? 'dead letters' : 'unacknowledged messages';
   return [
@@ -69,6 +72,7 @@ function describeLosses({ subscriptions, topics, queues, database }: RemovalProp
       : [
           `database ${database}: every document, including deduplication records, held messages, sequence counters, schedules, outbox rows, sagas, stored dead letters and any data of your own`,
         ]),
+    ...instances,
     ...topics.map(({ name, detached }) =>
       detached.length === 0
         ? `topic ${name}: publishing to it fails`

@@ -5,6 +5,7 @@ import {
   deriveTopology,
   policySettings,
 } from '../../config-loader/index.ts';
+import { createdStores, storeSecrets } from './stores.ts';
 
 /** deploy/gcloud.sh always sets these environment variables to these values, so a config file cannot change them. */
 const FIXED_VARIABLES: Readonly<Record<string, string>> = {
@@ -38,6 +39,10 @@ export function checkGcloudSupport(config: Config): void {
   if (config.republisher.createApp) {
     const alternative = 'run `gcloud app create` and replace `createApp` with `service: default`';
     reportUnsupported(['republisher', 'createApp'], 'create the App Engine app', alternative);
+  }
+  for (const store of createdStores(config)) {
+    const alternative = 'create it yourself and set `secret`';
+    reportUnsupported(['stores', store, 'create'], `create a ${store} instance`, alternative);
   }
   const usedTopics = new Set(functions.flatMap(({ from, targets }) => [from, ...targets]));
   for (const [name, { existing }] of Object.entries(config.topics)) {
@@ -74,9 +79,12 @@ const configuredVariables = (
     ([variable]) => variable === 'SAGA_MODULE' || variable in (config.functions[name]?.env ?? {}),
   );
 
-function maxInstancesFlags(config: Config, name: string): readonly string[] {
-  const limit = config.functions[name]?.maxInstances;
-  return limit === undefined ? [] : [`--max-instances=${name}:${limit}`];
+function functionFlags(config: Config, name: string): readonly string[] {
+  const { maxInstances, store } = config.functions[name] ?? {};
+  return [
+    ...(maxInstances === undefined ? [] : [`--max-instances=${name}:${maxInstances}`]),
+    ...(store === undefined ? [] : [`--store=${name}:${store}`]),
+  ];
 }
 
 /** `packagesFolder` is the folder that `package` wrote. Throws like `checkGcloudSupport`. */
@@ -84,6 +92,7 @@ export function gcloudArguments(config: Config, packagesFolder: string): string[
   checkGcloudSupport(config);
   const { project, region, functions } = deriveTopology(config);
   const { database, alerts } = config;
+  const { network = '', subnetwork = network } = config.stores;
   const channels = alerts === false ? [] : alerts.channels;
   return [
     `--project=${project}`,
@@ -97,12 +106,14 @@ export function gcloudArguments(config: Config, packagesFolder: string): string[
     ...(config.desk ? ['--desk'] : []),
     ...(alerts === false ? ['--no-monitoring'] : []),
     ...(channels.length > 0 ? [`--notification-channels=${channels.join(',')}`] : []),
+    ...storeSecrets(config).map(([store, secret]) => `--secret=${store}:${secret}`),
+    ...(subnetwork === '' ? [] : [`--network=${network}:${subnetwork}`]),
     ...functions.flatMap((derivedFunction) => [
       `--function=${derivedFunction.name}:${derivedFunction.kind}:${derivedFunction.from}:${derivedFunction.targets.join(',')}`,
       ...(derivedFunction.outboxTopics === undefined
         ? []
         : [`--outbox=${derivedFunction.name}:${derivedFunction.outboxTopics.join(',')}`]),
-      ...maxInstancesFlags(config, derivedFunction.name),
+      ...functionFlags(config, derivedFunction.name),
       ...configuredVariables(config, derivedFunction)
         .filter(([variable]) => variable !== 'OUTBOX' && !(variable in FIXED_VARIABLES))
         .map(([variable, value]) => `--env=${derivedFunction.name}:${variable}=${value}`),

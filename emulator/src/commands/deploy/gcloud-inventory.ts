@@ -7,6 +7,7 @@ import type { Topology } from '../../config-loader/index.ts';
 import type { DeployTarget } from './deployer.ts';
 import type { GcloudProject } from './gcloud-project.ts';
 import type { DeploymentLayout } from './losses.ts';
+import { storeSecrets } from './stores.ts';
 
 type LabeledResource = Readonly<{ name: string; labels?: Readonly<Record<string, string>> }>;
 type Subscription = LabeledResource & Readonly<{ topic: string }>;
@@ -14,7 +15,10 @@ type Subscription = LabeledResource & Readonly<{ topic: string }>;
 export type CloudFunction = LabeledResource &
   Readonly<{
     buildConfig?: Readonly<{ entryPoint?: string }>;
-    serviceConfig?: Readonly<{ environmentVariables?: Readonly<Record<string, string>> }>;
+    serviceConfig?: Readonly<{
+      environmentVariables?: Readonly<Record<string, string>>;
+      secretEnvironmentVariables?: readonly Readonly<{ key: string; secret: string }>[];
+    }>;
   }>;
 
 export type Inventory = Readonly<{
@@ -91,17 +95,26 @@ export function layoutOf(
     functions: Object.fromEntries(
       functions.map(({ name, kind, from, targets, variables }) => [
         name,
-        { kind, from, to: targets[0] ?? null, ...returnSettingsOf(variables) },
+        { kind, from, to: targets[0] ?? null, ...layoutSettingsOf(variables) },
       ]),
     ),
     subscribers: {},
+    stores: Object.fromEntries(storeSecrets(config).map(([store, secret]) => [store, { secret }])),
   };
 }
 
-const returnSettingsOf = (variables: Readonly<Record<string, string>>) => ({
+const layoutSettingsOf = (variables: Readonly<Record<string, string>>) => ({
   returns: 'RETURN_TOPIC' in variables,
   debounces: 'DEBOUNCE_KEY' in variables,
+  store: variables['DEDUP_STORE'] ?? 'firestore',
 });
+
+/** Returns the stores whose URL a deployed function reads from a secret, each with the secret's ID. */
+export const mountedStores = (each: CloudFunction): readonly (readonly [string, string])[] =>
+  (each.serviceConfig?.secretEnvironmentVariables ?? []).flatMap(({ key, secret }) => {
+    const store = variablesOf(each)['DEDUP_STORE'];
+    return store !== undefined && key === `${store.toUpperCase()}_URL` ? [[store, secret] as const] : [];
+  });
 
 /**
  * Reconstructs the settings that are currently deployed. A project-wide setting, such as the region, is read from the
@@ -122,12 +135,14 @@ export function deployedLayout(
   }
   for (const each of functions) {
     const name = basename(each.name);
-    const { DEDUP_STORE: store = 'firestore', TARGET_TOPIC: to = null } = variablesOf(each);
+    const { NODE_EXTRA_CA_CERTS: certificates, TARGET_TOPIC: to = null } = variablesOf(each);
     functionLayouts.set(name, {
-      kind: `${each.buildConfig?.entryPoint}${store === 'firestore' ? '' : ` on ${store}`}`,
+      kind: String(each.buildConfig?.entryPoint),
       from: subscriptions.get(`${name}-push`)?.topic ?? desiredLayout.functions[name]?.from ?? '',
       to,
-      ...returnSettingsOf(variablesOf(each)),
+      ...layoutSettingsOf(variablesOf(each)),
+      // A config file cannot name this instance, because `secret` does not mount its certificate.
+      ...(certificates === '/etc/redis/ca.pem' && { store: 'the instance of gcloud.sh --redis' }),
     });
   }
   return {
@@ -142,6 +157,13 @@ export function deployedLayout(
     republisher:
       findDifferingValue(describeRepublisher, desiredLayout.republisher) ?? desiredLayout.republisher,
     functions: Object.fromEntries(functionLayouts),
+    stores: Object.fromEntries(
+      functions
+        .flatMap(mountedStores)
+        // An interrupted deployment can leave functions with different secrets.
+        .filter(([store, secret]) => desiredLayout.stores?.[store]?.secret !== secret)
+        .map(([store, secret]) => [store, { secret }]),
+    ),
   };
 }
 

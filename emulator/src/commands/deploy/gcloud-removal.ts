@@ -25,6 +25,7 @@ import { checkLocationUnchanged, deleteLocationRecord, hasLocationRecord } from 
 import { GcloudProject } from './gcloud-project.ts';
 import { compareLayouts } from './losses.ts';
 import { print, runTool } from './run-tool.ts';
+import { storeSecrets } from './stores.ts';
 
 type Config = DeployTarget['config'];
 
@@ -125,6 +126,7 @@ export async function proposeRemoval({
     kept: [
       ...queues.kept,
       ...database.kept,
+      ...storeSecrets(config).map(RETAINED_DESCRIPTIONS.store),
       ...existing.filter((name) => inventory.topics.has(name)).map(RETAINED_DESCRIPTIONS.topic),
       ...(resourceNames.functions.some(
         (name) => name !== 'desk-worker' && !Object.hasOwn(config.functions, name),

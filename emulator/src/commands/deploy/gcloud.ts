@@ -17,6 +17,7 @@ import {
   type Inventory,
   layoutOf,
   listAccounts,
+  mountedStores,
   readInventory,
   regionOf,
   assertNotManagedByTerraform,
@@ -73,11 +74,17 @@ async function proposeDeployment({
   const movedFunctions = topology.functions.filter(
     ({ subscription, from }) => (inventory.subscriptions.get(subscription)?.topic ?? from) !== from,
   );
+  // A redeployed function would keep its secret, and a function on Firestore does not start with POSTGRES_URL.
+  const recreatedFunctions = functions.filter(
+    (each) =>
+      mountedStores(each).length > 0 && desiredLayout.functions[basename(each.name)]?.store === 'firestore',
+  );
   const summary = [
     ...topology.functions.map(({ name, kind, from, targets }) => {
       const verb = Object.hasOwn(currentLayout.functions, name) ? 'update' : 'create';
       return `  ${verb}  function ${name} (${kind}): ${from} → ${targets.join(', ')}`;
     }),
+    ...recreatedFunctions.map(({ name }) => `  replace function ${basename(name)}`),
     ...movedFunctions.map(({ subscription }) => `  replace subscription ${subscription}`),
     ...abandonedFunctions.map((each) => `  delete  function ${basename(each.name)} in ${regionOf(each)}`),
     ...removedFunctions.map(
@@ -93,6 +100,8 @@ async function proposeDeployment({
     for (const each of abandonedFunctions) await deleteFunction(project, each, inventory);
     for (const { subscription } of movedFunctions)
       await project.run('pubsub', 'subscriptions', 'delete', subscription);
+    for (const each of recreatedFunctions)
+      await project.run('functions', 'delete', basename(each.name), '--gen2', `--region=${regionOf(each)}`);
     await runTool('bash', scriptArguments, { env: { ...env, ...CONFIG_CHECKED_ENV }, visible: true }).catch(
       (cause: unknown) => {
         throw new Error('The deployment stopped. Fix the error above and deploy again to continue.', {
@@ -101,8 +110,10 @@ async function proposeDeployment({
       },
     );
     for (const each of removedFunctions) await deleteFunction(project, each, inventory);
+    const databaseSecret = config.stores.postgres?.secret;
     return {
       environment: { GOOGLE_CLOUD_PROJECT: config.project, PUBSUB_GUARANTEES: JSON.stringify(topology.app) },
+      secrets: databaseSecret === undefined ? {} : { DATABASE_URL: databaseSecret },
       description: await runTool('bash', [...scriptArguments, '--describe'], { env }),
     };
   };

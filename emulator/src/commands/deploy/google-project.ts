@@ -15,12 +15,16 @@ const APIS = {
   firestore: ['FIRESTORE', 'v1'],
   iam: ['IAM', 'v1'],
   pubsub: ['PUBSUB', 'v1'],
+  redis: ['REDIS', 'v1'],
+  secretmanager: ['SECRET_MANAGER', 'v1'],
+  servicenetworking: ['SERVICE_NETWORKING', 'v1'],
+  sqladmin: ['SQL', 'sql/v1beta4'],
 } as const;
 
 export type Api = keyof typeof APIS;
 type ApiResource = Readonly<Record<string, unknown>>;
 type ApiError = Readonly<{ message?: string; details?: readonly Readonly<{ reason?: string }>[] }>;
-type Operation = Readonly<{ name?: string; done?: boolean; error?: ApiError }>;
+type Operation = Readonly<{ name?: string; done?: boolean; status?: string; error?: ApiError }>;
 type HttpMethod = 'GET' | 'POST' | 'PATCH' | 'DELETE';
 
 const POLL_INTERVAL_MS = 2000;
@@ -56,13 +60,23 @@ export class GoogleProject {
   /** Changes a resource and waits for the operation, if there is one. Does nothing if the resource does not exist. */
   async change(method: Exclude<HttpMethod, 'GET'>, api: Api, path: string, body?: object): Promise<void> {
     let operation: Operation | undefined = await this.request(method, api, path, body);
-    for (let pollCount = 0; operation?.name?.includes('/operations/') && !operation.done; pollCount++) {
+    for (let pollCount = 0; ; pollCount++) {
+      const operationPath = this.#pathIfRunning(api, operation);
+      if (operationPath === undefined) break;
       if (pollCount === MAX_POLLS)
         throw new Error(`The change of ${path} has not finished. Try again later.`);
       await sleep(POLL_INTERVAL_MS);
-      operation = await this.get<Operation>(api, operation.name);
+      operation = await this.get<Operation>(api, operationPath);
     }
-    if (operation?.error !== undefined) throw new Error(`Cannot change ${path}: ${operation.error.message}`);
+    if (operation?.error === undefined) return;
+    throw new Error(`Cannot change ${path}: ${operation.error.message ?? JSON.stringify(operation.error)}`);
+  }
+
+  #pathIfRunning(api: Api, { name, done, status }: Operation = {}): string | undefined {
+    if (name === undefined) return undefined;
+    // Cloud SQL's operations have a short name and a status.
+    if (api === 'sqladmin') return status === 'DONE' ? undefined : `projects/${this.id}/operations/${name}`;
+    return name.includes('/operations/') && done !== true ? name : undefined;
   }
 
   /** Returns undefined if the resource does not exist, or if a read finds its API disabled. */

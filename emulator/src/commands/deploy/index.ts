@@ -22,6 +22,7 @@ import { GCLOUD_DEPLOYER } from './gcloud.ts';
 import { type MessageLossRisk, requireNoLoss } from './losses.ts';
 import { findLosses, type Plan } from './plan.ts';
 import { checkRegion } from './regions.ts';
+import { checkStores, describeConnections } from './stores.ts';
 import { TERRAFORM_DEPLOYER } from './terraform.ts';
 import { print, shortPath } from './run-tool.ts';
 
@@ -53,7 +54,10 @@ export async function runDeploy(options: DeployOptions): Promise<number> {
   const deployer = options.with === 'gcloud' ? GCLOUD_DEPLOYER : TERRAFORM_DEPLOYER;
   const config = loadConfig(options.config);
   deployer.check?.(config);
-  if (!isDestroy) await checkConfig(config);
+  if (!isDestroy) {
+    checkStores(config);
+    await checkConfig(config);
+  }
   const missingKeys = (['project', 'region'] as const).filter((key) => config[key] === undefined);
   const missingPrerequisites = [
     ...missingKeys.map(
@@ -125,7 +129,11 @@ function createTarget(config: Config, isOffline: boolean): DeployTarget {
       rmSync(packagesFolder, { recursive: true, force: true });
       return {
         folder: packagesFolder,
-        ...(await writeDeployment({ out: packagesFolder, sagas: sagaFiles(config) })),
+        ...(await writeDeployment({
+          out: packagesFolder,
+          sagas: sagaFiles(config),
+          postgres: config.stores.postgres !== undefined,
+        })),
       };
     },
   };
@@ -174,7 +182,7 @@ const confirmPlan = async (project: string): Promise<boolean> =>
 
 async function verifyAndReportDeployment(
   deployResult: DeployResult,
-  { folder }: DeployTarget,
+  { config, folder }: DeployTarget,
   { doctor }: DeployOptions,
 ): Promise<number> {
   const descriptionFile = join(folder, 'guarantees.json');
@@ -184,6 +192,7 @@ async function verifyAndReportDeployment(
   print(`\nRun your own code${accountSuffix} with these variables:`);
   for (const [name, value] of Object.entries(deployResult.environment))
     print(`  ${name}=${shellWord(value)}`);
+  for (const line of describeConnections(config, deployResult.secrets)) print(line);
   if (doctorExitCode !== 0)
     print('\nThe deployment was applied, but the doctor did not pass. See its report above.');
   return doctorExitCode;

@@ -8,7 +8,11 @@ type FunctionLayout = Readonly<{
   /** Whether delayed messages come back through the return topic. */
   returns?: boolean;
   debounces?: boolean;
+  /** Absent for Firestore. */
+  store?: string;
 }>;
+
+type SubscriberLayout = Config['subscribers'][string];
 
 /**
  * The deployment settings that pending messages and stored records depend on. The Terraform `stack` module stores them
@@ -23,6 +27,8 @@ export type DeploymentLayout = Readonly<{
   republisher: string | null;
   functions: Readonly<Record<string, FunctionLayout>>;
   subscribers: Config['subscribers'];
+  /** The declared stores. An instance that Terraform created has no `secret`. */
+  stores?: Readonly<Record<string, Readonly<{ secret?: string | null }>>>;
 }>;
 
 export type MessageLossRisk = Readonly<{
@@ -46,6 +52,7 @@ export function compareLayouts(
 ): readonly MessageLossRisk[] {
   return [
     ...(newLayout === undefined ? [] : compareSettings(oldLayout, newLayout)),
+    ...(newLayout === undefined ? [] : compareInstances(oldLayout, newLayout)),
     ...Object.entries(oldLayout.functions).flatMap(([name, previousLayout]) =>
       lossesOf('Function', name, functionChanges(previousLayout, getOwnEntry(newLayout?.functions, name))),
     ),
@@ -75,6 +82,11 @@ const REMOVED_MESSAGE =
 const LOSES_DEBOUNCE_MESSAGE =
   'loses `debounce`. The last message of each open burst is already acknowledged, and might never be delivered.';
 
+const LOSES_RECORDS_MESSAGE =
+  'Its deduplication records would stay behind, so a message that it has processed could run again';
+
+const storeOf = ({ store = 'firestore' }: Readonly<{ store?: string }>): string => store;
+
 const describeSourceChange = (from: string, to: string): string =>
   `changes its source from "${from}" to "${to}". Its subscription would be replaced and the backlog lost.`;
 
@@ -98,6 +110,11 @@ function functionChanges(
       `changes its target from "${oldLayout.to}" to "${newLayout.to}". Delayed messages that wait for the old target would become dead letters.`,
     );
   }
+  if (storeOf(oldLayout) !== storeOf(newLayout)) {
+    changes.push(
+      `changes its store from ${storeOf(oldLayout)} to ${storeOf(newLayout)}. ${LOSES_RECORDS_MESSAGE}.`,
+    );
+  }
   if (oldLayout.debounces === true && newLayout.debounces !== true) changes.push(LOSES_DEBOUNCE_MESSAGE);
   else if (oldLayout.returns === true && newLayout.returns !== true) {
     changes.push(
@@ -108,8 +125,8 @@ function functionChanges(
 }
 
 function subscriberChanges(
-  oldLayout: DeploymentLayout['subscribers'][string],
-  newLayout: DeploymentLayout['subscribers'][string] | undefined,
+  oldLayout: SubscriberLayout,
+  newLayout: SubscriberLayout | undefined,
 ): readonly string[] {
   if (newLayout === undefined) return [REMOVED_MESSAGE];
   const changes =
@@ -124,7 +141,41 @@ function subscriberChanges(
       'loses `inOrder`. Messages that wait for an earlier one are already acknowledged, so they would never be processed.',
     );
   }
-  return changes;
+  return [...changes, ...recordChanges(oldLayout, newLayout)];
+}
+
+function recordChanges(oldLayout: SubscriberLayout, newLayout: SubscriberLayout): readonly string[] {
+  // The file does not show whether a subscriber runs saga steps, so a change of the store counts even without `once`.
+  if (storeOf(oldLayout) !== storeOf(newLayout)) {
+    return [
+      `changes its store from ${storeOf(oldLayout)} to ${storeOf(newLayout)}. ${LOSES_RECORDS_MESSAGE}, and a running saga could not undo its steps.`,
+    ];
+  }
+  const [oldKey, newKey] = [oldLayout, newLayout].map((each) =>
+    (['once', 'inbox'] as const).find((key) => each[key] === true),
+  );
+  if (storeOf(oldLayout) !== 'postgres' || !oldKey || !newKey || oldKey === newKey) return [];
+  return [
+    `changes from \`${oldKey}\` to \`${newKey}\`, which uses another table in Postgres. ${LOSES_RECORDS_MESSAGE}.`,
+  ];
+}
+
+/** Finds the stores that leave an existing instance. The Terraform plan shows the deletion of a created instance. */
+function compareInstances(
+  oldLayout: DeploymentLayout,
+  newLayout: DeploymentLayout,
+): readonly MessageLossRisk[] {
+  return Object.entries(oldLayout.stores ?? {}).flatMap(([store, { secret }]) => {
+    const newInstance = newLayout.stores?.[store];
+    if (typeof secret !== 'string' || newInstance === undefined || newInstance.secret === secret) return [];
+    const target =
+      typeof newInstance.secret === 'string' ? `the secret "${newInstance.secret}"` : 'a new, empty instance';
+    return {
+      name: `stores/${store}`,
+      problem: `The store ${store} changes from the secret "${secret}" to ${target}. Its records would stay in the old instance.`,
+      remedy: 'Restore the secret, unless the new URL leads to the same data.',
+    };
+  });
 }
 
 function compareSettings(

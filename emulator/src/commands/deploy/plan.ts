@@ -22,13 +22,14 @@ export type Plan = Readonly<{
 }>;
 
 /** The consequence of deleting each type of resource. */
-const DELETION_CONSEQUENCES: Readonly<Record<string, string>> = {
+export const DELETION_CONSEQUENCES: Readonly<Record<string, string>> = {
   google_cloud_tasks_queue: 'its tasks are delayed messages',
   google_pubsub_subscription: 'it holds unacknowledged messages',
   google_pubsub_topic: 'publishing to it fails, and all its subscriptions are detached',
   google_firestore_database: 'it holds claims, streams, schedules, payloads and the outbox',
   google_redis_instance: 'it holds claims, so duplicates would be processed again',
-  google_sql_database_instance: 'it holds claims, so duplicates would be processed again',
+  google_sql_database_instance:
+    'it holds claims, the inbox, the outbox, jobs, saga records and any tables of your own, and its backups are deleted with it',
   google_service_account: 'programs and tasks that use it are rejected',
 };
 
@@ -68,11 +69,13 @@ function describeRemoval(resource: ResourceChange): string {
 }
 
 /**
- * Returns the name of the function, subscriber or shared service that owns a resource in the Terraform `stack` module.
+ * Returns the name of the function, subscriber, store or shared service that owns a resource in the `stack` module.
  */
 function ownerOf({ address }: ResourceChange): string | undefined {
   if (/\bmodule\.(queues|republisher)\[0\]/.test(address)) return 'republisher';
   if (/\bmodule\.desk\[0\]/.test(address)) return 'desk';
+  const store = /\bmodule\.created_(postgres|redis)\[0\]/.exec(address)?.[1];
+  if (store !== undefined) return `stores/${store}`;
   return /\b(?:module\.(?:functions|subscribers|sweeps)|google_pubsub_topic\.return)\["([^"]+)"\]/.exec(
     address,
   )?.[1];
@@ -89,7 +92,10 @@ function lossOfRemoval(resource: ResourceChange): MessageLossRisk {
     const remedy = `Keep it under \`topics:\` until nothing uses it. ${stateRmHint}`;
     return { name: `topics/${nameOf(resource)}`, problem, remedy };
   }
-  return { name: owner ?? nameOf(resource), problem, remedy: 'Keep it until it is drained.' };
+  const remedy = owner?.startsWith('stores/')
+    ? 'Keep it until nothing uses it and you have exported its data.'
+    : 'Keep it until it is drained.';
+  return { name: owner ?? nameOf(resource), problem, remedy };
 }
 
 /**
@@ -143,7 +149,9 @@ const RESOURCE_LABELS: Readonly<Record<string, string>> = {
   google_firestore_database: 'database',
   google_pubsub_subscription: 'subscription',
   google_pubsub_topic: 'topic',
+  google_redis_instance: 'Redis instance',
   google_service_account: 'account',
+  google_sql_database_instance: 'Cloud SQL instance',
   google_storage_bucket: 'bucket',
 };
 

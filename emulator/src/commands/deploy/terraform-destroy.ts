@@ -9,19 +9,28 @@ import { canDeleteService, deleteService } from './app-engine.ts';
 import type { RemovalProposal, DeployTarget } from './deployer.ts';
 import { RETAINED_DESCRIPTIONS } from './destroy.ts';
 import { GoogleProject } from './google-project.ts';
-import { describeResource, nameOf, pendingChanges, type Plan, withCounts } from './plan.ts';
+import {
+  DELETION_CONSEQUENCES,
+  describeResource,
+  nameOf,
+  pendingChanges,
+  type Plan,
+  withCounts,
+} from './plan.ts';
+import { storeSecrets } from './stores.ts';
 import { TerraformRoot } from './terraform-root.ts';
-import { locateState, type StateResource, attributeValues } from './terraform-state.ts';
+import { locateState, makeStatePrivate, type StateResource, attributeValues } from './terraform-state.ts';
+import { deleteInstances, isStoreInstance } from './terraform-stores.ts';
 import { print } from './run-tool.ts';
 
 /**
- * Resource types that Terraform removes from its state without deleting them. This module deletes the database and the
- * App Engine service through the REST API, because the provider refuses to delete a database that its state marks as
- * protected. Firestore field settings are deleted with their database. If the database is kept, they are kept too, so
- * that its records still expire.
+ * Resource types that Terraform removes from its state without deleting them. This module deletes the database, the
+ * Postgres and Redis instances and the App Engine service through the REST API, because the provider refuses to delete
+ * a resource that its state marks as protected. Firestore field settings are deleted with their database. If the
+ * database is kept, they are kept too, so that its records still expire.
  */
 const STATE_ONLY_REMOVAL_TYPES =
-  /^google_(cloud_tasks_queue|project_iam_custom_role|project_service|(firestore|app_engine)_\w+)$/;
+  /^google_(cloud_tasks_queue|project_iam_custom_role|project_service|(firestore|app_engine|redis|sql)_\w+)$/;
 
 /**
  * Matches an unconditional grant to the App Engine default account, which the user may also have made. A conditional
@@ -52,6 +61,8 @@ export async function proposeRemoval({ config, folder }: DeployTarget): Promise<
     );
   }
 
+  const instances = resources.filter(isStoreInstance);
+  if (instances.length > 0) makeStatePrivate(root.state);
   const stateOnlyResources = resources.filter(
     (each) => STATE_ONLY_REMOVAL_TYPES.test(each.type) || isDefaultAccountGrant(each),
   );
@@ -78,7 +89,8 @@ export async function proposeRemoval({ config, folder }: DeployTarget): Promise<
     await purgeQueues();
     for (const service of services) await deleteService(google, service);
     if (removalSummary.database !== undefined) await deleteDatabase(google, removalSummary.database);
-    await root.apply(plan);
+    await deleteInstances(google, root, instances);
+    await root.apply(instances.length === 0 ? plan : await root.plan());
     // Purges the queues again, because the functions may have added tasks before they were deleted.
     await purgeQueues();
   };
@@ -139,6 +151,10 @@ async function describeRemoval(
     topics,
     queues: attributeValues(resources, 'google_cloud_tasks_queue', 'name'),
     database,
+    instances: resources.filter(isStoreInstance).map(({ type, attributes }) => {
+      const product = type === 'google_redis_instance' ? 'Redis' : 'Cloud SQL';
+      return `${product} instance ${String(attributes['name'])}: ${DELETION_CONSEQUENCES[type]}`;
+    }),
     services,
     others: [
       ...services.map((service) => `App Engine service ${service}`),
@@ -151,6 +167,11 @@ async function describeRemoval(
         .map(RETAINED_DESCRIPTIONS.database),
       ...Object.entries(config.topics).flatMap(([name, { existing }]) =>
         existing && !topics.some((topic) => topic.name === name) ? [RETAINED_DESCRIPTIONS.topic(name)] : [],
+      ),
+      ...storeSecrets(config).map(RETAINED_DESCRIPTIONS.store),
+      ...attributeValues(resources, 'google_service_networking_connection', 'network').map(
+        (network) =>
+          `the private services connection of the network ${basename(network)}, because other instances may use it`,
       ),
       ...appServices
         .filter((service) => service !== 'default' && !services.includes(service))

@@ -26,6 +26,7 @@ type TerraformEvent = Readonly<{
 const REPORT_INTERVAL_MS = 30_000;
 /** Google's default quota for new service accounts. */
 const ACCOUNTS_PER_MINUTE = 5;
+const MINUTES_PER_INSTANCE = 5;
 const PAST_TENSE: Readonly<Record<string, string>> = {
   create: 'created',
   update: 'updated',
@@ -48,7 +49,15 @@ export function estimateMinutes(plan: Plan): number | undefined {
     : 0;
   // A TTL policy takes ten minutes or more, and the other resources are created meanwhile.
   const ttlPolicyMinutes = hasChangeOfType(/^google_firestore_field$/) ? 10 : 0;
-  return apiMinutes + Math.max(ttlPolicyMinutes, accountMinutes + buildMinutes) || undefined;
+  // Instances are created one after the other, and before the functions.
+  const instanceMinutes =
+    MINUTES_PER_INSTANCE *
+    ['google_sql_database_instance', 'google_redis_instance'].flatMap((type) => plannedCreations(plan, type))
+      .length;
+  return (
+    apiMinutes + Math.max(ttlPolicyMinutes, Math.max(accountMinutes, instanceMinutes) + buildMinutes) ||
+    undefined
+  );
 }
 
 export class ApplyProgressReporter {

@@ -10,13 +10,21 @@ import { findTerraformCredentials, TERRAFORM_LOGIN_HINT } from './credentials.ts
 import type { DeployResult, Deployer, DeployProposal, DeployTarget } from './deployer.ts';
 import { checkAccountQuota, findLeftovers, type TerraformImport } from './existing-resources.ts';
 import { GoogleProject } from './google-project.ts';
-import { findLosses, type Plan, summarize } from './plan.ts';
+import { findLosses, type Plan, riskyRemovals, summarize } from './plan.ts';
 import { checkRegion, type RegionalApi } from './regions.ts';
+import { createdStores } from './stores.ts';
 import { proposeRemoval } from './terraform-destroy.ts';
 import { estimateMinutes } from './terraform-progress.ts';
 import { applyWithinQuotas } from './terraform-retry.ts';
 import { TerraformRoot } from './terraform-root.ts';
-import { describeState, locateState, type StateResource, attributeValues } from './terraform-state.ts';
+import {
+  describeState,
+  locateState,
+  makeStatePrivate,
+  type StateResource,
+  attributeValues,
+} from './terraform-state.ts';
+import { checkSecretsExist, deleteInstances, hasOwnPeering, isStoreInstance } from './terraform-stores.ts';
 import { print } from './run-tool.ts';
 
 export const TERRAFORM_DEPLOYER: Deployer = {
@@ -32,6 +40,7 @@ type RootModule = Readonly<{
   config: DeployTarget['config'];
   projectNumber: string;
   keepQueues?: readonly string[];
+  createPeering?: boolean;
   imports?: readonly TerraformImport[];
 }>;
 
@@ -42,12 +51,15 @@ async function proposeDeployment(target: DeployTarget): Promise<DeployProposal> 
   const google = offline ? undefined : new GoogleProject(config.project);
   const projectNumber = google === undefined ? '000000000000' : await readProjectNumber(google, config);
   if (google !== undefined) await checkRegion(config, async (api) => listLocations(google, api));
+  if (google !== undefined) await checkSecretsExist(google, config);
   const { modules } = await target.writePackages();
   let rootModule: RootModule = { modules, config, projectNumber };
   writeRootModule(root, rootModule);
 
   print('Running terraform init and terraform plan…');
   const resources = await root.init(offline);
+  const hasPasswords = createdStores(config).length > 0;
+  if (!offline && (hasPasswords || resources.some(isStoreInstance))) makeStatePrivate(root.state);
   const runPlan = async (): Promise<Plan> => {
     writeRootModule(root, rootModule);
     return withoutPreventDestroy(modules, async () =>
@@ -60,6 +72,7 @@ async function proposeDeployment(target: DeployTarget): Promise<DeployProposal> 
     // Keeps existing queues even if they are no longer used. Cloud Tasks blocks the name of a deleted queue for days,
     // and an unused queue costs nothing.
     keepQueues: attributeValues(resources, 'google_cloud_tasks_queue', 'name'),
+    createPeering: google === undefined || !(await hasOwnPeering(google, projectNumber, config)),
   };
   let plan = await runPlan();
 
@@ -71,10 +84,12 @@ async function proposeDeployment(target: DeployTarget): Promise<DeployProposal> 
     rootModule = { ...rootModule, imports };
     if (imports.length > 0) plan = await runPlan();
   }
-  print(`\n${describeState(root.state, resources.length === 0 && !offline).join('\n')}`);
+  print(`\n${describeState(root.state, resources.length === 0 && !offline, hasPasswords).join('\n')}`);
 
   const applyDeployment = async (): Promise<DeployResult> => {
-    await applyWithinQuotas(plan, {
+    const planToApply =
+      google === undefined ? plan : await deleteRetiredInstances(google, root, plan, runPlan);
+    await applyWithinQuotas(planToApply, {
       apply: async (each) => root.apply(each),
       planRemainingChanges: async () => {
         print('Google limits the rate of these changes. Planning the rest…');
@@ -99,6 +114,28 @@ async function proposeDeployment(target: DeployTarget): Promise<DeployProposal> 
     notes,
     apply: applyDeployment,
   };
+}
+
+/** Deletes the Postgres and Redis instances that the confirmed plan removes, and returns the plan for the rest. */
+async function deleteRetiredInstances(
+  google: GoogleProject,
+  root: TerraformRoot,
+  confirmedPlan: Plan,
+  runPlan: () => Promise<Plan>,
+): Promise<Plan> {
+  const confirmedRemovals = riskyRemovals(confirmedPlan);
+  const instances = confirmedRemovals
+    .filter(isStoreInstance)
+    .map(({ type, change }) => ({ type, attributes: change.before }));
+  if (instances.length === 0) return confirmedPlan;
+  print('Deleting the retired instances, and planning the rest…');
+  await deleteInstances(google, root, instances);
+  const plan = await runPlan();
+  const isConfirmed = (address: string) => confirmedRemovals.some((each) => each.address === address);
+  if (riskyRemovals(plan).every(({ address }) => isConfirmed(address))) return plan;
+  throw new Error(
+    'The instances are deleted, but the rest of the plan has changed. Deploy again to review it.',
+  );
 }
 
 async function readProjectNumber(google: GoogleProject, config: DeployTarget['config']): Promise<string> {
@@ -152,7 +189,7 @@ async function cleanUpVersions(google: GoogleProject, config: DeployTarget['conf
 
 function writeRootModule(
   root: TerraformRoot,
-  { modules, config, projectNumber, keepQueues = [], imports = [] }: RootModule,
+  { modules, config, projectNumber, keepQueues = [], createPeering = true, imports = [] }: RootModule,
 ): void {
   // Passes the validated config to Terraform as JSON. Terraform cannot read UTF-16 files, and it parses YAML
   // differently from the config loader.
@@ -165,11 +202,13 @@ module "guarantees" {
   config         = jsondecode(file("config.json"))
   project_number = "${projectNumber}"
   keep_queues    = ${JSON.stringify(keepQueues)}
+  create_peering = ${createPeering}
 }
 
 output "deployed" {
   value = {
     environment    = module.guarantees.environment
+    secrets        = module.guarantees.secrets
     serviceAccount = module.guarantees.service_account
     description    = module.guarantees.desk
   }

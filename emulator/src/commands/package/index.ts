@@ -102,14 +102,14 @@ export async function runPackage({ config, out, sagas, postgres, mongodb }: Pack
   // Rejects an empty `--out`, as from an unset shell variable, because it would write the files into the current
   // folder.
   if (out === '') throw new Error('--out is empty. Name a folder, such as infra.');
-  const hasConfig = config !== undefined || existsSync(CONFIG_FILE);
+  const loadedConfig = config !== undefined || existsSync(CONFIG_FILE) ? loadConfig(config) : undefined;
   const { deployables, modules, script } = await writeDeployment({
     out: resolve(out),
     sagas: {
-      ...(hasConfig && sagaFiles(loadConfig(config))),
+      ...(loadedConfig !== undefined && sagaFiles(loadedConfig)),
       ...(sagas !== undefined && { [DEFINITIONS_FILE]: resolve(sagas) }),
     },
-    postgres,
+    postgres: postgres || loadedConfig?.stores.postgres !== undefined,
     mongodb,
   });
   const lines = [

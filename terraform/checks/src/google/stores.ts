@@ -1,6 +1,15 @@
 /** Memorystore and Cloud SQL, with the secrets and the private networking that their modules use. */
 import type { JsonObject } from '../module.ts';
-import { alreadyExists, firstParts, lastPart, notFound, objectOf, type Reply, stringOf } from './call.ts';
+import {
+  alreadyExists,
+  firstParts,
+  invalid,
+  lastPart,
+  notFound,
+  objectOf,
+  type Reply,
+  stringOf,
+} from './call.ts';
 import type { Api, Cloud, Request } from './cloud.ts';
 import { create, listReply } from './standard-methods.ts';
 
@@ -68,7 +77,9 @@ export const compute: Api = {
 
 export const cloudSql: Api = {
   handle(cloud, request) {
-    const { body, kind, path, project } = request;
+    const { action, body, key, kind, path, project } = request;
+    if (action === 'DELETE' && objectOf(cloud.resources.get(key)?.['settings'])['deletionProtectionEnabled'])
+      return invalid('The instance is protected. Disable the deletion protection and try again.');
     const outputs =
       kind === 'projects/instances'
         ? {

@@ -1,0 +1,100 @@
+/**
+ * Tests the checks of `deploy` for Postgres and Redis. terraform/checks/src/stack/deploy-stores.check.ts runs the whole
+ * command.
+ */
+import assert from 'node:assert/strict';
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { deployedLayout } from './gcloud-inventory.ts';
+import { runDeploy } from './index.ts';
+import { compareLayouts, type DeploymentLayout, requireNoLoss } from './losses.ts';
+
+const EMPTY: DeploymentLayout = {
+  project: 'my-shop',
+  region: 'europe-west1',
+  database: 'records',
+  prefix: 'shop',
+  republisher: null,
+  functions: {},
+  subscribers: {},
+};
+
+const subscriber = (options: Partial<DeploymentLayout['subscribers'][string]>): DeploymentLayout => ({
+  ...EMPTY,
+  subscribers: { billing: { topic: 'orders', once: false, inOrder: false, later: false, ...options } },
+});
+const dedup = (options: Readonly<{ store?: string }>): DeploymentLayout => ({
+  ...EMPTY,
+  functions: { unique: { kind: 'dedup', from: 'orders', to: 'unique', ...options } },
+});
+const redis = (secret: string | null): DeploymentLayout => ({ ...EMPTY, stores: { redis: { secret } } });
+
+const ONCE_ON_POSTGRES = subscriber({ once: true, store: 'postgres' });
+const INBOX_ON_POSTGRES = subscriber({ inbox: true, store: 'postgres' });
+
+for (const [before, after, name, problem] of [
+  [subscriber({ once: true }), ONCE_ON_POSTGRES, 'billing', /its store from firestore to postgres/],
+  [subscriber({ store: 'postgres' }), subscriber({}), 'billing', /a running saga could not undo its steps/],
+  [ONCE_ON_POSTGRES, INBOX_ON_POSTGRES, 'billing', /from `once` to `inbox`/],
+  [INBOX_ON_POSTGRES, ONCE_ON_POSTGRES, 'billing', /from `inbox` to `once`/],
+  [dedup({}), dedup({ store: 'redis' }), 'unique', /its store from firestore to redis/],
+  [redis('one'), redis('two'), 'stores/redis', /from the secret "one" to the secret "two"/],
+  [redis('one'), redis(null), 'stores/redis', /to a new, empty instance/],
+] as const) {
+  test(`deploy requires --retire ${name} for a change that leaves records behind: ${problem.source}`, () => {
+    const losses = compareLayouts(before, after);
+    assert.throws(() => requireNoLoss(losses, []), problem);
+    assert.equal(requireNoLoss(losses, [name]).length, 1);
+  });
+}
+
+test('deploy needs no --retire for a change of the stores that keeps every record', () => {
+  for (const [before, after] of [
+    [subscriber({ once: true }), subscriber({ inbox: true, store: 'firestore' })],
+    [subscriber({ store: 'postgres' }), INBOX_ON_POSTGRES],
+    [dedup({}), dedup({ store: 'firestore' })],
+    [EMPTY, redis('one')],
+    [redis('one'), EMPTY],
+  ] as const) {
+    assert.deepEqual(compareLayouts(before, after), []);
+  }
+});
+
+test('deploy --with gcloud stops before a function loses the certificate of gcloud.sh --redis', () => {
+  const desired = { ...dedup({ store: 'redis' }), stores: { redis: { secret: 'guarantees-redis-url' } } };
+  const lossesWith = (variables: Readonly<Record<string, string>>) => {
+    const deployed = {
+      name: 'projects/my-shop/locations/europe-west1/functions/unique',
+      buildConfig: { entryPoint: 'dedup' },
+      serviceConfig: {
+        environmentVariables: { DEDUP_STORE: 'redis', ...variables },
+        secretEnvironmentVariables: [{ key: 'REDIS_URL', secret: 'guarantees-redis-url' }],
+      },
+    };
+    const layout = deployedLayout({ functions: [deployed], subscriptions: new Map() }, desired);
+    return compareLayouts(layout, desired).map(({ name }) => name);
+  };
+  assert.deepEqual(lossesWith({}), []);
+  assert.deepEqual(lossesWith({ NODE_EXTRA_CA_CERTS: '/etc/redis/ca.pem' }), ['unique']);
+});
+
+for (const [route, stores, problem] of [
+  ['terraform', 'postgres: {}', /:2: stores\.postgres has no instance to deploy with\. Set `secret`/],
+  ['gcloud', 'redis: { create: false }', /:2: stores\.redis has no instance to deploy with/],
+  ['gcloud', 'redis: { create: true }, network: shop', /:2: --with gcloud cannot create a redis instance/],
+] as const) {
+  test(`deploy --with ${route} rejects { ${stores} } before it writes anything`, async (t) => {
+    const folder = mkdtempSync(join(tmpdir(), 'deploy-stores-'));
+    t.after(() => rmSync(folder, { recursive: true }));
+    const config = join(folder, 'shop.yaml');
+    writeFileSync(
+      config,
+      `functions: { unique: { kind: dedup, from: sales, to: due } }\nstores: { ${stores} }\n`,
+    );
+    const doctor = async () => assert.fail('the doctor ran');
+    await assert.rejects(runDeploy({ config, with: route, dryRun: false, yes: true, doctor }), problem);
+    assert.deepEqual(readdirSync(folder), ['shop.yaml']);
+  });
+}

@@ -1,0 +1,56 @@
+/** Checks the Postgres and Redis stores of a config file for a deployment, and tells the user how to connect to them. */
+import type { Config } from '../../config-loader/index.ts';
+import { DECLARABLE_STORES, type DeclarableStore } from '../../model/index.js';
+
+/** Secret IDs, keyed by the environment variable or file path through which the user's code reads them. */
+export type MountedSecrets = Readonly<Record<string, string>>;
+
+/** Returns the stores that name an existing instance, each with the ID of its secret. */
+export const storeSecrets = ({ stores }: Config): readonly (readonly [DeclarableStore, string])[] =>
+  DECLARABLE_STORES.flatMap((store) => {
+    const secret = stores[store]?.secret;
+    return secret === undefined ? [] : [[store, secret] as const];
+  });
+
+export const createdStores = ({ stores }: Config): readonly DeclarableStore[] =>
+  DECLARABLE_STORES.filter((store) => stores[store]?.create === true);
+
+/** Throws if a store has no instance to deploy with. `dev` accepts such a store, because it starts its own server. */
+export function checkStores(config: Config): void {
+  const problems = DECLARABLE_STORES.flatMap((store) => {
+    const instance = config.stores[store];
+    return instance === undefined || instance.secret !== undefined || instance.create === true
+      ? []
+      : `${config.locate(['stores', store])}: stores.${store} has no instance to deploy with. Set \`secret\` to the ID of a Secret Manager secret that holds its URL, or set \`create: true\`.`;
+  });
+  if (problems.length > 0) throw new Error(problems.join('\n'));
+}
+
+/** Returns the lines to print after a deployment. They name secrets and never contain a URL. */
+export function describeConnections(
+  { project, region, stores: { network, subnetwork = network } }: Config,
+  secrets: MountedSecrets,
+): readonly string[] {
+  if (Object.keys(secrets).length === 0) return [];
+  const read = (secret: string) =>
+    `gcloud secrets versions access latest --secret=${secret} --project=${project}`;
+  const { DATABASE_URL: databaseSecret, '/etc/postgres/ca.pem': certificateSecret } = secrets;
+  const lines = [
+    '\nMount these secrets (on Cloud Run, with --set-secrets):',
+    ...Object.entries(secrets).map(([target, secret]) => `  ${target}=${secret}:latest`),
+    ...(network === undefined
+      ? []
+      : [`Connect it to the network ${network}, through the subnetwork ${subnetwork} in ${region}.`]),
+  ];
+  if (databaseSecret === undefined) return lines;
+  return [
+    ...lines,
+    `\nCreate or update the Postgres tables${network === undefined ? '' : ' from a machine in that network'}. Until they exist, messages that need them fail and are retried.`,
+    // The URL of a created instance names this file.
+    ...(certificateSecret === undefined
+      ? []
+      : [`  sudo mkdir -p /etc/postgres && ${read(certificateSecret)} | sudo tee /etc/postgres/ca.pem`]),
+    `  DATABASE_URL="$(${read(databaseSecret)})" \\`,
+    '    npx pubsub-guarantees jobs migrate --also outbox,inbox,sagas,claims',
+  ];
+}

@@ -1,0 +1,77 @@
+/** The REST calls for Postgres and Redis that a deployment with Terraform needs around its plan. */
+import type { DeployTarget } from './deployer.ts';
+import type { GoogleProject } from './google-project.ts';
+import { storeSecrets } from './stores.ts';
+import type { TerraformRoot } from './terraform-root.ts';
+
+/** The attributes that locate an instance, as they are in a Terraform state or plan. */
+type StoreInstance = Readonly<{ type: string; attributes: Readonly<Record<string, unknown>> | null }>;
+
+/** The address range that the store-postgres module reserves. */
+const PEERING_RANGE = 'guarantees-peering';
+
+export const isStoreInstance = ({ type }: Readonly<{ type: string }>): boolean =>
+  type === 'google_sql_database_instance' || type === 'google_redis_instance';
+
+/** Throws if a secret is missing, which Terraform would only report halfway through an apply. */
+export async function checkSecretsExist(
+  google: GoogleProject,
+  config: DeployTarget['config'],
+): Promise<void> {
+  for (const [store, secret] of storeSecrets(config)) {
+    if ((await google.get('secretmanager', `projects/${google.id}/secrets/${secret}`)) !== undefined)
+      continue;
+    throw new Error(
+      `${config.locate(['stores', store, 'secret'])}: the secret "${secret}" does not exist in ${google.id}. Put the URL in a file, and run: gcloud secrets create ${secret} --project=${google.id} --data-file=FILE`,
+    );
+  }
+}
+
+/**
+ * Returns whether a created Postgres instance must use the user's private services connection, because a network can
+ * have only one.
+ */
+export async function hasOwnPeering(
+  google: GoogleProject,
+  projectNumber: string,
+  { stores: { postgres, network } }: DeployTarget['config'],
+): Promise<boolean> {
+  if (postgres?.create !== true) return false;
+  const connections = await google.list<Readonly<{ reservedPeeringRanges?: readonly string[] }>>(
+    'servicenetworking',
+    `services/servicenetworking.googleapis.com/connections?network=projects/${projectNumber}/global/networks/${network}`,
+    'connections',
+  );
+  return (connections ?? []).some((each) => each.reservedPeeringRanges?.includes(PEERING_RANGE) !== true);
+}
+
+/**
+ * Deletes instances with all their data, because the provider refuses to delete an instance that its state marks as
+ * protected. Plan again afterward. It can be repeated after an interruption.
+ */
+export async function deleteInstances(
+  google: GoogleProject,
+  root: TerraformRoot,
+  instances: readonly StoreInstance[],
+): Promise<void> {
+  for (const { type, attributes } of instances) {
+    const [name, region] = [String(attributes?.['name']), String(attributes?.['region'])];
+    if (type === 'google_redis_instance') {
+      await google.change('DELETE', 'redis', `projects/${google.id}/locations/${region}/instances/${name}`);
+    } else {
+      // Every plan would fail while the state has a database or user of a deleted instance.
+      await root.forget(/\.google_sql_(database|user)\./);
+      await deleteCloudSqlInstance(google, name);
+    }
+  }
+}
+
+async function deleteCloudSqlInstance(google: GoogleProject, name: string): Promise<void> {
+  // Lists the instances, because Cloud SQL may return 403 for one that does not exist.
+  const collection = `projects/${google.id}/instances`;
+  const instances = await google.list<Readonly<{ name: string }>>('sqladmin', collection, 'items');
+  if (instances?.some((each) => each.name === name) !== true) return;
+  const unprotected = { settings: { deletionProtectionEnabled: false } };
+  await google.change('PATCH', 'sqladmin', `${collection}/${name}`, unprotected);
+  await google.change('DELETE', 'sqladmin', `${collection}/${name}`);
+}
