@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { execFile, execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, existsSync, mkdirSync, readdirSync, statSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { type AddressInfo, createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
@@ -26,10 +27,13 @@ functions:
 const skip =
   (postgresBinaries().length === 0 || !hasRedisServer()) && 'needs Postgres and redis-server on this machine';
 
+/** The temporary project has no node_modules, so it uses the library's clients. */
+const clientPath = (name: string): string => JSON.stringify(createRequire(libraryCommand()).resolve(name));
+
 /** A user's program. It creates a table, waits for both functions' records, opens Desk and prints what it found. */
 const PROGRAM = `
-import pg from ${JSON.stringify(skip || import.meta.resolve('pg'))};
-import Redis from ${JSON.stringify(skip || import.meta.resolve('ioredis'))};
+import pg from ${clientPath('pg')};
+import Redis from ${clientPath('ioredis')};
 import { until } from ${JSON.stringify(import.meta.resolve('../until.ts'))};
 const { DATABASE_URL, POSTGRES_URL, REDIS_URL, LOCAL_STACK_CONTROL: control, PGHOSTADDR } = process.env;
 const [pool, ...others] = [DATABASE_URL, POSTGRES_URL, undefined].map((connectionString) => new pg.Pool({ connectionString }));
@@ -54,7 +58,7 @@ process.exit(0);
 
 /** An app with Postgres starts its relay at once. */
 const RELAY = `
-import pg from ${JSON.stringify(skip || import.meta.resolve('pg'))};
+import pg from ${clientPath('pg')};
 import { guarantees } from ${JSON.stringify(import.meta.resolve('../../../shared/src/app/index.ts'))};
 await guarantees({ postgres: new pg.Pool({ connectionString: process.env.DATABASE_URL }) }).close();
 `;

@@ -163,7 +163,6 @@ test('dev serves Desk for a project without functions, and can restart after SIG
   for (const [action, emptyState] of [
     ['streams/list', /no function or subscriber that uses ordering/],
     ['schedules/list', /no function or subscriber that keeps schedules/],
-    ['outbox/status', /no function or subscriber that uses an outbox/],
   ] as const) {
     assert.ok(pages.has(`desk/${action}`), action);
     assert.match(await request(`desk/${action}`), emptyState);
@@ -171,6 +170,8 @@ test('dev serves Desk for a project without functions, and can restart after SIG
     assert.equal(response.status, 404);
     assert.match(await response.text(), /"code":"DESK_NOT_FOUND"/);
   }
+  // Any app can publish in a transaction, so a project with a subscriber has an outbox.
+  assert.match(await request('desk/outbox/status'), /the outbox in Firestore database pubsub-guarantees/);
   killed.process.kill('SIGKILL');
   await killed.ended;
 
