@@ -20,15 +20,15 @@ import type { ReceiveOptions, Receiver } from '../receive/pubsub.ts';
 import { toFullTopicName } from '../sagas/topic-names.ts';
 import { Background, type Task } from './background.ts';
 import { devLog, withFailureReports } from './dev-log.ts';
+import { firestoreDatabase } from './firestore-database.ts';
 import { type Firestore, firestoreStores, type Stores } from './firestore-stores.ts';
 import { AppJobs } from './jobs.ts';
 import { checkCombinations, logWarnings } from './policies.ts';
+import { postgresDatabase } from './postgres-database.ts';
 import { type PubSub, Transport } from './pubsub-transport.ts';
 import type { Settings, Subscriber } from './settings.ts';
 import { type RedisClient, StoreClients } from './store-clients.ts';
 import { type AppClock, appClock } from './time.ts';
-import { firestoreDatabase } from './firestore-database.ts';
-import { postgresDatabase } from './postgres-database.ts';
 import { Transactions } from './transactions.ts';
 
 /** A subscriber that is ready to start. Building one starts nothing, so a ConfigError leaves nothing running. */

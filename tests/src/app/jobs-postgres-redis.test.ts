@@ -52,7 +52,7 @@ async function defineTests() {
   test('an invalid job is rejected with its cause, and fails its transaction', async (t) => {
     const app = open(t, { postgres, schemas: { checked: Order } });
     await app.enqueue('other', 1, { key: 'taken' });
-    const cases = [
+    const cases: [string, unknown, object, object][] = [
       ['checked', { id: 7 }, {}, /id: .*expected string/],
       ['checked', { id: 'a' }, { key: 'taken' }, { code: 'KEY_CONFLICT' }],
       ['checked', { id: 'a' }, { delay: '1h' }, /Unknown option "delay"/],
@@ -70,7 +70,7 @@ async function defineTests() {
 
   test('a job that throws is retried, and a PermanentError makes it dead', async (t) => {
     const app = open(t, { postgres });
-    const runs = [];
+    const runs: string[] = [];
     const handler = ({ body, attempt }) => {
       runs.push(`${body} ${attempt}`);
       if (body === 'invalid') throw new PermanentError('NO_ADDRESS', 'No address.');
@@ -132,7 +132,7 @@ async function defineTests() {
 
   test('once keeps its records in the store that the subscriber names', async (t) => {
     const app = open(t, { postgres, redis });
-    const runs = [];
+    const runs: string[] = [];
     for (const name of ['in-redis', 'in-postgres']) app.subscribe(name, () => runs.push(name));
     for (let copy = 0; copy < 2; copy += 1) {
       await app.publish('clicks', 'x', { dedupId: 'click' });

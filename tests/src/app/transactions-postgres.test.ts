@@ -4,8 +4,10 @@ import { after, before, test } from 'node:test';
 import { Pool } from 'pg';
 import { inTransaction } from 'pubsub-guarantees/outbox/postgres';
 import { postgresBinaries, until } from 'pubsub-guarantees-emulator';
+import { inboxContract } from './inbox-contract.ts';
 import { open, startSuite } from './suite.ts';
-import { transactionContract, transactionSubscribers } from './transaction-contract.ts';
+import { transactionContract } from './transaction-contract.ts';
+import { transactionSubscribers } from './transaction-ground.ts';
 
 await defineTests();
 
@@ -46,14 +48,16 @@ async function defineTests() {
     assert.deepEqual(bodies, ['left behind']);
   });
 
-  transactionContract({
+  const ground = {
     ...suite,
     open: (t) => open(t, { postgres: pool }),
     write: (transaction, text) => transaction.query('insert into rows values ($1)', [text]),
     async rows(prefix) {
       const { rows } = await pool.query('select text from rows where starts_with(text, $1)', [prefix]);
-      return rows.map(({ text }) => text).toSorted();
+      return rows.map(({ text }) => String(text)).toSorted();
     },
     inForeignTransaction: (work) => inTransaction(pool, work),
-  });
+  };
+  transactionContract(ground);
+  inboxContract(ground);
 }
