@@ -65,6 +65,8 @@ export async function readForUpdate<Value>(
   };
   const existingRow = await readRow();
   if (existingRow !== undefined) return existingRow;
-  await statementIn(tx, what, 'select pg_advisory_xact_lock(hashtextextended($1, 2))', [`${scope} ${id}`]);
+  // The function returns `void`, which Prisma cannot read without the cast.
+  const lockSql = 'select pg_advisory_xact_lock(hashtextextended($1, 2))::text';
+  await statementIn(tx, what, lockSql, [`${scope} ${id}`]);
   return readRow();
 }
