@@ -82,7 +82,9 @@ test('every TypeScript block compiles', (t) => {
     files.push(file);
     writeFileSync(join(folder, file), `${source}export {};\n`);
   }
-  const compilerOptions = { rootDir: ROOT, composite: false, noEmit: true, noUnusedLocals: false };
+  // A block that imports the emulator compiles its source, which uses iterator helpers.
+  const lib = ['es2024', 'esnext.disposable', 'esnext.iterator'];
+  const compilerOptions = { rootDir: ROOT, composite: false, noEmit: true, noUnusedLocals: false, lib };
   const config = { extends: '../../../tsconfig.base.json', compilerOptions, files };
   writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(config));
   const args = [join(ROOT, 'node_modules/typescript/bin/tsc'), '-p', folder];
