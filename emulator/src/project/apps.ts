@@ -1,7 +1,7 @@
 /** Collects the `guarantees()` objects that this process creates while a project runs. */
 
 /** The part of the library's `Runtime` that a project uses. shared/src/app/test-hooks.ts registers it. */
-export type App = Readonly<{
+type App = Readonly<{
   clock: Readonly<{ sync(): Promise<void> }>;
   closed: AbortSignal;
   /** The full names of the subscriptions that it reads. */
