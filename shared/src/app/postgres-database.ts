@@ -9,6 +9,7 @@ import { postgresOutbox } from '../outbox/postgres/index.ts';
 import { OUTBOX_TABLES } from '../outbox/postgres/tables.ts';
 import { relay } from '../outbox/relay.ts';
 import { isOrmTransaction, type OrmTransaction } from '../postgres/caller-transaction.ts';
+import { statementIn } from '../postgres/statements.ts';
 import { inTransaction, type PostgresTransaction } from '../postgres/transaction.ts';
 import { postgresStepRecords } from '../sagas/postgres/index.ts';
 import { SAGA_TABLES } from '../sagas/postgres/tables.ts';
@@ -68,6 +69,8 @@ async function transactInOrm<Result>(
     if (!isOrmTransaction(tx))
       throw optionError('The argument of run', tx, 'an adapter, such as fromPrisma(tx)');
     result = await work(tx);
+    // After a failed statement that `work` has caught, COMMIT would roll back without an error. This statement fails.
+    await statementIn(tx, 'commit', 'select 1');
     return tx;
   });
   if (isOrmTransaction(returnedValue)) return result as Result;
