@@ -217,17 +217,28 @@ export class Runtime {
       await this.#drain();
       await this.#waitUntil(this.#deadlineMs, this.#pendingCalls);
       this.#closedController.abort();
-      const clientClosePromises = [this.transport.close(!this.#areReceiversClosed), this.stores.close()].map(
-        (clientClosed) =>
-          clientClosed.catch((error: unknown) =>
-            this.log.warn('Could not close a client.', { error: textOf(error) }),
-          ),
+      const clientClosePromises = [
+        this.transport.close(!this.#areReceiversClosed),
+        this.#closeFirestore(),
+      ].map((clientClosed) =>
+        clientClosed.catch((error: unknown) =>
+          this.log.warn('Could not close a client.', { error: textOf(error) }),
+        ),
       );
       if (!(await this.#waitUntil(this.clock.monotonic() + CLIENT_CLOSE_TIMEOUT_MS, clientClosePromises)))
         this.log.warn('A client is still retrying a call, and closes when the call ends.');
       this.#removeSigtermHandler();
     })();
     return this.#closePromise;
+  }
+
+  /** Abandoned work keeps the client open until it ends, because a query on a closed client is an unhandled rejection. */
+  async #closeFirestore(): Promise<void> {
+    const abandonedWork = [...this.#runningHandlers, ...this.#pendingCalls];
+    if (abandonedWork.length === 0 && !this.background.isBusy()) return this.stores.close();
+    Promise.allSettled([...abandonedWork, this.background.stop()])
+      .then(() => this.stores.close())
+      .catch(() => {});
   }
 
   #startConsumer(consumer: Consumer): void {
