@@ -24,6 +24,9 @@ export type AppJobHandler<Body = unknown> = (
   context: Omit<JobContext<never>, 'transaction'>,
 ) => unknown;
 
+/** The options of `enqueue`. */
+export type EnqueueOptions = Omit<NewJob, 'role' | 'kind' | 'payload'>;
+
 /** The options of `job`. `runTimeout` defaults to `10m`. With `cron`, the app also enqueues the job, with a null body. */
 export type JobOptions = Partial<Omit<RoleOptions, 'handle'>> &
   Partial<Pick<Recurrence, 'cron' | 'timeZone' | 'missed' | 'missedLimit'>> &
@@ -34,9 +37,6 @@ export type JobOptions = Partial<Omit<RoleOptions, 'handle'>> &
      */
     concurrency?: number;
   }>;
-
-/** The options of `enqueue`. */
-export type EnqueueOptions = Omit<NewJob, 'role' | 'kind' | 'payload'>;
 
 type Declaration = Readonly<{
   name: string;

@@ -27,6 +27,7 @@ export function inboxContract<Tx>({ dev, open, write, rows }: Ground<Tx>): void 
     ]);
     for (const id of ['a', 'a', 'b']) {
       await app.publish('orders', id, { dedupId: id });
+      await until(() => bodiesOf(events).includes(id));
       await settled();
     }
     assert.deepEqual(

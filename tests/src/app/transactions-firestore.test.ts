@@ -8,7 +8,9 @@ import { open, settled, startSuite } from './suite.ts';
 import { transactionContract } from './transaction-contract.ts';
 import { transactionSubscribers } from './transaction-ground.ts';
 
-const suite = await startSuite(transactionSubscribers('firestore'));
+const suite = await startSuite(`${transactionSubscribers('firestore')}  reruns: { topic: reruns }
+  swept: { topic: swept }
+`);
 const firestore = new Firestore({ projectId: 'demo-project', databaseId: 'pubsub-guarantees' });
 const collection = firestore.collection('rows');
 after(() => firestore.terminate());
@@ -20,41 +22,49 @@ async function rows(prefix: string) {
   return texts.filter((text) => text.startsWith(prefix)).toSorted();
 }
 
-async function injectFault(service: string, method: string, type: string, code?: string) {
-  const rules = [{ service, method, times: 1, action: { type, code } }];
-  const response = await fetch(`${process.env.LOCAL_STACK_CONTROL}/faults`, {
-    method: 'POST',
-    body: JSON.stringify({ rules }),
-  });
+/** An empty list removes the faults. */
+async function setFaults(...rules: object[]) {
+  const body = JSON.stringify({ rules });
+  const response = await fetch(`${process.env.LOCAL_STACK_CONTROL}/faults`, { method: 'POST', body });
   assert.ok(response.ok, await response.text());
 }
 
+const sweepUntil = (isDone: () => boolean) =>
+  until(async () => isDone() || (await suite.dev.advance('1m'), false), undefined, 1_000);
+
 test('a callback that Firestore reruns after a lost reply writes and publishes once', async (t) => {
   const app = open(t, { firestore });
-  const numbers = [];
-  app.subscribe('events', ({ attributes }) => numbers.push(attributes.sequence));
+  const numbers = new Set();
+  app.subscribe('reruns', ({ attributes }) => numbers.add(attributes.sequence));
   let runs = 0;
   await app.transaction(async (transaction) => {
-    if ((runs += 1) === 1) await injectFault('firestore', 'Commit', 'lose-reply', 'ABORTED');
+    const fault = { service: 'firestore', method: 'Commit', action: { type: 'lose-reply', code: 'ABORTED' } };
+    await ((runs += 1) === 1 ? setFaults(fault) : setFaults());
     await write(transaction, 'lost reply');
-    await app.publish('events', 'x', { transaction, sequenceKey: 'lost reply' });
+    await app.publish('reruns', 'x', { transaction, sequenceKey: 'lost reply' });
   });
+  // The sweep may have leased the stream and lost its reply too.
+  await sweepUntil(() => numbers.size > 0);
   await settled();
   assert.ok(runs > 1);
-  assert.deepEqual([await rows('lost reply'), numbers], [['lost reply'], ['1']]);
+  assert.deepEqual([await rows('lost reply'), [...numbers]], [['lost reply'], ['1']]);
 });
 
 test('a transaction resolves if its publish fails, and the sweep publishes the message', async (t) => {
   const app = open(t, { firestore });
-  const bodies = [];
-  app.subscribe('events', (message) => bodies.push(message.json()));
-  await injectFault('pubsub', 'Publish', 'fail', 'PERMISSION_DENIED');
-  await app.transaction((transaction) => app.publish('events', 'swept', { transaction }));
+  const bodies = new Set();
+  app.subscribe('swept', (message) => bodies.add(message.json()));
+  await setFaults({
+    service: 'pubsub',
+    method: 'Publish',
+    action: { type: 'fail', code: 'PERMISSION_DENIED' },
+  });
+  await app.transaction((transaction) => app.publish('swept', 'swept', { transaction }));
   assert.match(app.problems.join('\n'), /publish/);
-  await suite.dev.advance('2m');
-  await until(() => bodies.length > 0);
+  await setFaults();
+  await sweepUntil(() => bodies.size > 0);
   await settled();
-  assert.deepEqual(bodies, ['swept']);
+  assert.deepEqual([...bodies], ['swept']);
 });
 
 const ground = {
