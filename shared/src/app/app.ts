@@ -5,7 +5,7 @@ import type { Transaction } from './firestore-stores.ts';
 import type { AppJobHandler, EnqueueOptions, JobOptions } from './jobs.ts';
 import type { PublishOptions } from './publish.ts';
 import type { AppSaga } from './saga-client.ts';
-import type { AppStep } from './saga-steps.ts';
+import type { AppStepFor } from './saga-steps.ts';
 import type {
   AppBatchHandler,
   AppHandler,
@@ -110,7 +110,7 @@ export type App<Tx = Transaction, All extends Schemas = Schemas> = Readonly<{
    */
   saga<Data>(
     definition: Saga<Data> | readonly [Saga<Data>, ...SagaDefinition[]],
-    steps?: Readonly<Record<string, AppStep<Tx>>>,
+    steps?: Readonly<Record<string, AppStepFor<Tx>>>,
   ): AppSaga<Data, Tx>;
   /**
    * Resolves if Postgres has the tables that the app uses and Redis responds. Rejects with `STORE_NOT_MIGRATED` or

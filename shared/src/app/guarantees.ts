@@ -120,6 +120,15 @@ export function guarantees<All extends Schemas = Schemas>(
   options: PostgresOptions<All> & Readonly<{ transaction?: never }>,
 ): App<PostgresTransaction, All>;
 /**
+ * An app with `schemas` whose transactions are in Firestore.
+ *
+ * @example
+ * const app = guarantees({ schemas: { orders: z.object({ id: z.number() }) } });
+ */
+export function guarantees<All extends Schemas>(
+  options: CommonOptions<All> & Readonly<{ schemas: All; postgres?: never }>,
+): App<Transaction, All>;
+/**
  * Reads the variable PUBSUB_GUARANTEES, which `pubsub-guarantees dev` and a deployment supply. Throws ConfigError if
  * it is invalid, or if it is missing and the options do not replace it. SIGTERM and SIGINT drain the subscribers.
  *
@@ -128,9 +137,7 @@ export function guarantees<All extends Schemas = Schemas>(
  * app.subscribe('billing', (message) => console.log(message.json()));
  * await app.publish('orders', { id: 17 }, { dedupId: 'order-17', delay: '5m' });
  */
-export function guarantees<All extends Schemas = Schemas>(
-  options?: CommonOptions<All> & Readonly<{ postgres?: never }>,
-): App<Transaction, All>;
+export function guarantees(options?: GuaranteesOptions): App;
 export function guarantees(options: AllOptions = {}): unknown {
   checkOptions<AllOptions>(options, {
     pubsub: port(['getClientConfig', 'subscription'], 'a Pub/Sub client, for example new PubSub()'),

@@ -9,7 +9,7 @@ export { guarantees, type GuaranteesOptions } from './guarantees.ts';
 export type { AppJobHandler, EnqueueOptions, JobOptions } from './jobs.ts';
 export type { PublishOptions } from './publish.ts';
 export type { AppSaga } from './saga-client.ts';
-export type { AppStep } from './saga-steps.ts';
+export type { AppStep, AppStepFor } from './saga-steps.ts';
 export type {
   AppBatchHandler,
   AppHandler,

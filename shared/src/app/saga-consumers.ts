@@ -14,7 +14,7 @@ import { toFullTopicName } from '../sagas/topic-names.ts';
 import { retryUnknownStep } from '../sagas/participant.ts';
 import { sweepSagas } from '../sagas/sweep.ts';
 import type { Consumer, Runtime } from './runtime.ts';
-import { type AppStep, checkStep, stepHandler } from './saga-steps.ts';
+import { type AppStepFor, checkStep, stepHandler } from './saga-steps.ts';
 import { DECLARE_SUBSCRIBER_HINT, type Settings, type Subscriber } from './settings.ts';
 import { subscriberStages } from './stages.ts';
 import { POSTGRES_CONCURRENCY } from './subscribe.ts';
@@ -66,7 +66,7 @@ export class SagaConsumers {
   start(
     sagaOrchestrator: Orchestrator,
     versions: readonly SagaDefinition[],
-    steps: Readonly<Record<string, AppStep<unknown>>>,
+    steps: Readonly<Record<string, AppStepFor<unknown>>>,
   ): void {
     isObject('steps', steps);
     const plan = versions.flatMap((version) => version.plan);

@@ -16,9 +16,10 @@ type TransactionContext<Tx> = StepContext<Tx> & Readonly<{ firestore: Firestore 
 
 /**
  * The work of one step: either `do` and `undo`, or `call` and `refund`. Returning completes the step and throwing
- * retries it. Return `refused(code)` to reject the step, or `done(reply)` to send a reply to the saga.
+ * retries it. Return `refused(code)` to reject the step, or `done(reply)` to send a reply to the saga. `Tx` is the
+ * transaction type of the app's database.
  */
-export type AppStep<Tx = Transaction> = Readonly<{
+export type AppStepFor<Tx> = Readonly<{
   /** Runs in a transaction of the app's database that commits once. The function itself may run several times. */
   do?(body: unknown, context: TransactionContext<Tx>): unknown;
   /** Compensates `do`, also in a transaction. */
@@ -29,10 +30,17 @@ export type AppStep<Tx = Transaction> = Readonly<{
   refund?(body: unknown, context: OutsideContext): unknown;
 }>;
 
+/** A step of an app whose database is Firestore. */
+export type AppStep = AppStepFor<Transaction>;
+
 /** Throws ConfigError unless the step can run every command that its definitions send. */
-export function checkStep(name: string, step: AppStep<unknown>, definitions: readonly StepFunctions[]): void {
+export function checkStep(
+  name: string,
+  step: AppStepFor<unknown>,
+  definitions: readonly StepFunctions[],
+): void {
   const path = `steps.${name}`;
-  checkOptions<AppStep<unknown>>(
+  checkOptions<AppStepFor<unknown>>(
     step,
     { do: callable, undo: callable, call: callable, refund: callable },
     path,
@@ -57,7 +65,7 @@ export function checkStep(name: string, step: AppStep<unknown>, definitions: rea
   }
 }
 
-const isExternalStep = (step: AppStep<unknown>): boolean =>
+const isExternalStep = (step: AppStepFor<unknown>): boolean =>
   step.call !== undefined || step.refund !== undefined;
 
 const STEP_TIMEOUT_MS = 60_000;
@@ -66,7 +74,7 @@ export function stepHandler(
   runtime: Runtime,
   subscriber: Subscriber,
   name: string,
-  step: AppStep<unknown>,
+  step: AppStepFor<unknown>,
   replyTopic: string,
 ): Handler {
   const { stores, transport, settings, transactions } = runtime;
