@@ -137,7 +137,7 @@ export function guarantees<All extends Schemas>(
  * app.subscribe('billing', (message) => console.log(message.json()));
  * await app.publish('orders', { id: 17 }, { dedupId: 'order-17', delay: '5m' });
  */
-export function guarantees(options?: GuaranteesOptions): App;
+export function guarantees(options?: GuaranteesOptions & Readonly<{ postgres?: never }>): App;
 export function guarantees(options: AllOptions = {}): unknown {
   checkOptions<AllOptions>(options, {
     pubsub: port(['getClientConfig', 'subscription'], 'a Pub/Sub client, for example new PubSub()'),
