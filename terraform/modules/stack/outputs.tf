@@ -1,10 +1,9 @@
 output "environment" {
   description = "The environment variables that `guarantees()` reads. Set them on the service that runs your code."
-  value = merge(
-    { GOOGLE_CLOUD_PROJECT = local.project, PUBSUB_GUARANTEES = jsonencode(local.app_settings) },
-    # Memorystore's certificates are signed by a private authority.
-    { for path in keys(local.app_secrets) : "NODE_EXTRA_CA_CERTS" => path if path == "/etc/redis/ca.pem" },
-  )
+  value = {
+    GOOGLE_CLOUD_PROJECT = local.project
+    PUBSUB_GUARANTEES    = jsonencode(local.app_settings)
+  }
 }
 
 output "secrets" {

@@ -38,9 +38,12 @@ export function describeConnections(
   const lines = [
     '\nMount these secrets (on Cloud Run, with --set-secrets):',
     ...Object.entries(secrets).map(([target, secret]) => `  ${target}=${secret}:latest`),
+    ...('/etc/redis/ca.pem' in secrets
+      ? ['For Redis, also set NODE_EXTRA_CA_CERTS=/etc/redis/ca.pem, and pass redisTls(url) to its client.']
+      : []),
     ...(network === undefined
       ? []
-      : [`Connect it to the network ${network}, through the subnetwork ${subnetwork} in ${region}.`]),
+      : [`Connect your code to the network ${network}, through the subnetwork ${subnetwork} in ${region}.`]),
   ];
   if (databaseSecret === undefined) return lines;
   return [
