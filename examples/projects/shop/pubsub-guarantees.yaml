@@ -1,0 +1,20 @@
+stores:
+  postgres: { secret: shop-database-url }
+  redis: { secret: shop-redis-url }
+
+subscribers:
+  billing: { topic: orders, inbox: true, store: postgres }
+  ledger: { topic: invoices, inOrder: true }
+  analytics: { topic: orders, once: true, store: redis }
+  confirmations:
+    topic: orders
+    debounce: { key: body:/customer, wait: 5m, maxWait: 1h }
+  reminders: { topic: reminders, later: true, once: true }
+  catalog:
+    topic: prices
+    latest: { key: body:/sku, version: body:/version }
+  # The saga's orchestrator and steps
+  fulfillment: { topic: fulfillment, later: true }
+  payments: { topic: payments }
+  stock: { topic: stock, store: postgres }
+  shipping: { topic: shipping }

@@ -1,0 +1,20 @@
+import { once } from 'node:events';
+import { serve } from '@hono/node-server';
+import { api } from './api.ts';
+import { app, redis } from './app.ts';
+import { pool } from './db.ts';
+import './jobs.ts';
+import './subscribers.ts';
+
+const { HOST: hostname = '127.0.0.1', PORT = '3000' } = process.env;
+const server = serve({ fetch: api.fetch, hostname, port: Number(PORT) }, ({ port }) =>
+  console.log(`The shop is open at http://${hostname}:${port}`),
+);
+
+// #region shutdown
+await Promise.race([once(process, 'SIGTERM'), once(process, 'SIGINT')]);
+await once(server.close(), 'close');
+await app.close();
+await Promise.all([pool.end(), redis.quit()]);
+// #endregion
+console.log('The shop is closed.');
