@@ -12,6 +12,8 @@ export type Program = Readonly<{
   hasEnded(): boolean;
   /** Sends SIGTERM and waits for the exit. */
   stop(): Promise<void>;
+  /** Sends SIGKILL and waits for the exit. */
+  kill(): Promise<void>;
 }>;
 
 /** The program is killed at the end of the test. */
@@ -36,5 +38,6 @@ export function startProgram(
     errors: () => errors,
     hasEnded: () => child.exitCode !== null || child.signalCode !== null,
     stop: () => end('SIGTERM'),
+    kill: () => end('SIGKILL'),
   };
 }

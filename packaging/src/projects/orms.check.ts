@@ -1,13 +1,23 @@
 /**
- * Tests the packed library with six ORMs, a real Postgres and the Pub/Sub emulator. The test cases are in
+ * Tests the packed library with `pg`, six ORMs, a real Postgres and the emulators. The test cases are in
  * examples/projects/orms/verify.
+ *
+ * `TEST_ORMS=prisma,knex` selects clients. `TEST_KILL_RUNS=firestore,pg,drizzle,prisma` runs only the kill runs, with
+ * 1,000 orders on each of these databases.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
-import { postgresBinaries, startPostgres, startPubsub, systemClock } from 'pubsub-guarantees-emulator';
+import { type TestContext, test } from 'node:test';
+import {
+  type PostgresBinaries,
+  postgresBinaries,
+  startPostgres,
+  startPubsub,
+  systemClock,
+} from 'pubsub-guarantees-emulator';
+import { runWithKills } from './kill-run.ts';
 import { installProject, run } from './project.ts';
 
-const CLIENTS = ['prisma', 'drizzle', 'drizzle-unguarded', 'kysely', 'knex', 'typeorm', 'postgres-js'];
+const CLIENTS = ['pg', 'prisma', 'drizzle', 'drizzle-unguarded', 'kysely', 'knex', 'typeorm', 'postgres-js'];
 const [binaries] = postgresBinaries();
 
 // Point Prisma's schema engine path at any existing file, so that Prisma does not download the engine. `prisma
@@ -18,25 +28,59 @@ test('the packed library works with each ORM', {
   skip: binaries === undefined && 'no postgres on this machine',
 }, async (t) => {
   assert.ok(binaries !== undefined);
-  const folder = await installProject(t, 'orms');
+  const folder = await installProject(t, 'orms', { emulator: true });
   if (folder === undefined) return;
   await run(folder, 'npm', ['run', 'build'], PRISMA_OFFLINE);
 
-  // `TEST_ORMS=prisma,knex` selects clients.
-  for (const name of process.env['TEST_ORMS']?.split(',') ?? CLIENTS) {
-    await t.test(name, async (each) => {
-      const postgres = await startPostgres(binaries);
-      each.after(() => postgres.close());
-      const pubsub = await startPubsub({ clock: systemClock() });
-      each.after(() => pubsub.close());
-      const { user, host, port, database } = postgres.config;
-      const output = await run(folder, process.execPath, ['--test-reporter=tap', 'verify/run.ts', name], {
-        DATABASE_URL: `postgres://${user}@${host}:${port}/${database}`,
-        GOOGLE_CLOUD_PROJECT: 'shop',
-        PUBSUB_EMULATOR_HOST: pubsub.address,
-      });
-      assert.match(output, /^ok \d+ - the inbox .* killed with SIGKILL$/m);
-      each.diagnostic(output.match(/(?<=^# )(?:pass \d+|\d+ of .*)/gm)?.join('; ') ?? '');
-    });
+  const longRuns = process.env['TEST_KILL_RUNS']?.split(',');
+  for (const database of longRuns ?? []) {
+    await t.test(`${database}: 1,000 orders are invoiced once under SIGKILL`, (each) =>
+      runWithKills(each, folder, { database, orders: 1_000, maxOrdersPerProcess: 80 }),
+    );
   }
+  if (longRuns !== undefined) return;
+
+  for (const name of process.env['TEST_ORMS']?.split(',') ?? CLIENTS) {
+    if (name !== 'pg')
+      await t.test(`${name}: the low-level API`, (each) => checkLowLevel(each, binaries, folder, name));
+    if (name !== 'drizzle-unguarded')
+      await t.test(`${name}: guarantees()`, (each) => checkApp(each, folder, name));
+  }
+  await t.test('firestore: 40 orders are invoiced once under SIGKILL', (each) =>
+    runWithKills(each, folder, {
+      database: 'firestore',
+      orders: 40,
+      maxOrdersPerProcess: 20,
+      skipsLeases: true,
+    }),
+  );
 });
+
+async function checkLowLevel(
+  t: TestContext,
+  server: PostgresBinaries,
+  folder: string,
+  name: string,
+): Promise<void> {
+  const postgres = await startPostgres(server);
+  t.after(() => postgres.close());
+  const pubsub = await startPubsub({ clock: systemClock() });
+  t.after(() => pubsub.close());
+  const { user, host, port, database } = postgres.config;
+  const output = await run(folder, process.execPath, ['--test-reporter=tap', 'verify/run.ts', name], {
+    DATABASE_URL: `postgres://${user}@${host}:${port}/${database}`,
+    GOOGLE_CLOUD_PROJECT: 'shop',
+    PUBSUB_EMULATOR_HOST: pubsub.address,
+  });
+  assert.match(output, /^ok \d+ - the inbox .* killed with SIGKILL$/m);
+  t.diagnostic(summaryOf(output));
+}
+
+async function checkApp(t: TestContext, folder: string, name: string): Promise<void> {
+  const output = await run(folder, process.execPath, ['--test-reporter=tap', 'verify/app.ts', name]);
+  assert.match(output, /^ok \d+ - a Postgres saga step/m);
+  t.diagnostic(summaryOf(output));
+}
+
+const summaryOf = (output: string): string =>
+  output.match(/(?<=^# )(?:pass \d+|\d+ of .*)/gm)?.join('; ') ?? '';

@@ -15,6 +15,10 @@ export type Client<Tx = unknown> = {
   close?(): Promise<unknown>;
 };
 
+/** The part that the checks of `guarantees()` use. Plain `pg` has no `transaction` option. */
+export type AppClient<Tx = unknown> = Pick<Client<Tx>, 'root' | 'transact' | 'insert' | 'close'> &
+  Partial<Pick<Client<Tx>, 'transaction'>>;
+
 export const defineClient = <Tx>(client: Client<Tx>): Client => client as Client;
 
 export const loadClient = async (name: string): Promise<Client> =>

@@ -4,9 +4,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ack, outgoing } from 'pubsub-guarantees';
 import { inbox } from 'pubsub-guarantees/dedup';
 import { postgresInbox } from 'pubsub-guarantees/dedup/postgres-inbox';
-import { pool, publisher, rows } from '../src/shop.ts';
 import { loadClient } from './client.ts';
 import { deliverOnce } from './delivery.ts';
+import { pool } from './pool.ts';
+import { publisher, rows } from './stores.ts';
 
 const [name = '', count, killPoint] = process.argv.slice(2);
 const client = await loadClient(name);

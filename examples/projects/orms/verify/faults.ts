@@ -1,5 +1,6 @@
 /** Tests the inbox with hung handlers, database errors and a busy pool. */
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
@@ -7,10 +8,11 @@ import { ack, type Handler } from 'pubsub-guarantees';
 import { inbox } from 'pubsub-guarantees/dedup';
 import { postgresInbox } from 'pubsub-guarantees/dedup/postgres-inbox';
 import { fromPrisma } from 'pubsub-guarantees/orm';
-import { box, pool, rows } from '../src/shop.ts';
 import type { Client } from './client.ts';
 import { deliverOnce } from './delivery.ts';
 import { column, counts, message, retryCode, until } from './helpers.ts';
+import { pool } from './pool.ts';
+import { box, rows } from './stores.ts';
 
 export function testAbandonedHandlers(name: string, client: Client): void {
   const store = () =>
@@ -93,26 +95,29 @@ const deliverUntilAcked = (handler: Handler, id: string) =>
     return false;
   });
 
-export function testRecipeBurst(name: string): void {
-  test('the documented ORM example handles a burst of more orders than the pool has connections', async () => {
-    const { placeOrder, recordPayment } = await import(`../src/${name}.ts`);
-    const ids = Array.from({ length: 30 }, (_, index) => `burst ${index}`);
-    await Promise.all(ids.map((id) => placeOrder(id)));
+export function testBurst(client: Client): void {
+  test('the inbox handles a burst of more messages than the pool has connections', async () => {
+    const store = postgresInbox<unknown>(pool, {
+      outbox: rows,
+      transaction: (run) => client.transact((tx) => run(client.adapt(tx))),
+    });
+    const handler = inbox(store)(async ({ id }, { transaction }) => {
+      await client.insert(transaction, `${id} ${randomUUID()}`);
+      return ack();
+    });
+    const ids = Array.from({ length: 30 }, (_, index) => `burst${index}`);
     // The lock keeps every connection busy for longer than Prisma's default `maxWait` of 2 s.
     const locker = await pool.connect();
     await locker.query('begin; lock orders');
     const unlocked = sleep(3_000).then(() => locker.query('commit').finally(() => locker.release()));
-    await Promise.all([unlocked, ...ids.map((id) => deliverUntilAcked(recordPayment, id))]);
-    assert.deepEqual(
-      await column('select payments from orders'),
-      ids.map(() => 1),
-    );
+    await Promise.all([unlocked, ...ids.map((id) => deliverUntilAcked(handler, id))]);
+    assert.deepEqual((await column(`select split_part(id, ' ', 1) from orders`)).toSorted(), ids.toSorted());
   });
 }
 
 export function testPrisma(): void {
   test("an outbox send after Prisma's transaction timeout gives a retry with TRANSACTION_TIMED_OUT", async () => {
-    const { prisma } = await import('../src/prisma.ts');
+    const { prisma } = await import('./clients/prisma.ts');
     const store = postgresInbox(pool, {
       outbox: rows,
       transaction: (run) => prisma.$transaction((tx) => run(fromPrisma(tx)), { timeout: 1_000 }),
@@ -126,7 +131,7 @@ export function testPrisma(): void {
   });
 
   test('a Prisma extension that opens its own transactions is rejected before the handler runs', async () => {
-    const { prisma } = await import('../src/prisma.ts');
+    const { prisma } = await import('./clients/prisma.ts');
     const extended = prisma.$extends({
       query: { $allOperations: async ({ args, query }) => (await prisma.$transaction([query(args)]))[0] },
     });

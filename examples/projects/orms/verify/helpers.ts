@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Outcome, outgoing } from 'pubsub-guarantees';
-import { pool } from '../src/shop.ts';
+import { pool } from './pool.ts';
 
 export const column = async (text: string) => (await pool.query({ text, rowMode: 'array' })).rows.flat();
 /** The numbers of orders, outbox rows and jobs. */

@@ -1,4 +1,4 @@
-/** `run.ts CLIENT` checks one ORM against the empty database in `DATABASE_URL` and the Pub/Sub emulator. */
+/** `run.ts CLIENT` checks the low-level API with one ORM, against the empty database in `DATABASE_URL` and the Pub/Sub emulator. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,16 +9,16 @@ import { migrateInbox, postgresInbox } from 'pubsub-guarantees/dedup/postgres-in
 import { migrate } from 'pubsub-guarantees/jobs/postgres';
 import { outbox } from 'pubsub-guarantees/outbox';
 import { migrateOutbox, postgresOutbox } from 'pubsub-guarantees/outbox/postgres';
-import { box, pool, pubsub, queue, rows } from '../src/shop.ts';
 import { loadClient } from './client.ts';
 import { deliverOnce } from './delivery.ts';
-import { testAbandonedHandlers, testDatabaseErrors, testPrisma, testRecipeBurst } from './faults.ts';
+import { testAbandonedHandlers, testBurst, testDatabaseErrors, testPrisma } from './faults.ts';
 import { column, counts, message, retryCode, until } from './helpers.ts';
+import { pool, TABLES } from './pool.ts';
+import { box, pubsub, queue, rows } from './stores.ts';
 
 const name = process.argv[2] ?? '';
-const hasRecipe = name === 'prisma' || name === 'drizzle';
 await Promise.all([migrate(pool), migrateInbox(pool), migrateOutbox(pool)]);
-await pool.query('create table orders (id text primary key, payments integer not null default 0)');
+await pool.query(TABLES);
 const client = await loadClient(name);
 const [topic] = await pubsub.createTopic('orders');
 const [subscription] = await topic.createSubscription('orders');
@@ -46,7 +46,7 @@ async function place(tx: unknown, id: string) {
 }
 
 // This test runs first, before the stores have made any call.
-if (hasRecipe) testRecipeBurst(name);
+if (name === 'prisma' || name === 'drizzle') testBurst(client);
 
 test('a commit stores the order, the outbox message and the job', async () => {
   // These IDs contain text that an ORM could mistake for a placeholder, a date or JSON.
@@ -55,10 +55,8 @@ test('a commit stores the order, the outbox message and the job', async () => {
   assert.deepEqual(await counts(), [3, 3, 3]);
   assert.deepEqual(await column(`select payload->>'id' from jobs.job order by id`), ids);
   assert.deepEqual(await column('select key from outbox.outbox_row order by created_ms'), ids);
-  // Ignore messages from the burst test, which may still be arriving.
-  const own = () => received.filter((data) => !data.startsWith('burst'));
-  await until(() => own().length === 3);
-  assert.deepEqual(own().toSorted(), ids.toSorted());
+  await until(() => received.length === 3);
+  assert.deepEqual(received.toSorted(), ids.toSorted());
 });
 
 test('a rollback stores no order, outbox message or job', async () => {
@@ -204,17 +202,6 @@ test('a handler that outlives its time limit holds no lock and writes nothing', 
 testAbandonedHandlers(name, client);
 testDatabaseErrors(client);
 if (name === 'prisma') testPrisma();
-
-test('the documented ORM example places an order and records a duplicated payment once', {
-  skip: !hasRecipe,
-}, async () => {
-  const { placeOrder, recordPayment } = await import(`../src/${name}.ts`);
-  await placeOrder('book');
-  for (const _ of [1, 2]) assert.equal((await deliverOnce(recordPayment, 'book')).kind, 'ack');
-  assert.deepEqual(await counts(), [1, 1, 1]);
-  assert.deepEqual(await column('select payments from orders'), [1]);
-  await until(() => received.includes('book'));
-});
 
 test("the inbox applies each message's effect exactly once if the consumer is killed with SIGKILL", async () => {
   const ids = Array.from({ length: 40 }, (_, index) => `m${index}`);

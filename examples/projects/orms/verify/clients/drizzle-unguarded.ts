@@ -1,9 +1,9 @@
 import { sql } from 'drizzle-orm';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { fromDrizzle } from 'pubsub-guarantees/orm';
-import { orders } from '../../src/drizzle.ts';
-import { pool } from '../../src/shop.ts';
 import { defineClient } from '../client.ts';
+import { pool } from '../pool.ts';
+import { orders } from './drizzle.ts';
 
 /** Without `guardPool`, Drizzle sends late statements to the pooled connection. */
 const db = drizzle(pool);

@@ -1,7 +1,12 @@
 import { sql } from 'drizzle-orm';
-import { fromDrizzle } from 'pubsub-guarantees/orm';
-import { db, orders } from '../../src/drizzle.ts';
+import { drizzle } from 'drizzle-orm/node-postgres';
+import { pgTable, text } from 'drizzle-orm/pg-core';
+import { fromDrizzle, guardPool } from 'pubsub-guarantees/orm';
 import { defineClient } from '../client.ts';
+import { pool } from '../pool.ts';
+
+export const orders = pgTable('orders', { id: text().primaryKey() });
+const db = drizzle(guardPool(pool));
 
 export const client = defineClient({
   root: db,

@@ -1,7 +1,7 @@
 import { CamelCasePlugin, Kysely, ParseJSONResultsPlugin, PostgresDialect, sql } from 'kysely';
 import { fromKysely } from 'pubsub-guarantees/orm';
-import { pool } from '../../src/shop.ts';
 import { defineClient } from '../client.ts';
+import { pool } from '../pool.ts';
 
 const dialect = new PostgresDialect({ pool });
 const db = new Kysely<{ orders: { id: string } }>({

@@ -1,0 +1,103 @@
+/**
+ * Places and invoices orders through `guarantees()`, and kills both processes with SIGKILL at random points. The
+ * programs are in examples/projects/orms/verify/kills, and `audit.ts` checks the result.
+ */
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { TestContext } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { randomFrom } from '../../../shared/src/testing/engine/random.ts';
+import { type Program, startProgram } from '../npm/program.ts';
+import { CLI, devEnvironment, whileRunning } from './dev.ts';
+import { env } from './project.ts';
+
+export type KillRun = Readonly<{
+  /** `firestore`, `pg` or an ORM. */
+  database: string;
+  orders: number;
+  /** A process is killed after it has started between one order and this many. */
+  maxOrdersPerProcess: number;
+  /** Moves the stack's clock past the killed processes' leases. Leases in Postgres follow real time. */
+  skipsLeases?: boolean;
+}>;
+
+const MAX_KILL_DELAY_MS = 20;
+/** One poll a second. Recovery waits for a killed process's leases, the next sweep and Pub/Sub's backoff. */
+const MAX_RECOVERY_POLLS = 600;
+
+const configFor = (store: string): string => `
+${store === 'postgres' ? 'stores: { postgres: { secret: database-url } }' : ''}
+subscribers:
+  billing: { topic: orders, inbox: true, store: ${store} }
+  ledger: { topic: invoices, inOrder: true }
+  copies: { topic: invoices }
+`;
+
+/** `cwd` is the installed `orms` project. */
+export async function runWithKills(t: TestContext, cwd: string, options: KillRun): Promise<void> {
+  const { database, orders, maxOrdersPerProcess, skipsLeases = false } = options;
+  writeFileSync(join(cwd, 'kills.yaml'), configFor(database === 'firestore' ? 'firestore' : 'postgres'));
+  const dev = startProgram(t, [CLI, 'dev', '--config', 'kills.yaml', '--port-base', '0'], { cwd, env });
+  const programs: Program[] = [];
+  try {
+    await whileRunning(dev, () => dev.lines.some((line) => line.startsWith('Ready.')));
+    const variables = { ...env, ...devEnvironment(cwd), NODE_COMPILE_CACHE: join(cwd, 'compile-cache') };
+    const start = (file: string): Program => {
+      const program = startProgram(t, [`verify/kills/${file}`, database, `${orders}`], {
+        cwd,
+        env: variables,
+      });
+      programs.push(program);
+      return program;
+    };
+
+    /** Restarts and kills the program until it has started every order. Returns the number of kills. */
+    async function killRepeatedly(file: string, seed: number): Promise<number> {
+      const random = randomFrom(seed);
+      const started = new Set<string>();
+      for (let kills = 0; ; kills += 1) {
+        const program = start(file);
+        const hasStartedAll = (): boolean => {
+          for (const line of program.lines) started.add(line);
+          return started.size >= orders;
+        };
+        const limit = 1 + random.upTo(maxOrdersPerProcess);
+        await whileRunning(program, () => hasStartedAll() || program.lines.length >= limit);
+        await sleep(random.upTo(MAX_KILL_DELAY_MS));
+        if (hasStartedAll()) return kills;
+        assert.ok(!program.hasEnded(), program.errors());
+        await program.kill();
+      }
+    }
+
+    const audit = start('audit.ts');
+    await whileRunning(audit, () => audit.lines.length);
+    const [placerKills, billerKills] = await Promise.all([
+      killRepeatedly('place.ts', 1),
+      killRepeatedly('bill.ts', 2),
+    ]);
+    const findResult = () => audit.lines.find((line) => line.startsWith('passed'));
+    for (let polls = 0; findResult() === undefined; polls += 1) {
+      assert.equal(audit.hasEnded(), false, audit.errors());
+      assert.ok(
+        polls < MAX_RECOVERY_POLLS,
+        [audit.lines.at(-1), ...programs.map(({ errors }) => errors())].join('\n'),
+      );
+      if (skipsLeases) await advanceClock(variables);
+      await sleep(1_000);
+    }
+    assert.ok(placerKills > 0 && billerKills > 0, 'both programs were killed');
+    t.diagnostic(
+      `${database} ${findResult()}, after ${placerKills} + ${billerKills} kills (placer + subscriber)`,
+    );
+  } finally {
+    await Promise.all(programs.map((program) => program.kill()));
+    await dev.stop();
+  }
+}
+
+async function advanceClock({ LOCAL_STACK_CONTROL: control }: NodeJS.ProcessEnv): Promise<void> {
+  const response = await fetch(`${control}/clock/advance`, { method: 'POST', body: '{"by":"30s"}' });
+  assert.ok(response.ok, await response.text());
+}
