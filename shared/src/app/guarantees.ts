@@ -171,6 +171,14 @@ function createApp(runtime: Runtime, schemas: Schemas = {}): App<unknown> {
   const { settings, transactions, jobs } = runtime;
   const sagas = new SagaConsumers(runtime);
   const jobSchemas = new Map(Object.entries(schemas));
+  // `schemas` has both topics and jobs, so the compiler cannot tell them apart.
+  const unreportedTopics = new Set([...settings.subscribers.values()].map(({ topic }) => topic));
+  const warnIfTopic = (name: string): void => {
+    const topic = toFullTopicName(name, settings.project);
+    if (jobs.isDeclared(name) || topic === undefined || !unreportedTopics.delete(topic)) return;
+    const text = `"${name}" is a topic, and this app has no job with that name. To reach its subscribers, use publish.`;
+    runtime.log.warn(text, { event: 'config_warning' });
+  };
   const app: App<unknown> = {
     subscribe(name: string, handler: unknown, options: object = {}) {
       const subscriber = findSubscriber(settings, name);
@@ -195,7 +203,9 @@ function createApp(runtime: Runtime, schemas: Schemas = {}): App<unknown> {
     enqueue(name, body, options = {}) {
       const composeJob = async () => {
         assertNotSimulated('app.enqueue');
-        return jobs.compose(name, body, jobSchemas.get(name), options);
+        const job = await jobs.compose(name, body, jobSchemas.get(name), options);
+        warnIfTopic(name);
+        return job;
       };
       if (transactions.isRequested(options)) return transactions.addJob(options, composeJob);
       return runtime.track(composeJob().then((job) => jobs.submit(job)));

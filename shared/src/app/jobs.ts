@@ -63,6 +63,10 @@ export class AppJobs {
     this.#workerOptions = workerOptions;
   }
 
+  isDeclared(name: string): boolean {
+    return this.#names.has(name);
+  }
+
   /** Throws ConfigError. */
   declare(
     name: string,

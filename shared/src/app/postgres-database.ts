@@ -1,8 +1,11 @@
 /** An app's transactions in Postgres, which `pg` or the user's ORM opens. */
-import { describedOptionError, optionError } from '../core/errors.ts';
 import type { InboxStore } from '../dedup/inbox/store.ts';
 import { postgresInbox } from '../dedup/postgres-inbox/index.ts';
-import type { OpenOrmTransaction } from '../dedup/postgres-inbox/orm-attempt.ts';
+import {
+  droppedResultError,
+  notAnAdapterError,
+  type OpenOrmTransaction,
+} from '../dedup/postgres-inbox/orm-attempt.ts';
 import { INBOX_TABLES } from '../dedup/postgres-inbox/tables.ts';
 import { type Added, outbox } from '../outbox/outbox.ts';
 import { postgresOutbox } from '../outbox/postgres/index.ts';
@@ -66,19 +69,14 @@ async function transactInOrm<Result>(
 ): Promise<Result> {
   let result: Result | undefined;
   const returnedValue = await openInOrm(async (tx) => {
-    if (!isOrmTransaction(tx))
-      throw optionError('The argument of run', tx, 'an adapter, such as fromPrisma(tx)');
+    if (!isOrmTransaction(tx)) throw notAnAdapterError();
     result = await work(tx);
     // After a failed statement that `work` has caught, COMMIT would roll back without an error. This statement fails.
     await statementIn(tx, 'commit', 'select 1');
     return tx;
   });
   if (isOrmTransaction(returnedValue)) return result as Result;
-  throw describedOptionError(
-    'transaction',
-    'a function that drops the result of run',
-    'a function that returns it',
-  );
+  throw droppedResultError();
 }
 
 /** The inbox passes the adapter's `orm` to its handler, but the outbox and the step records need the adapter itself. */

@@ -1,7 +1,7 @@
 /** `app.publish`: builds a message from a body and its options, and sends it now or with a transaction. */
 import { type BodySchema, standardSchema, validateBody } from '../body-schema.ts';
 import type { Clock } from '../core/clock.ts';
-import { TransientError } from '../core/errors.ts';
+import { PermanentError, TransientError } from '../core/errors.ts';
 import type { OutgoingMessage } from '../core/message.ts';
 import { acceptAnyValue, checkOptions } from '../core/options.ts';
 import { propertyOf } from '../core/format-value.ts';
@@ -30,7 +30,7 @@ export function publish(runtime: Runtime, topic: string, body: unknown, options:
     const prepare = async () => {
       const { transaction: _, sequenceKey, ...otherOptions } = options;
       // Without a `sequence`, the outbox adds the key together with the number.
-      const isNumbered = options.sequence !== undefined || options.attributes?.['sequence'] !== undefined;
+      const isNumbered = hasNumber(options);
       const messageOptions = isNumbered ? { ...otherOptions, sequenceKey } : otherOptions;
       const message = await composeMessage(topic, body, messageOptions, clock, topicSchema);
       return { message, sequenceKey: isNumbered ? undefined : sequenceKey };
@@ -42,6 +42,9 @@ export function publish(runtime: Runtime, topic: string, body: unknown, options:
   if (simulation !== undefined) return message.then((composed) => simulation.publisher.publish(composed));
   return runtime.track(message.then(transport.publish).catch(explainMissingTopic));
 }
+
+const hasNumber = ({ sequence, attributes }: Pick<MessageParts, 'sequence' | 'attributes'>): boolean =>
+  (sequence ?? propertyOf(attributes, 'sequence')) !== undefined;
 
 export async function composeMessage<Body>(
   topic: string,
@@ -66,6 +69,10 @@ export async function composeMessage<Body>(
     sequenceEpoch: acceptAnyValue,
   });
   const { schema = topicSchema, ...messageParts } = options;
+  if (options.sequenceKey && !hasNumber(options)) {
+    const advice = 'Pass sequence, or pass { transaction } to have the message numbered.';
+    throw new PermanentError('INVALID_ATTRIBUTE', `publish got a sequenceKey without a sequence. ${advice}`);
+  }
   const data = body === undefined || body instanceof Uint8Array ? body : jsonOf('body', body);
   const message = outgoing(topic, { ...messageParts, data }, { clock });
   // The schema's output is not sent, because the subscriber applies the same transformations.

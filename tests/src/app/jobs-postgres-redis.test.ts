@@ -68,6 +68,14 @@ async function defineTests() {
     assert.deepEqual([await countJobs('checked'), await countJobs('other')], [0, 1]);
   });
 
+  test('enqueue warns once if its name is a topic', async (t) => {
+    const app = open(t, { postgres });
+    for (const name of ['orders', 'orders', 'elsewhere']) await app.enqueue(name, 1);
+    assert.deepEqual(app.problems, [
+      '"orders" is a topic, and this app has no job with that name. To reach its subscribers, use publish.',
+    ]);
+  });
+
   test('a job that throws is retried, and a PermanentError makes it dead', async (t) => {
     const app = open(t, { postgres });
     const runs: string[] = [];

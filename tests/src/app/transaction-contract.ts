@@ -60,6 +60,11 @@ export function transactionContract<Tx>(ground: Ground<Tx>): void {
     assert.equal(app.problems.filter((line) => line.includes('was not written')).length, 6);
   });
 
+  void test('a sequenceKey without a number or a transaction is rejected with both remedies', async (t) => {
+    const expected = { code: 'INVALID_ATTRIBUTE', message: /Pass sequence, or pass \{ transaction \}/ };
+    await assert.rejects(open(t).publish('events', 'x', { sequenceKey: 'a' }), expected);
+  });
+
   void test('a publish without await is still part of its transaction', async (t) => {
     const app = open(t);
     const events = collect(app, 'events');

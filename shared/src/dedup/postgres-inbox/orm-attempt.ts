@@ -1,7 +1,7 @@
 /** An attempt of the inbox in a transaction that the user's ORM opens and ends. */
 import { randomUUID } from 'node:crypto';
 import { driverErrorOf } from '../../core/driver-error.ts';
-import { optionError, describedOptionError } from '../../core/errors.ts';
+import { describedOptionError } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
 import { lowerLimitSql } from '../../postgres/begin.ts';
 import {
@@ -27,6 +27,16 @@ import {
 export type OpenOrmTransaction<Tx> = (
   run: <Own>(tx: OrmTransaction<Own>) => Promise<OrmTransaction<Own>>,
 ) => PromiseLike<OrmTransaction<Tx>>;
+
+export const notAnAdapterError = (): Error =>
+  describedOptionError('The argument of run', 'not an adapter', 'for example run(fromPrisma(tx))');
+
+export const droppedResultError = (): Error =>
+  describedOptionError(
+    'transaction',
+    'a function that drops the result of run',
+    'a function that returns it',
+  );
 
 const ABORT_SQL = `do $$ begin raise exception 'the inbox has abandoned this handler'; end $$`;
 
@@ -67,8 +77,7 @@ export function attemptInOrm<Tx>(
     // Some ORMs replace this error with that of a failed ROLLBACK.
     let failure: unknown;
     const runAttempt = async <Own>(tx: OrmTransaction<Own>): Promise<OrmTransaction<Own>> => {
-      if (!isOrmTransaction(tx))
-        throw optionError('The argument of run', tx, 'an adapter, such as fromPrisma(tx)');
+      if (!isOrmTransaction(tx)) throw notAnAdapterError();
       const query: Statement = (operation, text, values) => statementIn(tx, operation, text, values);
       const markedRows = await query('begin', setupSql, [transactionMarker, await transactionIdOf(tx)]);
       if (markedRows.length === 0)
@@ -103,12 +112,7 @@ export function attemptInOrm<Tx>(
         throw error;
       });
       const result = await Promise.race([transactionResult, abandonment.promise]);
-      if (!isOrmTransaction(result))
-        throw describedOptionError(
-          'transaction',
-          'a function that drops the result of run',
-          'a function that returns it',
-        );
+      if (!isOrmTransaction(result)) throw droppedResultError();
     } catch (error) {
       if (phase === 'begin') throw markIfRetryable(translateError('begin', driverErrorOf(error)));
       if (phase === 'commit') throw commitFailure(transactionErrorOf(error));
