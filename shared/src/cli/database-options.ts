@@ -29,5 +29,7 @@ export function readDatabase(
 ): DatabaseLocation {
   if (url !== undefined) return { url, schema };
   if (optional(environment, 'PGHOST') !== undefined) return { schema };
-  throw new Error('Missing --url. Pass postgresql://user@host:5432/database, or set DATABASE_URL or PGHOST.');
+  throw new Error(
+    'Missing --url. Pass postgresql://user@host:5432/database, or set DATABASE_URL or PGHOST. Under dev, export the variables in .pubsub-guarantees/dev.env.',
+  );
 }

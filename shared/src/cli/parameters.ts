@@ -97,7 +97,9 @@ export function readFirestore(
   environment: Environment,
 ): Readonly<{ project: string; database: string; prefix: string }> {
   if (input.project === undefined)
-    throw new Error('Missing --project. Pass it, or set GOOGLE_CLOUD_PROJECT.');
+    throw new Error(
+      'Missing --project. Pass it, or set GOOGLE_CLOUD_PROJECT. Under dev, export the variables in .pubsub-guarantees/dev.env.',
+    );
   const deployedSettings = readDeployedSettings(environment);
   const defaults = deployedSettings?.project === input.project ? deployedSettings.firestore : undefined;
   const mergedEnvironment = {

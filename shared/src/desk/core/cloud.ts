@@ -103,6 +103,8 @@ export type Cloud = Readonly<{
    * Times are in seconds, and rates are per second.
    */
   series(series: SeriesName, name: string, period: Period): Promise<readonly Point[]>;
+  /** Set for the local stack, whose stores are temporary. */
+  isLocal?: true;
   /** The bodies of up to 1,000 tasks of a queue. Only the local stack has this, because Desk's roles cannot read tasks. */
   taskBodies?(queue: string): Promise<readonly Uint8Array[]>;
   /** A subscriber's failing messages, oldest first. Only the local stack has this, because Desk's roles cannot read logs. */

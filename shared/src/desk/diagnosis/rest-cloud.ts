@@ -129,6 +129,7 @@ export function localCloud(controlUrl: string): Cloud {
       `the ${kind} of ${name}`,
     );
   return {
+    isLocal: true,
     read: async <Kind extends keyof Resources>(kind: Kind, name: string) =>
       (await readResource(kind, name)) as Resources[Kind] | undefined,
     series: async (series, name, { fromMs }) =>

@@ -185,8 +185,8 @@ export const STORE_CHECKS: Checks = {
       : ok('Redis has enough free memory.');
   },
 
-  async *'redis.durable'(consumerConfig, { storesOf }) {
-    if (consumerConfig.claims?.store !== 'redis') return;
+  async *'redis.durable'(consumerConfig, { storesOf, cloud }) {
+    if (consumerConfig.claims?.store !== 'redis' || cloud.isLocal) return;
     const { info } = await storesOf(consumerConfig).redis();
     yield info['aof_enabled'] === '1' || Number(info['connected_slaves']) > 0
       ? ok('Redis has a replica or an append-only file.')
