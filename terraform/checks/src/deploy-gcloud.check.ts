@@ -119,6 +119,40 @@ test(
   },
 );
 
+test(
+  '--retire recreates a function that leaves Postgres, so that it loses the secret',
+  fullOnly,
+  async (t) => {
+    const [project, , state] = await withFakeGcloud(t);
+    const config = `${PLACE}stores: { postgres: { secret: database-url } }
+functions:
+  mover: { kind: dedup, from: orders, to: unique, store: postgres }
+`;
+    writeFileSync(join(state, 'secret database-url'), '');
+    const first = await project.deploy(config, YES);
+    assert.equal(first.code, 0, first.output);
+
+    const moved = await project.deploy(config.replace(', store: postgres', ''), {
+      ...YES,
+      retire: ['mover'],
+    });
+    assert.equal(moved.code, 0, moved.output);
+    const changes = readFileSync(`${state} changes`, 'utf8');
+    assert.deepEqual(changes.match(/functions (deploy|delete) mover|POSTGRES_URL/g), [
+      'functions deploy mover',
+      'POSTGRES_URL',
+      'functions delete mover',
+      'functions deploy mover',
+    ]);
+
+    rmSync(join(state, 'secret database-url'));
+    assert.match(
+      (await project.deploy(config, { ...YES, retire: ['mover'] })).output,
+      /The secret database-url does not exist/,
+    );
+  },
+);
+
 test('only the functions that use a store, and Desk, are connected to its network', async (t) => {
   const [project] = await withFakeGcloud(t);
   const config = `${PLACE}desk: true

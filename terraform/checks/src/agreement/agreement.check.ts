@@ -10,7 +10,7 @@ import { after, test } from 'node:test';
 import { environmentOf, seedFrom, startStack } from 'pubsub-guarantees-emulator';
 import { needsProvider } from '../google/server.ts';
 import { terraform } from '../terraform.ts';
-import { generateFiles } from './generate-config-files.ts';
+import { generateFiles, storeFiles } from './generate-config-files.ts';
 import { inLoader, inRunningCode, inScript } from './in-programs.ts';
 import { inTerraform } from './in-terraform.ts';
 import { disagreements, type Verdict, type Verdicts } from './verdict.ts';
@@ -66,7 +66,8 @@ test(
     Object.assign(process.env, addresses);
     await writeFile(join(there!.folder, 'sagas.ts'), '');
 
-    const files = process.env['TEST_AGREEMENT'] === 'full' ? generateFiles() : sampleOf(generateFiles());
+    const generated = process.env['TEST_AGREEMENT'] === 'full' ? generateFiles() : sampleOf(generateFiles());
+    const files = [...generated, ...storeFiles()];
     const verdicts = await verdictsOf(files);
     const counts = {
       accepted: verdicts.filter(({ loader }) => loader.errors.length === 0).length,

@@ -4,6 +4,7 @@
  */
 import {
   conditionsOf,
+  DECLARABLE_STORES,
   evaluateRules,
   fileRules,
   flattenKeys,
@@ -125,8 +126,14 @@ function completed(consumer: Consumer): Consumer {
 
 const plain = (kind: Kind): Consumer => ({ kind, settings: {} });
 
+/** Declares the stores that the consumers use. */
+function storesOf(chain: readonly Consumer[]): object | undefined {
+  const used = DECLARABLE_STORES.filter((store) => chain.some(({ settings }) => settings['store'] === store));
+  return used.length === 0 ? undefined : Object.fromEntries(used.map((store) => [store, { secret: 'url' }]));
+}
+
 /** Returns a config file in which each consumer reads the previous consumer's output. */
-function toFile(chain: readonly Consumer[]): string {
+function toFile(chain: readonly Consumer[], stores: object | undefined = storesOf(chain)): string {
   const sections = { functions: {}, subscribers: {} };
   for (const [index, { kind, settings }] of chain.entries()) {
     const [from, to] = [`topic-${index}`, `topic-${index + 1}`];
@@ -135,7 +142,7 @@ function toFile(chain: readonly Consumer[]): string {
     const section = kind === 'subscriber' ? sections.subscribers : sections.functions;
     Object.assign(section, { [index === 0 ? 'one' : 'two']: { ...route, ...nested(settings) } });
   }
-  return JSON.stringify({ project: 'my-shop', region: 'europe-west1', alerts: false, ...sections });
+  return JSON.stringify({ project: 'my-shop', region: 'europe-west1', alerts: false, stores, ...sections });
 }
 
 /**
@@ -235,9 +242,29 @@ function* casesOf({ keys, when, all = [], unless = [] }: Rule): Generator<Consum
   }
 }
 
+/** Returns files with valid and invalid forms of the section `stores`, and with each way to need version 2. */
+export const storeFiles = (): string[] => [
+  ...[
+    {},
+    { postgres: {} },
+    { postgres: { secret: 'url' } },
+    { postgres: { secret: 'url' }, network: 'shop', subnetwork: 'west' },
+    { postgres: { secret: 'url' }, subnetwork: 'west' },
+    { postgres: { secret: 'postgresql://host/shop' } },
+    { postgres: { create: true } },
+    { postgres: { create: true }, network: 'shop' },
+    { postgres: { create: true, secret: 'url' }, network: 'shop' },
+  ].map((stores) => toFile([{ kind: 'dedup', settings: { store: 'postgres' } }], stores)),
+  ...[{ inbox: true }, { inbox: false, store: 'firestore' }, { once: true, store: 'redis' }].map((settings) =>
+    toFile([{ kind: 'subscriber', settings }]),
+  ),
+];
+
 /** Returns the text of every generated config file, without duplicates. The text is JSON, which is also valid YAML. */
 export const generateFiles = (): string[] => [
   ...new Set(
-    [...singles(), ...pairs(), ...chains(), ...RULES.flatMap((rule) => [...casesOf(rule)])].map(toFile),
+    [...singles(), ...pairs(), ...chains(), ...RULES.flatMap((rule) => [...casesOf(rule)])].map((chain) =>
+      toFile(chain),
+    ),
   ),
 ];

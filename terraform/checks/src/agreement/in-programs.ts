@@ -18,6 +18,7 @@ import {
   loadConfig,
 } from '../../../../emulator/src/config-loader/index.ts';
 import { gcloudArguments } from '../../../../emulator/src/commands/deploy/gcloud-arguments.ts';
+import { checkStores } from '../../../../emulator/src/commands/deploy/stores.ts';
 import { serve } from '../../../../functions/src/serve.ts';
 import { SCRIPT } from '../gcloud-project/project.ts';
 import type { Verdict } from './verdict.ts';
@@ -35,8 +36,13 @@ export async function inLoader(text: string, path: string): Promise<Verdict> {
   const withoutLine = (line: string): string => line.replace(/^.*?:\d+: (warning: )?/, '');
   try {
     const config = loadConfig(path);
+    checkStores(config);
     await checkConfig(config);
-    return { errors: [], warnings: configWarnings(config).map(withoutLine) };
+    return {
+      errors: [],
+      warnings: configWarnings(config).map(withoutLine),
+      version: deriveTopology(config).app.version,
+    };
   } catch (error) {
     const { message } = error as Error;
     if (!message.startsWith(path)) throw error;
@@ -90,8 +96,12 @@ export async function inScript(text: string, env: NodeJS.ProcessEnv): Promise<Ve
   return { errors: isAccepted ? [] : [stderr], warnings };
 }
 
-/** Starts the file's functions and subscribers. `process.env` must have the addresses of a local stack. */
-export async function inRunningCode(text: string): Promise<Verdict> {
+/**
+ * Starts the file's functions and subscribers. `process.env` must have the addresses of a local stack. Returns undefined
+ * if the file names a store, because this check starts no Postgres or Redis.
+ */
+export async function inRunningCode(text: string): Promise<Verdict | undefined> {
+  if (text.includes('"store":')) return undefined;
   const { functions, subscribers, app } = deriveTopology(unchecked(text));
   const warnings: string[] = [];
   const warn: Log['warn'] = (message, fields) => {

@@ -19,6 +19,8 @@ const QUEUES = 'projects/my-shop/locations/europe-west1/queues';
 const NEIGHBORS = {
   project: [{ build_account: null, bucket: { name: 'sources' } }],
   store: { firestore: {} },
+  created_postgres: [{ postgres: { url_secret: 'postgres-url' } }],
+  created_redis: [{ secrets: { url_secret: 'redis-url' } }],
   queues: [{ ids: { delay: `${QUEUES}/delay` } }],
   wake_queue: [{ id: `${QUEUES}/wake` }],
   republisher: [
@@ -30,7 +32,7 @@ const NEIGHBORS = {
 };
 const NEIGHBOR = new RegExp(`module\\.(?=(${Object.keys(NEIGHBORS).join('|')})\\b)`, 'g');
 
-/** Returns Terraform's errors and warnings for each YAML text. */
+/** Returns Terraform's errors and warnings for each YAML text, and the version that it gives `PUBSUB_GUARANTEES`. */
 export async function inTerraform(there: Terraform, texts: readonly string[]): Promise<readonly Verdict[]> {
   const root = join(there.folder, 'agreement');
   await copyChecks(join(there.folder, 'modules'), root, 'stack');
@@ -72,12 +74,18 @@ async function copyChecks(from: string, to: string, name: string): Promise<void>
     ...(calls.length > 0 && { module: mapValues(calls, withoutDependencies) }),
     output: {
       ...(module.resources.length === 0 && mapValues(module.outputs, ({ value = null }) => ({ value }))),
-      verdict: { value: verdictOf(module, calls) },
+      verdict: {
+        value: {
+          ...verdictOf(module, calls),
+          ...(name === 'stack' && { version: '${local.config.version}' }),
+        },
+      },
     },
   };
-  const text = JSON.stringify(blocks).replaceAll(NEIGHBOR, 'local.neighbors.');
-  const locals = usedLocals(text, new Map([...module.locals, ['neighbors', NEIGHBORS]]));
-  await writeFile(join(to, name, 'main.tf.json'), JSON.stringify({ ...JSON.parse(text), locals }));
+  const withFakeNeighbors = (value: object): string =>
+    JSON.stringify(value).replaceAll(NEIGHBOR, 'local.neighbors.');
+  const locals = usedLocals(withFakeNeighbors(blocks), new Map([...module.locals, ['neighbors', NEIGHBORS]]));
+  await writeFile(join(to, name, 'main.tf.json'), withFakeNeighbors({ ...blocks, locals }));
 }
 
 /**

@@ -5,10 +5,15 @@
 import { isDeepStrictEqual } from 'node:util';
 
 /** The result of one validator, such as Terraform. The file is accepted if there are no errors. */
-export type Verdict = Readonly<{ errors: readonly string[]; warnings: readonly string[] }>;
+export type Verdict = Readonly<{
+  errors: readonly string[];
+  warnings: readonly string[];
+  /** The version of `PUBSUB_GUARANTEES`. Only the loader and Terraform derive it. */
+  version?: number;
+}>;
 
 export type Verdicts = Readonly<
-  Record<'loader' | 'terraform' | 'code', Verdict> & { script: Verdict | undefined }
+  Record<'loader' | 'terraform', Verdict> & Record<'script' | 'code', Verdict | undefined>
 >;
 
 /**
@@ -42,6 +47,8 @@ export function disagreements(text: string, { loader, ...routes }: Verdicts): st
     if (verdict === undefined) return [];
     if (!accepts(verdict)) return accepts(loader) ? `${route} rejects it: ${verdict.errors.join(' ')}` : [];
     if (accepts(loader)) {
+      if (route === 'terraform' && verdict.version !== loader.version)
+        return `terraform derives version ${verdict.version} instead of ${loader.version}`;
       // Do not expect a running function to warn about its upstream function, because it has no information about it.
       const isVisible = (line: string): boolean =>
         route !== 'code' || hasSubscriber || !line.startsWith('Behind ');
@@ -58,7 +65,8 @@ export function disagreements(text: string, { loader, ...routes }: Verdicts): st
     );
     // For backward compatibility, Terraform and the deploy script accept some values with a warning, although the
     // loader rejects them. That is allowed only if the running code also accepts the value.
-    const isTolerated = route !== 'code' && verdict.warnings.length > 0 && accepts(routes.code);
+    const isTolerated =
+      route !== 'code' && verdict.warnings.length > 0 && routes.code !== undefined && accepts(routes.code);
     return unexcused.length === 0 || isTolerated
       ? []
       : `${route} accepts it, but the loader says: ${unexcused[0]}`;

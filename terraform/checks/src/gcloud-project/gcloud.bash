@@ -169,7 +169,7 @@ gcloud() {
 
 # The fields that `pubsub-guarantees deploy` reads of functions, subscriptions or topics.
 list_json() { # the first two words of the command
-  local file flag kind="$1 $2" entries='' variables
+  local file flag kind="$1 $2" entries='' variables secret
   [ "$1" != functions ] || kind=functions
   for file in "$STATE/$kind "*; do
     [ -f "$file" ] || continue
@@ -177,9 +177,12 @@ list_json() { # the first two words of the command
     while read -r flag; do [ -z "$flag" ] || given[${flag%%=*}]=${flag#*=}; done <"$file"
     variables=${given[--set-env-vars]:-} && variables=${variables#'^;^'}
     variables=${variables//\\/\\\\} && variables=${variables//\"/\\\"} && variables=${variables//=/\":\"}
+    # Only the first secret.
+    secret=${given[--set-secrets]:-} && secret=${secret%%:*}
+    [ -z "$secret" ] || secret="{\"key\":\"${secret%=*}\",\"secret\":\"${secret#*=}\"}"
     entries+=",{\"name\":\"projects/demo-project/${given[--region]:+locations/${given[--region]}/}${kind#* }/${file##* }\""
     case "$kind" in
-      functions) entries+=",\"buildConfig\":{\"entryPoint\":\"${given[--entry-point]}\"},\"serviceConfig\":{\"environmentVariables\":{\"${variables//;/\",\"}\"}}" ;;
+      functions) entries+=",\"buildConfig\":{\"entryPoint\":\"${given[--entry-point]}\"},\"serviceConfig\":{\"secretEnvironmentVariables\":[$secret],\"environmentVariables\":{\"${variables//;/\",\"}\"}}" ;;
       *subscriptions) entries+=",\"topic\":\"projects/demo-project/topics/${given[--topic]}\"" ;;
     esac
     entries+='}'

@@ -250,7 +250,4 @@ test('deploy --with gcloud connects existing instances, and stops if a store cha
     await run(1, changed, YES),
     /redis changes from the secret "redis-url".*"on-postgres" changes its store from postgres to firestore/s,
   );
-  await run(0, changed, { ...YES, retire: ['on-postgres', 'stores/redis'] });
-  assert.equal(connectionOf(resources, 'on-postgres'), '');
-  assert.equal(connectionOf(resources, 'on-redis'), 'redis REDIS_URL=database-url');
 });
