@@ -6,7 +6,7 @@ import { db, pool } from './db.ts';
 import { schemas } from './schemas.ts';
 
 // #region app
-export const redis = new Redis(process.env.REDIS_URL!);
+export const redis = new Redis(process.env.REDIS_URL!, { socketTimeout: 5_000 });
 
 export const app = guarantees({
   postgres: pool,

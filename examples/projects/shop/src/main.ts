@@ -15,6 +15,7 @@ const server = serve({ fetch: api.fetch, hostname, port: Number(PORT) }, ({ port
 await Promise.race([once(process, 'SIGTERM'), once(process, 'SIGINT')]);
 await once(server.close(), 'close');
 await app.close();
-await Promise.all([pool.end(), redis.quit()]);
+await pool.end();
+redis.disconnect();
 // #endregion
 console.log('The shop is closed.');

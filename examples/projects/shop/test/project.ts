@@ -9,6 +9,7 @@ const { pool } = await import('../src/db.ts');
 
 afterAll(async () => {
   await app.close();
-  await Promise.all([pool.end(), redis.quit()]);
+  await pool.end();
+  redis.disconnect();
   await project.close();
 });
