@@ -182,6 +182,14 @@ describe('a project with Postgres and Redis', { skip }, () => {
     );
   });
 
+  test('lookup finds a stream by the sequenceKey that a transaction was given', async () => {
+    const { answers } = await ask('lookup?q=account');
+    assert.deepEqual(
+      answers.map(({ consumer, foundBy }) => [consumer, foundBy.sequenceKey]),
+      [['ledger', 'entries:account']],
+    );
+  });
+
   test('the doctor fails if the counter in Postgres is behind its stream', async () => {
     await pool.query('update outbox.outbox_counter set next = 1');
     const { findings } = await ask('doctor?consumer=ledger');

@@ -7,7 +7,7 @@ import { type Action, action, canSeeData } from '../core/action.ts';
 import { CONSUMER_PARAMETER, createConsumerSelector, consumerLinks } from '../core/consumers.ts';
 import { idOf } from '../core/deployment.ts';
 import type { DescribedFunction } from '../core/description.ts';
-import { type Desk, notFound, streamRefOf } from '../core/desk.ts';
+import { type Desk, notFound, streamRefOf, transactionStreamKey } from '../core/desk.ts';
 import { contentOf, contentView } from '../core/message-view.ts';
 import * as parameter from '../core/parameters.ts';
 import { type Cell, link, links, nextPage, type Values } from '../core/view.ts';
@@ -179,7 +179,10 @@ const showAction = action({
     const { streams, payloads } = desk.storesOf(consumerConfig);
     const ref = streamRefOf(consumerConfig, input.key);
     const stream = await streamOperationsOf(desk, consumerConfig).inspect(ref);
-    if (stream === undefined) throw notFound(`stream ${input.key} of ${consumerConfig.consumer}`);
+    if (stream === undefined) {
+      const hint = `If a transaction numbered it, its key is ${transactionStreamKey(consumerConfig, input.key)}`;
+      throw notFound(`stream ${input.key} of ${consumerConfig.consumer}. ${hint}`);
+    }
     const heldMessages = await streams.held(ref, stream.next, MAX_LISTED_HELD_MESSAGES);
     const poisonMessage = canSeeData(actor)
       ? heldMessages.find(({ number }) => number === stream.poison?.number)

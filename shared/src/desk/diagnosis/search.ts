@@ -4,7 +4,7 @@ import { formatDuration } from '../../core/duration.ts';
 import { describedOptionError } from '../../core/errors.ts';
 import { functionsOf } from '../core/deployment.ts';
 import type { DescribedFunction } from '../core/description.ts';
-import { type Desk, streamRefOf } from '../core/desk.ts';
+import { type Desk, streamRefOf, transactionStreamKey } from '../core/desk.ts';
 import {
   type FoundDeadLetter,
   findDeadLettersByKey,
@@ -77,7 +77,11 @@ export async function search(
   const keyLookupResults = await Promise.all([
     ...identifiers.map(async (identifier) => (await lookUp(desk, { ...identifier, consumer })).answers),
     ...consumers.map((consumerConfig) => lookUpGeneratedDedupIds(desk, consumerConfig, messageIds)),
-    ...consumers.map((consumerConfig) => (q === undefined ? [] : lookUpStream(desk, consumerConfig, q))),
+    ...consumers.flatMap((consumerConfig) =>
+      (q === undefined ? [] : [q, transactionStreamKey(consumerConfig, q)]).map((key) =>
+        lookUpStream(desk, consumerConfig, key),
+      ),
+    ),
   ]);
   const directMatches = keyLookupResults
     .flat()
