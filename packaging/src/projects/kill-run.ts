@@ -23,8 +23,9 @@ export type KillRun = Readonly<{
 }>;
 
 const MAX_KILL_DELAY_MS = 20;
-/** One poll a second. Recovery waits for a killed process's leases, the next sweep and Pub/Sub's backoff. */
-const MAX_RECOVERY_POLLS = 600;
+const POLL_INTERVAL_MS = 5;
+const MAX_POLLS = 600_000 / POLL_INTERVAL_MS;
+const POLLS_PER_CLOCK_MOVE = 1_000 / POLL_INTERVAL_MS;
 
 const configFor = (store: string): string => `
 ${store === 'postgres' ? 'stores: { postgres: { secret: database-url } }' : ''}
@@ -52,6 +53,17 @@ export async function runWithKills(t: TestContext, cwd: string, options: KillRun
       return program;
     };
 
+    let hasPlacedAll = false;
+    /** Waits longer than `whileRunning`: for a killed process's leases, the next sweep and Pub/Sub's backoff. */
+    async function waitFor(program: Program, check: () => unknown): Promise<void> {
+      for (let polls = 1; !check(); polls += 1) {
+        if (program.hasEnded() || polls > MAX_POLLS)
+          assert.fail([program.lines.at(-1), ...programs.map(({ errors }) => errors())].join('\n'));
+        if (skipsLeases && hasPlacedAll && polls % POLLS_PER_CLOCK_MOVE === 0) await advanceClock(variables);
+        await sleep(POLL_INTERVAL_MS);
+      }
+    }
+
     /** Restarts and kills the program until it has started every order. Returns the number of kills. */
     async function killRepeatedly(file: string, seed: number): Promise<number> {
       const random = randomFrom(seed);
@@ -63,7 +75,7 @@ export async function runWithKills(t: TestContext, cwd: string, options: KillRun
           return started.size >= orders;
         };
         const limit = 1 + random.upTo(maxOrdersPerProcess);
-        await whileRunning(program, () => hasStartedAll() || program.lines.length >= limit);
+        await waitFor(program, () => hasStartedAll() || program.lines.length >= limit);
         await sleep(random.upTo(MAX_KILL_DELAY_MS));
         if (hasStartedAll()) return kills;
         assert.ok(!program.hasEnded(), program.errors());
@@ -74,19 +86,11 @@ export async function runWithKills(t: TestContext, cwd: string, options: KillRun
     const audit = start('audit.ts');
     await whileRunning(audit, () => audit.lines.length);
     const [placerKills, billerKills] = await Promise.all([
-      killRepeatedly('place.ts', 1),
+      killRepeatedly('place.ts', 1).finally(() => (hasPlacedAll = true)),
       killRepeatedly('bill.ts', 2),
     ]);
     const findResult = () => audit.lines.find((line) => line.startsWith('passed'));
-    for (let polls = 0; findResult() === undefined; polls += 1) {
-      assert.equal(audit.hasEnded(), false, audit.errors());
-      assert.ok(
-        polls < MAX_RECOVERY_POLLS,
-        [audit.lines.at(-1), ...programs.map(({ errors }) => errors())].join('\n'),
-      );
-      if (skipsLeases) await advanceClock(variables);
-      await sleep(1_000);
-    }
+    await waitFor(audit, findResult);
     assert.ok(placerKills > 0 && billerKills > 0, 'both programs were killed');
     t.diagnostic(
       `${database} ${findResult()}, after ${placerKills} + ${billerKills} kills (placer + subscriber)`,
