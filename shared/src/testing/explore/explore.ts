@@ -88,11 +88,12 @@ export async function explore<Name extends StageName, Given extends Effects = Re
  * `onPoison: 'skip'`, or if the handler uses the app's transactions, jobs or sagas.
  *
  * @example
+ * type Card = { charge(order: { key: string }): Promise<void> };
  * await explore({
- *   app,
+ *   app: guarantees(),
  *   subscriber: 'billing',
  *   effects: { card: effect<Card>({ idempotentBy: (order) => order.key }) },
- *   handler: ({ card }) => chargeOrder(card),
+ *   handler: ({ card }) => (message) => card.charge({ key: message.attributes['dedupId'] ?? message.id }),
  *   messages: [{ data: { order: 1 }, dedupId: 'order-1' }],
  * });
  */
