@@ -73,7 +73,7 @@ export const streamRefOf = ({ consumer, source, streams }: DescribedFunction, ke
 });
 
 /** The key of the stream that `app.publish` numbers in a transaction, if it is given `key` for the consumer's topic. */
-export const transactionStreamKey = ({ sourceTopic = '' }: DescribedFunction, key: string): string =>
+export const transactionStreamKey = ({ sourceTopic }: DescribedFunction, key: string): string =>
   `${sourceTopic.slice(sourceTopic.lastIndexOf('/') + 1)}:${key}`;
 
 /** Returns the named consumer. The name is optional if `candidates` has only one entry. */
