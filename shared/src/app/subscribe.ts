@@ -40,7 +40,8 @@ export type AppHandler<Body = undefined> = (message: AppMessage<Body>, context: 
 
 /**
  * A handler that can use `context.transaction` if its subscriber has `inbox: true`. It may then run several times for one
- * message, but only one run commits. In any other subscriber, reading `transaction` or `afterCommit` throws ConfigError.
+ * message, but only one run commits. In any other subscriber, `transaction` and `afterCommit` are undefined, and
+ * reading them logs a warning.
  */
 export type AppInboxHandler<Body, Tx> = (message: AppMessage<Body>, context: InboxContext<Tx>) => unknown;
 
@@ -169,10 +170,7 @@ function toSingleHandler(
   handler: Handler,
   timeoutMs: number,
 ): Handler {
-  if (!subscriber.inbox) {
-    const getters = missingInboxGetters(subscriber.name);
-    return (message, context) => handler(message, Object.defineProperties({ ...context }, getters));
-  }
+  if (!subscriber.inbox) return warnOnInboxRead(handler, subscriber.name);
   runtime.assertSharesDatabase(subscriber);
   const { transactions } = runtime;
   return transactions.inbox(
@@ -185,19 +183,25 @@ function toSingleHandler(
   );
 }
 
-/** The compiler cannot read the config file. The getters are not enumerable, so a handler can still copy its context. */
-function missingInboxGetters(subscriber: string): PropertyDescriptorMap {
-  const getterFor = (name: string): PropertyDescriptor => ({
-    configurable: true,
-    get() {
-      const expectedValue = `"inbox: true" for the subscriber "${subscriber}" in pubsub-guarantees.yaml`;
-      throw describedOptionError(`context.${name}`, 'not available', expectedValue);
+/**
+ * The compiler cannot read the config file, so it lets every handler read `transaction`. A handler that also runs in an
+ * inbox may test for that key, so reading it only warns, and `in` still returns false.
+ */
+function warnOnInboxRead(handler: Handler, subscriber: string): Handler {
+  let hasWarned = false;
+  const proxyHandler: ProxyHandler<Context> = {
+    get(context, key) {
+      if (!hasWarned && (key === 'transaction' || key === 'afterCommit') && !(key in context)) {
+        hasWarned = true;
+        const advice = `Set "inbox: true" for the subscriber "${subscriber}".`;
+        context.log.warn(`The handler read context.${key}, which is undefined. ${advice}`, {
+          event: 'config_warning',
+        });
+      }
+      return Reflect.get(context, key) as unknown;
     },
-    set(this: object, value: unknown) {
-      Object.defineProperty(this, name, { value, enumerable: true, writable: true });
-    },
-  });
-  return { transaction: getterFor('transaction'), afterCommit: getterFor('afterCommit') };
+  };
+  return (message, context) => handler(message, new Proxy(context, proxyHandler));
 }
 
 export function toHandler<Body>(

@@ -94,22 +94,23 @@ export function inboxContract<Tx>({ dev, open, write, rows }: Ground<Tx>): void 
     assert.deepEqual(await rows('price'), ['price {"id":"a","version":2}']);
   });
 
-  void test('a subscriber without the inbox names the missing key if its handler reads the transaction', async (t) => {
+  void test('a handler without the inbox gets no transaction, and one warning that names the missing key', async (t) => {
     const app = open(t);
-    const errors: unknown[] = [];
-    app.subscribe('events', (_message, context) => {
-      assert.equal({ ...context }.consumer, 'events');
-      assert.throws(
-        () => context.transaction,
-        (error) => errors.push(error) > 0,
-      );
-    });
+    const reads: unknown[] = [];
+    app.subscribe('events', (_message, context) =>
+      reads.push([
+        { ...context }.consumer,
+        'transaction' in context,
+        context.transaction,
+        context.afterCommit,
+      ]),
+    );
     await app.publish('events', 'x');
     await settled();
-    assert.match(
-      String(errors[0]),
-      /context\.transaction is not available.*"inbox: true" for the subscriber "events"/,
-    );
+    assert.deepEqual(reads, [['events', false, undefined, undefined]]);
+    assert.deepEqual(app.problems, [
+      'The handler read context.transaction, which is undefined. Set "inbox: true" for the subscriber "events".',
+    ]);
   });
 
   void test('a saga starts with its transaction, and a rejected step writes and publishes nothing', async (t) => {
