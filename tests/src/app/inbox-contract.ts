@@ -139,6 +139,8 @@ export function inboxContract<Tx>({ dev, open, write, rows }: Ground<Tx>): void 
     });
     await assert.rejects(rolledBack, /rolled back/);
     await assert.rejects(saga.start('never', 'never', { transaction: undefined as Tx }), /is undefined/);
+    await saga.start('paid', 'paid', { tx: 1 } as object);
+    assert.equal(app.problems.at(-1), 'start ignores the option "tx". Its only option is transaction.');
     const ids = ['paid', 'declined', 'sold out'];
     await app.transaction((transaction) => Promise.all(ids.map((id) => saga.start(id, id, { transaction }))));
     const states = await Promise.all(ids.map(async (id) => (await saga.result(id)).state));
