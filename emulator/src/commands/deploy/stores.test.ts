@@ -10,6 +10,7 @@ import { test } from 'node:test';
 import { deployedLayout } from './gcloud-inventory.ts';
 import { runDeploy } from './index.ts';
 import { compareLayouts, type DeploymentLayout, requireNoLoss } from './losses.ts';
+import { describeConnections } from './stores.ts';
 
 const EMPTY: DeploymentLayout = {
   project: 'my-shop',
@@ -98,3 +99,13 @@ for (const [route, stores, problem] of [
     assert.deepEqual(readdirSync(folder), ['shop.yaml']);
   });
 }
+
+test('deploy prints how to trust the certificate of a created Redis, and only of a created one', () => {
+  const config = { project: 'my-shop', region: 'europe-west1', stores: {} };
+  const printed = (secrets) => describeConnections(config, secrets).join('\n');
+  assert.match(
+    printed({ REDIS_URL: 'url', '/etc/redis/ca.pem': 'ca' }),
+    /NODE_EXTRA_CA_CERTS=\/etc\/redis\/ca\.pem.*redisTls/,
+  );
+  assert.doesNotMatch(printed({ REDIS_URL: 'url' }), /NODE_EXTRA_CA_CERTS/);
+});

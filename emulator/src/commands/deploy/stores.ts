@@ -5,6 +5,8 @@ import { DECLARABLE_STORES, type DeclarableStore } from '../../model/index.js';
 /** Secret IDs, keyed by the environment variable or file path through which the user's code reads them. */
 export type MountedSecrets = Readonly<Record<string, string>>;
 
+const REDIS_CERTIFICATE = '/etc/redis/ca.pem';
+
 /** Returns the stores that name an existing instance, each with the ID of its secret. */
 export const storeSecrets = ({ stores }: Config): readonly (readonly [DeclarableStore, string])[] =>
   DECLARABLE_STORES.flatMap((store) => {
@@ -40,6 +42,12 @@ export function describeConnections(
     ...Object.entries(secrets).map(([target, secret]) => `  ${target}=${secret}:latest`),
     ...('/etc/redis/ca.pem' in secrets
       ? ['For Redis, also set NODE_EXTRA_CA_CERTS=/etc/redis/ca.pem, and pass redisTls(url) to its client.']
+      : []),
+    // Memorystore's certificates are signed by a private authority.
+    ...(REDIS_CERTIFICATE in secrets
+      ? [
+          `Set NODE_EXTRA_CA_CERTS=${REDIS_CERTIFICATE}, and create the client with new Redis(url, redisTls(url)). Import redisTls from pubsub-guarantees/dedup/redis.`,
+        ]
       : []),
     ...(network === undefined
       ? []
