@@ -10,6 +10,7 @@ import { checkJobs, type Enqueued, type Job, type Json, type NewJob } from '../j
 import { jobs } from '../jobs/jobs.ts';
 import type { JobContext, JobHandler } from '../jobs/outcome.ts';
 import { postgresJobs } from '../jobs/postgres/index.ts';
+import { JOB_TABLES } from '../jobs/postgres/tables.ts';
 import type { Recurrence } from '../jobs/recurrence.ts';
 import { type RoleOptions, workerSettings } from '../jobs/worker-options.ts';
 import { type Worker, worker } from '../jobs/worker.ts';
@@ -45,7 +46,6 @@ type Declaration = Readonly<{
   concurrency: number;
 }>;
 
-const JOB_TABLES = { defaultSchema: 'jobs', table: 'job_version' };
 const MAX_CONCURRENCY = 1_000;
 
 export class AppJobs {

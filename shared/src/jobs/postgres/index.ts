@@ -35,7 +35,7 @@ import { jobsMigrationPlan } from './migrations.ts';
 import { createRecurrenceOperations } from './recurrences.ts';
 import { createRescue } from './rescue.ts';
 import { claimedJobSql } from './statements.ts';
-import { MIN_TABLES_VERSION, TABLES_VERSION } from './tables.ts';
+import { JOB_TABLES, MIN_TABLES_VERSION, TABLES_VERSION } from './tables.ts';
 import { handlerTransaction, type JobOutbox, jobWriter, writeJobs } from './transaction.ts';
 
 export { inTransaction, type PostgresTransaction } from '../../postgres/transaction.ts';
@@ -86,7 +86,7 @@ export type MigrateOptions = Readonly<{
   clock?: Clock;
 }>;
 
-const DEFAULT_SCHEMA = 'jobs';
+const DEFAULT_SCHEMA = JOB_TABLES.defaultSchema;
 const DEFAULT_CALL_TIMEOUT_MS = 5_000;
 /** Renewals wait behind a blocked exchange, however long the call timeout is. */
 const MAX_LOCK_WAIT_MS = 1_500;
@@ -141,7 +141,7 @@ export function postgresJobs(
   const quotedSchema = quote(schema);
   const tables = openSchema(pool, clock, callTimeoutMs, {
     schema,
-    table: 'job_version',
+    table: JOB_TABLES.table,
     oldest: MIN_TABLES_VERSION,
     current: TABLES_VERSION,
   });

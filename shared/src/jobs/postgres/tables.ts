@@ -11,6 +11,9 @@ import { grantStatements, READ_WRITE } from '../../postgres/migrations.ts';
 import { quote } from '../../postgres/names.ts';
 import { DEFAULT_MAX_ATTEMPTS, DEFAULT_PRIORITY, JOB_LIMITS } from '../job.ts';
 
+/** The default schema, and the table that holds its version. */
+export const JOB_TABLES = { defaultSchema: 'jobs', table: 'job_version' } as const;
+
 /** The version that `migrate` creates. */
 export const TABLES_VERSION = 5;
 /** The store also runs on tables of this version, without the changes of `version5Statements`. */
