@@ -19,7 +19,7 @@ type ConfigCheck = Readonly<{
   ): readonly Readonly<{ variables: readonly string[]; text: string }>[];
 }>;
 
-/** A function requires the URL of its store, which only `dev` or a secret knows. The check never connects. */
+/** A function requires the URL of its store, which only `dev` or a secret supplies. The check never connects. */
 const PLACEHOLDER_URLS: Readonly<Record<string, Variables>> = {
   postgres: { POSTGRES_URL: 'postgres://localhost/placeholder' },
   redis: { REDIS_URL: 'redis://localhost' },

@@ -18,7 +18,7 @@ export type ProjectOptions = Readonly<{
   idleTimeout?: string;
 }>;
 
-/** A running project. It knows the `guarantees()` objects that this process creates after `startProject`. */
+/** A running project. It tracks the `guarantees()` objects that this process creates after `startProject`. */
 export type Project = Readonly<{
   /** Publishes `body` as JSON, or unchanged if it is a Uint8Array. It validates neither the body nor the attributes. */
   publish(topic: string, body: unknown, attributes?: Readonly<Record<string, string>>): Promise<void>;
