@@ -57,7 +57,7 @@ export function outboxChecks(desk: Desk): readonly OverviewCheck[] {
           return `${outboxOwner}: the outbox has failed ${retryingEntry.attempts} times to publish to ${idOf(retryingEntry.topic)}.`;
         return (
           ageMs > STALLED_AFTER_MS &&
-          `${outboxOwner}: an outbox row has waited for over ten minutes. Check that a relay is running.`
+          `${outboxOwner}: an outbox row has waited for over ten minutes. Check that a relay or a sweep is running.`
         );
       },
     };

@@ -6,6 +6,7 @@ import type { ListedStream } from '../../order/stream-store.ts';
 import { idOf } from '../core/deployment.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import type { Desk } from '../core/desk.ts';
+import { serviceOf } from '../core/services.ts';
 import { thresholdsOf, readCurrentValue } from '../core/traffic.ts';
 import { type Link, link } from '../core/view.ts';
 import { ALL_DUE_STREAMS_QUERY } from '../diagnosis/scans.ts';
@@ -98,10 +99,12 @@ async function findStalledReturnSubscription(
   ]);
   const countLabel = countText(backlog, 'retried or delayed message is', 'retried or delayed messages are');
   if (countLabel === undefined || oldestSeconds <= thresholdsOf(desk).oldest) return [];
+  const service = serviceOf(desk.description, consumer);
+  const receiver = service?.url === undefined ? `function ${consumer}` : `service ${service.name}`;
   const remedy =
-    kind === 'subscriber'
+    kind === 'subscriber' && service?.url === undefined
       ? `The program that runs ${consumer} must read it. guarantees() does that, but a program with guarded() must call receive() for it too.`
-      : `The function ${consumer} must receive it by push.`;
+      : `The ${receiver} must receive it by push.`;
   return [
     link(`${consumer}: ${countLabel} waiting in the subscription ${idOf(source)}. ${remedy}`, 'doctor', {
       consumer,
@@ -122,7 +125,7 @@ async function findLateSagas(
   );
   const [lateSaga] = pages.flatMap((page) => page?.items ?? []);
   if (lateSaga === undefined) return [];
-  const text = `${consumer}: the timer of saga ${lateSaga.ref.saga}/${lateSaga.ref.id} is over ten minutes late. Check that the orchestrator is running.`;
+  const text = `${consumer}: the timer of saga ${lateSaga.ref.saga}/${lateSaga.ref.id} is over ten minutes late. Check that the orchestrator and its sweep are running.`;
   return [link(text, 'sagas list', { consumer })];
 }
 

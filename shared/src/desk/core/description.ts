@@ -16,6 +16,7 @@ import { ConfigError, optionError, describedOptionError } from '../../core/error
 import { InputError, parseJsonDocument } from '../../input/index.ts';
 import * as is from '../../core/options.ts';
 import { checkIdentifier } from '../../postgres/names.ts';
+import { checkRegionalName, checkServices, serviceOf, type Services } from './services.ts';
 import { type AppEntry, checkApp, describeSubscribers } from './subscribers.ts';
 
 type EnvironmentVariables = Readonly<Record<string, string>>;
@@ -71,6 +72,7 @@ type DescriptionFile = Readonly<{
   projectNumber?: string;
   functions: readonly FunctionEntry[];
   app?: AppEntry;
+  services?: Services;
   /** The stores that the config file declares. Their URLs come from Desk's own environment. */
   stores?: DeclaredStores;
   orchestrators?: readonly Orchestrator[];
@@ -128,7 +130,10 @@ export function parseDescription(text: string): Description {
       throw error;
     }
   });
-  if (app !== undefined) functions.push(...describeSubscribers(file.project, app));
+  for (const subscriber of app === undefined ? [] : describeSubscribers(file.project, app)) {
+    const account = serviceOf(file, subscriber.consumer)?.serviceAccount;
+    functions.push({ ...subscriber, ...(account !== undefined && { account }) });
+  }
   const orchestrators = (file.orchestrators ?? []).map((entry, index) => ({
     ...entry,
     topic: variable.fullName(
@@ -255,10 +260,7 @@ const FUNCTION_SHAPE: is.Shape<Required<FunctionEntry>> = {
   }),
   sweep: is.looseObjectOf<NonNullable<FunctionEntry['sweep']>>({
     every: is.required(is.durationFrom('1s')),
-    job: resourceNameCheck(
-      /^projects\/[\w:.-]+\/locations\/[\w-]+\/jobs\/[\w-]+$/,
-      'projects/P/locations/L/jobs/J',
-    ),
+    job: checkRegionalName('jobs'),
     account: is.text,
   }),
 };
@@ -281,6 +283,7 @@ const FILE_SHAPE: is.Shape<Required<DescriptionFile>> = {
   projectNumber: resourceNameCheck(/^\d+$/, 'the project number as a string'),
   functions: is.required(is.listOf(is.looseObjectOf<FunctionEntry>(FUNCTION_SHAPE))),
   app: checkApp,
+  services: checkServices,
   stores: is.looseObjectOf<DeclaredStores>({ postgres: is.isObject, redis: is.isObject }),
   orchestrators: is.listOf(checkOrchestrator),
   republisher: is.looseObjectOf<Service>(SERVICE_SHAPE),

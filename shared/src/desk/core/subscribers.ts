@@ -1,4 +1,4 @@
-/** The field `app` of `guarantees.json`. Desk treats each subscriber in it like a function that has no service. */
+/** The field `app` of `guarantees.json`. Desk treats each subscriber in it like a function without its own endpoint. */
 import {
   type DeployedSubscriber,
   policyVariables,

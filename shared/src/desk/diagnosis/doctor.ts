@@ -17,6 +17,7 @@ import {
 } from './checks/check.ts';
 import { MESSAGING_CHECKS } from './checks/messaging.ts';
 import { PROCESS_CHECKS } from './checks/processes.ts';
+import { SERVICE_CHECKS } from './checks/services.ts';
 import { STORE_CHECKS } from './checks/stores.ts';
 import { withCachedReads } from '../core/cloud.ts';
 import { type Deployment, functionsOf, isNotReadable, remedyFor } from '../core/deployment.ts';
@@ -56,9 +57,8 @@ export const CHECKS: Checks = {
   },
 };
 
-/** A subscriber pulls, sweeps in its own process and has no described service. */
+/** A subscriber has no endpoint or sweep job of its own. If a service runs it, `SERVICE_CHECKS` cover those. */
 const FUNCTION_ONLY_CHECKS = new Set([
-  'subscription.push',
   'topic.return',
   'function.serving',
   'function.variables',
@@ -79,19 +79,26 @@ export async function diagnose(deployment: Deployment, consumer?: string): Promi
 export async function runChecks(baseDeployment: Deployment, consumer?: string): Promise<Diagnosis> {
   const deployment = { ...baseDeployment, cloud: withCachedReads(baseDeployment.cloud) };
   const functions = functionsOf(deployment.description, consumer);
-  const findingsPerCheck = await Promise.all(
-    Object.entries(CHECKS).flatMap(([check, runCheck]) =>
+  const services = Object.entries(deployment.description.services ?? {}).filter(
+    ([, { subscribers }]) => consumer === undefined || subscribers.includes(consumer),
+  );
+  const findingsOf = async (
+    check: string,
+    consumers: readonly string[],
+    results: AsyncIterable<CheckResult>,
+  ) => (await collectResults(results)).map((result) => ({ check, ...result, consumers }));
+  const findingsPerCheck = await Promise.all([
+    ...Object.entries(CHECKS).flatMap(([check, runCheck]) =>
       functions
         .filter(({ kind }) => kind !== 'subscriber' || !FUNCTION_ONLY_CHECKS.has(check))
-        .map(async (consumerConfig) =>
-          (await collectResults(runCheck(consumerConfig, deployment))).map((result) => ({
-            check,
-            ...result,
-            consumers: [consumerConfig.consumer],
-          })),
-        ),
+        .map((described) => findingsOf(check, [described.consumer], runCheck(described, deployment))),
     ),
-  );
+    ...Object.entries(SERVICE_CHECKS).flatMap(([check, runCheck]) =>
+      services.map(([name, service]) =>
+        findingsOf(check, service.subscribers, runCheck({ ...service, name }, deployment)),
+      ),
+    ),
+  ]);
   const identicalFindings = Map.groupBy(
     findingsPerCheck.flat(),
     ({ check, status, text }) => `${check} ${status} ${text}`,

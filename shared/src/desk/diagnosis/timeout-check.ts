@@ -25,6 +25,7 @@ import {
   notReadableError,
   settingOf,
 } from '../core/deployment.ts';
+import { serviceOf } from '../core/services.ts';
 import { readPoints } from '../core/traffic.ts';
 
 type SettingValue = Readonly<{ name: string; value: string; from: string }>;
@@ -68,7 +69,8 @@ export async function checkConsumerTimeouts(
 ): Promise<TimeoutReport> {
   const liveSettings: LiveSettings = isLive ? await readLiveSettings(deployment, consumerConfig) : {};
   const { consumer, environment, claims, delays } = consumerConfig;
-  const usesPull = consumerConfig.kind === 'subscriber';
+  const isSubscriber = consumerConfig.kind === 'subscriber';
+  const usesPull = isSubscriber && serviceOf(deployment.description, consumer)?.url === undefined;
   const subscription = {
     ...(liveSettings.subscription ?? plannedSettingsOf(consumerConfig)),
     hasSnapshots: liveSettings.hasSnapshots ?? false,
@@ -106,7 +108,7 @@ export async function checkConsumerTimeouts(
     ...(!comparisonFields.holds && remedyOf({ ...comparisonFields, left, right, text })),
   }));
   const { unread = [] } = liveSettings;
-  if (inequalities.length === 0 && !isLive && !usesPull)
+  if (inequalities.length === 0 && !isLive && !isSubscriber)
     unread.push({
       text: `The description has no subscription.ackDeadline for ${consumer}.`,
       isOutage: false,
@@ -234,7 +236,7 @@ function plannedSettingsOf({ subscription = {} }: DescribedFunction): Subscripti
 
 async function readLiveSettings(deployment: Deployment, consumerConfig: DescribedFunction) {
   const { cloud, storesOf } = deployment;
-  const { source, sourceTopic, deadLetterSubscription, claims } = consumerConfig;
+  const { kind, source, sourceTopic, deadLetterSubscription, claims } = consumerConfig;
   const unreadSettings: TimeoutReport['unread'][number][] = [];
   const recordUnreadable = (error: unknown): undefined => {
     const remedy = remedyFor(error);
@@ -252,7 +254,8 @@ async function readLiveSettings(deployment: Deployment, consumerConfig: Describe
     claims && cloud.read('snapshots', sourceTopic).catch(recordUnreadable),
     claims?.store === 'redis' ? storesOf(consumerConfig).redis().catch(recordUnreadable) : undefined,
     readPeakMs('lateness').catch(recordUnreadable),
-    readPeakMs('handling').catch(recordUnreadable),
+    // A subscriber's handler timeout is set in its code, and a push to it may first wait for a free handler.
+    kind === 'subscriber' ? undefined : readPeakMs('handling').catch(recordUnreadable),
   ]);
   const hasSnapshots = (snapshots?.snapshots?.length ?? 0) > 0;
   const evictionPolicy = redis?.info['maxmemory_policy'];

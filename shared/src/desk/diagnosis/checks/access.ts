@@ -4,7 +4,7 @@
  * condition they evaluate is `resource.name == "…"`, which deployments use to limit a grant to one database.
  */
 import type { Cloud } from '../../core/cloud.ts';
-import { idOf, notReadableError } from '../../core/deployment.ts';
+import { type Deployment, idOf, notReadableError } from '../../core/deployment.ts';
 import {
   type Checks,
   commandRemedy,
@@ -84,24 +84,16 @@ export const ACCESS_CHECKS: Checks = {
     yield* checkPermission(cloud, serviceAgent, 'acknowledge messages in', [source]);
   },
 
-  async *'iam.callers'({ service, pushAccount, sweep }, { cloud, description }) {
+  async *'iam.callers'({ service, pushAccount, sweep }, deployment) {
     if (service === undefined) return yield skipForMissingField('the service');
-    if ((await cloud.read('service', service))?.invokerIamDisabled)
+    if ((await deployment.cloud.read('service', service))?.invokerIamDisabled)
       return yield fail(
         `${idOf(service)} does not authenticate requests, so anyone who can reach it can send it a message.`,
         commandRemedy(
           `gcloud run services update ${idOf(service)} --region=${locationOf(service)} --invoker-iam-check`,
         ),
       );
-    // Owners and editors are ignored, because every project has them and they can change the function anyway.
-    const inheritedBindings = (await bindingsOf(cloud, `projects/${description.project}`)).filter(
-      ({ role }) => /^roles\/run\.\w*invoker$/i.test(role),
-    );
-    const expectedCallers = [pushAccount, sweep?.account].map((email) => `serviceAccount:${email}`);
-    const otherCallers = membersAllowedTo(
-      [...(await bindingsOf(cloud, service)), ...inheritedBindings],
-      'call',
-    ).filter((member) => !expectedCallers.includes(member));
+    const otherCallers = await findOtherCallers(deployment, service, [pushAccount, sweep?.account]);
     const warnOrFail = otherCallers.some((member) => PUBLIC_PRINCIPALS.includes(member)) ? fail : warn;
     yield otherCallers.length === 0
       ? ok(`No other account is an invoker of ${idOf(service)}.`)
@@ -119,6 +111,22 @@ export const ACCESS_CHECKS: Checks = {
       : ok(text);
   },
 };
+
+/** Returns the members that may call a Cloud Run service, apart from the expected accounts. */
+export async function findOtherCallers(
+  { cloud, description }: Deployment,
+  service: string,
+  expectedAccounts: readonly (string | undefined)[],
+): Promise<readonly string[]> {
+  // Owners and editors are ignored, because every project has them and they can change the service anyway.
+  const inheritedBindings = (await bindingsOf(cloud, `projects/${description.project}`)).filter(({ role }) =>
+    /^roles\/run\.\w*invoker$/i.test(role),
+  );
+  const expectedCallers = expectedAccounts.map((email) => `serviceAccount:${email}`);
+  return membersAllowedTo([...(await bindingsOf(cloud, service)), ...inheritedBindings], 'call').filter(
+    (member) => !expectedCallers.includes(member),
+  );
+}
 
 type Binding = Readonly<{ role: string; members: readonly string[]; isConditional: boolean }>;
 
@@ -155,7 +163,7 @@ function membersAllowedTo(
 }
 
 /** Undefined resources are skipped. */
-async function* checkPermission(
+export async function* checkPermission(
   cloud: Cloud,
   account: string | undefined,
   action: keyof typeof ROLES_BY_OPERATION,

@@ -22,10 +22,10 @@ export type CheckResult = Readonly<{
  * Yields one judgement per resource, and none if the check does not apply. A check may throw: the doctor reports the
  * error and continues with the other checks.
  */
-type Check = (consumerConfig: DescribedFunction, deployment: Deployment) => AsyncIterable<CheckResult>;
+type Check<Subject> = (subject: Subject, deployment: Deployment) => AsyncIterable<CheckResult>;
 
 /** Checks by ID. The IDs are stable. */
-export type Checks = Readonly<Record<string, Check>>;
+export type Checks<Subject = DescribedFunction> = Readonly<Record<string, Check<Subject>>>;
 
 type Remedy = Pick<CheckResult, 'remedy' | 'isCommand' | 'incident'>;
 

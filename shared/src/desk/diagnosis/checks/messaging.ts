@@ -1,7 +1,9 @@
 /** Checks that topics and subscriptions exist and match the description. */
 import { toMilliseconds } from '../../../core/duration.ts';
 import type { Resources } from '../../core/cloud.ts';
-import { idOf } from '../../core/deployment.ts';
+import { type Deployment, idOf } from '../../core/deployment.ts';
+import type { DescribedFunction } from '../../core/description.ts';
+import { serviceOf } from '../../core/services.ts';
 import { readCurrentValue } from '../../core/traffic.ts';
 import {
   type Checks,
@@ -51,8 +53,10 @@ export const MESSAGING_CHECKS: Checks = {
     }
   },
 
-  async *'subscription.push'({ source, url, pushAccount }, { cloud }) {
-    const resource = await cloud.read('subscription', source);
+  async *'subscription.push'(consumerConfig, deployment) {
+    const { kind, source, url, pushAccount } = consumerConfig;
+    if (kind === 'subscriber') return yield* checkSubscriberDelivery(consumerConfig, deployment);
+    const resource = await deployment.cloud.read('subscription', source);
     if (url === undefined) return yield skipForMissingField('the url');
     if (resource === undefined) return;
     yield checkPushConfig(source, resource, url, pushAccount);
@@ -155,25 +159,66 @@ export const MESSAGING_CHECKS: Checks = {
 /** https://cloud.google.com/pubsub/docs/handling-failures */
 const MAX_BACKOFF_SECONDS = 600;
 
+/** A service's handlers may take up to 570 s, and Pub/Sub cannot extend the deadline of a push. */
+const SERVICE_ACK_DEADLINE_SECONDS = 600;
+
+/** Both subscriptions of a subscriber must push to its service, or both must be pull subscriptions. */
+async function* checkSubscriberDelivery(
+  { consumer, source, returnSubscription }: DescribedFunction,
+  { cloud, description }: Deployment,
+): AsyncIterable<CheckResult> {
+  const { url, caller } = serviceOf(description, consumer) ?? {};
+  for (const name of [source, returnSubscription].filter((candidate) => candidate !== undefined)) {
+    const resource = await cloud.read('subscription', name);
+    const subject = `The subscription ${idOf(name)}`;
+    if (resource === undefined) {
+      // `subscription.exists` reports a missing source.
+      if (name !== source && url !== undefined) yield fail(`${subject} does not exist.`, REDEPLOY_REMEDY);
+      continue;
+    }
+    const { pushEndpoint = '', noWrapper } = resource.pushConfig ?? {};
+    const { ackDeadlineSeconds } = resource;
+    if (url === undefined) {
+      yield pushEndpoint === ''
+        ? ok(`${subject} is a pull subscription.`)
+        : fail(
+            `${subject} pushes to ${pushEndpoint.split('?')[0]}, so ${consumer} cannot pull from it.`,
+            REDEPLOY_REMEDY,
+          );
+      continue;
+    }
+    const endpoint = `${url}?subscription=${idOf(name)}`;
+    yield noWrapper
+      ? fail(`${subject} pushes unwrapped data, which a service rejects.`, REDEPLOY_REMEDY)
+      : checkPushConfig(name, resource, endpoint, caller, new URL(url).origin);
+    if (ackDeadlineSeconds !== SERVICE_ACK_DEADLINE_SECONDS)
+      yield warn(
+        `${subject} has an ack deadline of ${ackDeadlineSeconds}s instead of ${SERVICE_ACK_DEADLINE_SECONDS}s, so it can redeliver a message that is still being handled.`,
+        REDEPLOY_REMEDY,
+      );
+  }
+}
+
 function checkPushConfig(
   name: string,
   { pushConfig = {} }: Resources['subscription'],
   url: string,
   pushAccount: string | undefined,
+  audience = url,
 ): CheckResult {
   const { pushEndpoint = '', oidcToken, noWrapper } = pushConfig;
   const subject = `The subscription ${idOf(name)}`;
   // The query of an endpoint may hold a token.
   if (!isSameUrl(pushEndpoint, url))
     return fail(
-      `${subject} pushes to ${pushEndpoint.split('?')[0] || 'no endpoint'}, not to ${url}.`,
+      `${subject} pushes to ${pushEndpoint.replace(/\?.*/, '?…') || 'no endpoint'}, not to ${url}.`,
       REDEPLOY_REMEDY,
     );
   if (pushAccount !== undefined && oidcToken?.serviceAccountEmail !== pushAccount)
     return fail(`${subject} does not push as ${pushAccount}.`, REDEPLOY_REMEDY);
-  if (!isSameUrl(oidcToken?.audience ?? pushEndpoint, url))
+  if (!isSameUrl(oidcToken?.audience ?? pushEndpoint, audience))
     return fail(
-      `${subject} sends tokens for the audience ${oidcToken?.audience}, not ${url}.`,
+      `${subject} sends tokens for the audience ${oidcToken?.audience ?? url}, not ${audience}.`,
       REDEPLOY_REMEDY,
     );
   if (noWrapper && noWrapper.writeMetadata !== true)

@@ -1,5 +1,4 @@
 /** Checks that the functions, queues, republisher and sweeps are running, and that alerts watch them. */
-import { toMilliseconds } from '../../../core/duration.ts';
 import {
   delayQueues,
   drainingQueues,
@@ -9,16 +8,14 @@ import {
   optional,
   taskQueue,
 } from '../../../environment/index.ts';
-import { type Cloud, millisecondsOf } from '../../core/cloud.ts';
+import { millisecondsOf } from '../../core/cloud.ts';
 import { idOf } from '../../core/deployment.ts';
 import { readCurrentValue } from '../../core/traffic.ts';
 import {
-  markAsPending,
   type Checks,
   commandRemedy,
   REDEPLOY_REMEDY,
   fail,
-  type CheckResult,
   locationOf,
   ok,
   skipped,
@@ -26,6 +23,7 @@ import {
   warn,
   withRunbook,
 } from './check.ts';
+import { checkQueueIsRunning, checkServiceIsReady, checkSweepJob, WITHOUT_SWEEP } from './running.ts';
 
 export const PROCESS_CHECKS: Checks = {
   async *'function.serving'({ service }, { cloud }) {
@@ -60,19 +58,8 @@ export const PROCESS_CHECKS: Checks = {
 
   async *'queue.running'({ delays, environment }, { cloud, description }) {
     const wakeQueue = wakeQueueOf(environment, description.project);
-    for (const name of [...(delays?.queues ?? []), ...(wakeQueue ? [wakeQueue] : [])]) {
-      const resource = await cloud.read('queue', name);
-      const subject = `The queue ${idOf(name)}`;
-      const consequence =
-        name === wakeQueue ? 'streams are retried only by the sweep' : 'delayed messages are not delivered';
-      if (resource === undefined) yield fail(`${subject} does not exist: ${consequence}.`, REDEPLOY_REMEDY);
-      else if (resource.state === 'RUNNING') yield ok(`${subject} is running.`);
-      else
-        yield fail(
-          `${subject} is ${resource.state?.toLowerCase()}: ${consequence}.`,
-          commandRemedy(`gcloud tasks queues resume ${idOf(name)} --location=${locationOf(name)}`),
-        );
-    }
+    for (const name of delays?.queues ?? []) yield await checkQueueIsRunning(cloud, name, 'delay');
+    if (wakeQueue) yield await checkQueueIsRunning(cloud, wakeQueue, 'wake');
   },
 
   async *'queue.retries'({ delays }, { cloud, description }) {
@@ -198,40 +185,22 @@ export const PROCESS_CHECKS: Checks = {
         );
   },
 
-  async *'sweep.running'({ sweep, streams, delays, hasOutbox, consumer }, { cloud, clock }) {
+  async *'sweep.running'({ sweep, streams, delays, hasOutbox, consumer }, deployment) {
     const subject = `The sweep of ${consumer}`;
-    const consequence = 'gaps, lost tasks and outbox rows are not handled';
     if (sweep === undefined) {
       const isSweepNeeded =
         streams !== undefined || hasOutbox || (delays !== undefined && delays.ledger !== 'off');
       if (isSweepNeeded)
         yield warn(
-          `${subject} is not in the description. Without a sweep, ${consequence}.`,
+          `${subject} is not in the description. Without a sweep, ${WITHOUT_SWEEP}.`,
           'Deploy a sweep and add it to the description.',
         );
       return;
     }
     if (sweep.job === undefined)
       return yield skipped(`${subject} has no Cloud Scheduler job in the description.`);
-    const job = await cloud.read('job', sweep.job);
-    const jobCommand = (verb: string) => commandRemedy(`gcloud scheduler jobs ${verb} ${sweep.job}`);
-    // Sweeps tend to fail together. The text omits the function's name, so that identical findings are merged.
-    if (job === undefined) return yield fail(`The sweep does not exist: ${consequence}.`, REDEPLOY_REMEDY);
-    const { state, lastAttemptTime, status: { code = 0 } = {} } = job;
-    if (state !== 'ENABLED')
-      yield fail(
-        `The sweep is ${state?.toLowerCase()}: ${consequence}.`,
-        state === 'PAUSED' ? jobCommand('resume') : REDEPLOY_REMEDY,
-      );
-    else if (lastAttemptTime === undefined)
-      yield markAsPending(AWAITING_SWEEPS, skipped(`${subject} has not run yet.`));
-    else if (clock.now() - Date.parse(lastAttemptTime) > toMilliseconds(sweep.every) + MAX_SWEEP_MS) {
-      yield fail(`${subject} has not run since ${lastAttemptTime}: ${consequence}.`, jobCommand('run'));
-    } else if (code > 0) {
-      // A sweep fails until its grants apply and its indexes are built.
-      const text = `The sweep failed at its last run, with code ${code}.`;
-      yield markAsPending(AWAITING_SWEEPS, fail(text, 'Search the function’s log for "sweep failed".'));
-    } else yield ok(`${subject} is running.`);
+    // Sweeps tend to fail together. A problem omits the function's name, so that identical findings are merged.
+    yield await checkSweepJob(deployment, sweep.job, sweep.every, subject, 'The sweep');
   },
 
   async *alerts({ source }, { cloud, description }) {
@@ -260,9 +229,6 @@ export const PROCESS_CHECKS: Checks = {
 /** Variables that change what a function does. The platform sets others, which no description has. */
 const TOOLKIT_VARIABLE_PATTERN =
   /^(DEDUP|ORDER|DELAY|OUTBOX|HANDLER|SOURCE|COLLECTION|CONSUMER|COUNTER_|WAKE_|REPUBLISHER_|REDIS_PREFIX|POSTGRES_SCHEMA|FIRESTORE_DATABASE)/;
-/** Cloud Scheduler starts no run while one is in flight, and `HANDLER_TIMEOUT` may be 600 s. */
-const MAX_SWEEP_MS = 600_000;
-const AWAITING_SWEEPS = 'sweeps to succeed';
 /** The republisher of every release needs these variables to start. */
 const REPUBLISHER_VARIABLES = ['ALLOWED_TOPICS', 'DEAD_LETTER_TOPIC'];
 
@@ -271,28 +237,3 @@ export const wakeQueueOf = (environment: Environment, project: string): string |
 
 const readListVariable = (environment: Environment, variable: string): readonly string[] =>
   optional(environment, variable)?.split(/\s*,\s*/) ?? [];
-
-async function checkServiceIsReady(cloud: Cloud, service: string): Promise<CheckResult> {
-  const resource = await cloud.read('service', service);
-  const subject = `The service ${idOf(service)}`;
-  if (resource === undefined) return fail(`${subject} does not exist.`, REDEPLOY_REMEDY);
-  const { state, message = 'Cloud Run gives no reason' } = resource.terminalCondition ?? {};
-  const { scaling, traffic = [], latestReadyRevision = '' } = resource;
-  // This is how a service is switched off: https://cloud.google.com/run/docs/configuring/services/manual-scaling
-  if (scaling?.scalingMode === 'MANUAL' && !scaling.manualInstanceCount)
-    return fail(`${subject} is disabled: it is scaled to 0 instances.`, 'Set its scaling to automatic.');
-  if (state === 'CONDITION_SUCCEEDED') {
-    const olderRevision = traffic.find(
-      ({ revision, percent }) => percent && revision && idOf(revision) !== idOf(latestReadyRevision),
-    );
-    return olderRevision === undefined
-      ? ok(`${subject} is ready.`)
-      : warn(
-          `${subject} sends ${olderRevision.percent}% of its requests to ${olderRevision.revision}, which is not its latest revision.`,
-          'Finish the rollout or rollback. Desk checks only the variables of the latest revision.',
-        );
-  }
-  return state === 'CONDITION_FAILED'
-    ? fail(`${subject} is not ready: ${message}`, 'Search its log for "cannot start".')
-    : markAsPending('services to start', warn(`${subject} is being deployed.`, 'Check again in a minute.'));
-}

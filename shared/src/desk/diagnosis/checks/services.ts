@@ -1,0 +1,48 @@
+/** Checks the config file's services. Each check has the ID of the same check for a function. */
+import { idOf } from '../../core/deployment.ts';
+import type { ServiceEntry } from '../../core/services.ts';
+import { checkPermission, findOtherCallers } from './access.ts';
+import { type Checks, ok, REDEPLOY_REMEDY, warn } from './check.ts';
+import { checkQueueIsRunning, checkServiceIsReady, checkSweepJob } from './running.ts';
+
+export const SERVICE_CHECKS: Checks<ServiceEntry & Readonly<{ name: string }>> = {
+  async *'function.serving'({ service }, { cloud }) {
+    if (service !== undefined) yield await checkServiceIsReady(cloud, service, 'Read its log.');
+  },
+
+  async *'queue.running'({ wakeQueue }, { cloud }) {
+    if (wakeQueue !== undefined) yield await checkQueueIsRunning(cloud, wakeQueue, 'wake');
+  },
+
+  async *'sweep.running'({ name, sweepJob }, deployment) {
+    const subject = `The sweep of the service ${name}`;
+    if (sweepJob !== undefined) yield await checkSweepJob(deployment, sweepJob, '1m', subject);
+  },
+
+  async *'iam.invoke'({ service, caller, public: isPublic }, { cloud }) {
+    if (caller !== undefined && !isPublic) yield* checkPermission(cloud, caller, 'call', [service]);
+  },
+
+  async *'iam.enqueue'({ serviceAccount, caller, wakeQueue }, { cloud, description }) {
+    if (wakeQueue === undefined) return;
+    yield* checkPermission(cloud, serviceAccount, 'create tasks in', [wakeQueue]);
+    yield* checkPermission(cloud, serviceAccount, 'act as', [
+      caller && `projects/${description.project}/serviceAccounts/${caller}`,
+    ]);
+  },
+
+  // This only warns, because a service verifies the token of each push itself. Its other routes may not.
+  async *'iam.callers'({ service, caller, public: isPublic }, deployment) {
+    if (service === undefined || isPublic) return;
+    const subject = `The service ${idOf(service)} is not declared public, but`;
+    if ((await deployment.cloud.read('service', service))?.invokerIamDisabled)
+      return yield warn(`${subject} Cloud Run does not authenticate its requests.`, REDEPLOY_REMEDY);
+    const otherCallers = await findOtherCallers(deployment, service, [caller]);
+    yield otherCallers.length === 0
+      ? ok(`No other account is an invoker of ${idOf(service)}.`)
+      : warn(
+          `${subject} ${otherCallers.join(', ')} may call it.`,
+          'Remove the grant unless it is intentional.',
+        );
+  },
+};
