@@ -1,0 +1,75 @@
+# Builds container images from source archives with Google's buildpacks.
+
+locals {
+  hashes = { for name, path in var.archives : name => filesha256(path) }
+  images = {
+    for name, hash in local.hashes :
+    name => "${var.region}-docker.pkg.dev/${replace(var.project_id, ":", "/")}/${google_artifact_registry_repository.images.repository_id}/${name}:${hash}"
+  }
+}
+
+resource "google_artifact_registry_repository" "images" {
+  project       = var.project_id
+  location      = var.region
+  repository_id = "pubsub-guarantees"
+  description   = "Images that pubsub-guarantees builds from source"
+  format        = "DOCKER"
+  labels        = var.labels
+  kms_key_name  = var.kms_key
+
+  # Storage is billed, and every change of the source adds an image. A KEEP policy overrides a DELETE policy.
+  cleanup_policies {
+    id     = "delete-old"
+    action = "DELETE"
+
+    condition {
+      older_than = "2592000s"
+    }
+  }
+
+  cleanup_policies {
+    id     = "keep-latest"
+    action = "KEEP"
+
+    most_recent_versions {
+      keep_count = 10
+    }
+  }
+}
+
+resource "google_storage_bucket_object" "source" {
+  for_each = var.archives
+
+  bucket = var.bucket
+  name   = "images/${each.key}-${local.hashes[each.key]}.tar.gz"
+  source = each.value
+}
+
+# Google's provider has no resource that runs a build. If the script fails, Terraform marks this resource as tainted, so
+# the next apply builds again.
+resource "terraform_data" "build" {
+  for_each = var.archives
+
+  # A repository that was created again is empty.
+  triggers_replace = [local.images[each.key], google_artifact_registry_repository.images.create_time]
+
+  # The script finds its own credentials, because the state would store a token from `google_client_config`.
+  provisioner "local-exec" {
+    interpreter = ["node"]
+    command     = var.script
+    environment = {
+      STEP = jsonencode({
+        kind    = "build"
+        project = var.project_id
+        region  = var.region
+        request = {
+          storageSource  = { bucket = var.bucket, object = google_storage_bucket_object.source[each.key].name }
+          imageUri       = local.images[each.key]
+          buildpackBuild = {}
+          serviceAccount = var.build_service_account
+          workerPool     = var.worker_pool
+        }
+      })
+    }
+  }
+}
