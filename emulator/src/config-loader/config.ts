@@ -3,10 +3,12 @@ import {
   type ConfigFile,
   DATABASE_KEYS,
   defaultsOf,
+  type FileService,
   type FileSubscriber,
   type FunctionOptions,
   type FunctionRoute,
   REPUBLISHER_KEYS,
+  SERVICE_KEYS,
   type Stores,
 } from '../model/index.js';
 
@@ -18,6 +20,10 @@ export type Variables = Readonly<Record<string, string>>;
 export type FunctionConfig = FunctionRoute & FunctionOptions & Readonly<{ env: Variables }>;
 export type SubscriberConfig = FileSubscriber & Readonly<{ once: boolean; inOrder: boolean; later: boolean }>;
 
+export type ServiceConfig = Required<Omit<FileService, 'mount' | 'image' | 'env'>> &
+  Pick<FileService, 'mount' | 'image'> &
+  Readonly<{ env: Readonly<Record<string, string | Readonly<{ secret: string }>>> }>;
+
 export type Config = Readonly<{
   /** The absolute path of the file. */
   path: string;
@@ -28,12 +34,13 @@ export type Config = Readonly<{
   topics: Readonly<Record<string, Readonly<{ existing: boolean }>>>;
   functions: Readonly<Record<string, FunctionConfig>>;
   subscribers: Readonly<Record<string, SubscriberConfig>>;
+  services: Readonly<Record<string, ServiceConfig>>;
   database: Readonly<{ name: string; existing: boolean; prefix: string }>;
   stores: Stores;
   republisher: Readonly<{ service: string; createApp: boolean; image?: string }>;
   serviceAccount: string | undefined;
   alerts: false | Readonly<{ channels: readonly string[] }>;
-  desk: boolean;
+  desk: NonNullable<ConfigFile['desk']>;
 }>;
 
 export type ConfigPath = readonly (string | number)[];
@@ -55,6 +62,12 @@ export function withDefaults(file: ConfigFile): Omit<Config, 'path' | 'locate'> 
       inOrder: false,
       later: false,
       ...each,
+    })),
+    services: mapValues(file.services, (each) => ({
+      ...(defaultsOf(SERVICE_KEYS) as ServiceConfig),
+      subscribers: [],
+      ...each,
+      env: mapValues(each.env, (value) => (typeof value === 'object' ? value : String(value))),
     })),
     database: { ...(defaultsOf(DATABASE_KEYS) as Config['database']), ...file.database },
     stores: file.stores ?? {},

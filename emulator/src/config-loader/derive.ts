@@ -17,9 +17,16 @@ import {
   targetsOf,
   type Variables,
 } from './config.ts';
+import { deriveService } from './derive-services.ts';
 import { envVariables, maxBytesInFlight, timeoutsOf, usesReturnTopic } from './function-settings.ts';
 import { publishersTo } from './rules.ts';
-import type { DerivedFunction, DerivedSubscriber, Subscription, Topology } from './topology.ts';
+import type {
+  DerivedFunction,
+  DerivedService,
+  DerivedSubscriber,
+  Subscription,
+  Topology,
+} from './topology.ts';
 
 /**
  * The naming rules for resources whose names differ between a user's project and the local stack that `npm start` runs.
@@ -42,6 +49,8 @@ const DEPLOYED_NAMING: ResourceNaming = {
 };
 
 const DAY_SECONDS = 86_400;
+/** Pub/Sub's maximum. A push cannot be extended, and only the user's code knows its handler timeout. */
+const SERVICE_ACK_DEADLINE_SECONDS = 600;
 const APP_ENGINE_F1_BYTES = 384_000_000;
 
 type DerivationContext = Readonly<{
@@ -63,6 +72,13 @@ export function deriveTopology(config: Config, naming: ResourceNaming = DEPLOYED
   const subscribers = Object.fromEntries(
     Object.entries(config.subscribers).map(([name, each]) => [name, deriveSubscriber(name, each, context)]),
   );
+  const services = Object.entries(config.services).map(([name, each]) => deriveService(name, each, context));
+  const runBy = services.flatMap(({ name, subscribers: names }) =>
+    names.map((each) => [each, name] as const),
+  );
+  const hasWakeUps =
+    functions.some(({ kind }) => ORDERING_KINDS.includes(kind)) ||
+    services.some(({ endpoint }) => endpoint?.wakeQueue !== undefined);
   const republisher = deriveRepublisher(Object.values(subscribers), context);
   const deadLetterOwners = [
     ...functions,
@@ -71,7 +87,7 @@ export function deriveTopology(config: Config, naming: ResourceNaming = DEPLOYED
   ];
   const subscriptions = [
     ...functions.flatMap(pushSubscriptions),
-    ...Object.values(subscribers).flatMap(pullSubscriptions),
+    ...Object.entries(subscribers).flatMap(([name, each]) => subscriberSubscriptions(name, each, services)),
     ...sortedUnique(deadLetterOwners.map((owner) => owner.deadLetterTopic)).map((topic) => ({
       name: naming.deadLetterSubscription(topic),
       topic,
@@ -87,17 +103,19 @@ export function deriveTopology(config: Config, naming: ResourceNaming = DEPLOYED
     subscriptions,
     queues: {
       ...(republisher && { delay: delayQueue }),
-      ...(functions.some(({ kind }) => ORDERING_KINDS.includes(kind)) && { wake: wakeQueue }),
+      ...(hasWakeUps && { wake: wakeQueue }),
     },
     functions,
     subscribers,
+    services,
     ...(republisher && { republisher }),
     app: {
-      version: settingsVersion(Object.values(subscribers)),
+      version: runBy.length > 0 ? 2 : settingsVersion(Object.values(subscribers)),
       project,
       firestore: { database: config.database.name, prefix: config.database.prefix },
       ...(republisher && { delay: { queues: [delayQueue], republisher: { service: republisher.service } } }),
       subscribers,
+      ...(runBy.length > 0 && { runBy: Object.fromEntries(runBy) }),
     },
   };
 }
@@ -123,7 +141,7 @@ function deriveFunction(
     ...(functionConfig.kind === 'saga' && { module: resolve(dirname(config.path), functionConfig.module) }),
     subscription,
     deadLetterTopic,
-    ...((config.desk || usesReturnTopic(functionConfig)) && { returnTopic }),
+    ...((config.desk !== false || usesReturnTopic(functionConfig)) && { returnTopic }),
     ...(functionConfig.env['OUTBOX'] === 'on' && { outboxTopics: namedTopics(config) }),
     swept: kind !== 'dedup' || hasOutbox,
     variables: {
@@ -217,8 +235,16 @@ function pushSubscriptions(derivedFunction: DerivedFunction): Subscription[] {
   ];
 }
 
-function pullSubscriptions(subscriber: DerivedSubscriber): Subscription[] {
-  const settings = deliverySettings(subscriber.deadLetterTopic, {});
+function subscriberSubscriptions(
+  name: string,
+  subscriber: DerivedSubscriber,
+  services: readonly DerivedService[],
+): Subscription[] {
+  const service = services.find(({ endpoint, subscribers }) => endpoint && subscribers.includes(name));
+  const settings = {
+    ...deliverySettings(subscriber.deadLetterTopic, {}),
+    ...(service && { pushToService: service.name, ackDeadlineSeconds: SERVICE_ACK_DEADLINE_SECONDS }),
+  };
   return [
     { name: subscriber.subscription, topic: subscriber.topic, ...settings },
     { name: subscriber.returnSubscription, topic: subscriber.returnTopic, ...settings },

@@ -1,7 +1,8 @@
-export { type FunctionKind, policySettings } from '../model/index.js';
+export { commandWords, type FunctionKind, policySettings } from '../model/index.js';
 export { checkConfig } from './check.ts';
-export { CONFIG_FILE, type Config } from './config.ts';
+export { CONFIG_FILE, type Config, type ServiceConfig } from './config.ts';
 export { deriveTopology, type ResourceNaming } from './derive.ts';
+export { serviceSettings } from './derive-services.ts';
 export { loadConfig } from './load.ts';
 export { configWarnings } from './rules.ts';
-export type { DerivedFunction, Subscription, Topology } from './topology.ts';
+export type { DerivedFunction, DerivedService, Subscription, Topology } from './topology.ts';

@@ -5,6 +5,7 @@ import type { ConfigFile } from '../model/index.js';
 import { CONFIG_FILE, type Config, type ConfigProblem, withDefaults } from './config.ts';
 import { type LineProblem, portabilityProblems } from './portable-yaml.ts';
 import { ruleProblems } from './rules.ts';
+import { serviceProblems } from './service-rules.ts';
 import { schemaProblems } from './validate-schema.ts';
 import { wiringProblems } from './wiring.ts';
 
@@ -28,7 +29,13 @@ export function loadConfig(path: string = CONFIG_FILE): Config {
     path: resolve(path),
     locate: (keys) => `${path}:${document.lineOf(keys)}`,
   };
-  const otherErrors = [...schemaErrors, ...ruleProblems(config), ...wiringProblems(config)]
+  const subscriberNames = Object.keys((document.value as ConfigFile | null)?.subscribers ?? {});
+  const otherErrors = [
+    ...schemaErrors,
+    ...ruleProblems(config),
+    ...wiringProblems(config),
+    ...serviceProblems(config, subscriberNames),
+  ]
     .map(({ keys, text }) => ({ line: document.lineOf(keys), text }))
     // If a line has YAML that Terraform would read differently, its other errors are omitted, because that YAML usually
     // causes them.

@@ -16,6 +16,7 @@ import {
   type ConfigProblem,
   targetsOf,
 } from './config.ts';
+import { serviceWarnings } from './service-rules.ts';
 
 type Consumer = Readonly<{
   section: string;
@@ -72,10 +73,15 @@ export const publishersTo = (
  * guarantees.
  */
 export const configWarnings = (config: Config): string[] =>
+  [...optionWarnings(config), ...serviceWarnings(config)].map(
+    ({ keys, text }) => `${config.locate(keys)}: warning: ${text}`,
+  );
+
+const optionWarnings = (config: Config): ConfigProblem[] =>
   consumersOf(config).flatMap((consumer) => {
     const { name, topic, settings } = consumer;
     return [
       ...consumerWarnings(name, settings),
       ...chainWarnings(name, settings, publishersTo(config, topic)),
-    ].map(({ key, text }) => `${config.locate(configPathOf(consumer, key))}: warning: ${text}`);
+    ].map(({ key, text }) => ({ keys: configPathOf(consumer, key), text }));
   });

@@ -9,8 +9,10 @@ import type { SubscriberConfig, Variables } from './config.ts';
 export type Subscription = Readonly<{
   name: string;
   topic: string;
-  /** The function that receives pushes. Absent for a pull subscription. */
+  /** The function that receives pushes. */
   pushTo?: string;
+  /** The service that receives pushes. A pull subscription has neither this nor `pushTo`. */
+  pushToService?: string;
   ackDeadlineSeconds: number;
   retentionSeconds: number;
   retry?: Readonly<{ minimumBackoffSeconds: number; maximumBackoffSeconds: number }>;
@@ -46,14 +48,40 @@ export type DerivedSubscriber = DeployedSubscriber &
   SubscriberConfig &
   Readonly<{ subscription: string; returnTopic: string; returnSubscription: string }>;
 
+export type DerivedService = Readonly<{
+  name: string;
+  /** The program and its arguments. */
+  command: readonly string[];
+  subscribers: readonly string[];
+  alwaysOn: boolean;
+  public: boolean;
+  /** Set if the service receives pushes and sweeps. `wakeQueue` is a full resource name. */
+  endpoint?: Readonly<{ path: string; mounted?: true; wakeQueue?: string }>;
+  /** The service's environment, excluding its secrets, `PUBSUB_GUARANTEES`, `PORT` and the URLs of the stores. */
+  variables: Variables;
+  /** The ID of each Secret Manager secret, by variable. */
+  secrets: Variables;
+}>;
+
 /** The value of the variable `PUBSUB_GUARANTEES`. */
-type AppSettings = Readonly<{
+export type AppSettings = Readonly<{
   version: SettingsVersion;
   project: string;
   firestore: Readonly<{ database: string; prefix: string }>;
   /** `queues` holds full resource names. */
   delay?: Readonly<{ queues: readonly string[]; republisher: Readonly<{ service: string }> }>;
   subscribers: Readonly<Record<string, DerivedSubscriber>>;
+  /** The service of each subscriber that has one. Absent if none has. */
+  runBy?: Readonly<Record<string, string>>;
+  /** Set only in a service's own variable. */
+  service?: Readonly<{
+    name: string;
+    alwaysOn?: true;
+    url?: string;
+    caller?: string;
+    mounted?: true;
+    wakeQueue?: string;
+  }>;
 }>;
 
 export type Topology = Readonly<{
@@ -65,6 +93,7 @@ export type Topology = Readonly<{
   queues: Readonly<{ delay?: string; wake?: string }>;
   functions: readonly DerivedFunction[];
   subscribers: Readonly<Record<string, DerivedSubscriber>>;
+  services: readonly DerivedService[];
   /**
    * The republisher's settings, absent if no consumer delays messages. `service` is an App Engine service, which a
    * Cloud Run deployment replaces with its own address.

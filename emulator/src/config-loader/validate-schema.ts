@@ -70,7 +70,7 @@ function unknownKeys(value: unknown, { properties = {}, patternProperties = {} }
 }
 
 function explainUnknownKey(key: string, parent: ConfigPath, rule: Schema): string {
-  const isVariable = parent.at(-1) === 'env';
+  const isVariable = parent[0] === 'functions' && parent.at(-1) === 'env';
   const reason = isVariable ? explainUnsettable(key) : undefined;
   if (reason !== undefined)
     return `${formatValue(key)} cannot be set in ${formatConfigPath(parent)}: ${reason}`;

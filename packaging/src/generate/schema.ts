@@ -54,8 +54,8 @@ const formatSchema = ({ forbidden, ...format }: Format): object => ({
 const valueSchema = (format: Format): object => referenceTo(format) ?? formatSchema(format);
 
 function keySchema(key: Key): object {
-  const { description, format, names } = key;
-  const members = key.keys && objectSchema(key, key.keys);
+  const { description, format, names, entry } = key;
+  const members = key.keys && { ...objectSchema(key, key.keys), ...(entry && formatSchema(entry)) };
   const reference = format && referenceTo(format);
   return {
     description,

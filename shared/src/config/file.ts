@@ -8,6 +8,7 @@ import {
   type Key,
   type KeyTable,
 } from './key.ts';
+import { type FileService, IMAGE_FORMAT, MAX_INSTANCES_FORMAT, SERVICE_KEYS } from './service.ts';
 import { STORE_KEY, type StoreName, type Stores, STORES_KEYS } from './stores.ts';
 import { POLICIES, type Policies, SUBSCRIBER_OPTIONS, type SubscriberOptions } from './subscriber.ts';
 
@@ -24,6 +25,7 @@ type FunctionEnv = Readonly<{ env?: Readonly<Record<string, string | number>> }>
 type Topic = Readonly<{ existing?: boolean }>;
 type Database = Readonly<{ name?: string; existing?: boolean; prefix?: string }>;
 type Republisher = Readonly<{ service?: string; createApp?: boolean; image?: string }>;
+type DeskPages = Readonly<{ users: readonly string[] }>;
 type Alerts = Readonly<{ channels?: readonly string[] }>;
 
 export type ConfigFile = Readonly<{
@@ -32,12 +34,13 @@ export type ConfigFile = Readonly<{
   topics?: Readonly<Record<string, Topic>>;
   functions?: Readonly<Record<string, FunctionRoute & FunctionOptions & FunctionEnv>>;
   subscribers?: Readonly<Record<string, FileSubscriber>>;
+  services?: Readonly<Record<string, FileService>>;
   database?: Database;
   stores?: Stores;
   republisher?: Republisher;
   serviceAccount?: string;
   alerts?: false | Alerts;
-  desk?: boolean;
+  desk?: boolean | DeskPages;
 }>;
 
 export const SUBSCRIBER_KEYS: KeyTable<FileSubscriber> = {
@@ -92,12 +95,7 @@ export const FUNCTION_KEYS: KeyTable<RouteKeys & FunctionOptions & FunctionEnv> 
   maxInstances: {
     description:
       "The maximum number of instances. Lower it if your project's Cloud Run quota rejects the deployment.",
-    format: {
-      type: 'integer',
-      minimum: 1,
-      maximum: 999_999_999,
-      errorMessage: 'Use an integer of at least 1, such as 10',
-    },
+    format: MAX_INSTANCES_FORMAT,
     default: 20,
   },
   env: ENV_SECTION,
@@ -150,10 +148,10 @@ export const REPUBLISHER_KEYS: KeyTable<Republisher> = {
   },
   image: {
     description: 'A container image. Selects Cloud Run instead of App Engine.',
-    format: patternFormat(
-      '^[a-z0-9][A-Za-z0-9._/:@-]+$',
-      'Use an image name such as europe-docker.pkg.dev/my-shop/images/republisher:1',
-    ),
+    format: {
+      ...IMAGE_FORMAT,
+      errorMessage: 'Use an image name such as europe-docker.pkg.dev/my-shop/images/republisher:1',
+    },
   },
 };
 
@@ -186,6 +184,11 @@ export const FILE_KEYS: KeyTable<ConfigFile> = {
     description: 'Subscribers in your own code, by name.',
     names: FORMATS.name,
     keys: SUBSCRIBER_KEYS,
+  },
+  services: {
+    description: 'Your own programs, by name. dev starts them, and deploy runs them on Cloud Run.',
+    names: FORMATS.name,
+    keys: SERVICE_KEYS,
   },
   database: { description: 'The Firestore database.', keys: DATABASE_KEYS },
   stores: { description: 'Postgres and Redis, for the key store and for your own code.', keys: STORES_KEYS },
@@ -221,8 +224,24 @@ export const FILE_KEYS: KeyTable<ConfigFile> = {
     } satisfies KeyTable<Alerts>,
   },
   desk: {
-    description: 'Deploy the worker of Desk, the operator console. dev always runs Desk.',
-    format: FORMATS.flag,
+    description:
+      'Deploy Desk, the operator console. true deploys its worker, and users adds its pages. dev always runs Desk.',
+    format: { type: ['object', 'boolean'], errorMessage: 'Use true, false, or { users: [...] }' },
     default: false,
+    keys: {
+      users: {
+        description: 'The Google accounts that can open the pages, as operators.',
+        format: {
+          type: 'array',
+          minItems: 1,
+          items: patternFormat(
+            '^[a-z0-9._%+-]+@[a-z0-9-]+(\\.[a-z0-9-]+)+$',
+            'Use an email address in lowercase, without the prefix user:',
+          ),
+          errorMessage: 'Use a list with at least one email address, such as [you@example.com]',
+        },
+        required: true,
+      },
+    } satisfies KeyTable<DeskPages>,
   },
 };

@@ -8,6 +8,7 @@ export * from './file.ts';
 export * from './key.ts';
 export * from './names.ts';
 export * from './rules.ts';
+export * from './service.ts';
 export * from './stores.ts';
 export * from './subscriber.ts';
 export * from './version.ts';

@@ -34,6 +34,8 @@ export type Key = Readonly<{
   /** With `names`, the keys of each entry. */
   keys?: Readonly<Record<string, Key>>;
   names?: Format;
+  /** With `names`, the format of an entry that can also be a plain value. */
+  entry?: Format;
   /** Further keys that are accepted beside `keys`. */
   otherKeys?: Readonly<{ pattern: string; forbidden: string; format: Format }>;
   default?: string | number | boolean;

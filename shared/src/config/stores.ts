@@ -14,12 +14,13 @@ type Store = Readonly<{ secret?: string; create?: boolean }>;
 
 export type Stores = Readonly<{ postgres?: Store; redis?: Store; network?: string; subnetwork?: string }>;
 
+export const SECRET_ID_FORMAT = { type: 'string', pattern: '^[A-Za-z0-9_-]{1,255}$' } as const;
+
 const INSTANCE_KEYS: KeyTable<Store> = {
   secret: {
     description: 'The ID of the Secret Manager secret that holds the URL of an existing instance.',
     format: {
-      type: 'string',
-      pattern: '^[A-Za-z0-9_-]{1,255}$',
+      ...SECRET_ID_FORMAT,
       errorMessage: 'Use the ID of a secret that holds the URL, such as shop-database-url',
     },
   },

@@ -67,5 +67,5 @@ locals {
       applies ? "${node.path}.${row.name} is required." : "${node.path}.${row.name} does not apply to kind ${try(node.value.kind, "")}. Remove it."
       if applies != can(node.value[row.name]) && (can(node.value.kind) || !can(row.kinds))
     ] if can(row.required)
-  ]]
+  ] if can(keys(node.value))]
 }

@@ -92,6 +92,19 @@ locals {
     { parent = "subscribers.*.latest.", name = "key", required = true, json = "^(\".*|\\[(\"([^\"\\\\]|\\\\.)*\",?)+\\])$", pattern = "^(attribute:.+|body:(/([^~]|~[01])*)?)$", advice = "Use attribute:NAME, body: with a JSON Pointer such as body:/order/id, or a list of these" },
     { parent = "subscribers.*.latest.", name = "version", required = true, json = "^(\".*)$", pattern = "^(attribute:.+|body:(/([^~]|~[01])*)?)$", advice = "Use one selector: attribute:NAME, or body: with a JSON Pointer such as body:/order/id" },
     { parent = "subscribers.*.latest.", name = "retention", default = "8d", duration = true, json = "^(\".*)$", pattern = "^[1-9][0-9]{0,8}[smhd]$", advice = "Use an integer above 0 with a unit, such as 90s, 15m, 12h or 8d" },
+    { parent = "", name = "services", json = "^(\\{.*)$", advice = "Use a mapping, or {}" },
+    { parent = "services.", name = "*", json = "^(\\{.*)$", advice = "Use a mapping, or {}" },
+    { parent = "services.*.", name = "command", required = true, json = "^(\".*)$", pattern = "^[A-Za-z0-9_@%+:,./-]+( +[A-Za-z0-9_@%+=:,./-]+)*$", advice = "It runs without a shell, so use words of letters, digits and _@%+=:,./- such as node app.mts. Put variables under env, and anything else in a script" },
+    { parent = "services.*.", name = "subscribers", json = "^(\\[(\"([^\"\\\\]|\\\\.)*\",?)*\\])$", pattern = "^[a-z][a-z0-9-]{1,18}[a-z0-9]$", advice = "Use a list of different subscribers, such as [billing, search]" },
+    { parent = "services.*.", name = "mount", json = "^(\".*)$", pattern = "^(/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)+$", advice = "Use a path such as /pubsub, without a query or a final slash" },
+    { parent = "services.*.", name = "public", default = false, json = "^(true|false)$", advice = "Use true or false" },
+    { parent = "services.*.", name = "alwaysOn", default = false, json = "^(true|false)$", advice = "Use true or false" },
+    { parent = "services.*.", name = "env", json = "^(\\{.*)$", advice = "Use a mapping, or {}" },
+    { parent = "services.*.env.", name = "*", json = "^(\".*|-?[0-9.]+|true|false|\\{.*)$", advice = "Use a string, or { secret: ID }" },
+    { parent = "services.*.env.*.", name = "secret", required = true, json = "^(\".*)$", pattern = "^[A-Za-z0-9_-]{1,255}$", advice = "Use the ID of a secret, such as stripe-key" },
+    { parent = "services.*.", name = "image", json = "^(\".*)$", pattern = "^[a-z0-9][A-Za-z0-9._/:@-]+$", advice = "Use an image name such as europe-docker.pkg.dev/my-shop/images/app:1" },
+    { parent = "services.*.", name = "memory", default = "512Mi", json = "^(\".*)$", pattern = "^(512Mi|1Gi|2Gi|4Gi)$", advice = "Use one of 512Mi, 1Gi, 2Gi, 4Gi" },
+    { parent = "services.*.", name = "maxInstances", default = 10, json = "^(-?[0-9]+)$", minimum = 1, maximum = 999999999, advice = "Use an integer of at least 1, such as 10" },
     { parent = "", name = "database", json = "^(\\{.*)$", advice = "Use a mapping, or {}" },
     { parent = "database.", name = "name", default = "pubsub-guarantees", json = "^(\".*)$", pattern = "^(\\(default\\)|[a-z][a-z0-9-]{2,61}[a-z0-9])$", advice = "Use (default), or 4 to 63 lowercase letters, digits and hyphens that start with a letter" },
     { parent = "database.", name = "existing", default = false, json = "^(true|false)$", advice = "Use true or false" },
@@ -112,7 +125,8 @@ locals {
     { parent = "", name = "serviceAccount", json = "^(\".*)$", pattern = "^[a-z0-9-]+@[a-z0-9.-]+\\.gserviceaccount\\.com$", tolerated = "^\"[^@\\s:/]+@[a-z0-9.-]+\\.gserviceaccount\\.com\"$", advice = "Use the email address of a service account, such as app@my-shop.iam.gserviceaccount.com" },
     { parent = "", name = "alerts", json = "^(\\{.*|false)$", advice = "Use false, or { channels: [...] }" },
     { parent = "alerts.", name = "channels", json = "^(\\[(\"([^\"\\\\]|\\\\.)*\",?)*\\])$", pattern = "^projects/[^/,\\s]+/notificationChannels/[^/,\\s]+$", advice = "Use a value of type array" },
-    { parent = "", name = "desk", default = false, json = "^(true|false)$", advice = "Use true or false" },
+    { parent = "", name = "desk", default = false, json = "^(\\{.*|true|false)$", advice = "Use true, false, or { users: [...] }" },
+    { parent = "desk.", name = "users", required = true, json = "^(\\[(\"([^\"\\\\]|\\\\.)*\",?)+\\])$", pattern = "^[a-z0-9._%+-]+@[a-z0-9-]+(\\.[a-z0-9-]+)+$", advice = "Use a list with at least one email address, such as [you@example.com]" },
   ]
 
   other_variables = { name = "OTEL_*", pattern = "^OTEL_[A-Z0-9_]+$" }
@@ -124,6 +138,8 @@ locals {
   topic_format = { pattern = "^[A-Za-z][A-Za-z0-9._~+%-]{2,254}$", advice = "Use a topic ID without projects/…/topics/: 3 to 255 letters, digits and -._~+% that start with a letter, but not with goog" }
 
   reserved_names = "^(republisher|sweep|desk|desk-.*)$"
+
+  reserved_service_variables = "^(PUBSUB_GUARANTEES|GOOGLE_CLOUD_PROJECT|PORT|(K|CLOUD_RUN|X_GOOGLE|LOCAL_STACK)_.*|.*_EMULATOR_HOST)$"
 
   suffixes = { pushSubscription = "-push", deadLetterTopic = "-dead-letters", returnTopic = "-return" }
 }

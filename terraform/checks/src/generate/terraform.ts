@@ -9,6 +9,7 @@ import {
   NAME_SUFFIXES,
   parseCondition,
   RESERVED_NAMES,
+  RESERVED_SERVICE_VARIABLES,
 } from 'pubsub-guarantees/internal/config';
 import { locals, rows, toHcl } from './hcl.ts';
 import {
@@ -68,7 +69,7 @@ const OTHER_VARIABLES = `${/\w+/.exec(ENV_SECTION.otherKeys.pattern)?.[0]}*`;
  * user chooses.
  */
 function* keyRows(parent: string, name: string, key: Omit<Key, 'description'>): Generator<object> {
-  const { format = MAPPING, keys = {}, names, otherKeys, required } = key;
+  const { format = MAPPING, keys = {}, names, entry, otherKeys, required } = key;
   const path = parent + name;
   yield {
     parent,
@@ -84,7 +85,7 @@ function* keyRows(parent: string, name: string, key: Omit<Key, 'description'>): 
     tolerated: toleratedAt(path, format),
     advice: adviceOf(format),
   };
-  if (names !== undefined) return yield* keyRows(`${path}.`, '*', { keys });
+  if (names !== undefined) return yield* keyRows(`${path}.`, '*', { keys, ...(entry && { format: entry }) });
   for (const [child, each] of Object.entries(keys)) yield* keyRows(`${path}.`, child, each);
   if (otherKeys !== undefined) yield* keyRows(`${path}.`, OTHER_VARIABLES, otherKeys);
 }
@@ -100,6 +101,7 @@ export function configModule(): string {
     name_format: formatOf(FORMATS.name),
     topic_format: formatOf(FORMATS.topic),
     reserved_names: toHcl(RESERVED_NAMES),
+    reserved_service_variables: toHcl(RESERVED_SERVICE_VARIABLES),
     suffixes: toHcl(NAME_SUFFIXES),
   })}`;
 }

@@ -1,0 +1,92 @@
+/** Finds mistakes in the section `services` that involve several keys. terraform/modules/config has the same checks. */
+import { nearest } from '../input/index.js';
+import {
+  DECLARABLE_STORES,
+  isPushedTo,
+  RESERVED_NAMES,
+  RESERVED_SERVICE_VARIABLES,
+  STORE_URL_VARIABLES,
+  usesQueue,
+} from '../model/index.js';
+import type { Config, ConfigProblem, ServiceConfig } from './config.ts';
+
+/** `subscriberNames` includes the subscribers that have an error of their own, and that `config` therefore omits. */
+export const serviceProblems = (config: Config, subscriberNames: readonly string[]): ConfigProblem[] =>
+  Object.entries(config.services).flatMap(([name, service]) =>
+    [
+      ...findNameProblems(name, config),
+      ...findSubscriberProblems(name, service, config, subscriberNames),
+      ...findConflictingKeys(name, service),
+      ...findReservedVariables(name, service, config),
+    ].map(({ keys, text }) => ({ keys: ['services', name, ...keys], text })),
+  );
+
+function* findNameProblems(name: string, { functions }: Config): Generator<ConfigProblem> {
+  if (new RegExp(RESERVED_NAMES).test(name))
+    yield { keys: [], text: `the name ${name} is reserved for the toolkit. Choose another` };
+  else if (Object.hasOwn(functions, name))
+    yield { keys: [], text: `${name} is also the name of a function. Rename one of them` };
+}
+
+function* findSubscriberProblems(
+  name: string,
+  { subscribers }: ServiceConfig,
+  { services }: Config,
+  subscriberNames: readonly string[],
+): Generator<ConfigProblem> {
+  for (const [index, subscriber] of subscribers.entries()) {
+    const keys = ['subscribers', index];
+    const [firstService] =
+      Object.entries(services).find(([, each]) => each.subscribers.includes(subscriber)) ?? [];
+    if (!subscriberNames.includes(subscriber)) {
+      const match = nearest(subscriber, subscriberNames);
+      const advice = match ? `Did you mean "${match}"?` : 'Declare it under the top-level key subscribers';
+      yield { keys, text: `${name} lists ${subscriber}, which is not a subscriber. ${advice}` };
+    } else if (firstService !== name) {
+      yield { keys, text: `${firstService} and ${name} both list ${subscriber}. Remove it from one of them` };
+    }
+  }
+}
+
+function* findConflictingKeys(name: string, service: ServiceConfig): Generator<ConfigProblem> {
+  const { mount, alwaysOn } = service;
+  if (alwaysOn && mount !== undefined)
+    yield {
+      keys: ['mount'],
+      text: `mount of ${name} cannot be combined with alwaysOn, whose subscribers pull. Remove one of them`,
+    };
+  if (service.public && mount === undefined && isPushedTo(service))
+    yield {
+      keys: ['public'],
+      text: `public of ${name} needs mount, because your server and the pushes to its subscribers share one port. Add mount: /pubsub, and call app.fetch at that path`,
+    };
+}
+
+function* findReservedVariables(
+  name: string,
+  { env }: ServiceConfig,
+  { stores }: Config,
+): Generator<ConfigProblem> {
+  for (const variable of Object.keys(env)) {
+    const store = DECLARABLE_STORES.find((each) => stores[each] && STORE_URL_VARIABLES[each] === variable);
+    if (store === undefined && !new RegExp(RESERVED_SERVICE_VARIABLES).test(variable)) continue;
+    const reason = store === undefined ? 'Cloud Run, deploy or dev sets it' : `it comes from stores.${store}`;
+    yield {
+      keys: ['env', variable],
+      text: `${variable} cannot be set in services.${name}.env: ${reason}. Remove it`,
+    };
+  }
+}
+
+/** Finds pushed subscribers that can only nack a failed message, because they have no delay queue to return it through. */
+export const serviceWarnings = ({ services, subscribers }: Config): ConfigProblem[] =>
+  Object.entries(services)
+    .filter(([, service]) => isPushedTo(service))
+    .flatMap(([name, service]) =>
+      service.subscribers
+        .filter((subscriber) => !usesQueue(subscribers[subscriber] ?? {}))
+        .map((subscriber) => ({
+          keys: ['subscribers', subscriber],
+          text: `A failing message slows all of ${subscriber}, because Pub/Sub pauses its pushes to ${name} after each nack. Add later: true, so that failed messages wait in the delay queue.`,
+        })),
+    );

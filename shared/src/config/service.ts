@@ -1,0 +1,118 @@
+/** The section `services`, which declares the user's own programs. Run `npm run generate` after a change. */
+import { FORMATS, type KeyTable } from './key.ts';
+import { SECRET_ID_FORMAT } from './stores.ts';
+
+export const SERVICE_MEMORY_SIZES = ['512Mi', '1Gi', '2Gi', '4Gi'] as const;
+
+type Secret = Readonly<{ secret: string }>;
+
+export type FileService = Readonly<{
+  command: string;
+  subscribers?: readonly string[];
+  mount?: string;
+  public?: boolean;
+  alwaysOn?: boolean;
+  env?: Readonly<Record<string, string | number | boolean | Secret>>;
+  image?: string;
+  memory?: (typeof SERVICE_MEMORY_SIZES)[number];
+  maxInstances?: number;
+}>;
+
+/** The variables that Cloud Run, a deployment or `dev` sets, so a service's `env` cannot. */
+export const RESERVED_SERVICE_VARIABLES =
+  '^(PUBSUB_GUARANTEES|GOOGLE_CLOUD_PROJECT|PORT|(K|CLOUD_RUN|X_GOOGLE|LOCAL_STACK)_.*|.*_EMULATOR_HOST)$';
+
+/** The path that receives pushes if the library listens on `PORT` itself. */
+export const DEFAULT_PUSH_PATH = '/push';
+
+export const IMAGE_FORMAT = {
+  type: 'string',
+  pattern: '^[a-z0-9][A-Za-z0-9._/:@-]+$',
+  errorMessage: 'Use an image name such as europe-docker.pkg.dev/my-shop/images/app:1',
+} as const;
+
+export const MAX_INSTANCES_FORMAT = {
+  type: 'integer',
+  minimum: 1,
+  maximum: 999_999_999,
+  errorMessage: 'Use an integer of at least 1, such as 10',
+} as const;
+
+export const SERVICE_KEYS: KeyTable<FileService> = {
+  command: {
+    description: 'Starts the program in the folder of this file, without a shell.',
+    format: {
+      type: 'string',
+      // No shell gives these characters a meaning, so a Procfile, a container and `dev` all run the same words.
+      pattern: '^[A-Za-z0-9_@%+:,./-]+( +[A-Za-z0-9_@%+=:,./-]+)*$',
+      errorMessage:
+        'It runs without a shell, so use words of letters, digits and _@%+=:,./- such as node app.mts. Put variables under env, and anything else in a script',
+    },
+    required: true,
+  },
+  subscribers: {
+    description: 'The subscribers that this program handles. Each belongs to at most one service.',
+    format: {
+      type: 'array',
+      uniqueItems: true,
+      items: FORMATS.name,
+      errorMessage: 'Use a list of different subscribers, such as [billing, search]',
+    },
+  },
+  mount: {
+    description:
+      "The path at which the program's own server calls app.fetch. By default, the library listens on PORT.",
+    format: {
+      type: 'string',
+      pattern: '^(/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)+$',
+      errorMessage: 'Use a path such as /pubsub, without a query or a final slash',
+    },
+  },
+  public: { description: 'Anyone can send requests to the service.', format: FORMATS.flag, default: false },
+  alwaysOn: {
+    description: 'An instance always runs and has CPU, for job workers and timers. Its subscribers pull.',
+    format: FORMATS.flag,
+    default: false,
+  },
+  env: {
+    description:
+      'Environment variables. Anyone who can view the service can read those that are not secrets.',
+    names: {
+      type: 'string',
+      pattern: '^[A-Za-z_][A-Za-z0-9_]*$',
+      errorMessage: 'Use letters, digits and underscores that do not start with a digit',
+    },
+    entry: {
+      type: ['string', 'number', 'boolean', 'object'],
+      errorMessage: 'Use a string, or { secret: ID }',
+    },
+    keys: {
+      secret: {
+        description: 'The ID of a Secret Manager secret. dev takes the variable from your shell instead.',
+        format: { ...SECRET_ID_FORMAT, errorMessage: 'Use the ID of a secret, such as stripe-key' },
+        required: true,
+      },
+    } satisfies KeyTable<Secret>,
+  },
+  image: {
+    description: 'A container image to deploy instead of building the project.',
+    format: IMAGE_FORMAT,
+  },
+  memory: {
+    description: 'The memory of each instance.',
+    format: { enum: SERVICE_MEMORY_SIZES },
+    default: '512Mi',
+  },
+  maxInstances: {
+    description: 'The maximum number of instances.',
+    format: MAX_INSTANCES_FORMAT,
+    default: 10,
+  },
+};
+
+/** Splits a service's `command` into the program and its arguments. */
+export const commandWords = (command: string): string[] => command.split(/ +/);
+
+/** Whether the service has an endpoint that receives pushes, sweeps and wake-ups. */
+export const isPushedTo = ({ alwaysOn, mount, subscribers = [] }: FileService): boolean =>
+  alwaysOn !== true && (mount !== undefined || subscribers.length > 0);
