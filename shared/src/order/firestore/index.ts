@@ -242,6 +242,13 @@ export function firestoreStreams(
  *
  * `read` rejects with `STORE_UNAVAILABLE`, or with `UNREADABLE_COUNTER` for an invalid counter document.
  *
+ * The consumer reads the publisher's next sequence number when a stream's first message arrives. Lower numbers run in
+ * order if they arrive within `gap.timeout`, and are skipped otherwise. A stream whose number 1 never arrives therefore
+ * starts after that timeout, and may wait again at each gap below the counter.
+ *
+ * Numbers more than 50,000 below the counter are dead-lettered immediately. If a key has no counter, its messages are
+ * retried with `COUNTER_MISSING`.
+ *
  * @example
  * const streams = orderedDelivery(firestoreStreams(firestore), { start: firestoreCounterStart(firestore) });
  */
