@@ -77,8 +77,12 @@ const DEFAULT_MAX_ATTEMPTS = 100;
 const MAX_RETRY_DELAY = `${LONGEST_DELAY_SECONDS}s` as const;
 
 /**
- * Returns middleware that retries a message after the delay that its handler requests. A message with a `sequence` is
- * not rescheduled, because it would leave a gap, unless `guarded` also has `debounce` or `latest`. Throws ConfigError for an invalid option.
+ * Returns middleware that retries a message after the delay that its handler requests. Throws ConfigError for an
+ * invalid option.
+ *
+ * A message with a `sequence` is not rescheduled, because it would leave a gap or break the order of your subscription.
+ * The exceptions are `guarded` with `debounce` or `latest`, and a `guarantees()` subscriber without `inOrder`. There
+ * the message loses its sequence attributes, unless a selector reads them.
  *
  * `guarded` puts it in the right position. If you compose middleware yourself, place it inside `deadLettering` and
  * outside `dedup`, `inbox` and ordering, which must release the message first.

@@ -76,8 +76,12 @@ export type ScheduleParts = Omit<
 >;
 
 /**
- * The result of `put` or `cancel`. `tooLate` means that a message of this key is being published or, for `cancel`, was
- * already delivered or dead-lettered. `superseded` means that a newer change won while the transaction was retried.
+ * The result of `put` or `cancel`. Its `answer` is one of these:
+ *
+ * - `scheduled` or `cancelled`: the change is final. The key's previous message will not be published afterwards.
+ * - `tooLate`: a message of this key is being published, so `put` schedules nothing. `cancel` also returns this if the
+ *   message was already delivered or dead-lettered.
+ * - `superseded`: a newer change won while the transaction was retried.
  */
 export type Change<Done extends string> = Readonly<{
   answer: ChangeResult<Done>;
