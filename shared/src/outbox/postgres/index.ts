@@ -82,6 +82,10 @@ export async function migrateOutbox(pool: PostgresPool, options: MigrateStoreOpt
 /**
  * Creates the Postgres store for `outbox` and `relay`. Throws ConfigError for an invalid option.
  *
+ * Each `sequenceKey` holds a lock until the commit. With the default Postgres settings, one transaction may use 7,844
+ * keys (`LIMIT_EXCEEDED`). Only its first 981 IDs without a key are locked, so a concurrent repeat of a later `id`
+ * fails instead of setting `isRepeat`.
+ *
  * @example
  * const store = postgresOutbox(pool, { projectId: 'shop' });
  * const paid = { topic: 'orders', data: Buffer.from('paid'), attributes: {} };
