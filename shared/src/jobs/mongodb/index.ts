@@ -104,6 +104,10 @@ export async function migrateMongodbJobs(
  * connections. Set `socketTimeoutMS` above your slowest request. Lower `connectTimeoutMS` and `heartbeatFrequencyMS` to
  * reconnect sooner after an outage, and set `maxIdleTimeMS` to let the pool shrink.
  *
+ * If a process dies inside a transaction, the jobs that it wrote stay locked until MongoDB aborts the transaction,
+ * which takes 60 to 90 seconds. If it was claiming for a role with `limits`, all claims of that role wait. A failover
+ * rolls back writes that a majority did not have, so a job that appeared to have ended can run again.
+ *
  * @example
  * const client = new MongoClient('mongodb://localhost/?replicaSet=rs0');
  * const scenes = jobs(mongodbJobs(client.db('shop')));
