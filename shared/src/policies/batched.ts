@@ -45,6 +45,9 @@ type Delivery<Base> = BatchMember<Base> &
  * receiver runs the open batch at once. Throws ConfigError for an invalid option, and the inbox, in-order delivery and
  * newest wins reject the handler.
  *
+ * The handler returns the outcome of every message on which it did not call `settle`. Push endpoints have no `close()`,
+ * so their batches wait for `maxMessages` or `maxWait`.
+ *
  * @example
  * const insert = batched(async (messages) => {
  *   await pool.query('INSERT INTO events SELECT unnest($1::text[])', [messages.map(({ data }) => String(data))]);

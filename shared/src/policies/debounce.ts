@@ -53,9 +53,18 @@ export type DebounceOptions = Pick<DelayOptions, 'clock' | 'maxTaskBytes' | 'pay
  * `delay`, `deliverAt` or `scheduleKey` is dead-lettered. Pass the result directly to `guarded`, which then also keeps
  * the bursts of a key in order. Throws ConfigError for an invalid option.
  *
+ * The republisher publishes to `topic`, so receive `returnSubscription` too. Messages over 100 KB need `payloads`. You
+ * cannot combine it with the `inOrder` or `later` option of `guarded`.
+ *
  * @example
  * const topic = 'projects/shop/topics/search-return';
  * const stage = debounce(queue, { key: 'body:/productId', wait: '30s', maxWait: '5m', topic, ledger });
+ * const handler = guarded(book, {
+ *   publisher,
+ *   deadLetterTopic: 'dead-letters',
+ *   returnSubscription: 'search-return',
+ *   debounce: stage,
+ * });
  */
 export function debounce(queue: TaskQueue, options: DebounceOptions): Middleware {
   checkTaskQueue('queue', queue);

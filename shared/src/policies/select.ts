@@ -60,6 +60,10 @@ const SELECTORS_SHAPE = {
  * `guarded` as `select`. Forwarded messages and dead letters carry the selected values as attributes, and the data is
  * never changed. Throws ConfigError `INVALID_OPTION` for an invalid selector.
  *
+ * Delayed and retried messages must return through a private topic, so that their body does not delay them again. Pass
+ * that topic to `delay` and `retryLater`, and pass its subscription to `guarded` as `returnSubscription`. Receive both
+ * subscriptions with the same handler and `source`.
+ *
  * @example
  * const handler = guarded(book, {
  *   publisher,
