@@ -67,6 +67,8 @@ const STORED_INSTANCE_SQL = `json_build_object('id', t.id, 'v', t.v, 'writtenMs'
  * Creates an orchestrator's instance store in Postgres. It deletes instances 100 days after they end. You remain
  * responsible for closing the pool. Throws ConfigError for an invalid option.
  *
+ * Postgres cannot store U+0000, so a start with that character in its ID becomes a dead letter.
+ *
  * @example
  * const store = postgresSagas(pool, { projectId: 'shop' });
  * const rows = postgresOutbox(pool, { projectId: 'shop' });
@@ -187,6 +189,8 @@ export function postgresSagas(
  *
  * If a step is rejected, its writes are rolled back to a savepoint. Unlike in Firestore, a step may read after it has
  * written.
+ *
+ * Postgres cannot store U+0000, so that character is recorded as `?` in a rejection code.
  *
  * @example
  * const records = postgresStepRecords(pool, { projectId: 'shop' });
