@@ -47,6 +47,10 @@ const checkFileUrl: Check = (path, value) => {
  * Rejects with ExploreError `INVARIANT_BROKEN`. Invalid options, or a module that fails to start, cause ConfigError
  * `INVALID_OPTION`.
  *
+ * It does not search the `duplicate`, `late` and `crash-after` faults. Of the built-in invariants, it checks only for
+ * lost work, changed `dedupId`s and runs that never finish. The arguments and results of effects cross processes, so
+ * they must be plain data.
+ *
  * @example
  * // stack: await startStack() of pubsub-guarantees-emulator
  * await exploreOnStack(stack, {
