@@ -89,7 +89,7 @@ export type App<Tx = Transaction, All extends Schemas = Schemas> = Readonly<{
     handler: AppJobHandler<(Name extends keyof All ? Output<All, Name> : never) | null>,
     options: JobOptions & Readonly<{ cron: string }>,
   ): void;
-  /** Runs the jobs with this name. Throws ConfigError without `postgres`, or for an invalid option. */
+  /** Runs the jobs with this name. Throws ConfigError without `postgres`, for an invalid option, or in a service without `alwaysOn`. */
   job<Name extends NameIn<All>>(
     name: Name,
     handler: AppJobHandler<Output<All, Name>>,
@@ -112,6 +112,14 @@ export type App<Tx = Transaction, All extends Schemas = Schemas> = Readonly<{
     definition: Saga<Data> | readonly [Saga<Data>, ...SagaDefinition[]],
     steps?: Readonly<Record<string, AppStepFor<Tx>>>,
   ): AppSaga<Data, Tx>;
+  /**
+   * Receives the pushes, sweeps and wake-ups of a service that has `mount`. Pass it every POST request to that path,
+   * with the body unread. It checks Google's token itself. In any other process it returns 404.
+   *
+   * @example
+   * export const POST = app.fetch;
+   */
+  fetch: (request: Request) => Promise<Response>;
   /**
    * Resolves if Postgres has the tables that the app uses and Redis responds. Rejects with `STORE_NOT_MIGRATED` or
    * `STORE_UNAVAILABLE` otherwise, and with `STOPPING` once a shutdown has begun. Call it from your readiness route.

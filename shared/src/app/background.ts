@@ -36,9 +36,12 @@ export class Background {
   readonly #failureCounts = new WeakMap<Task, number>();
   readonly #scheduleController = new AbortController();
   readonly #runController = new AbortController();
+  readonly #hasTimers: boolean;
   #activeRunCount = 0;
 
-  constructor(clock: AppClock, log: Log) {
+  /** Without timers, for a process that has CPU only during requests, tasks run only through `sweep` and `run`. */
+  constructor(clock: AppClock, log: Log, { hasTimers = true } = {}) {
+    this.#hasTimers = hasTimers;
     this.#clock = clock;
     this.#log = log;
     setMaxListeners(0, this.#scheduleController.signal);
@@ -48,10 +51,11 @@ export class Background {
   repeat(task: Task): void {
     if (this.#repeatingTasks.has(keyOf(task))) return;
     this.#repeatingTasks.set(keyOf(task), task);
+    if (!this.#hasTimers) return;
     const { signal } = this.#scheduleController;
     const repeatUntilPaused = async (): Promise<void> => {
       while (!signal.aborted) {
-        const startedMs = await untraced(() => this.#runTask(task));
+        const { startedMs } = await untraced(() => this.#runTask(task));
         await this.#clock.sleepUntil(startedMs + SWEEP_INTERVAL_MS, signal);
       }
     };
@@ -61,13 +65,24 @@ export class Background {
   /** For a task that has its own loop. The loop continues after `pause`, until `stop` aborts its signal. */
   loop(task: Task, runLoop: (signal: AbortSignal) => Promise<void>): void {
     this.#repeatingTasks.set(keyOf(task), task);
-    this.#track(task, runLoop(this.#runController.signal));
+    if (this.#hasTimers) this.#track(task, runLoop(this.#runController.signal));
   }
 
-  /** Runs each repeating task now, besides its schedule. */
-  async sweep(): Promise<void> {
-    if (this.#scheduleController.signal.aborted) return;
-    await Promise.all([...this.#repeatingTasks.values()].map((task) => this.#runTask(task)));
+  /** Runs each repeating task now, besides its schedule. Returns whether all of them succeeded. */
+  async sweep(): Promise<boolean> {
+    const results = await Promise.all([...this.#repeatingTasks.values()].map((task) => this.run(task)));
+    return !results.includes(false);
+  }
+
+  /** Runs the task now, unless `pause` was called. Returns whether it succeeded. */
+  async run(task: Task): Promise<boolean> {
+    if (this.#scheduleController.signal.aborted) return false;
+    const result = this.#runTask(task);
+    this.#track(
+      task,
+      result.then(() => {}),
+    );
+    return (await result).hasSucceeded;
   }
 
   /** Whether a task is running, as opposed to waiting for its time. */
@@ -84,6 +99,7 @@ export class Background {
 
   /** Runs the task once. It is lost if the process ends first, so a sweep must cover the same work. */
   runAt(atMs: number, task: Task): void {
+    if (!this.#hasTimers) return;
     const { signal } = this.#scheduleController;
     const waitAndRun = async (): Promise<void> => {
       const waitingRun = { atMs };
@@ -119,8 +135,8 @@ export class Background {
     this.#runningTasks.set(trackedWork, task);
   }
 
-  /** Returns the wall time at which the run started. Never rejects. */
-  async #runTask(task: Task): Promise<number> {
+  /** `startedMs` is a wall time. Never rejects. */
+  async #runTask(task: Task): Promise<Readonly<{ startedMs: number; hasSucceeded: boolean }>> {
     const { name, consumer, timeoutMs = SWEEP_INTERVAL_MS } = task;
     const [clock, log] = [this.#clock, this.#log];
     const abortController = new AbortController();
@@ -128,12 +144,14 @@ export class Background {
     const removeListener = onAbort(this.#runController.signal, () => abortController.abort());
     const { signal } = abortController;
     let startedMs = clock.now();
+    let hasSucceeded = false;
     this.#activeRunCount += 1;
     try {
       await clock.sync();
       startedMs = clock.now();
       await task.run(contextFor(clock, { consumer, log, signal, deadline: clock.monotonic() + timeoutMs }));
       this.#failureCounts.delete(task);
+      hasSucceeded = true;
     } catch (error) {
       const fields = { consumer, code: codeOf(error), error: textOf(error) };
       const failures = (this.#failureCounts.get(task) ?? 0) + 1;
@@ -147,6 +165,6 @@ export class Background {
     this.#activeRunCount -= 1;
     cancelTimeout();
     removeListener();
-    return startedMs;
+    return { startedMs, hasSucceeded };
   }
 }

@@ -19,6 +19,7 @@ import { assertDevStores } from '../environment/dev-stores.ts';
 import { checkedFirestore } from '../firestore/client-sdk.ts';
 import type { PostgresPool } from '../postgres/client-types.ts';
 import type { PostgresTransaction } from '../postgres/transaction.ts';
+import { toErrorResponse } from '../receive/fetch-messages.ts';
 import type { Saga, SagaDefinition } from '../sagas/definition.ts';
 import { toFullTopicName } from '../sagas/topic-names.ts';
 import type { App, Schemas } from './app.ts';
@@ -37,6 +38,7 @@ import {
   type Subscriber,
   type SubscriberOverride,
 } from './settings.ts';
+import { assertCanRunJobs, assertHasRelay } from './placement.ts';
 import { assertNotSimulated } from './simulation.ts';
 import type { RedisClient } from './store-clients.ts';
 import { type AppHandler, type BatchSubscribeOptions, subscriberConsumer } from './subscribe.ts';
@@ -53,8 +55,8 @@ export type GuaranteesOptions = Readonly<{
   /** Default: JSON lines on standard error, or readable lines under `dev`. */
   log?: Log;
   /**
-   * How long a shutdown waits for running handlers and jobs before it aborts their signals (default `30s`, at least `0s`).
-   * Everything ends within seven more seconds, so use `3s` on Cloud Run, which allows ten.
+   * How long a shutdown waits for running handlers and jobs before it aborts their signals (default `30s`, or `3s`
+   * in a service, and at least `0s`). Everything ends within seven more seconds, and Cloud Run allows ten.
    */
   closeTimeout?: Duration;
   /** The project ID (default: from PUBSUB_GUARANTEES, then from `pubsub`, then GOOGLE_CLOUD_PROJECT). */
@@ -192,12 +194,14 @@ function createApp(runtime: Runtime, schemas: Schemas = {}): App<unknown> {
     async transaction(run) {
       assertNotSimulated('app.transaction');
       callable('work', run);
+      assertHasRelay(settings);
       if (runtime.closed.aborted)
         throw new TransientError('PUBLISHER_CLOSED', 'Cannot start a transaction after close().');
       return runtime.track(transactions.run({ run }));
     },
     job(name: string, handler: unknown, options: JobOptions = {}) {
       runtime.assertCanStart(name);
+      assertCanRunJobs(settings, name);
       jobs.declare(name, handler as AppJobHandler, jobSchemas.get(name), options);
     },
     enqueue(name, body, options = {}) {
@@ -217,6 +221,9 @@ function createApp(runtime: Runtime, schemas: Schemas = {}): App<unknown> {
       if (steps !== undefined) sagas.start(orchestrator, versions, steps);
       return sagaClient(runtime, orchestrator, currentVersion);
     },
+    fetch: async (request) =>
+      runtime.push?.fetch(request) ??
+      toErrorResponse({ status: 404, reason: 'This process receives no pushes.' }),
     ready: () => runtime.ready(),
     close: () => runtime.close(),
   };

@@ -10,6 +10,7 @@ import { receive, type ReceiveOptions, type Receiver } from '../receive/pubsub.t
 import { cloudTasksQueue, taskCreator } from '../tasks/cloud-tasks-queue.ts';
 import { severalQueues } from '../tasks/several-queues.ts';
 import type { TaskQueue } from '../tasks/task-queue.ts';
+import { endpointOf } from './placement.ts';
 import type { Settings } from './settings.ts';
 import type { AppClock } from './time.ts';
 
@@ -61,7 +62,7 @@ export class Transport implements Publisher {
 
   /** Throws ConfigError if the settings have no usable queue. */
   queue(): TaskQueue {
-    const { settings, emulators, clock } = this.#options;
+    const { settings, clock } = this.#options;
     if (settings.delay === undefined) {
       throw describedOptionError(
         'delay',
@@ -70,10 +71,7 @@ export class Transport implements Publisher {
       );
     }
     const { queues, republisher } = settings.delay;
-    const client = (this.#tasksClient ??= taskCreator({
-      projectId: settings.project,
-      emulatorHost: emulators.tasks,
-    }));
+    const client = this.#getTasksClient();
     const target =
       'url' in republisher
         ? { url: republisher.url, serviceAccount: republisher.serviceAccount }
@@ -81,6 +79,16 @@ export class Transport implements Publisher {
     return severalQueues(
       queues.map((queue) => ({ name: queue, queue: cloudTasksQueue(client, { queue, target, clock }) })),
     );
+  }
+
+  /** Returns the queue whose tasks retry this service's streams, or undefined if the process has none. */
+  wakeQueue(): TaskQueue | undefined {
+    const { settings, clock } = this.#options;
+    const endpoint = endpointOf(settings);
+    if (endpoint?.wakeQueue === undefined) return undefined;
+    const { url, caller, wakeQueue } = endpoint;
+    const target = { url: `${url}?wake`, serviceAccount: caller, audience: new URL(url).origin };
+    return cloudTasksQueue(this.#getTasksClient(), { queue: wakeQueue, target, clock });
   }
 
   /**
@@ -91,6 +99,14 @@ export class Transport implements Publisher {
     this.#isClosed = true;
     await this.#publisher?.close();
     await Promise.all([isRetrying ? undefined : this.#ownPubsub?.close(), this.#tasksClient?.close()]);
+  }
+
+  #getTasksClient(): ReturnType<typeof taskCreator> {
+    const { settings, emulators } = this.#options;
+    return (this.#tasksClient ??= taskCreator({
+      projectId: settings.project,
+      emulatorHost: emulators.tasks,
+    }));
   }
 
   #getPubsub(): PubSub {

@@ -11,35 +11,29 @@ import type { BodySchema } from '../body-schema.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { ConfigError, describedOptionError, textOf, TransientError } from '../core/errors.ts';
 import { compose } from '../core/compose.ts';
-import type { Handler, Middleware } from '../core/handler.ts';
+import type { Middleware } from '../core/handler.ts';
 import { consoleLog, type Log, withHashedIdentifiers } from '../core/log.ts';
 import type { OpenOrmTransaction } from '../dedup/postgres-inbox/orm-attempt.ts';
 import { emulators, type Environment, optional } from '../environment/index.ts';
 import type { PostgresPool } from '../postgres/client-types.ts';
-import type { ReceiveOptions, Receiver } from '../receive/pubsub.ts';
+import { payloadsThatFit } from '../receive/bytes-in-flight.ts';
+import type { Receiver } from '../receive/pubsub.ts';
 import { toFullTopicName } from '../sagas/topic-names.ts';
-import { Background, type Task } from './background.ts';
+import { Background } from './background.ts';
+import type { Consumer } from './consumer.ts';
 import { devLog, withFailureReports } from './dev-log.ts';
-import { firestoreDatabase } from './firestore-database.ts';
+import { firestoreDatabase, firestoreOutboxSweep } from './firestore-database.ts';
 import { type Firestore, firestoreStores, type Stores } from './firestore-stores.ts';
 import { AppJobs } from './jobs.ts';
 import { checkCombinations, logWarnings } from './policies.ts';
 import { postgresDatabase } from './postgres-database.ts';
 import { type PubSub, Transport } from './pubsub-transport.ts';
+import { PushDelivery } from './push-delivery.ts';
+import { assertCanReceive, endpointOf, isBilledPerRequest, otherServiceOf } from './placement.ts';
 import type { Settings, Subscriber } from './settings.ts';
 import { type RedisClient, StoreClients } from './store-clients.ts';
 import { type AppClock, appClock } from './time.ts';
 import { Transactions } from './transactions.ts';
-
-/** A subscriber that is ready to start. Building one starts nothing, so a ConfigError leaves nothing running. */
-export type Consumer = Readonly<{
-  subscriber: Subscriber;
-  handler: Handler;
-  sweeps: readonly Task[];
-  options?: Pick<ReceiveOptions, 'concurrency' | 'handlerTimeout'>;
-  /** Releases the subscriber's streams. */
-  stop?: () => Promise<void>;
-}>;
 
 type RuntimeOptions = Readonly<{
   pubsub?: PubSub;
@@ -71,6 +65,8 @@ export class Runtime {
   readonly background: Background;
   readonly jobs: AppJobs;
   readonly transactions: Transactions;
+  /** Undefined unless the process is a service that receives pushes. */
+  readonly push: PushDelivery | undefined;
   readonly #topicSchemas: ReadonlyMap<string, BodySchema<unknown>>;
   /** The caller's log or that of `dev`. Undefined if the defaults apply. */
   readonly #logFor: (source: string) => Log | undefined;
@@ -89,7 +85,9 @@ export class Runtime {
   #closePromise: Promise<void> | undefined;
 
   constructor(settings: Settings, environment: Environment, runtimeOptions: RuntimeOptions) {
-    const { pubsub, firestore, log, closeTimeout = '30s', schemas = {} } = runtimeOptions;
+    const { pubsub, firestore, log, schemas = {} } = runtimeOptions;
+    // Cloud Run kills a service ten seconds after SIGTERM.
+    const { closeTimeout = settings.service === undefined ? '30s' : '3s' } = runtimeOptions;
     this.#closeTimeoutMs = toMilliseconds(closeTimeout, 'closeTimeout');
     const clock = appClock(environment);
     this.settings = settings;
@@ -108,9 +106,13 @@ export class Runtime {
       clock,
       log: this.log,
     });
-    this.stores = firestoreStores(settings, firestore, clock);
+    const stores = firestoreStores(settings, firestore, clock);
+    // The limit on bytes in flight also covers the large messages that a request loads.
+    const payloads: Stores['payloads'] = () =>
+      this.push ? payloadsThatFit(stores.payloads(), this.push.byteBudget) : stores.payloads();
+    this.stores = { ...stores, payloads };
     this.clients = new StoreClients(runtimeOptions, settings.prefix, clock, this.log);
-    this.background = new Background(clock, this.log);
+    this.background = new Background(clock, this.log, { hasTimers: !isBilledPerRequest(settings) });
     this.jobs = new AppJobs(this.clients, { log: this.#logFor('jobs') ?? consoleLog(), closeTimeout });
     this.transactions = new Transactions({
       settings,
@@ -129,8 +131,11 @@ export class Runtime {
         schema,
       ]),
     );
+    const endpoint = endpointOf(settings);
+    this.push = endpoint && new PushDelivery(this, endpoint, environment, this.#closeTimeoutMs);
     // A crashed process may have left rows, so the relay does not wait for the first transaction.
     if (this.clients.hasPostgres) this.transactions.database();
+    else if (this.push) this.background.repeat(firestoreOutboxSweep(this));
     // The clients stay open: a server with its own SIGTERM listener may still publish while it finishes its requests.
     this.#removeSigtermHandler = drainOnSigterm(() => this.#drain());
   }
@@ -140,17 +145,26 @@ export class Runtime {
     return this.#closedController.signal;
   }
 
-  /** Starts all of the consumers. Throws ConfigError before it starts any if one is already running or invalid. */
+  /** Starts the consumers that no other service runs. Throws ConfigError before it starts any if one is already running or invalid. */
   start(consumers: readonly Consumer[]): void {
-    for (const { subscriber } of consumers) {
+    const ownConsumers = consumers.filter(({ subscriber: { name } }) => {
+      const owner = otherServiceOf(this.settings, name);
+      if (owner !== undefined)
+        this.log.warn(
+          `The subscriber "${name}" does not start here, because the service "${owner}" runs it.`,
+        );
+      return owner === undefined;
+    });
+    for (const { subscriber, options } of ownConsumers) {
       checkCombinations(subscriber);
+      assertCanReceive(this.settings, subscriber.name, options?.handlerTimeout);
       this.assertCanStart(subscriber.name);
       if (this.#consumers.has(subscriber.name)) {
         const text = `The subscriber "${subscriber.name}" already has a handler. Declare one subscriber for each handler.`;
         throw new ConfigError('SUBSCRIPTION_IN_USE', text);
       }
     }
-    for (const consumer of consumers) this.#startConsumer(consumer);
+    for (const consumer of ownConsumers) this.#startConsumer(consumer);
   }
 
   /** Throws ConfigError during or after a shutdown. */
@@ -190,8 +204,8 @@ export class Runtime {
     );
   }
 
-  sweep(): Promise<void> {
-    return this.background.sweep();
+  async sweep(): Promise<void> {
+    await this.background.sweep();
   }
 
   nextDueMs(): number | undefined {
@@ -242,15 +256,26 @@ export class Runtime {
   }
 
   #startConsumer(consumer: Consumer): void {
-    const { name, subscription, returnSubscription } = consumer.subscriber;
+    const { name } = consumer.subscriber;
     logWarnings(consumer.subscriber, this.log);
+    const trackHandler: Middleware = (next) => (message, context) =>
+      trackPending(this.#runningHandlers, next(message, context));
+    const trackedConsumer = { ...consumer, handler: compose(consumer.handler, [trackHandler]) };
+    if (this.push) this.push.add(trackedConsumer, this.#logFor(name) ?? this.log);
+    else this.#pull(trackedConsumer);
+    this.#consumers.set(name, consumer);
+    for (const sweep of consumer.sweeps) this.background.repeat(sweep);
+  }
+
+  #pull(consumer: Consumer): void {
+    const { name, subscription, returnSubscription } = consumer.subscriber;
     const syncClock: Middleware = (next) => async (message, context) => {
       await this.clock.sync();
-      return trackPending(this.#runningHandlers, next(message, context));
+      return next(message, context);
     };
     const handler = compose(consumer.handler, [syncClock]);
-    // Claims, streams and schedules are scoped by the source, so a message that returns must have the same one.
     const closeTimeout: Duration = `${this.#closeTimeoutMs}ms`;
+    // Claims, streams and schedules are scoped by the source, so a message that returns must have the same one.
     const options = { ...consumer.options, consumer: name, source: subscription, closeTimeout };
     const log = this.#logFor(name);
     this.#receivers.push(this.transport.receive(subscription, handler, { ...options, ...(log && { log }) }));
@@ -259,8 +284,6 @@ export class Runtime {
         this.transport.receive(returnSubscription, handler, { ...options, log: log ?? this.log }),
       );
     }
-    this.#consumers.set(name, consumer);
-    for (const sweep of consumer.sweeps) this.background.repeat(sweep);
   }
 
   #drain(): Promise<void> {
@@ -270,7 +293,9 @@ export class Runtime {
       const orderedConsumers = [...this.#consumers.values()].filter(({ stop }) => stop !== undefined);
       const stopStreams = () => orderedConsumers.map(async ({ stop }) => stop?.());
       this.background.pause();
-      const receiverClosePromises = this.#receivers.map((receiver) => receiver.close());
+      const receiverClosePromises = [...this.#receivers, this.push ?? []]
+        .flat()
+        .map((receiver) => receiver.close());
       const jobsStopped = this.jobs.stop();
       // The sweep of an ordered subscriber may be running the user's handler.
       const runningSweeps = orderedConsumers.map(({ subscriber }) =>

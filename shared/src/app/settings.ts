@@ -24,6 +24,7 @@ import {
 import { DEFAULT_COLLECTION_PREFIX, type Environment, fullName, optional } from '../environment/index.ts';
 import { DEPLOYED_SUBSCRIBER_SHAPE, SUBSCRIBER_SHAPE } from '../environment/subscriber-shape.ts';
 import { nearest } from '../input/nearest.ts';
+import { checkService, type Placement, type ServiceSettings } from './placement.ts';
 
 const SETTINGS_VARIABLE = 'PUBSUB_GUARANTEES';
 const VARIABLE_SOURCE_HINT =
@@ -61,9 +62,12 @@ type DeployedSettings = Readonly<{
   firestore: Readonly<{ database: string; prefix: string }>;
   subscribers: Readonly<Record<string, DeployedSubscriber>>;
   delay?: DelaySettings;
+  service?: ServiceSettings;
+  runBy?: Readonly<Record<string, string>>;
 }>;
 
 export type Settings = FirestoreNames &
+  Placement &
   Readonly<{
     subscribers: ReadonlyMap<string, Subscriber>;
     delay: DelaySettings | undefined;
@@ -117,6 +121,8 @@ const checkDeployedSettings = looseObjectOf({
   firestore: required(looseObjectOf({ database: required(text), prefix: required(text) })),
   subscribers: required(recordOf(looseObjectOf(DEPLOYED_SUBSCRIBER_SHAPE))),
   delay: createDelaySettingsCheck(looseObjectOf),
+  service: checkService,
+  runBy: recordOf(text),
 });
 
 const variableNotSetError = (): ConfigError =>
@@ -176,6 +182,8 @@ export function readSettings(
     delay: overrides.delay ?? deployedSettings?.delay,
     deployed: deployedSettings && { ...deployedSettings.firestore, project: deployedSettings.project },
     replaced: replacedNames,
+    service: deployedSettings?.service,
+    runBy: new Map(Object.entries(deployedSettings?.runBy ?? {})),
   };
 }
 

@@ -5,12 +5,13 @@ import { PermanentError } from '../core/errors.ts';
 import type { Middleware } from '../core/handler.ts';
 import type { Attributes, Message } from '../core/message.ts';
 import { delay } from '../delay/delay.ts';
-import { retryLater } from '../delay/retry-later.ts';
+import { retryLaterWithBackoff } from '../delay/retry-later.ts';
 import { policyStages } from '../policies/stages.ts';
 import { sweepSchedules } from '../schedules/sweep.ts';
 import type { StageOption } from '../stages.ts';
 import { SHARED_SWEEP_CONSUMER, type Task } from './background.ts';
 import type { Runtime } from './runtime.ts';
+import { isBilledPerRequest } from './placement.ts';
 import type { Subscriber } from './settings.ts';
 
 export const payloadSweep = ({ stores }: Runtime): Task => ({
@@ -18,6 +19,12 @@ export const payloadSweep = ({ stores }: Runtime): Task => ({
   consumer: SHARED_SWEEP_CONSUMER,
   run: stores.payloads().sweep,
 });
+
+/**
+ * A nack slows a whole push subscription, so a pushed subscriber's failed message returns through the queue. It gets
+ * the backoff and the 20 attempts that the subscription would give it.
+ */
+const PUSH_BACKOFF_MS = Array.from({ length: 19 }, (_, index) => Math.min(10_000 * 2 ** index, 600_000));
 
 type StagesAndSweeps = Readonly<{
   stages: Partial<Record<StageOption, Middleware>>;
@@ -47,7 +54,11 @@ export function subscriberStages(runtime: Runtime, subscriber: Subscriber): Stag
     stages: {
       ...stages,
       // A message that another delivery holds returns after one claim lease and uses no delivery attempt.
-      retryLater: retryLater(queue, { ...options, clock, inProgress: '30s', contention: '5s' }),
+      retryLater: retryLaterWithBackoff(
+        queue,
+        { ...options, clock, inProgress: '30s', contention: '5s' },
+        isBilledPerRequest(runtime.settings) ? PUSH_BACKOFF_MS : [],
+      ),
       ...(!stages.debounce && { later: delay(queue, { ...options, clock, ledger }) }),
     },
     sweeps: [

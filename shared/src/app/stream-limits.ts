@@ -3,6 +3,7 @@
  * but a stream's retries and sweeps run held messages without one.
  */
 import { onAbort } from '../async/on-abort.ts';
+import { Slots } from '../async/slots.ts';
 import type { Clock } from '../core/clock.ts';
 import { TransientError } from '../core/errors.ts';
 import type { Context, Middleware } from '../core/handler.ts';
@@ -15,28 +16,8 @@ type StreamLimits = Readonly<{
 }>;
 
 export function streamLimits(clock: Clock, concurrency: number, timeoutMs: number): StreamLimits {
-  const slotWaiters = new Set<(hasSlot: boolean) => void>();
-  let runningCount = 0;
-  let isStopped = false;
-
-  /** Resolves with false if the wait ends without a slot. */
-  const waitForSlot = (signal: AbortSignal): Promise<boolean> =>
-    new Promise((resolve) => {
-      if (isStopped || signal.aborted) return resolve(false);
-      const endWait = (hasSlot: boolean): void => {
-        slotWaiters.delete(endWait);
-        removeListener();
-        resolve(hasSlot);
-      };
-      const removeListener = onAbort(signal, () => endWait(false));
-      slotWaiters.add(endWait);
-    });
-
-  function freeSlot(): void {
-    const [firstWaiter] = slotWaiters;
-    if (firstWaiter === undefined) runningCount -= 1;
-    else firstWaiter(true);
-  }
+  const slots = new Slots(concurrency);
+  const freeSlot = (): void => slots.free();
 
   /** Waits for the handler even after its timeout, because the stream must not retry a message that is still running. */
   async function runInSlot(
@@ -70,8 +51,7 @@ export function streamLimits(clock: Clock, concurrency: number, timeoutMs: numbe
     middleware: (next) => async (message, context) => {
       // Delayed messages have a receiver and a limit of their own.
       if (context.isReturn) return next(message, context);
-      if (runningCount < concurrency) runningCount += 1;
-      else if (!(await waitForSlot(context.signal)))
+      if (!slots.tryTake() && !(await slots.wait(context.signal)))
         return retry(
           new TransientError(
             'STREAM_BUSY',
@@ -83,9 +63,6 @@ export function streamLimits(clock: Clock, concurrency: number, timeoutMs: numbe
       freeSlot();
       return retry(context.signal.reason);
     },
-    stop() {
-      isStopped = true;
-      for (const endWait of slotWaiters) endWait(false);
-    },
+    stop: () => slots.close(),
   };
 }

@@ -13,9 +13,13 @@ import { dedup } from '../dedup/dedup.ts';
 import type { InboxContext } from '../dedup/inbox/run.ts';
 import { guarded, type GuardedOptions } from '../guarded.ts';
 import { orderedDelivery } from '../order/in-order.ts';
+import { type WakeStream, wakeTasks } from '../order/wake.ts';
 import { BATCH_SHAPE, batched, type BatchMessage, type BatchOptions } from '../policies/batched.ts';
+import type { Task } from './background.ts';
+import { type Consumer, DEFAULT_CONCURRENCY, DEFAULT_HANDLER_TIMEOUT } from './consumer.ts';
 import { toOutcome } from './handler-result.ts';
-import type { Consumer, Runtime } from './runtime.ts';
+import { isBilledPerRequest } from './placement.ts';
+import type { Runtime } from './runtime.ts';
 import type { Subscriber } from './settings.ts';
 import { checkRequestedGuarantees, payloadSweep, subscriberStages } from './stages.ts';
 import { streamLimits } from './stream-limits.ts';
@@ -63,7 +67,7 @@ export type SubscribeOptions<Body = undefined> = Readonly<{
    * separate limit of the same size.
    */
   concurrency?: number;
-  /** How long the handler may take (default `60s`, at most `60m`, and more than `5s` with `once` or `inbox`). */
+  /** How long the handler may take (default `60s`, at most `60m` or `570s` under push, and more than `5s` with `once` or `inbox`). */
   handlerTimeout?: Duration;
   /**
    * What a stream does with a message that fails permanently, or ten times. `block` (default) stops the stream until
@@ -79,7 +83,6 @@ export type BatchSubscribeOptions<Body = undefined> = SubscribeOptions<Body> &
     batch: Omit<BatchOptions, 'clock'>;
   }>;
 
-const DEFAULT_CONCURRENCY = 100;
 /** A handler in a Postgres transaction holds a connection, and a pool of `pg` has ten by default. */
 export const POSTGRES_CONCURRENCY = 4;
 const MIN_STREAM_LEASE_MS = 60_000;
@@ -104,7 +107,7 @@ export function subscriberConsumer<Body>(
     throw describedOptionError('batch', 'set for a subscriber with inbox', 'only one of the two options');
   const defaultConcurrency = inbox && store === 'postgres' ? POSTGRES_CONCURRENCY : DEFAULT_CONCURRENCY;
   const concurrency = limits.concurrency ?? Math.max(defaultConcurrency, batch?.maxMessages ?? 0);
-  const timeoutMs = toMilliseconds(options.handlerTimeout ?? '60s');
+  const timeoutMs = toMilliseconds(options.handlerTimeout ?? DEFAULT_HANDLER_TIMEOUT);
   const receiveOptions = { ...limits, concurrency };
   const { transport: publisher, stores, clock, background } = runtime;
   const { name: consumer, deadLetterTopic, returnSubscription } = subscriber;
@@ -132,18 +135,21 @@ export function subscriberConsumer<Body>(
   // A stream starts handlers during the first third of its lease.
   const leaseMs = Math.max(MIN_STREAM_LEASE_MS, Math.ceil(1.5 * timeoutMs));
   const taskDefaults = { consumer, timeoutMs: leaseMs };
+  const retryStream = (stream: WakeStream): Task => ({
+    ...taskDefaults,
+    name: 'stream retry',
+    run: (context) => wakeStream(stream, context),
+  });
+  const wakeQueue = isBilledPerRequest(runtime.settings) ? publisher.wakeQueue() : undefined;
   const streams = orderedDelivery(stores.streams(), {
     clock,
     lease: `${leaseMs}ms`,
     onPoison,
     payloads: stores.payloads(),
     deadLetters: deadLettering(publisher, deadLetterTopic),
-    wake: (stream, atMs) =>
-      background.runAt(atMs, {
-        ...taskDefaults,
-        name: 'stream retry',
-        run: (context) => wakeStream(stream, context),
-      }),
+    wake: wakeQueue
+      ? wakeTasks(wakeQueue, { consumer, clock, log: runtime.log }).wake
+      : (stream, atMs) => background.runAt(atMs, retryStream(stream)),
   });
   const handler = guarded(compose(baseHandler, [streamLimiter.middleware]), {
     ...guardedOptions,
@@ -156,6 +162,7 @@ export function subscriberConsumer<Body>(
     handler,
     sweeps: [...sweeps, streamSweep, payloadSweep(runtime)],
     options: receiveOptions,
+    retryStream,
     stop() {
       streamLimiter.stop();
       return streams.stop();

@@ -98,6 +98,18 @@ const MAX_RETRY_DELAY = `${LONGEST_DELAY_SECONDS}s` as const;
  * });
  */
 export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middleware {
+  return retryLaterWithBackoff(queue, options, []);
+}
+
+/**
+ * Also reschedules the handler's failures that request no delay. Failure number n waits for entry n of `backoffMs`, and
+ * the failure after the last entry is a dead letter. With an empty list, such failures are nacked.
+ */
+export function retryLaterWithBackoff(
+  queue: TaskQueue,
+  options: RetryLaterOptions,
+  backoffMs: readonly number[],
+): Middleware {
   checkTaskQueue('queue', queue);
   checkOptions<RetryLaterOptions>(options, {
     clock: checkClock,
@@ -168,9 +180,11 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
       const outcome = await next(identifiedMessage, context);
       if (outcome.kind !== 'retry') return outcome;
       const brokenRecordBackoffMs = brokenRecordDelayMs(message, outcome.error, clock.now());
-      const delayMs = brokenRecordBackoffMs ?? retryDelayMs(outcome, defaultDelays);
+      const requestedMs = brokenRecordBackoffMs ?? retryDelayMs(outcome, defaultDelays);
+      // The failures of the handler's own clients count too, as they would among Pub/Sub's delivery attempts.
+      const usesBackoff = requestedMs === 0 && backoffMs.length > 0 && countsAsAttempt(outcome.error, true);
       if (
-        delayMs === 0 ||
+        (requestedMs === 0 && !usesBackoff) ||
         (brokenRecordBackoffMs === undefined && isInStreamOrSchedule(message, !withoutSequence))
       )
         return outcome;
@@ -179,9 +193,11 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
       // An ack would complete the outer claim, and the returning message would be dropped as a duplicate.
       if (context.fencingToken !== undefined) return retry(middlewareOrderError(outcome.error));
       const previousAttempts = attemptOf(message);
-      const isCountedAttempt = brokenRecordBackoffMs === undefined && countsAsAttempt(outcome.error);
+      const isCountedAttempt =
+        usesBackoff || (brokenRecordBackoffMs === undefined && countsAsAttempt(outcome.error));
       const attempt = isCountedAttempt ? previousAttempts + 1 : previousAttempts;
-      if (isCountedAttempt && attempt >= maxAttempts)
+      const delayMs = usesBackoff ? backoffMs[previousAttempts] : requestedMs;
+      if (delayMs === undefined || (isCountedAttempt && attempt >= maxAttempts))
         return deadLetter(retriesExhaustedError(attempt, outcome.error));
       try {
         await reschedule(

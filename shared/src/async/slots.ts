@@ -1,0 +1,45 @@
+import { onAbort } from './on-abort.ts';
+
+/** Limits how much work runs at once. Waiters get their slots in order of arrival. */
+export class Slots {
+  readonly #waiters = new Set<(hasSlot: boolean) => void>();
+  #freeCount: number;
+  #isClosed = false;
+
+  constructor(limit: number) {
+    this.#freeCount = limit;
+  }
+
+  /** Takes a slot if one is free. */
+  tryTake(): boolean {
+    if (this.#freeCount === 0) return false;
+    this.#freeCount -= 1;
+    return true;
+  }
+
+  /** Call it after `tryTake` has failed. Resolves with false if `signal` or `close` ends the wait. */
+  wait(signal: AbortSignal): Promise<boolean> {
+    return new Promise((resolve) => {
+      if (this.#isClosed || signal.aborted) return resolve(false);
+      const endWait = (hasSlot: boolean): void => {
+        this.#waiters.delete(endWait);
+        removeListener();
+        resolve(hasSlot);
+      };
+      const removeListener = onAbort(signal, () => endWait(false));
+      this.#waiters.add(endWait);
+    });
+  }
+
+  free(): void {
+    const [firstWaiter] = this.#waiters;
+    if (firstWaiter === undefined) this.#freeCount += 1;
+    else firstWaiter(true);
+  }
+
+  /** Ends every wait, now and later. */
+  close(): void {
+    this.#isClosed = true;
+    for (const endWait of this.#waiters) endWait(false);
+  }
+}
