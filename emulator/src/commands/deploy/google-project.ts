@@ -9,6 +9,7 @@ import { findTerraformCredentials } from './credentials.ts';
  */
 const APIS = {
   appengine: ['APP_ENGINE', 'v1'],
+  cloudbuild: ['CLOUD_BUILD', 'v1'],
   cloudresourcemanager: ['RESOURCE_MANAGER', 'v1'],
   cloudscheduler: ['CLOUD_SCHEDULER', 'v1'],
   cloudtasks: ['CLOUD_TASKS', 'v2'],
@@ -16,8 +17,11 @@ const APIS = {
   iam: ['IAM', 'v1'],
   pubsub: ['PUBSUB', 'v1'],
   redis: ['REDIS', 'v1'],
+  run: ['CLOUD_RUN_V2', 'v2'],
   secretmanager: ['SECRET_MANAGER', 'v1'],
   servicenetworking: ['SERVICE_NETWORKING', 'v1'],
+  // Only the beta version creates service agents.
+  serviceusage: ['SERVICE_USAGE', 'v1beta1'],
   sqladmin: ['SQL', 'sql/v1beta4'],
 } as const;
 
@@ -76,14 +80,16 @@ export class GoogleProject {
     if (name === undefined) return undefined;
     // Cloud SQL's operations have a short name and a status.
     if (api === 'sqladmin') return status === 'DONE' ? undefined : `projects/${this.id}/operations/${name}`;
-    return name.includes('/operations/') && done !== true ? name : undefined;
+    return /(^|\/)operations\//.test(name) && done !== true ? name : undefined;
   }
 
   /** Returns undefined if the resource does not exist, or if a read finds its API disabled. */
   async request(method: HttpMethod, api: Api, path: string, data?: object): Promise<ApiResource | undefined> {
     const [name, version] = APIS[api];
+    // The provider's endpoint may name another version of the API.
     const endpoint =
-      process.env[`GOOGLE_${name}_CUSTOM_ENDPOINT`] ?? `https://${api}.googleapis.com/${version}/`;
+      process.env[`GOOGLE_${name}_CUSTOM_ENDPOINT`]?.replace(/\/v1\/$/, `/${version}/`) ??
+      `https://${api}.googleapis.com/${version}/`;
     const headers = { authorization: `Bearer ${await this.#getToken?.()}` };
     // Unlike fetch, gaxios uses HTTPS_PROXY, as Terraform does.
     const response = await gaxios

@@ -7,6 +7,10 @@ import { buildArtifacts, describeZip, type PackagedDeployable } from './artifact
 import { type Files, inFolder, readFolder } from './files.ts';
 import { updateFolder } from './output-folder.ts';
 import { DEFINITIONS_FILE, packDefinitions } from './saga-definitions.ts';
+import { packDesk, packProject, type ProjectArchive } from './source/index.ts';
+import { bundleTerraformStep, TERRAFORM_STEP_FILE } from './terraform-step.ts';
+
+const SERVICES_ARCHIVE = 'services.tar.gz';
 
 type DeploymentOptions = Readonly<{
   /** An absolute path. */
@@ -16,6 +20,8 @@ type DeploymentOptions = Readonly<{
   /** `postgres` and `mongodb` add the client library for that database to the packages. */
   postgres?: boolean;
   mongodb?: boolean;
+  /** Adds the source archives that its services and Desk's pages are built from. */
+  config?: Config | undefined;
 }>;
 
 export type Deployment = Readonly<{
@@ -24,38 +30,44 @@ export type Deployment = Readonly<{
   modules: string;
   /** The path of gcloud.sh. */
   script: string;
+  /** Lines that describe the archive of the user's project. */
+  notes: readonly string[];
 }>;
 
-/** Writes nothing if a saga module does not compile or if a user's file would be overwritten. */
+/** Writes nothing if a saga module does not compile, if the project cannot be packed or if a user's file would be overwritten. */
 export async function writeDeployment(options: DeploymentOptions): Promise<Deployment> {
-  const { out, sagas = {}, postgres = false, mongodb = false } = options;
+  const { out, config, sagas = {}, postgres = false, mongodb = false } = options;
   if (statSync(out, { throwIfNoEntry: false })?.isDirectory() === false)
     throw new Error(`${out} is a file. Choose a folder.`);
+  const project = config && (await packProject(config));
   const sagaBundles = await packSagas(sagas);
   const deployableFiles = await loadDeployables([
     ...(postgres ? ['--postgres'] : []),
     ...(mongodb ? ['--mongodb'] : []),
   ]);
+  const filesOf = (name: DeployableName): Files =>
+    new Map(Object.entries(deployableFiles[name]).map(([path, text]) => [path, Buffer.from(text)]));
   const buildDeployable = (
     name: DeployableName,
     extraFiles: Files = new Map(),
-  ): ReturnType<typeof buildArtifacts> => {
-    const baseFiles = Object.entries(deployableFiles[name]).map(
-      ([path, text]) => [path, Buffer.from(text)] as const,
-    );
-    return buildArtifacts(new Map([...baseFiles, ...extraFiles]), name, out);
-  };
+  ): ReturnType<typeof buildArtifacts> =>
+    buildArtifacts(new Map([...filesOf(name), ...extraFiles]), name, out);
   const [functions, republisher, desk] = [
     buildDeployable('functions', sagaBundles),
     buildDeployable('republisher'),
     buildDeployable('desk'),
   ];
+  const buildFiles = new Map<string, Uint8Array>();
+  if (project !== undefined) buildFiles.set(SERVICES_ARCHIVE, project.archive);
+  if (typeof config?.desk === 'object') buildFiles.set('desk.tar.gz', await packDesk(filesOf('desk')));
+  if (buildFiles.size > 0) buildFiles.set(TERRAFORM_STEP_FILE, await bundleTerraformStep());
   updateFolder(
     out,
     new Map([
       ...functions.files,
       ...republisher.files,
       ...desk.files,
+      ...buildFiles,
       ...inFolder('modules', readFolder(assetPath('terraformModules'))),
       ...inFolder('deploy', readFolder(assetPath('deployScripts'))),
     ]),
@@ -64,8 +76,19 @@ export async function writeDeployment(options: DeploymentOptions): Promise<Deplo
     deployables: { functions: functions.packaged, republisher: republisher.packaged, desk: desk.packaged },
     modules: join(out, 'modules'),
     script: join(out, 'deploy/gcloud.sh'),
+    notes: project === undefined ? [] : describeProject(project, join(out, SERVICES_ARCHIVE)),
   };
 }
+
+const describeProject = (
+  { archive, fileCount, withheld }: ProjectArchive,
+  path: string,
+): readonly string[] => [
+  `The services' source: ${relative('.', path)} (${fileCount} files, ${Math.ceil(archive.length / 1_024)} KB)`,
+  ...(withheld.length === 0
+    ? []
+    : [`Left out as possible secrets or links to other folders: ${withheld.join(', ')}`]),
+];
 
 async function packSagas(sagas: Readonly<Record<string, string>>): Promise<Files> {
   const files = new Map<string, Uint8Array>();
@@ -103,7 +126,7 @@ export async function runPackage({ config, out, sagas, postgres, mongodb }: Pack
   // folder.
   if (out === '') throw new Error('--out is empty. Name a folder, such as infra.');
   const loadedConfig = config !== undefined || existsSync(CONFIG_FILE) ? loadConfig(config) : undefined;
-  const { deployables, modules, script } = await writeDeployment({
+  const { deployables, modules, script, notes } = await writeDeployment({
     out: resolve(out),
     sagas: {
       ...(loadedConfig !== undefined && sagaFiles(loadedConfig)),
@@ -111,9 +134,11 @@ export async function runPackage({ config, out, sagas, postgres, mongodb }: Pack
     },
     postgres: postgres || loadedConfig?.stores.postgres !== undefined,
     mongodb,
+    config: loadedConfig,
   });
   const lines = [
     ...Object.values(deployables).map(describeZip),
+    ...notes,
     `Terraform modules: ${relative('.', modules)}`,
     `gcloud script: ${relative('.', script)}`,
   ];

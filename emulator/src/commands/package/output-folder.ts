@@ -4,6 +4,7 @@
  */
 import {
   chmodSync,
+  existsSync,
   lstatSync,
   mkdirSync,
   readdirSync,
@@ -41,6 +42,12 @@ export function updateFolder(outputFolder: string, files: Files): void {
     outputFolder,
     new Map([[HASH_MANIFEST_FILE, encodeJson(Object.fromEntries([...hashes].toSorted(byPath)))]]),
   );
+}
+
+/** Returns the absolute paths of the files that `updateFolder` wrote in a folder, including its manifest. */
+export function generatedFiles(folder: string): readonly string[] {
+  if (!existsSync(join(folder, HASH_MANIFEST_FILE))) return [];
+  return [HASH_MANIFEST_FILE, ...readHashManifest(folder).keys()].map((path) => join(folder, path));
 }
 
 /**

@@ -1,0 +1,25 @@
+/** Bundles the script that the Terraform modules run, so that `terraform apply` needs Node but no `node_modules`. */
+import { basename, dirname } from 'node:path';
+import { STEP_MODULE } from '../deploy/terraform-step.ts';
+
+export const TERRAFORM_STEP_FILE = 'terraform-step.cjs';
+
+export async function bundleTerraformStep(): Promise<Uint8Array> {
+  const { build } = await import('esbuild');
+  const { outputFiles } = await build({
+    stdin: {
+      contents: `import { runStep } from './${basename(STEP_MODULE)}';\nrunStep().then((code) => (process.exitCode = code));`,
+      resolveDir: dirname(STEP_MODULE),
+    },
+    absWorkingDir: dirname(STEP_MODULE),
+    write: false,
+    bundle: true,
+    format: 'cjs',
+    platform: 'node',
+    target: 'node22',
+    // Also removes the paths of this machine.
+    minify: true,
+    logLevel: 'silent',
+  });
+  return Buffer.concat(outputFiles.map(({ contents }) => contents));
+}
