@@ -3,6 +3,7 @@
  * could violate, and fills in Google's default values. It checks no permissions.
  */
 import { addApp, appEngine } from './app-engine.ts';
+import { artifactRegistry, submitBuild } from './builds.ts';
 import { type Call, failure, lastPart, listOf, notFound, type Reply, stringOf } from './call.ts';
 import { type Api, Cloud, type Options, type Request } from './cloud.ts';
 import { firestore } from './firestore.ts';
@@ -41,7 +42,7 @@ const monitoring: Api = {
 /** The fake APIs, keyed by the first label of their host names. */
 export const APIS: Readonly<Record<string, Api>> = {
   appengine: appEngine,
-  artifactregistry: { hasOperations: true },
+  artifactregistry: artifactRegistry,
   cloudbilling: billing,
   cloudbuild: {},
   cloudfunctions: cloudFunctions,
@@ -57,7 +58,11 @@ export const APIS: Readonly<Record<string, Api>> = {
   monitoring,
   pubsub,
   redis,
-  run: cloudRun,
+  run: {
+    ...cloudRun,
+    handle: (cloud, request) =>
+      request.action === 'submit' ? submitBuild(cloud, request) : cloudRun.handle?.(cloud, request),
+  },
   secretmanager: secretManager,
   servicenetworking: serviceNetworking,
   serviceusage: serviceUsage,

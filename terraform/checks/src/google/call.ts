@@ -9,6 +9,8 @@ export type Call = Readonly<{
   path: string;
   query: URLSearchParams;
   body: JsonObject;
+  /** The content of an uploaded file. */
+  upload?: Buffer;
   /** The origin at which the client reached the fake server. */
   origin: string;
 }>;

@@ -9,6 +9,7 @@ const PROVIDER_ENDPOINTS = {
   APP_ENGINE: 'appengine/v1',
   ARTIFACT_REGISTRY: 'artifactregistry/v1',
   CLOUD_BILLING: 'cloudbilling/v1',
+  CLOUD_BUILD: 'cloudbuild/v1',
   CLOUD_RUN: 'run',
   CLOUD_RUN_V2: 'run/v2',
   CLOUD_SCHEDULER: 'cloudscheduler/v1',

@@ -46,11 +46,10 @@ export type GoogleApis = Readonly<{
   close(): Promise<void>;
 }>;
 
-function parseBody(type: string, content: Buffer): JsonObject {
+function parseBody(type: string, content: Buffer): Pick<Call, 'body' | 'upload'> {
   if (type.startsWith('multipart/')) return parseUpload(type, content);
-  return type.includes('json') && content.length > 0
-    ? objectOf(JSON.parse(String(content)) as JsonObject)
-    : {};
+  const hasJson = type.includes('json') && content.length > 0;
+  return { body: hasJson ? objectOf(JSON.parse(String(content)) as JsonObject) : {} };
 }
 
 /** Returns undefined if the request is not for one of the fake APIs. */
@@ -70,7 +69,7 @@ async function readCall(request: IncomingMessage, url: URL, address: string): Pr
     // endpoint that already has a version.
     path: path.replace(/^.*?\/v\d\w*\/(v\d\w*\/)?/, ''),
     query: url.searchParams,
-    body: parseBody(request.headers['content-type'] ?? '', content),
+    ...parseBody(request.headers['content-type'] ?? '', content),
     origin: url.origin,
   };
 }

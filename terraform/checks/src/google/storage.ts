@@ -1,7 +1,7 @@
 /** Cloud Storage: buckets, and the metadata of objects. Their content is not stored. */
 import { createHash } from 'node:crypto';
 import type { JsonObject } from '../module.ts';
-import { alreadyExists, failure, firstParts, notFound, stringOf } from './call.ts';
+import { alreadyExists, type Call, failure, firstParts, notFound, stringOf } from './call.ts';
 import type { Api } from './cloud.ts';
 import { projectNumber } from './projects.ts';
 import { iamPolicy, listReply } from './standard-methods.ts';
@@ -57,8 +57,8 @@ export const storage: Api = {
   },
 };
 
-/** The metadata of a multipart upload, with the size and checksums that clients compare with their file. */
-export function parseUpload(contentType: string, content: Buffer): JsonObject {
+/** Splits a multipart upload. Its metadata gains the size and checksums that clients compare with their file. */
+export function parseUpload(contentType: string, content: Buffer): Pick<Call, 'body' | 'upload'> {
   const boundary = /boundary=["']?([^"';]+)/.exec(contentType)?.[1] ?? '';
   // gcloud ends its lines with LF, and the provider with CRLF.
   const newline = content.includes(`--${boundary}\r\n`) ? '\r\n' : '\n';
@@ -68,12 +68,13 @@ export function parseUpload(contentType: string, content: Buffer): JsonObject {
     .slice(1, 3)
     .map((part) => part.slice(part.indexOf(newline + newline) + 2 * newline.length, -newline.length));
   const bytes = Buffer.from(file, 'latin1');
-  return {
+  const body = {
     ...(JSON.parse(metadata) as JsonObject),
     size: String(bytes.length),
     md5Hash: createHash('md5').update(bytes).digest('base64'),
     crc32c: crc32c(bytes),
   };
+  return { body, upload: bytes };
 }
 
 function crc32c(bytes: Buffer): string {
