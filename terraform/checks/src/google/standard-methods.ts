@@ -51,7 +51,7 @@ export const listReply = (field: string, items: readonly JsonObject[] | readonly
 ];
 
 function requestedId({ query, body }: Request): string | undefined {
-  const id = [...query].find(([field]) => field.endsWith('Id'))?.[1] ?? body['name'];
+  const id = [...query].find(([field]) => /(Id|_id)$/.test(field))?.[1] ?? body['name'];
   return typeof id === 'string' && id !== '' ? lastPart(id) : undefined;
 }
 
