@@ -63,6 +63,8 @@ export const GRANTS: Readonly<Record<string, readonly string[]>> = {
   'modules/subscriber': [
     'pubsub_subscription: roles/pubsub.subscriber to app',
     'pubsub_subscription: roles/pubsub.subscriber to pubsub_agent',
+    'pubsub_subscription (each of other_accounts): roles/pubsub.subscriber to others',
+    'pubsub_topic (dead_letters): roles/pubsub.publisher to others',
     'pubsub_topic (dead_letters): roles/pubsub.publisher to app',
     'pubsub_topic (dead_letters): roles/pubsub.publisher to pubsub_agent',
   ],
@@ -73,6 +75,19 @@ export const GRANTS: Readonly<Record<string, readonly string[]>> = {
     'project: ${module.republisher[0].target.app_engine_role} to app',
     'service_account (caller): roles/iam.serviceAccountUser to app',
     'secret_manager_secret: roles/secretmanager.secretAccessor to app',
+    // `members` are the accounts of the services. stack/services.check.ts checks which account gets which grant.
+    'pubsub_topic (each of own_accounts): roles/pubsub.publisher to members',
+    'project: roles/datastore.user to members, under a condition',
+    'cloud_tasks_queue (each of own_accounts): roles/cloudtasks.enqueuer to members',
+    'cloud_tasks_queue (wake_queue): roles/cloudtasks.enqueuer to members',
+    'project: ${module.republisher[0].target.app_engine_role} to members',
+    'service_account (caller): roles/iam.serviceAccountUser to members',
+    'secret_manager_secret: roles/secretmanager.secretAccessor to members',
+  ],
+  'modules/service': [
+    'cloud_run_v2_service: roles/run.invoker to push',
+    'service_account (push): roles/iam.serviceAccountTokenCreator to pubsub_agent',
+    'service_account (push): roles/iam.serviceAccountUser to runtime',
   ],
   'modules/sweep': ['cloud_run_service: roles/run.invoker to sweep'],
   'modules/outbox-trigger': [

@@ -101,6 +101,11 @@ export const METRICS: Readonly<Record<string, Metric>> = {
     kind: 'GAUGE',
     value: 'INT64',
   },
+  'pubsub.googleapis.com/subscription/push_request_count': {
+    resource: 'pubsub_subscription',
+    kind: 'DELTA',
+    value: 'INT64',
+  },
   'run.googleapis.com/container/instance_count': {
     resource: 'cloud_run_revision',
     kind: 'GAUGE',

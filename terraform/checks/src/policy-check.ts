@@ -1,6 +1,6 @@
 /**
- * Static checks of the modules' source. Each account must have exactly the expected roles, nothing may be public,
- * nothing may expire or stop retrying, and all deadlines must come from the policy module, which validates them.
+ * Static checks of the modules' source. Each account must have exactly the expected roles, nothing may be public
+ * unasked, nothing may expire or stop retrying, and all deadlines must come from the policy module, which validates them.
  */
 import { GRANTS } from './grants.ts';
 import { blocksOf, type JsonObject, type Module, type Resource, textOf } from './module.ts';
@@ -25,6 +25,9 @@ type Rule = (resource: Resource, module: Module) => Iterable<string>;
  * letters. desk.test.ts checks both.
  */
 const DESK = 'modules/desk';
+
+/** A service of the user is reachable from outside only if its entry in the config file has `public`. */
+const INGRESS_OF_SERVICES = '${var.service.public ? "INGRESS_TRAFFIC_ALL" : "INGRESS_TRAFFIC_INTERNAL_ONLY"}';
 
 const RULES: Readonly<Record<string, readonly Rule[]>> = {
   google_pubsub_subscription: [expires, retries, pushes],
@@ -66,8 +69,15 @@ const RULES: Readonly<Record<string, readonly Rule[]>> = {
     ({ body }) => unless('service_account' in one(body, 'template'), 'it must run as an account of its own'),
     ({ body }) =>
       unless(
-        body['ingress'] === 'INGRESS_TRAFFIC_INTERNAL_ONLY' || body['iap_enabled'] === true,
+        body['ingress'] === 'INGRESS_TRAFFIC_INTERNAL_ONLY' ||
+          body['ingress'] === INGRESS_OF_SERVICES ||
+          body['iap_enabled'] === true,
         'it must not be reached from outside, unless through Identity-Aware Proxy',
+      ),
+    ({ body }) =>
+      unless(
+        (body['invoker_iam_disabled'] ?? '${var.service.public}') === '${var.service.public}',
+        'only a public service may turn off the invoker check',
       ),
   ],
   google_redis_instance: [
@@ -134,13 +144,18 @@ function* pushes({ body }: Resource, module: Module): Generator<string> {
   if (!('service_account_email' in token) || !('audience' in token))
     yield 'it must push with a token for an audience';
   if (module.name === DESK) return;
-  for (const [of, name, expected] of [
-    [body, 'ack_deadline_seconds', '${local.limits.ack_deadline_seconds}'],
-    [body, 'message_retention_duration', '${module.policy.retry.message_retention}'],
-    [one(body, 'dead_letter_policy'), 'max_delivery_attempts', '${local.limits.max_delivery_attempts}'],
-    [one(body, 'retry_policy'), 'minimum_backoff', '${module.policy.retry.minimum_backoff}'],
-    [one(body, 'retry_policy'), 'maximum_backoff', '${module.policy.retry.maximum_backoff}'],
-  ] as const) {
+  // A subscriber's limits are fixed, and the parity check compares them with those of `dev`.
+  const checkedLimits =
+    module.name === 'modules/subscriber'
+      ? []
+      : ([
+          [body, 'ack_deadline_seconds', '${local.limits.ack_deadline_seconds}'],
+          [body, 'message_retention_duration', '${module.policy.retry.message_retention}'],
+          [one(body, 'dead_letter_policy'), 'max_delivery_attempts', '${local.limits.max_delivery_attempts}'],
+          [one(body, 'retry_policy'), 'minimum_backoff', '${module.policy.retry.minimum_backoff}'],
+          [one(body, 'retry_policy'), 'maximum_backoff', '${module.policy.retry.maximum_backoff}'],
+        ] as const);
+  for (const [of, name, expected] of checkedLimits) {
     if (name in of && of[name] !== expected) yield `${name} must be what the policy has checked`;
   }
   const dead = one(body, 'dead_letter_policy')['dead_letter_topic'];

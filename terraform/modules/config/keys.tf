@@ -5,9 +5,9 @@ locals {
   # By paths such as functions.*.expire.after, in which * stands for a name that you choose.
   rules    = { for row in local.key_rows : "${row.parent}${row.name}" => row }
   children = { for row in local.key_rows : row.parent => row... }
-  defaults = { for parent in ["", "database.", "republisher.", "topics.*."] : parent => { for row in local.children[parent] : row.name => row.default if can(row.default) } }
+  defaults = { for parent in ["", "database.", "republisher.", "services.*.", "topics.*."] : parent => { for row in local.children[parent] : row.name => row.default if can(row.default) } }
 
-  # Terraform has no recursion, so the four levels of the file are listed one by one.
+  # Terraform has no recursion, so the five levels of the file are listed one by one.
   level1 = [
     for key, value in try(merge(var.config), {}) : { path = key, parent = "", rule = key, value = value }
   ]
@@ -21,11 +21,15 @@ locals {
   ] if can(local.rules[node.rule])])
   level4 = flatten([for node in local.level3 : [
     for key, value in try(merge(node.value), {}) :
-    { path = "${node.path}.${key}", parent = "${node.rule}.", rule = "${node.rule}.${replace(key, "/${local.other_variables.pattern}/", local.other_variables.name)}", value = value }
+    { path = "${node.path}.${key}", parent = "${node.rule}.", rule = "${node.rule}.${can(local.rules["${node.rule}.*"]) ? "*" : replace(key, "/${local.other_variables.pattern}/", local.other_variables.name)}", value = value }
   ] if can(local.rules[node.rule])])
+  level5 = flatten([for node in local.level4 : [
+    for key, value in try(merge(node.value), {}) :
+    { path = "${node.path}.${key}", parent = "${node.rule}.", rule = "${node.rule}.${key}", value = value }
+  ] if can(local.children["${node.rule}."])])
 
   nodes = [
-    for node in concat(local.level1, local.level2, local.level3, local.level4) : merge(node, {
+    for node in concat(local.level1, local.level2, local.level3, local.level4, local.level5) : merge(node, {
       json = try(jsonencode(node.value), "infinite")
       # A key such as "database.name" must not pass for the nested key.
       is_known = try(local.rules[node.rule].parent == node.parent, false)
@@ -60,7 +64,7 @@ locals {
     [for finding in local.value_findings : finding.text if !finding.is_tolerated],
   )
 
-  # A required key with `kinds` is for only those kinds of function.
+  # A required key with `kinds` is for only those kinds of function. A plain value, such as `desk: true`, has no keys.
   presence_problems = [for node in local.nodes : [
     for row in try(local.children["${node.rule}."], []) : [
       for applies in [try(contains(row.kinds, node.value.kind), true)] :

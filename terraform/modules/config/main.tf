@@ -42,7 +42,8 @@ locals {
   creates_app = try(local.file.republisher.createApp, false)
   republisher = merge(local.defaults["republisher."], { image = null }, local.creates_app ? { service = "default" } : {}, try(local.file.republisher, {}))
 
-  names = concat(keys(local.functions), keys(local.subscribers))
+  names     = concat(keys(local.functions), keys(local.subscribers))
+  all_names = distinct(concat(local.names, keys(local.services)))
   # The topic that each function and subscriber reads.
   sources = merge(
     { for name, function in local.functions : "functions.${name}" => function.from },
@@ -82,9 +83,9 @@ locals {
 
   problems = length(local.key_problems) > 0 ? local.key_problems : flatten([
     [for key in ["project", "region"] : "${key} is required for a deployment." if !can(local.file[key])],
-    [for name in local.names : "The name ${name} is not valid. ${local.name_format.advice}." if !can(regex(local.name_format.pattern, name))],
-    [for name in local.names : "The name ${name} is reserved. Choose another." if can(regex(local.reserved_names, name)) || startswith(name, "goog")],
-    [for name in concat(local.names, keys(local.topics)) : "YAML read a name as ${name}. Put on, off, yes and no in quotes." if contains(["true", "false"], name)],
+    [for name in local.all_names : "The name ${name} is not valid. ${local.name_format.advice}." if !can(regex(local.name_format.pattern, name))],
+    [for name in local.all_names : "The name ${name} is reserved. Choose another." if can(regex(local.reserved_names, name)) || (startswith(name, "goog") && contains(local.names, name))],
+    [for name in concat(local.all_names, keys(local.topics)) : "YAML read a name as ${name}. Put on, off, yes and no in quotes." if contains(["true", "false"], name)],
     [for name in keys(local.subscribers) : "${name} is both a function and a subscriber. Rename one of them." if can(local.functions[name])],
     [for name in keys(local.subscribers) : "subscribers.${name} has the name of a subscription that the stack creates. Choose another." if contains(local.derived_subscriptions, name)],
     [for name in keys(local.topics) : "The topic ${name} is not valid. ${local.topic_format.advice}." if !can(regex(local.topic_format.pattern, name))],
@@ -93,6 +94,7 @@ locals {
     [for name, store in local.stores : "stores.${name} needs secret or create: true for a deployment." if store.secret == null && !store.create],
     local.presence_problems,
     local.function_problems,
+    local.service_problems,
     local.rule_problems,
   ])
 }

@@ -1,13 +1,15 @@
 output "config" {
-  description = "The config with defaults filled in. `topics` lists every topic that the file names. Each function's `seconds` has the durations from its `env`, in seconds. `stores` has the declared stores, and `network` their network and subnetwork. `version` is the version of PUBSUB_GUARANTEES. `warnings` has, by name, the warnings about the function in front of a subscriber or function."
+  description = "The config with defaults filled in. `topics` lists every topic that the file names. Each function's `seconds` has the durations from its `env`, in seconds. Each service's `env` is split into `variables` and `secrets`, and its `command` into words. `stores` has the declared stores, and `network` their network and subnetwork. `version` is the version of PUBSUB_GUARANTEES. `warnings` has, by name, the warnings about the function in front of a subscriber or function."
   value = {
     project        = try(local.file.project, "")
     region         = try(local.file.region, "")
     serviceAccount = try(local.file.serviceAccount, null)
-    desk           = try(local.file.desk, local.defaults[""].desk)
+    desk           = try(local.file.desk, local.defaults[""].desk) != false
+    desk_users     = try(local.file.desk.users, [])
     topics         = local.topics
     functions      = local.functions
     subscribers    = local.subscribers
+    services       = local.services
     stores         = local.stores
     network        = try({ network = local.file.stores.network, subnetwork = try(local.file.stores.subnetwork, local.file.stores.network) }, null)
     version        = anytrue([for finding in module.rules.findings : finding.level == "version" && can(local.subscribers[finding.name])]) ? 2 : 1

@@ -27,6 +27,7 @@ locals {
   rule_problems = [for finding in concat(module.stores_rules.findings, module.rules.findings) : finding.text if finding.level == "error"]
   warnings = concat(
     [for finding in local.value_findings : finding.text if finding.is_tolerated],
+    local.service_warnings,
     # The guarantee module shows the warnings about a function's own options.
     [for finding in module.rules.findings : finding.text if finding.level == "chain" || (finding.level == "warning" && can(local.subscribers[finding.name]))],
   )

@@ -14,6 +14,13 @@ locals {
 
   pull_subscriptions = flatten([for subscriber in var.subscribers : [subscriber.subscription, subscriber.return_subscription]])
 
+  # By service, the subscriptions that push to it.
+  pushes = {
+    for name, subscribers in var.services :
+    name => flatten([for key in subscribers : [var.subscribers[key].subscription, var.subscribers[key].return_subscription]])
+    if length(subscribers) > 0
+  }
+
   # The services that write the republisher's log.
   republisher = {
     services = var.republisher == null ? [] : compact([var.republisher.app_engine, var.republisher.cloud_run])
@@ -120,6 +127,16 @@ locals {
       auto_close = "3600s"
       content    = "Pub/Sub redelivers the rejected messages, but each rejection counts as a delivery attempt, so they can become dead letters. Raise `service.memory`, or lower `service.concurrency` to spread the load over more instances. See docs/operations.md#memory-limit."
     }
+    service_memory = {
+      services   = sort(keys(local.pushes))
+      is_gae     = false
+      events     = ["memory_full"]
+      title      = "memory of services"
+      condition  = "A service is rejecting pushes because too many bytes are in flight"
+      severity   = "WARNING"
+      auto_close = "3600s"
+      content    = "Pub/Sub redelivers the rejected messages, but each rejection counts as a delivery attempt, so they can become dead letters. Raise the service's `memory` in the config file. See docs/operations.md#memory-limit."
+    }
     republisher_memory = {
       services   = local.republisher.services
       is_gae     = local.republisher.is_gae
@@ -172,6 +189,39 @@ resource "google_monitoring_alert_policy" "backlog" {
   documentation {
     mime_type = "text/markdown"
     content   = "Messages in ${each.value.subscription} are failing, or are arriving faster than they are handled. Check the log of ${each.value.function == null ? "the subscriber" : "the function ${each.value.function}"} for store, topic or handler errors. No message is lost until the subscription's retention ends. See docs/operations.md#backlog."
+  }
+}
+
+# Pub/Sub's own metric also counts the pushes that never reach the program, such as those without the invoker role.
+resource "google_monitoring_alert_policy" "pushes" {
+  for_each = local.pushes
+
+  project               = var.project_id
+  display_name          = "${var.name}: failing pushes to ${each.key}"
+  combiner              = "OR"
+  severity              = "ERROR"
+  notification_channels = var.notification_channels
+  user_labels           = var.labels
+
+  conditions {
+    display_name = "Pushes have been failing for 5 minutes"
+
+    condition_threshold {
+      filter          = "resource.type = \"pubsub_subscription\" AND resource.labels.subscription_id = monitoring.regex.full_match(\"${join("|", each.value)}\") AND metric.type = \"pubsub.googleapis.com/subscription/push_request_count\" AND metric.labels.response_class != \"ack\""
+      comparison      = "COMPARISON_GT"
+      threshold_value = 0
+      duration        = "300s"
+
+      aggregations {
+        alignment_period   = "60s"
+        per_series_aligner = "ALIGN_SUM"
+      }
+    }
+  }
+
+  documentation {
+    mime_type = "text/markdown"
+    content   = "The service ${each.key} fails or rejects pushes, so Pub/Sub slows its subscriptions. A message becomes a dead letter after 20 attempts. Check the service's log, and run `npx pubsub-guarantees desk doctor` to check the endpoint and its grants. See docs/operations.md#backlog."
   }
 }
 
@@ -583,9 +633,9 @@ resource "google_monitoring_dashboard" "dashboard" {
   project = var.project_id
   dashboard_json = templatefile("${path.module}/dashboard.json.tftpl", {
     name          = var.name
-    functions     = coalesce(join("|", sort(keys(var.functions))), "none")
-    subscriptions = join("|", sort(concat([for function in values(var.functions) : function.subscription], local.pull_subscriptions)))
-    dead_letters  = join("|", sort(values(var.dead_letter_subscriptions)))
+    functions     = coalesce(join("|", sort(concat(keys(var.functions), keys(var.services)))), "none")
+    subscriptions = coalesce(join("|", sort(concat([for function in values(var.functions) : function.subscription], local.pull_subscriptions))), "none")
+    dead_letters  = coalesce(join("|", sort(values(var.dead_letter_subscriptions))), "none")
     queues        = join("|", concat(sort([for queue in values(local.queues) : queue.name]), length(local.queues) == 0 ? ["none"] : []))
   })
 }

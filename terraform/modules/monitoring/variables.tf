@@ -17,8 +17,8 @@ variable "functions" {
   }))
 
   validation {
-    condition     = length(var.functions) + length(var.subscribers) >= 1
-    error_message = "functions must have at least one function, unless subscribers is set."
+    condition     = length(var.functions) + length(var.subscribers) + length(var.services) >= 1
+    error_message = "functions must have at least one function, unless subscribers or services is set."
   }
 }
 
@@ -29,6 +29,18 @@ variable "subscribers" {
     return_subscription = string
   }))
   default = {}
+}
+
+variable "services" {
+  description = "Your own services on Cloud Run by name, each with the keys of the `subscribers` that are pushed to it. An alert opens if its pushes keep failing, or if it has too many bytes in flight."
+  type        = map(list(string))
+  default     = {}
+  nullable    = false
+
+  validation {
+    condition     = length(setsubtract(flatten(values(var.services)), keys(var.subscribers))) == 0
+    error_message = "Each subscriber in services must be a key of subscribers."
+  }
 }
 
 variable "dead_letter_subscriptions" {

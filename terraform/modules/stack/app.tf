@@ -6,17 +6,18 @@ locals {
 
   app_delays = length(local.delaying_subscribers) > 0
 
+  # The names are computed, because a subscription waits for the service that it pushes to, which needs these settings.
   app_settings = merge(
     {
       version   = local.config.version
       project   = local.project
       firestore = { database = module.store.firestore.database, prefix = module.store.firestore.collection_prefix }
       subscribers = {
-        for name, subscriber in module.subscribers : name => merge(local.subscribers[name], {
-          subscription       = subscriber.names.subscription
-          deadLetterTopic    = subscriber.names.dead_letter_topic
-          returnTopic        = subscriber.names.return_topic
-          returnSubscription = subscriber.names.return_subscription
+        for name, subscriber in local.subscribers : name => merge(subscriber, {
+          subscription       = name
+          deadLetterTopic    = "${name}-dead-letters"
+          returnTopic        = google_pubsub_topic.return[name].name
+          returnSubscription = "${name}-return"
           }, {
           # A subscriber logs these when it starts. It cannot see the function in front of it.
           for owner, texts in local.config.warnings : "warnings" => texts if owner == name
@@ -30,6 +31,9 @@ locals {
       }
     },
   )
+
+  # An older library would ignore `runBy` and pull. Version 2 stops it from starting.
+  program_settings = merge(local.app_settings, [for run_by in [local.run_by] : { version = 2, runBy = run_by } if length(run_by) > 0]...)
 }
 
 resource "google_service_account" "app" {
@@ -76,6 +80,8 @@ module "subscribers" {
   topic           = each.value.topic
   return_topic    = google_pubsub_topic.return[each.key].name
   service_account = local.app_email
+  other_accounts  = local.subscriber_accounts[each.key]
+  push            = contains(keys(local.run_by), each.key) ? module.services[local.run_by[each.key]].push : null
 
   depends_on = [module.project, terraform_data.services, google_pubsub_topic.topics]
 }

@@ -13,7 +13,9 @@ locals {
   region      = local.config.region
   functions   = local.config.functions
   subscribers = local.config.subscribers
+  services    = local.config.services
   packages    = coalesce(var.packages, "${path.module}/../..")
+  step_script = "${local.packages}/terraform-step.cjs"
 
   delaying_functions   = { for name, function in local.functions : name => function if contains(["delay", "pipeline", "saga"], function.kind) }
   ordering_functions   = [for name, function in local.functions : name if contains(["fifo", "pipeline"], function.kind)]
@@ -23,16 +25,17 @@ locals {
   delays        = length(local.delaying_functions) + length(local.delaying_subscribers) > 0
   on_cloud_run  = local.delays && local.config.republisher.image != null
   on_app_engine = local.delays && !local.on_cloud_run
-  builds        = length(local.functions) > 0 || local.config.desk || local.on_app_engine
-  alerts        = local.config.alerts.enabled && length(local.functions) + length(local.subscribers) > 0
+  builds        = length(local.functions) > 0 || local.config.desk || local.on_app_engine || length(local.archives) > 0
+  alerts        = local.config.alerts.enabled && length(local.functions) + length(local.subscribers) + length(local.services) > 0
 
-  services = toset(concat(
+  apis = toset(concat(
     [for api in ["cloudresourcemanager", "firestore", "iam", "pubsub"] : "${api}.googleapis.com"],
     local.alerts ? ["logging.googleapis.com", "monitoring.googleapis.com"] : [],
     local.on_cloud_run ? ["cloudtasks.googleapis.com", "run.googleapis.com"] : [],
     length(var.keep_queues) > 0 ? ["cloudtasks.googleapis.com"] : [],
     local.on_app_engine ? ["appengine.googleapis.com"] : [],
-    [for api in local.store_services : "${api}.googleapis.com"],
+    local.has_desk_pages ? ["iap.googleapis.com"] : [],
+    [for api in concat(local.store_services, local.service_apis) : "${api}.googleapis.com"],
   ))
 }
 
@@ -64,12 +67,12 @@ module "project" {
   project_id = local.project
   location   = local.region
   labels     = var.labels
-  services   = local.services
+  services   = local.apis
 }
 
 # With nothing to build, the stack needs the APIs but no bucket or build account.
 resource "google_project_service" "services" {
-  for_each = local.builds ? [] : local.services
+  for_each = local.builds ? [] : local.apis
 
   project            = local.project
   service            = each.value

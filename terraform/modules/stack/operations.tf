@@ -13,6 +13,10 @@ locals {
     app = length(local.subscribers) > 0 ? merge(local.app_settings, { account = local.app_email }) : null
     }, {
     for names in [keys(local.config.stores)] : "stores" => { for name in names : name => {} } if length(names) > 0
+    }, {
+    for services in [module.services] : "services" => {
+      for name, service in services : name => merge(service.description, { subscribers = local.services[name].subscribers })
+    } if length(services) > 0
   })
 
   # Only the doctor reads a function's URL, which is unknown until the function exists. With an unknown variable, the
@@ -21,12 +25,30 @@ locals {
     functions = [for function in local.description.functions : { for key, value in function : key => value if key != "url" }]
   })
 
+  has_desk_pages = length(local.config.desk_users) > 0
+
   # Each dead-letter topic has a subscription of the same name.
   dead_letters = merge(
     { for name, function in module.functions : name => function.dead_letter_subscription.name },
     { for name, subscriber in module.subscribers : name => subscriber.names.dead_letter_subscription },
     { for republisher in module.republisher : "republisher" => republisher.dead_letter_subscription.name },
   )
+}
+
+# Desk's pages grant a role to the service agent of Identity-Aware Proxy. Enabling the API does not create that agent, and
+# only the google-beta provider has a resource for it.
+resource "terraform_data" "iap_agent" {
+  count = local.has_desk_pages ? 1 : 0
+
+  triggers_replace = local.project
+
+  provisioner "local-exec" {
+    interpreter = ["node"]
+    command     = local.step_script
+    environment = { STEP = jsonencode({ kind = "service-agent", project = local.project, service = "iap.googleapis.com" }) }
+  }
+
+  depends_on = [module.project]
 }
 
 module "desk" {
@@ -52,8 +74,13 @@ module "desk" {
     # Not a subscriber's own topic: other subscribers would receive what Desk sends there.
     [for subscriber in module.subscribers : [subscriber.names.return_topic, subscriber.names.dead_letter_topic]],
   ])
+  web = local.has_desk_pages ? {
+    image     = module.build[0].images["desk"]
+    operators = [for user in local.config.desk_users : "user:${user}"]
+    roles     = { for user in toset(local.config.desk_users) : user => "operator" }
+  } : null
 
-  depends_on = [module.project, google_pubsub_topic.topics]
+  depends_on = [module.project, google_pubsub_topic.topics, terraform_data.iap_agent]
 }
 
 module "monitoring" {
@@ -65,11 +92,12 @@ module "monitoring" {
   notification_channels     = local.config.alerts.channels
   functions                 = { for name, function in module.functions : name => { subscription = function.subscription.name } }
   subscribers               = { for name, subscriber in module.subscribers : name => subscriber.names }
+  services                  = { for name, service in local.services : name => service.is_pushed ? service.subscribers : [] }
   dead_letter_subscriptions = local.dead_letters
   queues                    = local.delays ? module.queues[0].ids : {}
   republisher               = one(module.republisher[*].service)
   desk                      = one(module.desk[*].worker)
-  sweeps                    = concat([for sweep in module.sweeps : sweep.job.name], module.desk[*].sweep)
+  sweeps                    = concat([for sweep in module.sweeps : sweep.job.name], module.desk[*].sweep, compact([for service in module.services : service.sweep]))
   streams                   = local.ordering_functions
   outboxes                  = local.outboxes
   sagas                     = [for name, function in local.functions : name if function.kind == "saga"]

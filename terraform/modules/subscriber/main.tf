@@ -1,9 +1,10 @@
-# The subscriptions that your own code pulls from: NAME on the shared topic, and NAME-return on a private topic. A message
-# that this subscriber delays comes back through the private topic, so other subscribers don't receive it again.
+# The subscriptions that your own code receives from: NAME on the shared topic, and NAME-return on a private topic. A
+# message that this subscriber delays comes back through the private topic, so other subscribers don't receive it again.
 
 locals {
   pubsub_agent = "serviceAccount:service-${var.project_number}@gcp-sa-pubsub.iam.gserviceaccount.com"
   app          = "serviceAccount:${var.service_account}"
+  others       = { for key, email in var.other_accounts : key => "serviceAccount:${email}" }
 
   # Unlike the topic's id, this is known at plan time.
   dead_letter_topic = "projects/${var.project_id}/topics/${google_pubsub_topic.dead_letters.name}"
@@ -14,6 +15,7 @@ locals {
   }
 }
 
+# With `push`, the same subscriptions are updated in place and keep their backlog.
 resource "google_pubsub_subscription" "pull" {
   for_each = local.subscriptions
 
@@ -21,8 +23,21 @@ resource "google_pubsub_subscription" "pull" {
   name                       = each.value.name
   topic                      = "projects/${var.project_id}/topics/${each.value.topic}"
   labels                     = var.labels
-  ack_deadline_seconds       = 90
+  ack_deadline_seconds       = var.push == null ? 90 : 600
   message_retention_duration = "604800s"
+
+  dynamic "push_config" {
+    for_each = var.push[*]
+
+    content {
+      push_endpoint = "${push_config.value.url}?subscription=${each.value.name}"
+
+      oidc_token {
+        service_account_email = push_config.value.service_account
+        audience              = push_config.value.audience
+      }
+    }
+  }
 
   dead_letter_policy {
     dead_letter_topic     = local.dead_letter_topic
@@ -41,6 +56,8 @@ resource "google_pubsub_subscription" "pull" {
   lifecycle {
     prevent_destroy = true
   }
+
+  depends_on = [google_pubsub_topic_iam_member.others]
 }
 
 resource "google_pubsub_topic" "dead_letters" {
@@ -90,6 +107,24 @@ resource "google_pubsub_topic_iam_member" "app" {
   topic   = google_pubsub_topic.dead_letters.name
   role    = "roles/pubsub.publisher"
   member  = local.app
+}
+
+resource "google_pubsub_subscription_iam_member" "others" {
+  for_each = { for pair in setproduct(keys(var.other_accounts), keys(local.subscriptions)) : join(" ", pair) => pair if var.push == null }
+
+  project      = var.project_id
+  subscription = google_pubsub_subscription.pull[each.value[1]].name
+  role         = "roles/pubsub.subscriber"
+  member       = local.others[each.value[0]]
+}
+
+resource "google_pubsub_topic_iam_member" "others" {
+  for_each = var.other_accounts
+
+  project = var.project_id
+  topic   = google_pubsub_topic.dead_letters.name
+  role    = "roles/pubsub.publisher"
+  member  = local.others[each.key]
 }
 
 # Pub/Sub needs these two grants to dead-letter a message after its last attempt.

@@ -28,6 +28,23 @@ variable "service_account" {
   type        = string
 }
 
+variable "other_accounts" {
+  description = "The email addresses of further accounts that run this subscriber, under any keys. With `push`, they can only publish dead letters."
+  type        = map(string)
+  default     = {}
+  nullable    = false
+}
+
+variable "push" {
+  description = "Pushes the messages to `url`, with a token of `service_account` for `audience`. If null, your code pulls."
+  type = object({
+    url             = string
+    audience        = string
+    service_account = string
+  })
+  default = null
+}
+
 variable "labels" {
   description = "Labels for the topics and subscriptions."
   type        = map(string)

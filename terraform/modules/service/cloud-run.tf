@@ -1,0 +1,205 @@
+# A program that receives requests is a Cloud Run service. A private program with `alwaysOn` is a worker pool, which needs
+# no port. Both are stateless, and Terraform must be able to replace one whose first revision failed.
+
+resource "google_cloud_run_v2_service" "service" {
+  count = local.is_pool ? 0 : 1
+
+  project             = var.project_id
+  location            = var.region
+  name                = var.name
+  labels              = var.labels
+  deletion_protection = false
+  custom_audiences    = [local.origin]
+  # Pub/Sub, Cloud Scheduler and Cloud Tasks of the same project count as internal.
+  ingress = var.service.public ? "INGRESS_TRAFFIC_ALL" : "INGRESS_TRAFFIC_INTERNAL_ONLY"
+  # Unlike a grant to allUsers, this works if the organization restricts sharing to its own domains.
+  invoker_iam_disabled = var.service.public
+
+  template {
+    service_account                  = var.service_account
+    timeout                          = "900s"
+    max_instance_request_concurrency = 80
+
+    scaling {
+      min_instance_count = var.service.alwaysOn ? 1 : 0
+      max_instance_count = var.service.maxInstances
+    }
+
+    containers {
+      image   = var.image
+      command = slice(var.command, 0, 1)
+      args    = slice(var.command, 1, length(var.command))
+
+      resources {
+        # This defaults to false when limits are set, which would bill idle instances.
+        cpu_idle = !var.service.alwaysOn
+        limits   = local.limits
+      }
+
+      dynamic "env" {
+        for_each = local.variables
+
+        content {
+          name  = env.key
+          value = env.value
+        }
+      }
+
+      dynamic "env" {
+        for_each = local.secrets
+
+        content {
+          name = env.key
+
+          value_source {
+            secret_key_ref {
+              secret  = env.value
+              version = "latest"
+            }
+          }
+        }
+      }
+
+      dynamic "volume_mounts" {
+        for_each = local.certificates
+
+        content {
+          name       = basename(volume_mounts.key)
+          mount_path = volume_mounts.key
+        }
+      }
+    }
+
+    dynamic "volumes" {
+      for_each = local.certificates
+
+      content {
+        name = basename(volumes.key)
+
+        secret {
+          secret = volumes.value
+
+          items {
+            version = "latest"
+            path    = "ca.pem"
+          }
+        }
+      }
+    }
+
+    dynamic "vpc_access" {
+      for_each = var.network[*]
+
+      content {
+        egress = "PRIVATE_RANGES_ONLY"
+
+        network_interfaces {
+          network    = vpc_access.value.network
+          subnetwork = vpc_access.value.subnetwork
+        }
+      }
+    }
+  }
+
+  depends_on = [terraform_data.grants, google_service_account_iam_member.wake]
+}
+
+resource "google_cloud_run_v2_worker_pool" "pool" {
+  count = local.is_pool ? 1 : 0
+
+  project             = var.project_id
+  location            = var.region
+  name                = var.name
+  labels              = var.labels
+  deletion_protection = false
+
+  scaling {
+    manual_instance_count = 1
+  }
+
+  template {
+    service_account = var.service_account
+
+    containers {
+      image   = var.image
+      command = slice(var.command, 0, 1)
+      args    = slice(var.command, 1, length(var.command))
+
+      resources {
+        limits = local.limits
+      }
+
+      dynamic "env" {
+        for_each = local.variables
+
+        content {
+          name  = env.key
+          value = env.value
+        }
+      }
+
+      dynamic "env" {
+        for_each = local.secrets
+
+        content {
+          name = env.key
+
+          value_source {
+            secret_key_ref {
+              secret  = env.value
+              version = "latest"
+            }
+          }
+        }
+      }
+
+      dynamic "volume_mounts" {
+        for_each = local.certificates
+
+        content {
+          name       = basename(volume_mounts.key)
+          mount_path = volume_mounts.key
+        }
+      }
+    }
+
+    dynamic "volumes" {
+      for_each = local.certificates
+
+      content {
+        name = basename(volumes.key)
+
+        secret {
+          secret = volumes.value
+
+          items {
+            version = "latest"
+            path    = "ca.pem"
+          }
+        }
+      }
+    }
+
+    dynamic "vpc_access" {
+      for_each = var.network[*]
+
+      content {
+        egress = "PRIVATE_RANGES_ONLY"
+
+        network_interfaces {
+          network    = vpc_access.value.network
+          subnetwork = vpc_access.value.subnetwork
+        }
+      }
+    }
+  }
+
+  # Google may report the scaling mode, which is manual by default.
+  lifecycle {
+    ignore_changes = [scaling[0].scaling_mode]
+  }
+
+  # A pool and a service cannot have the same name. If the program changes from one to the other, this dependency makes
+  # Terraform delete the old resource first.
+  depends_on = [terraform_data.grants, google_cloud_run_v2_service.service]
+}

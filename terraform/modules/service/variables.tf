@@ -1,0 +1,76 @@
+variable "project_id" {
+  description = "The ID of the Google Cloud project."
+  type        = string
+}
+
+variable "project_number" {
+  description = "The project number, which is part of the service's URL."
+  type        = string
+}
+
+variable "region" {
+  description = "The region of the service and its sweep."
+  type        = string
+}
+
+variable "name" {
+  description = "The name of the service."
+  type        = string
+}
+
+variable "service" {
+  description = "The service's entry in the output of the config module."
+  type = object({
+    mount        = string
+    public       = bool
+    alwaysOn     = bool
+    is_pushed    = bool
+    memory_mib   = number
+    maxInstances = number
+    variables    = map(string)
+    secrets      = map(string)
+  })
+}
+
+variable "image" {
+  description = "The container image."
+  type        = string
+}
+
+variable "command" {
+  description = "The program in the image, followed by its arguments."
+  type        = list(string)
+}
+
+variable "service_account" {
+  description = "The email address of the service account that the program runs as."
+  type        = string
+}
+
+variable "settings" {
+  description = "The value of PUBSUB_GUARANTEES, without the key `service`."
+  type        = any
+}
+
+variable "store_secrets" {
+  description = "The IDs of the stores' secrets, keyed by environment variable or file path."
+  type        = map(string)
+}
+
+variable "network" {
+  description = "The network and subnetwork for direct VPC egress to the stores, or null."
+  type = object({
+    network    = string
+    subnetwork = string
+  })
+}
+
+variable "wake_queue" {
+  description = "The full name of the queue for retries of ordered streams, or null."
+  type        = string
+}
+
+variable "labels" {
+  description = "Labels for every resource that supports them."
+  type        = map(string)
+}

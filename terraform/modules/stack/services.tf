@@ -1,0 +1,85 @@
+# The programs in `services`. service-accounts.tf has their accounts and grants.
+
+locals {
+  run_by = merge([for name, service in local.services : { for subscriber in service.subscribers : subscriber => name }]...)
+
+  waking_services = [
+    for name, service in local.services : name
+    if service.is_pushed && anytrue([for subscriber in service.subscribers : local.subscribers[subscriber].inOrder])
+  ]
+
+  service_apis = flatten([
+    for name, service in local.services : [
+      ["run"],
+      service.is_pushed ? ["cloudscheduler"] : [],
+      length(service.secrets) > 0 ? ["secretmanager"] : [],
+      contains(local.waking_services, name) ? ["cloudtasks"] : [],
+    ]
+  ])
+
+  # What Cloud Build turns into images, by image name.
+  archives = {
+    for name, is_needed in {
+      services = anytrue([for service in local.services : service.image == null])
+      desk     = local.has_desk_pages
+    } : name => "${local.packages}/${name}.tar.gz" if is_needed
+  }
+}
+
+module "build" {
+  source = "../build"
+  count  = length(local.archives) > 0 ? 1 : 0
+
+  project_id            = local.project
+  region                = local.region
+  labels                = var.labels
+  kms_key               = var.kms_key
+  worker_pool           = var.worker_pool
+  bucket                = module.project[0].bucket.name
+  build_service_account = module.project[0].build_account
+  script                = local.step_script
+  archives              = local.archives
+
+  depends_on = [module.project]
+}
+
+module "services" {
+  source   = "../service"
+  for_each = local.services
+
+  project_id      = local.project
+  project_number  = var.project_number
+  region          = local.region
+  labels          = var.labels
+  name            = each.key
+  service         = each.value
+  service_account = local.service_emails[each.key]
+  settings        = local.program_settings
+  store_secrets   = local.app_secrets
+  network         = length(local.app_stores) == 0 ? null : local.config.network
+  wake_queue      = contains(local.waking_services, each.key) ? module.wake_queue[0].id : null
+  image           = each.value.image == null ? module.build[0].images["services"] : each.value.image
+  # A built image has one process for each service, which sets up Node's environment and runs the command.
+  command = each.value.image == null ? ["/cnb/process/${replace(each.key, "-", "_")}"] : each.value.command
+
+  # The program runs as soon as its revision exists. The topics come first, because Google creates Pub/Sub's service agent
+  # with the project's first topic.
+  depends_on = [
+    module.project,
+    terraform_data.services,
+    google_pubsub_topic.topics,
+    google_pubsub_topic_iam_member.app,
+    google_pubsub_topic_iam_member.services,
+    google_project_iam_member.firestore,
+    google_project_iam_member.services_firestore,
+    google_cloud_tasks_queue_iam_member.enqueuer,
+    google_cloud_tasks_queue_iam_member.services,
+    google_cloud_tasks_queue_iam_member.services_wake,
+    google_project_iam_member.app_engine,
+    google_project_iam_member.services_app_engine,
+    google_service_account_iam_member.caller,
+    google_service_account_iam_member.services_caller,
+    google_secret_manager_secret_iam_member.app,
+    google_secret_manager_secret_iam_member.services,
+  ]
+}
