@@ -10,6 +10,7 @@ import { createDelivery } from './delivery.ts';
 import { createBacklogFactory } from './fault-injecting-backlog.ts';
 import { parseFilter } from './filter.ts';
 import { startPush, type Push } from './push.ts';
+import type { PushHolds } from './push-holds.ts';
 import { expiration } from './expiration.ts';
 import type { RecentDeliveries } from './recent-deliveries.ts';
 import { endCalls, type SubscriptionState } from './subscription-state.ts';
@@ -32,6 +33,7 @@ export type ActiveSubscriptionPorts = Readonly<{
   remoteTargets: boolean;
   /** If true, one failed push pauses all pushes of the subscription for a while. */
   pushBackoff: boolean;
+  pushHolds: PushHolds | undefined;
   topics: Readonly<{ has(name: string): boolean }>;
   publish: (topic: string, messages: readonly PubsubMessage[]) => Readonly<{ deliver(): void }>;
   topicRetentionMs: (topic: string) => number;
@@ -94,7 +96,7 @@ export function createActiveSubscription(
 
 /** Starts, replaces or stops the push consumer to match the current configuration. */
 export function syncPushConsumer(
-  { log, identity, faults, remoteTargets, pushBackoff }: ActiveSubscriptionPorts,
+  { log, identity, faults, remoteTargets, pushBackoff, pushHolds }: ActiveSubscriptionPorts,
   state: ActiveSubscription,
 ): void {
   const { clock, config, delivery, expiration } = state;
@@ -105,7 +107,17 @@ export function syncPushConsumer(
     pushConfig === null
       ? undefined
       : startPush(
-          { clock, log, identity, faults, remoteTargets, pushBackoff, delivery, pushed: expiration.used },
+          {
+            clock,
+            log,
+            identity,
+            faults,
+            remoteTargets,
+            pushBackoff,
+            pushHolds,
+            delivery,
+            pushed: expiration.used,
+          },
           config,
           pushConfig,
         );

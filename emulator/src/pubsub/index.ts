@@ -23,6 +23,7 @@ import { policyMethods } from './policy-methods.ts';
 import { pubsubServiceDefinitions } from '../edge/protos.ts';
 import { runAtOnce } from '../steps.ts';
 import { publisherMethods } from './publisher.ts';
+import type { PushHolds } from './push-holds.ts';
 import { createRegistry } from './registry.ts';
 import { preparePubsub, capturePubsub } from './saved.ts';
 import { schemaMethods } from './schemas/schema-methods.ts';
@@ -48,6 +49,8 @@ export type PubsubOptions = Readonly<{
   remoteTargets?: boolean;
   /** If true, a failed push pauses the whole subscription for up to 60 s, as in Pub/Sub. Default: false. */
   pushBackoff?: boolean;
+  /** @internal */
+  pushHolds?: PushHolds | undefined;
 }>;
 
 type PubsubStats = Readonly<{
@@ -114,9 +117,10 @@ export async function startPubsub({
   caller,
   remoteTargets = false,
   pushBackoff = false,
+  pushHolds,
 }: PubsubOptions = {}): Promise<RunningPubsub> {
   const { publisher, subscriber, schemaService, iamPolicy } = pubsubServiceDefinitions();
-  const registry = createRegistry({ clock, log, identity, faults, remoteTargets, pushBackoff });
+  const registry = createRegistry({ clock, log, identity, faults, remoteTargets, pushBackoff, pushHolds });
   const { policies, resource } = registry;
   const iam: IamPorts = { policies, resource, caller: caller ?? (() => undefined) };
   const faultInterceptor = faults && rpcFaults(faults, 'pubsub', skipDropAck(registry.find));

@@ -17,6 +17,7 @@ import { sendingAgents } from '../sending-agents.ts';
 import type { Delivery } from './delivery-operations.ts';
 import type { Consumer, Lease } from './lease.ts';
 import { createPushBackoff } from './push-backoff.ts';
+import type { PushHolds } from './push-holds.ts';
 import { pushRequest, type PushRequest } from './push-request.ts';
 import { pushToken } from './push-token.ts';
 import type { PushConfig, Subscription } from './wire.ts';
@@ -51,10 +52,11 @@ export type PushPorts = Readonly<{
   remoteTargets: boolean;
   /** If true, one failed push pauses all pushes of the subscription for a while. */
   pushBackoff: boolean;
+  pushHolds: PushHolds | undefined;
 }>;
 
 export function startPush(ports: PushPorts, subscription: () => Subscription, config: PushConfig): Push {
-  const { clock, delivery, pushed, log, identity, faults, remoteTargets } = ports;
+  const { clock, delivery, pushed, log, identity, faults, remoteTargets, pushHolds } = ports;
   const authHeaders = pushToken(clock, config, identity);
   const url = new URL(config.pushEndpoint);
   const targetError = remoteTargets ? undefined : checkRemoteTarget(url);
@@ -127,6 +129,7 @@ export function startPush(ports: PushPorts, subscription: () => Subscription, co
     room: () =>
       cancelOutageRetryTimer === undefined &&
       backoff?.isPaused() !== true &&
+      pushHolds?.isHeld(config.pushEndpoint) !== true &&
       inFlightRequests.size < concurrencyLimit
         ? {
             messages: concurrencyLimit - inFlightRequests.size,
@@ -146,8 +149,14 @@ export function startPush(ports: PushPorts, subscription: () => Subscription, co
       destroyAgentIfDrained();
     },
   };
+  const unregister = pushHolds?.register({
+    origin: url.origin,
+    inFlight: () => inFlightRequests.size,
+    resume: () => delivery.dispatch(),
+  });
   const stop = (): void => {
     isStopped = true;
+    unregister?.();
     backoff?.cancel();
     cancelOutageRetryTimer?.();
     cancelOutageRetryTimer = undefined;

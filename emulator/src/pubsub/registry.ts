@@ -105,7 +105,12 @@ type TopicState = {
 };
 
 type RegistrySettings = Pick<ActiveSubscriptionPorts, 'clock'> &
-  Partial<Pick<ActiveSubscriptionPorts, 'log' | 'identity' | 'faults' | 'remoteTargets' | 'pushBackoff'>>;
+  Partial<
+    Pick<
+      ActiveSubscriptionPorts,
+      'log' | 'identity' | 'faults' | 'remoteTargets' | 'pushBackoff' | 'pushHolds'
+    >
+  >;
 
 export function createRegistry({
   clock,
@@ -114,6 +119,7 @@ export function createRegistry({
   faults,
   remoteTargets = false,
   pushBackoff = false,
+  pushHolds,
 }: RegistrySettings): Registry {
   const topics = new Map<string, TopicState>();
   const snapshots = createSnapshots(clock.now);
@@ -179,6 +185,7 @@ export function createRegistry({
     faults,
     remoteTargets,
     pushBackoff,
+    pushHolds,
     topics,
     publish,
     topicRetentionMs,
