@@ -10,22 +10,31 @@ const GUARANTEES = ['once', 'inbox', 'inOrder', 'later'] as const;
  * Pass `envFile` if the user starts their program separately. The summary then shows how to run the program with that
  * file.
  */
-export function devSummary(
-  { topology, addresses }: DevStack,
-  stores: readonly string[],
-  envFile: string | undefined,
-): string {
-  const rows = consumerRows(topology);
+export function devSummary(stack: DevStack, stores: readonly string[], envFile: string | undefined): string {
+  const { topology, addresses } = stack;
   return [
     `Ready. The project ${topology.project} runs on local emulators.`,
     '',
-    ...(rows.length === 0 ? [] : [...formatTable([['NAME', 'KIND', 'FROM', 'TO'], ...rows]), '']),
+    ...topologyTables(stack),
     ...stores,
     `Desk, the operator console: ${addresses.control}/desk/`,
     ...(envFile === undefined ? [] : [`Run your code with: node --env-file=${envFile} FILE`]),
     'Press Ctrl-C to stop.',
     '',
   ].join('\n');
+}
+
+/** Returns the lines of the tables of consumers and services. An empty line follows each table. */
+export function topologyTables({ topology, urls }: DevStack): string[] {
+  const serviceRows = topology.services.map(({ name, command }) => [
+    name,
+    urls().services[name] ?? '',
+    command.join(' '),
+  ]);
+  return [
+    [['NAME', 'KIND', 'FROM', 'TO'], ...consumerRows(topology)],
+    [['SERVICE', 'URL', 'COMMAND'], ...serviceRows],
+  ].flatMap((table) => (table.length === 1 ? [] : [...formatTable(table), '']));
 }
 
 /** Lists where each store's URL comes from. Only a temporary URL is shown, because others can hold a password. */
@@ -43,7 +52,7 @@ export function storeLines({ stores }: Config, { environment }: DevStack, urls: 
   });
 }
 
-function consumerRows({ functions, subscribers }: Topology): (readonly string[])[] {
+function consumerRows({ functions, subscribers, app }: Topology): (readonly string[])[] {
   return [
     ...functions.map(({ name, kind, from, targets }) => [name, kind, from, targets.join(', ')]),
     ...Object.entries(subscribers).map(([name, each]) => {
@@ -51,11 +60,12 @@ function consumerRows({ functions, subscribers }: Topology): (readonly string[])
         ...GUARANTEES.filter((guarantee) => each[guarantee]),
         ...(each.store === undefined ? [] : [`store: ${each.store}`]),
       ].join(', ');
+      const handler = new Map(Object.entries(app.runBy ?? {})).get(name) ?? 'your code';
       return [
         name,
         'subscriber',
         each.topic,
-        enabledGuarantees === '' ? 'your code' : `your code (${enabledGuarantees})`,
+        enabledGuarantees === '' ? handler : `${handler} (${enabledGuarantees})`,
       ];
     }),
   ];

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { assetPath, programPath } from '../assets.ts';
 import { allFree, freeBase } from '../stack/cli-fixture.ts';
 import { until } from '../until.ts';
-import { project } from './dev-fixture.ts';
+import { clientOf, project } from './dev-fixture.ts';
 import { EXPIRING_COLLECTIONS } from './dev-stack.ts';
 
 const FUNCTIONS = `
@@ -32,41 +32,6 @@ const SAGA_FILES = {
   'package.json': '{ "type": "commonjs" }',
   'sagas.ts': `export { default } from ${JSON.stringify(programPath('exampleSagas').replace(/\.ts$/, ''))};`,
 };
-
-type Pulled = Readonly<{ receivedMessages?: { ackId: string; message: { data: string } }[] }>;
-
-/** Calls the REST API of a running `dev`. */
-function clientOf({ LOCAL_STACK_CONTROL: control, GOOGLE_CLOUD_PROJECT: id }: NodeJS.Dict<string>) {
-  const request = async (path: string, body?: object): Promise<string> => {
-    const response = await fetch(
-      `${control}/${path}`,
-      body && { method: 'POST', body: JSON.stringify(body) },
-    );
-    const text = await response.text();
-    assert.equal(response.status, 200, `${path}: ${text}`);
-    return text;
-  };
-  /** Returns and acknowledges the messages that have arrived. */
-  const pull = async (name: string): Promise<string[]> => {
-    const path = `v1/projects/${id}/subscriptions/${name}`;
-    const pulled = await request(`${path}:pull`, { maxMessages: 100, returnImmediately: true });
-    const { receivedMessages = [] } = JSON.parse(pulled) as Pulled;
-    const ackIds = receivedMessages.map(({ ackId }) => ackId);
-    if (ackIds.length > 0) await request(`${path}:acknowledge`, { ackIds });
-    return receivedMessages.map(({ message }) => atob(message.data));
-  };
-  return {
-    request,
-    pull,
-    publish: (topic: string, data: string, attributes: object = {}) =>
-      request(`v1/projects/${id}/topics/${topic}:publish`, { messages: [{ data: btoa(data), attributes }] }),
-    receive: async (name: string, count: number): Promise<string[]> => {
-      const all: string[] = [];
-      await until(async () => all.push(...(await pull(name))) >= count, `${count} messages are in ${name}`);
-      return all;
-    },
-  };
-}
 
 test('dev runs the functions that the config file declares on the local emulators', async (t) => {
   const shop = project(t, FUNCTIONS, SAGA_FILES);

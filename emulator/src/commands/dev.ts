@@ -1,17 +1,20 @@
 /**
- * Implements `pubsub-guarantees dev`. It runs a config file's topics and functions on the local stack, and optionally
- * runs the user's command too.
+ * Implements `pubsub-guarantees dev`. It runs a config file's topics and functions on the local stack, and then
+ * either its services or the user's command.
  */
 import { Console } from 'node:console';
-import { relative } from 'node:path';
-import { checkConfig, type Config, configWarnings, loadConfig } from '../config-loader/index.ts';
+import { relative, resolve } from 'node:path';
+import { checkConfig, type Config, CONFIG_FILE, configWarnings, loadConfig } from '../config-loader/index.ts';
 import { shellWord } from '../input/index.js';
 import { explainBusyPort, runInForeground, type StartedStack } from '../stack/foreground.ts';
 import { readLogLine, terminalLine } from '../stack/log-line.ts';
 import { DEFAULT_PORT_BASE } from '../stack/services.ts';
 import { portCount } from '../stack/topology.ts';
+import { stamped } from './dev-file-changes.ts';
 import { lockAndCreateDevFiles } from './dev-files.ts';
-import { startDevStack } from './dev-stack.ts';
+import { assertSecretsAreSet } from './dev-services.ts';
+import { startSession } from './dev-session.ts';
+import { type DevStack, startDevStack } from './dev-stack.ts';
 import type { StoreUrls } from './dev-stores.ts';
 import { devSummary, storeLines } from './dev-summary.ts';
 import { createWorkFolder } from './work-folder.ts';
@@ -43,20 +46,27 @@ async function startDevSession({
   redisUrl,
   command,
 }: DevOptions): Promise<StartedStack> {
-  const config = loadConfig(path);
+  const configFile = stamped(resolve(path ?? CONFIG_FILE));
+  const fileConfig = loadConfig(path);
+  // A command gets its variables only once and handles the messages itself, so it rules out reloads and services.
+  const hasCommand = command.length > 0;
+  const config = hasCommand ? { ...fileConfig, services: {} } : fileConfig;
   checkPortBase(portBase, config);
   const files = lockAndCreateDevFiles(createWorkFolder(config));
   await checkConfig(config);
+  assertSecretsAreSet(config);
 
   // If the user gave a command to run, logs go to standard error, so that standard output has only that command's
   // output.
-  const terminal = new Console(command.length > 0 ? process.stderr : process.stdout);
-  const nameWidth = Math.max(...['republisher', ...Object.keys(config.functions)].map((name) => name.length));
+  const terminal = new Console(hasCommand ? process.stderr : process.stdout);
+  const programNames = ['republisher', ...Object.keys(config.functions), ...Object.keys(config.services)];
+  const nameWidth = Math.max(...programNames.map((name) => name.length));
   let now: (() => number) | undefined;
   const stack = await startDevStack(config, {
     portBase,
     postgresUrl,
     redisUrl,
+    ...(!hasCommand && { services: {} }),
     log(line) {
       // Hides info lines during startup. If startup fails, the error quotes the program's last lines.
       if (now === undefined && readLogLine(line).severity === 'info') return;
@@ -65,30 +75,51 @@ async function startDevSession({
   });
   now = stack.clock.now;
 
-  const environment = { ...stack.environment, ...files.withoutCredentials };
-  // Sets the variables in this process too, because Desk runs here. Google's clients give environment variables
-  // precedence over their options.
-  Object.assign(process.env, environment);
+  const exportEnvironment = (currentStack: DevStack): StartedStack['environment'] => {
+    const variables = { ...currentStack.environment, ...files.withoutCredentials };
+    // Sets the variables in this process too, because Desk runs here. Google's clients give environment variables
+    // precedence over their options.
+    Object.assign(process.env, variables);
+    // A URL that the user passes can hold a password.
+    files.writeEnvironment(variables, (postgresUrl ?? redisUrl) !== undefined);
+    return variables;
+  };
+  const environment = exportEnvironment(stack);
   for (const name of stack.unsetVariables) delete process.env[name];
-  // A URL that the user passes can hold a password.
-  files.writeEnvironment(environment, (postgresUrl ?? redisUrl) !== undefined);
   for (const warning of configWarnings(config)) terminal.log(warning);
   terminal.log(
     devSummary(
       stack,
       storeLines(config, stack, { postgresUrl, redisUrl }),
-      command.length > 0 ? undefined : shellWord(relative('.', files.envFile)),
+      hasCommand ? undefined : shellWord(relative('.', files.envFile)),
     ),
   );
-  return {
-    environment,
-    shutdown: [stack.close],
-    onCommandExit: (code) => terminal.log(`The command exited with code ${code}, so the local stack stops.`),
-  };
+  if (hasCommand) {
+    return {
+      environment,
+      shutdown: [stack.close],
+      onCommandExit: (code) =>
+        terminal.log(`The command exited with code ${code}, so the local stack stops.`),
+    };
+  }
+  const stopSession = startSession(stack, {
+    configPath: path,
+    configFile,
+    overrides: files.withoutCredentials,
+    print: (text) => terminal.log(text),
+    log: (service, line) => terminal.log(serviceLine(service, line, stack.clock.now(), nameWidth)),
+    onReload: exportEnvironment,
+  });
+  return { environment, shutdown: [stopSession, stack.close] };
 }
 
+/** Prefixes a line of a service's output, unless `guarantees()` has already done so. The text stays unchanged. */
+const serviceLine = (service: string, line: string, nowMs: number, nameWidth: number): string =>
+  /^\d{4}-[\d-]+T[\d:]+Z {2}/.test(line) ? line : terminalLine(`[${service}]`, nowMs, nameWidth) + line;
+
 function checkPortBase(portBase: number, config: Config): void {
-  const maxPortBase = MAX_PORT + 1 - portCount(Object.keys(config.functions).length);
+  const maxPortBase =
+    MAX_PORT + 1 - portCount(Object.keys({ ...config.functions, ...config.services }).length);
   if (portBase === 0 || (portBase >= MIN_PORT && portBase <= maxPortBase)) return;
   throw new Error(
     `--port-base is ${portBase}. Use a port from ${MIN_PORT} to ${maxPortBase}, or 0 for free ports.`,

@@ -2,12 +2,12 @@
 import { isObject } from '../edge/proto-json.ts';
 import { DESK_DEAD_LETTERS_PATH, NO_EXPIRATION_POLICY, pushEndpoint } from './provision.ts';
 import type { SavedStack } from './saved-stack.ts';
-import { type FunctionUrls, type LocalTopology, subscriptionName } from './topology.ts';
+import { callerOf, type FunctionUrls, type LocalTopology, subscriptionName } from './topology.ts';
 
 /**
  * Rewrites the saved push endpoints to the URLs of this stack's functions and Desk, because another stack may be using
  * the saved ports. Also sets the topology's subscriptions to never expire, even if they were saved with an expiration
- * policy.
+ * policy. Pushes to services are switched off, and a stack that runs services provisions them again.
  */
 export function adoptState(
   savedState: SavedStack,
@@ -38,11 +38,15 @@ export function adoptState(
   );
   const adaptSubscription = (subscription: unknown): unknown => {
     if (!isObject(subscription)) return subscription;
-    const { name, pushConfig } = subscription;
+    const { pushConfig, ...pullSubscription } = subscription;
     const endpoint = isObject(pushConfig) ? pushConfig['pushEndpoint'] : undefined;
+    const isOwn = topologySubscriptions.has(String(subscription['name']));
+    const token = isObject(pushConfig) ? pushConfig['oidcToken'] : undefined;
+    const caller = isObject(token) ? String(token['serviceAccountEmail']) : '';
+    if (isOwn && caller.endsWith(callerOf(topology.project, ''))) return pullSubscription;
     return {
       ...subscription,
-      ...(topologySubscriptions.has(String(name)) && NO_EXPIRATION_POLICY),
+      ...(isOwn && NO_EXPIRATION_POLICY),
       ...(isObject(pushConfig) &&
         typeof endpoint === 'string' && {
           pushConfig: { ...pushConfig, pushEndpoint: rewriteEndpoint(endpoint) },

@@ -6,14 +6,14 @@ import { functionsFrameworkPath, programPath } from '../assets.ts';
 import type { DerivedFunction, Topology } from '../config-loader/index.ts';
 import { type Child, createChild } from './child.ts';
 import { shouldShowLine } from './log-line.ts';
-import { type FunctionUrls, type LocalTopology, urlOfFunction } from './topology.ts';
+import { type LocalTopology, type ProgramUrls, urlOfFunction } from './topology.ts';
 
 type EnvironmentVariables = Record<string, string>;
 type Republisher = NonNullable<Topology['republisher']>;
 
 export type ChildSettings = Readonly<{
   topology: LocalTopology;
-  urls: Readonly<{ functions: FunctionUrls; republisher: string }>;
+  urls: ProgramUrls;
   /** The addresses of the servers and the control API. */
   addresses: Readonly<Record<'pubsub' | 'firestore' | 'tasks' | 'control', string>>;
   log: (line: string) => void;

@@ -2,10 +2,11 @@
 import type { DerivedFunction } from '../config-loader/index.ts';
 import { type ChildSettings, functionVariables, republisherVariables } from './children.ts';
 import { SWEEP_INTERVAL_MS } from './sweep-scheduler.ts';
-import { type LocalSubscription, urlOfFunction } from './topology.ts';
+import { type LocalSubscription, serviceEndpoints, urlOfFunction } from './topology.ts';
 
 export function describeToolkit(settings: ChildSettings) {
-  const { project, republisher, functions, app, stores = [] } = settings.topology;
+  const { project, republisher, functions, services, stores = [] } = settings.topology;
+  const { runBy: _services, ...app } = settings.topology.app;
   return {
     version: 1,
     project,
@@ -18,8 +19,21 @@ export function describeToolkit(settings: ChildSettings) {
     }),
     functions: functions.map((each) => describeFunction(each, settings)),
     ...(Object.keys(app.subscribers).length > 0 && { app }),
+    ...(services.length > 0 && { services: describeServices(settings) }),
     ...(stores.length > 0 && { stores: Object.fromEntries(stores.map((store) => [store, {}])) }),
   };
+}
+
+function describeServices({ topology, urls }: ChildSettings) {
+  const { project, region, services } = topology;
+  const endpoints = serviceEndpoints(topology, urls);
+  const entries = services.map(({ name, subscribers, alwaysOn, endpoint }) => {
+    const { url, caller } = endpoints.get(name) ?? {};
+    const sweepJob = `projects/${project}/locations/${region}/jobs/${name}`;
+    const calls = endpoint && { url, caller, sweepJob, wakeQueue: endpoint.wakeQueue };
+    return [name, { subscribers, ...calls, ...(alwaysOn && { alwaysOn }) }] as const;
+  });
+  return Object.fromEntries(entries);
 }
 
 function describeFunction(derivedFunction: DerivedFunction, settings: ChildSettings) {

@@ -4,6 +4,7 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { RestResponse } from '../edge/rest-error.ts';
+import { closers } from './closers.ts';
 import type { LoggedLine } from './log-buffer.ts';
 import type { Looks } from './inspectors.ts';
 import type { Stack } from './stack-types.ts';
@@ -30,14 +31,24 @@ export type OpenDesk = (ports: DeskPorts) => Desk;
 export type Pages = Readonly<{
   has(path: string): boolean;
   answer(request: IncomingMessage, body: Buffer, response: ServerResponse): Promise<void>;
+  /** Closes Desk. The next request opens it again. */
+  reopen(): Promise<void>;
 }>;
 
 /** `loadDesk` is called on the first request, and is only called again if it failed. */
 export function deskPages(loadDesk: () => Promise<OpenDesk>, ports: DeskPorts): Pages {
   let deskPromise: Promise<Desk> | undefined;
+  const openClosers: (() => Promise<void>)[] = [];
+  const onClose = (close: () => Promise<void>): void => {
+    // The stack and `reopen` both close the resource, but only the first call has an effect.
+    const resource = closers();
+    resource.add(close);
+    openClosers.push(resource.close);
+    ports.onClose(resource.close);
+  };
   const getDesk = (): Promise<Desk> => {
     deskPromise ??= loadDesk().then(
-      (openDesk) => openDesk(ports),
+      (openDesk) => openDesk({ ...ports, onClose }),
       (error: unknown) => {
         deskPromise = undefined;
         throw error;
@@ -51,6 +62,10 @@ export function deskPages(loadDesk: () => Promise<OpenDesk>, ports: DeskPorts): 
       const deskResponse = await (await getDesk())(toFetchRequest(request, body));
       const bytes = Buffer.from(await deskResponse.arrayBuffer());
       response.writeHead(deskResponse.status, Object.fromEntries(deskResponse.headers)).end(bytes);
+    },
+    async reopen() {
+      deskPromise = undefined;
+      for (const close of openClosers.splice(0).toReversed()) await close();
     },
   };
 }

@@ -1,5 +1,6 @@
 /** The interface through which the toolkit adds its own programs to a stack. */
 import type { RestHandler } from '../edge/rest.ts';
+import type { PushHolds } from '../pubsub/push-holds.ts';
 import type { Closers } from './closers.ts';
 import type { OpenDesk } from './desk.ts';
 import type { Looks } from './inspectors.ts';
@@ -14,6 +15,9 @@ export type Extension = Readonly<{
   saved: object;
   /** Adapts a saved state to this stack before it is loaded. */
   adopt(savedState: SavedStack): SavedStack;
+  /** Awaited after each load and reset. */
+  afterReplace?(): Promise<void>;
+  pushHolds?: PushHolds;
   /** If set, the reason why the state cannot be saved, loaded or reset. */
   unsavable?: string;
   /** Variables that Desk needs but that must not appear in the deployment description. */
@@ -32,8 +36,8 @@ export type Extension = Readonly<{
   ): Promise<RunningExtension>;
 }>;
 
-/** Read-only access to the servers' state and the stack's time. */
-export type StackView = Readonly<{ looks: Looks; now(): number }>;
+/** Read-only access to the servers' state and the stack's time. `reopenDesk` makes Desk read its description again. */
+export type StackView = Readonly<{ looks: Looks; now(): number; reopenDesk(): Promise<void> }>;
 
 export type RunningExtension = Readonly<{
   /** Handles the extension's own routes of the control API. */

@@ -84,6 +84,7 @@ export async function openStack(options: StackOptions, toolkitExtension?: Extens
         caller: caller === undefined ? undefined : () => (isReady ? caller : undefined),
         remoteTargets: options.remoteTargets ?? false,
         pushBackoff: options.pushBackoff ?? false,
+        pushHolds: toolkitExtension?.pushHolds,
         official,
         external,
       },
@@ -159,7 +160,8 @@ export async function openStack(options: StackOptions, toolkitExtension?: Extens
     );
     addresses = { ...addresses, control: controlServer.url };
     if (toolkitExtension !== undefined) {
-      runningExtension = await toolkitExtension.start(addresses, closers, log, { looks: inspectors, now });
+      const view = { looks: inspectors, now, reopenDesk: async () => pages?.reopen() };
+      runningExtension = await toolkitExtension.start(addresses, closers, log, view);
       stateManager.recordEmptyState();
     }
     if (seed !== undefined) await applySeed(seed, addresses);

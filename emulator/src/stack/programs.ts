@@ -1,16 +1,23 @@
 /**
- * Starts everything that a topology needs in addition to the servers: its resources, functions, republisher and sweeps.
+ * Runs everything that a topology needs in addition to the servers: its resources, functions, republisher and sweeps.
  */
+import type { RestHandler } from '../edge/rest.ts';
+import type { PushHolds } from '../pubsub/push-holds.ts';
 import type { Child } from './child.ts';
 import { type ChildSettings, functionChild, createFunctionHostChild, republisherChild } from './children.ts';
-import type { Closers } from './closers.ts';
 import { deploymentApi } from './deployment-api.ts';
 import { describeToolkit } from './description.ts';
 import type { RunningExtension, StackView } from './extension.ts';
 import { provision } from './provision.ts';
-import { startSweeping } from './sweep-scheduler.ts';
-import { subscriptionName, urlOfFunction } from './topology.ts';
-import { startSampling } from './traffic-samples.ts';
+import { createSweepScheduler, type SweepScheduler } from './sweep-scheduler.ts';
+import {
+  type LocalTopology,
+  type ProgramUrls,
+  serviceEndpoints,
+  subscriptionName,
+  urlOfFunction,
+} from './topology.ts';
+import { type Samples, startSampling } from './traffic-samples.ts';
 
 export type FunctionControl<Name extends string = string> = Readonly<{
   /**
@@ -22,71 +29,118 @@ export type FunctionControl<Name extends string = string> = Readonly<{
   start(...names: readonly Name[]): Promise<void>;
 }>;
 
-export type Programs = Readonly<{ functions: FunctionControl; extended: RunningExtension }>;
-
-export type ProgramSettings = ChildSettings &
+type ProgramSettings = ChildSettings &
   Readonly<{
     isolate: boolean;
     /** The functions to sweep. If undefined, all functions that have a sweep. */
     swept: readonly string[] | undefined;
+    pushHolds: PushHolds;
+    isReloadable: boolean;
   }>;
 
-/** Resolves when all programs are listening and all resources exist. */
-export async function startPrograms(
-  settings: ProgramSettings,
-  closers: Closers,
-  { looks, now }: StackView,
-): Promise<Programs> {
-  const { topology, urls, addresses, log } = settings;
-  const provisionResources = (): Promise<void> =>
-    provision({ topology, addresses, functions: urls.functions });
+/** The parts that a reload replaces. */
+type Generation = Readonly<{
+  settings: ProgramSettings;
+  childByFunction: ReadonlyMap<string, Child>;
+  children: readonly Child[];
+  sweeps: SweepScheduler;
+  samples: Samples;
+  handle: RestHandler;
+}>;
+
+export class Programs {
+  readonly view: StackView;
+  #current: Generation;
+
+  constructor(settings: ProgramSettings, view: StackView) {
+    this.view = view;
+    this.#current = createGeneration(settings, view);
+  }
+
+  get settings(): ProgramSettings {
+    return this.#current.settings;
+  }
+
+  readonly functions: FunctionControl = {
+    kill: async (...names) => void (await Promise.all(this.#childrenOf(names).map((child) => child.kill()))),
+    start: async (...names) =>
+      void (await Promise.all(this.#childrenOf(names).map((child) => child.start()))),
+  };
+
+  /** Resolves when all programs are listening and all resources exist. */
+  async start(): Promise<RunningExtension> {
+    await Promise.all([...this.#current.children.map((child) => child.start()), this.provision()]);
+    this.#current.sweeps.start();
+    return {
+      handle: (...request) => this.#current.handle(...request),
+      inFlight: () => this.#current.sweeps.running(),
+      // Sweep after the clock is advanced, so that streams whose retry became due are retried before a test checks
+      // them.
+      afterMove: () => this.#current.sweeps.once(),
+      // Provision again, because the loaded state may come from a stack without this topology.
+      afterLoad: () => this.provision(),
+      isIdle: async () =>
+        !(await Promise.all(this.#current.children.map((child) => child.isIdle()))).includes(false),
+    };
+  }
+
+  provision(): Promise<void> {
+    const { settings } = this;
+    return provision(settings, settings.isReloadable ? this.view.looks.pubsub?.subscriptions() : undefined);
+  }
+
+  /** If a program fails to start, this logs the error, and pushes to the functions stay held until the next reload. */
+  async reload(topology: LocalTopology, urls: ProgramUrls): Promise<void> {
+    const { pushHolds, log } = this.settings;
+    const functionUrls = Object.values(urls.functions);
+    const heldUrls = [...Object.values(this.settings.urls.functions), ...functionUrls];
+    await Promise.all(heldUrls.map((url) => pushHolds.hold(url)));
+    await this.stop();
+    this.#current = createGeneration({ ...this.settings, topology, urls }, this.view);
+    await this.provision();
+    await this.view.reopenDesk();
+    const results = await Promise.allSettled(this.#current.children.map((child) => child.start()));
+    this.#current.sweeps.start();
+    const failure = results.find((result) => result.status === 'rejected');
+    if (failure === undefined) for (const url of functionUrls) pushHolds.release(url);
+    else log(`The functions get no messages until you save a fix. ${(failure.reason as Error).message}`);
+  }
+
+  async stop(): Promise<void> {
+    const { samples, sweeps, children } = this.#current;
+    await samples.close();
+    await sweeps.close();
+    await Promise.all(children.map((child) => child.stop()));
+  }
+
+  #childrenOf(names: readonly string[]): readonly Child[] {
+    const { childByFunction } = this.#current;
+    const chosenNames = names.length === 0 ? [...childByFunction.keys()] : names;
+    return [...new Set(chosenNames.flatMap((name) => childByFunction.get(name) ?? []))];
+  }
+}
+
+function createGeneration(settings: ProgramSettings, { looks, now }: StackView): Generation {
+  const { topology, log, pushHolds } = settings;
   const childByFunction = functionChildren(settings);
-  const childrenOf = (names: readonly string[]): readonly Child[] => [
-    ...new Set(
-      names.length === 0
-        ? childByFunction.values()
-        : names.flatMap((name) => childByFunction.get(name) ?? []),
-    ),
-  ];
   const republisher = topology.republisher && republisherChild(topology.republisher, settings);
-  const children = [...childrenOf([]), ...(republisher ? [republisher] : [])];
-  closers.add(async () => void (await Promise.all(children.map((child) => child.stop()))));
-  await Promise.all([...children.map((child) => child.start()), provisionResources()]);
-  const sweptNames =
-    settings.swept ?? topology.functions.filter((each) => each.swept).map(({ name }) => name);
-  const sweepScheduler = startSweeping(
-    new Map(sweptNames.map((name) => [name, urlOfFunction(name, urls.functions)])),
-    log,
-  );
-  closers.add(() => sweepScheduler.close());
+  const children = [...new Set(childByFunction.values()), ...(republisher ? [republisher] : [])];
+  const sweeps = createSweepScheduler(sweepUrls(settings), pushHolds.isHeld, log);
   const sourceSubscriptions = topology.functions.map((each) =>
     subscriptionName(topology.project, each.subscription),
   );
   const samples = startSampling(looks.pubsub, sourceSubscriptions, now);
-  closers.add(samples.close);
-  return {
-    functions: {
-      kill: async (...names) => void (await Promise.all(childrenOf(names).map((child) => child.kill()))),
-      start: async (...names) => void (await Promise.all(childrenOf(names).map((child) => child.start()))),
-    },
-    extended: {
-      handle: deploymentApi({
-        description: describeToolkit(settings),
-        looks,
-        now,
-        sweeps: sweepScheduler,
-        republisher,
-        samples,
-      }),
-      inFlight: () => sweepScheduler.running(),
-      // Sweep after the clock is advanced, so that streams whose retry became due are retried before a test checks
-      // them.
-      afterMove: () => sweepScheduler.once(),
-      // Provision again, because the loaded state may come from a stack without this topology.
-      afterLoad: provisionResources,
-      isIdle: async () => !(await Promise.all(children.map((child) => child.isIdle()))).includes(false),
-    },
-  };
+  const description = describeToolkit(settings);
+  const handle = deploymentApi({ description, looks, now, sweeps, republisher, samples });
+  return { settings, childByFunction, children, sweeps, samples, handle };
+}
+
+function sweepUrls({ topology, urls, swept }: ProgramSettings): ReadonlyMap<string, string> {
+  const functionNames = swept ?? topology.functions.filter((each) => each.swept).map(({ name }) => name);
+  return new Map([
+    ...functionNames.map((name) => [name, `${urlOfFunction(name, urls.functions)}/sweep`] as const),
+    ...[...serviceEndpoints(topology, urls)].map(([name, { url }]) => [name, `${url}?sweep`] as const),
+  ]);
 }
 
 /** Returns the process of each function, by name. */

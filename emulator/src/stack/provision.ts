@@ -2,22 +2,19 @@
  * Creates a topology's topics, subscriptions and queues through gRPC. Existing resources are kept, because they can
  * come from a loaded state or an external emulator.
  */
+import { basename } from 'node:path/posix';
 import { type ServiceError, status, type ServiceDefinition } from '@grpc/grpc-js';
 import { cloudTasksDefinition, pubsubServiceDefinitions } from '../edge/protos.ts';
 import { type GrpcClient, createGrpcClient } from '../edge/grpc-call.ts';
-import {
-  type FunctionUrls,
-  type LocalSubscription,
-  type LocalTopology,
-  subscriptionName,
-  urlOfFunction,
-} from './topology.ts';
+import type { SubscriptionLook } from '../pubsub/inspector.ts';
+import type { ChildSettings } from './children.ts';
+import { type LocalSubscription, serviceEndpoints, subscriptionName, urlOfFunction } from './topology.ts';
 
-export type ProvisionPorts = Readonly<{
-  topology: LocalTopology;
-  addresses: Readonly<{ pubsub: string; tasks: string; control: string }>;
-  /** Push subscriptions are pointed at these URLs, even if they already exist. */
-  functions: FunctionUrls;
+type ProvisionPorts = Pick<ChildSettings, 'topology' | 'addresses' | 'urls' | 'log'>;
+
+type PushConfig = Readonly<{
+  pushEndpoint: string;
+  oidcToken?: Readonly<{ serviceAccountEmail: string; audience: string }>;
 }>;
 
 /**
@@ -32,7 +29,14 @@ export const DESK_DEAD_LETTERS_PATH = '/desk/dead-letters';
 /** Returns the push endpoint of a function. */
 export const pushEndpoint = (functionUrl: string): string => `${functionUrl}/`;
 
-export async function provision(ports: ProvisionPorts): Promise<void> {
+/**
+ * An existing push subscription is pointed at this stack's URLs. The subscriptions in `updatable` also follow the
+ * topology's ack deadline and topic, and can change from push to pull.
+ */
+export async function provision(
+  ports: ProvisionPorts,
+  updatable: readonly SubscriptionLook[] = [],
+): Promise<void> {
   const { topology, addresses } = ports;
   const { project, region, queues } = topology;
   const { publisher, subscriber } = pubsubServiceDefinitions();
@@ -41,8 +45,10 @@ export async function provision(ports: ProvisionPorts): Promise<void> {
     await Promise.all(topicNames.map((name) => createIfMissing(call('CreateTopic', { name }))));
   });
   await withClient(addresses.pubsub, subscriber, async (call) => {
-    const create = async (request: ReturnType<typeof subscriptionRequest>): Promise<void> => {
+    const create = async (request: SubscriptionRequest): Promise<void> => {
       const { name, pushConfig } = request;
+      const existing = updatable.find(({ config }) => config.name === name);
+      if (existing !== undefined) return updateSubscription(request, existing, call, ports.log);
       const isNew = await createIfMissing(call('CreateSubscription', request));
       if (!isNew && pushConfig !== undefined)
         await call('ModifyPushConfig', { subscription: name, pushConfig });
@@ -62,26 +68,63 @@ export async function provision(ports: ProvisionPorts): Promise<void> {
   });
 }
 
-function subscriptionRequests({ topology, addresses, functions }: ProvisionPorts) {
+async function updateSubscription(
+  request: SubscriptionRequest,
+  { config, waiting, inFlight }: SubscriptionLook,
+  call: GrpcClient['call'],
+  log: ProvisionPorts['log'],
+): Promise<void> {
+  // Pub/Sub cannot change the topic of a subscription.
+  if (config.topic !== request.topic) {
+    if (waiting + inFlight === 0) {
+      await call('DeleteSubscription', { subscription: request.name });
+      return void (await call('CreateSubscription', request));
+    }
+    log(
+      `${basename(config.name)} still reads ${basename(config.topic)}, because a change of topic would delete its messages. Save the config file again after they are handled.`,
+    );
+  }
+  const updateMask = { paths: ['push_config', 'ack_deadline_seconds'] };
+  await call('UpdateSubscription', { subscription: request, updateMask });
+}
+
+function subscriptionRequests({ topology, addresses, urls }: ProvisionPorts): SubscriptionRequest[] {
   const { project, subscriptions, deskSubscriptions } = topology;
+  const endpoints = serviceEndpoints(topology, urls);
+  const pushConfigOf = ({ name, pushTo, pushToService = '' }: LocalSubscription): PushConfig | undefined => {
+    if (pushTo !== undefined) return { pushEndpoint: pushEndpoint(urlOfFunction(pushTo, urls.functions)) };
+    const endpoint = endpoints.get(pushToService);
+    return (
+      endpoint && {
+        pushEndpoint: `${endpoint.url}?subscription=${name}`,
+        oidcToken: { serviceAccountEmail: endpoint.caller, audience: endpoint.origin },
+      }
+    );
+  };
   return [
-    ...subscriptions.map((each) =>
-      subscriptionRequest(project, each, each.pushTo && pushEndpoint(urlOfFunction(each.pushTo, functions))),
-    ),
+    ...subscriptions.map((each) => subscriptionRequest(project, each, pushConfigOf(each))),
     ...deskSubscriptions.map((each) => {
       const query = each.consumer === undefined ? '' : `?consumer=${each.consumer}`;
-      return subscriptionRequest(project, each, `${addresses.control}${DESK_DEAD_LETTERS_PATH}${query}`);
+      return subscriptionRequest(project, each, {
+        pushEndpoint: `${addresses.control}${DESK_DEAD_LETTERS_PATH}${query}`,
+      });
     }),
   ];
 }
 
-function subscriptionRequest(project: string, subscription: LocalSubscription, endpoint: string | undefined) {
+type SubscriptionRequest = ReturnType<typeof subscriptionRequest>;
+
+function subscriptionRequest(
+  project: string,
+  subscription: LocalSubscription,
+  pushConfig: PushConfig | undefined,
+) {
   const { retry, deadLetter } = subscription;
   return {
     name: subscriptionName(project, subscription.name),
     topic: topicName(project, subscription.topic),
     ...NO_EXPIRATION_POLICY,
-    ...(endpoint !== undefined && { pushConfig: { pushEndpoint: endpoint } }),
+    ...(pushConfig && { pushConfig }),
     ackDeadlineSeconds: subscription.ackDeadlineSeconds,
     messageRetentionDuration: toDuration(subscription.retentionSeconds),
     enableMessageOrdering: subscription.ordered ?? false,

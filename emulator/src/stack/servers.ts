@@ -10,6 +10,7 @@ import type { GetCaller } from '../iam/methods.ts';
 import type { Identity } from '../identity.ts';
 import type { MovableClock } from '../movable-clock.ts';
 import { startPubsub } from '../pubsub/index.ts';
+import type { PushHolds } from '../pubsub/push-holds.ts';
 import type { Looks } from './inspectors.ts';
 import { isPortListening } from './child.ts';
 import type { Closers } from './closers.ts';
@@ -55,6 +56,7 @@ export type ServerSettings = Readonly<{
   remoteTargets: boolean;
   /** Whether a nack of a push pauses the whole subscription. */
   pushBackoff: boolean;
+  pushHolds: PushHolds | undefined;
   /** Whether to start Google's emulators instead of this package's servers. */
   official: boolean;
   /** The `host:port` of emulators that are already running. */
@@ -109,6 +111,7 @@ async function startBuiltInPubsub(settings: ServerSettings, closers: Closers): P
       faults,
       remoteTargets,
       pushBackoff: settings.pushBackoff,
+      pushHolds: settings.pushHolds,
       log: (line) => log(`[pubsub] ${line}`),
     }),
   );

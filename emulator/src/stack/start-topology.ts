@@ -1,19 +1,17 @@
 /** Starts a stack with a topology's resources and functions. If any part fails to start, nothing is left running. */
 import { pathToFileURL } from 'node:url';
 import { programPath } from '../assets.ts';
-import { assertFree } from '../edge/grpc-server.ts';
 import type { Trigger } from '../firestore/index.ts';
-import { freePorts } from '../free-ports.ts';
+import { createPushHolds, type PushHolds } from '../pubsub/push-holds.ts';
 import { adoptState } from './adopt-state.ts';
-import type { ChildSettings } from './children.ts';
 import type { OpenDesk } from './desk.ts';
 import type { Looks } from './inspectors.ts';
 import { openStack } from './open-stack.ts';
-import { type FunctionControl, type Programs, startPrograms } from './programs.ts';
-import { LISTENERS } from './services.ts';
+import { createUrlAssigner } from './program-urls.ts';
+import { type FunctionControl, Programs } from './programs.ts';
 import type { StackOptions } from './stack-options.ts';
 import type { Stack, StackAddresses } from './stack-types.ts';
-import type { FunctionUrls, LocalTopology } from './topology.ts';
+import type { FunctionUrls, LocalTopology, ProgramUrls } from './topology.ts';
 
 export type TopologyOptions = Omit<StackOptions, 'services' | 'project' | 'appEngine' | 'seed'> &
   Readonly<{
@@ -24,6 +22,10 @@ export type TopologyOptions = Omit<StackOptions, 'services' | 'project' | 'appEn
     functionTriggers?: (urls: FunctionUrls) => readonly Trigger[];
     /** External stores that the stack does not control. If set, the state cannot be saved, loaded or reset. */
     outside?: ExternalStores;
+    /** Whether the caller may use `prepareReload` (default: false). */
+    isReloadable?: boolean;
+    /** The ports at which services already listen. Pushes to any other service are held until the caller releases them. */
+    servicePorts?: Readonly<Record<string, number>>;
   }>;
 
 type ExternalStores = Readonly<{
@@ -39,54 +41,97 @@ export type RunningTopology = Omit<Stack, 'addresses'> &
     addresses: StackAddresses & Readonly<{ functions: FunctionUrls; republisher?: string }>;
     functions: FunctionControl;
     looks: Looks;
+    pushHolds: PushHolds;
+    urls(): ProgramUrls;
+    /**
+     * Reserves the ports of another topology with the same project and database. Resolves to a function that replaces
+     * the programs and updates the resources, while the servers keep running with their data.
+     */
+    prepareReload(topology: LocalTopology): Promise<() => Promise<void>>;
   }>;
 
 export async function startTopology(
   topology: LocalTopology,
   options: TopologyOptions,
 ): Promise<RunningTopology> {
-  const { outcomes = false, isolate = false, swept, functionTriggers, outside, ...stackOptions } = options;
-  const urls = await chooseUrls(topology, options.portBase);
+  const { outcomes = false, isolate = false, swept, functionTriggers, outside, ...otherOptions } = options;
+  const { isReloadable = false, servicePorts = {}, ...stackOptions } = otherOptions;
+  const assignUrls = createUrlAssigner(options.portBase, servicePorts);
+  const urls = await assignUrls(topology);
+  const pushHolds = createPushHolds();
+  const holdServices = ({ services }: ProgramUrls): void => {
+    for (const [name, url] of Object.entries(services))
+      if (!Object.hasOwn(servicePorts, name)) void pushHolds.hold(url);
+  };
+  holdServices(urls);
+  // A reload adds its functions here, so that the stack's addresses and saved states include them.
+  const functionUrls = { ...urls.functions };
   const { database, prefix } = topology.app.firestore;
-  let programs: Programs | undefined;
-  let controlUrl = '';
-  let looks: Looks = {};
+  let startedPrograms: Programs | undefined;
+  const programs = (): Programs => {
+    if (startedPrograms === undefined) throw new Error('The programs of the stack were not started.');
+    return startedPrograms;
+  };
   const stack = await openStack(
     {
       ...stackOptions,
       project: topology.project,
-      ...(topology.republisher && { appEngine: urls.republisher }),
+      ...((topology.republisher !== undefined || isReloadable) && { appEngine: urls.republisher }),
       triggers: [...(options.triggers ?? []), ...(functionTriggers?.(urls.functions) ?? [])],
     },
     {
       addresses: {
-        functions: urls.functions,
+        functions: functionUrls,
         ...(topology.republisher && { republisher: urls.republisher }),
         ...outside?.addresses,
       },
-      saved: { functions: urls.functions },
+      saved: { functions: functionUrls },
       desk: loadDesk,
+      pushHolds,
       secrets: { FIRESTORE_DATABASE: database, COLLECTION_PREFIX: prefix, ...outside?.secrets },
-      adopt: (saved) => adoptState(saved, topology, urls.functions, controlUrl),
+      adopt(saved) {
+        const { topology: currentTopology, addresses } = programs().settings;
+        return adoptState(saved, currentTopology, functionUrls, addresses.control);
+      },
+      // The state may date from before a reload, and `adopt` has switched off the pushes to services.
+      async afterReplace() {
+        if (programs().settings.topology !== topology || topology.services.length > 0)
+          await programs().provision();
+      },
       ...(outside && { unsavable: outside.unsavable }),
       async start(addresses, closers, log, view) {
-        controlUrl = addresses.control;
-        looks = view.looks;
-        programs = await startPrograms(
-          { topology, urls, addresses, log, outcomes, isolate, swept },
-          closers,
-          view,
-        );
-        return programs.extended;
+        const settings = {
+          topology,
+          urls,
+          addresses,
+          log,
+          outcomes,
+          isolate,
+          swept,
+          pushHolds,
+          isReloadable,
+        };
+        startedPrograms = new Programs(settings, view);
+        closers.add(() => programs().stop());
+        return startedPrograms.start();
       },
     },
   );
-  if (programs === undefined) throw new Error('The programs of the stack were not started.');
   return {
     ...stack,
     addresses: stack.addresses as RunningTopology['addresses'],
-    functions: programs.functions,
-    looks,
+    functions: programs().functions,
+    looks: programs().view.looks,
+    pushHolds,
+    urls: () => programs().settings.urls,
+    async prepareReload(nextTopology) {
+      const nextUrls = await assignUrls(nextTopology);
+      return async () => {
+        holdServices(nextUrls);
+        Object.assign(functionUrls, nextUrls.functions);
+        await programs().reload(nextTopology, nextUrls);
+      };
+    },
   };
 }
 
@@ -95,23 +140,4 @@ async function loadDesk(): Promise<OpenDesk> {
     localDesk: OpenDesk;
   }>;
   return deskModule.localDesk;
-}
-
-/**
- * Chooses the URLs of the republisher and the functions. Their ports follow the servers' ports. A `portBase` of 0 means
- * free ports.
- */
-async function chooseUrls({ functions }: LocalTopology, portBase = 0): Promise<ChildSettings['urls']> {
-  const programCount = 1 + functions.length;
-  const ports =
-    portBase === 0
-      ? await freePorts(programCount)
-      : Array.from({ length: programCount }, (_, index) => portBase + LISTENERS.length + index);
-  // Check the ports one at a time, so that the error names the lowest busy port.
-  if (portBase !== 0) for (const port of ports) await assertFree(port);
-  const urlAt = (index: number): string => `http://127.0.0.1:${ports[index]}`;
-  return {
-    republisher: urlAt(0),
-    functions: Object.fromEntries(functions.map(({ name }, index) => [name, urlAt(index + 1)])),
-  };
 }

@@ -34,7 +34,7 @@ export type StateManagerPorts = Readonly<{
   movable: MovableClock;
   faults: Pick<Faults, 'clear' | 'up'>;
   /** The toolkit's hooks for saving and loading state, if any. See extension.ts. */
-  extension: Pick<Extension, 'saved' | 'adopt' | 'unsavable'> | undefined;
+  extension: Pick<Extension, 'saved' | 'adopt' | 'afterReplace' | 'unsavable'> | undefined;
   /** Counts the stack's requests that are waiting for a response. */
   inFlight: () => number;
   /** Whether the stack's programs have no unfinished requests. */
@@ -118,6 +118,7 @@ export function createStateManager(ports: StateManagerPorts): StateManager {
       const parsedState = parseSavedStack(savedState, statefulServers);
       const adaptedState = extension?.adopt(parsedState) ?? parsedState;
       await replaceState(adaptedState, emptyState);
+      await extension?.afterReplace?.();
     },
     async reset() {
       const emptyState = assertSupported('reset');
@@ -126,6 +127,7 @@ export function createStateManager(ports: StateManagerPorts): StateManager {
       // End simulated outages only after replacing the state, so that the services restart with the new state.
       await faults.up();
       movable.resume();
+      await extension?.afterReplace?.();
     },
     recordEmptyState() {
       if (savedEmptyState !== undefined) savedEmptyState = snapshot();

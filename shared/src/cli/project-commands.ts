@@ -31,7 +31,8 @@ export const DEV_COMMAND: Command = command({
   summary: 'Run the project on local emulators, with your own program after "--".',
   details:
     'Starts Pub/Sub, Firestore, Cloud Tasks, the declared functions and stores, the republisher and Desk. ' +
-    'Their environment variables are also written to .pubsub-guarantees/dev.env.',
+    'Their environment variables are also written to .pubsub-guarantees/dev.env. ' +
+    'Without a command, it also runs the services, restarts them when their code changes, and reloads the config file.',
   example: '-- node subscriber.mts',
   operands: ['command'],
   parameters: {

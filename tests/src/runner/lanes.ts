@@ -35,7 +35,7 @@ export const LANES: Readonly<Record<string, readonly string[]>> = {
     'bench/src/**',
     'desk/src/local/stack.test.ts',
     'emulator/src/official/**',
-    'emulator/src/commands/dev.test.ts',
+    'emulator/src/commands/dev{,-reload,-services}.test.ts',
     'emulator/src/faults/same-seed.test.ts',
     'emulator/src/stack/{cli,command,foreign*,later*,moved-*,real-time,toolkit-state}.test.ts',
     'functions/src/{streams,ledger-all,saga-rolling,trace}.test.ts',

@@ -1,0 +1,167 @@
+/**
+ * Runs the processes of a config file's services, and restarts one when its code is saved. Pushes and sweeps are held
+ * whenever a service is not listening.
+ */
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, extname, join, relative, resolve } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
+import type { Config, DerivedService } from '../config-loader/index.ts';
+import { isPortListening } from '../stack/child.ts';
+import { nextChange, stamped, type StampedFile } from './dev-file-changes.ts';
+import { startProcessGroup } from './dev-process-group.ts';
+import type { DevStack } from './dev-stack.ts';
+import { createWorkFolder } from './work-folder.ts';
+
+export type RunningServices = Readonly<{
+  /** Stops the services with SIGTERM. Their messages wait in the subscriptions. */
+  close(): Promise<void>;
+}>;
+
+export type ServiceOptions = Readonly<{
+  /** Receives each line of a service's output, and the lines about its starts and exits. */
+  log: (service: string, line: string) => void;
+  /** Variables that replace a service's own (default: none). */
+  overrides?: Readonly<Record<string, string>>;
+}>;
+
+const PRELOAD_URL = new URL(`./dev-service-preload${extname(import.meta.filename)}`, import.meta.url);
+const POLL_INTERVAL_MS = 50;
+/** Longer, because each probe appears in the request log of the user's server. */
+const PROBE_INTERVAL_MS = 500;
+const PROBE_TIMEOUT_MS = 60_000;
+/** Only `app.fetch` starts its reply to `?probe` with this text. See shared/src/app/http-probe.ts. */
+const PROBE_REPLY_PREFIX = 'pubsub-guarantees ';
+const SLOW_START_MS = 15_000;
+
+/** Throws an error with one line for each secret that the shell does not supply. */
+export function assertSecretsAreSet({ services, locate }: Config): void {
+  const problems = Object.entries(services).flatMap(([name, { env }]) =>
+    Object.entries(env)
+      .filter(([variable, value]) => typeof value !== 'string' && process.env[variable] === undefined)
+      .map(
+        ([variable]) =>
+          `${locate(['services', name, 'env', variable])}: ${variable} of ${name} is a secret, which dev takes from your shell. Run "export ${variable}=VALUE" before you start dev`,
+      ),
+  );
+  if (problems.length > 0) throw new Error(problems.join('\n'));
+}
+
+export function runServices(stack: DevStack, options: ServiceOptions): RunningServices {
+  const stopController = new AbortController();
+  const { signal } = stopController;
+  const supervisors = stack.topology.services.map(async (service) => {
+    while (!signal.aborted) await runUntilChange(service, stack, options, signal);
+  });
+  return {
+    async close() {
+      stopController.abort();
+      await Promise.all(supervisors);
+    },
+  };
+}
+
+/** Runs the service once. Resolves when it has stopped, after a file was saved or the signal was aborted. */
+async function runUntilChange(
+  service: DerivedService,
+  stack: DevStack,
+  options: ServiceOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const log = (line: string): void => options.log(service.name, line);
+  const { pushHolds, config } = stack;
+  const origin = stack.urls().services[service.name] ?? '';
+  const folder = dirname(config.path);
+  const moduleList = join(createWorkFolder(config), `${service.name}.modules`);
+  writeFileSync(moduleList, '');
+  const [program = '', ...args] = service.command;
+  // These two cover the failures that precede any import: a missing script, and a package that is not installed.
+  const script = args.find((word) => !word.startsWith('-')) ?? program;
+  const startFiles = [script, 'package.json'].map((file) => stamped(resolve(folder, file)));
+  const env = { ...process.env, ...stack.serviceEnvironment(service.name), ...options.overrides };
+  const group = startProcessGroup([program === 'node' ? process.execPath : program, ...args], {
+    cwd: folder,
+    env: {
+      ...env,
+      LOCAL_STACK_MODULES: moduleList,
+      NODE_OPTIONS: `${env['NODE_OPTIONS'] ?? ''} --import=${PRELOAD_URL.href}`,
+    },
+    onLine: log,
+  });
+  const endController = new AbortController();
+  const endRun = (): Promise<void> => {
+    endController.abort();
+    return pushHolds.hold(origin);
+  };
+  void group.ended.then(async (outcome) => {
+    if (endController.signal.aborted) return;
+    log(
+      `ERROR  "${service.command.join(' ')}" ${outcome}. It starts again when you save its code or the config file.`,
+    );
+    await endRun();
+  });
+  if (service.endpoint !== undefined || service.public) {
+    void whenReady(service, origin, log, endController.signal, () => {
+      log(`Listening on ${origin}`);
+      pushHolds.release(origin);
+    });
+  } else log(`Started with PORT=${env['PORT']}`);
+
+  const changedFile = await nextChange(() => [...startFiles, ...readModuleList(moduleList, folder)], signal);
+  if (changedFile !== undefined) log(`Restarting, because ${relative(folder, changedFile)} changed.`);
+  await endRun();
+  await group.stop();
+  rmSync(moduleList, { force: true });
+}
+
+/** Omits folders such as `.next`, whose files the program itself generates. */
+function readModuleList(file: string, projectFolder: string): StampedFile[] {
+  try {
+    return readFileSync(file, 'utf8')
+      .split('\n')
+      .slice(0, -1)
+      .map((line) => JSON.parse(line) as StampedFile)
+      .filter(([path]) => !/(?:^|[/\\])\.[^./\\]/.test(relative(projectFolder, path)));
+  } catch {
+    // The work folder was deleted.
+    return [];
+  }
+}
+
+/** Calls `onReady` when the service can receive requests, unless the signal is aborted first. */
+async function whenReady(
+  { endpoint }: DerivedService,
+  origin: string,
+  log: (line: string) => void,
+  signal: AbortSignal,
+  onReady: () => void,
+): Promise<void> {
+  const port = Number(new URL(origin).port);
+  let problem = `Nothing listens on ${origin} yet. The port is in the variable PORT.`;
+  const warningTimer = setTimeout(() => log(`WARNING  ${problem}`), SLOW_START_MS);
+  signal.addEventListener('abort', () => clearTimeout(warningTimer));
+  while (!signal.aborted) {
+    const isListening = await isPortListening(port);
+    // An open port is not enough with `mount`, because a catch-all route would acknowledge the whole backlog.
+    if (isListening && (!endpoint?.mounted || (await reachesApp(origin + endpoint.path, signal)))) break;
+    if (isListening)
+      problem = `POST ${endpoint?.path} does not reach app.fetch, so the service gets no messages.`;
+    await wait(isListening ? PROBE_INTERVAL_MS : POLL_INTERVAL_MS);
+  }
+  clearTimeout(warningTimer);
+  if (!signal.aborted) onReady();
+}
+
+async function reachesApp(url: string, signal: AbortSignal): Promise<boolean> {
+  try {
+    const response = await fetch(`${url}?probe`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: '{}',
+      redirect: 'manual',
+      signal: AbortSignal.any([signal, AbortSignal.timeout(PROBE_TIMEOUT_MS)]),
+    });
+    return (await response.text()).startsWith(PROBE_REPLY_PREFIX);
+  } catch {
+    return false;
+  }
+}

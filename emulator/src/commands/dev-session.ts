@@ -1,0 +1,72 @@
+/** The part of plain `dev` that follows the start: it runs the services, and applies each save of the config file. */
+import { relative } from 'node:path';
+import {
+  checkConfig,
+  type Config,
+  configWarnings,
+  deriveTopology,
+  loadConfig,
+} from '../config-loader/index.ts';
+import { nextChange, stamped, type StampedFile } from './dev-file-changes.ts';
+import { assertSecretsAreSet, runServices, type ServiceOptions } from './dev-services.ts';
+import type { DevStack } from './dev-stack.ts';
+import { topologyTables } from './dev-summary.ts';
+
+type SessionPorts = ServiceOptions &
+  Readonly<{
+    /** The path of the config file as the user wrote it, or undefined for the default. */
+    configPath: string | undefined;
+    /** The config file, stamped before it was first read. */
+    configFile: StampedFile;
+    print(text: string): void;
+    /** Called with the stack of each applied config, before its services start. */
+    onReload(stack: DevStack): void;
+  }>;
+
+/** Returns a function that waits for a running reload and then stops the services. */
+export function startSession(stack: DevStack, ports: SessionPorts): () => Promise<void> {
+  const stopController = new AbortController();
+  const session = runSession(stack, ports, stopController.signal);
+  return async () => {
+    stopController.abort();
+    await session;
+  };
+}
+
+async function runSession(firstStack: DevStack, ports: SessionPorts, signal: AbortSignal): Promise<void> {
+  const { configPath, configFile, print } = ports;
+  let stack = firstStack;
+  let services = runServices(stack, ports);
+  let watchedFiles = [configFile, ...sagaModules(stack.config)];
+  for (;;) {
+    const changedFile = await nextChange(() => watchedFiles, signal);
+    if (changedFile === undefined) return services.close();
+    watchedFiles = watchedFiles.map(([path]) => stamped(path));
+    let reload: () => Promise<DevStack>;
+    try {
+      const config = loadConfig(configPath);
+      watchedFiles = [...watchedFiles.slice(0, 1), ...sagaModules(config)];
+      await checkConfig(config);
+      assertSecretsAreSet(config);
+      reload = await stack.prepareReload(config);
+    } catch (error) {
+      print(`error: ${(error as Error).message}\nThe previous config stays in effect.`);
+      continue;
+    }
+    await services.close();
+    try {
+      stack = await reload();
+      ports.onReload(stack);
+      const heading = `Reloaded ${relative('.', changedFile)}, and kept the data.`;
+      print([...configWarnings(stack.config), heading, '', ...topologyTables(stack)].join('\n'));
+    } catch (error) {
+      // For example, an injected fault rejected a call to Pub/Sub.
+      print(`error: The reload did not finish. Save the config file again. ${(error as Error).message}`);
+      continue;
+    }
+    if (!signal.aborted) services = runServices(stack, ports);
+  }
+}
+
+const sagaModules = (config: Config): StampedFile[] =>
+  deriveTopology(config).functions.flatMap(({ module }) => (module === undefined ? [] : [stamped(module)]));
