@@ -29,7 +29,7 @@ export const LANES: Readonly<Record<string, readonly string[]>> = {
   ],
   conformance: ['tests/src/emulator/conformance/*/suite.test.ts'],
   examples: [
-    'examples/src/{examples,first-project,code-blocks,clone,python,demo/cli,sagas/demo/cli,sagas/approval,recipes/recipes,testing/on-stack}.test.ts',
+    'examples/src/{examples,first-project,code-blocks,clone,python,demo/cli,sagas/demo/cli,sagas/approval,recipes/recipes,recipes/services/services,testing/on-stack}.test.ts',
   ],
   processes: [
     'bench/src/**',

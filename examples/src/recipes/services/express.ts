@@ -1,0 +1,12 @@
+import { getRequestListener } from '@hono/node-server';
+import express from 'express';
+import { guarantees } from 'pubsub-guarantees/app';
+
+const app = guarantees();
+app.subscribe('billing', (message) => console.log('charging', message.json()));
+
+const server = express();
+server.post('/pubsub', getRequestListener(app.fetch)); // Before every parser and catch-all route
+server.use(express.json());
+
+server.listen(Number(process.env['PORT']), process.env['K_SERVICE'] ? '0.0.0.0' : '127.0.0.1');
