@@ -56,7 +56,7 @@ export const DEV_COMMAND: Command = command({
 
 export const DEPLOY_COMMAND: Command = command({
   name: 'deploy',
-  summary: 'Deploy the project to Google Cloud.',
+  summary: 'Deploy the project and its services to Google Cloud.',
   details: 'Shows the plan, stops if the plan could lose messages, and asks before it changes anything.',
   example: '--dry-run',
   parameters: {
@@ -84,7 +84,7 @@ export const DEPLOY_COMMAND: Command = command({
 
 export const PACKAGE_COMMAND: Command = command({
   name: 'package',
-  summary: 'Write the zip files and Terraform modules for your own pipeline.',
+  summary: 'Write the source archives and Terraform modules for your own pipeline.',
   example: '--out infra',
   parameters: {
     out: required(p.customParameter('the folder to write to', (path) => path, 'DIR')),

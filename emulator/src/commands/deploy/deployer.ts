@@ -18,6 +18,9 @@ export type DeployResult = Readonly<{
   environment: Readonly<Record<string, string>>;
   secrets: MountedSecrets;
   serviceAccount?: string;
+  /** The `services` output of the `stack` module. */
+  services?: Readonly<Record<string, Readonly<{ url: string | null; service_account: string }>>>;
+  deskUrl?: string | null;
   /** The text of guarantees.json. */
   description: string;
 }>;

@@ -35,6 +35,10 @@ const RESOURCE_KINDS: Readonly<Record<string, ResourceKind>> = {
       (change.after?.['retry_config'] as { max_attempts: number }[] | undefined)?.[0]?.max_attempts ===
       retryConfig?.maxAttempts,
   },
+  google_cloud_run_v2_service: {
+    api: 'run',
+    path: (service) => `locations/${plannedAttribute(service, 'location')}/services/${nameOf(service)}`,
+  },
   google_project_iam_custom_role: {
     api: 'iam',
     path: (role) => `roles/${plannedAttribute(role, 'role_id')}`,
@@ -75,7 +79,7 @@ export async function findLeftovers(
       ...conflicts.map(({ path }) => `  ${path}`),
       `If you deployed them with this command, the state (${stateName}) is lost or out of date. Restore it, and do not delete them: they may hold messages.`,
       'If you deployed them with gcloud, add --with gcloud.',
-      'Otherwise, mark a topic or the database with `existing: true`, give a function or subscriber another name, or use another project.',
+      'Otherwise, mark a topic or the database with `existing: true`, give a function, subscriber or service another name, or use another project.',
     ].join('\n'),
   );
 }

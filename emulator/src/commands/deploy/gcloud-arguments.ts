@@ -30,6 +30,11 @@ export function checkGcloudSupport(config: Config): void {
   for (const name of Object.keys(config.subscribers)) {
     reportUnsupported(['subscribers', name], `create the subscriber "${name}"`);
   }
+  for (const name of Object.keys(config.services)) {
+    reportUnsupported(['services', name], `deploy the service "${name}"`);
+  }
+  if (typeof config.desk === 'object')
+    reportUnsupported(['desk', 'users'], "deploy Desk's pages", 'set `desk: true`');
   if (functions.length === 0 && problems.length === 0)
     reportUnsupported(['functions'], 'deploy without functions', 'add one');
   if (config.serviceAccount !== undefined)

@@ -30,7 +30,7 @@ export function namesOf(config: Config, accounts: Accounts): ResourceNames {
     return title === `Runs the function ${name}` ? [name] : [];
   });
   const functions = [...new Set([...Object.keys(config.functions), ...removedFunctions])];
-  const hasDesk = config.desk || accounts.get('desk-worker')?.title === 'Runs desk-worker';
+  const hasDesk = config.desk !== false || accounts.get('desk-worker')?.title === 'Runs desk-worker';
   const hasRepublisher =
     deriveTopology(config).republisher !== undefined ||
     accounts.get('republisher-run')?.title === 'Runs the republisher';

@@ -22,7 +22,8 @@ import { GCLOUD_DEPLOYER } from './gcloud.ts';
 import { type MessageLossRisk, requireNoLoss } from './losses.ts';
 import { findLosses, type Plan } from './plan.ts';
 import { checkRegion } from './regions.ts';
-import { checkStores, describeConnections } from './stores.ts';
+import { describeDeployment } from './report.ts';
+import { checkStores } from './stores.ts';
 import { TERRAFORM_DEPLOYER } from './terraform.ts';
 import { print, shortPath } from './run-tool.ts';
 
@@ -127,14 +128,14 @@ function createTarget(config: Config, isOffline: boolean): DeployTarget {
       print('Packaging…');
       const packagesFolder = join(folder, 'packages');
       rmSync(packagesFolder, { recursive: true, force: true });
-      return {
-        folder: packagesFolder,
-        ...(await writeDeployment({
-          out: packagesFolder,
-          sagas: sagaFiles(config),
-          postgres: config.stores.postgres !== undefined,
-        })),
-      };
+      const { modules, script, notes } = await writeDeployment({
+        out: packagesFolder,
+        sagas: sagaFiles(config),
+        postgres: config.stores.postgres !== undefined,
+        config,
+      });
+      for (const note of notes) print(note);
+      return { folder: packagesFolder, modules, script };
     },
   };
 }
@@ -188,11 +189,7 @@ async function verifyAndReportDeployment(
   const descriptionFile = join(folder, 'guarantees.json');
   writeFileSync(descriptionFile, deployResult.description);
   const doctorExitCode = await runDoctor(doctor, descriptionFile);
-  const accountSuffix = deployResult.serviceAccount === undefined ? '' : ` as ${deployResult.serviceAccount}`;
-  print(`\nRun your own code${accountSuffix} with these variables:`);
-  for (const [name, value] of Object.entries(deployResult.environment))
-    print(`  ${name}=${shellWord(value)}`);
-  for (const line of describeConnections(config, deployResult.secrets)) print(line);
+  for (const line of describeDeployment(config, deployResult)) print(line);
   if (doctorExitCode !== 0)
     print('\nThe deployment was applied, but the doctor did not pass. See its report above.');
   return doctorExitCode;

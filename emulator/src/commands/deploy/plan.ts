@@ -34,10 +34,11 @@ export const DELETION_CONSEQUENCES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Resources that are safe to delete. Losing a task in the wake-up queue only delays a stream, and no message depends on
- * the build and sweep service accounts.
+ * Resources that are safe to delete. Losing a task in the wake-up queue only delays a stream. No message depends on the
+ * accounts of builds, sweeps, services and Desk's pages, because a service's subscriptions outlive it.
  */
-const SAFE_DELETION_PATTERN = /\bmodule\.(wake_queue|sweeps)\[|\.google_service_account\.build\b/;
+const SAFE_DELETION_PATTERN =
+  /\bmodule\.(wake_queue|sweeps|services)\[|\.google_service_account\.(build\b|services\[|runtime\["operate"\])/;
 
 /** The changes that delete or replace a resource that messages depend on. */
 export const riskyRemovals = ({ resource_changes: changes = [] }: Plan): readonly ResourceChange[] =>
@@ -57,7 +58,7 @@ export const plannedCreations = (
 export function nameOf({ address, type, change }: ResourceChange): string {
   const attributes = change.before ?? change.after;
   const service = type === 'google_app_engine_standard_app_version' && attributes?.['service'];
-  const names = [service, attributes?.['account_id'], attributes?.['name']];
+  const names = [service, attributes?.['account_id'], attributes?.['repository_id'], attributes?.['name']];
   return names.find((name) => typeof name === 'string') ?? address;
 }
 
@@ -69,14 +70,14 @@ function describeRemoval(resource: ResourceChange): string {
 }
 
 /**
- * Returns the name of the function, subscriber, store or shared service that owns a resource in the `stack` module.
+ * Returns the name of the function, subscriber, service or store that owns a resource in the `stack` module.
  */
 function ownerOf({ address }: ResourceChange): string | undefined {
   if (/\bmodule\.(queues|republisher)\[0\]/.test(address)) return 'republisher';
   if (/\bmodule\.desk\[0\]/.test(address)) return 'desk';
   const store = /\bmodule\.created_(postgres|redis)\[0\]/.exec(address)?.[1];
   if (store !== undefined) return `stores/${store}`;
-  return /\b(?:module\.(?:functions|subscribers|sweeps)|google_pubsub_topic\.return)\["([^"]+)"\]/.exec(
+  return /\b(?:module\.(?:functions|subscribers|services|sweeps)|google_pubsub_topic\.return|google_service_account\.services)\["([^"]+)"\]/.exec(
     address,
   )?.[1];
 }
@@ -142,7 +143,9 @@ export function findLosses(plan: Plan): readonly MessageLossRisk[] {
 const RESOURCE_LABELS: Readonly<Record<string, string>> = {
   google_app_engine_application: 'App Engine app (permanent) and its default Firestore database',
   google_app_engine_standard_app_version: 'App Engine version of the service',
+  google_artifact_registry_repository: 'image repository',
   google_cloud_run_v2_service: 'Cloud Run service',
+  google_cloud_run_v2_worker_pool: 'Cloud Run worker pool',
   google_cloud_scheduler_job: 'scheduler job',
   google_cloud_tasks_queue: 'queue',
   google_cloudfunctions2_function: 'function',
@@ -172,13 +175,21 @@ const VERB_BY_ACTIONS: Readonly<Record<string, string>> = {
   'create,delete': 'replace',
 };
 
-const verbOf = ({ change }: ResourceChange): string | undefined => VERB_BY_ACTIONS[change.actions.join()];
+const BUILD_ADDRESS = /\.terraform_data\.build\["(\w+)"\]$/;
+
+/** Whether the change builds an image. */
+export const isBuild = ({ address, change }: ResourceChange): boolean =>
+  BUILD_ADDRESS.test(address) && change.actions.includes('create');
+
+const verbOf = (resource: ResourceChange): string | undefined =>
+  isBuild(resource) ? 'build' : VERB_BY_ACTIONS[resource.change.actions.join()];
 
 export const pendingChanges = (plan: Plan): readonly ResourceChange[] =>
   (plan.resource_changes ?? []).filter((resource) => verbOf(resource) !== undefined);
 
 /** Returns a label such as "topic orders", or the group name of a resource that is only counted. */
 export function describeResource(resource: ResourceChange): Readonly<{ text: string; isNamed: boolean }> {
+  if (isBuild(resource)) return { text: `image ${BUILD_ADDRESS.exec(resource.address)?.[1]}`, isNamed: true };
   // Terraform cannot delete an app, and only drops it from the state.
   const isOnlyRemovedFromState =
     resource.type === 'google_app_engine_application' && verbOf(resource) === 'delete';
@@ -191,6 +202,26 @@ export function describeResource(resource: ResourceChange): Readonly<{ text: str
   }
   const name = nameOf(resource);
   return { text: name === resource.address ? label : `${label} ${name}`, isNamed: true };
+}
+
+/** Returns a note for each subscriber that changes between pull and push, because the user starts and stops pull workers. */
+export function describeDeliveryChanges(plan: Plan): readonly string[] {
+  const isPushed = (attributes?: Attributes): boolean =>
+    ((attributes?.['push_config'] ?? []) as readonly unknown[]).length > 0;
+  return pendingChanges(plan).flatMap((resource) => {
+    const { type, change } = resource;
+    const name = nameOf(resource);
+    const isMainSubscription = type === 'google_pubsub_subscription' && name === ownerOf(resource);
+    if (
+      !isMainSubscription ||
+      verbOf(resource) !== 'update' ||
+      isPushed(change.before) === isPushed(change.after)
+    )
+      return [];
+    return isPushed(change.after)
+      ? `${name} changes from pull to push, and keeps its backlog. Stop its pull workers after this deployment.`
+      : `${name} changes from push to pull, and keeps its backlog. Its messages wait until a program pulls them.`;
+  });
 }
 
 /** Returns the distinct texts in order, each with its count. */

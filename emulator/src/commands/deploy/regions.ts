@@ -50,7 +50,7 @@ export const regionOfLocation = (location: string): string =>
 type RegionalService = Readonly<{ api: RegionalApi; title: string; regions: readonly string[] }>;
 
 function neededServices(config: DeployTarget['config']): readonly RegionalService[] {
-  const { functions, queues, republisher } = deriveTopology(config);
+  const { functions, queues, republisher, services: programs } = deriveTopology(config);
   const services: RegionalService[] = [];
   if (queues.delay !== undefined || queues.wake !== undefined) {
     services.push({ api: 'cloudtasks', title: 'Cloud Tasks', regions: TASKS_REGIONS });
@@ -61,7 +61,7 @@ function neededServices(config: DeployTarget['config']): readonly RegionalServic
   const hasSweeps = functions.some(
     ({ kind, outboxTopics }) => kind !== 'dedup' || outboxTopics !== undefined,
   );
-  if (hasSweeps || config.desk) {
+  if (hasSweeps || config.desk !== false || programs.some(({ endpoint }) => endpoint !== undefined)) {
     services.push({ api: 'cloudscheduler', title: 'Cloud Scheduler', regions: SCHEDULER_REGIONS });
   }
   return services;

@@ -30,19 +30,13 @@ export function checkStores(config: Config): void {
 
 /** Returns the lines to print after a deployment. They name secrets and never contain a URL. */
 export function describeConnections(
-  { project, region, stores: { network, subnetwork = network } }: Config,
+  { region, stores: { network, subnetwork = network } }: Config,
   secrets: MountedSecrets,
 ): readonly string[] {
   if (Object.keys(secrets).length === 0) return [];
-  const read = (secret: string) =>
-    `gcloud secrets versions access latest --secret=${secret} --project=${project}`;
-  const { DATABASE_URL: databaseSecret, '/etc/postgres/ca.pem': certificateSecret } = secrets;
-  const lines = [
+  return [
     '\nMount these secrets (on Cloud Run, with --set-secrets):',
     ...Object.entries(secrets).map(([target, secret]) => `  ${target}=${secret}:latest`),
-    ...('/etc/redis/ca.pem' in secrets
-      ? ['For Redis, also set NODE_EXTRA_CA_CERTS=/etc/redis/ca.pem, and pass redisTls(url) to its client.']
-      : []),
     // Memorystore's certificates are signed by a private authority.
     ...(REDIS_CERTIFICATE in secrets
       ? [
@@ -53,9 +47,18 @@ export function describeConnections(
       ? []
       : [`Connect your code to the network ${network}, through the subnetwork ${subnetwork} in ${region}.`]),
   ];
-  if (databaseSecret === undefined) return lines;
+}
+
+/** Returns the commands that create the Postgres tables, which `deploy` cannot reach. */
+export function describeMigration(
+  { project, stores: { network } }: Config,
+  secrets: MountedSecrets,
+): readonly string[] {
+  const read = (secret: string) =>
+    `gcloud secrets versions access latest --secret=${secret} --project=${project}`;
+  const { DATABASE_URL: databaseSecret, '/etc/postgres/ca.pem': certificateSecret } = secrets;
+  if (databaseSecret === undefined) return [];
   return [
-    ...lines,
     `\nCreate or update the Postgres tables${network === undefined ? '' : ' from a machine in that network'}. Until they exist, messages that need them fail and are retried.`,
     // The URL of a created instance names this file.
     ...(certificateSecret === undefined

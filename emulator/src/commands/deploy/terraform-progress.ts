@@ -3,6 +3,7 @@
  * thousands of lines.
  */
 import {
+  isBuild,
   plannedCreations,
   describeResource,
   pendingChanges,
@@ -46,7 +47,7 @@ export function estimateMinutes(plan: Plan): number | undefined {
   const apiMinutes = hasChangeOfType(/^google_project_service$/) ? 5 : 0;
   const buildMinutes = hasChangeOfType(/^google_(cloudfunctions2_function|app_engine_standard_app_version)$/)
     ? 5
-    : 0;
+    : Number(changes.some(isBuild));
   // A TTL policy takes ten minutes or more, and the other resources are created meanwhile.
   const ttlPolicyMinutes = hasChangeOfType(/^google_firestore_field$/) ? 10 : 0;
   // Instances are created one after the other, and before the functions.
@@ -86,6 +87,8 @@ export class ApplyProgressReporter {
     }
     const resource = this.#changes.get(hook?.resource?.addr ?? '');
     if (resource === undefined) return;
+    // Before Terraform repeats a build, it deletes its record of the last one. No image is deleted.
+    if (isBuild(resource) && hook?.action === 'delete') return;
     const now = Date.parse(time);
     this.#reportedAt ??= now;
     if (type === 'apply_start') this.#runningChanges.add(resource);

@@ -1,4 +1,5 @@
-/** The REST calls for Postgres and Redis that a deployment with Terraform needs around its plan. */
+/** The REST calls for Postgres, Redis and secrets that a deployment with Terraform needs around its plan. */
+import { deriveTopology } from '../../config-loader/index.ts';
 import type { DeployTarget } from './deployer.ts';
 import type { GoogleProject } from './google-project.ts';
 import { storeSecrets } from './stores.ts';
@@ -18,11 +19,21 @@ export async function checkSecretsExist(
   google: GoogleProject,
   config: DeployTarget['config'],
 ): Promise<void> {
-  for (const [store, secret] of storeSecrets(config)) {
+  const references = [
+    ...storeSecrets(config).map(([store, secret]) => ({ secret, keys: ['stores', store], content: 'URL' })),
+    ...deriveTopology(config).services.flatMap(({ name, secrets }) =>
+      Object.entries(secrets).map(([variable, secret]) => ({
+        secret,
+        keys: ['services', name, 'env', variable],
+        content: 'value',
+      })),
+    ),
+  ];
+  for (const { secret, keys, content } of references) {
     if ((await google.get('secretmanager', `projects/${google.id}/secrets/${secret}`)) !== undefined)
       continue;
     throw new Error(
-      `${config.locate(['stores', store, 'secret'])}: the secret "${secret}" does not exist in ${google.id}. Put the URL in a file, and run: gcloud secrets create ${secret} --project=${google.id} --data-file=FILE`,
+      `${config.locate([...keys, 'secret'])}: the secret "${secret}" does not exist in ${google.id}. Put the ${content} in a file, and run: gcloud secrets create ${secret} --project=${google.id} --data-file=FILE`,
     );
   }
 }

@@ -10,7 +10,7 @@ import { findTerraformCredentials, TERRAFORM_LOGIN_HINT } from './credentials.ts
 import type { DeployResult, Deployer, DeployProposal, DeployTarget } from './deployer.ts';
 import { checkAccountQuota, findLeftovers, type TerraformImport } from './existing-resources.ts';
 import { GoogleProject } from './google-project.ts';
-import { findLosses, type Plan, riskyRemovals, summarize } from './plan.ts';
+import { describeDeliveryChanges, findLosses, type Plan, riskyRemovals, summarize } from './plan.ts';
 import { checkRegion, type RegionalApi } from './regions.ts';
 import { createdStores } from './stores.ts';
 import { proposeRemoval } from './terraform-destroy.ts';
@@ -102,6 +102,7 @@ async function proposeDeployment(target: DeployTarget): Promise<DeployProposal> 
   };
   const estimatedMinutes = estimateMinutes(plan);
   const notes = [
+    ...describeDeliveryChanges(plan),
     ...(estimatedMinutes === undefined
       ? []
       : [`Expect this plan to take ${estimatedMinutes} minutes or more.`]),
@@ -210,6 +211,8 @@ output "deployed" {
     environment    = module.guarantees.environment
     secrets        = module.guarantees.secrets
     serviceAccount = module.guarantees.service_account
+    services       = module.guarantees.services
+    deskUrl        = module.guarantees.desk_url
     description    = module.guarantees.desk
   }
   # Keeps the long description out of the plan.
