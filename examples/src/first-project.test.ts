@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { appendFileSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -45,9 +45,12 @@ function createProject(t: TestContext) {
   });
   const read = (file: string): string => readFileSync(join(cwd, file), 'utf8');
 
-  /** Returns a function that waits for `count` lines of output, and for standard error to match `errors`. */
+  /**
+   * Returns a function that waits for `count` lines of the program's output, and for all other output to match `errors`.
+   * Under plain `dev`, the program is the service `worker`.
+   */
   function start(line: string): (count: number, errors?: RegExp) => Promise<readonly string[]> {
-    const command = `exec ${line.replace(' dev -- ', ' dev --port-base 0 -- ')}`;
+    const command = `exec ${line.replace(/ dev\b/, '$& --port-base 0')}`;
     const child = spawn('sh', ['-c', command], { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });
     const closed = once(child, 'close');
     stops.push(() => {
@@ -55,7 +58,11 @@ function createProject(t: TestContext) {
       return closed;
     });
     const output = { lines: [] as string[], errors: '' };
-    createInterface(child.stdout).on('line', (text) => output.lines.push(text));
+    createInterface(child.stdout).on('line', (text) => {
+      const own = line.endsWith(' dev') ? /Z {2}worker +(?! |Listening)(.*)/.exec(text)?.[1] : text;
+      if (own === undefined) output.errors += `${text}\n`;
+      else output.lines.push(own);
+    });
     child.stderr.setEncoding('utf8').on('data', (text: string) => (output.errors += text));
     return async (count, errors = /^/) => {
       await until(
@@ -84,7 +91,8 @@ function createProject(t: TestContext) {
     }, 'every message is acknowledged');
 
   const run = (line: string) => promisify(execFile)('sh', ['-c', line], { cwd, env, timeout: 120_000 });
-  return { subscriber: join(cwd, 'subscriber.mts'), read, run, start, call, untilAcknowledged };
+  const write = (file: string, text: string): void => writeFileSync(join(cwd, file), text);
+  return { write, read, run, start, call, untilAcknowledged };
 }
 
 suite('the getting-started code in the README and docs/first-project.md runs as documented', {
@@ -92,15 +100,15 @@ suite('the getting-started code in the README and docs/first-project.md runs as 
 }, () => {
   test('the project in docs/first-project.md stays short and prints the documented output', async (t) => {
     const { blocksOf, commandsOf } = readPage('docs/first-project.md');
-    const { subscriber, read, run, start, call, untilAcknowledged } = createProject(t);
+    const { write, read, run, start, call, untilAcknowledged } = createProject(t);
 
     const [dev] = commandsOf('pubsub-guarantees dev');
     const { stdout } = await run(commandsOf('pubsub-guarantees init')[0]);
     assert.ok(stdout.includes(`npx ${dev}\n`), 'init prints the next command');
-    const [generated, addition = ''] = blocksOf('ts');
+    const [generated, publisher = ''] = blocksOf('ts');
     assert.equal(read('subscriber.mts'), generated);
     assert.deepEqual([read('pubsub-guarantees.yaml').replaceAll(/^#.*\n/gm, '')], blocksOf('yaml'));
-    appendFileSync(subscriber, addition);
+    write('publish.mts', publisher);
 
     // Blank lines and comments count too.
     assert.ok(linesOf(read('subscriber.mts')).length <= 15);
@@ -108,7 +116,9 @@ suite('the getting-started code in the README and docs/first-project.md runs as 
     assert.equal(read('subscriber.mts').match(/\bimport\b/g)?.length, 1);
 
     const printed = start(dev);
-    await printed(1);
+    // The negative lookahead rejects a warning about the config file.
+    await printed(0, /^(?![^]*warning)[^]*Listening on/i);
+    await run(commandsOf('node')[0]);
     const tailed = start(commandsOf('pubsub-guarantees tail')[0]);
     for (const line of commandsOf('pubsub-guarantees publish')) await run(line);
     const [first = [], afterMove = []] = blocksOf('text').map(linesOf);
@@ -132,9 +142,9 @@ suite('the getting-started code in the README and docs/first-project.md runs as 
 
   test("the README's code receives a duplicate once and a delayed message after its delay", async (t) => {
     const { blocksOf, commandsOf } = readPage('README.md');
-    const { subscriber, run, start, call, untilAcknowledged } = createProject(t);
+    const { write, run, start, call, untilAcknowledged } = createProject(t);
     await run(commandsOf('pubsub-guarantees init')[0]);
-    writeFileSync(subscriber, `${blocksOf('ts')[0]}console.log('published');`);
+    write('subscriber.mts', `${blocksOf('ts')[0]}console.log('published');`);
     const printed = start(commandsOf('pubsub-guarantees dev')[0]);
     await printed(1);
     const [publish] = commandsOf('pubsub-guarantees publish');

@@ -5,13 +5,18 @@ import { createRequire } from 'node:module';
 import { join, relative, sep } from 'node:path';
 import { CommandError, type CommandOutput } from './usage.ts';
 
+const CONFIG_FILE_NAME = 'pubsub-guarantees.yaml';
 const SCHEMA_FILE_NAME = 'pubsub-guarantees.schema.json';
 
-const CONFIG_TEMPLATE = `# project: my-project # "deploy" needs a project and a region
+const configTemplate = (
+  subscriberFile: string,
+): string => `# project: my-project # "deploy" needs a project and a region
 # region: europe-west1
 # republisher: { createApp: true, service: republisher } # if the project has no App Engine app; permanent
 subscribers:
   billing: { topic: orders, once: true, inOrder: true, later: true }
+services:
+  worker: { command: node ${subscriberFile}, subscribers: [billing] }
 `;
 
 const SUBSCRIBER_TEMPLATE = `import { guarantees } from 'pubsub-guarantees/app';
@@ -28,17 +33,22 @@ export function runInit(folder: string): CommandOutput {
   // Node runs .mts and .mjs files as ES modules whatever the project's package.json says.
   const subscriberFile = process.features.typescript ? 'subscriber.mts' : 'subscriber.mjs';
   const files = {
-    'pubsub-guarantees.yaml': `# yaml-language-server: $schema=${findSchema(folder)}\n${CONFIG_TEMPLATE}`,
+    [CONFIG_FILE_NAME]: `# yaml-language-server: $schema=${findSchema(folder)}\n${configTemplate(subscriberFile)}`,
     [subscriberFile]: SUBSCRIBER_TEMPLATE,
   };
-  const reportLines = Object.entries(files).map(([name, text]) =>
-    createFile(join(folder, name), text) ? `Created ${name}` : `Kept ${name}, which already exists`,
+  const keptFiles = Object.entries(files)
+    .filter(([name, text]) => !createFile(join(folder, name), text))
+    .map(([name]) => name);
+  const reportLines = Object.keys(files).map((name) =>
+    keptFiles.includes(name) ? `Kept ${name}, which already exists` : `Created ${name}`,
   );
+  // A config file that was kept may have no service that starts the subscriber.
+  const command = keptFiles.includes(CONFIG_FILE_NAME) ? ` -- node ${subscriberFile}` : '';
   const lines = [
     ...reportLines,
     '',
     'Start the emulators and the subscriber:',
-    `  npx pubsub-guarantees dev -- node ${subscriberFile}`,
+    `  npx pubsub-guarantees dev${command}`,
     'Then publish from a second terminal:',
     '  npx pubsub-guarantees publish orders hello --dedup-id order-1',
   ];
