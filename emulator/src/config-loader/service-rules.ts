@@ -78,15 +78,33 @@ function* findReservedVariables(
   }
 }
 
+export const serviceWarnings = (config: Config): ConfigProblem[] =>
+  Object.entries(config.services).flatMap(([name, service]) => [
+    ...findNackingSubscribers(name, service, config),
+    ...findPlainPasswords(name, service),
+  ]);
+
 /** Finds pushed subscribers that can only nack a failed message, because they have no delay queue to return it through. */
-export const serviceWarnings = ({ services, subscribers }: Config): ConfigProblem[] =>
-  Object.entries(services)
-    .filter(([, service]) => isPushedTo(service))
-    .flatMap(([name, service]) =>
-      service.subscribers
-        .filter((subscriber) => !usesQueue(subscribers[subscriber] ?? {}))
-        .map((subscriber) => ({
-          keys: ['subscribers', subscriber],
-          text: `A failing message slows all of ${subscriber}, because Pub/Sub pauses its pushes to ${name} after each nack. Add later: true, so that failed messages wait in the delay queue.`,
-        })),
-    );
+function* findNackingSubscribers(
+  name: string,
+  service: ServiceConfig,
+  { subscribers }: Config,
+): Generator<ConfigProblem> {
+  for (const subscriber of isPushedTo(service) ? service.subscribers : []) {
+    if (usesQueue(subscribers[subscriber] ?? {})) continue;
+    yield {
+      keys: ['subscribers', subscriber],
+      text: `A failing message slows all of ${subscriber}, because Pub/Sub pauses its pushes to ${name} after each nack. Add later: true, so that failed messages wait in the delay queue.`,
+    };
+  }
+}
+
+function* findPlainPasswords(name: string, { env }: ServiceConfig): Generator<ConfigProblem> {
+  for (const [variable, value] of Object.entries(env)) {
+    if (typeof value !== 'string' || !URL.parse(value)?.password) continue;
+    yield {
+      keys: ['services', name, 'env', variable],
+      text: `${variable} of ${name} has a password, which anyone who can view the service can read. Use { secret: ID }.`,
+    };
+  }
+}

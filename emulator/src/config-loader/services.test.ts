@@ -78,6 +78,13 @@ test('only a pushed subscriber without a delay queue gets the warning about nack
   assert.match(warnings[0] ?? '', /:3: warning: A failing message slows all of search.* Add later: true/);
 });
 
+test('a URL with a password in env gets a warning that does not show it', () => {
+  const env = '{ A: "amqp://user:hunter2@host", B: "amqp://user@host" }';
+  const warnings = configWarnings(load(`services: { api: { command: a, env: ${env} } }`)).join('\n');
+  assert.match(warnings, /^\S+:1: warning: A of api has a password.*$/);
+  assert.doesNotMatch(warnings, /hunter2/);
+});
+
 test('mistakes across the keys of services are reported with their lines', () =>
   assertProblems(
     `${SUBSCRIBERS}functions: { once: { kind: dedup, from: raw, to: orders } }
