@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { programPath } from '../assets.ts';
 import { until } from '../until.ts';
 import { APP_PRELUDE, clientOf, outputReader, project, save } from './dev-fixture.ts';
 
@@ -24,7 +25,10 @@ test('plain dev applies each save of the config file', async (t) => {
   const dev = shop.dev();
   const { request, publish, pull, receive } = clientOf(await shop.ready(dev));
   const next = outputReader(dev);
-  const saveConfig = (text: string, result = /^Reloaded pubsub-guarantees.yaml/m): Promise<unknown> => {
+  const untilNoPushIsOpen = (): Promise<unknown> =>
+    until(async () => (await request('state')).includes('"pushing":0'), 'no push is open');
+  const saveConfig = async (text: string, result = /^Reloaded pubsub-guarantees.yaml/m): Promise<unknown> => {
+    await untilNoPushIsOpen();
     save(shop.path('pubsub-guarantees.yaml'), text);
     return next(result);
   };
@@ -97,9 +101,23 @@ test('plain dev applies each save of the config file', async (t) => {
     await request('reset', {});
     await publish('orders', 'after reset', { dedupId: 'f' });
     await next(/billing got after reset/);
+    await untilNoPushIsOpen();
     await request('load', JSON.parse(await request('save')) as object);
     await publish('orders', 'after load', { dedupId: 'g' });
     await next(/billing got after load/);
+  });
+
+  await t.test("a saga's module that throws is reported, and its next save starts the function", async () => {
+    const sagas = `export { default } from ${JSON.stringify(programPath('exampleSagas'))};`;
+    save(shop.path('sagas.ts'), `${sagas} throw new Error('broken sagas');`);
+    await saveConfig(
+      'functions: { food: { kind: saga, from: saga, steps: [food-payments], module: ./sagas.ts } }',
+      /no messages until you save a fix.*broken sagas[^]*Reloaded/,
+    );
+    await publish('saga', 'not a saga event');
+    save(shop.path('sagas.ts'), sagas);
+    await next(/deadLetterConsumer=food/);
+    assert.doesNotMatch(dev.out(), /push of .*\/ failed/);
   });
 
   dev.process.kill('SIGINT');

@@ -40,7 +40,7 @@ test('plain dev runs a service and pushes to it', async (t) => {
     'a message waits until the service listens, which gets its variables and secrets',
     async () => {
       cli('publish', 'orders', 'early');
-      await next(new RegExp(`^ {2}worker +http://127.0.0.1:${base + 5} +node `, 'm'));
+      await next(new RegExp(`^ {2}worker +http://127.0.0.1:${base + 5}$`, 'm'));
       await next(/Z {2}worker +\{"mode":"live","key":"from-shell"\}$/m);
       await next(/worker +first got early/);
     },
@@ -124,7 +124,9 @@ services:
   const next = outputReader(dev);
 
   await t.test('a command that cannot be run is reported', () =>
-    until(() => /typo +ERROR {2}"no-such-program" cannot be run/.test(dev.out())).then(() => undefined),
+    until(() => /typo +ERROR {2}The command cannot be run.*no-such-program/.test(dev.out())).then(
+      () => undefined,
+    ),
   );
 
   await t.test(

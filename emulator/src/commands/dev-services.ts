@@ -94,9 +94,7 @@ async function runUntilChange(
   };
   void group.ended.then(async (outcome) => {
     if (endController.signal.aborted) return;
-    log(
-      `ERROR  "${service.command.join(' ')}" ${outcome}. It starts again when you save its code or the config file.`,
-    );
+    log(`ERROR  The command ${outcome}. It starts again when you save its code or the config file.`);
     await endRun();
   });
   if (service.endpoint !== undefined || service.public) {

@@ -26,14 +26,10 @@ export function devSummary(stack: DevStack, stores: readonly string[], envFile: 
 
 /** Returns the lines of the tables of consumers and services. An empty line follows each table. */
 export function topologyTables({ topology, urls }: DevStack): string[] {
-  const serviceRows = topology.services.map(({ name, command }) => [
-    name,
-    urls().services[name] ?? '',
-    command.join(' '),
-  ]);
+  const serviceRows = topology.services.map(({ name }) => [name, urls().services[name] ?? '']);
   return [
     [['NAME', 'KIND', 'FROM', 'TO'], ...consumerRows(topology)],
-    [['SERVICE', 'URL', 'COMMAND'], ...serviceRows],
+    [['SERVICE', 'URL'], ...serviceRows],
   ].flatMap((table) => (table.length === 1 ? [] : [...formatTable(table), '']));
 }
 

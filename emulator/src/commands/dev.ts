@@ -80,6 +80,8 @@ async function startDevSession({
     // Sets the variables in this process too, because Desk runs here. Google's clients give environment variables
     // precedence over their options.
     Object.assign(process.env, variables);
+    // The folder may have been deleted before a reload.
+    createWorkFolder(config);
     // A URL that the user passes can hold a password.
     files.writeEnvironment(variables, (postgresUrl ?? redisUrl) !== undefined);
     return variables;
