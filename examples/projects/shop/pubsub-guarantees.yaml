@@ -18,3 +18,11 @@ subscribers:
   payments: { topic: payments }
   stock: { topic: stock, store: postgres }
   shipping: { topic: shipping }
+
+services:
+  api:
+    command: node src/main.ts
+    public: true
+    mount: /pubsub
+    subscribers: [billing, ledger, analytics, confirmations, reminders, catalog, fulfillment, payments, stock, shipping]
+  jobs: { command: node src/jobs.ts, alwaysOn: true }

@@ -15,6 +15,9 @@ const blocksOf = (language: string): string[] =>
 const [devCommand = '', orderCommands = '', advanceCommand = '', testCommand = '', ...notRun] =
   blocksOf('sh');
 
+/** `dev` prefixes a service's output with the time and its name. */
+const CALL = /^\S+ +(?:api|jobs) +((?:analytics:|bank:|courier:|ledger:|mail to|The shop is closed).*)/;
+
 /** The shop's calls after the tutorial's two orders and one payment. */
 const FIRST_CALLS = [
   'analytics: sold a book',
@@ -38,16 +41,19 @@ test('the shop tutorial works as printed', {
 
   await t.test('under dev, the shop makes each call once and shuts down on SIGTERM', async (each) => {
     const args = devCommand.replace('npx pubsub-guarantees dev', `${CLI} dev --port-base 0`).split(' ');
-    const dev = startProgram(each, args, { cwd: folder, env: { ...env, PORT: '0' } });
-    const shop = await whileRunning(dev, () => /^The shop is open at (\S+)/.exec(dev.lines[0] ?? '')?.[1]);
+    const dev = startProgram(each, args, { cwd: folder, env });
+    const shop = await whileRunning(dev, () => /The shop is open at (\S+)/.exec(dev.lines.join('\n'))?.[1]);
     const control = `${devEnvironment(folder)['LOCAL_STACK_CONTROL']}`;
     const runOnFreePorts = (commands: string) =>
       run(folder, 'sh', [
         '-ec',
-        commands.replaceAll('http://127.0.0.1:3000', shop).replaceAll('http://127.0.0.1:8703', control),
+        commands.replaceAll('http://127.0.0.1:8705', shop).replaceAll('http://127.0.0.1:8703', control),
       ]);
     // The sales report follows real time, so it can arrive during any run.
-    const calls = () => dev.lines.slice(1).filter((line) => !line.startsWith('mail to owner'));
+    const calls = () =>
+      dev.lines
+        .flatMap((line) => CALL.exec(line)?.[1] ?? [])
+        .filter((line) => !line.startsWith('mail to owner'));
     const untilSettled = (count: number) =>
       whileRunning(dev, async () => calls().length >= count && (await isAcknowledged(control)), 50);
 

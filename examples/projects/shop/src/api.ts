@@ -37,6 +37,7 @@ const newOrder = validator(
 );
 
 export const api = new Hono()
+  .post('/pubsub', (c) => app.fetch(c.req.raw))
   .post('/orders', newOrder, async (c) => {
     const order = c.req.valid('json');
     const [product] = await db.select().from(products).where(eq(products.sku, order.sku));

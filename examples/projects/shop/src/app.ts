@@ -13,6 +13,5 @@ export const app = guarantees({
   transaction: (run) => db.transaction((tx) => run(fromDrizzle(tx, sql))),
   redis,
   schemas,
-  closeTimeout: '3s',
 });
 // #endregion

@@ -3,10 +3,10 @@ import { serve } from '@hono/node-server';
 import { api } from './api.ts';
 import { app, redis } from './app.ts';
 import { pool } from './db.ts';
-import './jobs.ts';
 import './subscribers.ts';
 
-const { HOST: hostname = '127.0.0.1', PORT = '3000' } = process.env;
+const { K_SERVICE, PORT } = process.env;
+const hostname = K_SERVICE ? '0.0.0.0' : '127.0.0.1'; // Cloud Run sets K_SERVICE.
 const server = serve({ fetch: api.fetch, hostname, port: Number(PORT) }, ({ port }) =>
   console.log(`The shop is open at http://${hostname}:${port}`),
 );
