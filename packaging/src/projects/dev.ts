@@ -25,3 +25,10 @@ export const whileRunning = <Found>(
 /** Returns the variables of the `dev` that is running in `folder`. */
 export const devEnvironment = (folder: string): NodeJS.ProcessEnv =>
   parseEnv(readFileSync(join(folder, '.pubsub-guarantees/dev.env'), 'utf8'));
+
+/** Returns the origin of a service that the `dev` in `folder` pushes to. */
+export async function serviceOrigin(folder: string, name: string): Promise<string> {
+  const response = await fetch(`${devEnvironment(folder)['LOCAL_STACK_CONTROL']}/guarantees.json`);
+  const { services } = (await response.json()) as { services: Record<string, { url: string }> };
+  return new URL(services[name]?.url ?? '').origin;
+}

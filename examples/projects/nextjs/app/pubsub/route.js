@@ -1,0 +1,1 @@
+export const POST = (request) => globalThis.app.fetch(request);
