@@ -31,24 +31,14 @@ export type OpenDesk = (ports: DeskPorts) => Desk;
 export type Pages = Readonly<{
   has(path: string): boolean;
   answer(request: IncomingMessage, body: Buffer, response: ServerResponse): Promise<void>;
-  /** Closes Desk. The next request opens it again. */
-  reopen(): Promise<void>;
 }>;
 
 /** `loadDesk` is called on the first request, and is only called again if it failed. */
 export function deskPages(loadDesk: () => Promise<OpenDesk>, ports: DeskPorts): Pages {
   let deskPromise: Promise<Desk> | undefined;
-  const openClosers: (() => Promise<void>)[] = [];
-  const onClose = (close: () => Promise<void>): void => {
-    // The stack and `reopen` both close the resource, but only the first call has an effect.
-    const resource = closers();
-    resource.add(close);
-    openClosers.push(resource.close);
-    ports.onClose(resource.close);
-  };
   const getDesk = (): Promise<Desk> => {
     deskPromise ??= loadDesk().then(
-      (openDesk) => openDesk({ ...ports, onClose }),
+      (openDesk) => openDesk(ports),
       (error: unknown) => {
         deskPromise = undefined;
         throw error;
@@ -63,9 +53,30 @@ export function deskPages(loadDesk: () => Promise<OpenDesk>, ports: DeskPorts): 
       const bytes = Buffer.from(await deskResponse.arrayBuffer());
       response.writeHead(deskResponse.status, Object.fromEntries(deskResponse.headers)).end(bytes);
     },
+  };
+}
+
+/** Like `deskPages`. `reopen` closes Desk, and the next request opens it with the stack's current description. */
+export function reopenableDeskPages(
+  loadDesk: () => Promise<OpenDesk>,
+  ports: DeskPorts,
+): Pages & Readonly<{ reopen(): Promise<void> }> {
+  const closeFunctions: (() => Promise<void>)[] = [];
+  const onClose = (close: () => Promise<void>): void => {
+    // The stack and `reopen` both close the resource, but only the first call has an effect.
+    const resource = closers();
+    resource.add(close);
+    closeFunctions.push(resource.close);
+    ports.onClose(resource.close);
+  };
+  const createPages = (): Pages => deskPages(loadDesk, { ...ports, onClose });
+  let pages = createPages();
+  return {
+    has: pages.has,
+    answer: (...request) => pages.answer(...request),
     async reopen() {
-      deskPromise = undefined;
-      for (const close of openClosers.splice(0).toReversed()) await close();
+      pages = createPages();
+      for (const close of closeFunctions.splice(0).toReversed()) await close();
     },
   };
 }

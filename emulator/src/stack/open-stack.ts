@@ -13,7 +13,7 @@ import { closers as createClosers } from './closers.ts';
 import type { RestHandler } from '../edge/rest.ts';
 import { startControl } from './control.ts';
 import { createControlRoutes } from './control-routes.ts';
-import { deskPages } from './desk.ts';
+import { reopenableDeskPages } from './desk.ts';
 import type { Looks } from './inspectors.ts';
 import { environmentOf } from './environment.ts';
 import type { RunningExtension, Extension } from './extension.ts';
@@ -145,7 +145,7 @@ export async function openStack(options: StackOptions, toolkitExtension?: Extens
     const inspectors = Object.assign({}, ...Object.values(servers).map(({ look }) => look)) as Looks;
     const pages =
       toolkitExtension?.desk &&
-      deskPages(toolkitExtension.desk, {
+      reopenableDeskPages(toolkitExtension.desk, {
         ...controls,
         looks: inspectors,
         log: logBuffer.lines,
