@@ -1,6 +1,6 @@
 /**
  * Runs every guarantee by push, on instances that have no CPU between requests and that are killed during them.
- * TEST_PUSH_UNITS=40 makes it a run with 2,240 messages.
+ * `npm test -- --lane push-kills` runs it with 2,240 messages.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
