@@ -12,7 +12,7 @@ output "config" {
     services       = local.services
     stores         = local.stores
     network        = try({ network = local.file.stores.network, subnetwork = try(local.file.stores.subnetwork, local.file.stores.network) }, null)
-    version        = anytrue([for finding in module.rules.findings : finding.level == "version" && can(local.subscribers[finding.name])]) ? 2 : 1
+    version        = length(local.listed_subscribers) > 0 || anytrue([for finding in module.rules.findings : finding.level == "version" && can(local.subscribers[finding.name])]) ? 2 : 1
     republisher    = local.republisher
     database       = merge(local.defaults["database."], try(local.file.database, {}))
     alerts         = { enabled = try(local.file.alerts, true) != false, channels = try(local.file.alerts.channels, []) }

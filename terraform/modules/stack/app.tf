@@ -32,8 +32,7 @@ locals {
     },
   )
 
-  # An older library would ignore `runBy` and pull. Version 2 stops it from starting.
-  program_settings = merge(local.app_settings, [for run_by in [local.run_by] : { version = 2, runBy = run_by } if length(run_by) > 0]...)
+  program_settings = merge(local.app_settings, { for run_by in [local.run_by] : "runBy" => run_by if length(run_by) > 0 })
 }
 
 resource "google_service_account" "app" {

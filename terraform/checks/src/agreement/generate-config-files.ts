@@ -16,6 +16,7 @@ import {
   millisecondsOf,
   parseCondition,
   type Rule,
+  SERVICE_KEYS,
   SUBSCRIBER_KEYS,
   WARNINGS,
 } from 'pubsub-guarantees/internal/config';
@@ -259,6 +260,45 @@ export const storeFiles = (): string[] => [
     toFile([{ kind: 'subscriber', settings }]),
   ),
 ];
+
+const SUBSCRIBERS = { one: { topic: 'topic-0', later: true }, two: { topic: 'topic-0' } };
+
+/** Returns files with each key of `services` and `desk`, and with each way to break a rule across their keys. */
+export function serviceFiles(): string[] {
+  const api = (keys: object) => ({ services: { api: { command: 'node api.mts', ...keys } } });
+  const named = (name: string) => ({ services: { [name]: { command: 'node api.mts' } } });
+  const stores = { postgres: { secret: 'url' } };
+  return [
+    ...[
+      ...Object.keys(SERVICE_KEYS).map((key) => ({ [key]: ' invalid' })),
+      { command: undefined },
+      { command: 'node api.mts && echo' },
+      { port: 8080 },
+      { image: 'registry.example/api:1', memory: '2Gi', maxInstances: 1 },
+      ...[['one'], ['two'], ['six'], ['one', 'one']].map((subscribers) => ({ subscribers })),
+      { subscribers: ['two'], alwaysOn: true, public: true },
+      { subscribers: ['one'], public: true },
+      { subscribers: ['one'], public: true, mount: '/a/b' },
+      { mount: '/pubsub', alwaysOn: true },
+      {
+        env: { TEXT: '', COUNT: 1.5, FLAG: false, KEY: { secret: 'key' }, DATABASE_URL: 'url', OTEL_X: 'a' },
+      },
+      ...[null, ['a'], {}, { secret: 'a/b' }, { secret: 'a', version: 1 }].map((KEY) => ({ env: { KEY } })),
+      ...['PORT', 'K_X', 'PUBSUB_EMULATOR_HOST', '1A', '*'].map((name) => ({ env: { [name]: 'a' } })),
+    ].map(api),
+    { ...api({ env: { DATABASE_URL: 'url' } }), stores },
+    ...['one', 'google', 'desk-view', 'Api'].map(named),
+    { ...named('six'), functions: { six: { kind: 'dedup', from: 'aaa', to: 'bbb' } } },
+    {
+      services: { api: { command: 'a', subscribers: ['one'] }, web: { command: 'a', subscribers: ['one'] } },
+    },
+    ...[true, {}, { users: [] }, { users: ['ana@example.com'] }, { users: ['user:ana@example.com'] }].map(
+      (desk) => ({ desk }),
+    ),
+  ].map((sections) =>
+    JSON.stringify({ project: 'my-shop', region: 'europe-west1', subscribers: SUBSCRIBERS, ...sections }),
+  );
+}
 
 /** Returns the text of every generated config file, without duplicates. The text is JSON, which is also valid YAML. */
 export const generateFiles = (): string[] => [
