@@ -10,7 +10,10 @@ locals {
   service_emails = { for name in keys(local.services) : name => local.shares_account ? local.app_email : google_service_account.services[name].email }
   # The keys of the grants: a service's name, or _shared for the account in `serviceAccount`.
   account_keys = { for name in keys(local.services) : name => local.shares_account ? "_shared" : name }
-  members      = merge({ _shared = local.app }, { for name, account in google_service_account.services : name => account.member })
+  members = merge(
+    { for email in local.config.serviceAccount[*] : "_shared" => "serviceAccount:${email}" },
+    { for name, account in google_service_account.services : name => account.member },
+  )
 
   # Publishing to a function's output would bypass the function. Saga topics are exempt: participants reply to them, and
   # a service's sweep also publishes an orchestrator's rows from the shared outbox.
@@ -113,6 +116,11 @@ resource "google_secret_manager_secret_iam_member" "services" {
   secret_id = each.value.secret
   role      = "roles/secretmanager.secretAccessor"
   member    = local.members[each.value.account]
+
+  # This delays the removal of a grant until the new revision is ready. Without it, the old one could start no instance.
+  lifecycle {
+    create_before_destroy = true
+  }
 
   depends_on = [module.project, terraform_data.services]
 }
