@@ -1,6 +1,7 @@
 /**
- * Installs the toolkit in an empty folder as a user would, and runs `init`, `dev` and `package` there. Dependencies come
- * from the registry. `npm test -- --lane install` runs every case; `-- tarballs-pnpm git-npm` selects some.
+ * Installs the toolkit in an empty folder as a user would, and runs `init`, `deploy`, `dev` and `package` there.
+ * Dependencies come from the registry. `npm test -- --lane install` runs every case; `-- tarballs-pnpm git-npm` selects
+ * some. `deploy` needs Terraform and Google's provider.
  */
 import assert from 'node:assert/strict';
 import { appendFileSync, cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -11,6 +12,7 @@ import { parseArgs, parseEnv } from 'node:util';
 import { until } from 'pubsub-guarantees-emulator';
 import { type Files, inFolder, readFolder, sha256Of } from '../../../emulator/src/commands/package/files.ts';
 import { packDefinitions } from '../../../emulator/src/commands/package/saga-definitions.ts';
+import { needsProvider } from '../../../terraform/checks/src/google/server.ts';
 import { OLDEST, toSpecs } from '../clients/versions.ts';
 import { DEPLOYABLES, DESK } from '../deployables.ts';
 import { deployedFiles, writePackage } from '../package.ts';
@@ -24,6 +26,7 @@ import {
   tarballs,
   temporaryFolder,
 } from '../projects/project.ts';
+import { checkDeploy } from './deploy-installed.ts';
 import { startProgram } from './program.ts';
 
 const COMMAND = ['exec', '--no', '--', 'pubsub-guarantees'];
@@ -47,20 +50,26 @@ function documented(page: string, part: string, values: Readonly<Record<string, 
   return program === 'pnpm' ? [...PNPM, ...words] : words;
 }
 
+/** Copies the tarballs into the project, as the README says, and returns their relative paths. */
+async function copyTarballs(project: string): Promise<readonly string[]> {
+  const { library, emulator } = await tarballs();
+  return [library, emulator].map((file) => {
+    cpSync(file, join(project, basename(file)));
+    return `./${basename(file)}`;
+  });
+}
+
 /** Each case returns its install commands, as arguments of `npm`. */
-const CASES: Readonly<Record<string, () => Promise<readonly string[][]>>> = {
-  'tarballs-npm': async () => {
-    const { library, emulator } = await tarballs();
+const CASES: Readonly<Record<string, (project: string) => Promise<readonly string[][]>>> = {
+  'tarballs-npm': async (project) => {
+    const [library = '', emulator = ''] = await copyTarballs(project);
     return [
       ['install', library, ...CLIENTS],
       ['install', '--save-dev', emulator],
     ];
   },
-  'tarballs-pnpm': async () => {
-    const { library, emulator } = await tarballs();
-    const paths = { [`./${basename(library)}`]: library, [`./${basename(emulator)}`]: emulator };
-    return Object.keys(paths).map((name) => documented('docs/first-project.md', name, paths));
-  },
+  'tarballs-pnpm': async (project) =>
+    (await copyTarballs(project)).map((path) => documented('docs/first-project.md', path, {})),
   'git-npm': async () => [documented('README.md', 'git+', { 'git+<URL>': await gitUrl() })],
   // In this case, the emulator and its functions use the Google clients that the project installed.
   'git-oldest': async () => [['install', '--allow-git=root', ...toSpecs(OLDEST), await gitUrl()]],
@@ -178,7 +187,7 @@ async function checkGuarantees(t: TestContext, project: string): Promise<void> {
 }
 
 /** Checks that the installed `package` command writes the same files as `npm run package` in this repository. */
-async function checkPackage(project: string): Promise<void> {
+async function checkPackage(project: string, hasService: boolean): Promise<void> {
   await run(project, 'npm', [...COMMAND, 'package', '--out', 'infra', '--postgres', '--sagas', 'sagas.mts']);
   const expected = join(project, 'expected');
   const sagas = await packDefinitions(join(project, 'sagas.mts'), { forZip: true });
@@ -194,12 +203,16 @@ async function checkPackage(project: string): Promise<void> {
   ]);
   const hashes = (files: Files): object =>
     Object.fromEntries([...files].map(([path, content]) => [path, sha256Of(content)]));
-  assert.deepEqual(hashes(readFolder(join(project, 'infra'))), hashes(wanted));
+  const written = new Map(readFolder(join(project, 'infra')));
+  // These depend on the project.
+  for (const name of ['services.tar.gz', 'terraform-step.cjs'])
+    assert.equal(written.delete(name), hasService, name);
+  assert.deepEqual(hashes(written), hashes(wanted));
 }
 
 const { positionals } = parseArgs({ allowPositionals: true });
 
-suite('the toolkit installs in an empty folder, and its init, dev and package commands work', {
+suite('the toolkit installs in an empty folder, and its init, deploy, dev and package commands work', {
   concurrency: 2,
 }, () => {
   for (const name of positionals.length > 0 ? positionals : Object.keys(CASES)) {
@@ -209,16 +222,31 @@ suite('the toolkit installs in an empty folder, and its init, dev and package co
       const project = join(scratch, name);
       mkdirSync(project);
       await run(project, 'npm', ['init', '-y']);
-      if (!(await installOrSkip(t, project, await commands()))) return;
+      if (!(await installOrSkip(t, project, await commands(project)))) return;
       await run(project, 'npm', [...COMMAND, 'init']);
       const config = join(project, 'pubsub-guarantees.yaml');
       const [, schema = ''] = /\$schema=(\S+)/.exec(readFileSync(config, 'utf8')) ?? [];
       assert.ok(schema !== '' && existsSync(join(project, schema)), `editors find the schema ${schema}`);
+      if (name.endsWith('-npm')) {
+        await t.test(
+          'deploy uploads a source that installs and handles pushes',
+          needsProvider,
+          async (subtest) => checkDeploy(subtest, project, name === 'tarballs-npm'),
+        );
+      }
+      const hasService = name !== 'git-pnpm';
+      if (!hasService) {
+        await assert.rejects(
+          run(project, 'npm', [...COMMAND, 'package', '--out', 'infra']),
+          /install the toolkit's two tarballs/,
+        );
+        writeFileSync(config, readFileSync(config, 'utf8').replace(/^services:[^]*/m, ''));
+      }
       appendFileSync(config, FUNCTIONS);
       writeFileSync(join(project, 'sagas.mts'), SAGAS);
       writeFileSync(join(project, 'publish.mjs'), PUBLISHER);
       await checkGuarantees(t, project);
-      await checkPackage(project);
+      await checkPackage(project, hasService);
     });
   }
 });

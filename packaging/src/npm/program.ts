@@ -21,8 +21,9 @@ export function startProgram(
   t: TestContext,
   args: readonly string[],
   options: Readonly<{ cwd: string; env: NodeJS.ProcessEnv }>,
+  command = process.execPath,
 ): Program {
-  const child = spawn(process.execPath, args, { ...options, stdio: ['ignore', 'pipe', 'pipe'] });
+  const child = spawn(command, args, { ...options, stdio: ['ignore', 'pipe', 'pipe'] });
   const lines: string[] = [];
   let errors = '';
   createInterface(child.stdout).on('line', (line) => lines.push(line));
