@@ -4,7 +4,7 @@ import { posix } from 'node:path';
 const SECRET_NAMES = [
   /^\.env|\.env$/i,
   /\.tfstate|\.tfvars(\.json)?$|^\.terraform$/i,
-  /\.(pem|p12|pfx|jks)$/i,
+  /\.(pem|key|p12|pfx|jks|ppk)$/i,
   /^(\.ssh|\.netrc|\.git-credentials|\.pgpass)$/,
 ];
 

@@ -143,6 +143,7 @@ const SECRETS: Contents = {
   'shop.tfstate.backup': '',
   'prod.tfvars': '',
   'tls.pem': '',
+  'tls.key': '',
   id_ed25519: KEY,
   'account.json': { type: 'service_account', private_key: KEY },
   'login.json': { refresh_token: TOKEN, type: 'authorized_user' },
