@@ -3,21 +3,22 @@ stores:
   redis: { secret: shop-redis-url }
 
 subscribers:
-  billing: { topic: orders, inbox: true, store: postgres }
-  ledger: { topic: invoices, inOrder: true }
-  analytics: { topic: orders, once: true, store: redis }
+  billing: { topic: orders, inbox: true, store: postgres, later: true }
+  ledger: { topic: invoices, inOrder: true, later: true }
+  analytics: { topic: orders, once: true, store: redis, later: true }
   confirmations:
     topic: orders
     debounce: { key: body:/customer, wait: 5m, maxWait: 1h }
   reminders: { topic: reminders, later: true, once: true }
   catalog:
     topic: prices
+    later: true
     latest: { key: body:/sku, version: body:/version }
   # The saga's orchestrator and steps
   fulfillment: { topic: fulfillment, later: true }
-  payments: { topic: payments }
-  stock: { topic: stock, store: postgres }
-  shipping: { topic: shipping }
+  payments: { topic: payments, later: true }
+  stock: { topic: stock, store: postgres, later: true }
+  shipping: { topic: shipping, later: true }
 
 services:
   api:
