@@ -3,8 +3,10 @@ import type { JsonObject } from '../module.ts';
 import { lastPart, listOf, notFound, objectOf, type Reply, stringOf } from './call.ts';
 import type { Api, Cloud, Request } from './cloud.ts';
 import { projectNumber } from './projects.ts';
+import { rejectRevision } from './revisions.ts';
 
 const TO_LATEST = 'TRAFFIC_TARGET_ALLOCATION_TYPE_LATEST';
+const SPLIT_TO_LATEST = 'INSTANCE_SPLIT_ALLOCATION_TYPE_LATEST';
 const TO_REVISION = 'TRAFFIC_TARGET_ALLOCATION_TYPE_REVISION';
 
 const serviceName = (functionName: string): string => functionName.replace('/functions/', '/services/');
@@ -76,8 +78,12 @@ function withNewRevision(cloud: Cloud, { project }: Request, service: JsonObject
 
 export const cloudRun: Api = {
   hasOperations: true,
-  handle: (cloud, request) => (request.kind === 'namespaces/services' ? handleV1(cloud, request) : undefined),
-  complete: (cloud, service, request) => withNewRevision(cloud, request, { launchStage: 'GA', ...service }),
+  handle: (cloud, request) =>
+    request.kind === 'namespaces/services' ? handleV1(cloud, request) : rejectRevision(cloud, request),
+  complete: (cloud, resource, request) =>
+    request.kind.endsWith('/workerPools')
+      ? { launchStage: 'GA', instanceSplits: [{ type: SPLIT_TO_LATEST, percent: 100 }], ...resource }
+      : withNewRevision(cloud, request, { launchStage: 'GA', ...resource }),
 };
 
 /** gcloud uses version 1 of the API, which shows the same services as Knative objects. Only their traffic can change. */

@@ -10,7 +10,7 @@ import { at } from '../facts/values.ts';
 import { needsProvider } from '../google/server.ts';
 import { outputOf } from '../plans.ts';
 import { terraform } from '../terraform.ts';
-import { initRoot, planStack, ROOT } from './root.ts';
+import { assertOrder, initRoot, planStack, ROOT } from './root.ts';
 
 const HEAD = 'project: demo-project\nregion: europe-west1\n';
 const DEFAULT_SERVICE = 'appengine/apps/demo-project/services/default';
@@ -27,18 +27,6 @@ async function newProject(t: TestContext, keepQueues: readonly string[]) {
     return outputOf(await there.run(ROOT, 'apply', '-no-color', '-auto-approve'));
   };
   return { apis: there.apis, there, apply };
-}
-
-/** Asserts that each step ended before the next one started. A step is a pattern of resource addresses. */
-function assertOrder(output: string, ...steps: readonly string[]): void {
-  const lines = output.split('\n');
-  for (const [index, later] of steps.slice(1).entries()) {
-    const ended = lines.findLastIndex((line) =>
-      new RegExp(`${steps[index]}.*: Creation complete`).test(line),
-    );
-    const started = lines.findIndex((line) => new RegExp(`${later}.*: Creating`).test(line));
-    assert.ok(ended >= 0 && ended < started, `${steps[index]} must end before ${later} starts`);
-  }
 }
 
 const ENABLE_AND_WAIT = ['google_project_service', 'terraform_data.services', 'google_(?!project_service)'];

@@ -164,7 +164,7 @@ test('subscribers.yaml gives the same settings in dev, the Terraform plan and th
   const planted = [
     ['subscriber/main.tf', 'max_delivery_attempts = 20', 'max_delivery_attempts = 21'],
     ['stack/functions.tf', '"LOG_LEVEL", "info"', '"LOG_LEVEL", "debug"'],
-    ['stack/app.tf', 'subscriber.names.return_topic', 'subscriber.names.dead_letter_topic'],
+    ['stack/app.tf', 'google_pubsub_topic.return[name].name', '"${name}-dead-letters"'],
   ] as const;
   for (const [file, from, to] of planted) {
     const path = join(there!.folder, 'modules', file);

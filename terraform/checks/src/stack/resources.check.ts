@@ -10,7 +10,7 @@ import { text } from '../facts/values.ts';
 import { needsProvider } from '../google/server.ts';
 import { outputOf } from '../plans.ts';
 import { terraform } from '../terraform.ts';
-import { initRoot, planStack, runStackPlan, type StackPlan } from './root.ts';
+import { grantsOf, initRoot, planStack, runStackPlan, type StackPlan } from './root.ts';
 
 const there = await terraform({ newProject: true });
 const { skip } = needsProvider;
@@ -22,17 +22,6 @@ const HEAD = 'project: demo-project\nregion: europe-west1\n';
 const typesOf = ({ resources }: StackPlan): string[] =>
   [...new Set(resources.map(({ type }) => type.replace('google_', '')))]
     .filter((type) => !type.endsWith('_iam_member'))
-    .toSorted();
-
-const grantsOf = ({ resources }: StackPlan, account: string): string[] =>
-  [
-    ...factsOfPlan(
-      resources.filter(
-        ({ values }) => text(values['member']).startsWith(`serviceAccount:${account}@`) && 'role' in values,
-      ),
-    ).keys(),
-  ]
-    .map((grant) => grant.replace(/^grant on (.*) to .*/, '$1'))
     .toSorted();
 
 async function errorsOf(config: string): Promise<string> {
@@ -113,13 +102,14 @@ alerts: false`,
 });
 
 // The provider cannot update a function if one of its variables is unknown in the plan.
-test("the plan knows the Desk worker's environment variables before a new function is created", {
+test("the plan knows the Desk worker's environment variables before a new function or service is created", {
   skip,
 }, async () => {
   const config = 'functions: { pay: { kind: pipeline, from: aaa, to: bbb } }\ndesk: true';
-  const { resources } = await planStack(there!, HEAD + config);
+  const services = 'services: { api: { command: node api.mts, mount: /pubsub } }';
+  const { resources } = await planStack(there!, `${HEAD}${config}\n${services}`);
   const worker = resources.find(({ values }) => values['name'] === 'desk-worker');
-  assert.match(JSON.stringify(worker?.values['service_config']), /DESK_DESCRIPTION.*pay-push/);
+  assert.match(JSON.stringify(worker?.values['service_config']), /DESK_DESCRIPTION.*pay-push.*api-sweep/);
 });
 
 test("the plan fails if DEDUP_RETENTION is shorter than the subscription's message retention", {
