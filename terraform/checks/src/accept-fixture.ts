@@ -3,7 +3,7 @@
  * which the run must not touch.
  */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { globSync, readFileSync } from 'node:fs';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -16,6 +16,8 @@ import { PROJECT, PROJECT_NUMBER } from './google/projects.ts';
 import { type GoogleApis, googleApis } from './google/server.ts';
 
 const CLI = join(import.meta.dirname, '../../../tests/src/acceptance/cli.ts');
+const LIBRARY = join(import.meta.dirname, '../../../shared/package.json');
+const { version } = JSON.parse(readFileSync(LIBRARY, 'utf8')) as { version: string };
 const ACCOUNT = '012345-6789AB-CDEF01';
 
 type Setup = Readonly<{
@@ -28,6 +30,8 @@ type Setup = Readonly<{
   preload?: string;
   intercept?: (call: Call) => Reply | undefined;
   options?: Options;
+  /** Packs the library. Otherwise a placeholder replaces its tarball, which a local run never installs. */
+  pack?: true;
 }>;
 
 type Ended = Readonly<{
@@ -62,10 +66,16 @@ export async function startAcceptance(t: TestContext, setup: Setup = {}): Promis
   // Stubs `sleep`, which the Terraform modules use to wait for IAM grants.
   await writeFile(join(folder, 'sleep'), '#!/bin/sh\n', { mode: 0o755 });
   if (terraform !== undefined) await writeFile(join(folder, 'terraform'), terraform, { mode: 0o755 });
+  execFileSync('tar', ['-czf', `pubsub-guarantees-${version}.tgz`, 'sleep'], { cwd: folder });
   const node = ['--conditions=source', ...(preload === undefined ? [] : ['--import', preload])];
   const child = spawn(process.execPath, [...node, CLI, '--billing-account', ACCOUNT, ...args], {
     cwd: folder,
-    env: { ...apis.environment, PATH: `${folder}${delimiter}${process.env['PATH']}`, ...setup.variables },
+    env: {
+      ...apis.environment,
+      PATH: `${folder}${delimiter}${process.env['PATH']}`,
+      TEST_TARBALLS: setup.pack ? '' : folder,
+      ...setup.variables,
+    },
     detached: true,
   });
   child.stdin.on('error', () => {}).end(`${answer}\n`);
@@ -120,7 +130,8 @@ function imitateRunningProject({ api, method, path }: Call, resources: Resources
     return [200, { ...resource, lastAttemptTime: new Date().toISOString(), status: {} }];
   if (api !== 'run') return undefined;
   const deployed = resources.get(`cloudfunctions/${path.replace('/services/', '/functions/')}`);
-  const isInternal = objectOf(deployed?.['serviceConfig'])['ingressSettings'] === 'ALLOW_INTERNAL_ONLY';
+  if (deployed === undefined) return undefined;
+  const isInternal = objectOf(deployed['serviceConfig'])['ingressSettings'] === 'ALLOW_INTERNAL_ONLY';
   return [
     200,
     { ...resource, ingress: isInternal ? 'INGRESS_TRAFFIC_INTERNAL_ONLY' : 'INGRESS_TRAFFIC_ALL' },

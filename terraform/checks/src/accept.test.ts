@@ -14,6 +14,14 @@ const terraformThat = (acts: string): string =>
   `#!/bin/sh\nif [ "$1" = version ]; then echo 'Terraform v1.11.4'; exit; fi\n${acts}\n`;
 const terraform = terraformThat('echo "planted failure" >&2; exit 1');
 
+function hasEnded(pid: number): boolean {
+  try {
+    return !process.kill(pid, 0);
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'ESRCH';
+  }
+}
+
 /** Fails the billing request, which stops the run right after it has created its project. */
 const rejectBilling = ({ path }: Call): Reply | undefined =>
   path.endsWith('/billingInfo') ? failure(400, 'FAILED_PRECONDITION', 'Billing quota exceeded.') : undefined;
@@ -50,7 +58,7 @@ describe('npm run accept cleans up its own project after a failure, and never de
   });
 
   test('the acceptance run stops Terraform and deletes its project on Ctrl-C', async (t) => {
-    const waiting = terraformThat('echo $$ > "$0.tmp"; mv "$0.tmp" "$0.pid"; exec /bin/sleep 120');
+    const waiting = terraformThat('echo $$ > "$0.tmp"; mv "$0.tmp" "$0.pid"; exec /bin/sleep 600');
     const { folder, signal, ended } = await startAcceptance(t, { terraform: waiting });
     const pidFile = join(folder, 'terraform.pid');
     await until(() => existsSync(pidFile), 'Terraform has started', 50);
@@ -58,7 +66,8 @@ describe('npm run accept cleans up its own project after a failure, and never de
     const { report, created, deleted } = await ended;
     assert.match(report, /\| Deploy \| FAILED \| \d+ \| Stopped by SIGINT/);
     assert.deepEqual([created.length, deleted], [1, created]);
-    assert.throws(() => process.kill(Number(readFileSync(pidFile, 'utf8')), 0), { code: 'ESRCH' });
+    // A process that has lost its parent keeps its ID for a moment after it ends.
+    await until(() => hasEnded(Number(readFileSync(pidFile, 'utf8'))), 'Terraform has ended');
   });
 
   test("the acceptance run deletes its project even if SIGTERM arrives during the project's creation", async (t) => {

@@ -14,6 +14,7 @@ import { checkPrerequisites } from './prerequisites.ts';
 import { hasPassed, renderReport, verdictOf } from './report.ts';
 import { type Run, runAcceptance } from './run.ts';
 import { ScratchProject } from './scratch-project.ts';
+import { writeServiceSource } from './service-source.ts';
 
 const USAGE = `Usage: npm run accept -- --billing-account ID [--region REGION] [--keep]
 
@@ -51,11 +52,13 @@ async function prepare(): Promise<Run | undefined> {
   await checkPrerequisites(google, deployment, billingAccount);
 
   console.log(`This run creates the project ${projectId} ${google.isCloud ? 'on Google Cloud' : 'in a local stand-in'}, billed to ${billingAccount}.
-It deploys six functions, an App Engine app, a Firestore database, topics, queues and alerts to ${region}.
+It deploys six functions, a service, an App Engine app, a Firestore database, topics, queues and alerts to ${region}.
 Expect one to two hours and a cost of less than US$2. It changes no other project.
 ${keep ? 'The project is kept, and billed until you delete it.' : 'The project is deleted at the end, also after a failure or Ctrl-C.'}
 To delete it yourself, run: gcloud projects delete ${projectId}`);
   if (!(await confirm())) throw new Error('Cancelled. Nothing was created.');
+  console.log('Packing the library for the service.');
+  await writeServiceSource(folder, google.standIn !== undefined);
   const project = new ScratchProject(projectId, google);
   return { google, project, deployment, billingAccount, keep, signal: stop.signal, print: console.log };
 }

@@ -4,6 +4,7 @@ import type { PubSub } from '@google-cloud/pubsub';
 import type { CloudTasksClient } from '@google-cloud/tasks';
 import { environmentOf } from '../../../emulator/src/index.ts';
 import { type DevStack, startDevStack } from '../../../emulator/src/commands/dev-stack.ts';
+import { runServices } from '../../../emulator/src/commands/dev-services.ts';
 import { type Description, parseDescription } from '#shared/desk/core/description.ts';
 import { googleCloud } from '#shared/desk/diagnosis/rest-cloud.ts';
 import { openDesk } from '#shared/desk/firestore.ts';
@@ -13,6 +14,8 @@ import { pubsubClient } from '#shared/publish/pubsub.ts';
 import { cloudTasksClient } from '#shared/tasks/cloud-tasks.ts';
 import type { Deployment } from './deployment.ts';
 import type { Google } from './google.ts';
+
+type LocalStack = DevStack & Readonly<{ restartServices(): Promise<void> }>;
 
 export type Clients = Readonly<{
   config: Deployment['config'];
@@ -24,7 +27,7 @@ export type Clients = Readonly<{
   desk: Desk;
   /** Describes the functions that handle the messages. */
   running: Description;
-  stack: DevStack | undefined;
+  stack: LocalStack | undefined;
 }>;
 
 /**
@@ -67,10 +70,24 @@ export async function connect(
   return { config, google, pubsub, firestore, tasks, desk, running, stack };
 }
 
-async function startLocalStack(config: Deployment['config']): Promise<DevStack> {
+async function startLocalStack(config: Deployment['config']): Promise<LocalStack> {
   // Bypasses the proxy of the fake Google APIs, which would reject gRPC connections to the local stack.
   process.env['no_grpc_proxy'] = '127.0.0.1';
   const indexes = { mode: 'enforce', definitions: indexDefinitions(config.database.prefix) };
-  const options = { indexes, log: () => {} };
-  return startDevStack(config, options);
+  const options = { indexes, services: {}, log: () => {} };
+  const stack = await startDevStack(config, options);
+  const start = () =>
+    runServices(stack, { log: (name, line) => process.stdout.write(`  ${name}: ${line}\n`) });
+  let services = start();
+  return {
+    ...stack,
+    async restartServices() {
+      await services.close();
+      services = start();
+    },
+    async close() {
+      await services.close();
+      await stack.close();
+    },
+  };
 }

@@ -35,6 +35,9 @@ functions:
   saga: { kind: saga, from: saga, steps: [food-payments], maxInstances: 3, module: ${JSON.stringify(relative(folder, SAGAS))} }
 subscribers:
   billing: { topic: orders, once: true, later: true, inOrder: true }
+  shipping: { topic: parcels, later: true, inOrder: true }
+services:
+  worker: { command: node service.mts, subscribers: [shipping], mount: /pubsub, maxInstances: 3, env: { LOG_LEVEL: ${logLevel} } }
 republisher: { createApp: true, service: republisher }
 desk: true
 `;
@@ -69,8 +72,8 @@ export class Deployment {
     };
   }
 
-  /** Changes a variable of `pipeline`, which replaces its instances. */
-  async redeployPipeline(): Promise<void> {
+  /** Changes a variable of `pipeline` and of the service, which replaces their instances. */
+  async redeploy(): Promise<void> {
     this.#writeConfig('debug');
     await this.apply();
   }

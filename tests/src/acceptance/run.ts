@@ -1,6 +1,7 @@
 /** The steps of an acceptance run. The project is deleted afterwards, even if a step fails. */
 import { once } from 'node:events';
 import { summarizeFindings } from '#shared/desk/actions/diagnosis.ts';
+import { serviceOf } from '#shared/desk/core/services.ts';
 import { diagnose, type Diagnosis, hasPassed } from '#shared/desk/diagnosis/doctor.ts';
 import { perform } from '#shared/desk/perform.ts';
 import { ASSUMPTIONS, checkAssumption, titleOf } from './assumptions/index.ts';
@@ -27,7 +28,7 @@ const STEPS = {
   create: 'Create the project',
   deploy: 'Deploy',
   doctor: 'Wait for the doctor',
-  traffic: "Publish the demo's events and redeploy a function",
+  traffic: "Publish the demo's events and redeploy a function and the service",
   assumptions: 'Check the assumptions',
   plan: 'Expect no change from another deployment',
   remove: 'Delete the project',
@@ -120,16 +121,18 @@ async function waitForDoctor({ desk }: Clients, { signal, print }: Run): Promise
     intervalMs: 20_000,
     signal,
   });
-  return `Every function handled a probe. Checks: ${list()}\n${await probeFunctions(desk)}`;
+  return `Every function and the service handled a probe. Checks: ${list()}\n${await probeFunctions(desk)}`;
 }
 
 /**
- * Probes each function, because the demo's events reach neither the saga function nor Desk's worker. Skips the
- * subscriber, which has no running program.
+ * Probes each consumer, because the demo's events reach neither the saga function, the service nor Desk's worker. Skips
+ * the subscriber that pulls, which has no running program.
  */
 async function probeFunctions(desk: Clients['desk']): Promise<string> {
   const actor = { name: 'acceptance run', how: 'command line', role: 'operator' } as const;
-  const functions = desk.description.functions.filter(({ kind }) => kind !== 'subscriber');
+  const functions = desk.description.functions.filter(
+    ({ kind, consumer }) => kind !== 'subscriber' || serviceOf(desk.description, consumer),
+  );
   const probes = functions.map(async ({ consumer }) => {
     const { result, exitCode } = await perform(desk, actor, 'doctor probe', { consumer, waitSeconds: 300 });
     const text = (result as Pick<Diagnosis, 'findings'>).findings[0]?.text;
@@ -145,10 +148,11 @@ async function checkTraffic(
   results: Results,
 ): Promise<string> {
   const redeploy = async (): Promise<void> => {
-    await deployment.redeployPipeline();
-    // The fake Google APIs run no function code, so the local stack restarts the function's process instead.
+    await deployment.redeploy();
+    // The fake Google APIs run no code, so the local stack restarts the processes instead.
     await clients.stack?.functions.kill('pipeline');
     await clients.stack?.functions.start('pipeline');
+    await clients.stack?.restartServices();
   };
   results.traffic = await runTraffic(clients, redeploy, signal);
   const { violations, deadLetters, total } = results.traffic.report;

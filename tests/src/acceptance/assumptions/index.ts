@@ -8,8 +8,15 @@ import { CLOUD_TASKS } from './cloud-tasks.ts';
 import { FIRESTORE } from './firestore.ts';
 import { PLATFORM } from './platform.ts';
 import { PUBSUB } from './pubsub.ts';
+import { SERVICES } from './services.ts';
 
-export const ASSUMPTIONS: readonly Assumption[] = [...FIRESTORE, ...CLOUD_TASKS, ...PUBSUB, ...PLATFORM];
+export const ASSUMPTIONS: readonly Assumption[] = [
+  ...FIRESTORE,
+  ...CLOUD_TASKS,
+  ...PUBSUB,
+  ...PLATFORM,
+  ...SERVICES,
+];
 
 /** Longer than any wait inside an assumption, so that the assumption's own timeout error is reported. */
 const LIMIT_MS = 25 * MINUTE_MS;

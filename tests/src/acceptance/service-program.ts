@@ -1,0 +1,46 @@
+/**
+ * The service that the run builds from source. It records in Firestore what only its own process can observe, and
+ * `assumptions/services.ts` reads those records. The run copies this file, so it may import only packages.
+ */
+import { randomUUID } from 'node:crypto';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { FieldValue, Firestore } from '@google-cloud/firestore';
+import { guarantees } from 'pubsub-guarantees/app';
+
+const { PUBSUB_GUARANTEES = '', K_SERVICE, PORT } = process.env;
+const { firestore } = JSON.parse(PUBSUB_GUARANTEES) as { firestore: { database: string } };
+const records = new Firestore({ databaseId: firestore.database }).collection('acceptance-service');
+const record = (id: string, fields: object): Promise<unknown> => records.doc(id).set(fields, { merge: true });
+
+const app = guarantees();
+app.subscribe('shipping', async ({ attributes: { sequence } }) => {
+  // The first attempt fails, so the stream needs a wake-up.
+  if (!(await records.doc('stream').get()).exists) {
+    await record('stream', { handled: [] });
+    throw new Error('The first attempt always fails.');
+  }
+  // The ID keeps a repeat in the list.
+  await record('stream', { handled: FieldValue.arrayUnion({ sequence, id: randomUUID() }) });
+});
+
+async function serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  const url = new URL(request.url ?? '', 'http://service');
+  const headers = request.headers as Record<string, string>;
+  const reply = await app.fetch(new Request(url, { method: 'POST', headers, body: await text(request) }));
+  const [kind = 'other'] = url.searchParams.keys();
+  const signature = headers['authorization']?.split('.')[2] ?? '';
+  await record('requests', { [kind]: { status: reply.status, signatureLength: signature.length } });
+  response.writeHead(reply.status, Object.fromEntries(reply.headers)).end(await reply.text());
+}
+
+createServer((request, response) => {
+  serve(request, response).catch((error: unknown) => {
+    process.stderr.write(`${String(error)}\n`);
+    response.destroy();
+  });
+}).listen(Number(PORT), K_SERVICE ? '0.0.0.0' : '127.0.0.1');
+
+process.once('SIGTERM', () => {
+  void Promise.allSettled([record('sigterm', { pid: process.pid }), app.close()]).then(() => process.exit());
+});
