@@ -1,3 +1,4 @@
+/* oxlint-disable no-console -- the example prints its result */
 import { getRequestListener } from '@hono/node-server';
 import express from 'express';
 import { guarantees } from 'pubsub-guarantees/app';

@@ -1,3 +1,4 @@
+/* oxlint-disable no-console -- the example prints its result */
 import { serve } from '@hono/node-server';
 import { Hono } from 'hono';
 import { guarantees } from 'pubsub-guarantees/app';
