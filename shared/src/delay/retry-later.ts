@@ -25,6 +25,7 @@ import { ack, deadLetter, type Outcome, retry } from '../core/outcome.ts';
 import { traitsOf } from '../core/traits.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import { dedupIdOf, withDedupId } from '../publish/identity.ts';
+import { logOutcome } from '../receive/deliver.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
 import { observeStage } from '../telemetry/stages.ts';
 import { withTraceContext } from '../telemetry/trace-context.ts';
@@ -211,6 +212,8 @@ export function retryLaterWithBackoff(
         context.log.warn('Could not reschedule the message. Pub/Sub will redeliver it instead.', fields);
         return outcome;
       }
+      // The receiver sees only an ack, so it would never log this failure.
+      if (usesBackoff) logOutcome(message, outcome, context.log);
       if (brokenRecordBackoffMs !== undefined) {
         const fields = { messageId: message.id, code: codeOf(outcome.error), error: textOf(outcome.error) };
         context.log.error(

@@ -80,7 +80,8 @@ for (const policy of ['later: true, once: true', 'debounce: { key: body:/id, wai
     await clock.advance(6 * 3_600_000);
     const pausesSeconds = timesMs.slice(1).map((timeMs, index) => (timeMs - timesMs[index]) / 1_000);
     assert.deepEqual(pausesSeconds, [10, 20, 40, 80, 160, 320, ...Array(13).fill(600)]);
-    assert.deepEqual(app.problems, ['dead-lettered']);
+    const failureLine = 'The delivery failed, and the message will be redelivered.';
+    assert.deepEqual(app.problems, [...Array(19).fill(failureLine), 'dead-lettered']);
   });
 }
 
