@@ -166,6 +166,14 @@ export function guarantees(options: AllOptions = {}): unknown {
       `The option subscribers.${name} replaces the config file's whole entry, including its guarantees and policies. To merge the two, remove deadLetterTopic from the option.`,
     );
   }
+  const databaseId = options.firestore?.databaseId ?? settings.database;
+  // The local stack has no permissions, so this mistake would otherwise show only after a deployment.
+  if (settings.service !== undefined && databaseId !== settings.database) {
+    runtime.log.warn(
+      `The option firestore uses the database "${databaseId}", but deploy gives the service access only to "${settings.database}". Pass new Firestore({ databaseId: '${settings.database}' }), or set database.name in pubsub-guarantees.yaml.`,
+      { event: 'config_warning' },
+    );
+  }
   return createApp(runtime, options.schemas);
 }
 

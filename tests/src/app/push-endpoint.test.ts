@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { createSign, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { test, type TestContext } from 'node:test';
+import { Firestore } from '@google-cloud/firestore';
 import type { GuaranteesOptions } from 'pubsub-guarantees/app';
 import { freePort, until } from 'pubsub-guarantees-emulator';
 import { sharedEndpoint } from '#shared/app/push-endpoint.ts';
@@ -234,6 +235,13 @@ test('a service without alwaysOn rejects the work that needs CPU between request
   assert.throws(() => app.subscribe('audit', () => {}), /Add "audit" to services\.api\.subscribers/);
   assert.throws(() => app.subscribe('billing', () => {}, { handlerTimeout: '571s' }), /570s.*alwaysOn/);
   assert.throws(() => app.job('mail', () => {}), /cannot run the job "mail".*alwaysOn/);
+});
+
+test("a service warns about a Firestore client outside the deployment's database", async (t) => {
+  await becomeService(t, { name: 'site' });
+  const problemsWith = (options: object) => open(t, { firestore: new Firestore(options) }).problems;
+  assert.match(String(problemsWith({})), /uses the database "\(default\)".*databaseId: 'pubsub-guarantees'/);
+  assert.deepEqual(problemsWith({ databaseId: 'pubsub-guarantees' }), []);
 });
 
 test('app.transaction names mount in a service that receives no sweeps', async (t) => {
