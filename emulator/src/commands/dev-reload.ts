@@ -1,16 +1,21 @@
 /** Decides what a running `dev` can take over from an edited config file. */
 import { isDeepStrictEqual } from 'node:util';
-import type { Config, Topology } from '../config-loader/index.ts';
+import { type Config, deriveTopology, type Topology } from '../config-loader/index.ts';
 import { DECLARABLE_STORES } from '../model/index.js';
 
 /** The settings that locate the data, or that need another server. Each has the path of its key. */
-const fixedSettings = ({ project, region, database, stores }: Config): (readonly [string, unknown])[] => [
-  ['project', project],
-  ['region', region],
-  ['database.name', database.name],
-  ['database.prefix', database.prefix],
-  ...DECLARABLE_STORES.map((store) => [`stores.${store}`, stores[store] !== undefined] as const),
-];
+function fixedSettings(config: Config): (readonly [string, unknown])[] {
+  const { database, stores } = config;
+  // Writing down a default is not a change.
+  const { project, region } = deriveTopology(config);
+  return [
+    ['project', project],
+    ['region', region],
+    ['database.name', database.name],
+    ['database.prefix', database.prefix],
+    ...DECLARABLE_STORES.map((store) => [`stores.${store}`, stores[store] !== undefined] as const),
+  ];
+}
 
 /** Throws if `next` differs from the running config in a setting that only a restart can change. */
 export function assertReloadable(running: Config, next: Config): void {

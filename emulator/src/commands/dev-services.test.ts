@@ -84,10 +84,18 @@ test('plain dev runs a service and pushes to it', async (t) => {
   });
 });
 
-test('dev names a secret that the shell lacks, and its line', async (t) => {
+test('dev names a secret that has no value, and its line', async (t) => {
   const dev = project(t, WORKER, WORKER_FILES).dev();
   assert.equal(await dev.ended, 1);
-  assert.match(dev.err(), /yaml:7: STRIPE_KEY of worker is a secret.*export STRIPE_KEY=/);
+  assert.match(dev.err(), /yaml:7: STRIPE_KEY of worker is a secret.*"STRIPE_KEY=VALUE" to the file .env/);
+});
+
+test('dev takes a secret, and no other variable, from the file .env', async (t) => {
+  const dev = project(t, WORKER.replace('MODE: live, ', ''), {
+    ...WORKER_FILES,
+    '.env': 'STRIPE_KEY=from-file\nMODE=live\n',
+  }).dev('--port-base', '0');
+  await outputReader(dev)(/"mode":"undefined","key":"from-file"/);
 });
 
 test('dev with a command starts no service, needs no secret and lets every subscriber pull', async (t) => {

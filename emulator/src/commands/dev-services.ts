@@ -5,10 +5,11 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, extname, join, relative, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Config, DerivedService } from '../config-loader/index.ts';
+import type { DerivedService } from '../config-loader/index.ts';
 import { isPortListening } from '../stack/child.ts';
 import { nextChange, stamped, type StampedFile } from './dev-file-changes.ts';
 import { startProcessGroup } from './dev-process-group.ts';
+import { readSecrets } from './dev-secrets.ts';
 import type { DevStack } from './dev-stack.ts';
 import { createWorkFolder } from './work-folder.ts';
 
@@ -32,19 +33,6 @@ const PROBE_TIMEOUT_MS = 60_000;
 /** Only `app.fetch` starts its reply to `?probe` with this text. See shared/src/app/http-probe.ts. */
 const PROBE_REPLY_PREFIX = 'pubsub-guarantees ';
 const SLOW_START_MS = 15_000;
-
-/** Throws an error with one line for each secret that the shell does not supply. */
-export function assertSecretsAreSet({ services, locate }: Config): void {
-  const problems = Object.entries(services).flatMap(([name, { env }]) =>
-    Object.entries(env)
-      .filter(([variable, value]) => typeof value !== 'string' && process.env[variable] === undefined)
-      .map(
-        ([variable]) =>
-          `${locate(['services', name, 'env', variable])}: ${variable} of ${name} is a secret, which dev takes from your shell. Run "export ${variable}=VALUE" before you start dev`,
-      ),
-  );
-  if (problems.length > 0) throw new Error(problems.join('\n'));
-}
 
 export function runServices(stack: DevStack, options: ServiceOptions): RunningServices {
   const stopController = new AbortController();
@@ -77,7 +65,12 @@ async function runUntilChange(
   // These two cover the failures that precede any import: a missing script, and a package that is not installed.
   const script = args.find((word) => !word.startsWith('-')) ?? program;
   const startFiles = [script, 'package.json'].map((file) => stamped(resolve(folder, file)));
-  const env = { ...process.env, ...stack.serviceEnvironment(service.name), ...options.overrides };
+  const env = {
+    ...process.env,
+    ...readSecrets(config, service.name),
+    ...stack.serviceEnvironment(service.name),
+    ...options.overrides,
+  };
   const group = startProcessGroup([program === 'node' ? process.execPath : program, ...args], {
     cwd: folder,
     env: {

@@ -1,5 +1,5 @@
 /** The part of plain `dev` that follows the start: it runs the services, and applies each save of the config file. */
-import { relative } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import {
   checkConfig,
   type Config,
@@ -8,7 +8,8 @@ import {
   loadConfig,
 } from '../config-loader/index.ts';
 import { nextChange, stamped, type StampedFile } from './dev-file-changes.ts';
-import { assertSecretsAreSet, runServices, type ServiceOptions } from './dev-services.ts';
+import { assertSecretsAreSet } from './dev-secrets.ts';
+import { runServices, type ServiceOptions } from './dev-services.ts';
 import type { DevStack } from './dev-stack.ts';
 import { topologyTables } from './dev-summary.ts';
 
@@ -37,7 +38,8 @@ async function runSession(firstStack: DevStack, ports: SessionPorts, signal: Abo
   const { configPath, configFile, print } = ports;
   let stack = firstStack;
   let services = runServices(stack, ports);
-  let watchedFiles = [configFile, ...sagaModules(stack.config)];
+  const envFile = stamped(join(dirname(stack.config.path), '.env'));
+  let watchedFiles = [configFile, envFile, ...sagaModules(stack.config)];
   for (;;) {
     const changedFile = await nextChange(() => watchedFiles, signal);
     if (changedFile === undefined) return services.close();
@@ -45,7 +47,7 @@ async function runSession(firstStack: DevStack, ports: SessionPorts, signal: Abo
     let reload: () => Promise<DevStack>;
     try {
       const config = loadConfig(configPath);
-      watchedFiles = [...watchedFiles.slice(0, 1), ...sagaModules(config)];
+      watchedFiles = [...watchedFiles.slice(0, 2), ...sagaModules(config)];
       await checkConfig(config);
       assertSecretsAreSet(config);
       reload = await stack.prepareReload(config);

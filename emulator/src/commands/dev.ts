@@ -12,7 +12,7 @@ import { DEFAULT_PORT_BASE } from '../stack/services.ts';
 import { portCount } from '../stack/topology.ts';
 import { stamped } from './dev-file-changes.ts';
 import { lockAndCreateDevFiles } from './dev-files.ts';
-import { assertSecretsAreSet } from './dev-services.ts';
+import { assertSecretsAreSet } from './dev-secrets.ts';
 import { startSession } from './dev-session.ts';
 import { type DevStack, startDevStack } from './dev-stack.ts';
 import type { StoreUrls } from './dev-stores.ts';
