@@ -33,7 +33,7 @@ export async function checkSecretsExist(
     if ((await google.get('secretmanager', `projects/${google.id}/secrets/${secret}`)) !== undefined)
       continue;
     throw new Error(
-      `${config.locate([...keys, 'secret'])}: the secret "${secret}" does not exist in ${google.id}. Put the ${content} in a file, and run: gcloud secrets create ${secret} --project=${google.id} --data-file=FILE`,
+      `${config.locate([...keys, 'secret'])}: the secret "${secret}" does not exist in ${google.id}. Put the ${content} in a file, and run:\n  gcloud services enable secretmanager.googleapis.com --project=${google.id}\n  gcloud secrets create ${secret} --project=${google.id} --data-file=FILE`,
     );
   }
 }

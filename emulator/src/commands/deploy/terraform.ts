@@ -105,7 +105,9 @@ async function proposeDeployment(target: DeployTarget): Promise<DeployProposal> 
     ...describeDeliveryChanges(plan),
     ...(estimatedMinutes === undefined
       ? []
-      : [`Expect this plan to take ${estimatedMinutes} minutes or more.`]),
+      : [
+          `Expect this plan to take ${estimatedMinutes} ${estimatedMinutes === 1 ? 'minute' : 'minutes'} or more.`,
+        ]),
     ...(google === undefined ? [] : await checkAccountQuota(google, plan)),
   ];
   return {
