@@ -37,6 +37,8 @@ async function start(t: TestContext, config: string, faults: Pick<PlatformOption
   writeFileSync(effectsFile, '');
   program.push(effectsFile);
   stack.become('publisher');
+  // Retries that are due together then share a cold start.
+  stack.current().clock.freeze();
   const firestore = new Firestore({ projectId: 'demo-project', databaseId: 'pubsub-guarantees' });
   const app = guarantees({ firestore });
   t.after(async () => {
