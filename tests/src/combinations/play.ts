@@ -39,20 +39,28 @@ const STREAM_IDLE_MS = 160_000;
 const MAX_MS = 3_600_000;
 const MAX_RETRY_ROUNDS = 6;
 
-/** Prepares the case once. The returned function runs one simulation with the given random seed. */
-export function player(chosen: Case, way: Way = {}): (seed: number) => Promise<Played> {
+/** The distance between the seeds of one case. */
+export const SEED_STEP = 1_000_000;
+
+/**
+ * Prepares the case once. The returned function runs one simulation with the given random seed. By default, subscribers
+ * are pushed to in every second simulation.
+ */
+export function player(chosen: Case, way: Way = {}): (seed: number, isPushed?: boolean) => Promise<Played> {
   const { topology, consumers } = chosen;
   const description = describe(topology);
   const republisher = topology.republisher && republisherProgram(topology.project, topology.republisher);
   const programs = consumers.map((consumer) => {
     const derived = topology.functions.find(({ name }) => name === consumer.name);
+    const start = derived ? functionProgram(derived) : subscriberProgram(topology, consumer.name, false);
     return {
       consumer,
-      start: derived ? functionProgram(derived) : subscriberProgram(topology, consumer.name),
+      start,
+      startPushed: derived ? start : subscriberProgram(topology, consumer.name, true),
     };
   });
 
-  return async (seed) => {
+  return async (seed, isPushed = Math.floor(seed / SEED_STEP) % 2 === 1) => {
     const world = createWorld(seed);
     const { clock, random, stores, facts } = world;
     const traffic = drawTraffic(consumers, random);
@@ -61,16 +69,21 @@ export function player(chosen: Case, way: Way = {}): (seed: number) => Promise<P
     recordPublishes(world, broker, consumers);
     const retryDeadLetters = startDesk(world, broker, description);
     const handlerFor = handlers(world, traffic);
-    const services: Pick<Service<unknown>, 'replenish'>[] = programs.map(({ consumer, start }) => {
-      const service = new Service(world, broker, { name: consumer.name, instances: 2 }, (instance) =>
-        start(way.clients?.(instance, consumer) ?? instance, handlerFor(consumer, instance)),
-      );
-      for (const subscription of consumer.subscriptions)
-        broker.subscribe(subscription, (message) =>
-          receive(world, service, consumer, way.received?.(message, consumer) ?? message),
+    const services: Pick<Service<unknown>, 'replenish'>[] = programs.map(
+      ({ consumer, start, startPushed }) => {
+        const service = new Service(world, broker, { name: consumer.name, instances: 2 }, (instance) =>
+          (isPushed ? startPushed : start)(
+            way.clients?.(instance, consumer) ?? instance,
+            handlerFor(consumer, instance),
+          ),
         );
-      return service;
-    });
+        for (const subscription of consumer.subscriptions)
+          broker.subscribe(subscription, (message) =>
+            receive(world, service, consumer, way.received?.(message, consumer) ?? message),
+          );
+        return service;
+      },
+    );
     if (republisher !== undefined) {
       const service = new Service(world, broker, { name: 'republisher', instances: 1 }, republisher);
       stores.tasks.dispatchTo(async ({ body, scheduleTimeMs: etaMs }, retryCount) => {

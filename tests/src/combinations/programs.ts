@@ -23,9 +23,13 @@ import type { Instance } from './service.ts';
 
 export type Receiver = (message: Message) => Promise<Outcome>;
 
-/** Reads the settings once, and returns a function that starts an instance. */
-export function subscriberProgram({ app }: Topology, name: string) {
-  const settings = readSettings({ PUBSUB_GUARANTEES: JSON.stringify(app) }, {});
+/**
+ * Reads the settings once, and returns a function that starts an instance. A pushed subscriber reschedules its failures.
+ * Its timers stand in for Cloud Scheduler and the wake queue.
+ */
+export function subscriberProgram({ app }: Topology, name: string, isPushed: boolean) {
+  const service = isPushed ? { name: 'worker' } : undefined;
+  const settings = readSettings({ PUBSUB_GUARANTEES: JSON.stringify({ ...app, service }) }, {});
   const subscriber = findSubscriber(settings, name);
   return (instance: Instance, handle: AppHandler): Receiver => {
     const clock = asAppClock(instance.clock);
@@ -40,7 +44,7 @@ export function subscriberProgram({ app }: Topology, name: string) {
       assertSharedWithRepublisher() {},
     };
     // A real `Runtime` would create Google's clients, so a plain object with the same fields replaces it.
-    const transport = { ...instance.publisher, queue: () => instance.tasks };
+    const transport = { ...instance.publisher, queue: () => instance.tasks, wakeQueue() {} };
     const services = { settings, clock, log: silent, background, stores, transport } as unknown as Services;
     const jobs = { write: () => Promise.reject(new Error('The simulation has no jobs.')), wake() {} };
     const transactions = new Transactions({ ...services, jobs, openDatabase: () => databaseOf(instance) });

@@ -72,6 +72,6 @@ const RARE_SCHEDULES = [
 for (const [title, name, seed] of RARE_SCHEDULES) {
   test(title, async () => {
     const [chosen] = generateCases((each) => each === name).accepted;
-    assert.deepEqual((await player(chosen!)(seed)).violations, []);
+    assert.deepEqual((await player(chosen!)(seed, false)).violations, []);
   });
 }

@@ -2,16 +2,14 @@
 import { stringify } from 'yaml';
 import { asThread, type Runs, type Searched } from '../engine/search.ts';
 import { type Case, generateCases } from './cases.ts';
-import { type Played, player } from './play.ts';
-
-const SEEDS_PER_CASE = 1_000_000;
+import { type Played, player, SEED_STEP } from './play.ts';
 
 /**
  * Derives the random seeds from the case's name, so that a few runs of every case add up to many different simulations.
  */
 export function seedsOf({ name }: Case, { seed, numRuns }: Runs): readonly number[] {
   const first = Buffer.from(`${seed} ${name}`).reduce((hash, byte) => (hash * 31 + byte) % 999_999_937, 0);
-  return Array.from({ length: numRuns }, (_, index) => first + index * SEEDS_PER_CASE);
+  return Array.from({ length: numRuns }, (_, index) => first + index * SEED_STEP);
 }
 
 export function describeFailure(chosen: Case, seed: number, { traffic, facts, violations }: Played): string {
