@@ -88,7 +88,8 @@ export const SERVICE_KEYS: KeyTable<FileService> = {
     },
     keys: {
       secret: {
-        description: 'The ID of a Secret Manager secret. dev takes the variable from your shell instead.',
+        description:
+          'The ID of a Secret Manager secret. dev takes the variable from your shell or from .env instead.',
         format: { ...SECRET_ID_FORMAT, errorMessage: 'Use the ID of a secret, such as stripe-key' },
         required: true,
       },
