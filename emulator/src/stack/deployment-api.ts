@@ -42,7 +42,7 @@ export function deploymentApi(ports: DeploymentPorts): RestHandler {
     ['republisher:disable', () => setRepublisherServing(false)],
     ['republisher:enable', () => setRepublisherServing(true)],
   ]);
-  const failures = handlerFailures(ports.looks.pubsub);
+  const failures = handlerFailures(ports.looks);
   const readers = new Map<string, (name: string) => unknown>(
     Object.entries({
       ...pubsubReaders(ports),

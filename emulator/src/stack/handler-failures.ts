@@ -1,11 +1,16 @@
 /**
  * The last error of each failing message, for Desk. Subscribers run in the user's process, so `guarantees()` posts their
- * errors to the stack. Only messages that are still in their subscription are reported.
+ * errors to the stack. Only messages that are still in their subscription, or that wait for a retry in the delay queue, are
+ * reported.
  */
+import { basename } from 'node:path/posix';
+import type { TasksLook } from '../cloud-tasks/inspector.ts';
 import { decodeJson } from '../input/index.js';
 import type { PubsubLook } from '../pubsub/inspector.ts';
 
 type Failure = Readonly<{ code: string; error: string }>;
+/** The failure of a pushed message that returns through the task with the ID `task`. */
+type Rescheduled = Readonly<{ consumer: string; task: string; report: object }>;
 
 type HandlerFailures = Readonly<{
   /** Records a failure. Returns false if the body is not a valid failure report. */
@@ -17,22 +22,39 @@ type HandlerFailures = Readonly<{
 const MAX_MESSAGES = 1_000;
 const MAX_TEXT_LENGTH = 300;
 
-export function handlerFailures(pubsub: PubsubLook | undefined): HandlerFailures {
+export function handlerFailures({
+  pubsub,
+  tasks,
+}: Readonly<{ pubsub?: PubsubLook | undefined; tasks?: TasksLook | undefined }>): HandlerFailures {
   const failures = new Map<string, Failure>();
+  const rescheduled: Rescheduled[] = [];
+  const inDelayQueue = (consumer: string): readonly object[] => {
+    const candidates = rescheduled.filter((each) => each.consumer === consumer);
+    if (candidates.length === 0) return [];
+    const taskIds = new Set(tasks?.tasks(MAX_MESSAGES).map(({ name }) => basename(name)));
+    return candidates.filter(({ task }) => taskIds.has(task)).map(({ report }) => report);
+  };
   return {
     add(body) {
-      const { consumer, messageId, code, error } = parseFailureReport(body);
+      const { consumer, messageId, code, error, task, attempt } = parseFailureReport(body);
       if (typeof consumer !== 'string' || typeof messageId !== 'string') return false;
       if (typeof code !== 'string' || typeof error !== 'string') return false;
+      const failure = { code: code.slice(0, MAX_TEXT_LENGTH), error: error.slice(0, MAX_TEXT_LENGTH) };
+      if (typeof task === 'string') {
+        const report = { messageId, failures: Number(attempt), ...failure };
+        if (rescheduled.push({ consumer, task, report }) > MAX_MESSAGES) rescheduled.shift();
+        return true;
+      }
       const key = keyOf(consumer, messageId);
       failures.delete(key);
-      failures.set(key, { code: code.slice(0, MAX_TEXT_LENGTH), error: error.slice(0, MAX_TEXT_LENGTH) });
+      failures.set(key, failure);
       const [oldestKey] = failures.keys();
       if (failures.size > MAX_MESSAGES && oldestKey !== undefined) failures.delete(oldestKey);
       return true;
     },
-    of: (consumer, subscriptions) =>
-      subscriptions
+    of: (consumer, subscriptions) => [
+      ...inDelayQueue(consumer),
+      ...subscriptions
         .flatMap((name) => pubsub?.waiting(name, MAX_MESSAGES) ?? [])
         .flatMap(({ message: { messageId, attributes }, failures: failureCount }) => {
           const failure = failures.get(keyOf(consumer, messageId));
@@ -41,6 +63,7 @@ export function handlerFailures(pubsub: PubsubLook | undefined): HandlerFailures
           if (failure === undefined || failureCount === 0) return [];
           return [{ messageId, dedupId: attributes['dedupId'], failures: failureCount, ...failure }];
         }),
+    ],
   };
 }
 

@@ -46,13 +46,13 @@ const MAX_OPEN_REPORTS = 16;
 /** Wraps a subscriber's log, so that the local stack at `controlUrl` gets the error of each failed delivery for Desk. */
 export function withFailureReports(log: Log, consumer: string, controlUrl: string): Log {
   let openReports = 0;
-  function reportFailure({ outcome, messageId, code, error }: LogFields = {}): void {
+  function reportFailure({ outcome, messageId, code, error, task, attempt }: LogFields = {}): void {
     if (outcome === undefined || error === undefined || openReports >= MAX_OPEN_REPORTS) return;
     openReports += 1;
     void fetch(`${controlUrl}/deployment/failures`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ consumer, messageId, code, error }),
+      body: JSON.stringify({ consumer, messageId, code, error, task, attempt }),
       signal: AbortSignal.timeout(REPORT_TIMEOUT_MS),
     })
       .then((response) => response.arrayBuffer())

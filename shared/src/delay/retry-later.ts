@@ -135,12 +135,13 @@ export function retryLaterWithBackoff(
     contentionMs: toMilliseconds(contention, 'contention'),
   };
 
+  /** Returns the task's name. */
   const reschedule = async (
     message: Message,
     context: Context,
     delayMs: number,
     attempt: number,
-  ): Promise<void> => {
+  ): Promise<string> => {
     // A clock that is behind must not cut the pause short: the message was published before now.
     const { publishTime, assumedPublishTime } = message;
     const publishedMs = assumedPublishTime === undefined ? publishTime.getTime() : -Infinity;
@@ -171,6 +172,7 @@ export function retryLaterWithBackoff(
       attempt,
       answer: createResult,
     });
+    return name;
   };
 
   const middleware =
@@ -201,19 +203,19 @@ export function retryLaterWithBackoff(
       if (delayMs === undefined || (isCountedAttempt && attempt >= maxAttempts))
         return deadLetter(retriesExhaustedError(attempt, outcome.error));
       try {
-        await reschedule(
+        const task = await reschedule(
           withoutSequence?.(identifiedMessage) ?? identifiedMessage,
           context,
           delayMs,
           attempt,
         );
+        // The receiver sees only an ack, so it would never log this failure.
+        if (usesBackoff) logOutcome(message, outcome, context.log, { task, attempt });
       } catch (error) {
         const fields = { messageId: message.id, code: codeOf(error), error: textOf(error) };
         context.log.warn('Could not reschedule the message. Pub/Sub will redeliver it instead.', fields);
         return outcome;
       }
-      // The receiver sees only an ack, so it would never log this failure.
-      if (usesBackoff) logOutcome(message, outcome, context.log);
       if (brokenRecordBackoffMs !== undefined) {
         const fields = { messageId: message.id, code: codeOf(outcome.error), error: textOf(outcome.error) };
         context.log.error(

@@ -209,8 +209,8 @@ function failureFields(error: unknown): Record<string, string> {
  * Logs a delivery's outcome. Successes use the DEBUG level, so a burst of duplicates does not flood the log. An
  * unexpected error is logged with its stack trace for Error Reporting.
  */
-export function logOutcome(message: Message, outcome: Outcome, log: Log): void {
-  const fields: LogFields = { ...outcomeFields(message, outcome), ...identifiersOf(message) };
+export function logOutcome(message: Message, outcome: Outcome, log: Log, extraFields: LogFields = {}): void {
+  const fields: LogFields = { ...outcomeFields(message, outcome), ...identifiersOf(message), ...extraFields };
   if (outcome.kind === 'ack') return log.debug?.('done', fields);
   // Only DEBUG lines show full identifiers, so this line explains the hashes in the next one.
   log.debug?.('not done', { messageId: message.id, ...identifiersOf(message) });

@@ -85,6 +85,25 @@ for (const policy of ['later: true, once: true', 'debounce: { key: body:/id, wai
   });
 }
 
+test("the local stack reports a rescheduled message's error to Desk until the message succeeds", async (t) => {
+  const { app, clock, control } = await startService(t, 'later: true');
+  let runs = 0;
+  app.subscribe('billing', () => {
+    if ((runs += 1) < 3) throw new Error(`declined ${runs}`);
+  });
+  const failingMessages = async () =>
+    (await (await control('deployment/failures?name=billing', undefined, 'GET')).json()).messages;
+  await app.publish('orders', 1);
+  await clock.advance(15_000);
+  await until(async () => (await failingMessages())[0]?.failures === 2);
+  assert.deepEqual(
+    (await failingMessages()).map(({ error }) => error),
+    ['declined 2'],
+  );
+  await clock.advance(60_000);
+  assert.deepEqual(await failingMessages(), []);
+});
+
 test("a handler's own pause replaces the backoff", async (t) => {
   const { app, clock } = await startService(t, 'later: true');
   const timesMs: number[] = [];

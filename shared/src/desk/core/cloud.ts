@@ -85,7 +85,7 @@ export type SeriesName =
 export type Point = readonly [atMs: number, value: number];
 export type Period = Readonly<{ fromMs: number; toMs: number; stepMs: number }>;
 
-/** A message that is still in its subscription, with the error of its last delivery. */
+/** A message that waits for its redelivery, with the error of its last delivery. */
 export type FailingMessage = Readonly<{
   messageId: string;
   dedupId?: string;
