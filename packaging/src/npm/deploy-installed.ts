@@ -38,7 +38,7 @@ export async function checkDeploy(t: TestContext, project: string, withDesk: boo
     .replace('my-project', 'demo-project')
     .replaceAll(/^# (project|region|republisher):/gm, '$1:');
   writeFileSync(file, withDesk ? `${edited}desk: { users: [on-call@example.com] }\n` : edited);
-  writeFileSync(join(project, '.env'), 'PASSWORD=secret\n');
+  writeFileSync(join(project, '.env.local'), 'PASSWORD=secret\n');
 
   // The modules run `sleep` to wait for IAM grants.
   const stubs = temporaryFolder('stubs');

@@ -35,6 +35,8 @@ export function runInit(folder: string): CommandOutput {
   const files = {
     [CONFIG_FILE_NAME]: `# yaml-language-server: $schema=${findSchema(folder)}\n${configTemplate(subscriberFile)}`,
     [subscriberFile]: SUBSCRIBER_TEMPLATE,
+    // The Terraform state and `.env` can hold passwords.
+    '.gitignore': 'node_modules/\n.env\n*.tfstate*\n',
   };
   const keptFiles = Object.entries(files)
     .filter(([name, text]) => !createFile(join(folder, name), text))

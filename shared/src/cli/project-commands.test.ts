@@ -39,9 +39,10 @@ test('the post-deploy doctor unsets *_EMULATOR_HOST before it reads guarantees.j
 
 test('init writes only the files that are missing', (t) => {
   const folder = createFolder(t, { 'pubsub-guarantees.yaml': 'mine' });
-  assert.deepEqual(runInit(folder).lines.slice(0, 2), [
+  assert.deepEqual(runInit(folder).lines.slice(0, 3), [
     'Kept pubsub-guarantees.yaml, which already exists',
     'Created subscriber.mts',
+    'Created .gitignore',
   ]);
   assert.equal(readFileSync(join(folder, 'pubsub-guarantees.yaml'), 'utf8'), 'mine');
 });
