@@ -117,7 +117,8 @@ export type App<Tx = Transaction, All extends Schemas = Schemas> = Readonly<{
    * with the body unread. It checks Google's token itself. In any other process it returns 404.
    *
    * @example
-   * export const POST = app.fetch;
+   * const app = guarantees();
+   * const handlePost = (request: Request) => app.fetch(request);
    */
   fetch: (request: Request) => Promise<Response>;
   /**
