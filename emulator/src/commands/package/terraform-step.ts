@@ -1,5 +1,5 @@
 /** Bundles the script that the Terraform modules run, so that `terraform apply` needs Node but no `node_modules`. */
-import { basename, dirname } from 'node:path';
+import { dirname } from 'node:path';
 import { runStep, STEP_MODULE } from '../deploy/terraform-step.ts';
 
 export const TERRAFORM_STEP_FILE = 'terraform-step.cjs';
@@ -8,7 +8,7 @@ export async function bundleTerraformStep(): Promise<Uint8Array> {
   const { build } = await import('esbuild');
   const { outputFiles } = await build({
     stdin: {
-      contents: `import { ${runStep.name} as run } from './${basename(STEP_MODULE)}';\nrun().then((code) => (process.exitCode = code));`,
+      contents: `import { ${runStep.name} as run } from ${JSON.stringify(STEP_MODULE)};\nrun().then((code) => (process.exitCode = code));`,
       resolveDir: dirname(STEP_MODULE),
     },
     absWorkingDir: dirname(STEP_MODULE),
