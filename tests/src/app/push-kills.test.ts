@@ -37,7 +37,6 @@ async function start(t: TestContext, config: string, faults: Pick<PlatformOption
   writeFileSync(effectsFile, '');
   program.push(effectsFile);
   stack.become('publisher');
-  // Retries that are due together then share a cold start.
   stack.current().clock.freeze();
   const firestore = new Firestore({ projectId: 'demo-project', databaseId: 'pubsub-guarantees' });
   const app = guarantees({ firestore });
@@ -55,6 +54,26 @@ async function start(t: TestContext, config: string, faults: Pick<PlatformOption
     (await firestore.collection('rows').get()).docs.map((row) => String(row.get('id')));
   const workloads: Workload[] = [];
   const nowMs = stack.current().clock.now();
+  const stackStats = async () =>
+    (await (await fetch(`${stack.current().addresses.control}/state`)).json()).pubsub;
+  const untilIdle = () =>
+    until(async () => platform.isIdle() && (await stackStats()).outstanding === 0, 'the last response', 25);
+  /**
+   * A move stops at every redelivery, and one that meets a killed instance's claim waits for it in real time. With the
+   * pushes held, the leases expire first, and the due messages share their cold starts.
+   */
+  const advanceBetweenPushes = async (): Promise<void> => {
+    const { clock, pushHolds, urls } = stack.current();
+    const origin = urls().services['worker'] ?? '';
+    await untilIdle();
+    await pushHolds.hold(origin);
+    await untilIdle();
+    await clock.advance(5 * 60_000);
+    pushHolds.release(origin);
+    await untilIdle();
+    // Runs the sweeps.
+    await clock.advance(0);
+  };
   return {
     platform,
     stack,
@@ -65,7 +84,7 @@ async function start(t: TestContext, config: string, faults: Pick<PlatformOption
       if (options.isRepeat !== true) workloads.push(workload);
     },
     /** Moves the clock until no message or task is left, and checks all workloads. A dead letter stays in a backlog. */
-    async finish(advance = () => stack.current().clock.advance(5 * 60_000)) {
+    async finish(advance: () => Promise<unknown> = advanceBetweenPushes) {
       const effectIds = workloads.flatMap((each) => each.effectIds);
       for (let step = 0; step < MAX_CLOCK_STEPS; step += 1) {
         await advance();
@@ -89,7 +108,7 @@ test('no message is lost, early or out of order if instances are frozen, killed 
   // Each kill uses one of the 20 delivery attempts of every open request, so their number is limited.
   const busyInterval = 20 * UNITS;
   const run = await start(t, SUBSCRIBERS + SERVICE, {
-    whenIdle: (count) => (count % 20 === 3 ? 'SIGKILL' : 'SIGSTOP'),
+    whenIdle: (count) => (count % 5 === 2 ? 'SIGKILL' : 'SIGSTOP'),
     whenBusy: (count) =>
       count % busyInterval === 0 && count <= busyInterval * Math.min(UNITS + 1, 9)
         ? count % (3 * busyInterval) === 0

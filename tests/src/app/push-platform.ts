@@ -54,6 +54,10 @@ export class Platform {
     return (this.#server.address() as AddressInfo).port;
   }
 
+  isIdle(): boolean {
+    return this.#instances.every(({ openRequests }) => openRequests === 0);
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#server.close().closeAllConnections();

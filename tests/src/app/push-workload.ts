@@ -15,7 +15,7 @@ export const SUBSCRIBERS = `subscribers:
   once: { topic: once, once: true }
   later: { topic: later, later: true, once: true }
   ordered: { topic: ordered, inOrder: true }
-  debounced: { topic: debounced, debounce: { key: body:/key, wait: 30m, maxWait: 2h } }
+  debounced: { topic: debounced, debounce: { key: body:/key, wait: 1801s, maxWait: 2h } }
   batched: { topic: batched, once: true }
   inbox: { topic: inbox, inbox: true, later: true }
   receipts: { topic: receipts, once: true }
@@ -75,7 +75,8 @@ export async function publishWorkload(app: App, options: WorkloadOptions): Promi
     }
   }
   for (const [index, body] of bodies('later', 10 * units).entries()) {
-    const dueMs = nowMs + (20 + (index % 3) * 5) * 60_000;
+    // One second after a step of the clock, so that an early delivery falls into the step before.
+    const dueMs = nowMs + (20 + (index % 3) * 5) * 60_000 + 1_000;
     calls.push(publishTwice('later', { ...body, dueMs }, { deliverAt: new Date(dueMs) }));
     effectIds.push(body.id);
   }
@@ -98,7 +99,7 @@ export async function publishWorkload(app: App, options: WorkloadOptions): Promi
   }
   for (let number = 1; number <= BURST_LENGTH && !isRepeat; number += 1) {
     const round = bodies(`debounced${number}`, units);
-    const dueMs = nowMs + 30 * 60_000;
+    const dueMs = nowMs + 1_801_000;
     await Promise.all(
       round.map((body, key) => app.publish('debounced', { ...body, dueMs, key: `${name}-${key}` })),
     );
