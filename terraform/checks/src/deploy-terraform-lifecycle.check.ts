@@ -3,7 +3,7 @@
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { fullOnly, userProject } from './deploy-command/user-project.ts';
@@ -17,11 +17,13 @@ type Files = Readonly<{ whole: string; reduced: string; retire: readonly string[
 
 /**
  * Returns two config files. `whole` is the file that `init` writes, with its commented-out settings enabled. `reduced`
- * is the same file without its only subscriber.
+ * is the same file without its subscriber and its service.
  */
 function initFiles(folder: string): Files {
   const command = join(import.meta.dirname, '../../../shared/bin/pubsub-guarantees.js');
   execFileSync(process.execPath, ['--conditions=source', command, 'init'], { cwd: folder });
+  // The service is built from this folder, in which a user has run `npm install`.
+  for (const name of ['package.json', 'package-lock.json']) writeFileSync(join(folder, name), '{}');
   const whole = readFileSync(join(folder, 'pubsub-guarantees.yaml'), 'utf8')
     .replaceAll(/^# (?=project|region|republisher)/gm, '')
     .replace('my-project', 'demo-project');
