@@ -58,6 +58,7 @@ functions:
  */
 const MAY_REMAIN: readonly (readonly [key: RegExp, line: RegExp])[] = [
   [/^serviceusage\//, /the enabled APIs/],
+  [/^cloudbuild\/.*\/builds\//, /the build history/],
   [/^cloudtasks\/.*\/queues\/delay$/, /the emptied queue delay/],
   [/^cloudtasks\/.*\/queues\/wake$/, /the emptied queue wake/],
   [/^iam\/.*\/roles\/republisher_tasks$/, /the role republisher_tasks/],

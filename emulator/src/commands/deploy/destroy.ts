@@ -5,7 +5,7 @@ import { print } from './run-tool.ts';
 
 /** The descriptions of resources that `--destroy` does not delete, shared by Terraform and gcloud deployments. */
 export const RETAINED_DESCRIPTIONS = {
-  apis: 'the enabled APIs, and the buckets and image repositories that Google created for builds',
+  apis: 'the enabled APIs, the build history, and the buckets and image repositories that Google created for builds',
   app: 'the App Engine app, which cannot be deleted, with its default service, account, buckets and database',
   defaultAccountGrants: 'the roles of the App Engine default account, because your own builds may need them',
   database: (name: string): string => `the database ${name}, with its records, indexes and TTL policies`,
