@@ -18,6 +18,8 @@ export const ATTRIBUTE = {
   delay: 'delay',
   deliverAt: 'deliverAt',
   scheduleKey: 'scheduleKey',
+  scheduleCron: 'scheduleCron',
+  scheduleTimeZone: 'scheduleTimeZone',
   cancel: 'cancel',
   sequence: 'sequence',
   sequenceKey: 'sequenceKey',
@@ -33,6 +35,7 @@ export const ATTRIBUTE = {
   sourceSchemaRevisionId: 'sourceSchemaRevisionId',
   sourceSchemaEncoding: 'sourceSchemaEncoding',
   retryAttempt: 'retryAttempt',
+  throttleSlot: 'throttleSlot',
   deadLetterReason: 'deadLetterReason',
   deadLetterError: 'deadLetterError',
   deadLetterConsumer: 'deadLetterConsumer',
@@ -54,6 +57,9 @@ export const PUBLISHER_ATTRIBUTES: readonly string[] = [
   ATTRIBUTE.sequenceKey,
   ATTRIBUTE.sequenceEpoch,
 ];
+
+/** The attributes that make a schedule recur. They have no effect without a `scheduleKey`. */
+export const RECURRENCE_ATTRIBUTES: readonly string[] = [ATTRIBUTE.scheduleCron, ATTRIBUTE.scheduleTimeZone];
 
 /** The attributes that place a message in a stream. */
 export const SEQUENCE_ATTRIBUTES: readonly string[] = [
@@ -92,6 +98,10 @@ export type DeliveryOptions = Readonly<{
    * The key for replacing or canceling the delivery, 1 to 1,024 bytes. It is absent if the message is not a schedule.
    */
   scheduleKey?: string;
+  /** The cron expression of a recurring schedule. Its fields are parsed when the schedule is set. */
+  scheduleCron?: string;
+  /** The time zone of `scheduleCron`, if the message has both attributes. */
+  scheduleTimeZone?: string;
   /** True if the message cancels the pending delivery of `scheduleKey`, and otherwise absent. */
   cancel?: true;
   /** The message's position in its stream. It is absent if the message has no sequence number. */
@@ -137,6 +147,7 @@ export function parseDeliveryOptions(
     ...(dedupId !== undefined && { dedupId }),
     ...(deliverAtMs !== undefined && { deliverAtMs }),
     ...(scheduleKey !== undefined && { scheduleKey }),
+    ...parseRecurrence(attributes),
     ...(isCancellation && { cancel: isCancellation }),
     ...(sequence !== undefined && { sequence }),
   };
@@ -150,6 +161,16 @@ export function rejectSchedule({ scheduleKey }: DeliveryOptions): void {
     `The message has a ${ATTRIBUTE.scheduleKey}, but this consumer has no schedule ledger. Publish it directly to the topic of a delay or pipeline function with a ledger, or of a subscriber with "later".`,
   );
 }
+
+/** The hash of a ledger entry, and a time in whole minutes. */
+const OCCURRENCE_ID_PATTERN = /^[\w-]{43}\/(\d{4}-\d\d-\d\dT\d\d:\d\d:00\.000Z)$/;
+
+/**
+ * If the message is an occurrence of a recurring schedule, returns the cron time that it stands for. Only its `dedupId`
+ * shows this, and that attribute survives forwarding, retries and Desk.
+ */
+export const occurrenceMsOf = (attributes: Attributes): number | undefined =>
+  parseTimestamp(OCCURRENCE_ID_PATTERN.exec(attributes[ATTRIBUTE.dedupId] ?? '')?.[1] ?? '');
 
 /** `attributes` without the named ones. */
 export function omitAttributes(attributes: Attributes, names: readonly string[]): Attributes {
@@ -172,6 +193,29 @@ function parseCancel(attributes: Attributes): true | undefined {
   if (value === undefined) return undefined;
   if (value !== 'true') throw invalidAttributeError(ATTRIBUTE.cancel, value, '"true"');
   return true;
+}
+
+/** Without `scheduleCron`, `scheduleTimeZone` is an ordinary attribute of the publisher. */
+function parseRecurrence(attributes: Attributes): Pick<DeliveryOptions, 'scheduleCron' | 'scheduleTimeZone'> {
+  const { [ATTRIBUTE.scheduleCron]: scheduleCron, [ATTRIBUTE.scheduleTimeZone]: scheduleTimeZone } =
+    attributes;
+  if (scheduleCron === undefined) return {};
+  const conflict = [ATTRIBUTE.delay, ATTRIBUTE.deliverAt, ATTRIBUTE.cancel].find(
+    (name) => name in attributes,
+  );
+  if (conflict !== undefined)
+    throw invalidAttributeError(
+      ATTRIBUTE.scheduleCron,
+      scheduleCron,
+      `either scheduleCron or ${conflict}, not both`,
+    );
+  if (attributes[ATTRIBUTE.scheduleKey] === undefined)
+    throw invalidAttributeError(
+      ATTRIBUTE.scheduleCron,
+      scheduleCron,
+      'a scheduleKey attribute that names the schedule',
+    );
+  return { scheduleCron, ...(scheduleTimeZone !== undefined && { scheduleTimeZone }) };
 }
 
 /** Returns milliseconds, or undefined for an invalid value. A number without a unit is seconds. */
@@ -258,7 +302,7 @@ const HASHED_ATTRIBUTES: ReadonlySet<string> = new Set([
 ]);
 
 /** Shortens the value, because a dead letter's error text is limited. */
-function invalidAttributeError(name: string, value: string, expectedValue: string): PermanentError {
+export function invalidAttributeError(name: string, value: string, expectedValue: string): PermanentError {
   const truncatedValue = value.length > 60 ? `${value.slice(0, 60)}…` : value;
   const displayedValue =
     HASHED_ATTRIBUTES.has(name) && value !== '' ? identifierHash(value) : JSON.stringify(truncatedValue);

@@ -11,6 +11,8 @@ import type { Message } from '../../core/message.ts';
 const UNREDACTED_ATTRIBUTES: ReadonlySet<string> = new Set([
   ATTRIBUTE.delay,
   ATTRIBUTE.deliverAt,
+  ATTRIBUTE.scheduleCron,
+  ATTRIBUTE.scheduleTimeZone,
   ATTRIBUTE.cancel,
   ATTRIBUTE.sequence,
   ATTRIBUTE.originPublishTime,
