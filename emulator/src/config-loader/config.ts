@@ -18,7 +18,7 @@ export type Variables = Readonly<Record<string, string>>;
 
 /** If `maxInstances` is absent, Terraform or the gcloud script applies the default. */
 export type FunctionConfig = FunctionRoute & FunctionOptions & Readonly<{ env: Variables }>;
-export type SubscriberConfig = FileSubscriber & Readonly<{ once: boolean; inOrder: boolean; later: boolean }>;
+export type SubscriberConfig = FileSubscriber & Required<Pick<FileSubscriber, 'once' | 'inOrder' | 'later'>>;
 
 export type ServiceConfig = Required<Omit<FileService, 'mount' | 'image' | 'env'>> &
   Pick<FileService, 'mount' | 'image'> &

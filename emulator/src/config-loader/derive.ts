@@ -126,7 +126,7 @@ function deriveFunction(
   context: DerivationContext,
 ): DerivedFunction {
   const { config, naming } = context;
-  const { kind, from, store = 'firestore' } = functionConfig;
+  const { kind, from, filter, store = 'firestore' } = functionConfig;
   const subscription = naming.pushSubscription(name, from);
   const deadLetterTopic = naming.deadLetterTopic(name);
   const returnTopic = returnTopicOf(name);
@@ -137,6 +137,7 @@ function deriveFunction(
     name,
     kind,
     from,
+    ...(filter !== undefined && { filter }),
     targets: targetsOf(functionConfig),
     ...(functionConfig.kind === 'saga' && { module: resolve(dirname(config.path), functionConfig.module) }),
     subscription,
@@ -228,9 +229,14 @@ function pushSubscriptions(derivedFunction: DerivedFunction): Subscription[] {
     pushTo: derivedFunction.name,
     ...deliverySettings(derivedFunction.deadLetterTopic, derivedFunction.variables),
   };
-  const { returnTopic } = derivedFunction;
+  const { returnTopic, filter } = derivedFunction;
   return [
-    { name: derivedFunction.subscription, topic: derivedFunction.from, ...settings },
+    {
+      name: derivedFunction.subscription,
+      topic: derivedFunction.from,
+      ...settings,
+      ...(filter !== undefined && { filter }),
+    },
     ...(returnTopic === undefined ? [] : [{ name: returnTopic, topic: returnTopic, ...settings }]),
   ];
 }
@@ -245,8 +251,10 @@ function subscriberSubscriptions(
     ...deliverySettings(subscriber.deadLetterTopic, {}),
     ...(service && { pushToService: service.name, ackDeadlineSeconds: SERVICE_ACK_DEADLINE_SECONDS }),
   };
+  const { filter, orderingKeys } = subscriber;
+  const sourceSettings = { ...(filter !== undefined && { filter }), ...(orderingKeys && { orderingKeys }) };
   return [
-    { name: subscriber.subscription, topic: subscriber.topic, ...settings },
+    { name: subscriber.subscription, topic: subscriber.topic, ...settings, ...sourceSettings },
     { name: subscriber.returnSubscription, topic: subscriber.returnTopic, ...settings },
   ];
 }

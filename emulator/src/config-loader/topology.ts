@@ -13,6 +13,9 @@ export type Subscription = Readonly<{
   pushTo?: string;
   /** The service that receives pushes. A pull subscription has neither this nor `pushTo`. */
   pushToService?: string;
+  /** Only a source subscription has a filter or ordering. Pub/Sub cannot change either. */
+  filter?: string;
+  orderingKeys?: true;
   ackDeadlineSeconds: number;
   retentionSeconds: number;
   retry?: Readonly<{ minimumBackoffSeconds: number; maximumBackoffSeconds: number }>;
@@ -23,6 +26,7 @@ export type DerivedFunction = Readonly<{
   name: string;
   kind: FunctionKind;
   from: string;
+  filter?: string;
   /** The `to` topic, or the `steps` of a saga. */
   targets: readonly string[];
   /** For a saga, the absolute path of its definitions. They are deployed as `SAGA_MODULE`. */

@@ -45,10 +45,15 @@ function excluding(pattern: string, forbidden: string | undefined): string {
   return pattern.replace(/^\^[A-Z_]*/, (prefix) => `${prefix}(?!${ahead})`);
 }
 
-const formatSchema = ({ forbidden, ...format }: Format): object => ({
+const formatSchema = ({ forbidden, firstOf, ...format }: Format): object => ({
   ...format,
   ...(format.pattern !== undefined && { pattern: excluding(format.pattern, forbidden) }),
   ...(format.items && { items: valueSchema(format.items) }),
+  ...(firstOf && {
+    required: ['firstOf'],
+    additionalProperties: false,
+    properties: { firstOf: valueSchema(firstOf) },
+  }),
 });
 
 const valueSchema = (format: Format): object => referenceTo(format) ?? formatSchema(format);

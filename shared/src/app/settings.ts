@@ -221,7 +221,7 @@ function resolveSubscriber(project: string, name: string, entry: SubscriberSetti
     deadLetterTopic: fullName(project, 'topics', `${path}.deadLetterTopic`, entry.deadLetterTopic),
     returnTopic: resolve('topics', 'returnTopic'),
     returnSubscription: resolve('subscriptions', 'returnSubscription'),
-    once,
+    once: once !== false,
     inbox,
     store,
     inOrder,

@@ -8,7 +8,10 @@
  * - `PATH`: the key is set. A flag that is false counts as not set.
  * - `PATH=TEXT`: the key has this value.
  * - `PATH!=PATH`: the two values differ.
+ * - `PATH~PATTERN`: a string, or the JSON of a list or map, matches. The pattern is also POSIX, and has no spaces.
  * - `PATH<OTHER`, `PATH<=OTHER`, `PATH>OTHER`: compares two durations. `OTHER` is a path or a constant such as `7d`.
+ *   A list counts as its longest duration.
+ * - `sum(PATH)+10%>OTHER`: compares the sum of a list of durations, plus a margin. Only subscribers have such lists.
  */
 type Condition = string;
 
@@ -23,24 +26,28 @@ export type Rule = Readonly<{
   reason: string;
 }>;
 
-type Operator = 'set' | '=' | '!=' | '<' | '<=' | '>';
+type Operator = 'set' | '=' | '!=' | '~' | '<' | '<=' | '>';
 
-/** `other` is a path, `text` is the value after `=`, and `milliseconds` is a constant duration. */
+/** `other` is a path, `text` follows `=` or `~`, and `milliseconds` is a constant duration. */
 type ParsedCondition = Readonly<{
   path: string;
   operator: Operator;
   other?: string;
   text?: string;
   milliseconds?: number;
+  /** For a sum, 100 plus the margin. */
+  sumPercent?: number;
 }>;
 
 export function parseCondition(condition: Condition): ParsedCondition {
-  const [path = '', operator = 'set', right = ''] = condition.split(/(!=|<=|[=<>])/);
+  const [left = '', operator = 'set', right = ''] = condition.split(/(!=|<=|[=~<>])(.*)/);
+  const [, path = left, margin] = /^sum\((.+)\)\+(\d+)%$/.exec(left) ?? [];
   if (operator === 'set') return { path, operator };
-  if (operator === '=') return { path, operator, text: right };
+  if (operator === '=' || operator === '~') return { path, operator, text: right };
   const milliseconds = millisecondsOf(right);
   const operand = Number.isNaN(milliseconds) ? { other: right } : { milliseconds };
-  return { path, operator: operator as Operator, ...operand };
+  const sum = margin !== undefined && { sumPercent: 100 + Number(margin) };
+  return { path, operator: operator as Operator, ...operand, ...sum };
 }
 
 export const conditionsOf = ({ when = [], all = [], unless = [] }: Rule): Condition[] => [
@@ -62,11 +69,18 @@ function valueAt(consumer: object, path: string): unknown {
   return value === false ? undefined : value;
 }
 
+function measureDurations(value: unknown, sumPercent: number | undefined): number {
+  const durationsMs = [value].flat().map(millisecondsOf);
+  return sumPercent === undefined
+    ? durationsMs.reduce((longest, each) => Math.max(longest, each), 0)
+    : (durationsMs.reduce((sum, each) => sum + each, 0) * sumPercent) / 100;
+}
+
 function isConditionMet(condition: Condition, consumer: object): boolean {
-  const { path, operator, other, text, milliseconds } = parseCondition(condition);
+  const { path, operator, other, text = '', milliseconds, sumPercent } = parseCondition(condition);
   const left = valueAt(consumer, path);
   const right = other === undefined ? undefined : valueAt(consumer, other);
-  const differenceMs = millisecondsOf(left) - (milliseconds ?? millisecondsOf(right));
+  const differenceMs = measureDurations(left, sumPercent) - (milliseconds ?? millisecondsOf(right));
   switch (operator) {
     case 'set':
       return left !== undefined;
@@ -74,6 +88,8 @@ function isConditionMet(condition: Condition, consumer: object): boolean {
       return left !== undefined && `${left as string}` === text;
     case '!=':
       return left !== undefined && right !== undefined && !isSameValue(left, right);
+    case '~':
+      return new RegExp(text).test(textOf(left) ?? '');
     case '<':
       return differenceMs < 0;
     case '<=':
@@ -83,11 +99,17 @@ function isConditionMet(condition: Condition, consumer: object): boolean {
   }
 }
 
-/** Lists are compared by their members, and selector functions by identity. */
+/** Returns a string, or the JSON of a list or map. */
+function textOf(value: unknown): string | undefined {
+  if (typeof value === 'string') return value;
+  // In code, a list can hold anything, and the stage that reads it reports a wrong member.
+  const keepText = (_key: string, member: unknown): unknown => (typeof member === 'bigint' ? null : member);
+  return typeof value === 'object' ? JSON.stringify(value, keepText) : undefined;
+}
+
+/** Selector functions are compared by identity. */
 const isSameValue = (left: unknown, right: unknown): boolean =>
-  Array.isArray(left) && Array.isArray(right)
-    ? left.length === right.length && left.every((member, index) => member === right[index])
-    : left === right;
+  (textOf(left) ?? left) === (textOf(right) ?? right);
 
 export type RuleFinding = Readonly<{ key: string; reason: string }>;
 

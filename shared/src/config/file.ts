@@ -12,14 +12,15 @@ import { type FileService, IMAGE_FORMAT, MAX_INSTANCES_FORMAT, SERVICE_KEYS } fr
 import { STORE_KEY, type StoreName, type Stores, STORES_KEYS } from './stores.ts';
 import { POLICIES, type Policies, SUBSCRIBER_OPTIONS, type SubscriberOptions } from './subscriber.ts';
 
-export type FileSubscriber = SubscriberOptions & Readonly<{ topic: string }>;
+export type FileSubscriber = SubscriberOptions & Readonly<{ topic: string; filter?: string }>;
 
 export type FunctionRoute =
   | Readonly<{ kind: Exclude<FunctionKind, 'saga'>; from: string; to: string }>
   /** `module` is relative to the config file. */
   | Readonly<{ kind: 'saga'; from: string; steps: readonly string[]; module: string }>;
 
-export type FunctionOptions = Policies & Readonly<{ store?: StoreName; maxInstances?: number }>;
+export type FunctionOptions = Policies &
+  Readonly<{ filter?: string; store?: StoreName; maxInstances?: number }>;
 
 type FunctionEnv = Readonly<{ env?: Readonly<Record<string, string | number>> }>;
 type Topic = Readonly<{ existing?: boolean }>;
@@ -43,8 +44,14 @@ export type ConfigFile = Readonly<{
   desk?: boolean | DeskPages;
 }>;
 
+const FILTER_KEY = {
+  description: 'Receive only the messages whose attributes match. Pub/Sub cannot change a filter later.',
+  format: FORMATS.filter,
+};
+
 export const SUBSCRIBER_KEYS: KeyTable<FileSubscriber> = {
   topic: { description: 'The topic that the subscriber reads.', format: FORMATS.topic, required: true },
+  filter: FILTER_KEY,
   ...SUBSCRIBER_OPTIONS,
 };
 
@@ -90,6 +97,7 @@ export const FUNCTION_KEYS: KeyTable<RouteKeys & FunctionOptions & FunctionEnv> 
     kinds: ['saga'],
     otherKinds: 'only a saga has a module',
   },
+  filter: { ...FILTER_KEY, kinds: FORWARDING_KINDS },
   store: { description: 'Holds the deduplication records.', ...STORE_KEY, kinds: ['dedup', 'pipeline'] },
   ...POLICIES,
   maxInstances: {

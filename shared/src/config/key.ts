@@ -22,8 +22,11 @@ export type Format = Readonly<{
   maximum?: number;
   items?: Format;
   minItems?: number;
+  maxItems?: number;
   uniqueItems?: true;
   not?: Readonly<{ const: unknown }>;
+  /** The value can also be `{ firstOf: LIST }`, with a list of this format. Only selectors have it. */
+  firstOf?: Format;
   errorMessage?: string;
 }>;
 
@@ -56,13 +59,26 @@ export type KeyTable<Shape, Row = Key> = {
 };
 
 const CONTROL_CHARACTER_PATTERN = '[\\x00-\\x1f]';
-const SELECTOR_PATTERN = '^(attribute:.+|body:(/([^~]|~[01])*)?)$';
+const SELECTOR_PATTERN = '^(attribute:.+|body:(/([^~]|~[01])*)?|orderingKey|value:.+)$';
+const SOURCES = 'attribute:NAME, body: with a JSON Pointer such as body:/order/id, orderingKey or value:TEXT';
 
-const selectorFormat = {
+const sourceFormat = {
   type: 'string',
   pattern: SELECTOR_PATTERN,
   forbidden: CONTROL_CHARACTER_PATTERN,
-  errorMessage: 'Use one selector: attribute:NAME, or body: with a JSON Pointer such as body:/order/id',
+  errorMessage: `Use ${SOURCES}`,
+} as const;
+
+const selectorFormat = {
+  ...sourceFormat,
+  type: ['string', 'object'],
+  firstOf: {
+    type: 'array',
+    minItems: 2,
+    items: sourceFormat,
+    errorMessage: 'Use a list of two or more selectors, such as [body:/after/id, body:/before/id]',
+  },
+  errorMessage: `Use one selector: ${SOURCES}. For fallbacks, use firstOf with two or more of these`,
 } as const;
 
 /** The formats that several keys share. Compare them by identity: `key.format === FORMATS.duration`. */
@@ -97,14 +113,20 @@ export const FORMATS = {
     forbidden: CONTROL_CHARACTER_PATTERN,
     errorMessage: 'Use one line of text in quotes, without control characters or outer spaces',
   },
+  filter: {
+    type: 'string',
+    pattern: '^\\S(.{0,254}\\S)?$',
+    forbidden: CONTROL_CHARACTER_PATTERN,
+    errorMessage: 'Use a Pub/Sub filter on one line of at most 256 bytes, such as attributes.type = "paid"',
+  },
+  source: sourceFormat,
   selector: selectorFormat,
   key: {
-    type: ['string', 'array'],
-    pattern: SELECTOR_PATTERN,
-    forbidden: CONTROL_CHARACTER_PATTERN,
+    ...selectorFormat,
+    type: ['string', 'array', 'object'],
     minItems: 1,
-    items: selectorFormat,
-    errorMessage: 'Use attribute:NAME, body: with a JSON Pointer such as body:/order/id, or a list of these',
+    items: sourceFormat,
+    errorMessage: `Use ${SOURCES}, a list of these, or firstOf with two or more of these`,
   },
 } as const satisfies Readonly<Record<string, Format>>;
 

@@ -2,13 +2,80 @@
 import { ENV_SECTION } from './env.ts';
 import type { Rule } from './evaluate.ts';
 import { FUNCTION_KEYS } from './file.ts';
-import { FUNCTION_KINDS, type FunctionKind, type Key } from './key.ts';
+import { FUNCTION_KINDS, type FunctionKind, type Key, ORDERING_KINDS } from './key.ts';
 import { DECLARABLE_STORES } from './stores.ts';
-import { POLICIES } from './subscriber.ts';
+import { POLICIES, QUEUE_OPTIONS } from './subscriber.ts';
 
 export const TIMING_SELECTORS = ['select.delay', 'select.deliverAt', 'select.scheduleKey'];
 const ORDER_SELECTORS = ['select.sequence', 'select.sequenceKey'];
 const SUBSCRIBER_CONDITIONS = ['kind=subscriber'];
+
+/** Matches a selector that gives every message the same value: `value:TEXT`, or a list of only these. */
+export const CONSTANT_SELECTOR = String.raw`^value:|^\[([^"]*"value:([^"\\]|\\.)*")+[^"]*$`;
+const CONSTANT_FALLBACK = String.raw`^\{.*[^\\]"value:`;
+
+/** Each pause can be 10% longer than it is written. */
+const RETRY_TOTAL = 'sum(retry.after)+10%';
+
+/** A retry must start while `record` still has the message's record. Its `retention` key, if any, defaults to 8d. */
+function retryRetentionRules(record: 'once' | 'latest', consequence: string): Rule[] {
+  const retention = `${record}.retention`;
+  const reason = (limit: string): string =>
+    `adds up to more than ${limit} with its 10% of jitter, so ${consequence}. Shorten the pauses, or set a longer ${retention}`;
+  const keys = ['retry.after'];
+  return [
+    { keys, all: [`${RETRY_TOTAL}>${retention}`], reason: reason(retention) },
+    { keys, all: [record, `${RETRY_TOTAL}>8d`], unless: [retention], reason: reason('the retention of 8d') },
+  ];
+}
+
+const FILTER_GAP_REASON = 'because a filtered message would leave a gap in its stream. Remove one of them';
+
+/** The rules of retry schedules, throttles and the settings of a subscription. */
+const FLOW_RULES: readonly Rule[] = [
+  {
+    keys: ['throttle'],
+    when: ['latest'],
+    reason:
+      'cannot be combined with latest, because each version would become stale while it waits. Use debounce instead of throttle',
+  },
+  {
+    keys: ['throttle', 'retry'],
+    when: ['inOrder'],
+    reason:
+      'cannot be combined with inOrder, because a message cannot leave its stream to wait. Remove one of them',
+  },
+  {
+    keys: ['throttle'],
+    when: ['inbox'],
+    reason:
+      'cannot be combined with inbox, because a message would wait inside a transaction. Use once instead of inbox',
+  },
+  ...retryRetentionRules('once', 'a message could run twice'),
+  ...retryRetentionRules('latest', 'an old version could overwrite a newer one'),
+  {
+    keys: ['retry.after'],
+    all: ['inbox', `${RETRY_TOTAL}>8d`],
+    reason:
+      "adds up to more than the inbox's retention of 8d with its 10% of jitter, so a message could run twice. Shorten the pauses",
+  },
+  ...QUEUE_OPTIONS.map((option) => ({
+    keys: ['orderingKeys'],
+    when: [option],
+    reason: `cannot be combined with ${option}, because a message that waits in the delay queue loses its place. Remove one of them`,
+  })),
+  {
+    keys: ['orderingKeys'],
+    when: ['inOrder'],
+    reason: 'cannot be combined with inOrder, which orders by sequence number instead. Remove one of them',
+  },
+  { keys: ['filter'], when: ['inOrder'], reason: `cannot be combined with inOrder, ${FILTER_GAP_REASON}` },
+  {
+    keys: ['filter'],
+    when: ORDERING_KINDS.map((kind) => `kind=${kind}`),
+    reason: `cannot be combined with the kind fifo or pipeline, ${FILTER_GAP_REASON}`,
+  },
+];
 
 /** Options that cannot work together. Subscribers and functions also check these rows when they start. */
 export const COMBINATION_RULES: readonly Rule[] = [
@@ -38,13 +105,13 @@ export const COMBINATION_RULES: readonly Rule[] = [
   {
     keys: ['store'],
     all: [...SUBSCRIBER_CONDITIONS, 'store=redis'],
-    unless: ['once', 'inbox'],
-    reason: 'has no effect without once: true, because Redis holds only the records of once',
+    unless: ['once', 'inbox', 'throttle'],
+    reason: 'has no effect without once: true or throttle, because Redis holds only their records',
   },
   {
     keys: TIMING_SELECTORS,
     when: SUBSCRIBER_CONDITIONS,
-    unless: ['later', 'debounce'],
+    unless: QUEUE_OPTIONS,
     reason: 'has no effect without later: true',
   },
   {
@@ -91,6 +158,13 @@ export const COMBINATION_RULES: readonly Rule[] = [
     when: ['env.DEDUP_STORE=redis', 'env.DEDUP_STORE=postgres'],
     reason: 'needs Firestore. Remove DEDUP_STORE',
   },
+  ...['select.dedupId', 'select.sequence'].map((key) => ({
+    keys: [key],
+    when: [`${key}~${CONSTANT_SELECTOR}`, `${key}~${CONSTANT_FALLBACK}`],
+    reason:
+      'cannot be a constant, because different messages would count as duplicates. Read it from the message',
+  })),
+  ...FLOW_RULES,
 ];
 
 /** Only a config file can break these rules, because a running subscriber or function does not know its `stores`. */
@@ -155,6 +229,14 @@ export const POLICY_LIMITS: readonly Rule[] = [
   },
   maxDurationRule('latest.retention', MAX_RETENTION),
   maxDurationRule('expire.after', MAX_DURATION),
+  {
+    keys: ['once.retention'],
+    when: ['once.retention<7d'],
+    reason: 'must be at least 7d, because Pub/Sub can redeliver a message for that long',
+  },
+  maxDurationRule('once.retention', MAX_RETENTION),
+  maxDurationRule('retry.after', '30d', 'has a pause that is longer than 30d'),
+  maxDurationRule('throttle.per', '24h'),
 ];
 
 const OUTBOX_ENABLED_CONDITIONS = ['kind=saga', 'env.OUTBOX=on'];
@@ -235,7 +317,10 @@ const unsupportedKeys = (
 const kindRules = (kind: FunctionKind): Rule[] =>
   [
     ...Map.groupBy(
-      unsupportedKeys({ store: FUNCTION_KEYS.store, ...POLICIES, env: ENV_SECTION }, kind),
+      unsupportedKeys(
+        { filter: FUNCTION_KEYS.filter, store: FUNCTION_KEYS.store, ...POLICIES, env: ENV_SECTION },
+        kind,
+      ),
       ({ only }) => only,
     ),
   ].map(([allowedKinds, keys]) => ({

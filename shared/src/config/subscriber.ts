@@ -2,13 +2,19 @@
  * The keys of a subscriber, as a type and as a table. Functions have the same policies. To add a key, add it to both and
  * run `npm run generate`.
  */
+import { ENV_KEYS } from './env.ts';
 import { type Format, FORMATS, FORWARDING_KINDS, type Key, ORDERING_KINDS, type KeyTable } from './key.ts';
 import { STORE_KEY, type StoreName } from './stores.ts';
 
 type Duration = `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`;
 
-/** `attribute:NAME`, or `body:` and a JSON Pointer. A list is a composite key. */
-type Selector<Reader> = string | readonly string[] | Reader;
+/** The first of two or more sources that has a value. */
+type FirstOf = Readonly<{ firstOf: readonly string[] }>;
+
+/** A source is `attribute:NAME`, `body:POINTER`, `orderingKey` or `value:TEXT`. A list is a composite key. */
+type Selector<Reader> = string | readonly string[] | FirstOf | Reader;
+
+type OnMissing = 'deadLetter' | 'continue';
 
 /** The message policies. In code, a selector can also be a function, whose type is `Reader`. */
 export type Policies<Reader = never> = Readonly<{
@@ -20,33 +26,49 @@ export type Policies<Reader = never> = Readonly<{
     scheduleKey?: Selector<Reader>;
     sequence?: Selector<Reader>;
     sequenceKey?: Selector<Reader>;
-    onMissing?: 'deadLetter' | 'continue';
+    onMissing?: OnMissing;
   }>;
   /** Does not start a message that is older than `after` (default: no expiry). */
   expire?: Readonly<{ after: Duration; onExpired?: 'deadLetter' | 'ack' }>;
   /** Handles only the last message of a burst. It needs the same resources as `later` (default: none). */
-  debounce?: Readonly<{ key: Selector<Reader>; wait: Duration; maxWait: Duration }>;
+  debounce?: Readonly<{ key: Selector<Reader>; wait: Duration; maxWait: Duration; onMissing?: OnMissing }>;
   /** Never starts an older version of a key after a newer one (default: none). */
-  latest?: Readonly<{ key: Selector<Reader>; version: string | Reader; retention?: Duration }>;
+  latest?: Readonly<{
+    key: Selector<Reader>;
+    version: string | FirstOf | Reader;
+    retention?: Duration;
+    onMissing?: OnMissing;
+    onTie?: 'deadLetter' | 'lastPublished';
+  }>;
 }>;
 
 export type PolicyName = keyof Policies;
 
-type Guarantees = Readonly<{
-  /** Drops duplicates (default: false). */
-  once?: boolean;
+type Once = Readonly<{ retention?: Duration; onConflict?: 'deadLetter' | 'ack' | 'process' }>;
+type Retry = Readonly<{ after: readonly Duration[] }>;
+type Throttle<Reader> = Readonly<{ key?: Selector<Reader>; limit: number; per: Duration; burst?: number }>;
+
+type Guarantees<Reader> = Readonly<{
+  /** Drops duplicates. An object also switches it on (default: false). */
+  once?: boolean | Once;
   /** Drops duplicates, and commits the handler's `transaction` together with the record (default: false). */
   inbox?: boolean;
-  /** Holds the records of `once`, `inbox` and saga steps (default: `firestore`). */
+  /** Holds the records of `once`, `inbox`, `throttle` and saga steps (default: `firestore`). */
   store?: StoreName;
   /** Handles the messages of a stream in sequence order (default: false). */
   inOrder?: boolean;
   /** Applies `delay`, `deliverAt` and `scheduleKey` (default: false). */
   later?: boolean;
+  /** Retries a failed message after each of 1 to 100 pauses of `1s` to `30d`, then dead-letters it (default: none). */
+  retry?: Retry;
+  /** Starts at most `limit` handlers for each key in the period `per`, from `1s` to `24h` (default: no limit). */
+  throttle?: Throttle<Reader>;
+  /** The subscription delivers the messages of each Pub/Sub ordering key in order (default: false). */
+  orderingKeys?: boolean;
 }>;
 
 /** Everything that a subscriber can switch on. */
-export type SubscriberOptions<Reader = never> = Guarantees & Policies<Reader>;
+export type SubscriberOptions<Reader = never> = Guarantees<Reader> & Policies<Reader>;
 
 export type OptionName = keyof SubscriberOptions;
 
@@ -65,8 +87,9 @@ export type SubscriberEntry<Reader = never> = SubscriberOptions<Reader> &
     returnSubscription?: string;
   }>;
 
-/** A deployment adds the warnings about the function in front of a subscriber, which the subscriber cannot see. */
-export type DeployedSubscriber = SubscriberEntry & Readonly<{ warnings?: readonly string[] }>;
+/** A deployment adds the subscription's filter, and the warnings about the function in front of the subscriber. */
+export type DeployedSubscriber = SubscriberEntry &
+  Readonly<{ filter?: string; warnings?: readonly string[] }>;
 
 /** A function can read only these formats from a variable. */
 type VariableFormat = (typeof FORMATS)['key' | 'selector' | 'duration'] | Required<Pick<Format, 'enum'>>;
@@ -79,6 +102,8 @@ type PolicyTable = {
 };
 
 const TIMING_KINDS = ['delay', 'pipeline'] as const;
+
+const ON_MISSING_KEY = { format: { enum: ['deadLetter', 'continue'] }, default: 'deadLetter' } as const;
 
 export const POLICIES: PolicyTable = {
   select: {
@@ -118,8 +143,7 @@ export const POLICIES: PolicyTable = {
       },
       onMissing: {
         description: 'The outcome for a missing or unusable value.',
-        format: { enum: ['deadLetter', 'continue'] },
-        default: 'deadLetter',
+        ...ON_MISSING_KEY,
         variable: 'SELECT_ON_MISSING',
       },
     },
@@ -164,6 +188,11 @@ export const POLICIES: PolicyTable = {
         required: true,
         variable: 'DEBOUNCE_MAX_WAIT',
       },
+      onMissing: {
+        description: 'The outcome for a message without a key. continue delivers it at once.',
+        ...ON_MISSING_KEY,
+        variable: 'DEBOUNCE_ON_MISSING',
+      },
     },
   },
   latest: {
@@ -177,7 +206,7 @@ export const POLICIES: PolicyTable = {
         variable: 'LATEST_KEY',
       },
       version: {
-        description: 'An integer or an RFC 3339 time.',
+        description: 'An integer, or a time with an offset.',
         format: FORMATS.selector,
         required: true,
         variable: 'LATEST_VERSION',
@@ -188,6 +217,17 @@ export const POLICIES: PolicyTable = {
         default: '8d',
         variable: 'LATEST_RETENTION',
       },
+      onMissing: {
+        description: 'The outcome for a message without a key or a version. continue delivers it unchecked.',
+        ...ON_MISSING_KEY,
+        variable: 'LATEST_ON_MISSING',
+      },
+      onTie: {
+        description: 'The outcome if two different messages have the same version.',
+        format: { enum: ['deadLetter', 'lastPublished'] },
+        default: 'deadLetter',
+        variable: 'LATEST_ON_TIE',
+      },
     },
   },
 };
@@ -197,26 +237,72 @@ export const POLICY_NAMES = Object.keys(POLICIES) as readonly PolicyName[];
 export const policyKeys = (policy: PolicyName): [name: string, key: PolicyKey][] =>
   Object.entries<PolicyKey>(POLICIES[policy].keys);
 
+const COUNT_FORMAT = { type: 'integer', minimum: 1, errorMessage: 'Use an integer from 1' } as const;
+
+const { kinds: _retentionKinds, ...RETENTION_KEY } = ENV_KEYS.DEDUP_RETENTION;
+const { kinds: _conflictKinds, ...ON_CONFLICT_KEY } = ENV_KEYS.DEDUP_ON_CONFLICT;
+
 export const SUBSCRIBER_OPTIONS: KeyTable<SubscriberOptions> = {
-  once: { description: 'Drop duplicates.', format: FORMATS.flag, default: false },
+  once: {
+    description: 'Drop duplicates.',
+    format: { type: ['object', 'boolean'], errorMessage: 'Use true, false, or { retention, onConflict }' },
+    default: false,
+    keys: { retention: RETENTION_KEY, onConflict: ON_CONFLICT_KEY } satisfies KeyTable<Once>,
+  },
   inbox: {
     description: "Drop duplicates, and commit the handler's writes and messages in the same transaction.",
     format: FORMATS.flag,
     default: false,
   },
-  store: { description: 'Holds the records of once, inbox and saga steps.', ...STORE_KEY },
+  store: { description: 'Holds the records of once, inbox, throttle and saga steps.', ...STORE_KEY },
   inOrder: {
     description: 'Deliver messages in the order of their sequence numbers.',
     format: FORMATS.flag,
     default: false,
   },
   later: { description: 'Deliver delayed messages when they are due.', format: FORMATS.flag, default: false },
+  retry: {
+    description: 'Retry a failed message on a schedule.',
+    keys: {
+      after: {
+        description: 'The pause before each retry, at most 30d. The next failure makes a dead letter.',
+        format: {
+          type: 'array',
+          minItems: 1,
+          maxItems: 100,
+          items: FORMATS.duration,
+          errorMessage: 'Use a list of 1 to 100 pauses, such as [1m, 10m, 1h]',
+        },
+        required: true,
+      },
+    } satisfies KeyTable<Retry>,
+  },
+  throttle: {
+    description: 'Limit how often handlers start. Other messages wait in the delay queue.',
+    keys: {
+      key: { description: 'Each key has its own limit. The default is one limit.', format: FORMATS.key },
+      limit: { description: 'The number of starts in each period.', format: COUNT_FORMAT, required: true },
+      per: { description: 'The period, at most 24h.', format: FORMATS.duration, required: true },
+      burst: {
+        description: 'How many messages an idle key can start at once.',
+        format: COUNT_FORMAT,
+        default: 1,
+      },
+    } satisfies KeyTable<Throttle<never>>,
+  },
+  orderingKeys: {
+    description: "Switch on Pub/Sub's ordering by ordering key. Pub/Sub cannot change it later.",
+    format: FORMATS.flag,
+    default: false,
+  },
   ...POLICIES,
 };
 
-/** Whether the subscriber's messages can wait in the delay queue and come back through its return topic. */
-export const usesQueue = ({ later, debounce }: SubscriberOptions<unknown>): boolean =>
-  later === true || debounce !== undefined;
+/** The options with which a subscriber's messages can wait in the delay queue and come back through its return topic. */
+export const QUEUE_OPTIONS = ['later', 'debounce', 'retry', 'throttle'] as const;
+
+export const usesQueue = (options: SubscriberOptions<unknown>): boolean =>
+  QUEUE_OPTIONS.some((name) => Boolean(options[name]));
 
 /** A policy key that is set. `value` is the text of its variable. */
 type PolicySetting = Readonly<{ keys: readonly [PolicyName, string]; variable: string; value: string }>;

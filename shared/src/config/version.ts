@@ -8,6 +8,11 @@ import { evaluateRules, type Rule } from './evaluate.ts';
 export const VERSION_2_RULES: readonly Rule[] = [
   { keys: ['inbox'], reason: 'would run without deduplication' },
   { keys: ['store'], unless: ['store=firestore'], reason: 'would keep its records in Firestore' },
+  { keys: ['retry', 'throttle', 'orderingKeys'], reason: 'would be ignored' },
+  {
+    keys: ['once.retention', 'once.onConflict', 'debounce.onMissing', 'latest.onMissing', 'latest.onTie'],
+    reason: 'would be reported as a mistake, although the library only needs an upgrade',
+  },
 ];
 
 export type SettingsVersion = 1 | 2;

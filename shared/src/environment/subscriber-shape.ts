@@ -4,6 +4,7 @@ import {
   FORMATS,
   type Key,
   type OptionName,
+  POLICIES,
   SUBSCRIBER_OPTIONS,
   type SubscriberEntry,
 } from '../config/index.ts';
@@ -13,6 +14,7 @@ import {
   flag,
   isObject,
   listOf,
+  objectOf,
   oneOf,
   required,
   type Shape,
@@ -20,13 +22,18 @@ import {
 } from '../core/options.ts';
 
 // Each stage checks its own options when its subscriber starts.
-function checkOf({ format, keys }: Key): Check {
+function checkOf(name: string, { format, keys }: Key): Check {
   if (format === FORMATS.flag) return flag;
   if (format?.enum !== undefined) return oneOf(...format.enum);
-  return keys === undefined ? acceptAnyValue : isObject;
+  if (keys === undefined) return acceptAnyValue;
+  if (name in POLICIES) return isObject;
+  // The stages of these options have more settings than a subscriber may set.
+  const checkKeys = objectOf(Object.fromEntries(Object.keys(keys).map((key) => [key, acceptAnyValue])));
+  if (format === undefined) return checkKeys;
+  return (path, value) => (typeof value === 'object' ? checkKeys : flag)(path, value);
 }
 
-const optionChecks = Object.entries(SUBSCRIBER_OPTIONS).map(([name, key]) => [name, checkOf(key)]);
+const optionChecks = Object.entries(SUBSCRIBER_OPTIONS).map(([name, key]) => [name, checkOf(name, key)]);
 
 export const SUBSCRIBER_SHAPE: Shape<Required<SubscriberEntry>> = {
   subscription: text,
@@ -39,5 +46,6 @@ export const SUBSCRIBER_SHAPE: Shape<Required<SubscriberEntry>> = {
 
 export const DEPLOYED_SUBSCRIBER_SHAPE: Shape<Required<DeployedSubscriber>> = {
   ...SUBSCRIBER_SHAPE,
+  filter: text,
   warnings: listOf(text),
 };

@@ -61,7 +61,8 @@ const reword = (text: string): string =>
   );
 
 function declaration(variable: string, path: string, format: Format = {}): string {
-  const shape = typesOf(format).includes('array') ? 'list' : 'single';
+  const shapeWithoutList = format.firstOf === undefined ? 'single' : 'selector';
+  const shape = typesOf(format).includes('array') ? 'list' : shapeWithoutList;
   const range = format.maximum === undefined ? '' : `${format.minimum ?? 0} ${format.maximum}`;
   const advice = adviceOf(format).replace('a list', 'a JSON array').replace(' in quotes', '');
   // `deploy` passes some durations in seconds, which can take more digits than the config file allows.
@@ -88,6 +89,7 @@ export function scriptModel(): string {
     name: FORMATS.name,
     kind: FUNCTION_KEYS.kind.format,
     topic: FORMATS.topic,
+    filter: FORMATS.filter,
   };
   const variables = [
     ...POLICY_KEYS.map(({ variable, path, format }) => declaration(variable, path, format)),
@@ -103,7 +105,11 @@ export function scriptModel(): string {
   const requirements = POLICY_KEYS.filter(({ required }) => required).map(({ policy, path, variable }) =>
     call('rule', 'error', policy, '', '', path, `needs ${variable}`),
   );
-  const rules = RULES.map((rule) => {
+  // The script deploys no subscribers.
+  const functionRules = RULES.filter(({ keys }) =>
+    keys.some((key) => key.replace(/\..*/, '') in FUNCTION_KEYS),
+  );
+  const rules = functionRules.map((rule) => {
     const lists = [rule.keys, rule.when, rule.all, rule.unless].map((list) => list.join(' '));
     return call('rule', levelOf(rule), ...lists, reword(rule.reason));
   });

@@ -48,17 +48,21 @@ function toleratedAt(path: string, format: Format | undefined): string | undefin
  * Returns a pattern that checks a value's type by matching its JSON form. A direct type check would not work, because
  * Terraform converts silently between types.
  */
-function jsonPatternOf(format: Format): string {
+const jsonPatternOf = (format: Format): string => `^(${jsonAlternativesOf(format)})$`;
+
+function jsonAlternativesOf(format: Format): string {
+  const { firstOf, minItems = 0, maxItems = '' } = format;
   const patterns: Readonly<Record<string, string>> = {
     string: '".*',
     integer: '-?[0-9]+',
     number: '-?[0-9.]+',
     boolean: [true, false].filter((value) => value !== format.not?.const).join('|'),
-    object: '\\{.*',
-    array: `\\[("([^"\\\\]|\\\\.)*",?)${format.minItems === undefined ? '*' : '+'}\\]`,
+    object: firstOf === undefined ? '\\{.*' : `\\{"firstOf":${jsonAlternativesOf(firstOf)}\\}`,
+    array: `\\[("([^"\\\\]|\\\\.)*",?){${minItems},${maxItems}}\\]`,
   };
-  const alternatives = typesOf(format).map((type) => patterns[type]);
-  return `^(${alternatives.join('|')})$`;
+  return typesOf(format)
+    .map((type) => patterns[type])
+    .join('|');
 }
 
 const MAPPING: Format = { type: 'object', errorMessage: 'Use a mapping, or {}' };
@@ -112,7 +116,7 @@ function variableOf(policy: string, { description, kinds }: Key): string {
   const keys = POLICY_KEYS.filter((key) => key.policy === policy);
   const width = Math.max(...keys.map(({ name }) => snakeCase(name).length));
   const attributes = keys.map(({ name, format, required }) => {
-    const type = typesOf(format).includes('array') ? 'any' : 'string';
+    const type = format.firstOf === undefined ? 'string' : 'any';
     return `    ${snakeCase(name).padEnd(width)} = ${required ? type : `optional(${type})`}\n`;
   });
   const usage = `It has the keys of \`${policy}\` in docs/policies.md, in snake case.`;
@@ -135,6 +139,7 @@ export function guaranteeModule(): string {
     attribute: snakeCase(name),
     variable,
     required,
+    json: jsonPatternOf(format),
     pattern: patternOf(format),
     advice: adviceOf(format),
   }));
