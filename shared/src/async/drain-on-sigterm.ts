@@ -3,6 +3,10 @@
  * its unfinished messages are redelivered.
  *
  * The program's own listener takes precedence: after SIGTERM it decides when to exit, and SIGINT is left to it entirely.
+ *
+ * A second SIGINT within one second is ignored, because npm forwards Ctrl-C. The listener of `signal-exit`, which
+ * packages such as execa use, does not count as the program's own. A container's first process exits with code 143
+ * after SIGTERM, or 130 after SIGINT.
  */
 import { propertyOf } from '../core/format-value.ts';
 
