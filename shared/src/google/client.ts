@@ -4,6 +4,8 @@
  * A generated Google client looks for credentials on its first call. If that fails, the call rejects, but so does a
  * second, unhandled promise (`this.initialize().catch((err) => { throw err; })`), which ends the process. The client
  * also caches the failure forever. These wrappers handle the second promise and clear the cached failure.
+ *
+ * A global rejection listener would also prevent the crash, but it would hide the bugs of the user's own program.
  */
 
 type InitializableClient = { initialize(): Promise<unknown> };

@@ -4,6 +4,9 @@
  * The document counts the held messages. If the cache has that many, it is complete, and no read is needed to tell that
  * a number is not held. This process's own commit carries the cache to the next version. Any other commit discards it,
  * because a restored backup looks like another process's commit but may hold different messages.
+ *
+ * A longer-lived cache would save reads, but the worker could then acknowledge a copy of a message that the store has
+ * lost.
  */
 import { provesNextIsMissing, type StreamState } from './stream-state.ts';
 import type { HeldMessage } from './stream-store.ts';

@@ -4,6 +4,9 @@
  * A live writer publishes its own rows, so this waits until `graceMs` after the commit. It then takes over the writer's
  * lease, which a crashed writer never releases. A slow writer causes a duplicate with the same `dedupId`. Duplicate or
  * late events find nothing to do.
+ *
+ * Publishing immediately would duplicate most messages, and waiting for the writer's lease would be little faster than
+ * the sweep.
  */
 import { sleep } from '../core/clock.ts';
 import { publishUnordered, type UnorderedResult } from './unordered-rows.ts';

@@ -3,6 +3,8 @@
  *
  * Eventarc delivers at least once, in any order, and gives up after a day. Duplicate events are harmless, and the next
  * pass publishes the row of a lost event.
+ *
+ * Only the document name is decoded from the event, which avoids a protobuf dependency.
  */
 import {
   type DocumentEvent,

@@ -3,6 +3,10 @@
  *
  * A claim reads before it writes, so a duplicate costs one primary key lookup. If two statements both find a key
  * free, one waits for the other's row and then finds it taken.
+ *
+ * `insert … on conflict` for every delivery would lock the row, so each duplicate would cost a write. Claims are not
+ * batched as in Redis, because a batch would wait for its slowest row lock. Tokens come from the server's time rather
+ * than a sequence, so they keep growing after a dump is restored.
  */
 import { jsonOf, type PostgresRow, type Statement } from '../../postgres/connection.ts';
 import { type ClaimRows, ROW_VERSION, type ObservedRow } from '../row-claims.ts';
@@ -76,7 +80,10 @@ begin
   return found;
 end $$`;
 
-/** These run for every message. As functions their plans are cached, and planning costs more than running them. */
+/**
+ * These run for every message, and planning costs more than running them. As functions their plans are cached, also
+ * behind a connection pooler.
+ */
 export const claimFunctions = (schema: string): readonly string[] => [
   createTakeClaimFunctionSql(schema),
   createFinishClaimFunctionSql(schema),

@@ -7,6 +7,9 @@
  *
  * Renewals, completions and releases normally change no indexed column, so Postgres can update the row on its page
  * (https://www.postgresql.org/docs/current/storage-hot.html). `fillfactor` leaves room for that.
+ *
+ * Only the deletion time is indexed, because an index on the lease's expiry would bloat. The store deletes expired
+ * rows during claims, because not every installation has a scheduler.
  */
 import { READ_WRITE, type StoreTables } from '../../postgres/migrations.ts';
 import { quote } from '../../postgres/names.ts';

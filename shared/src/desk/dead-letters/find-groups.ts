@@ -4,6 +4,8 @@
  * concurrently. IDs are hashes, so the number of rounds grows with the logarithm of the number of groups, plus one per
  * consumer. With very many groups, most queries find a group beyond the current page. Splitting therefore has a budget,
  * after which the scan steps from one group to the next.
+ *
+ * A record per group would add a write for each message, and become a hotspot during a flood.
  */
 import { MAX_CODE_POINT } from '../../core/shards.ts';
 import type { Records } from '../core/records.ts';

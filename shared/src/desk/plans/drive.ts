@@ -3,6 +3,9 @@
  * results and marks the next items as started. The driver then processes those items and checks for the results of sent
  * items. The commit is conditional on the plan's version, so no item starts after a pause or stop. If a driver crashes,
  * the next driver repeats its started items after the lease expires.
+ *
+ * Started items are recorded one by one, because they finish out of order and a cursor would not work. Totals are
+ * computed from the items, so a repeated commit cannot count twice.
  */
 import { randomUUID } from 'node:crypto';
 import { forEachWithConcurrency } from '../../async/pool.ts';

@@ -7,6 +7,9 @@
  *
  * Comparisons use `statement_timestamp()`, which can use an index, and writes use `clock_timestamp()`. Results are
  * JSON, with 64-bit integers as strings and times as milliseconds, so client settings cannot change them.
+ *
+ * Named statements would cache plans too, but PgBouncer may not support them. A claim reads each role and priority
+ * separately, because with `role = any(…)`, finding a rare role can scan the backlog of a busy one.
  */
 import { quote } from '../../postgres/names.ts';
 import { chooseWithinLimitsSql, recordStartsSql } from './limits.ts';

@@ -5,6 +5,9 @@
  * `job` holds only unfinished jobs, so claims never scan finished rows. Its states are 0 (ready), 1 (running) and 2
  * (waiting). `job_key` enforces keys across all states. An account in `job_grant` sees only the rows of its roles.
  * Writers in every language call `enqueue_jobs`.
+ *
+ * Keys have their own table, because a key must stay unique after its job leaves `job`. The history table is not
+ * partitioned, because creating a partition during a long query would block completions.
  */
 import { MAX_JSON_DEPTH } from '../../input/json.ts';
 import { grantStatements, READ_WRITE } from '../../postgres/migrations.ts';

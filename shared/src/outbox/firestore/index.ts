@@ -13,6 +13,8 @@
  * `pendingAt` is a map with one field, named after a shard. Map fields inherit the map's index
  * (https://firebase.google.com/docs/firestore/query-data/index-overview), so each shard gets its own index range of
  * about 500 writes per second (https://cloud.google.com/firestore/docs/best-practices#hotspots).
+ *
+ * Queries for pending rows start at the stored bound, so they skip the index entries of deleted rows.
  */
 import type { Firestore, Transaction } from '@google-cloud/firestore';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';

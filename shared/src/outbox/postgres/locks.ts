@@ -3,6 +3,8 @@
  *
  * Each lock holds an entry of the server's lock table until the commit, and a full table fails other connections too.
  * The table has room for about 1.6 times its nominal size, and a transaction leaves part of that free.
+ *
+ * A row lock would not be enough, because a new key has no counter row to lock.
  */
 import { PermanentError } from '../../core/errors.ts';
 import { sameTransactionSql, TRANSACTION_ID_SQL } from '../../postgres/caller-transaction.ts';

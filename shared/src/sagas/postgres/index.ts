@@ -3,6 +3,9 @@
  * the inbox record, the outgoing messages and the handler's own rows.
  *
  * Events for one instance run one at a time, and so do commands for one step. This is true even before the row exists.
+ *
+ * Events wait on the instance's row lock instead of retrying. If the row does not exist yet, they wait on an advisory
+ * lock.
  */
 import type { WithDeleteExpired } from '../../postgres/cleanup.ts';
 import { type BackoffRange, exponentialBackoffMs } from '../../async/backoff.ts';

@@ -5,6 +5,9 @@
  * An instance is one JSON value. Queries use separate columns (see sort-keys.ts). If a step's `sentAtMs` is `commit`,
  * it was sent at `written_ms`. That is the time of the statement, because Postgres does not record commit times by
  * default.
+ *
+ * One value suits an instance, because it is always read and written whole. The column type is `json`, because `jsonb`
+ * rejects `\u0000`.
  */
 import { READ_WRITE, type StoreTables } from '../../postgres/migrations.ts';
 import { quote } from '../../postgres/names.ts';
