@@ -43,7 +43,19 @@ export type StageName = keyof HandlerOf;
 
 export type ExploreOptions<Name extends StageName, Given extends Effects> = SearchOptions<Given> &
   Readonly<{
-    /** The middleware to run around the handler. */
+    /**
+     * The middleware to run around the handler:
+     *
+     * - `pull`: none. The handler must call `message.ack()`.
+     * - `plain`: none. Returning acknowledges the message, as in a push endpoint.
+     * - `once`, `later`, `inOrder`: deduplication, delayed delivery or ordering.
+     * - `pipeline`: all three, plus `retryLater`.
+     * - `inbox`: an inbox transaction that has `get`, `set` and `delete`.
+     * - `outbox`: the handler runs as a request handler, with `transact` and `outbox` in its context.
+     * - `jobs`: a job worker. Return `toJob` and `roles` instead of a handler.
+     * - `saga`: saga participants. Return `sagas` and `steps` instead of a handler, plus `outside` for steps that call
+     *   other services.
+     */
     stage: Name;
     /**
      * Creates the handler. It is called once for each simulated process, so a crash discards the handler's in-memory
