@@ -60,7 +60,7 @@ test('loadConfig reports each invalid selector in the select option with its lin
       '  scheduleKey: body:/a~b',
       '  sequenceKey: []',
     ),
-    /^9: .*dedupId.1 is "order.id". Use one selector/,
+    /^9: .*dedupId.1 is "order.id". Use attribute:NAME/,
     /^10: .*delay is a list. Use one selector/,
     /^11: .*scheduleKey is "body:\/a~b". Use attribute:NAME/,
     /^12: .*sequenceKey is a list/,

@@ -19,7 +19,16 @@ export type LineProblem = Readonly<{ line: number; text: string }>;
 
 /** The kind of value that is expected at a node. It only affects the advice in the error. */
 type NodeRole = 'key' | 'boolean' | 'text';
-const BOOLEAN_KEYS = new Set(['once', 'inOrder', 'later', 'existing', 'createApp', 'alerts', 'desk']);
+const BOOLEAN_KEYS = new Set([
+  'once',
+  'inOrder',
+  'later',
+  'orderingKeys',
+  'existing',
+  'createApp',
+  'alerts',
+  'desk',
+]);
 
 /** `value` must be the result of parsing `source` with `parseYamlOrJson`. */
 export function portabilityProblems(source: string, value: unknown): LineProblem[] {

@@ -9,6 +9,7 @@ import {
   fileRules,
   consumerWarnings,
 } from '../model/index.js';
+import { parseFilter } from '../pubsub/filter.ts';
 import {
   type Config,
   type FunctionConfig,
@@ -22,7 +23,7 @@ type Consumer = Readonly<{
   section: string;
   name: string;
   topic: string;
-  settings: Readonly<{ kind: string }>;
+  settings: Readonly<{ kind: string; filter?: string }>;
 }>;
 
 const consumersOf = ({ functions, subscribers, stores }: Config): Consumer[] => [
@@ -58,7 +59,20 @@ export function ruleProblems(config: Config): ConfigProblem[] {
     ...consumersOf(config).flatMap(({ section, name, settings }) =>
       problemsOf([section, name], name, settings),
     ),
+    ...consumersOf(config).flatMap(filterProblems),
   ];
+}
+
+/** A changed filter replaces its subscription, so a mistake must be found before the old one is deleted. */
+function filterProblems(consumer: Consumer): ConfigProblem[] {
+  try {
+    parseFilter(consumer.settings.filter ?? '');
+    return [];
+  } catch (error) {
+    return [
+      { keys: configPathOf(consumer, 'filter'), text: `${consumer.name}: ${(error as Error).message}` },
+    ];
+  }
 }
 
 /** Returns the functions that publish to a topic, by name. */

@@ -91,7 +91,9 @@ function* findNackingSubscribers(
   { subscribers }: Config,
 ): Generator<ConfigProblem> {
   for (const subscriber of isPushedTo(service) ? service.subscribers : []) {
-    if (usesQueue(subscribers[subscriber] ?? {})) continue;
+    const options = subscribers[subscriber];
+    // `orderingKeys` cannot be combined with the delay queue.
+    if (options?.orderingKeys === true || usesQueue(options ?? {})) continue;
     yield {
       keys: ['subscribers', subscriber],
       text: `A failing message slows all of ${subscriber}, because Pub/Sub pauses its pushes to ${name} after each nack. Add later: true, so that failed messages wait in the delay queue.`,

@@ -139,20 +139,24 @@ function* findSharedSources({ functions, subscribers }: Config): Generator<Confi
   }
 }
 
+/** The first two keep the order, the next two don't depend on it, and the last two give it up with a warning. */
+const ORDER_CHOICES = ['inOrder', 'orderingKeys', 'debounce', 'latest', 'retry', 'throttle'] as const;
+
 /**
  * Finds subscribers that read an ordering function's output without `inOrder`. They handle messages concurrently, which
  * would silently lose the order.
  */
 function* findLostOrdering({ functions, subscribers }: Config): Generator<ConfigProblem> {
   const orderingFunctions = Object.entries(functions).filter(([, { kind }]) => ORDERING_KINDS.includes(kind));
-  for (const [name, { topic, inOrder, debounce, latest }] of Object.entries(subscribers)) {
+  for (const [name, subscriber] of Object.entries(subscribers)) {
+    const { topic, filter } = subscriber;
     const [orderingFunctionName] =
       orderingFunctions.find(([, each]) => targetsOf(each).includes(topic)) ?? [];
-    // `debounce` and `latest` do not depend on arrival order.
-    if (orderingFunctionName === undefined || inOrder || (debounce ?? latest) !== undefined) continue;
+    if (orderingFunctionName === undefined || ORDER_CHOICES.some((option) => subscriber[option])) continue;
+    const remedy = filter === undefined ? 'inOrder' : 'orderingKeys';
     yield {
       keys: ['subscribers', name],
-      text: `${name} would lose the order in which ${orderingFunctionName} publishes to ${topic}. Add inOrder: true`,
+      text: `${name} would lose the order in which ${orderingFunctionName} publishes to ${topic}. Add ${remedy}: true`,
     };
   }
 }

@@ -102,9 +102,12 @@ function isConditionMet(condition: Condition, consumer: object): boolean {
 /** Returns a string, or the JSON of a list or map. */
 function textOf(value: unknown): string | undefined {
   if (typeof value === 'string') return value;
-  // In code, a list can hold anything, and the stage that reads it reports a wrong member.
-  const keepText = (_key: string, member: unknown): unknown => (typeof member === 'bigint' ? null : member);
-  return typeof value === 'object' ? JSON.stringify(value, keepText) : undefined;
+  try {
+    return JSON.stringify(value);
+  } catch {
+    // An option in code can hold anything. The stage that reads it reports the mistake.
+    return undefined;
+  }
 }
 
 /** Selector functions are compared by identity. */

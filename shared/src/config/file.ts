@@ -8,9 +8,10 @@ import {
   type Key,
   type KeyTable,
 } from './key.ts';
+import { POLICIES, type Policies } from './policies.ts';
 import { type FileService, IMAGE_FORMAT, MAX_INSTANCES_FORMAT, SERVICE_KEYS } from './service.ts';
 import { STORE_KEY, type StoreName, type Stores, STORES_KEYS } from './stores.ts';
-import { POLICIES, type Policies, SUBSCRIBER_OPTIONS, type SubscriberOptions } from './subscriber.ts';
+import { SUBSCRIBER_OPTIONS, type SubscriberOptions } from './subscriber.ts';
 
 export type FileSubscriber = SubscriberOptions & Readonly<{ topic: string; filter?: string }>;
 

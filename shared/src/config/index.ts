@@ -7,6 +7,7 @@ export * from './evaluate.ts';
 export * from './file.ts';
 export * from './key.ts';
 export * from './names.ts';
+export * from './policies.ts';
 export * from './rules.ts';
 export * from './service.ts';
 export * from './stores.ts';

@@ -20,6 +20,7 @@ const CONSUMER = {
   kind: 'subscriber',
   once: true,
   later: false,
+  retry: { after: ['1d', '9d'] },
   debounce: { key: ['body:/a', 'body:/b'], wait: '2m', maxWait: '120s' },
   latest: { key: ['body:/a', 'body:/b'], version: 'body:/v' },
 };
@@ -42,6 +43,13 @@ test('evaluate supports every condition operator, and a comparison with an absen
     'debounce.wait>119s': true,
     'debounce.wait>2m': false,
     'latest.retention<=30s': false,
+    'latest.version~^body:': true,
+    'latest.key~^body:': false,
+    'latest.key~","body:/b"': true,
+    'retry.after>8d': true,
+    'retry.after>9d': false,
+    'sum(retry.after)+10%>263h': true,
+    'sum(retry.after)+10%>11d': false,
   };
   for (const [condition, holds] of Object.entries(expected))
     assert.equal(breaks({ when: [condition] }), holds, condition);

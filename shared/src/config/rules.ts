@@ -2,9 +2,11 @@
 import { ENV_SECTION } from './env.ts';
 import type { Rule } from './evaluate.ts';
 import { FUNCTION_KEYS } from './file.ts';
-import { FUNCTION_KINDS, type FunctionKind, type Key, ORDERING_KINDS } from './key.ts';
+import { FLOW_RULES } from './flow-rules.ts';
+import { FUNCTION_KINDS, type FunctionKind, type Key } from './key.ts';
+import { POLICIES } from './policies.ts';
 import { DECLARABLE_STORES } from './stores.ts';
-import { POLICIES, QUEUE_OPTIONS } from './subscriber.ts';
+import { QUEUE_OPTIONS } from './subscriber.ts';
 
 export const TIMING_SELECTORS = ['select.delay', 'select.deliverAt', 'select.scheduleKey'];
 const ORDER_SELECTORS = ['select.sequence', 'select.sequenceKey'];
@@ -13,69 +15,6 @@ const SUBSCRIBER_CONDITIONS = ['kind=subscriber'];
 /** Matches a selector that gives every message the same value: `value:TEXT`, or a list of only these. */
 export const CONSTANT_SELECTOR = String.raw`^value:|^\[([^"]*"value:([^"\\]|\\.)*")+[^"]*$`;
 const CONSTANT_FALLBACK = String.raw`^\{.*[^\\]"value:`;
-
-/** Each pause can be 10% longer than it is written. */
-const RETRY_TOTAL = 'sum(retry.after)+10%';
-
-/** A retry must start while `record` still has the message's record. Its `retention` key, if any, defaults to 8d. */
-function retryRetentionRules(record: 'once' | 'latest', consequence: string): Rule[] {
-  const retention = `${record}.retention`;
-  const reason = (limit: string): string =>
-    `adds up to more than ${limit} with its 10% of jitter, so ${consequence}. Shorten the pauses, or set a longer ${retention}`;
-  const keys = ['retry.after'];
-  return [
-    { keys, all: [`${RETRY_TOTAL}>${retention}`], reason: reason(retention) },
-    { keys, all: [record, `${RETRY_TOTAL}>8d`], unless: [retention], reason: reason('the retention of 8d') },
-  ];
-}
-
-const FILTER_GAP_REASON = 'because a filtered message would leave a gap in its stream. Remove one of them';
-
-/** The rules of retry schedules, throttles and the settings of a subscription. */
-const FLOW_RULES: readonly Rule[] = [
-  {
-    keys: ['throttle'],
-    when: ['latest'],
-    reason:
-      'cannot be combined with latest, because each version would become stale while it waits. Use debounce instead of throttle',
-  },
-  {
-    keys: ['throttle', 'retry'],
-    when: ['inOrder'],
-    reason:
-      'cannot be combined with inOrder, because a message cannot leave its stream to wait. Remove one of them',
-  },
-  {
-    keys: ['throttle'],
-    when: ['inbox'],
-    reason:
-      'cannot be combined with inbox, because a message would wait inside a transaction. Use once instead of inbox',
-  },
-  ...retryRetentionRules('once', 'a message could run twice'),
-  ...retryRetentionRules('latest', 'an old version could overwrite a newer one'),
-  {
-    keys: ['retry.after'],
-    all: ['inbox', `${RETRY_TOTAL}>8d`],
-    reason:
-      "adds up to more than the inbox's retention of 8d with its 10% of jitter, so a message could run twice. Shorten the pauses",
-  },
-  ...QUEUE_OPTIONS.map((option) => ({
-    keys: ['orderingKeys'],
-    when: [option],
-    reason: `cannot be combined with ${option}, because a message that waits in the delay queue loses its place. Remove one of them`,
-  })),
-  {
-    keys: ['orderingKeys'],
-    when: ['inOrder'],
-    reason: 'cannot be combined with inOrder, which orders by sequence number instead. Remove one of them',
-  },
-  { keys: ['filter'], when: ['inOrder'], reason: `cannot be combined with inOrder, ${FILTER_GAP_REASON}` },
-  {
-    keys: ['filter'],
-    when: ORDERING_KINDS.map((kind) => `kind=${kind}`),
-    reason: `cannot be combined with the kind fifo or pipeline, ${FILTER_GAP_REASON}`,
-  },
-];
 
 /** Options that cannot work together. Subscribers and functions also check these rows when they start. */
 export const COMBINATION_RULES: readonly Rule[] = [
@@ -209,7 +148,21 @@ const MAX_RETENTION = '36500d';
 const MAX_DURATION = '104249991d';
 const VERSION_FORGOTTEN_REASON = 'or a version would be forgotten while its message is processed';
 
-/** The limits of the policies' durations. A subscriber's stages check their own, because code can also set a lease. */
+const constantRule = (key: string, pattern: string, expected: string): Rule => ({
+  keys: [key],
+  when: [`${key}~^value:`],
+  unless: [`${key}~^value:${pattern}`],
+  reason: `is a constant that no message could use. Use ${expected}`,
+});
+
+/** Finds the usual mistakes before a deployment. A stage parses its constants exactly when it starts. */
+const CONSTANT_RULES: readonly Rule[] = [
+  constantRule('select.delay', '(0|[1-9][0-9]*)(ms|s|m|h|d)?$', 'a duration, such as value:5m'),
+  constantRule('select.deliverAt', '[0-9]{4}-', 'a time, such as value:2030-01-01T09:00:00Z'),
+  constantRule('latest.version', '-?[0-9]', 'a number, such as value:1'),
+];
+
+/** The limits of the options' durations. A subscriber's stages check their own, because code can also set a lease. */
 export const POLICY_LIMITS: readonly Rule[] = [
   {
     keys: ['debounce.maxWait'],
@@ -336,6 +289,7 @@ export const fileRules = (): Rule[] => [
   ...STORE_RULES,
   ...STORES_SECTION_RULES,
   { keys: ['subnetwork'], unless: ['network'], reason: 'has no effect without stores.network' },
+  ...CONSTANT_RULES,
   ...POLICY_LIMITS,
   ...ENV_RULES,
 ];

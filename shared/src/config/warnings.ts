@@ -5,9 +5,13 @@
  * A path that starts with `upstream.` is a key of a function that publishes to the consumer's topic.
  */
 import { conditionsOf, describeFinding, evaluateRules, type Rule } from './evaluate.ts';
-import { TIMING_SELECTORS } from './rules.ts';
+import { ORDERING_KINDS } from './key.ts';
+import { CONSTANT_SELECTOR, TIMING_SELECTORS } from './rules.ts';
 
 const UPSTREAM_TIMING_SELECTORS = TIMING_SELECTORS.map((path) => `upstream.${path}`);
+const UPSTREAM_ORDERING = ORDERING_KINDS.map((kind) => `upstream.kind=${kind}`);
+const FILTERED_STREAM_REASON =
+  "forever for a sequence number that the function's filter drops. Filter only whole streams";
 const STREAM_DELAY_REASON = 'because a message in a stream cannot be delayed';
 
 export const WARNINGS: readonly Rule[] = [
@@ -50,14 +54,14 @@ export const WARNINGS: readonly Rule[] = [
   {
     keys: ['inOrder'],
     // Desk's retry closes the gap, unless the function's own stream has passed the message.
-    when: ['upstream.expire.onExpired=ack', 'upstream.kind=fifo', 'upstream.kind=pipeline'],
+    when: ['upstream.expire.onExpired=ack', ...UPSTREAM_ORDERING],
     all: ['upstream.expire'],
     reason:
       'waits forever for the sequence number of a message that expires in the function. Move expire to the subscriber',
   },
   {
     keys: ['debounce'],
-    when: ['upstream.kind=fifo', 'upstream.kind=pipeline'],
+    when: UPSTREAM_ORDERING,
     all: ['upstream.expire'],
     unless: ['latest'],
     reason:
@@ -75,6 +79,39 @@ export const WARNINGS: readonly Rule[] = [
     unless: ['latest'],
     reason:
       "can end on an older version, because it does not see the function's versions. Move latest next to debounce",
+  },
+  {
+    keys: ['latest.version'],
+    when: [`latest.version~${CONSTANT_SELECTOR}`],
+    unless: ['latest.onTie=lastPublished'],
+    reason:
+      'is a constant, so every message after the first of a key is a dead letter. Set latest.onTie to lastPublished',
+  },
+  {
+    keys: ['select.sequenceKey'],
+    when: UPSTREAM_ORDERING,
+    all: [`select.sequenceKey~${CONSTANT_SELECTOR}`],
+    unless: [`upstream.select.sequenceKey~${CONSTANT_SELECTOR}`],
+    reason: "merges the function's streams, whose numbers collide. Use the same key in both",
+  },
+  { keys: ['inOrder'], when: ['upstream.filter'], reason: `waits ${FILTERED_STREAM_REASON}` },
+  {
+    keys: ['from'],
+    when: ORDERING_KINDS.map((kind) => `kind=${kind}`),
+    all: ['upstream.filter'],
+    reason: `has streams that wait ${FILTERED_STREAM_REASON}`,
+  },
+  {
+    keys: ['orderingKeys'],
+    when: ['upstream.kind=dedup', 'upstream.kind=delay'],
+    reason:
+      "cannot keep the publisher's order, because the function forwards messages in any order. Read the function's source topic instead",
+  },
+  {
+    keys: ['retry', 'throttle'],
+    when: UPSTREAM_ORDERING,
+    unless: ['debounce', 'latest'],
+    reason: 'loses the order that the function restores. If the order matters, use inOrder instead',
   },
 ];
 

@@ -151,6 +151,8 @@ locals {
 
   policy_names = ["select", "expire", "debounce", "latest"]
 
+  queue_options = ["later", "debounce", "retry", "throttle"]
+
   name_format = { pattern = "^[a-z][a-z0-9-]{1,18}[a-z0-9]$", advice = "Use 3 to 20 lowercase letters, digits and hyphens that start with a letter and do not end with a hyphen" }
 
   topic_format = { pattern = "^[A-Za-z][A-Za-z0-9._~+%-]{2,254}$", advice = "Use a topic ID without projects/…/topics/: 3 to 255 letters, digits and -._~+% that start with a letter, but not with goog" }

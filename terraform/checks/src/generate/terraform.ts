@@ -8,6 +8,7 @@ import {
   type Key,
   NAME_SUFFIXES,
   parseCondition,
+  QUEUE_OPTIONS,
   RESERVED_NAMES,
   RESERVED_SERVICE_VARIABLES,
 } from 'pubsub-guarantees/internal/config';
@@ -102,6 +103,7 @@ export function configModule(): string {
     key_rows: rows(Object.entries<Key>(FILE_KEYS).flatMap(([name, key]) => [...keyRows('', name, key)])),
     other_variables: toHcl({ name: OTHER_VARIABLES, pattern: ENV_SECTION.otherKeys.pattern }),
     policy_names: toHcl(FUNCTION_POLICIES.map(([name]) => name)),
+    queue_options: toHcl(QUEUE_OPTIONS),
     name_format: formatOf(FORMATS.name),
     topic_format: formatOf(FORMATS.topic),
     reserved_names: toHcl(RESERVED_NAMES),
