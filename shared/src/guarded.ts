@@ -12,8 +12,9 @@ import {
   type Shape,
   text,
 } from './core/options.ts';
+import { traitsOf } from './core/traits.ts';
 import type { Publisher } from './publish/publisher.ts';
-import { assembleStages, STAGE_OPTIONS, type StageOption } from './stages.ts';
+import { assembleStages, hasRetrySchedule, STAGE_OPTIONS, type StageOption } from './stages.ts';
 
 export type GuardedOptions = Readonly<{
   /** Publishes dead letters and the messages that the handler returns. Create it with `pubsubPublisher(client)`. */
@@ -60,9 +61,14 @@ export type GuardedOptions = Readonly<{
   /** Stops old messages from starting. Create it with `expire(options)`. By default, messages never expire. */
   expire?: Middleware;
   /**
+   * Limits how often handlers start. Create it with `throttle(store, options)`. It requires `retryLater`, and excludes
+   * `inOrder`, `latest` and the inbox. Default: none.
+   */
+  throttle?: Middleware;
+  /**
    * The subscription of the private topic to which `later`, `debounce` and `retryLater` return messages (default: none).
-   * Its messages skip debounce and the delay and schedule selectors. `debounce` requires it, and so does `select`
-   * together with `later` or `retryLater`.
+   * Its messages skip debounce and the delay and schedule selectors. `debounce` and `throttle` require it, and so
+   * does `select` together with `later` or `retryLater`.
    */
   returnSubscription?: string;
 }>;
@@ -94,6 +100,7 @@ export function guarded<Body>(
 ): GuardedHandler {
   checkOptions<GuardedOptions>(options, OPTIONS_SHAPE);
   checkCombination(options);
+  if (options.throttle) checkThrottle(handler, options);
   const { attributes = checkAttributes({ applied: ['later', 'inOrder'] }) } = options;
   const { outer, inner } = assembleStages({ ...options, attributes, handler: toPlainHandler(handler) });
   return Object.assign(outer, { inner });
@@ -106,11 +113,32 @@ function checkCombination(options: GuardedOptions): void {
   if (latest && inOrder) throw describedOptionError('latest', 'set together with inOrder', gapAdvice);
   if (debounce && later)
     throw describedOptionError('debounce', 'set together with later', 'only one of the two options');
-  if (returnSubscription === undefined && (debounce ?? (select && (later ?? retryLater)))) {
+  if (inOrder && hasRetrySchedule(options)) {
+    const expected = 'only one of the two, because a stream retries its messages itself';
+    throw describedOptionError('retryLater', 'given `after` together with inOrder', expected);
+  }
+  if (
+    returnSubscription === undefined &&
+    (debounce ?? options.throttle ?? (select && (later ?? retryLater)))
+  ) {
     const expectedDescription =
       'the subscription of a private return topic, so that a message is not delayed twice';
     throw describedOptionError('returnSubscription', 'missing', expectedDescription);
   }
+}
+
+function checkThrottle(handler: object, { retryLater, inOrder, latest }: GuardedOptions): void {
+  if (retryLater === undefined)
+    throw describedOptionError(
+      'retryLater',
+      'missing',
+      'retryLater(queue, options), where throttled messages wait',
+    );
+  const conflictError = (option: string, reason: string) =>
+    describedOptionError('throttle', `set together with ${option}`, `only one of the two, because ${reason}`);
+  if (inOrder) throw conflictError('inOrder', 'waiting messages can change order');
+  if (latest) throw conflictError('latest', 'each waiting version would be outdated before its slot');
+  if (traitsOf(handler).withStartCheck) throw conflictError('the inbox', 'each duplicate would use a slot');
 }
 
 const OPTIONS_SHAPE: Shape<Required<GuardedOptions>> = {

@@ -28,6 +28,7 @@ export const STAGE_OPTIONS = [
   'latest',
   'once',
   'expire',
+  'throttle',
 ] as const;
 
 export type StageOption = (typeof STAGE_OPTIONS)[number];
@@ -88,6 +89,14 @@ const STAGES: Readonly<Record<StageOption | DerivedStage, StageDefinition>> = {
     build: (parts) =>
       traitsOf(parts.handler).withStartCheck ? undefined : startCheckMiddleware(expiryCheck(parts)),
   },
+  // Only a message that would run takes a slot.
+  throttle: {
+    runs: 'always',
+    build({ throttle, expire }) {
+      const expiry = expire && traitsOf(expire).expiry;
+      return (throttle && expiry && traitsOf(throttle).withExpiry?.(expiry)) ?? throttle;
+    },
+  },
   publish: { runs: 'always', build: ({ publisher }) => publishing(publisher) },
 };
 
@@ -105,14 +114,17 @@ export function assembleStages(parts: ConsumerParts): Readonly<{ outer: Handler;
   const checkExpiry = expiryCheck(parts);
   const handler = (checkExpiry && traitsOf(parts.handler).withStartCheck?.(checkExpiry)) ?? parts.handler;
   const innerHandler = compose(handler, buildMiddleware(STAGE_LIST.slice(FIRST_INNER_STAGE_INDEX)));
-  const isUnordered =
-    !parts.inOrder && (parts.debounce ?? parts.latest ?? traitsOf(parts.handler).ignoresOrder);
-  if (isUnordered) withTraits(innerHandler, { withoutSequence: sequenceRemover(parts) });
+  const reordersMessages = parts.debounce ?? parts.latest ?? parts.throttle ?? hasRetrySchedule(parts);
+  if (!parts.inOrder && (reordersMessages || traitsOf(parts.handler).ignoresOrder))
+    withTraits(innerHandler, { withoutSequence: sequenceRemover(parts) });
   return {
     outer: compose(innerHandler, buildMiddleware(STAGE_LIST.slice(0, FIRST_INNER_STAGE_INDEX))),
     inner: innerHandler,
   };
 }
+
+export const hasRetrySchedule = ({ retryLater }: Pick<ConsumerParts, 'retryLater'>): boolean =>
+  retryLater !== undefined && traitsOf(retryLater).ignoresOrder === true;
 
 function onRoute(route: StageDefinition['runs'], middleware: Middleware): Middleware {
   if (route === 'always') return middleware;

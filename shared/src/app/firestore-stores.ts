@@ -9,7 +9,7 @@ import { GRPC_KEEPALIVE } from '../google/grpc-keepalive.ts';
 import { firestoreStreams } from '../order/firestore/index.ts';
 import { firestoreOutbox } from '../outbox/firestore/index.ts';
 import { firestorePayloads } from '../payload/firestore/index.ts';
-import { firestoreLatest } from '../policies/firestore.ts';
+import { firestoreLatest, firestoreThrottle } from '../policies/firestore.ts';
 import { firestoreSagas, firestoreStepRecords } from '../sagas/firestore/index.ts';
 import { firestoreLedger } from '../schedules/firestore/index.ts';
 import type { FirestoreNames, Settings } from './settings.ts';
@@ -38,6 +38,7 @@ export function firestoreStores(settings: Settings, providedClient: Firestore | 
     outbox: createOutbox,
     claims: () => firestoreClaims(getClient(), options('claims')),
     latest: () => firestoreLatest(getClient(), options('claims')),
+    throttle: () => firestoreThrottle(getClient(), options('claims')),
     inbox: (attemptTimeout: Duration = '60s') =>
       firestoreInbox(getClient(), { ...options('claims'), outbox: createOutbox(), attemptTimeout }),
     streams: () => firestoreStreams(getClient(), options('order')),

@@ -146,7 +146,9 @@ export class SagaConsumers {
 
   /** The inbox and the step records drop duplicates and tolerate any order, so `once` and `inOrder` are not applied. */
   #buildConsumer(subscriber: Subscriber, handler: Handler): Consumer {
-    const policy = POLICY_NAMES.find((name) => subscriber.policies[name] !== undefined);
+    const policy = ([...POLICY_NAMES, 'retry', 'throttle'] as const).find(
+      (name) => subscriber.policies[name] !== undefined,
+    );
     if (policy !== undefined) {
       throw describedOptionError(
         `subscribers.${subscriber.name}.${policy}`,

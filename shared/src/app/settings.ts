@@ -2,8 +2,8 @@
 import {
   type DeployedSubscriber,
   POLICY_NAMES,
-  type Policies,
   type PolicyName,
+  QUEUE_OPTIONS,
   type StoreName,
   type SubscriberEntry,
   type SubscriberOptions,
@@ -33,12 +33,15 @@ const VARIABLE_SOURCE_HINT =
 type SelectorFunction = (message: Message) => unknown;
 type SubscriberSettings = SubscriberEntry<SelectorFunction> & Pick<DeployedSubscriber, 'warnings'>;
 
+/** The options that can have a selector function, which only code can add to the config file's values. */
+type MergedOption = PolicyName | 'throttle';
+
 /**
  * An entry of the option `subscribers`. Without `deadLetterTopic` it is merged with the config file's entry, and so is
- * each of its policies. With `deadLetterTopic` it replaces that entry.
+ * each of its policies and its throttle. With `deadLetterTopic` it replaces that entry.
  */
-export type SubscriberOverride = Partial<Omit<SubscriberEntry, PolicyName>> &
-  Readonly<{ [Policy in keyof Policies]?: Partial<NonNullable<Policies<SelectorFunction>[Policy]>> }>;
+export type SubscriberOverride = Partial<Omit<SubscriberEntry, MergedOption>> &
+  Readonly<{ [Option in MergedOption]?: Partial<NonNullable<SubscriberOptions<SelectorFunction>[Option]>> }>;
 
 /** Where delayed messages wait, and the service that publishes them when they are due. */
 export type DelaySettings = Readonly<{
@@ -89,7 +92,7 @@ export type Subscriber = Readonly<{
   inbox: boolean;
   store: StoreName;
   inOrder: boolean;
-  /** Messages can wait in the queue: `later` or `debounce` is set. */
+  /** Messages can wait in the queue: `later`, `debounce`, `retry` or `throttle` is set. */
   later: boolean;
   /** The options as they were declared. */
   policies: SubscriberOptions<SelectorFunction>;
@@ -201,7 +204,7 @@ function mergeEntry(
     const expectedValue = `a topic, because ${SETTINGS_VARIABLE} does not declare this subscriber. ${DECLARE_SUBSCRIBER_HINT}`;
     throw describedOptionError(`subscribers.${name}.deadLetterTopic`, 'missing', expectedValue);
   }
-  for (const policy of POLICY_NAMES) {
+  for (const policy of [...POLICY_NAMES, 'throttle'] as const) {
     if (declaredEntry?.[policy] !== undefined)
       mergedEntry[policy] = { ...declaredEntry[policy], ...withoutUndefined(override[policy]) };
   }
@@ -235,7 +238,7 @@ function resolveSubscriber(project: string, name: string, entry: SubscriberSetti
     (returnTopic === undefined || returnSubscription === undefined || returnTopic === topic)
   ) {
     const expectedValue = 'a returnTopic that only this subscriber reads, and its returnSubscription';
-    const option = entry.later ? 'later' : 'debounce';
+    const option = QUEUE_OPTIONS.find((key) => entry[key]);
     throw describedOptionError(`${path}.${option}`, 'set without a private return topic', expectedValue);
   }
   return subscriber;

@@ -7,6 +7,7 @@ import type { Attributes, Message } from '../core/message.ts';
 import { delay } from '../delay/delay.ts';
 import { retryLaterWithBackoff } from '../delay/retry-later.ts';
 import { policyStages } from '../policies/stages.ts';
+import { throttle } from '../policies/throttle.ts';
 import { sweepSchedules } from '../schedules/sweep.ts';
 import type { StageOption } from '../stages.ts';
 import { SHARED_SWEEP_CONSUMER, type Task } from './background.ts';
@@ -31,7 +32,7 @@ type StagesAndSweeps = Readonly<{
   sweeps: readonly Task[];
 }>;
 
-/** Builds the stages that delay, retry, debounce, select, expire or compare versions, and their sweeps. */
+/** Builds the stages that delay, retry, throttle, debounce, select, expire or compare versions, and their sweeps. */
 export function subscriberStages(runtime: Runtime, subscriber: Subscriber): StagesAndSweeps {
   const { stores, transport, clock } = runtime;
   const { name, later, returnTopic = '', policies } = subscriber;
@@ -50,15 +51,18 @@ export function subscriberStages(runtime: Runtime, subscriber: Subscriber): Stag
   });
   if (!later) return { stages, sweeps: [] };
   const { queue, ledger, ...options } = delayPorts();
+  const throttleStore = () =>
+    subscriber.store === 'redis' ? runtime.clients.throttle(name) : stores.throttle();
   return {
     stages: {
       ...stages,
       // A message that another delivery holds returns after one claim lease and uses no delivery attempt.
       retryLater: retryLaterWithBackoff(
         queue,
-        { ...options, clock, inProgress: '30s', contention: '5s' },
+        { ...options, ...policies.retry, clock, inProgress: '30s', contention: '5s' },
         isBilledPerRequest(runtime.settings) ? PUSH_BACKOFF_MS : [],
       ),
+      ...(policies.throttle && { throttle: throttle(throttleStore(), { ...policies.throttle, clock }) }),
       ...(!stages.debounce && { later: delay(queue, { ...options, clock, ledger }) }),
     },
     sweeps: [

@@ -1,7 +1,6 @@
 /** The user's Postgres pool and Redis client. The app never creates or closes them. */
 import { withTimeLimit } from '../async/time-limit.ts';
 import type { DeclarableStore } from '../config/index.ts';
-import type { Clock } from '../core/clock.ts';
 import { describedOptionError, storeUnavailable, textOf } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 import type { ClaimStore } from '../dedup/claim-store.ts';
@@ -9,9 +8,12 @@ import { postgresClaims } from '../dedup/postgres/index.ts';
 import { CLAIM_TABLES } from '../dedup/postgres/tables.ts';
 import { evictionWarning, redisClaims } from '../dedup/redis/index.ts';
 import { redisNames } from '../environment/index.ts';
+import { redisThrottleWithTime, throttlePrefixOf } from '../policies/throttle/redis.ts';
+import type { ThrottleStore } from '../policies/throttle/store.ts';
 import { connectionsOf, type PostgresPool } from '../postgres/connection.ts';
 import type { StoreTables } from '../postgres/migrations.ts';
 import { quote } from '../postgres/names.ts';
+import type { AppClock } from './time.ts';
 
 /** An `ioredis` client or cluster. The type is structural, so that a program without Redis needs no `ioredis`. */
 export type RedisClient = Readonly<{ evalsha: unknown; ping(): Promise<unknown> }>;
@@ -21,16 +23,19 @@ type Clients = Readonly<{ postgres?: PostgresPool | undefined; redis?: RedisClie
 
 const CHECK_TIMEOUT_MS = 5_000;
 
+const purposeOf = (store: DeclarableStore, subscriber: string): string =>
+  `the subscriber "${subscriber}", which has "store: ${store}"`;
+
 export class StoreClients {
   readonly #clients: Clients;
-  readonly #clock: Clock;
+  readonly #clock: AppClock;
   readonly #log: Log;
   readonly #prefix: string;
   readonly #usedTables = new Set<Tables>();
   readonly #claimStores: Partial<Record<DeclarableStore, ClaimStore>> = {};
 
   /** `prefix` is that of the Firestore collections, from which Desk also derives the prefix of the Redis keys. */
-  constructor(clients: Clients, prefix: string, clock: Clock, log: Log) {
+  constructor(clients: Clients, prefix: string, clock: AppClock, log: Log) {
     this.#prefix = prefix;
     this.#clients = clients;
     this.#clock = clock;
@@ -54,11 +59,19 @@ export class StoreClients {
 
   /** Subscribers share a store, because it reserves a connection. Throws ConfigError without the store's client. */
   claims(store: DeclarableStore, subscriber: string): ClaimStore {
-    const purpose = `the subscriber "${subscriber}", which has "store: ${store}"`;
+    const purpose = purposeOf(store, subscriber);
     return (this.#claimStores[store] ??=
       store === 'postgres'
         ? postgresClaims(this.pool(CLAIM_TABLES, purpose), { clock: this.#clock, log: this.#log })
         : this.#createRedisClaims(purpose));
+  }
+
+  /** Throws ConfigError without a Redis client. */
+  throttle(subscriber: string): ThrottleStore {
+    const clock = this.#clock;
+    const options = { prefix: throttlePrefixOf(this.#prefix), clock };
+    const redis = this.#redis(purposeOf('redis', subscriber));
+    return redisThrottleWithTime(redis, options, clock.isLocal ? clock.now : undefined);
   }
 
   /** Rejects with ConfigError if a table is missing, and with `STORE_UNAVAILABLE` if a server does not respond. */
@@ -66,12 +79,17 @@ export class StoreClients {
     await Promise.all([this.#checkPostgres(), this.#checkRedis()]);
   }
 
-  #createRedisClaims(purpose: string): ClaimStore {
+  #redis(purpose: string): Parameters<typeof redisClaims>[0] {
     const redis = this.#clients.redis as Parameters<typeof redisClaims>[0] | undefined;
     if (redis === undefined) {
       const example = 'guarantees({ redis: new Redis(process.env.REDIS_URL) })';
       throw describedOptionError('redis', 'not set', `an ioredis client for ${purpose}, as in ${example}`);
     }
+    return redis;
+  }
+
+  #createRedisClaims(purpose: string): ClaimStore {
+    const redis = this.#redis(purpose);
     const { prefix, marker } = redisNames({ COLLECTION_PREFIX: this.#prefix });
     const store = redisClaims(redis, { prefix, clock: this.#clock });
     // A flush deletes the marker with the records, which is how the doctor detects it.

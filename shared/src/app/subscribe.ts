@@ -67,7 +67,7 @@ export type SubscribeOptions<Body = undefined> = Readonly<{
    * separate limit of the same size.
    */
   concurrency?: number;
-  /** How long the handler may take (default `60s`, at most `60m` or `570s` under push, and more than `5s` with `once` or `inbox`). */
+  /** How long the handler may take (default `60s`, at most `60m` or `570s` under push, and more than `5s` with `once`, `inbox` or `throttle`). */
   handlerTimeout?: Duration;
   /**
    * What a stream does with a message that fails permanently, or ten times. `block` (default) stops the stream until
@@ -115,13 +115,14 @@ export function subscriberConsumer<Body>(
   const sweeps =
     inbox && store === 'firestore' ? [...stageSweeps, firestoreOutboxSweep(runtime)] : stageSweeps;
   const claims = () => (store === 'firestore' ? stores.claims() : runtime.clients.claims(store, consumer));
+  const { once } = subscriber.policies;
   const guardedOptions: GuardedOptions = {
     publisher,
     deadLetterTopic,
     attributes: checkRequestedGuarantees(runtime, subscriber),
     ...(returnSubscription !== undefined && { returnSubscription }),
     ...stages,
-    ...(subscriber.once && { once: dedup(claims(), { clock }) }),
+    ...(subscriber.once && { once: dedup(claims(), { ...(typeof once === 'object' && once), clock }) }),
   };
   const baseHandler = batch
     ? toBatchHandler(userHandler as AppBatchHandler<Body>, schema, { ...batch, clock })

@@ -8,6 +8,8 @@ const POLL_INTERVAL_MS = 500;
 
 export type AppClock = StackClock &
   Readonly<{
+    /** Whether this is the local stack's clock. */
+    isLocal: boolean;
     /** Reports a message's publish time, which proves a move of the stack's clock before `sync` has seen it. */
     observe(publishTime: Date): void;
     /** Resolves when the wall clock reaches `atMs` or the signal is aborted. Never rejects. */
@@ -21,6 +23,7 @@ export function appClock(environment: Environment): AppClock {
   if (controlUrl === undefined || optional(environment, 'PUBSUB_EMULATOR_HOST') === undefined) {
     return {
       ...realClock,
+      isLocal: false,
       sync: () => Promise.resolve(),
       observe() {},
       sleepUntil: (atMs, signal) => sleep(realClock, atMs - realClock.now(), signal),
@@ -33,6 +36,7 @@ export function appClock(environment: Environment): AppClock {
   const now = (): number => Math.max(localStackClock.now(), latestPublishTimeMs);
   return {
     ...localStackClock,
+    isLocal: true,
     now,
     observe(publishTime) {
       latestPublishTimeMs = Math.max(latestPublishTimeMs, publishTime.getTime());

@@ -130,6 +130,7 @@ export const TRANSIENT_CODES = {
   TASK_QUEUE_MISSING: 'The queue does not exist.',
   TASK_QUEUE_NOT_READY: 'The queue cannot accept tasks.',
   TASK_QUEUE_UNAVAILABLE: 'The queue is temporarily unavailable.',
+  THROTTLED: 'The message must wait for its slot under a rate limit.',
   TIMED_OUT: "A queue, a publisher or a stream's handler did not finish in time.",
   TOO_LARGE_TO_HOLD: 'An early message is too large for the stream store, and there is no payload store.',
   TOPIC_NOT_ALLOWED: "The republisher is not allowed to publish to the task's topic.",

@@ -107,6 +107,7 @@ const LIBRARY_CODE_FAULTS: Readonly<Record<string, Fault>> = {
   SAGA_STEP_BUSY: 'process',
   STOPPING: 'process',
   STREAM_BUSY: 'process',
+  THROTTLED: 'process',
   DUE_TIME_NOT_REACHED: 'deployment',
   UNRECOGNISED_CLAIM: 'deployment',
   LEDGER_MISSING: 'deployment',

@@ -20,6 +20,7 @@ import {
   type DedupOptions,
   dedupSettings,
   minimumHandlerTimeOf,
+  retentionOf,
 } from './settings.ts';
 import { callable, checkOptions } from '../core/options.ts';
 
@@ -65,6 +66,9 @@ export function dedup(claims: ClaimStore, options: DedupOptions = {}): Middlewar
         return next(message, { ...context, possibleDuplicate: true });
       },
     });
-    return withTraits(handler, { minimumTime: minimumHandlerTimeOf(settings) });
+    return withTraits(handler, {
+      minimumTime: minimumHandlerTimeOf(settings),
+      retention: retentionOf(settings, 'once'),
+    });
   };
 }

@@ -111,6 +111,12 @@ export const minimumHandlerTimeOf = ({ minimumHandlerMs }: DedupSettings): Minim
   option: 'minimumHandlerTime',
 });
 
+/** How long a record lasts. `stage` names the middleware in errors. */
+export const retentionOf = ({ retentionMs }: DedupSettings, stage: string) => ({
+  milliseconds: retentionMs,
+  option: `the retention of ${stage}`,
+});
+
 /** Returns the duration options in milliseconds, with their defaults. Throws ConfigError for an invalid duration. */
 export function dedupDurations({
   lease = DEFAULT_LEASE,

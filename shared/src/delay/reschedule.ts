@@ -20,20 +20,35 @@ export function attemptOf({ attributes }: Message): number {
   return text !== undefined && ATTEMPT_PATTERN.test(text) ? Number(text) : 0;
 }
 
+/** Whether no handler can have started for the message before this delivery. */
+export const isFirstDelivery = ({ deliveryAttempt, attributes }: Message): boolean =>
+  deliveryAttempt === 1 && attributes[ATTRIBUTE.retryAttempt] === undefined;
+
+/** `slot` is set if the message waits for a throttle, and its handler did not start. */
+export type Rescheduling = Readonly<{ attempt: number; slot?: string | undefined }>;
+
 /**
- * Returns the message to publish. Throws PermanentError if `dedupId` and `retryAttempt` do not fit, because the retry
+ * Returns the message to publish. Throws PermanentError if `dedupId`, the attempt and the slot do not fit, because the retry
  * could then run twice or repeat forever.
  */
-export function rescheduledMessage(message: Message, context: Context, attempt: number): Message {
+export function rescheduledMessage(
+  message: Message,
+  context: Context,
+  { attempt, slot }: Rescheduling,
+): Message {
   const existingAttributes = omitAttributes(
     withoutReservedAttributes(withDelayApplied(message, context).attributes),
-    [ATTRIBUTE.originPublishTime],
+    [ATTRIBUTE.originPublishTime, ATTRIBUTE.throttleSlot],
   );
   const dedupId = dedupIdOf(message, context);
+  const mayHaveStarted = slot === undefined || !isFirstDelivery(message);
   const requiredAttributes = {
     [ATTRIBUTE.dedupId]: dedupId,
     // With expiry, even `0` matters: it shows that the handler may have started.
-    ...((attempt > 0 || context.hasExpiry === true) && { [ATTRIBUTE.retryAttempt]: String(attempt) }),
+    ...((attempt > 0 || (context.hasExpiry === true && mayHaveStarted)) && {
+      [ATTRIBUTE.retryAttempt]: String(attempt),
+    }),
+    ...(slot !== undefined && { [ATTRIBUTE.throttleSlot]: slot }),
   };
   const annotatedMessage = annotateIfRoom(
     outgoing('-', message, { ...existingAttributes, ...requiredAttributes }),

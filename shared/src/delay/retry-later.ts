@@ -6,23 +6,15 @@
  * the message is redelivered at once and also returns after the delay, with the same `dedupId`. If the task cannot be
  * created, the message is nacked as usual.
  */
-import { ATTRIBUTE, LONGEST_DELAY_SECONDS } from '../core/attributes.ts';
+import { ATTRIBUTE } from '../core/attributes.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
-import { type Duration, toMilliseconds } from '../core/duration.ts';
-import {
-  codeOf,
-  ConfigError,
-  countsAsAttempt,
-  PermanentError,
-  optionError,
-  textOf,
-  TransientError,
-} from '../core/errors.ts';
+import { type Duration, formatDuration, toMilliseconds } from '../core/duration.ts';
+import { codeOf, ConfigError, describedOptionError, PermanentError, textOf } from '../core/errors.ts';
 import type { Context, Handler, Middleware } from '../core/handler.ts';
 import { hashOf } from '../core/hash.ts';
 import type { Message } from '../core/message.ts';
-import { ack, deadLetter, type Outcome, retry } from '../core/outcome.ts';
-import { traitsOf } from '../core/traits.ts';
+import { ack, deadLetter, retry } from '../core/outcome.ts';
+import { traitsOf, withTraits } from '../core/traits.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import { dedupIdOf, withDedupId } from '../publish/identity.ts';
 import { logOutcome } from '../receive/deliver.ts';
@@ -32,11 +24,13 @@ import { withTraceContext } from '../telemetry/trace-context.ts';
 import { encodeTask } from '../tasks/claim-check.ts';
 import { messageKey } from '../tasks/compose-delayed.ts';
 import { MAX_TASK_BYTES, checkTaskBytes, checkAboveOverhead } from '../tasks/task-options.ts';
-import { ageOf, backoffByAge } from './age-backoff.ts';
-import { attemptOf, rescheduledMessage } from './reschedule.ts';
+import { type Rescheduling, rescheduledMessage } from './reschedule.ts';
+import { MAX_JITTER, MAX_RETRY_DELAY, planRetry, type RetryPolicy } from './retry-plan.ts';
+import { ThrottledError } from './throttled.ts';
 import type { TaskQueue } from '../tasks/task-queue.ts';
 import { scheduleTimeFor } from '../tasks/timing.ts';
 import {
+  type Check,
   checkOptions,
   clock as checkClock,
   durationFrom,
@@ -45,6 +39,7 @@ import {
   required,
   taskQueue as checkTaskQueue,
   integer,
+  listOf,
 } from '../core/options.ts';
 
 export type RetryLaterOptions = Readonly<{
@@ -53,8 +48,15 @@ export type RetryLaterOptions = Readonly<{
   /** The topic through which the message returns, as `projects/…/topics/…`. The republisher must allow it. */
   topic: string;
   /**
-   * The number of failed attempts after which a message is dead-lettered as `RETRIES_EXHAUSTED` (default 100, at least
-   * 1). Store, target and deployment failures do not count.
+   * A retry schedule of 1 to 100 pauses, each from `1s` to `30d` (default: none, and a failure that requests no delay is
+   * nacked). Failure number n waits for pause number n, plus up to 10%. The failure after the last pause is dead-lettered
+   * as `RETRIES_EXHAUSTED`. Failures of the handler's own clients count, such as an HTTP 503, but store outages do not.
+   * The pauses must fit in the `retention` of `dedup`, `inbox` and `latest`.
+   */
+  after?: readonly Duration[];
+  /**
+   * The number of failed attempts after which a message is dead-lettered as `RETRIES_EXHAUSTED` (default 100, or no
+   * further limit with `after`, at least 1). Without `after`, store, target and deployment failures do not count.
    */
   maxAttempts?: number;
   /**
@@ -74,16 +76,22 @@ export type RetryLaterOptions = Readonly<{
 }>;
 
 const DEFAULT_MAX_ATTEMPTS = 100;
-/** Ten years, the limit of the `delay` attribute. */
-const MAX_RETRY_DELAY = `${LONGEST_DELAY_SECONDS}s` as const;
+const MAX_PAUSES = 100;
+
+const checkSchedule: Check = (path, value) => {
+  const expected = `1 to ${MAX_PAUSES} durations, such as ['1m', '1h']`;
+  if (Array.isArray(value) && (value.length === 0 || value.length > MAX_PAUSES))
+    throw describedOptionError(path, `a list of ${value.length} pauses`, expected);
+  listOf(durationFrom('1s', '30d'), expected)(path, value);
+};
 
 /**
- * Returns middleware that retries a message after the delay that its handler requests. Throws ConfigError for an
- * invalid option.
+ * Returns middleware that retries a message after the delay that its handler requests, or on the schedule `after`.
+ * Throws ConfigError for an invalid option.
  *
  * A message with a `sequence` is not rescheduled, because it would leave a gap or break the order of your subscription.
- * The exceptions are `guarded` with `debounce` or `latest`, and a `guarantees()` subscriber without `inOrder`. There
- * the message loses its sequence attributes, unless a selector reads them.
+ * The exceptions are `guarded` with `after`, `throttle`, `debounce` or `latest`, and a `guarantees()` subscriber
+ * without `inOrder`. There the message loses its sequence attributes, unless a selector reads them.
  *
  * `guarded` puts it in the right position. If you compose middleware yourself, place it inside `deadLettering` and
  * outside `dedup`, `inbox` and ordering, which must release the message first.
@@ -104,7 +112,7 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
 
 /**
  * Also reschedules the handler's failures that request no delay. Failure number n waits for entry n of `backoffMs`, and
- * the failure after the last entry is a dead letter. With an empty list, such failures are nacked.
+ * the failure after the last entry is a dead letter. With an empty list, such failures are nacked. The option `after` replaces the list.
  */
 export function retryLaterWithBackoff(
   queue: TaskQueue,
@@ -115,24 +123,23 @@ export function retryLaterWithBackoff(
   checkOptions<RetryLaterOptions>(options, {
     clock: checkClock,
     topic: required(fullTopic),
+    after: checkSchedule,
     maxAttempts: integer(1),
     inProgress: durationFrom('0ms', MAX_RETRY_DELAY),
     contention: durationFrom('0ms', MAX_RETRY_DELAY),
     payloads: checkPayloadStore,
     maxTaskBytes: checkTaskBytes,
   });
-  const {
-    clock = systemClock(),
-    topic,
-    maxAttempts = DEFAULT_MAX_ATTEMPTS,
-    maxTaskBytes = MAX_TASK_BYTES,
-    payloads,
-  } = options;
-  checkAboveOverhead(maxTaskBytes, queue);
+  const { clock = systemClock(), topic, maxTaskBytes = MAX_TASK_BYTES, payloads } = options;
   const { inProgress = '0ms', contention = '0ms' } = options;
-  const defaultDelays: DefaultDelays = {
-    inProgressMs: toMilliseconds(inProgress, 'inProgress'),
-    contentionMs: toMilliseconds(contention, 'contention'),
+  const scheduleMs = options.after?.map((pause) => toMilliseconds(pause));
+  checkAboveOverhead(maxTaskBytes, queue);
+  const policy: RetryPolicy = {
+    maxAttempts: options.maxAttempts ?? (scheduleMs === undefined ? DEFAULT_MAX_ATTEMPTS : Infinity),
+    inProgressMs: toMilliseconds(inProgress),
+    contentionMs: toMilliseconds(contention),
+    pausesMs: scheduleMs ?? backoffMs,
+    isSchedule: scheduleMs !== undefined,
   };
 
   /** Returns the task's name. */
@@ -140,15 +147,16 @@ export function retryLaterWithBackoff(
     message: Message,
     context: Context,
     delayMs: number,
-    attempt: number,
+    rescheduling: Rescheduling,
   ): Promise<string> => {
+    const { attempt } = rescheduling;
     // A clock that is behind must not cut the pause short: the message was published before now.
     const { publishTime, assumedPublishTime } = message;
     const publishedMs = assumedPublishTime === undefined ? publishTime.getTime() : -Infinity;
     const dueTimeMs = Math.ceil(Math.max(clock.now(), publishedMs) + delayMs);
     // Use the message ID, not `dedupId`, so that a retried dead letter does not collide with its earlier task names.
     const key = messageKey(message, context);
-    const untracedMessage = rescheduledMessage(message, context, attempt);
+    const untracedMessage = rescheduledMessage(message, context, rescheduling);
     const tracedAttributes = withTraceContext({ ...untracedMessage, topic }, message.attributes).attributes;
     const delayedMessage = {
       key,
@@ -182,41 +190,27 @@ export function retryLaterWithBackoff(
       const identifiedMessage = withDedupId(message, dedupIdOf(message, context));
       const outcome = await next(identifiedMessage, context);
       if (outcome.kind !== 'retry') return outcome;
-      const brokenRecordBackoffMs = brokenRecordDelayMs(message, outcome.error, clock.now());
-      const requestedMs = brokenRecordBackoffMs ?? retryDelayMs(outcome, defaultDelays);
-      // The failures of the handler's own clients count too, as they would among Pub/Sub's delivery attempts.
-      const usesBackoff = requestedMs === 0 && backoffMs.length > 0 && countsAsAttempt(outcome.error, true);
-      if (
-        (requestedMs === 0 && !usesBackoff) ||
-        (brokenRecordBackoffMs === undefined && isInStreamOrSchedule(message, !withoutSequence))
-      )
-        return outcome;
+      const plan = planRetry(identifiedMessage, outcome, policy, clock.now());
+      if (plan === undefined) return outcome;
+      const { reason, attempt, delayMs } = plan;
+      if (reason !== 'brokenRecord' && isInStreamOrSchedule(message, !withoutSequence)) return outcome;
       // The delivery has already ended, so Pub/Sub will redeliver the message.
       if (context.signal.aborted) return outcome;
       // An ack would complete the outer claim, and the returning message would be dropped as a duplicate.
       if (context.fencingToken !== undefined) return retry(middlewareOrderError(outcome.error));
-      const previousAttempts = attemptOf(message);
-      const isCountedAttempt =
-        usesBackoff || (brokenRecordBackoffMs === undefined && countsAsAttempt(outcome.error));
-      const attempt = isCountedAttempt ? previousAttempts + 1 : previousAttempts;
-      const delayMs = usesBackoff ? backoffMs[previousAttempts] : requestedMs;
-      if (delayMs === undefined || (isCountedAttempt && attempt >= maxAttempts))
-        return deadLetter(retriesExhaustedError(attempt, outcome.error));
+      if (delayMs === undefined) return deadLetter(retriesExhaustedError(attempt, outcome.error));
       try {
-        const task = await reschedule(
-          withoutSequence?.(identifiedMessage) ?? identifiedMessage,
-          context,
-          delayMs,
-          attempt,
-        );
+        const unorderedMessage = withoutSequence?.(identifiedMessage) ?? identifiedMessage;
+        const slot = outcome.error instanceof ThrottledError ? outcome.error.slot : undefined;
+        const task = await reschedule(unorderedMessage, context, delayMs, { attempt, slot });
         // The receiver sees only an ack, so it would never log this failure.
-        if (usesBackoff) logOutcome(message, outcome, context.log, { task, attempt });
+        if (reason === 'pause') logOutcome(message, outcome, context.log, { task, attempt });
       } catch (error) {
         const fields = { messageId: message.id, code: codeOf(error), error: textOf(error) };
         context.log.warn('Could not reschedule the message. Pub/Sub will redeliver it instead.', fields);
         return outcome;
       }
-      if (brokenRecordBackoffMs !== undefined) {
+      if (reason === 'brokenRecord') {
         const fields = { messageId: message.id, code: codeOf(outcome.error), error: textOf(outcome.error) };
         context.log.error(
           'Rescheduled the message, because a record that it needs is unreadable or missing. Repair the record.',
@@ -226,56 +220,23 @@ export function retryLaterWithBackoff(
       count('rescheduled', { [ATTR.consumer]: context.consumer, [ATTR.reason]: codeOf(outcome.error) });
       return ack('scheduled');
     };
-  return (next) => observeStage('later', middleware(next));
+  const stage: Middleware = (next) => {
+    checkRetention(scheduleMs ?? [], next);
+    return observeStage('later', middleware(next));
+  };
+  return scheduleMs === undefined ? stage : withTraits(stage, { ignoresOrder: true });
 }
 
-/** The delays for failures that request none. 0 means a normal nack. */
-type DefaultDelays = Readonly<{ inProgressMs: number; contentionMs: number }>;
-
-/** Failures that were caused by competing transactions. */
-const CONTENTION_CODES: ReadonlySet<string> = new Set(['TRANSACTION_CONTENTION', 'SAGA_STEP_BUSY']);
-
-/** Returns 0 if no delay was requested. Throws ConfigError for an invalid delay. */
-function retryDelayMs({ error, after }: Outcome & { kind: 'retry' }, defaultDelays: DefaultDelays): number {
-  if (after !== undefined) durationFrom('0ms', MAX_RETRY_DELAY)('after', after);
-  return after === undefined ? delayForError(error, defaultDelays) : toMilliseconds(after, 'after');
-}
-
-function delayForError(error: unknown, { inProgressMs, contentionMs }: DefaultDelays): number {
-  if (!(error instanceof TransientError)) return 0;
-  const { code } = error;
-  const contentionDelayMs = CONTENTION_CODES.has(code) ? contentionMs : 0;
-  const requestedMs =
-    error.retryAfterMs ?? (code === 'IN_PROGRESS_ELSEWHERE' ? inProgressMs : contentionDelayMs);
-  if (requestedMs > LONGEST_DELAY_SECONDS * 1_000)
-    throw optionError('retryAfterMs', requestedMs, `at most ${MAX_RETRY_DELAY}`);
-  // NaN, for example from a missing Retry-After header, asks for no delay.
-  return requestedMs > 0 ? requestedMs : 0;
-}
-
-/** Failures of one key that last until an operator repairs its record. */
-const BROKEN_RECORD_CODES: ReadonlySet<string> = new Set([
-  'COUNTER_MISSING',
-  'UNREADABLE_SAGA',
-  'UNREADABLE_STATE',
-  'UNREADABLE_STEP',
-  'UNRECOGNISED_CLAIM',
-]);
-/** Older messages are nacked, so that the subscription's dead-letter policy applies in the end. */
-const MAX_BROKEN_RECORD_AGE_MS = 86_400_000;
-/** Below the default `gap.timeout`: after the repair, all messages of a stream return before a gap can be skipped. */
-const MAX_BROKEN_RECORD_DELAY_MS = 120_000;
-
-/** Returns undefined for other failures. A stream in this state has no progress to fall behind, so no gap opens. */
-function brokenRecordDelayMs(message: Message, error: unknown, nowMs: number): number | undefined {
-  const isScheduled = message.attributes[ATTRIBUTE.scheduleKey] !== undefined;
-  if (
-    !BROKEN_RECORD_CODES.has(codeOf(error)) ||
-    isScheduled ||
-    ageOf(message, nowMs) > MAX_BROKEN_RECORD_AGE_MS
-  )
-    return undefined;
-  return toMilliseconds(backoffByAge(message, nowMs, MAX_BROKEN_RECORD_DELAY_MS), 'pause');
+/** A message that returns after its record has expired could run twice, or overwrite a newer version. */
+function checkRetention(scheduleMs: readonly number[], next: Handler): void {
+  const { retention } = traitsOf(next);
+  const totalMs = scheduleMs.reduce((sum, pauseMs) => sum + pauseMs, 0);
+  if (retention === undefined || Math.round(totalMs * (1 + MAX_JITTER)) <= retention.milliseconds) return;
+  throw describedOptionError(
+    'after',
+    `a retry schedule of ${formatDuration(totalMs)} plus jitter`,
+    `at most ${retention.option} (${formatDuration(retention.milliseconds)}), or a late retry could run a finished or outdated message`,
+  );
 }
 
 /** Returns whether the message belongs to a stream or a schedule, where republishing would change its position. */

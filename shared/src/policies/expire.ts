@@ -1,11 +1,12 @@
 /** The expiry middleware. It runs inside deduplication, so a duplicate of a completed message is still a duplicate. */
-import { ATTRIBUTE } from '../core/attributes.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { PermanentError } from '../core/errors.ts';
 import type { Middleware } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
 import { checkOptions, durationFrom, oneOf, required } from '../core/options.ts';
 import { ack, deadLetter } from '../core/outcome.ts';
+import { type Expiry, withTraits } from '../core/traits.ts';
+import { isFirstDelivery } from '../delay/reschedule.ts';
 import { dueMsOf, originMsOf } from '../publish/origin.ts';
 
 /** The options of `expire`. */
@@ -34,15 +35,26 @@ export function expire(options: ExpireOptions): Middleware {
   });
   const { after, onExpired = 'deadLetter' } = options;
   const afterMs = toMilliseconds(after);
-  return (next) => async (message, context) => {
-    const startMs = ageStartMs(message);
-    if (startMs === undefined || context.now() - startMs < afterMs) return next(message, context);
-    if (onExpired === 'ack' && isFirstDelivery(message)) return ack('expired');
-    const text = `The message expired ${after} after ${new Date(startMs).toISOString()}.`;
-    return deadLetter(
-      new PermanentError('EXPIRED', onExpired === 'ack' ? `${text} ${NOT_DROPPED_EXPLANATION}` : text),
-    );
+  const expiry: Expiry = {
+    timeLeftMs(message, nowMs) {
+      const startMs = ageStartMs(message);
+      return startMs === undefined ? undefined : startMs + afterMs - nowMs;
+    },
+    outcomeOf(message, cause) {
+      if (onExpired === 'ack' && isFirstDelivery(message)) return ack('expired');
+      const sentences = [
+        `The message expired ${after} after ${new Date(ageStartMs(message) ?? 0).toISOString()}.`,
+        cause ?? [],
+        onExpired === 'ack' ? NOT_DROPPED_EXPLANATION : [],
+      ];
+      return deadLetter(new PermanentError('EXPIRED', sentences.flat().join(' ')));
+    },
   };
+  const middleware: Middleware = (next) => async (message, context) =>
+    (expiry.timeLeftMs(message, context.now()) ?? Infinity) > 0
+      ? next(message, context)
+      : expiry.outcomeOf(message);
+  return withTraits(middleware, { expiry });
 }
 
 const NOT_DROPPED_EXPLANATION =
@@ -54,6 +66,3 @@ function ageStartMs(message: Message): number | undefined {
   const publishedMs = assumedPublishTime === undefined ? publishTime.getTime() : undefined;
   return dueMsOf(message) ?? originMsOf(attributes) ?? publishedMs;
 }
-
-const isFirstDelivery = ({ deliveryAttempt, attributes }: Message): boolean =>
-  deliveryAttempt === 1 && attributes[ATTRIBUTE.retryAttempt] === undefined;

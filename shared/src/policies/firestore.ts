@@ -1,2 +1,3 @@
-/** `pubsub-guarantees/policies/firestore`: the Firestore store of `latest`. */
+/** `pubsub-guarantees/policies/firestore`: the Firestore stores of `latest` and `throttle`. */
 export { firestoreLatest } from './latest/firestore.ts';
+export { firestoreThrottle } from './throttle/firestore.ts';

@@ -7,3 +7,6 @@ export { type BatchHandler, batched, type BatchMessage, type BatchOptions } from
 export { debounce, type DebounceOptions } from './debounce.ts';
 export { expire, type ExpireOptions } from './expire.ts';
 export { select, type SelectOptions, type Selectors } from './select.ts';
+export { throttle, type ThrottleOptions } from './throttle.ts';
+export { memoryThrottle } from './throttle/memory.ts';
+export type { ThrottleStore } from './throttle/store.ts';

@@ -27,6 +27,7 @@ import {
   type DedupOptions,
   dedupSettings,
   minimumHandlerTimeOf,
+  retentionOf,
 } from '../settings.ts';
 import {
   callable,
@@ -199,7 +200,10 @@ export function inbox<Tx>(
       },
       unguarded: (_received, reason) => retry(new TransientError('UNRECOGNISED_CLAIM', reason)),
     });
-    return withTraits(claimHandler, { minimumTime: minimumHandlerTimeOf(settings) });
+    return withTraits(claimHandler, {
+      minimumTime: minimumHandlerTimeOf(settings),
+      retention: retentionOf(settings, 'the inbox'),
+    });
   };
 
   return (handler) => {

@@ -9,6 +9,7 @@ import { createTimeBudget } from '../../async/time-limit.ts';
 import { tickBatch } from '../../async/tick-batch.ts';
 import { type Clock, sleep } from '../../core/clock.ts';
 import { storeUnavailable, textOf, TransientError } from '../../core/errors.ts';
+import { port } from '../../core/options.ts';
 import type { Script } from './scripts.ts';
 
 type PendingCall = Readonly<{
@@ -31,6 +32,11 @@ export type RedisCalls = (
   argument: string,
   record?: Buffer,
 ) => Promise<unknown>;
+
+export const checkRedisClient = port(
+  ['evalsha', 'eval', 'once'],
+  'an ioredis client, for example new Redis(url)',
+);
 
 /** The maximum number of keys per command. A larger command would block the server for too long. */
 const MAX_KEYS_PER_COMMAND = 32;

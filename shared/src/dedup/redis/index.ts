@@ -12,11 +12,11 @@ import { textOf } from '../../core/errors.ts';
 import { consoleLog } from '../../core/log.ts';
 import { createClaimTimeBudget } from '../claim-budget.ts';
 import type { ClaimAnswer, ClaimRequest, ClaimStore } from '../claim-store.ts';
-import { redisCalls, redisUnavailableError } from './calls.ts';
+import { checkRedisClient, redisCalls, redisUnavailableError } from './calls.ts';
 import { readInfo } from './info.ts';
 import { claimValue, fingerprintOf, recordKey, recordOf } from './records.ts';
 import { CLAIM_SCRIPT, COMPLETE_SCRIPT, RELEASE_SCRIPT, RENEW_SCRIPT } from './scripts.ts';
-import { checkOptions, clock as checkClock, durationFrom, port, text } from '../../core/options.ts';
+import { checkOptions, clock as checkClock, durationFrom, text } from '../../core/options.ts';
 
 export type RedisClaimsOptions = Readonly<{
   /** The prefix of every key (default `ps-once:`). A prefix of up to 8 characters needs no extra memory. */
@@ -26,8 +26,6 @@ export type RedisClaimsOptions = Readonly<{
   /** Default: the system clock. */
   clock?: Clock;
 }>;
-
-const checkRedisClient = port(['evalsha', 'eval', 'once'], 'an ioredis client, for example new Redis(url)');
 
 type GrantedClaim = Extract<ClaimAnswer, { kind: 'claimed' }>;
 

@@ -123,7 +123,7 @@ end
 );
 
 /** `body` defines the Lua function for one key. The first `sharedArgumentCount` arguments apply to all keys. */
-function defineScript(name: string, sharedArgumentCount: number, body: string): Script {
+export function defineScript(name: string, sharedArgumentCount: number, body: string): Script {
   const source = `local LINGER = ${EXPIRED_CLAIM_RETENTION_MS}
 ${READ_RECORD_LUA}${body}
 local answers = {}

@@ -36,8 +36,9 @@ const TOOLKIT_ATTRIBUTES = [
   ATTRIBUTE.deadLetterError,
   ATTRIBUTE.deadLetterConsumer,
   ATTRIBUTE.deadLetterSource,
-  // A retried message starts with a fresh attempt count.
+  // A retried message starts with a fresh attempt count, and at the end of its throttle's line.
   ATTRIBUTE.retryAttempt,
+  ATTRIBUTE.throttleSlot,
 ];
 const MAX_TRACKED_COPIES = 10;
 

@@ -95,7 +95,9 @@ type Description = ReturnType<TestHooks['describe']>;
 function checkSubscriber({ subscriber, options }: Description): void {
   const [setting] = [
     ...(subscriber.inbox ? ['inbox'] : []),
-    ...POLICY_NAMES.filter((policy) => subscriber.policies[policy] !== undefined),
+    ...([...POLICY_NAMES, 'retry', 'throttle'] as const).filter(
+      (policy) => subscriber.policies[policy] !== undefined,
+    ),
     ...(options.batch === undefined ? [] : ['batch']),
     ...(subscriber.inOrder && options.onPoison === 'skip' ? ['onPoison'] : []),
   ];

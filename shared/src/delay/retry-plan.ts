@@ -1,0 +1,115 @@
+/** Decides whether a failed message returns through the queue, when, and whether the failure uses an attempt. */
+import { ATTRIBUTE, LONGEST_DELAY_SECONDS } from '../core/attributes.ts';
+import { toMilliseconds } from '../core/duration.ts';
+import { codeOf, countsAsAttempt, optionError, TransientError } from '../core/errors.ts';
+import { hashOf } from '../core/hash.ts';
+import type { Message } from '../core/message.ts';
+import { durationFrom } from '../core/options.ts';
+import type { Outcome } from '../core/outcome.ts';
+import { ageOf, backoffByAge } from './age-backoff.ts';
+import { attemptOf } from './reschedule.ts';
+import { ThrottledError } from './throttled.ts';
+
+/** Ten years, the limit of the `delay` attribute. */
+export const MAX_RETRY_DELAY = `${LONGEST_DELAY_SECONDS}s` as const;
+/** The largest share that is added to a pause of a retry schedule. */
+export const MAX_JITTER = 0.1;
+
+export type RetryPolicy = Readonly<{
+  maxAttempts: number;
+  /** The delays for two failures that request none. 0 means a normal nack. */
+  inProgressMs: number;
+  contentionMs: number;
+  /** Failure number n of the handler waits for entry n, unless it requests a delay. Without entries, it is nacked. */
+  pausesMs: readonly number[];
+  /** The pauses are the option `after`: they get jitter, and they also limit failures that request a delay. */
+  isSchedule: boolean;
+}>;
+
+export type RetryPlan = Readonly<{
+  reason: 'requested' | 'pause' | 'brokenRecord';
+  /** The number of failed attempts, including this failure if it counts. */
+  attempt: number;
+  /** Undefined if the message has used all of its attempts. */
+  delayMs: number | undefined;
+}>;
+
+type Failure = Outcome & Readonly<{ kind: 'retry' }>;
+
+/** Returns undefined if the message must be nacked. Throws ConfigError if the failure requests an invalid delay. */
+export function planRetry(
+  message: Message,
+  failure: Failure,
+  policy: RetryPolicy,
+  nowMs: number,
+): RetryPlan | undefined {
+  const { maxAttempts, pausesMs, isSchedule } = policy;
+  const previousAttempts = attemptOf(message);
+  const brokenRecordMs = brokenRecordDelayMs(message, failure.error, nowMs);
+  if (brokenRecordMs !== undefined)
+    return { reason: 'brokenRecord', attempt: previousAttempts, delayMs: brokenRecordMs };
+  const requestedMs = requestedDelayMs(failure, policy);
+  const usesPause = requestedMs === 0;
+  // The failures of the handler's own clients count too, or a dead webhook would be retried forever.
+  const isCounted = countsAsAttempt(failure.error, usesPause || isSchedule);
+  if (usesPause && (!isCounted || pausesMs.length === 0)) return undefined;
+  const attempt = previousAttempts + (isCounted ? 1 : 0);
+  const reason = usesPause ? 'pause' : 'requested';
+  const pauseMs = pausesMs[previousAttempts];
+  if (isCounted && (attempt >= maxAttempts || (pauseMs === undefined && (usesPause || isSchedule))))
+    return { reason, attempt, delayMs: undefined };
+  const jitter = isSchedule ? MAX_JITTER * fractionOf(message, attempt) : 0;
+  return { reason, attempt, delayMs: usesPause ? (pauseMs ?? 0) * (1 + jitter) : requestedMs };
+}
+
+/** A number from 0 to 1 that spreads the messages of one outage, and is the same for each copy of a message. */
+const fractionOf = ({ id, attributes }: Message, attempt: number): number =>
+  Buffer.from(hashOf(attributes[ATTRIBUTE.dedupId] ?? id, String(attempt)), 'base64url').readUInt32BE() /
+  2 ** 32;
+
+/** Failures that were caused by competing transactions. */
+const CONTENTION_CODES: ReadonlySet<string> = new Set(['TRANSACTION_CONTENTION', 'SAGA_STEP_BUSY']);
+
+/** Returns 0 if no delay was requested. */
+function requestedDelayMs({ error, after }: Failure, { inProgressMs, contentionMs }: RetryPolicy): number {
+  if (after !== undefined) {
+    durationFrom('0ms', MAX_RETRY_DELAY)('after', after);
+    return toMilliseconds(after, 'after');
+  }
+  // A slow store can use up the whole wait.
+  if (error instanceof ThrottledError) return Math.max(error.delayMs, 1);
+  if (!(error instanceof TransientError)) return 0;
+  const { code } = error;
+  const contentionDelayMs = CONTENTION_CODES.has(code) ? contentionMs : 0;
+  const requestedMs =
+    error.retryAfterMs ?? (code === 'IN_PROGRESS_ELSEWHERE' ? inProgressMs : contentionDelayMs);
+  if (requestedMs > LONGEST_DELAY_SECONDS * 1_000)
+    throw optionError('retryAfterMs', requestedMs, `at most ${MAX_RETRY_DELAY}`);
+  // NaN, for example from a missing Retry-After header, asks for no delay.
+  return requestedMs > 0 ? requestedMs : 0;
+}
+
+/** Failures of one key that last until an operator repairs its record. */
+const BROKEN_RECORD_CODES: ReadonlySet<string> = new Set([
+  'COUNTER_MISSING',
+  'UNREADABLE_SAGA',
+  'UNREADABLE_STATE',
+  'UNREADABLE_STEP',
+  'UNRECOGNISED_CLAIM',
+]);
+/** Older messages are nacked, so that the subscription's dead-letter policy applies in the end. */
+const MAX_BROKEN_RECORD_AGE_MS = 86_400_000;
+/** Below the default `gap.timeout`: after the repair, all messages of a stream return before a gap can be skipped. */
+const MAX_BROKEN_RECORD_DELAY_MS = 120_000;
+
+/** Returns undefined for other failures. A stream in this state has no progress to fall behind, so no gap opens. */
+function brokenRecordDelayMs(message: Message, error: unknown, nowMs: number): number | undefined {
+  const isScheduled = message.attributes[ATTRIBUTE.scheduleKey] !== undefined;
+  if (
+    !BROKEN_RECORD_CODES.has(codeOf(error)) ||
+    isScheduled ||
+    ageOf(message, nowMs) > MAX_BROKEN_RECORD_AGE_MS
+  )
+    return undefined;
+  return toMilliseconds(backoffByAge(message, nowMs, MAX_BROKEN_RECORD_DELAY_MS), 'pause');
+}

@@ -1,0 +1,114 @@
+/** Limits how often handlers start for each key. `retryLater` sends a message that must wait through the queue. */
+import { keyedBatch } from '../async/keyed-batch.ts';
+import { ATTRIBUTE, omitAttributes } from '../core/attributes.ts';
+import { type Clock, sleep, systemClock } from '../core/clock.ts';
+import { type Duration, toMilliseconds } from '../core/duration.ts';
+import { TransientError } from '../core/errors.ts';
+import type { Context, Middleware } from '../core/handler.ts';
+import type { Message } from '../core/message.ts';
+import {
+  acceptAnyValue,
+  checkOptions,
+  clock as checkClock,
+  durationFrom,
+  integer,
+  required,
+} from '../core/options.ts';
+import { retry } from '../core/outcome.ts';
+import { type Expiry, withTraits } from '../core/traits.ts';
+import { checkStore } from '../dedup/settings.ts';
+import { ThrottledError } from '../delay/throttled.ts';
+import { dueMsOf, firstPublishMsOf } from '../publish/origin.ts';
+import { parseSelector, readSelector, type Selector } from './selector.ts';
+import { type Grant, MAX_SLOT_HOLD_MS, type StartRequest } from './throttle/rule.ts';
+import { type ThrottleStore, throttleRecordId } from './throttle/store.ts';
+
+/** The options of `throttle`. */
+export type ThrottleOptions = Readonly<{
+  /** Each key has its own limit, for example `body:/accountId` (default: one limit for the consumer). */
+  key?: Selector;
+  /** How many handlers start in each period, at least 1. Starts are spaced evenly, and retries count. */
+  limit: number;
+  /** The period, from `1s` to `24h`. */
+  per: Duration;
+  /** How many messages an idle key can start at once (default 1). A period has at most `limit + burst - 1` starts. */
+  burst?: number;
+  /** Default: the system clock. */
+  clock?: Clock;
+}>;
+
+/** A longer wait is interrupted at doubling ages, so that a corrected limit reaches the messages that have a slot. */
+const FIRST_RECHECK_MS = 3_600_000;
+
+/**
+ * Limits how often handlers start for each key, across all processes. Other messages wait in Cloud Tasks, where they
+ * use no attempt and can change order. Pass it to `guarded` as `throttle`, together with `retryLater` and
+ * `returnSubscription`. A message can also wait for up to five seconds in the process, within its `handlerTimeout`.
+ *
+ * Throws ConfigError `INVALID_OPTION`. Its own outcomes are: retry with `THROTTLED`, `STORE_UNAVAILABLE` or
+ * `TRANSACTION_CONTENTION`; dead letter `SELECTOR_FAILED`; and that of `expire`, if a message would expire in the line.
+ *
+ * @example
+ * const handler = guarded(book, {
+ *   publisher,
+ *   deadLetterTopic: 'dead-letters',
+ *   retryLater: retryLater(queue, { topic: 'projects/shop/topics/billing-return' }),
+ *   returnSubscription: 'billing-return',
+ *   throttle: throttle(firestoreThrottle(firestore), { key: 'body:/accountId', limit: 100, per: '1m' }),
+ * });
+ */
+export function throttle(store: ThrottleStore, options: ThrottleOptions): Middleware {
+  checkStore(store, ['take', 'read'], 'firestoreThrottle(firestore)');
+  checkOptions<ThrottleOptions>(options, {
+    key: acceptAnyValue,
+    limit: required(integer(1)),
+    per: required(durationFrom('1s', '24h')),
+    burst: integer(1),
+    clock: checkClock,
+  });
+  const { limit, per, burst = 1, clock = systemClock() } = options;
+  const keySelector = options.key === undefined ? undefined : parseSelector('throttle.key', options.key);
+  const rate = { intervalMs: toMilliseconds(per) / limit, burst };
+  const slotSuffix = `/${rate.intervalMs}`;
+
+  // Deliveries of one key share store calls, so they do not conflict within a process.
+  const requestStart = keyedBatch<StartRequest, Grant & Readonly<{ waitMs: number }>>({
+    async run(id, requests) {
+      const { grants, nowMs } = await store.take(id, rate, requests);
+      return grants.map((grant) => ({ ...grant, waitMs: grant.atMs - nowMs }));
+    },
+  });
+
+  /** A publisher cannot claim a slot, and a slot of another rate is void. */
+  const slotOf = ({ attributes }: Message, { isReturn }: Context): number | undefined => {
+    const [, slot, suffix] = /^(\d{1,16})(\/.+)$/.exec(attributes[ATTRIBUTE.throttleSlot] ?? '') ?? [];
+    return isReturn === true && suffix === slotSuffix ? Number(slot) : undefined;
+  };
+
+  const withExpiry =
+    (expiry?: Expiry): Middleware =>
+    (next) =>
+      withTraits(
+        async (message, context) => {
+          const key = keySelector === undefined ? '' : readSelector(keySelector, message);
+          const { kind, atMs, waitMs } = await requestStart(throttleRecordId(context.consumer, key), {
+            slotMs: slotOf(message, context),
+            timeLeftMs: expiry?.timeLeftMs(message, context.now()),
+          });
+          if (kind === 'wait') {
+            const ageMs = context.now() - (dueMsOf(message) ?? firstPublishMsOf(message));
+            const delayMs = Math.min(waitMs, Math.max(FIRST_RECHECK_MS, ageMs));
+            return retry(new ThrottledError(`${Math.ceil(atMs)}${slotSuffix}`, delayMs));
+          }
+          if (kind === 'start' && waitMs > 0) await sleep(clock, waitMs, context.signal);
+          if (expiry && (kind === 'expired' || (expiry.timeLeftMs(message, context.now()) ?? 1) <= 0))
+            return expiry.outcomeOf(message, 'Its throttle had no earlier slot.');
+          if (context.signal.aborted)
+            return retry(new TransientError('DELIVERY_ABORTED', 'The delivery ended before its slot.'));
+          const attributes = omitAttributes(message.attributes, [ATTRIBUTE.throttleSlot]);
+          return next({ ...message, attributes }, context);
+        },
+        { minimumTime: { milliseconds: MAX_SLOT_HOLD_MS, option: "the throttle's longest wait" } },
+      );
+  return withTraits(withExpiry(), { withExpiry, selectors: keySelector ? [keySelector.read] : [] });
+}
