@@ -5,6 +5,7 @@
  * A message arrives through the consumer's subscription. After a delay, a burst or a retry, it returns through the
  * return subscription. Each stage declares on which of the two routes it runs.
  */
+import { rejectRecurring } from './attributes/check.ts';
 import { ATTRIBUTE, SEQUENCE_ATTRIBUTES, omitAttributes } from './core/attributes.ts';
 import { textOf } from './core/errors.ts';
 import { compose } from './core/compose.ts';
@@ -70,7 +71,7 @@ const STAGES: Readonly<Record<StageOption | DerivedStage, StageDefinition>> = {
   debounce: { runs: 'onArrival', build: ({ debounce }) => debounce },
   retryLater: { runs: 'always', build: ({ retryLater }) => retryLater },
   // A returning message has no delay left, unless Desk retries it before it was due.
-  later: { runs: 'always', build: ({ later }) => later },
+  later: { runs: 'always', build: ({ later }) => later ?? rejectRecurring },
   burstOrder: {
     runs: 'onReturn',
     build: ({ debounce }) => debounce && (traitsOf(debounce).onReturn ?? debounce),

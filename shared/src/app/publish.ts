@@ -5,6 +5,8 @@ import { PermanentError, TransientError } from '../core/errors.ts';
 import type { OutgoingMessage } from '../core/message.ts';
 import { acceptAnyValue, checkOptions } from '../core/options.ts';
 import { propertyOf } from '../core/format-value.ts';
+import { importCroner } from '../cron/croner.ts';
+import { cronSpecOf, parseScheduleCron } from '../cron/schedule-cron.ts';
 import { type MessageParts, outgoing } from '../publish/compose-message.ts';
 import { jsonOf } from '../sagas/json.ts';
 import type { Runtime } from './runtime.ts';
@@ -63,6 +65,8 @@ export async function composeMessage<Body>(
     delay: acceptAnyValue,
     deliverAt: acceptAnyValue,
     scheduleKey: acceptAnyValue,
+    scheduleCron: acceptAnyValue,
+    scheduleTimeZone: acceptAnyValue,
     cancel: acceptAnyValue,
     sequence: acceptAnyValue,
     sequenceKey: acceptAnyValue,
@@ -75,6 +79,9 @@ export async function composeMessage<Body>(
   }
   const data = body === undefined || body instanceof Uint8Array ? body : jsonOf('body', body);
   const message = outgoing(topic, { ...messageParts, data }, { clock });
+  // `outgoing` cannot load the cron parser in a bundle.
+  const spec = cronSpecOf(message.attributes);
+  if (spec !== undefined) parseScheduleCron(await importCroner(), spec);
   // The schema's output is not sent, because the subscriber applies the same transformations.
   if (schema !== undefined) await validateBody(schema, message.data);
   return message;

@@ -5,7 +5,7 @@
  * The message is passed on, because a later consumer may apply the attribute. Each case is counted, and logged at
  * most once a minute per name. In strict mode, the message is dead-lettered instead.
  */
-import { asksForDelay, ATTRIBUTE, PUBLISHER_ATTRIBUTES } from '../core/attributes.ts';
+import { asksForDelay, ATTRIBUTE, PUBLISHER_ATTRIBUTES, RECURRENCE_ATTRIBUTES } from '../core/attributes.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { PermanentError, describedOptionError } from '../core/errors.ts';
 import type { Middleware } from '../core/handler.ts';
@@ -82,19 +82,23 @@ export function checkAttributes(options: CheckAttributesOptions): Middleware {
 
   return (next) => async (message, context) => {
     const findings = findingsIn(message, options);
-    for (const { kind, meant, name, text } of findings) {
+    // A message that does not recur may have its own attribute named like `schedule_cron`, so that only warns.
+    const isRejected = ({ meant }: Finding): boolean =>
+      strict && (!RECURRENCE_ATTRIBUTES.includes(meant) || ATTRIBUTE.scheduleCron in message.attributes);
+    for (const finding of findings) {
+      const { kind, meant, name, text } = finding;
       const { consumer } = context;
       count('suspiciousAttributes', {
         [ATTR.consumer]: consumer,
         [ATTR.reason]: meant,
         [ATTR.answer]: kind,
       });
-      if (strict || !shouldWarn(name)) continue;
+      if (isRejected(finding) || !shouldWarn(name)) continue;
       const fields = { event: 'suspicious_attribute', attribute: truncateName(name), messageId: message.id };
       context.log.warn(`${text} The message is passed on.`, fields);
     }
-    const [firstFinding] = findings;
-    if (!strict || firstFinding === undefined) return next(message, context);
+    const firstFinding = findings.find(isRejected);
+    if (firstFinding === undefined) return next(message, context);
     return deadLetter(
       new PermanentError(
         'ATTRIBUTE_REFUSED',
@@ -103,6 +107,14 @@ export function checkAttributes(options: CheckAttributesOptions): Middleware {
     );
   };
 }
+
+/** Takes the place of `delay` in a consumer without it, whose handler would otherwise run once and immediately. */
+export const rejectRecurring: Middleware = (next) => (message, context) => {
+  if (message.attributes[ATTRIBUTE.scheduleCron] === undefined) return next(message, context);
+  const text =
+    'The message has a scheduleCron, but this consumer has no delayed delivery. Publish it to a delay or pipeline function with a ledger, or to a subscriber with "later".';
+  return Promise.resolve(deadLetter(new PermanentError('SCHEDULE_KEY_UNSUPPORTED', text)));
+};
 
 function findingsIn({ attributes }: Message, options: CheckAttributesOptions): readonly Finding[] {
   return [
@@ -147,6 +159,8 @@ function* findMissing(
 
 /** Normalizes case and separators. */
 const normalizeName = (name: string): string => name.toLowerCase().replace(/[-_.\s]/g, '');
-const ATTRIBUTE_BY_NORMALIZED_NAME = new Map(PUBLISHER_ATTRIBUTES.map((name) => [normalizeName(name), name]));
+const ATTRIBUTE_BY_NORMALIZED_NAME = new Map(
+  [...PUBLISHER_ATTRIBUTES, ...RECURRENCE_ATTRIBUTES].map((name) => [normalizeName(name), name]),
+);
 
 const truncateName = (name: string): string => (name.length > 60 ? `${name.slice(0, 60)}…` : name);

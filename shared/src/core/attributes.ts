@@ -46,7 +46,7 @@ export const ATTRIBUTE = {
   tracestate: 'tracestate',
 } as const;
 
-/** The attributes with which publishers ask for a guarantee. */
+/** The attributes with which publishers ask for a guarantee on their own. A stored SQL function contains this list. */
 export const PUBLISHER_ATTRIBUTES: readonly string[] = [
   ATTRIBUTE.dedupId,
   ATTRIBUTE.delay,
@@ -98,9 +98,9 @@ export type DeliveryOptions = Readonly<{
    * The key for replacing or canceling the delivery, 1 to 1,024 bytes. It is absent if the message is not a schedule.
    */
   scheduleKey?: string;
-  /** The cron expression of a recurring schedule. Its fields are parsed when the schedule is set. */
+  /** The cron expression of a recurring schedule. It is absent otherwise. Its fields are not validated here. */
   scheduleCron?: string;
-  /** The time zone of `scheduleCron`, if the message has both attributes. */
+  /** The time zone of `scheduleCron`, if the message has both attributes. Default: UTC. */
   scheduleTimeZone?: string;
   /** True if the message cancels the pending delivery of `scheduleKey`, and otherwise absent. */
   cancel?: true;

@@ -10,10 +10,11 @@
  */
 import { parseDeliveryOptions, rejectSchedule, type DeliveryOptions } from '../core/attributes.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
-import { optionError } from '../core/errors.ts';
+import { optionError, PermanentError } from '../core/errors.ts';
 import type { Context, Handler, Middleware } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
 import { ack } from '../core/outcome.ts';
+import { traitsOf } from '../core/traits.ts';
 import { observeStage } from '../telemetry/stages.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import { dedupIdOf } from '../publish/identity.ts';
@@ -63,8 +64,8 @@ export type DelayOptions = Readonly<{
 }>;
 
 /**
- * Returns middleware that postpones messages with `delay` or `deliverAt` until they are due. Throws ConfigError for an
- * invalid option.
+ * Returns middleware that postpones messages with `delay` or `deliverAt` until they are due. With a ledger, it also
+ * sets recurring schedules. Throws ConfigError for an invalid option.
  *
  * @example
  * const later = delay(queue, { topic: 'projects/shop/topics/orders', payloads, ledger });
@@ -133,6 +134,12 @@ export function delay(queue: TaskQueue, options: DelayOptions): Middleware {
     async (message, context) => {
       pubsubTimeEstimate.saw(message);
       const deliveryOptions = parseDeliveryOptions(message);
+      if (deliveryOptions.scheduleCron !== undefined && traitsOf(next).versionOf !== undefined) {
+        throw new PermanentError(
+          'INVALID_ATTRIBUTE',
+          'A consumer with "latest" cannot apply scheduleCron, because all occurrences have the same version and would be dropped as duplicates. Publish to a consumer without "latest".',
+        );
+      }
       if (scheduleInLedger === undefined) rejectSchedule(deliveryOptions);
       else if (needsLedger(deliveryOptions)) return scheduleInLedger(message, context, deliveryOptions);
       // A redelivery may take the other branch, so both branches need the same identity.

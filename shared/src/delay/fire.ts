@@ -4,14 +4,25 @@
  *
  * A crash after the publish leaves the entry in `firing`. When the lease expires, the message is published again with
  * the same `dedupId`.
+ *
+ * Any task of a recurring entry, even an outdated one, succeeds only after the current occurrence has a task. The
+ * queue's retries therefore keep the schedule running without a sweep.
  */
 import { randomUUID } from 'node:crypto';
 import { type Clock, elapsedMs, readClocks } from '../core/clock.ts';
-import { leaseLost, optionError, TransientError } from '../core/errors.ts';
+import { leaseLost, optionError, PermanentError, textOf, TransientError } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
-import { fireTask, markDeadLettered, markDelivered } from '../schedules/decide.ts';
-import { isPending, PUBLISH_TIMEOUT_MS } from '../schedules/entry.ts';
+import { importCroner } from '../cron/croner.ts';
+import {
+  fireTask,
+  markDeadLettered,
+  markDelivered,
+  type PublishAttempt,
+  type Rule,
+} from '../schedules/decide.ts';
+import { type Entry, isPending, PUBLISH_TIMEOUT_MS } from '../schedules/entry.ts';
 import type { Ledger } from '../schedules/ledger.ts';
+import { advance, dueTimesOf } from '../schedules/repeat.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
 import type { Delayed } from '../tasks/task-body.ts';
 
@@ -39,7 +50,7 @@ export function createScheduleFiring(
   ledger: Ledger | undefined,
   clock: Clock,
   publishTimeoutMs: number,
-  newToken: () => string = randomUUID,
+  createTask: (entry: Entry) => Promise<unknown>,
 ): ScheduleFiring {
   if (ledger !== undefined && publishTimeoutMs > PUBLISH_TIMEOUT_MS) {
     throw optionError(
@@ -56,35 +67,54 @@ export function createScheduleFiring(
       'The task has a ledger entry, but the republisher has no ledger. Pass the ledger option to republish().',
     );
   };
+  const keepChain = async (entry: Entry | undefined): Promise<void> => {
+    if (entry?.repeat === undefined || !isPending(entry) || entry.state === 'firing') return;
+    await createTask(entry).catch((cause: unknown) => {
+      if (!(cause instanceof PermanentError)) throw cause;
+      // The running task's message is not at fault, so it must not be dead-lettered.
+      const text = `The queue rejected the next task of a recurring schedule: ${textOf(cause)}`;
+      throw new TransientError('TASK_QUEUE_NOT_READY', text, { cause });
+    });
+  };
+  /** Applies the rule and keeps the chain. Returns the rule's answer, and the entry as the transaction left it. */
+  const change = async <Answer>(id: string, rule: Rule<Answer>) => {
+    let currentEntry: Entry | undefined;
+    const { answer } = await requireLedger().change(id, (entry, nowMs) => {
+      const decision = rule(entry, nowMs);
+      currentEntry = decision.entry ?? entry;
+      return decision;
+    });
+    await keepChain(currentEntry);
+    return { answer, currentEntry };
+  };
   return {
     async isCurrent({ entry }, log) {
       if (entry === undefined) return true;
       const { entry: currentEntry } = await requireLedger().read(entry.id);
       const isCurrent = currentEntry?.generation === entry.generation && isPending(currentEntry);
-      if (!isCurrent) recordDroppedTask(log, entry.generation);
-      return isCurrent;
+      if (isCurrent) return true;
+      await keepChain(currentEntry);
+      recordDroppedTask(log, entry.generation);
+      return false;
     },
 
     async fire(delayed, log) {
       const { entry } = delayed;
       if (entry === undefined) return { ...NO_LEDGER_PERMIT, delayed };
       const { id, generation } = entry;
-      const { change, times } = requireLedger();
-      const leaseToken = newToken();
+      const { times } = requireLedger();
+      const leaseToken = randomUUID();
       // Measured before the request, so the local lease expires before the store's lease does.
       const sentAt = readClocks(clock);
       const leaseRequest = { generation, token: leaseToken, leaseMs: times.firingLeaseMs };
-      const { answer } = await change(id, fireTask(delayed, leaseRequest));
+      const { answer, currentEntry } = await change(id, fireTask(delayed, leaseRequest));
       if (answer === 'drop') {
         recordDroppedTask(log, generation);
         return undefined;
       }
-      if (answer === 'busy') {
-        throw new TransientError(
-          'FIRING_ELSEWHERE',
-          'Another run of this task is publishing the message, or crashed recently. The queue will retry.',
-        );
-      }
+      if (answer === 'busy') throw firingElsewhereError();
+      const attempt = { ...leaseRequest, ...answer.entry };
+      const finishRule = await finishRuleFor(attempt, currentEntry);
       return {
         delayed: answer,
         assertLease() {
@@ -92,7 +122,10 @@ export function createScheduleFiring(
           throw leaseLost('The lease on the schedule expired before the publish began.');
         },
         async delivered() {
-          await change(id, markDelivered({ ...leaseRequest, ...answer.entry }));
+          const { currentEntry: nextEntry } = await change(id, finishRule);
+          // Another run has taken the lease. If that run crashes, only this task can continue the schedule.
+          if (nextEntry?.repeat !== undefined && nextEntry.generation === generation)
+            throw firingElsewhereError();
           incrementScheduleMetric('delivered');
         },
       };
@@ -105,6 +138,20 @@ export function createScheduleFiring(
     },
   };
 }
+
+/** Parses a recurring entry's expression before the publish, which would otherwise repeat until the parse succeeds. */
+async function finishRuleFor(attempt: PublishAttempt, entry: Entry | undefined): Promise<Rule<string>> {
+  if (entry?.repeat === undefined) return markDelivered(attempt);
+  const croner = await importCroner();
+  dueTimesOf(entry.repeat, croner);
+  return advance(attempt, croner);
+}
+
+const firingElsewhereError = (): TransientError =>
+  new TransientError(
+    'FIRING_ELSEWHERE',
+    'Another run of this task is publishing the message, or crashed recently. The queue will retry.',
+  );
 
 const NO_LEDGER_PERMIT = { assertLease: () => undefined, delivered: () => Promise.resolve() };
 

@@ -18,6 +18,8 @@ import { hashOf } from '../core/hash.ts';
 import type { LogFields } from '../core/log.ts';
 import type { Message } from '../core/message.ts';
 import { ack, type Outcome } from '../core/outcome.ts';
+import type { CronSpec } from '../cron/croner.ts';
+import { cronSpecOf } from '../cron/schedule-cron.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import { dedupIdOf } from '../publish/identity.ts';
 import { firstPublishMsOf } from '../publish/origin.ts';
@@ -42,6 +44,7 @@ import {
   type Version,
 } from '../schedules/entry.ts';
 import type { Ledger } from '../schedules/ledger.ts';
+import { recurrenceOf, repeatByMessage } from '../schedules/repeat.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
 import { payloadRefOf, withinLimit, type TaskEncoding, offload } from '../tasks/claim-check.ts';
 import { composeDelayed, messageKey, warnOfDropped } from '../tasks/compose-delayed.ts';
@@ -150,6 +153,23 @@ export function ledgerScheduler(queue: TaskQueue, options: LedgerSchedulerSettin
     return entry?.delayed?.payload?.id === storedPayload?.id ? undefined : storedPayload;
   };
 
+  const setRecurrence = async (id: string, request: ScheduleRequest, spec: CronSpec) =>
+    ledger.change(id, repeatByMessage(await recurrenceOf(request, spec, { queue, maxTaskBytes })));
+
+  const scheduleOnce = (
+    id: string,
+    request: ScheduleRequest,
+    plain: Message,
+    debounce: DebounceOptions | undefined,
+  ): Promise<Decision<Scheduled>> => {
+    // An oversized message is rejected before anything is written to the ledger.
+    const encoding = { queue, payloads, maxTaskBytes, plain };
+    const delayed = withinLimit(request.delayed, encoding);
+    return delayed === undefined
+      ? scheduleLargeMessage(id, request, encoding, debounce)
+      : ledger.change(id, (debounce?.rule ?? scheduleByMessage)({ ...request, delayed }));
+  };
+
   const scheduleMessage = async (
     message: Message,
     context: Context,
@@ -173,35 +193,29 @@ export function ledgerScheduler(queue: TaskQueue, options: LedgerSchedulerSettin
       ...(debounce && { debounceMs: debounce.position.atMs }),
     });
     warnOfDropped(message, context, composedTask);
-    // An oversized message is rejected before anything is written to the ledger.
-    const encoding = { queue, payloads, maxTaskBytes, plain: composedTask.plain };
     // A payload is kept from the due time on, and a message from a backlog is due long after it was published.
     const delayed = {
       ...composedTask.delayed,
       ...(debounce && { dueTimeMs: Math.ceil(clock.now()) + debounce.waitMs }),
     };
     const request = { ref, version: versionOf(message, context), generation, delayed };
-    const inlineMessage = withinLimit(delayed, encoding);
-    const { answer, released, replaced } =
-      inlineMessage === undefined
-        ? await scheduleLargeMessage(id, request, encoding, debounce)
-        : await ledger.change(
-            id,
-            (debounce?.rule ?? scheduleByMessage)({ ...request, delayed: inlineMessage }),
-          );
+    const spec = cronSpecOf(message.attributes);
+    const { answer, entry, released, replaced } = await (spec === undefined
+      ? scheduleOnce(id, request, composedTask.plain, debounce)
+      : setRecurrence(id, request, spec));
     await releasePayload(payloads, released);
-    const currentEntry = typeof answer === 'string' ? undefined : answer.entry;
-    if (currentEntry === undefined) {
+    // A recurring schedule that is replaced during a publish has changed, but needs no task.
+    if (typeof answer === 'string' && !replaced) {
       countAndLog(context, 'stale', { messageId: message.id });
       return ack(answer === 'settled' ? 'duplicate' : 'stale');
     }
-    const task = await createTask(currentEntry, context);
+    const task = typeof answer === 'string' ? undefined : await createTask(answer.entry, context);
     if (replaced) count('schedules', { [ATTR.consumer]: context.consumer, [ATTR.answer]: 'replaced' });
     countAndLog(context, 'scheduled', {
       messageId: message.id,
-      task,
+      ...(task !== undefined && { task }),
       topic,
-      dueTimeMs: currentEntry.dueTimeMs ?? dueTimeMs,
+      dueTimeMs: (typeof answer === 'string' ? entry : answer.entry)?.dueTimeMs ?? dueTimeMs,
     });
     return ack('scheduled');
   };

@@ -21,6 +21,7 @@ import type { PayloadStore } from '../payload/payload-store.ts';
 import { withoutReservedAttributes } from '../publish/identity.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import { schemaAttributes } from '../publish/schema.ts';
+import { enqueue } from '../schedules/enqueue.ts';
 import type { Ledger } from '../schedules/ledger.ts';
 import { ATTR, count, record } from '../telemetry/instruments.ts';
 import { observePublish, observeRepublish } from '../telemetry/stages.ts';
@@ -52,7 +53,7 @@ import {
 export type RepublishPorts = Readonly<{
   /** Publishes due messages. */
   publisher: Publisher;
-  /** Receives follow-up tasks, such as those of a delay beyond 30 days. */
+  /** Receives follow-up tasks, such as those of a delay beyond 30 days or of a recurring schedule. */
   queue: TaskQueue;
   /** The middleware that `deadLettering(publisher, topic)` returns. */
   deadLetters: Middleware;
@@ -137,7 +138,9 @@ export function republish(
   const { allowedTopics, publishTimeout = '30s', maxAttempts, stop = new AbortController().signal } = options;
   const publishTimeoutMs = toMilliseconds(publishTimeout, 'publishTimeout');
   const payloadLoader = messageLoader(payloads);
-  const scheduleFiring = createScheduleFiring(ledger, clock, publishTimeoutMs);
+  const scheduleFiring = createScheduleFiring(ledger, clock, publishTimeoutMs, (entry) =>
+    enqueue(queue, clock, entry, { signal: stop }),
+  );
   if (allowedTopics.length === 0) throw optionError('allowedTopics', allowedTopics, 'at least one topic');
 
   const publishDueMessage = async ({ topic, message, dueTimeMs }: Delayed, log: Log): Promise<void> => {

@@ -6,7 +6,8 @@
  */
 import { optionError, describedOptionError, textOf } from '../core/errors.ts';
 import { callable, type Check, checkOptions, oneOf, required, text, integer } from '../core/options.ts';
-import { cronTimes, type DueTimes } from './croner.ts';
+import type { DueTimes } from '../cron/croner.ts';
+import { cronTimes } from './croner.ts';
 import { checkJobs, checkName, JOB_LIMITS, type Json, type NewJob, type Priority } from './job.ts';
 import type { RecurrenceId } from './job-store.ts';
 

@@ -11,6 +11,8 @@ import { PermanentError } from '../core/errors.ts';
 import { type Attributes, checkOutgoing, LIMITS, type OutgoingMessage } from '../core/message.ts';
 import { checkOptions, port, text, integer } from '../core/options.ts';
 import { formatValue } from '../core/format-value.ts';
+import { requireCroner } from '../cron/croner.ts';
+import { cronSpecOf, parseScheduleCron } from '../cron/schedule-cron.ts';
 
 /** The content of a message for `outgoing`, and the guarantees that it asks for. */
 export type MessageParts = Readonly<{
@@ -32,6 +34,13 @@ export type MessageParts = Readonly<{
   deliverAt?: Date | string | undefined;
   /** Names the delivery so that a later message with the same key can replace or cancel it. 1 to 1,024 bytes. */
   scheduleKey?: string | undefined;
+  /**
+   * Delivers the message at every time of this five-field cron expression, such as `0 9 * * MON`, until it is replaced
+   * or canceled. It requires `scheduleKey`, and you cannot combine it with `delay`, `deliverAt` or `cancel`.
+   */
+  scheduleCron?: string | undefined;
+  /** The IANA time zone of `scheduleCron`. Default: UTC. */
+  scheduleTimeZone?: string | undefined;
   /** Cancels the pending delivery of `scheduleKey`. You cannot combine it with `delay` or `deliverAt`. */
   cancel?: true | undefined;
   /** The message's position in its ordered stream, from 1 to 2^53 - 1. */
@@ -72,6 +81,8 @@ const FIELD_NAMES: ReadonlySet<string> = new Set<keyof MessageParts>([
   'delay',
   'deliverAt',
   'scheduleKey',
+  'scheduleCron',
+  'scheduleTimeZone',
   'cancel',
   'sequence',
   'sequenceKey',
@@ -102,8 +113,22 @@ export function outgoing(topic: string, parts: MessageParts, options: ComposeOpt
   };
   checkOutgoing(message, maxBytes);
   parseDeliveryOptions({ ...message, publishTime: new Date(clock.now()) });
+  checkCron(message.attributes, parts);
   checkReservedSpace(message, maxBytes);
   return message;
+}
+
+/** If a bundle cannot load the parser synchronously, the consumer still rejects an invalid expression. */
+function checkCron(attributes: Attributes, { scheduleTimeZone }: MessageParts): void {
+  const spec = cronSpecOf(attributes);
+  if (spec === undefined && scheduleTimeZone !== undefined)
+    throw invalidFieldError(
+      ATTRIBUTE.scheduleTimeZone,
+      'set without scheduleCron',
+      'both options or neither',
+    );
+  const croner = spec && requireCroner();
+  if (spec && croner) parseScheduleCron(croner, spec);
 }
 
 function checkParts(parts: unknown): void {
@@ -146,6 +171,8 @@ function deliveryAttributes(parts: MessageParts): Attributes {
     [ATTRIBUTE.delay]: parts.delay === undefined ? undefined : toDelayAttribute(parts.delay),
     [ATTRIBUTE.deliverAt]: parts.deliverAt === undefined ? undefined : dueTimeText(parts.deliverAt),
     [ATTRIBUTE.scheduleKey]: parts.scheduleKey,
+    [ATTRIBUTE.scheduleCron]: parts.scheduleCron,
+    [ATTRIBUTE.scheduleTimeZone]: parts.scheduleTimeZone,
     [ATTRIBUTE.cancel]: parts.cancel === undefined ? undefined : String(parts.cancel),
     [ATTRIBUTE.sequence]: parts.sequence === undefined ? undefined : String(parts.sequence),
     [ATTRIBUTE.sequenceKey]: parts.sequenceKey,

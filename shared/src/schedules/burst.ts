@@ -4,6 +4,7 @@
  */
 import { ATTRIBUTE } from '../core/attributes.ts';
 import { hashOf } from '../core/hash.ts';
+import { toNanoseconds } from '../core/timestamp.ts';
 import { debounceTimeAttribute } from '../publish/position.ts';
 import type { Delayed } from '../tasks/task-body.ts';
 import { createEntry, replacementEffects, decideRedelivery, type Rule, type ScheduleRule } from './decide.ts';
@@ -24,6 +25,8 @@ export type Arrival = Readonly<{
   rank: Rank | undefined;
   /** Identifies the message and its copies. Undefined without a `dedupId`. */
   copyId: string | undefined;
+  /** Equal ranks are ordered as in newest wins with `lastPublished`, and not by position. */
+  isTieByFirstPublish?: boolean;
   /** It has been debounced before, so it is sent again on purpose. */
   isResent: boolean;
   firstPublishMs: number;
@@ -52,7 +55,7 @@ export const joinBurst =
       // Desk also resends late copies of older messages, and their positions are too high.
       const isOlder = arrival.rank?.by !== 'version' && isSuperseded(entry, arrival);
       if (isCopy && (isPending(entry) || !arrival.isResent || isOlder)) return { answer: 'settled' };
-      if (!isNewer(arrival, entry)) {
+      if (!isNewer(arrival, request.version, entry)) {
         if (isCopy || arrivalRecord.length === 0) return { answer: 'stale' };
         // An older message is recorded too, because its copy can have a later publish time.
         const seenMessages = recentMessages
@@ -86,7 +89,8 @@ export const isSuperseded = (entry: Entry | undefined, { copyId }: Arrival): boo
 
 const burstOf = ({ burst, version }: Entry): Burst => burst ?? { position: version, seen: [] };
 
-function isNewer({ position, rank, firstPublishMs }: Arrival, entry: Entry): boolean {
+function isNewer(arrival: Arrival, version: Version, entry: Entry): boolean {
+  const { position, rank, firstPublishMs, isTieByFirstPublish } = arrival;
   const isCancelled = entry.state === 'cancelled' || entry.floor !== undefined;
   if (isCancelled && compareVersions(position, highestVersion(entry)) < 0) return false;
   // Between bursts, newest wins compares the versions. It has its own retention, and an operator can reset it.
@@ -95,7 +99,8 @@ function isNewer({ position, rank, firstPublishMs }: Arrival, entry: Entry): boo
   // A stream forwards a number after all lower ones. So a lower number that was published later restarts the stream.
   const isRestart = rank?.by === 'sequence' && firstPublishMs > entry.atMs;
   if (rank && currentBurst.rank?.scale === rank.scale && currentBurst.rank.value !== rank.value && !isRestart)
-    return BigInt(rank.value) > BigInt(currentBurst.rank.value);
+    return toNanoseconds(rank.value) > toNanoseconds(currentBurst.rank.value);
+  if (isTieByFirstPublish === true) return compareVersions(version, entry.version) >= 0;
   return compareVersions(position, currentBurst.position) >= 0;
 }
 

@@ -4,6 +4,7 @@
  *
  * `nowMs` is the store's time of the read. The caller's clock is never used.
  */
+import { occurrenceMsOf } from '../core/attributes.ts';
 import type { Delayed } from '../tasks/task-body.ts';
 import type { PayloadRef } from '../payload/payload-store.ts';
 import {
@@ -13,6 +14,7 @@ import {
   isInFlight,
   type LedgerTimes,
   leasesToCarryOver,
+  type Repeat,
   type ScheduleRef,
   sweepAtMs,
   highestVersion,
@@ -33,7 +35,7 @@ export type Rule<Answer> = (entry: Entry | undefined, nowMs: number) => Decision
 
 type VersionedRef = Readonly<{ ref: ScheduleRef; version: Version }>;
 /** `generation` is random and made before the first run of the rule. */
-type NewSchedule = VersionedRef & Readonly<{ generation: string; delayed: Delayed }>;
+export type NewSchedule = VersionedRef & Readonly<{ generation: string; delayed: Delayed; repeat?: Repeat }>;
 
 /** `enqueue` means that the caller must create the entry's task. `settled` means that nothing is left to do. */
 export type Scheduled = Readonly<{ kind: 'enqueue'; entry: Entry }> | 'settled' | 'stale';
@@ -113,7 +115,7 @@ export const scheduleInTransaction =
     if (entry?.state === 'firing' || isInFlight(entry, nowMs)) return { answer: 'tooLate' };
     return {
       answer: 'scheduled',
-      entry: createEntry(request, 'unscheduled', nowMs),
+      entry: createEntry(request, 'unscheduled', nowMs, entry),
       ...replacementEffects(entry),
     };
   };
@@ -143,7 +145,12 @@ export const move =
     if (entry?.generation !== from || entry.state === 'cancelled') return { answer: 'superseded' };
     if (entry.state === 'firing' || entry.delayed === undefined || delayed === undefined)
       return { answer: 'tooLate' };
-    const movedEntry = createEntry({ ...entry, generation, delayed }, 'unscheduled', nowMs, entry);
+    // An occurrence that is delivered early must not be scheduled again for its own time.
+    const cronMs = occurrenceMsOf(delayed.message.attributes) ?? 0;
+    const repeat = entry.repeat && {
+      repeat: { ...entry.repeat, sinceMs: Math.max(entry.repeat.sinceMs, cronMs) },
+    };
+    const movedEntry = createEntry({ ...entry, ...repeat, generation, delayed }, 'unscheduled', nowMs, entry);
     // No process is about to create its task, so the sweep need not wait the grace that a program gets.
     const atMs = nowMs - times.unscheduledGraceMs;
     return { answer: 'moved', entry: { ...movedEntry, atMs }, ...releasedBy(entry.delayed) };
@@ -158,7 +165,7 @@ export const markScheduled =
     return { answer: 'marked', entry: { ...rest, state: 'scheduled' } };
   };
 
-type PublishAttempt = Readonly<{ generation: string; token: string }>;
+export type PublishAttempt = Readonly<{ generation: string; token: string }>;
 
 /** Takes the publishing lease. `token` is random, and is created before the first run of the rule. */
 export const fire =
@@ -171,9 +178,10 @@ export const fire =
     if (entry?.generation !== generation || !isPending(entry)) return { answer: 'drop' };
     if (entry.state === 'firing' && entry.firing?.token === token) return { answer: 'fire' };
     if (entry.state === 'firing' && (entry.firing?.untilMs ?? 0) > nowMs) return { answer: 'busy' };
+    const progress = entry.repeat && { lastDueMs: Math.max(entry.lastDueMs ?? 0, entry.dueTimeMs ?? 0) };
     return {
       answer: 'fire',
-      entry: { ...entry, state: 'firing', firing: { token, untilMs: nowMs + leaseMs } },
+      entry: { ...entry, ...progress, state: 'firing', firing: { token, untilMs: nowMs + leaseMs } },
     };
   };
 
@@ -270,14 +278,21 @@ export const recordFailedSweep =
   };
 
 export function createEntry(
-  { ref, version, generation, delayed }: NewSchedule,
+  { ref, version, generation, delayed, repeat }: NewSchedule,
   state: 'scheduled' | 'unscheduled',
   nowMs: number,
   previousEntry?: Entry,
 ): Entry & Readonly<{ delayed: Delayed }> {
   const inFlightLeases = previousEntry === undefined ? [] : leasesToCarryOver(previousEntry, nowMs);
   const newEntry = { ref, version, state, generation, attempt: 0, dueTimeMs: delayed.dueTimeMs, delayed };
-  return { ...newEntry, ...(inFlightLeases.length > 0 && { inFlight: inFlightLeases }), atMs: nowMs };
+  const { lastDueMs } = previousEntry ?? {};
+  const recurrence = { ...(repeat && { repeat }), ...(lastDueMs !== undefined && { lastDueMs }) };
+  return {
+    ...newEntry,
+    ...recurrence,
+    ...(inFlightLeases.length > 0 && { inFlight: inFlightLeases }),
+    atMs: nowMs,
+  };
 }
 
 function cancelEntry(
@@ -292,8 +307,9 @@ function cancelEntry(
     };
   }
   if (entry.state === 'firing' || entry.state === 'delivered' || entry.state === 'deadLettered') {
-    // The entry must outlive older messages that may still arrive.
-    return { answer: 'tooLate', entry: { ...entry, floor: version, atMs: nowMs } };
+    // The entry must outlive older messages that may still arrive. A running occurrence becomes the last one.
+    const { repeat: _, ...lastRun } = entry;
+    return { answer: 'tooLate', entry: { ...lastRun, floor: version, atMs: nowMs } };
   }
   const { entry: cancelledEntry, ...rest } = endEntry(entry, 'cancelled', nowMs);
   // The current schedule is canceled, but a schedule that it replaced may still be publishing.
@@ -306,12 +322,12 @@ function endEntry(
   state: Entry['state'],
   nowMs: number,
 ): Omit<Decision<never>, 'answer'> & { entry: Entry } {
-  const { delayed, firing: _, tried: _tried, ...rest } = entry;
+  const { delayed, firing: _, tried: _tried, repeat: _repeat, ...rest } = entry;
   return { entry: { ...rest, state, atMs: nowMs }, ...releasedBy(delayed) };
 }
 
 /** Detects a transaction that is retried after its commit succeeded, and whether a newer change has won since. */
-function detectRerun(
+export function detectRerun(
   entry: Entry | undefined,
   version: Version,
 ): 'mine' | 'tooLate' | 'superseded' | undefined {

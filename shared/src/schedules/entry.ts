@@ -50,7 +50,8 @@ export type PublishLease = Readonly<{ token: string; untilMs: number }>;
 /** A newest-wins version or a sequence number. It orders two debounced messages if their `scale` is the same. */
 export type Rank = Readonly<{
   by: 'version' | 'sequence';
-  scale: string /** A decimal integer. */;
+  scale: string;
+  /** A number with at most nine decimals. */
   value: string;
 }>;
 
@@ -61,6 +62,14 @@ export type Burst = Readonly<{
   rank?: Rank;
   /** A hash of each recent message that had a `dedupId`, with the time of its arrival. The newest message is last. */
   seen: readonly Readonly<{ id: string; atMs: number }>[];
+}>;
+
+/** The definition of a recurring schedule. */
+export type Repeat = Readonly<{
+  cron: string;
+  timeZone: string;
+  /** Later occurrences follow this time: that of the change that set the expression, or of a moved occurrence. */
+  sinceMs: number;
 }>;
 
 export type Entry = Readonly<{
@@ -85,6 +94,10 @@ export type Entry = Readonly<{
   burstDeadlineMs?: number;
   /** Set only by debounce. An older release removes it when it writes the entry. */
   burst?: Burst;
+  /** Set while the schedule recurs. `delayed` is then its current occurrence. A ledger must store it. */
+  repeat?: Repeat;
+  /** The due time of the latest occurrence that began to publish. It survives cancellation and replacement. */
+  lastDueMs?: number;
   firing?: PublishLease;
   /** The leases of schedules that were replaced while firing, and that may still publish. */
   inFlight?: readonly PublishLease[];

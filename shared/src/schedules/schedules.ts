@@ -5,8 +5,9 @@
  * returns the same result and writes nothing twice.
  */
 import { randomUUID } from 'node:crypto';
-import { parseDeliveryOptions } from '../core/attributes.ts';
+import { ATTRIBUTE, parseDeliveryOptions } from '../core/attributes.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
+import { cronSpecOf } from '../cron/schedule-cron.ts';
 import { offload } from '../tasks/claim-check.ts';
 import { composeDelayed } from '../tasks/compose-delayed.ts';
 import { MAX_TASK_BYTES, checkTaskBytes, checkAboveOverhead } from '../tasks/task-options.ts';
@@ -38,6 +39,7 @@ import {
   versionAfter,
 } from './entry.ts';
 import type { TransactionalLedger } from './ledger.ts';
+import { recurrenceOf, repeatInTransaction } from './repeat.ts';
 import { type ListOptions, createList, type ScheduleList, type ScheduleView, viewOf } from './views.ts';
 import {
   checkOptions,
@@ -67,8 +69,8 @@ export type SchedulesOptions = Readonly<{
 }>;
 
 /**
- * The message and its due time. `delay` counts from the store's time of the transaction. Without `delay` or
- * `deliverAt`, the message is due immediately.
+ * The message and its due time. `delay` counts from the store's time of the transaction. Without `delay`,
+ * `deliverAt` or `scheduleCron`, the message is due immediately.
  */
 export type ScheduleParts = Omit<
   MessageParts,
@@ -82,6 +84,9 @@ export type ScheduleParts = Omit<
  * - `tooLate`: a message of this key is being published, so `put` schedules nothing. `cancel` also returns this if the
  *   message was already delivered or dead-lettered.
  * - `superseded`: a newer change won while the transaction was retried.
+ *
+ * A `put` with `scheduleCron` is never too late: a running publish finishes with its old data. `cancel` ends a recurring
+ * schedule even if it returns `tooLate` for the running occurrence.
  */
 export type Change<Done extends string> = Readonly<{
   answer: ChangeResult<Done>;
@@ -192,7 +197,10 @@ export function schedules<Transaction extends object>(
     return identity;
   };
   const delayedOf = ({ version, generation }: ChangeIdentity, id: string, parts: ScheduleParts) => {
-    const message = outgoing(topic, parts, { clock: { now: () => version.atMs } });
+    // `scheduleCron` is valid only with a key. It is removed from every occurrence.
+    const isRecurring = (parts?.scheduleCron ?? parts?.attributes?.[ATTRIBUTE.scheduleCron]) !== undefined;
+    const keyedParts = isRecurring ? { scheduleKey: id, ...parts } : parts;
+    const message = outgoing(topic, keyedParts, { clock: { now: () => version.atMs } });
     const receivedMessage = {
       ...message,
       id: generation,
@@ -200,7 +208,7 @@ export function schedules<Transaction extends object>(
       publishTime: new Date(version.atMs),
     };
     const { scheduleKey, sequence, deliverAtMs = version.atMs } = parseDeliveryOptions(receivedMessage);
-    if (scheduleKey !== undefined || sequence !== undefined) {
+    if (scheduleKey !== (isRecurring ? id : undefined) || sequence !== undefined) {
       const text = 'The message of a schedule cannot have scheduleKey or sequence. Remove the attribute.';
       throw new PermanentError('INVALID_MESSAGE', text);
     }
@@ -254,8 +262,13 @@ export function schedules<Transaction extends object>(
       async put(parts) {
         markUsed();
         const { delayed, plain } = delayedOf(identity, id, parts);
+        const encoding = { queue, maxTaskBytes };
+        const spec = cronSpecOf(plain.attributes);
+        const recurrence = spec && (await recurrenceOf({ ref, ...identity, delayed }, spec, encoding));
         const decideSchedule = (content: Delayed) =>
-          scheduleInTransaction({ ref, ...identity, delayed: content })(existingEntry, nowMs);
+          recurrence === undefined
+            ? scheduleInTransaction({ ref, ...identity, delayed: content })(existingEntry, nowMs)
+            : repeatInTransaction(recurrence)(existingEntry, nowMs);
         if (decideSchedule(delayed).entry === undefined) {
           const { answer } = decideSchedule(delayed);
           const isUnscheduledRerun =
@@ -265,10 +278,11 @@ export function schedules<Transaction extends object>(
             afterCommit: createAfterCommit(id, answer, isUnscheduledRerun ? existingEntry : undefined),
           };
         }
-        const { answer, entry, released } = writeDecision(
-          decideSchedule(await offload(delayed, { queue, payloads, maxTaskBytes, plain })),
-        );
-        return { answer, afterCommit: createAfterCommit(id, answer, entry, released) };
+        const content = recurrence?.delayed ?? (await offload(delayed, { ...encoding, payloads, plain }));
+        const { answer, entry, released } = writeDecision(decideSchedule(content));
+        // A firing entry needs no task, because the running one creates the next.
+        const newEntry = entry?.state === 'unscheduled' ? entry : undefined;
+        return { answer, afterCommit: createAfterCommit(id, answer, newEntry, released) };
       },
       cancel() {
         markUsed();

@@ -12,6 +12,10 @@ export type ScheduleView = Readonly<{
   isPending: boolean;
   /** The due time. It is absent if the key was canceled before it was ever scheduled. */
   deliverAt?: Date;
+  /** The cron expression, while the schedule recurs. `deliverAt` is then the time of its current occurrence. */
+  scheduleCron?: string;
+  /** The time zone of `scheduleCron`. */
+  scheduleTimeZone?: string;
 }>;
 
 /** The filters and paging options of `list`. */
@@ -42,12 +46,13 @@ const DEFAULT_PAGE_SIZE = 100;
 const MAX_PAGE_SIZE = 500;
 
 export function viewOf(entry: Entry): ScheduleView {
-  const { ref, state, dueTimeMs } = entry;
+  const { ref, state, dueTimeMs, repeat } = entry;
   return {
     key: ref.key ?? '',
     state,
     isPending: isPending(entry),
     ...(dueTimeMs !== undefined && { deliverAt: new Date(dueTimeMs) }),
+    ...(repeat !== undefined && { scheduleCron: repeat.cron, scheduleTimeZone: repeat.timeZone }),
   };
 }
 

@@ -13,6 +13,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     'core',
     'async',
     'config',
+    'cron',
     'input',
     'environment',
     'telemetry',

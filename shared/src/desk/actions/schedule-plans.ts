@@ -10,7 +10,7 @@ import { hashOf } from '../../core/hash.ts';
 import type { Message } from '../../core/message.ts';
 import type { PayloadStore } from '../../payload/payload-store.ts';
 import { cancelInTransaction, move as moveRule, type Rule } from '../../schedules/decide.ts';
-import { type Entry, versionAfter } from '../../schedules/entry.ts';
+import { type Entry, highestVersion, versionAfter } from '../../schedules/entry.ts';
 import { encodeMessage } from '../../core/stored-message.ts';
 import { loadPayload } from '../../tasks/claim-check.ts';
 import { type Delayed, payloadOwnerOf } from '../../tasks/task-body.ts';
@@ -48,13 +48,22 @@ const SCHEDULE_PLAN_DEFAULTS = {
 const NOT_PENDING_PREDICTION = {
   'not-pending': 'The schedule is being delivered, has ended, or does not exist.',
 } as const;
+const RECURRING_NOTES = {
+  occurrence: '; the schedule then continues with its first later time',
+  series: ', and all later occurrences',
+} as const;
 const toIsoTime = (milliseconds: number): string => new Date(milliseconds).toISOString();
+
+/** A recurring schedule gets a new generation for every occurrence, so only its version names the whole schedule. */
+const seriesOf = ({ repeat, version }: Entry): string | undefined =>
+  repeat && `series-${hashOf(String(version.atMs), version.id)}`;
 
 /** Ranks schedules by due time, so that few of them fire before the plan reaches them. */
 async function* candidatesOf(
   { desk, input }: SelectionRun,
   name: string,
   noteOf: (dueMs: number) => string,
+  scope: 'occurrence' | 'series' = 'occurrence',
 ): AsyncGenerator<Candidate> {
   const { keys, prefix, from, before } = input;
   if ((keys.length === 0) === ((prefix ?? from ?? before) === undefined))
@@ -64,16 +73,17 @@ async function* candidatesOf(
       'either keys, or at least one of prefix, from and before',
     );
   const candidateOf = (id: string, entry: Entry | undefined): Candidate => {
-    if (entry?.delayed === undefined || entry.state === 'firing')
+    const series = entry && scope === 'series' ? seriesOf(entry) : undefined;
+    if (entry?.delayed === undefined || (entry.state === 'firing' && series === undefined))
       return { id, version: '', class: 'not-pending', isIncluded: false, note: entry?.state };
     const { dueTimeMs } = entry.delayed;
     return {
       id,
-      version: entry.generation,
+      version: series ?? entry.generation,
       class: name,
       isIncluded: true,
       rank: dueTimeMs,
-      note: noteOf(dueTimeMs),
+      note: noteOf(dueTimeMs) + (entry.repeat === undefined ? '' : RECURRING_NOTES[scope]),
     };
   };
   for (const key of keys) {
@@ -237,16 +247,20 @@ const cancelPlanKind = definePlanKind({
     cancelled: 'Its message is deleted. Publishing its key again, even as a duplicate, schedules it again.',
     ...NOT_PENDING_PREDICTION,
   },
-  candidates: (run) => candidatesOf(run, 'cancelled', (dueMs) => `due ${toIsoTime(dueMs)}`),
+  candidates: (run) => candidatesOf(run, 'cancelled', (dueMs) => `due ${toIsoTime(dueMs)}`, 'series'),
   async act({ desk, plan, input }, item) {
     const { ledger, payloads, id } = locateSchedule(desk, input, item.id);
     const cancelRule: Rule<keyof typeof ITEM_RESULT_BY_ANSWER> = (entry, nowMs) => {
-      if (entry?.generation !== item.version) return { answer: 'superseded' };
+      if (entry === undefined) return { answer: 'superseded' };
+      const isSeries = item.version.startsWith('series-');
+      // A retry of this item finds its own cancellation.
+      if (isSeries && highestVersion(entry).id === plan) return { answer: 'cancelled' };
+      if ((isSeries ? seriesOf(entry) : entry.generation) !== item.version) return { answer: 'superseded' };
       if (entry.state === 'cancelled') return { answer: 'cancelled' };
       // Just above the schedule that the dry run showed: a newer one that is still in the backlog must win.
       const decision = cancelInTransaction({ ...entry, version: versionAfter(entry, 0, plan) })(entry, nowMs);
-      // A predecessor that is being published is no item of this plan.
-      return decision.entry?.state === 'cancelled'
+      // A predecessor that is being published is no item of this plan. A running occurrence finishes.
+      return isSeries || decision.entry?.state === 'cancelled'
         ? { ...decision, answer: 'cancelled' }
         : { answer: 'tooLate' };
     };

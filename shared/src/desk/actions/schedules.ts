@@ -1,6 +1,8 @@
 /** The pages of delayed messages that have a `scheduleKey`. The plans that change them are in schedule-plans.ts. */
-import { type EntryState, entryId } from '../../schedules/entry.ts';
-import { viewOf } from '../../schedules/views.ts';
+import { importCroner } from '../../cron/croner.ts';
+import { type Entry, type EntryState, entryId } from '../../schedules/entry.ts';
+import { dueTimesOf, nextDueMs } from '../../schedules/repeat.ts';
+import { type ScheduleView, viewOf } from '../../schedules/views.ts';
 import { loadPayload } from '../../tasks/claim-check.ts';
 import { type Action, action, canSeeData } from '../core/action.ts';
 import { CONSUMER_PARAMETER, createConsumerSelector, consumerLinks } from '../core/consumers.ts';
@@ -64,6 +66,20 @@ const scheduleActionLinks = (label: string, input: Values) => [
   link(`Cancel ${label}`, 'schedules cancel', input),
 ];
 
+const hasRecurring = (schedules: readonly ScheduleView[]): boolean =>
+  schedules.some(({ scheduleCron }) => scheduleCron !== undefined);
+
+/** The due times of a recurring schedule's current occurrence and of the two after it. */
+async function nextTimesOf(
+  { repeat, dueTimeMs = 0 }: Entry,
+  nowMs: number,
+): Promise<readonly Date[] | undefined> {
+  if (repeat === undefined) return undefined;
+  const dueTimes = dueTimesOf(repeat, await importCroner());
+  const secondMs = nextDueMs(dueTimes, repeat, dueTimeMs, nowMs);
+  return [dueTimeMs, secondMs, nextDueMs(dueTimes, repeat, secondMs)].map((ms) => new Date(ms));
+}
+
 const listAction = action({
   name: 'schedules list',
   title: 'Schedules',
@@ -94,11 +110,12 @@ const listAction = action({
     {
       kind: 'table',
       title: `Pending schedules of ${consumer}`,
-      columns: ['Key', 'Due', 'State'],
-      rows: schedules.map(({ key, deliverAt, state, isLate }) => [
+      columns: ['Key', 'Due', 'State', ...(hasRecurring(schedules) ? ['Repeats'] : [])],
+      rows: schedules.map(({ key, deliverAt, state, isLate, scheduleCron, scheduleTimeZone }) => [
         link(key, 'schedules show', { consumer, key }),
         deliverAt,
         isLate ? { text: `${STATE_NAMES[state]}, overdue`, tone: 'warning' } : STATE_NAMES[state],
+        ...(hasRecurring(schedules) ? [scheduleCron && `${scheduleCron} (${scheduleTimeZone})`] : []),
       ]),
       empty: `No pending schedule${pageQualifier(pageToken, nextPageToken)}${(prefix ?? from ?? before) === undefined ? '' : ' matches the filter'}. Delayed messages without a scheduleKey are not listed here.`,
       select: {
@@ -129,9 +146,28 @@ const showAction = action({
     const content =
       delayed && canSeeData(actor) ? contentOf((await loadPayload(delayed, payloads)).message) : undefined;
     const { text } = scheduleStatus(entry, desk.clock.now());
-    return { ...viewOf(entry), consumer, topic: delayed?.topic, text, content };
+    const nextTimes = await nextTimesOf(entry, desk.clock.now());
+    return {
+      ...viewOf(entry),
+      ...(nextTimes && { nextTimes }),
+      consumer,
+      topic: delayed?.topic,
+      text,
+      content,
+    };
   },
-  view: ({ key, consumer, state, deliverAt, topic, text, content }) => [
+  view: ({
+    key,
+    consumer,
+    state,
+    deliverAt,
+    scheduleCron,
+    scheduleTimeZone,
+    nextTimes,
+    topic,
+    text,
+    content,
+  }) => [
     { kind: 'text', text },
     topic !== undefined && links(...scheduleActionLinks('it', { consumer, keys: key })),
     {
@@ -140,6 +176,10 @@ const showAction = action({
       facts: [
         ['State', STATE_NAMES[state]],
         ['Due', deliverAt],
+        ['Then', nextTimes?.[1]],
+        ['After that', nextTimes?.[2]],
+        ['Cron expression', scheduleCron],
+        ['Time zone', scheduleTimeZone],
         ['Delivered to', topic],
       ],
     },

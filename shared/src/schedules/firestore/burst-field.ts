@@ -23,6 +23,6 @@ export const decodeBurst = ({ atMs, id, rank, seen }: StoredBurst): Burst => ({
 
 export function isStoredBurst(value: unknown): value is StoredBurst {
   const { atMs, id, rank, seen } = (value ?? {}) as Partial<StoredBurst>;
-  const isRank = rank === null || (typeof rank?.scale === 'string' && /^-?\d+$/.test(rank.value));
+  const isRank = rank === null || (typeof rank?.scale === 'string' && /^-?\d+(\.\d{1,9})?$/.test(rank.value));
   return Number.isFinite(atMs) && typeof id === 'string' && typeof seen === 'string' && isRank;
 }

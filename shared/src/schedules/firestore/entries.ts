@@ -14,6 +14,7 @@ import {
   expiresAtMs,
   type LedgerTimes,
   type PublishLease,
+  type Repeat,
   type Version,
 } from '../entry.ts';
 import { decodeBurst, encodeBurst, isStoredBurst } from './burst-field.ts';
@@ -25,6 +26,8 @@ type StoredDocument = Pick<DocumentSnapshot, 'data' | 'ref'>;
 
 /** The document format. Version 1 has an unsharded `sweep` field, which the sweep does not query. */
 const FORMAT_VERSION = 2;
+/** The format while `repeat` is set. An older release cannot read it, so it cannot end the schedule after one delivery. */
+const RECURRING_VERSION = 3;
 
 const ENTRY_STATES: ReadonlySet<unknown> = new Set<EntryState>([
   'unscheduled',
@@ -45,10 +48,10 @@ export function fieldsOf(
   shards: number,
 ): DocumentData {
   const { ref, version, floor, state, generation, attempt, dueTimeMs, delayed, firing, atMs } = entry;
-  const { inFlight = [], tried, burstDeadlineMs, burst } = entry;
+  const { inFlight = [], tried, burstDeadlineMs, burst, repeat, lastDueMs } = entry;
   const expiryMs = expiresAtMs(entry, times);
   return {
-    v: FORMAT_VERSION,
+    v: repeat === undefined ? FORMAT_VERSION : RECURRING_VERSION,
     consumer: ref.consumer,
     source: ref.source,
     key: ref.key ?? null,
@@ -60,9 +63,13 @@ export function fieldsOf(
     attempt,
     dueAt: dueTimeMs === undefined ? null : timestampAt(sdk, dueTimeMs),
     delayed: delayed === undefined ? null : encodeDelayed(delayed),
-    // Absent rather than null, so that other entries keep their format. Older releases ignore these two fields.
+    // Absent rather than null, so that other entries keep their format. Older releases ignore these fields.
     ...(burstDeadlineMs !== undefined && { burstDeadline: timestampAt(sdk, burstDeadlineMs) }),
     ...(burst !== undefined && { burst: encodeBurst(burst) }),
+    ...(lastDueMs !== undefined && { lastDueMs }),
+    ...(repeat !== undefined && {
+      repeat: { cron: repeat.cron, timeZone: repeat.timeZone, sinceMs: repeat.sinceMs },
+    }),
     token: firing?.token ?? null,
     until: firing === undefined ? null : timestampAt(sdk, firing.untilMs),
     inFlight: inFlight.map((lease) => ({ ...lease })),
@@ -96,6 +103,8 @@ export function entryOf(snapshot: StoredDocument): Entry | undefined {
     ...(data['delayed'] !== null && { delayed: delayedOf(snapshot, data['delayed']) }),
     ...(data['burstDeadline'] !== undefined && { burstDeadlineMs: millisOf(data['burstDeadline']) }),
     ...(data['burst'] !== undefined && { burst: decodeBurst(data['burst']) }),
+    ...(data['lastDueMs'] !== undefined && { lastDueMs: data['lastDueMs'] }),
+    ...(data['repeat'] !== undefined && { repeat: data['repeat'] }),
     ...(data['token'] !== null && { firing: { token: data['token'], untilMs: millisOf(data['until']) } }),
     ...(data['inFlight'].length > 0 && { inFlight: data['inFlight'] }),
     ...(data['tried'] !== null && { tried: data['tried'] }),
@@ -106,7 +115,8 @@ export function entryOf(snapshot: StoredDocument): Entry | undefined {
 export const millisOf = (time: Timestamp): number => time.toMillis();
 
 function describeInvalidField(data: DocumentData): string | undefined {
-  if (data['v'] !== FORMAT_VERSION) return describeVersion(data['v'], FORMAT_VERSION);
+  const isRecurring = data['v'] === RECURRING_VERSION;
+  if (data['v'] !== FORMAT_VERSION && !isRecurring) return describeVersion(data['v'], FORMAT_VERSION);
   const isPending = ['unscheduled', 'scheduled', 'firing'].includes(data['state']);
   const validityByField: Readonly<Record<string, boolean>> = {
     consumer: typeof data['consumer'] === 'string',
@@ -124,6 +134,8 @@ function describeInvalidField(data: DocumentData): string | undefined {
       : data['delayed'] === null || (data['state'] === 'refused' && data['delayed'] instanceof Uint8Array),
     burstDeadline: data['burstDeadline'] === undefined || isTimestamp(data['burstDeadline']),
     burst: data['burst'] === undefined || isStoredBurst(data['burst']),
+    lastDueMs: data['lastDueMs'] === undefined || Number.isFinite(data['lastDueMs']),
+    repeat: isRecurring ? isRepeat(data['repeat']) : data['repeat'] === undefined,
     token: data['state'] === 'firing' ? typeof data['token'] === 'string' : data['token'] === null,
     until: data['state'] === 'firing' ? isTimestamp(data['until']) : data['until'] === null,
     inFlight: Array.isArray(data['inFlight']) && data['inFlight'].every(isPublishLease),
@@ -139,6 +151,11 @@ const isStringOrNull = (value: unknown): boolean => value === null || typeof val
 function isPublishLease(value: unknown): value is PublishLease {
   const { token, untilMs } = (value ?? {}) as Partial<Record<keyof PublishLease, unknown>>;
   return typeof token === 'string' && Number.isFinite(untilMs);
+}
+
+function isRepeat(value: unknown): value is Repeat {
+  const { cron, timeZone, sinceMs } = (value ?? {}) as Partial<Record<keyof Repeat, unknown>>;
+  return typeof cron === 'string' && typeof timeZone === 'string' && Number.isFinite(sinceMs);
 }
 
 function isFailedSweepRecord(value: unknown): value is Entry['tried'] {

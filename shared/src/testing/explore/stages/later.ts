@@ -4,6 +4,7 @@
  */
 import { ATTRIBUTE } from '../../../core/attributes.ts';
 import { contextFor } from '../../../core/context.ts';
+import { describedOptionError } from '../../../core/errors.ts';
 import { deadLettering } from '../../../dead-letter/dead-lettering.ts';
 import { delay } from '../../../delay/delay.ts';
 import { republish } from '../../../delay/republish.ts';
@@ -81,6 +82,11 @@ export type Delays = Readonly<{
 
 export function openDelays(runContext: RunContext, mutateStores: MutateStores = (ports) => ports): Delays {
   const { world, messages } = runContext;
+  const recurringIndex = messages.findIndex(({ attributes }) => ATTRIBUTE.scheduleCron in attributes);
+  if (recurringIndex >= 0) {
+    const expected = 'no scheduleCron, because a run must end. Pass single occurrences as messages';
+    throw describedOptionError(`messages[${recurringIndex}]`, 'a recurring message', expected);
+  }
   const tasks = memoryTasks({ clock: world.clock });
   const ledger = memoryLedger({ clock: world.clock });
   const hasScheduleKeys = messages.some(({ attributes }) => attributes[ATTRIBUTE.scheduleKey] !== undefined);

@@ -17,7 +17,7 @@ const FIELDS: readonly CronField[] = [
   { name: 'day-of-week', min: 0, max: 7, names: WEEKDAY_NAMES.split(' ') },
 ];
 
-const splitFields = (cron: string): string[] => cron.split(/\s+/).filter((text) => text !== '');
+export const splitFields = (cron: string): string[] => cron.split(/\s+/).filter((text) => text !== '');
 
 /** Pairs each field with its text. Empty if the expression has neither five nor six fields. */
 function pairFields(cron: string): readonly Readonly<{ field: CronField; text: string }>[] {

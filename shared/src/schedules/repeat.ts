@@ -1,0 +1,175 @@
+/**
+ * The ledger's rules for recurring schedules. An entry holds one occurrence at a time. Each occurrence has its own
+ * generation and task, and the transaction that ends it writes the next one.
+ *
+ * An entry gains `repeat` only together with a new generation. So a publish that began without it never has to advance.
+ */
+import { ATTRIBUTE, occurrenceMsOf, omitAttributes, RECURRENCE_ATTRIBUTES } from '../core/attributes.ts';
+import { PermanentError, textOf, TransientError } from '../core/errors.ts';
+import { checkOutgoing } from '../core/message.ts';
+import { type Croner, type CronSpec, type DueTimes, importCroner } from '../cron/croner.ts';
+import { parseScheduleCron } from '../cron/schedule-cron.ts';
+import { type TaskEncoding, withinLimit } from '../tasks/claim-check.ts';
+import type { Delayed } from '../tasks/task-body.ts';
+import {
+  type ChangeResult,
+  createEntry,
+  type Decision,
+  detectRerun,
+  markDelivered,
+  type NewSchedule,
+  type PublishAttempt,
+  replacementEffects,
+  type Rule,
+  scheduleByMessage,
+  type Scheduled,
+} from './decide.ts';
+import { type Entry, isPending, type Repeat } from './entry.ts';
+
+/** A valid request for a recurring schedule. `delayed` is the template of its occurrences. */
+export type Recurrence = NewSchedule & Readonly<{ repeat: Repeat; dueTimes: DueTimes }>;
+
+/** These describe the request, and would be wrong on an occurrence. Its trace, for example, would never end. */
+const REQUEST_ATTRIBUTES: readonly string[] = [
+  ...RECURRENCE_ATTRIBUTES,
+  ATTRIBUTE.scheduleKey,
+  ATTRIBUTE.originMessageId,
+  ATTRIBUTE.debounceTime,
+  ATTRIBUTE.retryAttempt,
+  ATTRIBUTE.resentAs,
+  ATTRIBUTE.traceparent,
+  ATTRIBUTE.tracestate,
+];
+
+/** Rejects with PermanentError if the expression or the time zone is invalid, or if an occurrence would not fit. */
+export async function recurrenceOf(
+  request: NewSchedule,
+  spec: CronSpec,
+  encoding: Pick<TaskEncoding, 'queue' | 'maxTaskBytes'>,
+): Promise<Recurrence> {
+  const dueTimes = parseScheduleCron(await importCroner(), spec);
+  const { delayed, generation, version } = request;
+  const attributes = omitAttributes(delayed.message.attributes, REQUEST_ATTRIBUTES);
+  const template = occurrence(
+    { ...delayed, message: { ...delayed.message, attributes } },
+    generation,
+    version.atMs,
+  );
+  checkOutgoing({ ...template.message, topic: template.topic });
+  if (withinLimit(template, encoding) === undefined) {
+    throw new PermanentError(
+      'TASK_TOO_LARGE',
+      `A recurring message must fit in a task of ${encoding.maxTaskBytes} bytes, because a stored payload is released after one delivery. Store the data elsewhere and publish a reference.`,
+    );
+  }
+  return { ...request, delayed: template, repeat: { ...spec, sinceMs: version.atMs }, dueTimes };
+}
+
+/** Sets a recurring schedule, unless its key has a newer change. */
+export const repeatByMessage =
+  (request: Recurrence): Rule<Scheduled> =>
+  (entry, nowMs) => {
+    const oneTimeDecision = scheduleByMessage(request)(entry, nowMs);
+    if (oneTimeDecision.entry === undefined) return oneTimeDecision;
+    const change = setRecurrence(request, 'scheduled', entry, nowMs);
+    // A firing entry needs no task, because the running one creates the next.
+    return {
+      ...change,
+      answer: change.entry.state === 'firing' ? 'settled' : { kind: 'enqueue', entry: change.entry },
+    };
+  };
+
+/** Sets a recurring schedule inside the caller's transaction. It is never too late. */
+export const repeatInTransaction =
+  (request: Recurrence): Rule<ChangeResult<'scheduled'>> =>
+  (entry, nowMs) => {
+    const rerunResult = detectRerun(entry, request.version);
+    if (rerunResult !== undefined) return { answer: rerunResult === 'mine' ? 'scheduled' : rerunResult };
+    return { ...setRecurrence(request, 'unscheduled', entry, nowMs), answer: 'scheduled' };
+  };
+
+function setRecurrence(
+  request: Recurrence,
+  state: 'scheduled' | 'unscheduled',
+  entry: Entry | undefined,
+  nowMs: number,
+): Omit<Decision<never>, 'answer'> & Readonly<{ entry: Entry }> {
+  const { version, generation, delayed: template, dueTimes } = request;
+  const [current, pending] = entry !== undefined && isPending(entry) ? [entry.repeat, entry.delayed] : [];
+  const isUnchanged = current?.cron === request.repeat.cron && current.timeZone === request.repeat.timeZone;
+  const repeat = isUnchanged ? current : request.repeat;
+  if (entry?.state === 'firing' && current !== undefined && pending !== undefined) {
+    // The running task has the old data, and keeps its lease.
+    const delayed = withTimesOf(pending, template, entry.generation);
+    return { entry: { ...entry, version, repeat, delayed }, replaced: true };
+  }
+  const delayed =
+    isUnchanged && pending !== undefined
+      ? withTimesOf(pending, template, generation)
+      : occurrence(template, generation, nextDueMs(dueTimes, repeat, entry?.lastDueMs, nowMs));
+  return {
+    entry: createEntry({ ...request, repeat, delayed }, state, nowMs, entry),
+    ...replacementEffects(entry),
+  };
+}
+
+/** `markDelivered`, which also writes the next occurrence. The lease's random token becomes its generation. */
+export const advance =
+  (attempt: PublishAttempt, croner: Croner): Rule<'delivered' | 'movedOn'> =>
+  (entry, nowMs) => {
+    const decision = markDelivered(attempt)(entry, nowMs);
+    if (decision.answer !== 'delivered' || entry?.repeat === undefined || entry.delayed === undefined)
+      return decision;
+    const { repeat, lastDueMs } = entry;
+    const dueMs = nextDueMs(dueTimesOf(repeat, croner), repeat, lastDueMs, nowMs);
+    const next = {
+      ...entry,
+      generation: attempt.token,
+      delayed: occurrence(entry.delayed, attempt.token, dueMs),
+    };
+    return { answer: 'delivered', entry: createEntry(next, 'scheduled', nowMs, decision.entry) };
+  };
+
+/** Parses a stored expression. Another version of Node may have accepted a time zone that this one does not know. */
+export function dueTimesOf(repeat: Repeat, croner: Croner): DueTimes {
+  try {
+    return parseScheduleCron(croner, repeat);
+  } catch (cause) {
+    const text = `Cannot compute the times of a recurring schedule: ${textOf(cause)}`;
+    throw new TransientError('UNREADABLE_ENTRY', text, { cause });
+  }
+}
+
+/** Returns the first time after `sinceMs` and `lastDueMs`. If several times have passed, returns the newest. */
+export function nextDueMs(dueTimes: DueTimes, { sinceMs }: Repeat, lastDueMs = 0, nowMs = 0): number {
+  const dueMs = dueTimes.after(Math.max(sinceMs, lastDueMs));
+  if (dueMs === undefined)
+    throw new TransientError('UNREADABLE_ENTRY', 'A recurring schedule has no next time.');
+  return dueMs > nowMs ? dueMs : Math.max(dueMs, dueTimes.before(nowMs + 1) ?? 0);
+}
+
+/** Keeps the identity and the due time of `pending`, which Desk may have moved. */
+const withTimesOf = (pending: Delayed, template: Delayed, generation: string): Delayed =>
+  occurrence(
+    template,
+    generation,
+    occurrenceMsOf(pending.message.attributes) ?? pending.dueTimeMs,
+    pending.dueTimeMs,
+  );
+
+function occurrence(template: Delayed, generation: string, cronMs: number, dueTimeMs = cronMs): Delayed {
+  const cronTime = new Date(cronMs).toISOString();
+  const attributes = {
+    ...template.message.attributes,
+    [ATTRIBUTE.dedupId]: `${template.key}/${cronTime}`,
+    [ATTRIBUTE.originPublishTime]: cronTime,
+    [ATTRIBUTE.deliveredAfter]: new Date(dueTimeMs).toISOString(),
+  };
+  const times = { dueTimeMs, scheduleTimeMs: dueTimeMs };
+  return {
+    ...template,
+    ...times,
+    entry: { id: template.key, generation },
+    message: { ...template.message, attributes },
+  };
+}
