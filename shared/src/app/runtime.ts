@@ -278,7 +278,10 @@ export class Runtime {
     // Claims, streams and schedules are scoped by the source, so a message that returns must have the same one.
     const options = { ...consumer.options, consumer: name, source: subscription, closeTimeout };
     const log = this.#logFor(name);
-    this.#receivers.push(this.transport.receive(subscription, handler, { ...options, ...(log && { log }) }));
+    const { orderingKeys = false } = consumer.subscriber.policies;
+    this.#receivers.push(
+      this.transport.receive(subscription, handler, { ...options, orderingKeys, ...(log && { log }) }),
+    );
     if (returnSubscription !== undefined) {
       this.#receivers.push(
         this.transport.receive(returnSubscription, handler, { ...options, log: log ?? this.log }),

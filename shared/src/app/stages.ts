@@ -91,7 +91,8 @@ function ignoresOrderingKey(
   { inOrder, policies }: Subscriber,
   { orderingKey, attributes }: Message,
 ): boolean {
-  if (orderingKey === undefined || (policies.latest ?? policies.debounce) !== undefined) return false;
+  if (orderingKey === undefined || policies.orderingKeys || (policies.latest ?? policies.debounce))
+    return false;
   return inOrder
     ? attributes[ATTRIBUTE.sequence] === undefined
     : !requestedGuarantees(attributes).includes('inOrder');
@@ -107,7 +108,9 @@ export function checkRequestedGuarantees({ clock }: Runtime, subscriber: Subscri
   const adviceFor = (guarantee: Guarantee): string =>
     guarantee === 'inOrder' && (subscriber.policies.debounce ?? subscriber.policies.latest)
       ? 'To let the highest number win, give `latest` the version "attribute:sequence".'
-      : `Set "${guarantee}: true" for the subscriber "${subscriber.name}".`;
+      : guarantee === 'inOrder' && subscriber.policies.orderingKeys
+        ? 'Publish it with an orderingKey.'
+        : `Set "${guarantee}: true" for the subscriber "${subscriber.name}".`;
   return (next) =>
     checkSpelling(async (message, context) => {
       const { attributes, id: messageId } = message;
@@ -117,7 +120,10 @@ export function checkRequestedGuarantees({ clock }: Runtime, subscriber: Subscri
         throw new PermanentError('SCHEDULE_KEY_UNSUPPORTED', text);
       }
       for (const guarantee of requestedGuarantees(attributes)) {
-        const isApplied = subscriber[guarantee] || (guarantee === 'once' && subscriber.inbox);
+        const isApplied =
+          subscriber[guarantee] ||
+          (guarantee === 'once' && subscriber.inbox) ||
+          (guarantee === 'inOrder' && subscriber.policies.orderingKeys && message.orderingKey !== undefined);
         if (isApplied || reportedWarnings.has(guarantee)) continue;
         reportedWarnings.add(guarantee);
         const text = `A message asks for "${guarantee}" but is handled without it. ${adviceFor(guarantee)}`;
@@ -126,7 +132,10 @@ export function checkRequestedGuarantees({ clock }: Runtime, subscriber: Subscri
       if (!reportedWarnings.has('orderingKey') && ignoresOrderingKey(subscriber, message)) {
         reportedWarnings.add('orderingKey');
         const text = `A message has an orderingKey, but the messages of one key can run at once and in any order. To order them, publish with sequenceKey and sequence.`;
-        context.log.warn(subscriber.inOrder ? text : `${text} ${adviceFor('inOrder')}`, {
+        const alternative = subscriber.later
+          ? ''
+          : ` To use Pub/Sub's own order instead, set "orderingKeys: true".`;
+        context.log.warn(subscriber.inOrder ? text : `${text} ${adviceFor('inOrder')}${alternative}`, {
           event: 'suspicious_attribute',
           messageId,
         });

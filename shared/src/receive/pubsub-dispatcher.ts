@@ -2,14 +2,17 @@
  * Runs the pull receiver's handler with limited concurrency, and acks or nacks each message.
  *
  * A failed message waits here during its backoff (nack-backoff.ts, retry-waits.ts) and is then nacked. It counts toward the
- * client's flow control meanwhile. Closing the receiver nacks it immediately.
+ * client's flow control meanwhile. Closing the receiver nacks it immediately. With `orderingKeys`, the later messages
+ * of its key stay queued until then, and are nacked too (key-order.ts).
  */
 import type { Message as ClientMessage, Subscription } from '@google-cloud/pubsub';
 import { RECEIVER_STATE_KEY, type ReceiverState } from '../core/batching.ts';
+import { sleep } from '../core/clock.ts';
 import { codeOf, textOf } from '../core/errors.ts';
 import type { Handler } from '../core/handler.ts';
 import { requestedDelayMs, type Outcome } from '../core/outcome.ts';
 import { deliver, logOutcome } from './deliver.ts';
+import { keyOrder } from './key-order.ts';
 import type { FailedOutcome } from './nack-backoff.ts';
 import { ackOrNack, subscriptionNameOf, toMessage } from './pubsub-message.ts';
 import type { ReceiveSettings } from './pubsub-options.ts';
@@ -40,6 +43,12 @@ type Lifecycle = Readonly<{
 /** How often a handler may return no outcome for one message before that counts as a bug. */
 const MAX_MISSING_OUTCOMES = 3;
 
+/**
+ * How long after a failed message the later messages of its key are nacked. A nack uses a delivery attempt, so the
+ * server gets time to take them back because of the first nack.
+ */
+const FOLLOWER_NACK_DELAY_MS = 100;
+
 export function pubsubDispatcher(
   subscription: Subscription,
   handler: Handler,
@@ -48,11 +57,20 @@ export function pubsubDispatcher(
 ): Dispatcher {
   const { consumer, source, clock, log, handlerTimeout } = settings;
   const { concurrency, backoff, maxWaiting, maxExtensionMs } = settings;
-  const queue = slotQueue<ClientMessage>(
-    clock,
-    maxExtensionMs,
-    (clientMessage) => void ackOrNack(clientMessage, false, log),
-  );
+  const keys = keyOrder(clock, settings.orderingKeys);
+  const nack = (clientMessage: ClientMessage): Promise<void> => ackOrNack(clientMessage, false, log);
+  /** Closes the key of a message that is about to be nacked, and returns its queued messages for the caller to nack. */
+  const closeKey = (clientMessage: ClientMessage): readonly ClientMessage[] => {
+    const key = keys.keyOf(clientMessage);
+    if (key === undefined) return [];
+    const followers = queue.takeAll((queuedMessage) => keys.keyOf(queuedMessage) === key);
+    for (const each of [clientMessage, ...followers]) keys.nacked(each);
+    return followers;
+  };
+  const nackUnstarted = (clientMessage: ClientMessage): void => {
+    for (const each of [clientMessage, ...closeKey(clientMessage)]) void nack(each);
+  };
+  const queue = slotQueue<ClientMessage>(clock, maxExtensionMs, nackUnstarted);
   /** Deliveries that have started and are not yet acked or nacked. */
   const inFlightDeliveries = new Set<Promise<void>>();
   let runningCount = 0;
@@ -115,21 +133,29 @@ export function pubsubDispatcher(
       fillSlots();
     };
     runningCount += 1;
+    keys.started(clientMessage);
     const shouldAck = await (waits.resume(clientMessage, freeSlot)?.then(() => false) ??
       attemptDelivery(clientMessage, freeSlot));
+    const followers = shouldAck ? [] : closeKey(clientMessage);
     await ackOrNack(clientMessage, shouldAck, log);
-    freeSlot();
+    keys.settled(clientMessage);
+    // A backoff may have freed the slot already, while the key was still busy.
+    if (hasSlot) freeSlot();
+    else fillSlots();
+    if (followers.length === 0) return;
+    await sleep(clock, FOLLOWER_NACK_DELAY_MS, stop);
+    await Promise.all(followers.map(nack));
   };
   const fillSlots = (): void => {
     while (runningCount < concurrency) {
-      const next = queue.shift();
+      const next = queue.takeFirst(keys.canStart);
       if (next === undefined) return;
       const deliveryPromise = handleMessage(next).finally(() => inFlightDeliveries.delete(deliveryPromise));
       inFlightDeliveries.add(deliveryPromise);
     }
   };
   const dispatch = (clientMessage: ClientMessage): void => {
-    if (isClosing()) return void ackOrNack(clientMessage, false, log);
+    if (isClosing() || !keys.admit(clientMessage)) return nackUnstarted(clientMessage);
     queue.push(clientMessage);
     fillSlots();
   };

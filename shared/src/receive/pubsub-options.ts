@@ -39,6 +39,12 @@ export type ReceiveOptions = Readonly<{
   /** How many handlers run at once (default 100, at least 1). */
   concurrency?: number;
   /**
+   * Runs the messages of each ordering key one at a time, and nacks those that wait behind a failed message (default
+   * false). They arrive in order only if the subscription has message ordering enabled. Don't combine it with
+   * middleware that reschedules messages, such as `retryLater`, because later messages would overtake them.
+   */
+  orderingKeys?: boolean;
+  /**
    * The backoff before a failed message is nacked (default `100ms` to `60s`). It doubles after each consecutive
    * failure, and a handler can ask for a longer delay. The subscription's own retry policy adds to it.
    */
@@ -76,6 +82,7 @@ export type ReceiveSettings = Readonly<{
   log: Log;
   handlerTimeout: Duration;
   concurrency: number;
+  orderingKeys: boolean;
   backoff: NackBackoff;
   maxWaiting: number;
   maxExtensionMs: number;
@@ -92,6 +99,7 @@ const RECEIVE_SHAPE: Shape<Required<ReceiveOptions>> = {
   log: checkLog,
   handlerTimeout: durationFrom('1ms'),
   concurrency: integer(1),
+  orderingKeys: flag,
   retry: objectOf(RETRY_SHAPE),
   maxWaiting: integer(0),
   maxExtension: duration,
@@ -112,7 +120,7 @@ export function resolveSettings(handler: Handler, options: ReceiveOptions): Rece
     source,
   } = options;
   const { maxExtension = '60m', closeTimeout = '30s', reopenAfter = '5s', retry = {} } = options;
-  const { drainOnSigterm = true } = options;
+  const { drainOnSigterm = true, orderingKeys = false } = options;
   const closeTimeoutMs = toMilliseconds(closeTimeout, 'closeTimeout');
   const reopenDelayMs = toMilliseconds(reopenAfter, 'reopenAfter');
   const maxExtensionMs = toMilliseconds(maxExtension, 'maxExtension');
@@ -131,6 +139,7 @@ export function resolveSettings(handler: Handler, options: ReceiveOptions): Rece
     log,
     handlerTimeout,
     concurrency,
+    orderingKeys,
     backoff,
     maxWaiting,
     maxExtensionMs,

@@ -3,7 +3,10 @@ import type { Cancel, Clock } from '../core/clock.ts';
 
 export type SlotQueue<Item> = Readonly<{
   push(item: Item): void;
-  shift(): Item | undefined;
+  /** Removes and returns the oldest item that matches. */
+  takeFirst(matches: (item: Item) => boolean): Item | undefined;
+  /** Removes and returns all items that match. */
+  takeAll(matches: (item: Item) => boolean): readonly Item[];
   /** Evicts every item and cancels the timer. */
   evictAll(): void;
 }>;
@@ -14,7 +17,7 @@ export function slotQueue<Item>(
   maxWaitMs: number,
   evict: (item: Item) => void,
 ): SlotQueue<Item> {
-  const entries: Readonly<{ item: Item; untilMs: number }>[] = [];
+  let entries: Readonly<{ item: Item; untilMs: number }>[] = [];
   let cancelTimer: Cancel | undefined;
   const scheduleEviction = (): void => {
     cancelTimer?.();
@@ -32,7 +35,17 @@ export function slotQueue<Item>(
       entries.push({ item, untilMs: clock.monotonic() + maxWaitMs });
       if (cancelTimer === undefined) scheduleEviction();
     },
-    shift: () => entries.shift()?.item,
+    takeFirst(matches) {
+      const index = entries.findIndex(({ item }) => matches(item));
+      // `shift` is much faster than `splice` on a long queue.
+      if (index === 0) return entries.shift()?.item;
+      return index < 0 ? undefined : entries.splice(index, 1)[0]?.item;
+    },
+    takeAll(matches) {
+      const matchingItems = entries.map(({ item }) => item).filter(matches);
+      entries = entries.filter(({ item }) => !matches(item));
+      return matchingItems;
+    },
     evictAll: () => evictDue(Infinity),
   };
 }
