@@ -70,6 +70,7 @@ const describeSubscription = ({
   retentionSeconds,
   retry,
   deadLetter,
+  filter,
 }: LocalSubscription) => ({
   ackDeadline: `${ackDeadlineSeconds}s`,
   retention: `${retentionSeconds}s`,
@@ -78,6 +79,7 @@ const describeSubscription = ({
     maximumBackoff: formatDuration(retry.maximumBackoffSeconds),
   }),
   ...(deadLetter && { maxDeliveryAttempts: deadLetter.maxDeliveryAttempts }),
+  ...(filter !== undefined && { filter }),
 });
 
 const formatDuration = (seconds: number): string =>

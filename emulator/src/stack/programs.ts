@@ -3,12 +3,13 @@
  */
 import type { RestHandler } from '../edge/rest.ts';
 import type { PushHolds } from '../pubsub/push-holds.ts';
+import type { SubscriptionLook } from '../pubsub/inspector.ts';
 import type { Child } from './child.ts';
 import { type ChildSettings, functionChild, createFunctionHostChild, republisherChild } from './children.ts';
 import { deploymentApi } from './deployment-api.ts';
 import { describeToolkit } from './description.ts';
 import type { RunningExtension, StackView } from './extension.ts';
-import { provision } from './provision.ts';
+import { outdatedSubscriptions, provision } from './provision.ts';
 import { createSweepScheduler, type SweepScheduler } from './sweep-scheduler.ts';
 import {
   type LocalTopology,
@@ -86,7 +87,15 @@ export class Programs {
 
   provision(): Promise<void> {
     const { settings } = this;
-    return provision(settings, settings.isReloadable ? this.view.looks.pubsub?.subscriptions() : undefined);
+    return provision(
+      settings,
+      settings.isReloadable ? this.view.looks.pubsub?.subscriptions() : this.outdated(),
+    );
+  }
+
+  /** Returns the subscriptions that a loaded state brought with another filter or ordering. */
+  outdated(): readonly SubscriptionLook[] {
+    return outdatedSubscriptions(this.settings.topology, this.view.looks.pubsub?.subscriptions() ?? []);
   }
 
   /** If a program fails to start, this logs the error, and pushes to the functions stay held until the next reload. */

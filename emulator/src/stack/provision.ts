@@ -2,13 +2,20 @@
  * Creates a topology's topics, subscriptions and queues through gRPC. Existing resources are kept, because they can
  * come from a loaded state or an external emulator.
  */
+import { randomUUID } from 'node:crypto';
 import { basename } from 'node:path/posix';
 import { type ServiceError, status, type ServiceDefinition } from '@grpc/grpc-js';
 import { cloudTasksDefinition, pubsubServiceDefinitions } from '../edge/protos.ts';
 import { type GrpcClient, createGrpcClient } from '../edge/grpc-call.ts';
 import type { SubscriptionLook } from '../pubsub/inspector.ts';
 import type { ChildSettings } from './children.ts';
-import { type LocalSubscription, serviceEndpoints, subscriptionName, urlOfFunction } from './topology.ts';
+import {
+  type LocalSubscription,
+  type LocalTopology,
+  serviceEndpoints,
+  subscriptionName,
+  urlOfFunction,
+} from './topology.ts';
 
 type ProvisionPorts = Pick<ChildSettings, 'topology' | 'addresses' | 'urls' | 'log'>;
 
@@ -31,7 +38,7 @@ export const pushEndpoint = (functionUrl: string): string => `${functionUrl}/`;
 
 /**
  * An existing push subscription is pointed at this stack's URLs. The subscriptions in `updatable` also follow the
- * topology's ack deadline and topic, and can change from push to pull.
+ * topology's ack deadline, topic, filter and ordering, and can change from push to pull.
  */
 export async function provision(
   ports: ProvisionPorts,
@@ -68,6 +75,23 @@ export async function provision(
   });
 }
 
+const needsRecreation = (config: SubscriptionLook['config'], filter = '', isOrdered = false): boolean =>
+  config.filter !== filter || config.enableMessageOrdering !== isOrdered;
+
+/** Returns the subscriptions of functions and subscribers whose filter or ordering differs from the topology. */
+export const outdatedSubscriptions = (
+  { project, subscriptions }: LocalTopology,
+  existing: readonly SubscriptionLook[],
+): readonly SubscriptionLook[] =>
+  existing.filter(({ config }) =>
+    subscriptions.some(
+      ({ name, deadLetter, filter, orderingKeys }) =>
+        subscriptionName(project, name) === config.name &&
+        deadLetter !== undefined &&
+        needsRecreation(config, filter, orderingKeys),
+    ),
+  );
+
 async function updateSubscription(
   request: SubscriptionRequest,
   { config, waiting, inFlight }: SubscriptionLook,
@@ -82,6 +106,26 @@ async function updateSubscription(
     }
     log(
       `${basename(config.name)} still reads ${basename(config.topic)}, because a change of topic would delete its messages. Save the config file again after they are handled.`,
+    );
+  } else if (needsRecreation(config, request.filter, request.enableMessageOrdering)) {
+    // Pub/Sub cannot change these either. A snapshot cannot be taken of messages that are almost seven days old.
+    const { name: subscription } = request;
+    const snapshot = `${subscription.replace('/subscriptions/', '/snapshots/')}-${randomUUID()}`;
+    const hasSnapshot = await call('CreateSnapshot', { name: snapshot, subscription }).then(
+      () => true,
+      () => false,
+    );
+    await call('DeleteSubscription', { subscription });
+    await call('CreateSubscription', request);
+    if (hasSnapshot) {
+      await call('Seek', { subscription, snapshot });
+      await call('DeleteSnapshot', { snapshot });
+    }
+    const backlogText = hasSnapshot
+      ? 'It keeps the waiting messages that match. A deployment would lose them.'
+      : 'Its waiting messages are lost, as in a deployment.';
+    return log(
+      `Recreated the subscription ${basename(subscription)}, because its filter or orderingKeys changed. ${backlogText}`,
     );
   }
   const updateMask = { paths: ['push_config', 'ack_deadline_seconds'] };
@@ -127,7 +171,8 @@ function subscriptionRequest(
     ...(pushConfig && { pushConfig }),
     ackDeadlineSeconds: subscription.ackDeadlineSeconds,
     messageRetentionDuration: toDuration(subscription.retentionSeconds),
-    enableMessageOrdering: subscription.ordered ?? false,
+    filter: subscription.filter ?? '',
+    enableMessageOrdering: subscription.orderingKeys ?? subscription.ordered ?? false,
     ...(retry && {
       retryPolicy: {
         minimumBackoff: toDuration(retry.minimumBackoffSeconds),

@@ -93,9 +93,10 @@ export async function startTopology(
         const { topology: currentTopology, addresses } = programs().settings;
         return adoptState(saved, currentTopology, functionUrls, addresses.control);
       },
-      // The state may date from before a reload, and `adopt` has switched off the pushes to services.
+      // The state may date from another config, and `adopt` has switched off the pushes to services.
       async afterReplace() {
-        if (programs().settings.topology !== topology || topology.services.length > 0)
+        const isReloaded = programs().settings.topology !== topology;
+        if (isReloaded || topology.services.length > 0 || programs().outdated().length > 0)
           await programs().provision();
       },
       ...(outside && { unsavable: outside.unsavable }),
