@@ -9,6 +9,7 @@ import {
   FUNCTION_KINDS,
   type FunctionKind,
   ORDERING_KINDS,
+  type SubscriberOptions,
 } from '../../config/index.ts';
 import type { Duration } from '../../core/duration.ts';
 import * as variable from '../../environment/index.ts';
@@ -30,6 +31,7 @@ type PlannedSubscription = Readonly<{
   maximumBackoff?: Duration;
   maxDeliveryAttempts?: number;
   filter?: string;
+  orderingKeys?: boolean;
 }>;
 
 /** A service on Cloud Run, App Engine or the local stack. */
@@ -102,6 +104,8 @@ export type DescribedFunction = Omit<FunctionEntry, 'kind'> &
     delays:
       | Readonly<{ queues: readonly string[]; topic: string; ledger: 'keys' | 'all' | 'off' }>
       | undefined;
+    /** A subscriber's throttle as it was declared, and the store that holds its records. */
+    throttle?: NonNullable<SubscriberOptions['throttle']> & Readonly<{ store: 'firestore' | 'redis' }>;
     /** Whether it is known to write to the outbox in Firestore. */
     hasOutbox: boolean;
   }>;
@@ -257,6 +261,7 @@ const FUNCTION_SHAPE: is.Shape<Required<FunctionEntry>> = {
     maximumBackoff: is.duration,
     maxDeliveryAttempts: is.integer(5, 100),
     filter: is.anyText,
+    orderingKeys: is.flag,
   }),
   sweep: is.looseObjectOf<NonNullable<FunctionEntry['sweep']>>({
     every: is.required(is.durationFrom('1s')),

@@ -66,7 +66,8 @@ export function describeSubscribers(project: string, { firestore, delay, subscri
       fullName(project, kind, `${path}.${key}`, id);
     const usesDelayQueue = usesQueue(subscriber);
     if (usesDelayQueue) is.required(is.isObject)('description.app.delay', delay);
-    const { once = false, inbox = false, store = 'firestore' } = subscriber;
+    const { once = false, inbox = false, store = 'firestore', filter, orderingKeys, throttle } = subscriber;
+    const { retention, onConflict } = typeof once === 'object' ? once : {};
     const returnTopic = resolve('topics', 'returnTopic', subscriber.returnTopic);
     const deadLetterTopic = resolve('topics', 'deadLetterTopic', subscriber.deadLetterTopic);
     return {
@@ -75,8 +76,16 @@ export function describeSubscribers(project: string, { firestore, delay, subscri
       environment: {
         ...firestoreVariables,
         ...(usesDelayQueue && delayVariables),
+        ...(retention !== undefined && { DEDUP_RETENTION: String(retention) }),
+        ...(onConflict !== undefined && { DEDUP_ON_CONFLICT: onConflict }),
         ...policyVariables(subscriber),
       },
+      ...((filter !== undefined || orderingKeys) && {
+        subscription: { ...(filter !== undefined && { filter }), ...(orderingKeys && { orderingKeys }) },
+      }),
+      ...(throttle && {
+        throttle: { ...throttle, store: store === 'redis' ? store : ('firestore' as const) },
+      }),
       ...(account !== undefined && { account }),
       source: resolve('subscriptions', 'subscription', subscriber.subscription),
       sourceTopic: resolve('topics', 'topic', subscriber.topic),

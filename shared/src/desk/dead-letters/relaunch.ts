@@ -243,6 +243,11 @@ export const relaunch = definePlanKind<typeof RELAUNCH_PARAMETERS, ResendReceipt
       const recipients =
         topic === receiver?.returnTopic ? `only ${letter.consumer}` : 'every subscription of that topic';
       addRemark(`It publishes to ${topic}, which reaches ${recipients}.`);
+      // A return topic's subscription has no filter.
+      if (topic === receiver?.sourceTopic && receiver?.subscription?.filter)
+        addRemark(
+          `${letter.consumer} gets only the messages that match its filter: ${receiver.subscription.filter}`,
+        );
       return {
         ...prediction,
         ...ordering,

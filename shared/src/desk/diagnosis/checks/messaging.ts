@@ -62,15 +62,25 @@ export const MESSAGING_CHECKS: Checks = {
     yield checkPushConfig(source, resource, url, pushAccount);
   },
 
-  async *'subscription.settings'({ source, deadLetterTopic, subscription = {} }, { cloud }) {
+  async *'subscription.settings'({ kind, source, deadLetterTopic, subscription = {} }, { cloud }) {
     const resource = await cloud.read('subscription', source);
     if (resource === undefined) return;
     const seconds = (duration?: string) => duration && `${toMilliseconds(duration) / 1_000}s`;
     const normalizeSecondsText = (duration?: string) => duration && `${Number.parseFloat(duration)}s`;
     const { retryPolicy, deadLetterPolicy } = resource;
     const { maxDeliveryAttempts } = subscription;
-    const differences = [
+    const [liveOrdering, ordering] = [resource.enableMessageOrdering, subscription.orderingKeys].map(
+      (isOn) => (isOn ? 'on' : 'off'),
+    );
+    const fixedSettings = [
       ['filter', resource.filter || 'none', subscription.filter || 'none'],
+      ...(kind === 'subscriber' ? [['message ordering', liveOrdering, ordering]] : []),
+    ];
+    const remedy = fixedSettings.every(([, liveValue, described]) => liveValue === described)
+      ? REDEPLOY_REMEDY
+      : `${REDEPLOY_REMEDY} That replaces the subscription and loses its backlog, so let it drain first.`;
+    const differences = [
+      ...fixedSettings,
       ['ack deadline', `${resource.ackDeadlineSeconds}s`, seconds(subscription.ackDeadline)],
       ['retention', normalizeSecondsText(resource.messageRetentionDuration), seconds(subscription.retention)],
       [
@@ -90,7 +100,7 @@ export const MESSAGING_CHECKS: Checks = {
       .map(([name, liveValue = 'none', described]) => `${name} ${liveValue} instead of ${described}`);
     yield differences.length === 0
       ? ok(`The subscription ${idOf(source)} matches the description.`)
-      : warn(`The subscription ${idOf(source)} has ${differences.join(', ')}.`, REDEPLOY_REMEDY);
+      : warn(`The subscription ${idOf(source)} has ${differences.join(', ')}.`, remedy);
   },
 
   async *'topic.subscribed'({ targetTopic, deadLetterTopic, returnTopic }, { cloud }) {
