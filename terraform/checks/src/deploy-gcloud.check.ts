@@ -67,6 +67,30 @@ test('deploy stops at a removed function or changed source unless --retire names
   assert.match(list(), /subscriptions.ledger-dead-letters$/m);
 });
 
+test(
+  "deploy requires --retire to change a function's filter, and then replaces its subscription",
+  fullOnly,
+  async (t) => {
+    const [project] = await withFakeGcloud(t);
+    const config = (region: string) =>
+      `${PLACE}functions:\n  unique: { kind: dedup, from: orders, to: clean, filter: 'attributes.region = "${region}"' }\n`;
+    const first = await project.deploy(config('eu'), YES);
+    assert.equal(first.code, 0, first.output);
+    const stopped = await project.deploy(config('us'), YES);
+    assert.equal(stopped.code, 1, stopped.output);
+    assert.match(
+      stopped.output,
+      /"unique" changes its filter from `attributes.region = "eu"` to .*backlog lost/,
+    );
+    const retired = await project.deploy(config('us'), { ...YES, retire: ['unique'] });
+    assert.equal(retired.code, 0, retired.output);
+    assert.match(retired.output, /replace subscription unique-push/);
+    const unchanged = await project.deploy(config('us'), DRY_RUN);
+    assert.equal(unchanged.code, 0, unchanged.output);
+    assert.doesNotMatch(unchanged.output, /replace subscription/);
+  },
+);
+
 test("deploy requires --retire to remove a function's last policy, such as select", fullOnly, async (t) => {
   const [project, list] = await withFakeGcloud(t);
   const config = (policy: string) =>

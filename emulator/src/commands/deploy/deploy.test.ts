@@ -43,6 +43,12 @@ for (const [change, problem] of [
   [{ subscribers: { billing: { ...BILLING, topic: 'sales' } } }, /changes its source/],
   [{ subscribers: { billing: { ...BILLING, later: false } } }, /loses `later`/],
   [{ subscribers: { billing: { ...BILLING, inOrder: false } } }, /loses `inOrder`/],
+  [
+    { functions: { reminders: { kind: 'delay', from: 'orders', to: 'due', filter: 'attributes:a' } } },
+    /"reminders" changes its filter from none to `attributes:a`.*backlog lost/,
+  ],
+  [{ subscribers: { billing: { ...BILLING, filter: 'attributes:a' } } }, /"billing" changes its filter/],
+  [{ subscribers: { billing: { ...BILLING, orderingKeys: true } } }, /gains `orderingKeys`.*backlog lost/],
   [{ republisher: null }, /republisher \(Cloud Run\) is removed/],
 ] as const) {
   test(`deploy requires --retire for a config change that could lose messages: ${problem.source}`, () => {
@@ -74,6 +80,23 @@ test('deploy stops if `debounce` or a return topic is removed, but not if one is
     assert.throws(() => requireNoLoss(compareLayouts(more, fewer), []), problem);
     assert.deepEqual(compareLayouts(fewer, more), []);
   }
+});
+
+test("deploy stops if a subscriber's last option that uses the queue is removed, but not if it is replaced", () => {
+  const plain = { topic: 'orders', once: false, inOrder: false, later: false };
+  const problemsOf = (before: object, after: object): string =>
+    compareLayouts(
+      { ...LAYOUT, subscribers: { billing: { ...plain, ...before } } },
+      { ...LAYOUT, subscribers: { billing: { ...plain, ...after } } },
+    )
+      .map(({ problem }) => problem)
+      .join();
+  const [retry, throttle] = [{ after: ['1m'] }, { limit: 1, per: '1s' }];
+  assert.match(problemsOf({ retry }, {}), /loses `retry`/);
+  assert.match(problemsOf({ throttle }, {}), /loses `throttle`/);
+  assert.equal(problemsOf({ later: true, retry }, { throttle, orderingKeys: false }), '');
+  const store = 'postgres';
+  assert.match(problemsOf({ store, once: {} }, { store, inbox: true }), /from `once` to `inbox`/);
 });
 
 test('--retire cannot accept a change of project, region, database or prefix', () => {

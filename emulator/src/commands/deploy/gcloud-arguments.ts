@@ -85,10 +85,11 @@ const configuredVariables = (
   );
 
 function functionFlags(config: Config, name: string): readonly string[] {
-  const { maxInstances, store } = config.functions[name] ?? {};
+  const { maxInstances, store, filter } = config.functions[name] ?? {};
   return [
     ...(maxInstances === undefined ? [] : [`--max-instances=${name}:${maxInstances}`]),
     ...(store === undefined ? [] : [`--store=${name}:${store}`]),
+    ...(filter === undefined ? [] : [`--filter=${name}:${filter}`]),
   ];
 }
 

@@ -10,7 +10,7 @@ import type { DeploymentLayout } from './losses.ts';
 import { storeSecrets } from './stores.ts';
 
 type LabeledResource = Readonly<{ name: string; labels?: Readonly<Record<string, string>> }>;
-type Subscription = LabeledResource & Readonly<{ topic: string }>;
+type Subscription = LabeledResource & Readonly<{ topic: string; filter?: string }>;
 
 export type CloudFunction = LabeledResource &
   Readonly<{
@@ -93,15 +93,17 @@ export function layoutOf(
     prefix: config.database.prefix,
     republisher: republisher === undefined ? null : `App Engine service ${republisher.service}`,
     functions: Object.fromEntries(
-      functions.map(({ name, kind, from, targets, variables }) => [
+      functions.map(({ name, kind, from, filter, targets, variables }) => [
         name,
-        { kind, from, to: targets[0] ?? null, ...layoutSettingsOf(variables) },
+        { kind, from, to: targets[0] ?? null, ...filterOf({ filter }), ...layoutSettingsOf(variables) },
       ]),
     ),
     subscribers: {},
     stores: Object.fromEntries(storeSecrets(config).map(([store, secret]) => [store, { secret }])),
   };
 }
+
+const filterOf = ({ filter }: Readonly<{ filter?: string | undefined }> = {}) => (filter ? { filter } : {});
 
 const layoutSettingsOf = (variables: Readonly<Record<string, string>>) => ({
   returns: 'RETURN_TOPIC' in variables,
@@ -129,9 +131,10 @@ export function deployedLayout(
   const functionLayouts = new Map<string, DeploymentLayout['functions'][string]>();
   // `gcloud.sh --destroy` deletes a function but keeps its subscription, which may still hold messages. Such a function
   // still counts as deployed.
-  for (const [name, each] of Object.entries(desiredLayout.functions)) {
-    const from = subscriptions.get(`${name}-push`)?.topic;
-    if (from !== undefined) functionLayouts.set(name, { ...each, from });
+  for (const [name, { filter: _, ...each }] of Object.entries(desiredLayout.functions)) {
+    const subscription = subscriptions.get(`${name}-push`);
+    if (subscription !== undefined)
+      functionLayouts.set(name, { ...each, from: subscription.topic, ...filterOf(subscription) });
   }
   for (const each of functions) {
     const name = basename(each.name);
@@ -140,6 +143,7 @@ export function deployedLayout(
       kind: String(each.buildConfig?.entryPoint),
       from: subscriptions.get(`${name}-push`)?.topic ?? desiredLayout.functions[name]?.from ?? '',
       to,
+      ...filterOf(subscriptions.get(`${name}-push`) ?? desiredLayout.functions[name]),
       ...layoutSettingsOf(variablesOf(each)),
       // A config file cannot name this instance, because `secret` does not mount its certificate.
       ...(certificates === '/etc/redis/ca.pem' && { store: 'the instance of gcloud.sh --redis' }),

@@ -71,9 +71,10 @@ async function proposeDeployment({
   const removedFunctions = functions.filter(
     ({ name }) => !Object.hasOwn(desiredLayout.functions, basename(name)),
   );
-  const movedFunctions = topology.functions.filter(
-    ({ subscription, from }) => (inventory.subscriptions.get(subscription)?.topic ?? from) !== from,
-  );
+  const replacedSubscriptions = topology.functions.flatMap(({ subscription, from, filter = '' }) => {
+    const existing = inventory.subscriptions.get(subscription);
+    return existing && (existing.topic !== from || (existing.filter ?? '') !== filter) ? [subscription] : [];
+  });
   // A redeployed function would keep its secret, and a function on Firestore does not start with POSTGRES_URL.
   const recreatedFunctions = functions.filter(
     (each) =>
@@ -85,7 +86,7 @@ async function proposeDeployment({
       return `  ${verb}  function ${name} (${kind}): ${from} → ${targets.join(', ')}`;
     }),
     ...recreatedFunctions.map(({ name }) => `  replace function ${basename(name)}`),
-    ...movedFunctions.map(({ subscription }) => `  replace subscription ${subscription}`),
+    ...replacedSubscriptions.map((name) => `  replace subscription ${name}`),
     ...abandonedFunctions.map((each) => `  delete  function ${basename(each.name)} in ${regionOf(each)}`),
     ...removedFunctions.map(
       ({ name }) => `  delete  function ${basename(name)} and its subscriptions, except the dead letters`,
@@ -98,8 +99,7 @@ async function proposeDeployment({
   const applyDeployment = async (): Promise<DeployResult> => {
     recordLocation(config);
     for (const each of abandonedFunctions) await deleteFunction(project, each, inventory);
-    for (const { subscription } of movedFunctions)
-      await project.run('pubsub', 'subscriptions', 'delete', subscription);
+    for (const name of replacedSubscriptions) await project.run('pubsub', 'subscriptions', 'delete', name);
     for (const each of recreatedFunctions)
       await project.run('functions', 'delete', basename(each.name), '--gen2', `--region=${regionOf(each)}`);
     await runTool('bash', scriptArguments, { env: { ...env, ...CONFIG_CHECKED_ENV }, visible: true }).catch(

@@ -1,10 +1,12 @@
 /** Decides whether a change to a deployment could lose messages, and explains what to do instead. */
 import type { Config } from '../../config-loader/index.ts';
+import { QUEUE_OPTIONS, usesQueue } from '../../model/index.js';
 
 type FunctionLayout = Readonly<{
   kind: string;
   from: string;
   to?: string | null;
+  filter?: string | undefined;
   /** Whether delayed messages come back through the return topic. */
   returns?: boolean;
   debounces?: boolean;
@@ -87,16 +89,32 @@ const LOSES_RECORDS_MESSAGE =
 
 const storeOf = ({ store = 'firestore' }: Readonly<{ store?: string }>): string => store;
 
-const describeSourceChange = (from: string, to: string): string =>
-  `changes its source from "${from}" to "${to}". Its subscription would be replaced and the backlog lost.`;
+type SubscriptionLayout = Readonly<{ topic: string; filter?: string | undefined; orderingKeys?: boolean }>;
+
+/** Finds changes to the settings that Pub/Sub fixes when it creates a subscription. */
+function subscriptionChanges(oldLayout: SubscriptionLayout, newLayout: SubscriptionLayout): string[] {
+  const [oldFilter, newFilter] = [oldLayout, newLayout].map(({ filter }) =>
+    filter ? `\`${filter}\`` : 'none',
+  );
+  const cause = 'Pub/Sub cannot change this setting. ';
+  return [
+    oldLayout.topic !== newLayout.topic &&
+      `changes its source from "${oldLayout.topic}" to "${newLayout.topic}". `,
+    oldFilter !== newFilter && `changes its filter from ${oldFilter} to ${newFilter}. ${cause}`,
+    !oldLayout.orderingKeys !== !newLayout.orderingKeys &&
+      `${newLayout.orderingKeys ? 'gains' : 'loses'} \`orderingKeys\`. ${cause}`,
+  ].flatMap((change) => (change ? `${change}Its subscription would be replaced and the backlog lost.` : []));
+}
 
 function functionChanges(
   oldLayout: FunctionLayout,
   newLayout: FunctionLayout | undefined,
 ): readonly string[] {
   if (newLayout === undefined) return [REMOVED_MESSAGE];
-  const changes =
-    oldLayout.from === newLayout.from ? [] : [describeSourceChange(oldLayout.from, newLayout.from)];
+  const changes = subscriptionChanges(
+    { ...oldLayout, topic: oldLayout.from },
+    { ...newLayout, topic: newLayout.from },
+  );
   if (oldLayout.kind !== newLayout.kind) {
     changes.push(
       `changes its kind from ${oldLayout.kind} to ${newLayout.kind}. The new kind would not finish the messages that the old kind has stored.`,
@@ -129,12 +147,12 @@ function subscriberChanges(
   newLayout: SubscriberLayout | undefined,
 ): readonly string[] {
   if (newLayout === undefined) return [REMOVED_MESSAGE];
-  const changes =
-    oldLayout.topic === newLayout.topic ? [] : [describeSourceChange(oldLayout.topic, newLayout.topic)];
+  const changes = subscriptionChanges(oldLayout, newLayout);
   if (oldLayout.debounce !== undefined && newLayout.debounce === undefined)
     changes.push(LOSES_DEBOUNCE_MESSAGE);
-  else if (oldLayout.later && !newLayout.later && newLayout.debounce === undefined) {
-    changes.push('loses `later`. The messages that it has delayed could not return to it.');
+  else if (usesQueue(oldLayout) && !usesQueue(newLayout)) {
+    const key = QUEUE_OPTIONS.find((each) => oldLayout[each]);
+    changes.push(`loses \`${key}\`. The messages that it has delayed could not return to it.`);
   }
   if (oldLayout.inOrder && !newLayout.inOrder) {
     changes.push(
@@ -152,7 +170,7 @@ function recordChanges(oldLayout: SubscriberLayout, newLayout: SubscriberLayout)
     ];
   }
   const [oldKey, newKey] = [oldLayout, newLayout].map((each) =>
-    (['once', 'inbox'] as const).find((key) => each[key] === true),
+    (['once', 'inbox'] as const).find((key) => each[key]),
   );
   if (storeOf(oldLayout) !== 'postgres' || !oldKey || !newKey || oldKey === newKey) return [];
   return [
