@@ -85,17 +85,18 @@ function readPolicy(environment: Environment, policy: PolicyName): object {
 
 function readValue(environment: Environment, { variable, format }: PolicyKey): unknown {
   if (format.enum !== undefined) return choice(environment, variable, format.enum);
-  if (format === FORMATS.selector) return required(environment, variable, 'a selector such as body:/version');
-  if (format === FORMATS.key) return readKeySelector(environment, variable);
+  if (format === FORMATS.selector || format === FORMATS.key)
+    return readSelector(environment, variable, format === FORMATS.key);
   required(environment, variable, 'a duration such as 30s or 10m');
   return duration(environment, variable, '1s', { least: '1s' });
 }
 
-function readKeySelector(environment: Environment, variable: string): unknown {
-  const expectedValue = 'a selector such as body:/id, or a JSON array such as ["attribute:shop","body:/id"]';
+function readSelector(environment: Environment, variable: string, isKey: boolean): unknown {
+  const listExample = isKey ? 'a JSON array such as ["attribute:shop","body:/id"], ' : '';
+  const expectedValue = `a selector such as body:/id, ${listExample}or JSON such as {"firstOf":["body:/a","body:/b"]}`;
   const text = required(environment, variable, expectedValue);
   try {
-    return text.startsWith('[') ? JSON.parse(text) : text;
+    return text.startsWith('{') || (isKey && text.startsWith('[')) ? JSON.parse(text) : text;
   } catch {
     throw bad(variable, text, expectedValue);
   }

@@ -29,3 +29,22 @@ export function parseTimestamp(text: string): number | undefined {
   const offsetMinutes = (offsetHour * 60 + offsetMinute) * (match[8] === '-' ? -1 : 1);
   return date.getTime() + ((hour * 60 + minute - offsetMinutes) * 60 + second) * 1_000 + fractionMs;
 }
+
+const FEED_TIME_PATTERN = /^(\S{10})[Tt ]([\d:.]+) ?(?:[Zz]|UTC|([+-]\d{2})(?::?(\d{2}))?)$/;
+
+/**
+ * Rewrites a time as databases and webhooks print it, such as `2030-01-31 08:00:00+00` or `2030-01-31 08:00:00 UTC`.
+ * An RFC 3339 time is returned unchanged. Returns undefined for any other text, including a time without an offset.
+ */
+export function toRfc3339(text: string): string | undefined {
+  if (parseTimestamp(text) !== undefined) return text;
+  const [, date, time, offsetHours, offsetMinutes = '00'] = FEED_TIME_PATTERN.exec(text) ?? [];
+  const rewrittenText = `${date}T${time}${offsetHours === undefined ? 'Z' : `${offsetHours}:${offsetMinutes}`}`;
+  return parseTimestamp(rewrittenText) === undefined ? undefined : rewrittenText;
+}
+
+/** Converts seconds with at most nine decimals, without the rounding of a floating-point number. */
+export function toNanoseconds(seconds: string): bigint {
+  const [wholeSeconds = '', fraction = ''] = seconds.split('.');
+  return BigInt(wholeSeconds + fraction.padEnd(9, '0'));
+}

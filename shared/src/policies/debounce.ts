@@ -18,6 +18,7 @@ import {
   durationFrom,
   fullTopic,
   ledger as checkLedger,
+  oneOf,
   payloads as checkPayloadStore,
   required,
   taskQueue as checkTaskQueue,
@@ -32,12 +33,17 @@ import type { TaskQueue } from '../tasks/task-queue.ts';
 import { observeStage } from '../telemetry/stages.ts';
 import { arrivalOf, TIMING_ATTRIBUTES } from './debounce/arrival.ts';
 import { inBurstOrder } from './debounce/in-burst-order.ts';
-import { type ParsedSelector, parseSelector, readSelector, type Selector } from './selector.ts';
+import { parseSelector, readSelector, type Selector, unlessMissing } from './selector.ts';
 
 export type DebounceOptions = Pick<DelayOptions, 'clock' | 'maxTaskBytes' | 'payloads'> &
   Readonly<{
-    /** Messages with the same key form a burst. A message without the key is dead-lettered. */
+    /** Messages with the same key form a burst. */
     key: Selector;
+    /**
+     * What happens if the key is missing or unusable. `deadLetter` (default) dead-letters the message as
+     * `SELECTOR_FAILED`. `continue` handles it at once.
+     */
+    onMissing?: 'deadLetter' | 'continue';
     /** How long a key must receive no newer message before its last one is delivered (`1ms` to `7d`). */
     wait: Duration;
     /** The longest time from the arrival of a burst's first message to its delivery (`wait` to `7d`). */
@@ -70,6 +76,7 @@ export function debounce(queue: TaskQueue, options: DebounceOptions): Middleware
   checkTaskQueue('queue', queue);
   checkOptions<DebounceOptions>(options, {
     key: required(acceptAnyValue),
+    onMissing: oneOf('deadLetter', 'continue'),
     wait: required(durationFrom('1ms', '7d')),
     maxWait: required(durationFrom('1ms', '7d')),
     topic: required(fullTopic),
@@ -104,9 +111,10 @@ export function debounce(queue: TaskQueue, options: DebounceOptions): Middleware
       if (context.isReturn && !isCancel(message)) return next(message, context);
       rejectTimingAttributes(message);
       const deliveryOptions = parseDeliveryOptions(message);
-      const scheduleKey = readSelector(key, message);
-      // A message without a version is dead-lettered now, before it can replace a valid one.
+      const scheduleKey = unlessMissing(options.onMissing, () => readSelector(key, message));
+      // A message without a version is dead-lettered or handled now, so that it never replaces a valid one.
       const version = versionOf?.(message);
+      if (scheduleKey === undefined || (versionOf && !version)) return next(message, context);
       const hasSameKey = version?.key === scheduleKey;
       if (version !== undefined && !hasSameKey && !hasWarned) {
         hasWarned = true;
@@ -132,9 +140,12 @@ export function debounce(queue: TaskQueue, options: DebounceOptions): Middleware
     return async (message, context) => {
       // Desk can send such a message through the return topic, where it would start early.
       rejectTimingAttributes(message);
-      const burstKey = keyIfPresent(key, message);
-      // Newest wins orders the bursts if it has the same key.
-      if (burstKey === undefined || versionOf?.(message).key === burstKey) return next(message, context);
+      // A message that was delayed before debounce was enabled, or before its key changed, may return without the key.
+      const burstKey = unlessMissing('continue', () => readSelector(key, message));
+      if (burstKey === undefined) return next(message, context);
+      const version = versionOf?.(message);
+      // A message without a version joined no burst. Newest wins orders the bursts if it has the same key.
+      if ((versionOf && !version) || version?.key === burstKey) return next(message, context);
       return runBurst(burstKey, message, context, next);
     };
   };
@@ -147,15 +158,6 @@ const DIFFERENT_KEYS_WARNING =
 
 /** A due message never has `cancel`. Desk's probe does, and must not reach the handler. */
 const isCancel = ({ attributes }: Message): boolean => attributes[ATTRIBUTE.cancel] !== undefined;
-
-/** A message that was delayed before debounce was enabled, or before its key changed, may return without the key. */
-function keyIfPresent(key: ParsedSelector, message: Message): string | undefined {
-  try {
-    return readSelector(key, message);
-  } catch {
-    return undefined;
-  }
-}
 
 function rejectTimingAttributes({ attributes }: Message): void {
   const name = TIMING_ATTRIBUTES.find((attribute) => attributes[attribute] !== undefined);

@@ -75,6 +75,8 @@ test('latest throws for an invalid store or option', () => {
     [memoryLatest(), { key: 'body:/id' }, /version/],
     [memoryLatest(), { ...SELECTORS, key: 'id' }, /key.*JSON Pointer/],
     [memoryLatest(), { ...SELECTORS, version: ['body:/a', 'body:/b'] }, /not a list/],
+    [memoryLatest(), { ...SELECTORS, version: 'value:new' }, /latest.version.*integer/],
+    [memoryLatest(), { ...SELECTORS, onTie: 'last' }, /onTie.*lastPublished/],
     [memoryLatest(), { ...SELECTORS, retention: '10s' }, /retention.*more than lease/],
   ] as const) {
     assert.throws(() => latest(store as never, options as never), { code: 'INVALID_OPTION', message });

@@ -10,7 +10,7 @@ import type { Context, Middleware } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
 import { withTraits } from '../core/traits.ts';
 import { hashOf, identifierHash } from '../core/hash.ts';
-import { checkOptions, callable, required } from '../core/options.ts';
+import { checkOptions, callable, oneOf, required } from '../core/options.ts';
 import { ack, deadLetter, type Outcome, retry } from '../core/outcome.ts';
 import { runClaimed } from '../dedup/run-claimed.ts';
 import {
@@ -19,26 +19,46 @@ import {
   type DedupOptions,
   dedupSettings,
   minimumHandlerTimeOf,
+  retentionOf,
 } from '../dedup/settings.ts';
 import { isEventWithoutData } from '../receive/event-message.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
 import { observeStage } from '../telemetry/stages.ts';
-import { parseSelector, readSelector, type Selector, selectorFailed } from './selector.ts';
+import {
+  checkConstants,
+  parseSelector,
+  readSelector,
+  type Selector,
+  selectorFailed,
+  unlessMissing,
+} from './selector.ts';
 import { type VersionClaimResult, type VersionClaim, versionClaim } from './latest/claims.ts';
 import { type LatestStore, latestRecordId } from './latest/store.ts';
+import { tieOf } from './latest/tie.ts';
 import { parseVersion, VERSION_FORMAT } from './latest/version.ts';
 import { LeaseWaiters } from '../async/waiters.ts';
 
 export type LatestOptions = Readonly<{
   /** Selects the entity that a message describes, for example `body:/id`. */
   key: Selector;
-  /** Selects an integer or an RFC 3339 time with up to nine decimals. A key must keep to one of the two. */
+  /** Selects an integer, Unix seconds or a time with an offset, with up to nine decimals. A key cannot mix numbers and times. */
   version: Exclude<Selector, readonly string[]>;
   /**
    * How long a key's version is remembered after its last run (default `8d`, above `lease`). After that, any version
    * is treated as new.
    */
   retention?: Duration;
+  /**
+   * What happens if the key or the version is missing or unusable. `deadLetter` (default) dead-letters the message as
+   * `SELECTOR_FAILED`. `continue` runs the handler without a lease, `context.latestKey` or a check for duplicates.
+   */
+  onMissing?: 'deadLetter' | 'continue';
+  /**
+   * Decides between different messages with the same version. With `deadLetter` (default), one that arrives after the
+   * version is done is a `VERSION_CONFLICT`. With `lastPublished`, the later first publish counts as newer, and a
+   * message with the `dedupId` or the data of an earlier one is a copy.
+   */
+  onTie?: 'deadLetter' | 'lastPublished';
 }> &
   Pick<DedupOptions, 'lease' | 'waitBudget' | 'minimumHandlerTime' | 'clock'>;
 
@@ -59,12 +79,24 @@ export function latest(store: LatestStore, options: LatestOptions): Middleware {
   const { retention, lease, waitBudget, minimumHandlerTime } = DEDUP_SHAPE;
   const checkSelector = required((path, value) => void parseSelector(path, value));
   const dedupShape = { retention, lease, waitBudget, minimumHandlerTime, clock: DEDUP_SHAPE.clock };
-  checkOptions<LatestOptions>(options, { key: checkSelector, version: checkSelector, ...dedupShape });
+  checkOptions<LatestOptions>(options, {
+    key: checkSelector,
+    version: checkSelector,
+    onMissing: oneOf('deadLetter', 'continue'),
+    onTie: oneOf('deadLetter', 'lastPublished'),
+    ...dedupShape,
+  });
   if (Array.isArray(options.version))
     throw optionError('version', options.version, 'one selector, not a list');
   const keySelector = parseSelector('latest.key', options.key);
   const versionSelector = parseSelector('latest.version', options.version);
-  const { clock = systemClock() } = options;
+  checkConstants(
+    'latest.version',
+    options.version,
+    (text) => parseVersion(text) !== undefined,
+    VERSION_FORMAT,
+  );
+  const { clock = systemClock(), onMissing, onTie } = options;
   const settings = dedupSettings(options);
   const { leaseMs, retentionMs } = settings;
   const waiters = new LeaseWaiters(clock);
@@ -79,18 +111,21 @@ export function latest(store: LatestStore, options: LatestOptions): Middleware {
     });
   };
 
-  const versionOf = (message: Message) => {
+  const readVersion = (message: Message) => {
     const key = readSelector(keySelector, message);
     const version = parseVersion(readSelector(versionSelector, message));
     if (version === undefined) throw selectorFailed(versionSelector, `the value is not ${VERSION_FORMAT}`);
-    return { key, ...version };
+    return { key, ...version, tie: onTie === 'lastPublished' ? tieOf(message) : undefined };
   };
+  const versionOf = (message: Message) => unlessMissing(onMissing, () => readVersion(message));
 
   const middleware: Middleware = (next) => {
     callable('handler', next);
     rejectBatches(next, 'newest wins');
     const handler = observeStage('latest', async (message, context) => {
-      const { key, ...version } = versionOf(message);
+      const keyVersion = versionOf(message);
+      if (keyVersion === undefined) return next(message, context);
+      const { key, tie, ...version } = keyVersion;
       const id = latestRecordId(context.consumer, key);
       const request = {
         key: id,
@@ -98,6 +133,7 @@ export function latest(store: LatestStore, options: LatestOptions): Middleware {
         fingerprint: hashOf(message.data),
         messageId: message.id,
         isDataOmitted: isEventWithoutData(message),
+        tie,
         leaseMs,
         retentionMs,
         mayTakeOver: true,
@@ -115,7 +151,11 @@ export function latest(store: LatestStore, options: LatestOptions): Middleware {
         waiters.wake(id);
       }
     });
-    return withTraits(handler, { minimumTime: minimumHandlerTimeOf(settings), versionOf });
+    return withTraits(handler, {
+      minimumTime: minimumHandlerTimeOf(settings),
+      retention: retentionOf(settings, 'latest'),
+      versionOf,
+    });
   };
   return withTraits(middleware, { selectors: [keySelector.read, versionSelector.read] });
 }
@@ -127,7 +167,7 @@ function toOutcome(result: Exclude<VersionClaimResult, { kind: 'claimed' }>, sub
   const { version, messageId } = result.record;
   const problem =
     result.cause === 'data'
-      ? `was completed by message ${messageId} with different data. Give each change its own version.`
-      : `cannot be compared with version ${version} of message ${messageId}. Use either integers or times.`;
+      ? `was completed by message ${messageId} with different data. Give each change its own version, or set onTie to lastPublished.`
+      : `cannot be compared with version ${version} of message ${messageId}. Use either numbers or times.`;
   return deadLetter(new PermanentError('VERSION_CONFLICT', `${subject} ${problem}`));
 }

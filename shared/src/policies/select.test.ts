@@ -4,6 +4,7 @@ import type { Message } from '../core/message.ts';
 import { dedup } from '../dedup/dedup.ts';
 import { memoryClaims } from '../dedup/memory.ts';
 import { delay } from '../delay/delay.ts';
+import { aMessage } from '../fixtures/deliveries.ts';
 import { policyConsumer, RETURN } from '../fixtures/policy-consumer.ts';
 import { guarded } from '../guarded.ts';
 import { orderedDelivery } from '../order/in-order.ts';
@@ -11,7 +12,7 @@ import { memoryStreams } from '../order/memory.ts';
 import { forward } from '../publish/forward.ts';
 import { memoryTasks } from '../tasks/memory.ts';
 import { memoryPublisher } from '../testing/index.ts';
-import { select, type Selectors } from './select.ts';
+import { compileSelectors, select, type Selectors } from './select.ts';
 import { parseSelector, readSelector, type Selector } from './selector.ts';
 
 const read = (selector: Selector, body: string): string => {
@@ -19,6 +20,7 @@ const read = (selector: Selector, body: string): string => {
     id: '1',
     data: Buffer.from(body),
     attributes: { a: 'x' },
+    orderingKey: 'ordered',
     publishTime: new Date(),
   };
   return readSelector(parseSelector('key', selector), message);
@@ -38,6 +40,12 @@ test("a selector reads from an attribute, a JSON Pointer or a function, and keep
     ['body:/id', '{"id":9007199254740992,"x":null,"id":9007199254740993}', '9007199254740993'],
     ['body:/id', '{"id":7.0}', '7'],
     [['attribute:a', 'body:/id'], '{"id":1}', '["x","1"]'],
+    ['orderingKey', '', 'ordered'],
+    [['value:a:b', 'orderingKey'], '', '["a:b","ordered"]'],
+    [{ firstOf: ['body:/after/id', 'body:/before/id'] }, '{"after":null,"before":{"id":7}}', '7'],
+    [{ firstOf: ['body:/a', 'attribute:b', 'value:last'] }, '{"a":null}', 'last'],
+    [{ firstOf: ['body:/a', 'value:last'] }, '{"a":0}', '0'],
+    [{ firstOf: ['body:/a', 'attribute:a'] }, '', 'x'],
     [() => 2n ** 64n, '', '18446744073709551616'],
     [() => new Date(1), '', '1970-01-01T00:00:00.001Z'],
   ];
@@ -65,6 +73,13 @@ test('a message whose body fails a selector is dead-lettered unchanged, with the
     [{ dedupId: ['body:/a', 'body:/b'] }, '{"a":1}', /body:\/b is missing/],
     [{ dedupId: () => 2 ** 63 }, '{}', /\(a function\).*not an exact number/],
     [{ deliverAt: 'body:/at' }, '{"at":"tomorrow"}', /select.deliverAt.*RFC 3339/],
+    [{ deliverAt: 'body:/at' }, '{"at":"2030-01-01 08:00:00"}', /select.deliverAt.*an offset/],
+    [{ deliverAt: 'body:/at' }, '{"at":20300131}', /select.deliverAt.*RFC 3339/],
+    [{ dedupId: 'orderingKey' }, '{}', /\(orderingKey\).*missing/],
+    [{ dedupId: { firstOf: ['body:/a', 'body:/b'] } }, '{"a":null}', /first of body:\/a, body:\/b.*missing/],
+    [{ dedupId: { firstOf: ['body:/a', 'body:/b'] } }, '{"a":{},"b":1}', /body:\/a is not a string/],
+    [{ dedupId: { firstOf: ['body:/a', 'body:/b'] } }, '{"a":"","b":1}', /body:\/a is empty/],
+    [{ delay: { firstOf: ['body:/a', 'value:5m'] } }, '{"a":', /not JSON/],
     [{ sequence: 'body:/n' }, '{"n":0}', /select.sequence.*from 1/],
   ];
   for (const [selectors, data, expected] of cases) {
@@ -150,4 +165,51 @@ test('select and guarded throw at startup for invalid selectors and incompatible
   assert.throws(build({ debounce: stage, later: stage }), /debounce.*later/);
   assert.throws(build({ select: stage, later: stage }), /returnSubscription is missing/);
   assert.throws(build({ debounce: stage }), /returnSubscription is missing/);
+});
+
+test('a selected time or delay is written in the format of the wire contract', () => {
+  const cases = [
+    ['deliverAt', '"2030-01-01t09:00:00.5+01:00"', '2030-01-01t09:00:00.5+01:00'],
+    ['deliverAt', '"2030-01-01 08:00:00.123456+00"', '2030-01-01T08:00:00.123456+00:00'],
+    ['deliverAt', '"2030-01-01T08:00:00-0330"', '2030-01-01T08:00:00-03:30'],
+    ['deliverAt', '"2030-01-01 08:00:00 UTC"', '2030-01-01T08:00:00Z'],
+    ['deliverAt', '1893456000', '2030-01-01T00:00:00.000Z'],
+    ['deliverAt', '1893456000.0011', '2030-01-01T00:00:00.002Z'],
+    ['delay', '1.1', '1100ms'],
+    ['delay', '90', '90'],
+  ] as const;
+  for (const [name, text, expected] of cases) {
+    const { attributes } = compileSelectors({ [name]: 'body:' })(aMessage('1', { text }));
+    assert.deepEqual(attributes, { [name]: expected });
+  }
+});
+
+test('select throws for a malformed firstOf, and for a constant that cannot work', () => {
+  const cases: readonly (readonly [unknown, RegExp])[] = [
+    [{ dedupId: 'value:a' }, /select.dedupId.*no constant/],
+    [{ dedupId: ['value:a', 'value:b'] }, /select.dedupId.*no constant/],
+    [{ dedupId: { firstOf: ['body:/id', 'value:a'] } }, /select.dedupId.*no constant/],
+    [{ sequence: 'value:1' }, /select.sequence.*no constant/],
+    [{ delay: { firstOf: ['body:/wait', 'value:soon'] } }, /select.delay.*duration/],
+    [{ deliverAt: 'value:2030-01-01 08:00:00' }, /select.deliverAt.*offset/],
+    [{ sequenceKey: 'value:' }, /select.sequenceKey.*value:TEXT/],
+    [{ sequenceKey: `value:${'x'.repeat(1_025)}` }, /1024 bytes/],
+    [{ dedupId: { firstOf: ['body:/id'] } }, /two or more/],
+    [{ dedupId: { firstOf: ['body:/a', 'body:/b'], other: 1 } }, /only the key firstOf/],
+    [{ dedupId: { firstOf: ['body:/a', ['body:/b']] } }, /select.dedupId.firstOf\[1\]/],
+  ];
+  for (const [selectors, message] of cases)
+    assert.throws(() => select(selectors as Selectors), { code: 'INVALID_OPTION', message });
+  select({ dedupId: ['value:shop', 'body:/id'] });
+});
+
+test('a recurring request gets no selected delay, and an occurrence keeps its dedupId', () => {
+  const applySelectors = compileSelectors({ dedupId: 'body:/id', delay: 'value:5m' });
+  const attributesOf = (attributes: Record<string, string>, isReturn: boolean) =>
+    applySelectors(aMessage('1', { text: '{"id":7}', attributes }), isReturn).attributes;
+  const request = { scheduleKey: 'digest', scheduleCron: '0 9 * * *' };
+  assert.deepEqual(attributesOf(request, false), { ...request, dedupId: '7' });
+  const occurrence = { dedupId: `${'e'.repeat(43)}/2030-01-01T09:00:00.000Z` };
+  assert.deepEqual(attributesOf(occurrence, true), occurrence);
+  assert.deepEqual(attributesOf(occurrence, false), { ...occurrence, delay: '5m' });
 });

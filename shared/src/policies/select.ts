@@ -1,30 +1,33 @@
 /** The selector stage. It writes selected values into the attributes of the wire contract, where all stages read them. */
-import { ATTRIBUTE, parseDeliveryOptions, omitAttributes } from '../core/attributes.ts';
+import { ATTRIBUTE, occurrenceMsOf, parseDeliveryOptions, omitAttributes } from '../core/attributes.ts';
 import { optionError, describedOptionError, textOf } from '../core/errors.ts';
 import type { Middleware } from '../core/handler.ts';
 import type { Attributes, Message } from '../core/message.ts';
 import { acceptAnyValue, checkOptions, oneOf } from '../core/options.ts';
 import { isResentAs } from '../core/resent.ts';
+import { toNanoseconds, toRfc3339 } from '../core/timestamp.ts';
 import { withTraits } from '../core/traits.ts';
 import {
+  checkConstants,
   parseSelector,
   type ParsedSelector,
   readSelector,
   type Selector,
   selectorFailed,
+  unlessMissing,
 } from './selector.ts';
 
 /** The source of each value. A selected value replaces the attribute of the same name. */
 export type Selectors = Readonly<{
-  /** The identity for deduplication (default: the attribute). */
+  /** The identity for deduplication (default: the attribute). It cannot be a constant. */
   dedupId?: Selector;
   /** Seconds, or a duration such as `5m` (default: the attribute). Not together with `deliverAt`. */
   delay?: Selector;
-  /** An RFC 3339 time (default: the attribute). */
+  /** A time with an offset, or Unix seconds (default: the attribute). */
   deliverAt?: Selector;
   /** The name under which a delivery is replaced or canceled (default: the attribute). */
   scheduleKey?: Selector;
-  /** The position in the stream, from 1 (default: the attribute). */
+  /** The position in the stream, from 1 (default: the attribute). It cannot be a constant. */
   sequence?: Selector;
   /** The name of the stream (default: the attribute, or else the ordering key). */
   sequenceKey?: Selector;
@@ -46,6 +49,12 @@ const DUE_TIME_FIELDS: readonly SelectorName[] = ['delay', 'deliverAt'];
 const TIMING_FIELDS: readonly SelectorName[] = [...DUE_TIME_FIELDS, 'scheduleKey'];
 const STREAM_FIELDS: readonly SelectorName[] = ['sequence', 'sequenceKey'];
 const KEY_FIELDS: readonly SelectorName[] = ['dedupId', 'scheduleKey', 'sequenceKey'];
+const CONSTANT_RULES: Partial<Record<SelectorName, string>> = {
+  dedupId: 'no constant, because every message after the first would be a duplicate',
+  sequence: 'no constant, because each message needs its own number',
+  delay: 'a constant of seconds or a duration up to 3650d, such as "value:5m"',
+  deliverAt: 'a constant time with an offset, such as "value:2030-01-31T08:00:00Z"',
+};
 const SELECTORS_SHAPE = {
   dedupId: acceptAnyValue,
   delay: acceptAnyValue,
@@ -93,18 +102,18 @@ export function compileSelectors(
     throw describedOptionError('select.sequence', `set together with select.${timingField}`, expectedText);
   }
   return (message, isReturn = false) => {
-    const isCancel = message.attributes[ATTRIBUTE.cancel] !== undefined;
-    const appliedFields = isReturn ? TIMING_FIELDS : isCancel ? DUE_TIME_FIELDS : [];
-    const skippedFields = isResentAs(message, 'unordered')
-      ? [...appliedFields, ...STREAM_FIELDS]
-      : appliedFields;
+    const { attributes } = message;
+    const hasNoDueTime = ATTRIBUTE.cancel in attributes || ATTRIBUTE.scheduleCron in attributes;
+    const skippedFields = [
+      ...(isReturn ? TIMING_FIELDS : hasNoDueTime ? DUE_TIME_FIELDS : []),
+      ...(isResentAs(message, 'unordered') ? STREAM_FIELDS : []),
+      // The occurrences of a recurring schedule have equal bodies, so only their own `dedupId` tells them apart.
+      ...(occurrenceMsOf(attributes) === undefined ? [] : ['dedupId']),
+    ];
     const values: Partial<Record<SelectorName, string>> = {};
     for (const field of fields.filter(({ name }) => !skippedFields.includes(name))) {
-      try {
-        values[field.name] = readField(field, message);
-      } catch (error) {
-        if (options.onMissing !== 'continue') throw error;
-      }
+      const value = unlessMissing(options.onMissing, () => readField(field, message));
+      if (value !== undefined) values[field.name] = value;
     }
     return { ...message, attributes: mergeAttributes(message, values, options.onMissing === 'continue') };
   };
@@ -127,22 +136,39 @@ function parseFields(selectors: Selectors): readonly SelectorField[] {
     const [path, selector] = [`select.${name}`, selectors[name]];
     if (Array.isArray(selector) && !KEY_FIELDS.includes(name))
       throw optionError(path, selector, 'one selector, because only a key can be a list');
-    return { name, selector: parseSelector(path, selector) };
+    const parsedSelector = parseSelector(path, selector);
+    const expectedText = CONSTANT_RULES[name];
+    const isValid = (text: string): boolean =>
+      DUE_TIME_FIELDS.includes(name) && findProblem(name, toWireValue(name, text), new Date()) === undefined;
+    if (expectedText !== undefined) checkConstants(path, selector, isValid, expectedText);
+    return { name, selector: parsedSelector };
   });
 }
 
 function readField({ name, selector }: SelectorField, message: Message): string {
-  const value = readSelector(selector, message);
-  if (KEY_FIELDS.includes(name)) return value;
+  const value = toWireValue(name, readSelector(selector, message));
+  const problem = KEY_FIELDS.includes(name) ? undefined : findProblem(name, value, message.publishTime);
+  if (problem !== undefined) throw selectorFailed(selector, problem);
+  return value;
+}
+
+/** The attributes accept fewer formats than the selectors, so that every release can read a forwarded message. */
+function toWireValue(name: SelectorName, text: string): string {
+  const roundedUpMs = (): number => Number((toNanoseconds(text) + 999_999n) / 1_000_000n);
+  if (name === 'delay' && /^\d{1,9}\.\d{1,9}$/.test(text)) return `${roundedUpMs()}ms`;
+  if (name !== 'deliverAt') return text;
+  // Unix seconds have ten digits since 2001. A shorter number, such as the date 20300131, would be due at once.
+  return /^[1-9]\d{9}(\.\d{1,9})?$/.test(text)
+    ? new Date(roundedUpMs()).toISOString()
+    : (toRfc3339(text) ?? text);
+}
+
+function findProblem(name: SelectorName, value: string, publishTime: Date): string | undefined {
   try {
-    parseDeliveryOptions({
-      attributes: { [name]: value },
-      publishTime: message.publishTime,
-      orderingKey: '-',
-    });
-    return value;
+    parseDeliveryOptions({ attributes: { [name]: value }, publishTime, orderingKey: '-' });
+    return undefined;
   } catch (error) {
-    throw selectorFailed(selector, textOf(error));
+    return textOf(error);
   }
 }
 

@@ -1,27 +1,34 @@
-/** Reads a value from a message's attributes or JSON body. The message is never changed. */
-import { PermanentError, optionError, textOf } from '../core/errors.ts';
+/** Reads a value from a message's attributes, ordering key or JSON body. The message is never changed. */
+import { codeOf, PermanentError, optionError, textOf } from '../core/errors.ts';
 import { byteLength, LIMITS, type Message } from '../core/message.ts';
 import { checkJsonDepth, JsonError } from '../input/json.ts';
 
 /**
- * Names the source of a value: `attribute:NAME`, `body:` followed by a JSON Pointer, or a function of the message.
- * A list makes a composite key, which is the JSON array of its parts as strings.
+ * Names the source of a value: `attribute:NAME`, `body:` followed by a JSON Pointer, `orderingKey`, the constant
+ * `value:TEXT`, or a function of the message. A list makes a composite key, which is the JSON array of its parts as
+ * strings. `firstOf` takes the first of two or more sources whose value is neither absent nor null.
  *
  * The value must be a string or a number, of 1 to 1,024 bytes. A function may also return a bigint or a Date. It must
  * be synchronous and return the same value for every delivery. If it throws, the message is a dead letter.
  */
-export type Selector = string | readonly string[] | ((message: Message) => unknown);
+export type Selector =
+  | string
+  | readonly string[]
+  | Readonly<{ firstOf: readonly string[] }>
+  | ((message: Message) => unknown);
 
 /** A validated selector. `label` names it in errors, for example `select.dedupId (body:/id)`. */
 export type ParsedSelector = Readonly<{ label: string; read: (message: Message) => string }>;
 
-const SELECTOR_FORMAT = '"attribute:NAME", or "body:" and a JSON Pointer, for example "body:/order/id"';
+const SELECTOR_FORMAT =
+  '"attribute:NAME", "orderingKey", "value:TEXT", or "body:" and a JSON Pointer, for example "body:/order/id"';
 
 /** Throws ConfigError `INVALID_OPTION` that names `path`. */
 export function parseSelector(path: string, selector: unknown): ParsedSelector {
   if (typeof selector === 'function') {
     return { label: `${path} (a function)`, read: (message) => toText(selector(message)) };
   }
+  if (isFirstOf(selector)) return parseFirstOf(path, selector);
   if (!Array.isArray(selector)) {
     const readSource = parseSource(path, selector);
     return { label: `${path} (${String(selector)})`, read: (message) => toText(readSource(message)) };
@@ -35,6 +42,58 @@ export function parseSelector(path: string, selector: unknown): ParsedSelector {
         partReaders.map((readSource, index) => toText(readSource(message), String(selector[index]))),
       ),
   };
+}
+
+const isFirstOf = (selector: unknown): selector is Readonly<{ firstOf: unknown }> =>
+  typeof selector === 'object' && selector !== null && 'firstOf' in selector;
+
+/** An unusable value fails instead of falling back, because the next source would silently give another key. */
+function parseFirstOf(path: string, selector: Readonly<{ firstOf: unknown }>): ParsedSelector {
+  const { firstOf: sources, ...otherKeys } = selector;
+  if (!Array.isArray(sources) || sources.length < 2 || Object.keys(otherKeys).length > 0)
+    throw optionError(path, selector, 'only the key firstOf, with a list of two or more selectors');
+  const readers = sources.map((source: unknown, index) => ({
+    source: String(source),
+    readSource: parseSource(`${path}.firstOf[${index}]`, source),
+  }));
+  const read = (message: Message): string => {
+    for (const { source, readSource } of readers) {
+      const value = source.startsWith('body:') && message.data.length === 0 ? undefined : readSource(message);
+      if (value !== undefined && value !== null) return toText(value, source);
+    }
+    throw new Error('every value is missing');
+  };
+  return { label: `${path} (first of ${sources.join(', ')})`, read };
+}
+
+/** Reads a selector from an environment variable, in which a list or `firstOf` is JSON. Throws SyntaxError. */
+export const selectorFromText = (text: string): unknown => (/^["[{]/.test(text) ? JSON.parse(text) : text);
+
+/** Returns the constants that can be the whole value of a valid selector. */
+function constantsOf(selector: unknown): string[] {
+  const sources = [isFirstOf(selector) ? selector.firstOf : selector].flat();
+  const constants = sources.flatMap((source) => /^value:(.+)$/s.exec(String(source))?.slice(1) ?? []);
+  return Array.isArray(selector) && constants.length < sources.length ? [] : constants;
+}
+
+/** Throws ConfigError for a constant that would fail for every message. */
+export function checkConstants(
+  path: string,
+  selector: unknown,
+  isValid: (text: string) => boolean,
+  accepted: string,
+): void {
+  if (!constantsOf(selector).every(isValid)) throw optionError(path, selector, accepted);
+}
+
+/** With `continue`, returns undefined instead of throwing `SELECTOR_FAILED`. */
+export function unlessMissing<Value>(onMissing: string | undefined, read: () => Value): Value | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (onMissing === 'continue' && codeOf(error) === 'SELECTOR_FAILED') return undefined;
+    throw error;
+  }
 }
 
 /** Returns 1 to 1,024 bytes of well-formed text. Throws PermanentError `SELECTOR_FAILED`. */
@@ -54,6 +113,12 @@ export const selectorFailed = ({ label }: Pick<ParsedSelector, 'label'>, problem
 
 function parseSource(path: string, source: unknown): (message: Message) => unknown {
   if (typeof source !== 'string') throw optionError(path, source, SELECTOR_FORMAT);
+  if (source === 'orderingKey') return ({ orderingKey }) => orderingKey || undefined;
+  const constant = /^value:(.+)$/s.exec(source)?.[1];
+  if (constant !== undefined) {
+    if (byteLength(constant) <= LIMITS.attributeValueBytes && constant.isWellFormed()) return () => constant;
+    throw optionError(path, source, `a constant of at most ${LIMITS.attributeValueBytes} bytes of UTF-8`);
+  }
   const name = /^attribute:(.+)$/s.exec(source)?.[1];
   if (name !== undefined) return ({ attributes }) => ownProperty(attributes, name);
   if (!/^body:(?:\/|$)/.test(source) || /~(?![01])/.test(source))

@@ -95,9 +95,24 @@ test('a latest-version record gets a TTL, and a record in an unknown format caus
   await send('format', 1);
   const document = firestore.doc(`pubsub-guarantees-claims/${latestRecordId('consumer', 'format')}`);
   assert.ok((await document.get()).get('expiresAt').toMillis() > clock.now() + 8 * 86_400_000);
-  await document.update({ v: 2 });
+  await document.update({ v: 3 });
   const outcome = await send('format', 2);
   assert.match(outcome.kind === 'retry' ? String(outcome.error) : '', /not a newest-wins record of format 1/);
+});
+
+test('a record has format 2 only while it holds a tie or decimal seconds', async () => {
+  const document = firestore.doc(`pubsub-guarantees-claims/${latestRecordId('consumer', 'formats')}`);
+  const storeVersion = async (version: string, onTie: 'deadLetter' | 'lastPublished' = 'deadLetter') => {
+    const stage = latest(store, { key: 'value:formats', version: () => version, onTie });
+    assert.deepEqual(await compose(async () => ack(), [stage])(aMessage('1'), aContext(clock)), ack());
+    const snapshot = await document.get();
+    return [snapshot.get('v'), snapshot.get('version')];
+  };
+  assert.deepEqual(await storeVersion('1893456000.50'), [2, '1893456000.5']);
+  assert.deepEqual(await storeVersion('1893456001', 'lastPublished'), [2, '1893456001']);
+  assert.deepEqual(await storeVersion('1893456002.0'), [1, '1893456002']);
+  await document.delete();
+  assert.deepEqual(await storeVersion('2030-01-01 00:00:00 UTC'), [1, '2030-01-01T00:00:00Z']);
 });
 
 test("Desk's lookup shows the newest handled version of a key for each consumer", async () => {

@@ -89,6 +89,49 @@ export function latestStoreContract(
       assert.equal(await send('2030-01-01T00:00:00.1Z'), 'handled');
     });
 
+    void test('times in the formats of databases and webhooks are compared with RFC 3339 times', async () => {
+      const { send } = newKey();
+      assert.equal(await send('2030-01-01 00:00:00.000002+00'), 'handled');
+      assert.equal(await send('2030-01-01T00:00:00.000002Z'), 'duplicate');
+      assert.equal(await send('2030-01-01 05:30:00.000001 +0530'), 'stale');
+      assert.equal(await send('2030-01-01 00:00:01 UTC'), 'handled');
+      assert.equal(await send('2030-01-01 00:00:02'), 'deadLetter SELECTOR_FAILED');
+    });
+
+    void test('decimal seconds are compared exactly, also with whole seconds', async () => {
+      const { send } = newKey();
+      assert.equal(await send('1893456000'), 'handled');
+      assert.equal(await send('1893456000.000000002'), 'handled');
+      assert.equal(await send('1893456000.000000001'), 'stale');
+      assert.equal(await send('1893456010.00'), 'handled');
+      assert.equal(await send('1893456010'), 'duplicate');
+    });
+
+    void test('with lastPublished, the store remembers the winner and the losers of a tie', async () => {
+      const stage = latest(store, {
+        key: `value:${crypto.randomUUID()}`,
+        version: 'value:1',
+        onTie: 'lastPublished',
+      });
+      const outcomes = [];
+      for (const [text, atMs] of [
+        ['b', 2],
+        ['a', 1],
+        ['c', 3],
+        ['a', 4],
+        ['b', 5],
+        ['c', 6],
+      ] as const) {
+        const message = aMessage(text, { text, publishTime: new Date(atMs) });
+        outcomes.push(await compose(async () => ack(), [stage])(message, aContext(systemClock())));
+      }
+      const reasons = ['handled', 'stale', 'handled', 'stale', 'stale', 'duplicate'] as const;
+      assert.deepEqual(
+        outcomes,
+        reasons.map((reason) => ack(reason)),
+      );
+    });
+
     void test('a message with an invalid version is dead-lettered and leaves no record', async () => {
       const { id, send } = newKey();
       for (const version of ['1.5', '1e3', ' 1', '9'.repeat(41), '2030-02-30T00:00:00Z', '2030-01-01']) {

@@ -5,9 +5,11 @@ import { PermanentError } from '../../core/errors.ts';
 import type { Message } from '../../core/message.ts';
 import { resentAs } from '../../core/resent.ts';
 import { arrivalOf, TIMING_ATTRIBUTES, positionRangeOf } from '../../policies/debounce/arrival.ts';
+import { findTie } from '../../policies/latest/claims.ts';
 import { latestRecordId } from '../../policies/latest/store.ts';
-import { parseVersion } from '../../policies/latest/version.ts';
-import { parseSelector, readSelector } from '../../policies/selector.ts';
+import { tieOf } from '../../policies/latest/tie.ts';
+import { isOlder, parseVersion } from '../../policies/latest/version.ts';
+import { parseSelector, readSelector, selectorFromText } from '../../policies/selector.ts';
 import type { Desk } from '../core/desk.ts';
 import { compileSelectors, type Selectors } from '../../policies/select.ts';
 import { annotate, outgoing } from '../../publish/annotate.ts';
@@ -21,7 +23,7 @@ type Receiver = DescribedFunction | undefined;
 function selectorsOf({ environment }: DescribedFunction): Selectors {
   const entries = policyKeys('select').flatMap(([name, { variable }]) => {
     const text = name !== 'onMissing' && environment[variable];
-    return text ? [[name, text.startsWith('[') ? JSON.parse(text) : text]] : [];
+    return text ? [[name, selectorFromText(text)]] : [];
   });
   return Object.fromEntries(entries);
 }
@@ -57,27 +59,40 @@ export function readSelectedValue(
   const text = receiver?.environment[variable];
   if (!text) return undefined;
   try {
-    return readSelector(parseSelector(variable, /^["[]/.test(text) ? JSON.parse(text) : text), message);
+    return readSelector(parseSelector(variable, selectorFromText(text)), message);
   } catch {
     // A dead letter must be stored and shown even if the description has a wrong selector.
     return undefined;
   }
 }
 
+function readKeyVersion(receiver: DescribedFunction, message: Message) {
+  const key = readSelectedValue(receiver, 'LATEST_KEY', message);
+  const version = parseVersion(readSelectedValue(receiver, 'LATEST_VERSION', message) ?? '');
+  return key === undefined || version === undefined ? undefined : { key, version };
+}
+
 /** Returns undefined unless a consumer with newest wins would drop or dead-letter the message. */
 export async function predictNewestWins(desk: Desk, receiver: DescribedFunction, message: Message) {
   // A cancel ends at the delay stage, so it needs no version.
   if (!receiver.environment['LATEST_VERSION'] || ATTRIBUTE.cancel in message.attributes) return undefined;
-  const key = readSelectedValue(receiver, 'LATEST_KEY', message);
-  const messageVersion = parseVersion(readSelectedValue(receiver, 'LATEST_VERSION', message) ?? '');
-  if (key === undefined || messageVersion === undefined)
+  if (ATTRIBUTE.scheduleCron in message.attributes)
+    return { class: 'fails-again', note: 'newest wins accepts no scheduleCron' } as const;
+  const keyVersion = readKeyVersion(receiver, message);
+  if (keyVersion === undefined) {
+    if (receiver.environment['LATEST_ON_MISSING'] === 'continue') return undefined;
     return { class: 'fails-again', note: 'its newest-wins key or version is missing or invalid' } as const;
+  }
+  const { key, version } = keyVersion;
   const latestRecord = await desk.storesOf(receiver).latest?.read(latestRecordId(receiver.consumer, key));
   if (latestRecord === undefined || latestRecord.ageMs >= latestRecord.record.retentionMs) return undefined;
   const newestVersion = parseVersion(latestRecord.record.version);
-  if (newestVersion?.kind !== messageVersion.kind || newestVersion.value <= messageVersion.value)
-    return undefined;
-  return { class: 'replaced', note: 'a newer version has started' } as const;
+  if (newestVersion?.kind === version.kind && isOlder(version, newestVersion))
+    return { class: 'replaced', note: 'a newer version has started' } as const;
+  const rival = receiver.environment['LATEST_ON_TIE'] === 'lastPublished' ? tieOf(message) : undefined;
+  const place = findTie(latestRecord, version, rival)?.place;
+  if (place !== 'loses' && place !== 'lost') return undefined;
+  return { class: 'replaced', note: 'a later message with the same version has started' } as const;
 }
 
 /** Returns undefined unless a consumer with debounce would drop or dead-letter the message. */
@@ -87,8 +102,13 @@ export async function predictDebounce(desk: Desk, receiver: DescribedFunction, m
   if (timingAttribute)
     return { class: 'fails-again', note: `debounce accepts no ${timingAttribute}: unset it` } as const;
   const key = readSelectedValue(receiver, 'DEBOUNCE_KEY', message);
-  if (key === undefined) return { class: 'fails-again', note: 'its debounce key is missing' } as const;
-  if (key === readSelectedValue(receiver, 'LATEST_KEY', message)) return undefined;
+  if (key === undefined) {
+    if (receiver.environment['DEBOUNCE_ON_MISSING'] === 'continue') return undefined;
+    return { class: 'fails-again', note: 'its debounce key is missing' } as const;
+  }
+  // A message without a version joins no burst. Newest wins orders the bursts if it has the same key.
+  if (receiver.environment['LATEST_KEY'] && (readKeyVersion(receiver, message)?.key ?? key) === key)
+    return undefined;
   const { ledger } = desk.storesOf(receiver);
   const { consumer, source } = receiver;
   const startedBurst = await ledger.read(entryId(startedBurstRef(receiver, key)));

@@ -24,13 +24,14 @@ const shortHash = (...parts: readonly (string | Uint8Array)[]): string =>
 /** Pass `version` if newest wins has the same key as debounce. */
 export function arrivalOf(message: Message, version: KeyVersion | undefined): Arrival {
   const dedupId = message.attributes[ATTRIBUTE.dedupId];
+  const copyId = dedupId === undefined ? undefined : shortHash(dedupId, message.data);
   const firstPublishMs = firstPublishMsOf(message);
   return {
     position: positionOf(message),
-    rank: version
-      ? { by: 'version', scale: version.kind, value: String(version.value) }
-      : streamRankOf(message),
-    copyId: dedupId === undefined ? undefined : shortHash(dedupId, message.data),
+    rank: version ? { by: 'version', scale: version.kind, value: version.value } : streamRankOf(message),
+    // Under `lastPublished`, a copy that newest wins would drop must not replace the burst's last message.
+    copyId: version?.tie ? shortHash(version.value, ...version.tie.winner.slice(0, 1)) : copyId,
+    isTieByFirstPublish: version?.tie !== undefined,
     isResent: debounceMsOf(message) !== undefined,
     firstPublishMs,
     ageStartMs: dueMsOf(message) ?? firstPublishMs,

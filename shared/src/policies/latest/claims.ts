@@ -4,38 +4,58 @@
  */
 import { storeUnavailable } from '../../core/errors.ts';
 import type { ClaimAnswer, ClaimRequest, HeldClaim, HeldClaims } from '../../dedup/claim-store.ts';
-import type { FoundRecord, LatestRecord, LatestStore } from './store.ts';
-import { parseVersion, type Version } from './version.ts';
+import type { FoundRecord, LatestRecord, LatestStore, Tie } from './store.ts';
+import { breakTie, type TieResult } from './tie.ts';
+import { isOlder, parseVersion, type Version } from './version.ts';
 
 type Rejection =
   | Readonly<{ kind: 'stale' | 'duplicate' }>
   | Readonly<{ kind: 'inProgress'; remainingMs: number }>
-  /** `data`: the version was completed by a different change. `format`: an integer cannot be compared with a time. */
+  /** `data`: the version was completed by a different change. `format`: a number cannot be compared with a time. */
   | Readonly<{ kind: 'conflict'; cause: 'data' | 'format'; record: LatestRecord }>;
 
 export type VersionClaimResult = Extract<ClaimAnswer, { kind: 'claimed' }> | Rejection;
 
-/** With `isDataOmitted`, all messages have the same fingerprint, so only the message ID identifies a copy. */
-type VersionRequest = ClaimRequest & Readonly<{ isDataOmitted?: boolean }>;
+type VersionRequest = ClaimRequest &
+  Readonly<{
+    /** All such messages have the same fingerprint, so only the message ID identifies a copy. */
+    isDataOmitted?: boolean;
+    /** Set if the last published message of a version wins. */
+    tie?: Tie | undefined;
+  }>;
 
 /** The number of write conflicts after which an operation gives up. */
 const MAX_CONFLICTS = 3;
+
+/** Returns undefined unless the record has the same version, and both sides have a publish time. */
+export function findTie(
+  { record, ageMs }: FoundRecord,
+  version: Version,
+  rival: Tie | undefined,
+): TieResult | undefined {
+  const startedVersion = parseVersion(record.version);
+  const isEqual = startedVersion?.kind === version.kind && startedVersion.value === version.value;
+  return isEqual && ageMs < record.retentionMs && record.tie && rival
+    ? breakTie(record.tie, rival)
+    : undefined;
+}
 
 /** Returns the reason why the version may not start now, or undefined if it may. */
 function findRejection(
   { record, ageMs }: FoundRecord,
   request: VersionRequest,
   version: Version,
+  place: TieResult['place'] | undefined,
 ): Rejection | undefined {
   if (ageMs >= record.retentionMs) return undefined;
   const startedVersion = parseVersion(record.version);
   if (startedVersion?.kind !== version.kind) return { kind: 'conflict', cause: 'format', record };
-  if (version.value < startedVersion.value) return { kind: 'stale' };
+  if (isOlder(version, startedVersion) || place === 'lost') return { kind: 'stale' };
   if (version.value === startedVersion.value && record.state === 'done') {
     const isOtherEvent = request.isDataOmitted === true && record.messageId !== request.messageId;
-    return record.fingerprint === request.fingerprint && !isOtherEvent
-      ? { kind: 'duplicate' }
-      : { kind: 'conflict', cause: 'data', record };
+    if (place === 'same' || (record.fingerprint === request.fingerprint && !isOtherEvent))
+      return { kind: 'duplicate' };
+    if (request.tie === undefined) return { kind: 'conflict', cause: 'data', record };
   }
   // A delivery finds its own lease if the reply to its write was lost. It then writes again.
   const isLeased = record.state === 'running' && record.owner !== request.owner && ageMs < record.leaseMs;
@@ -48,8 +68,9 @@ export type VersionClaim = HeldClaims & Readonly<{ claim(canStart: boolean): Pro
 export function versionClaim(store: LatestStore, request: VersionRequest, version: Version): VersionClaim {
   const { key, owner, fingerprint, messageId, leaseMs, retentionMs } = request;
   const fields = { version: version.text, owner, fingerprint, messageId, leaseMs, retentionMs };
+  let { tie } = request;
   const writeRecord = (state: LatestRecord['state'], revision: string | undefined, nonce = 0) =>
-    store.write(key, { ...fields, state, nonce }, revision);
+    store.write(key, { ...fields, state, nonce, ...(tie && { tie }) }, revision);
 
   /** Returns false if another delivery has taken the key. */
   const finishVersion = async (state: 'done' | 'failed', { revision }: HeldClaim): Promise<boolean> => {
@@ -67,9 +88,18 @@ export function versionClaim(store: LatestStore, request: VersionRequest, versio
     async claim(canStart) {
       for (let conflictCount = 0; conflictCount < MAX_CONFLICTS; conflictCount += 1) {
         const storedRecord = await store.read(key);
-        const rejection = storedRecord && findRejection(storedRecord, request, version);
+        const tieResult = storedRecord && findTie(storedRecord, version, request.tie);
+        const rejection = storedRecord && findRejection(storedRecord, request, version, tieResult?.place);
         if (rejection !== undefined) return rejection;
+        // The loser is recorded, or a later copy of it would win. No lease is held, so no holder overwrites this.
+        if (storedRecord && tieResult?.place === 'loses') {
+          const { record, revision } = storedRecord;
+          if ((await store.write(key, { ...record, tie: tieResult.tie }, revision)).kind === 'refused')
+            continue;
+          return { kind: 'stale' };
+        }
         if (!canStart) break;
+        tie = tieResult?.tie ?? request.tie;
         const writeResult = await writeRecord('running', storedRecord?.revision);
         if (writeResult.kind === 'refused') continue;
         const { revision } = writeResult;

@@ -16,8 +16,11 @@ import { versionPrecondition, timestampAt, toVersion } from '../../firestore/tim
 import { createBatchedDocuments } from '../../firestore/batched-documents.ts';
 import { dataOf } from '../../firestore/values.ts';
 import type { LatestRecord, LatestStore } from './store.ts';
+import { isDecimal } from './version.ts';
 
-const FORMAT_VERSION = 1;
+const PLAIN_FORMAT = 1;
+/** For a tie or a decimal version. A release that reads only format 1 would decide wrongly about either. */
+const EXTENDED_FORMAT = 2;
 
 /**
  * Keeps the records of `latest` in Firestore, by default in the collection of `firestoreClaims`, whose TTL policy
@@ -50,9 +53,16 @@ export function firestoreLatest(firestore: Firestore, options: FirestoreClaimsOp
       const record = parseRecord(data, snapshot.ref.path);
       return { record, revision: toVersion(updateTime), ageMs: readTime.toMillis() - updateTime.toMillis() };
     },
-    write(id, { version, state, owner, fingerprint, messageId, leaseMs, retentionMs, nonce }, revision) {
+    write(id, { version, state, owner, fingerprint, messageId, leaseMs, retentionMs, nonce, tie }, revision) {
+      // The hashes are joined, because Firestore indexes each element of an array.
+      const storedTie = tie && {
+        atMs: tie.atMs,
+        id: tie.id,
+        winner: tie.winner.join(' '),
+        losers: tie.losers.join(' '),
+      };
       const fields = {
-        v: FORMAT_VERSION,
+        ...(tie || isDecimal(version) ? { v: EXTENDED_FORMAT, tie: storedTie ?? null } : { v: PLAIN_FORMAT }),
         version,
         state,
         owner,
@@ -79,13 +89,25 @@ export function firestoreLatest(firestore: Firestore, options: FirestoreClaimsOp
 /** Throws for an unknown format: running the handler regardless could let an older version win. */
 function parseRecord(data: DocumentData, path: string): LatestRecord {
   const { v, version, state, owner, fingerprint, messageId, leaseMs, retentionMs, nonce } = data;
+  // An update to the plain format leaves the field behind.
+  const tie = v === EXTENDED_FORMAT ? data['tie'] : null;
   const isValid =
-    v === FORMAT_VERSION &&
+    [PLAIN_FORMAT, EXTENDED_FORMAT].includes(v) &&
+    (tie === null ||
+      (Number.isFinite(tie?.atMs) &&
+        [tie.id, tie.winner, tie.losers].every((field) => typeof field === 'string'))) &&
     ['running', 'failed', 'done'].includes(state) &&
     [version, owner, fingerprint, messageId].every((field) => typeof field === 'string') &&
     [leaseMs, retentionMs, nonce].every((field) => Number.isFinite(field));
-  if (isValid) return { version, state, owner, fingerprint, messageId, leaseMs, retentionMs, nonce };
-  throw storeUnavailable(
-    `The document ${path} is not a newest-wins record of format ${FORMAT_VERSION}. Upgrade this consumer or delete the document.`,
+  if (!isValid) {
+    throw storeUnavailable(
+      `The document ${path} is not a newest-wins record of format ${PLAIN_FORMAT} or ${EXTENDED_FORMAT}. Upgrade this consumer or delete the document.`,
+    );
+  }
+  const record = { version, state, owner, fingerprint, messageId, leaseMs, retentionMs, nonce };
+  if (tie === null) return record;
+  const [winner = [], losers = []] = [tie.winner, tie.losers].map(
+    (hashes: string) => hashes.match(/\S+/g) ?? [],
   );
+  return { ...record, tie: { atMs: tie.atMs, id: tie.id, winner, losers } };
 }

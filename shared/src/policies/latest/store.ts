@@ -5,9 +5,17 @@
 import type { WriteResult } from '../../dedup/document-claims.ts';
 import { hashOf } from '../../core/hash.ts';
 
+/** The first publish time and message ID of a version's last message, and short hashes that identify copies. */
+export type Tie = Readonly<{
+  atMs: number;
+  id: string;
+  winner: readonly string[];
+  losers: readonly string[];
+}>;
+
 /** The newest version of a key that has started. */
 export type LatestRecord = Readonly<{
-  /** As the message gave it. */
+  /** A number or an RFC 3339 time. */
   version: string;
   state: 'running' | 'failed' | 'done';
   /** The delivery that started the version. */
@@ -20,6 +28,8 @@ export type LatestRecord = Readonly<{
   retentionMs: number;
   /** The number of the last lease renewal, or 0. */
   nonce: number;
+  /** Set only with `onTie: 'lastPublished'`. */
+  tie?: Tie;
 }>;
 
 /** `ageMs` is the time since the last write, on the store's clock. */

@@ -1,0 +1,36 @@
+/**
+ * `onTie: lastPublished`. Messages with equal versions are ordered by their first publish, which no retry changes. A
+ * publisher's duplicate has a later time than its original, so the record also remembers which messages it has seen.
+ */
+import { ATTRIBUTE } from '../../core/attributes.ts';
+import { hashOf } from '../../core/hash.ts';
+import type { Message } from '../../core/message.ts';
+import { firstPublishMsOf } from '../../publish/origin.ts';
+import { positionOf } from '../../publish/position.ts';
+import { isEventWithoutData } from '../../receive/event-message.ts';
+import { compareVersions } from '../../schedules/entry.ts';
+import type { Tie } from './store.ts';
+
+/** Enough for 100 messages of one version. */
+const MAX_LOSER_HASHES = 200;
+
+/** The tie of a message that has no rival yet. Its copies share its `dedupId` or its data. */
+export function tieOf(message: Message): Tie {
+  const { id } = positionOf(message);
+  const identities = [message.attributes[ATTRIBUTE.dedupId], isEventWithoutData(message) ? id : message.data];
+  const winner = identities.flatMap((identity) => (identity ? [hashOf(identity).slice(0, 11)] : []));
+  return { atMs: firstPublishMsOf(message), id, winner, losers: [] };
+}
+
+/** `same`: the message is the current winner or its copy. `lost`: it is known to have lost. `tie` is the new state. */
+export type TieResult = Readonly<{ place: 'same' | 'wins' | 'loses' | 'lost'; tie: Tie }>;
+
+export function breakTie(storedTie: Tie, rival: Tie): TieResult {
+  const isAmong = (hashes: readonly string[]): boolean => rival.winner.some((hash) => hashes.includes(hash));
+  if (isAmong(storedTie.winner)) return { place: 'same', tie: storedTie };
+  if (isAmong(storedTie.losers)) return { place: 'lost', tie: storedTie };
+  const isLater = compareVersions(rival, storedTie) >= 0;
+  const [later, earlier] = isLater ? [rival, storedTie] : [storedTie, rival];
+  const losers = [...storedTie.losers, ...earlier.winner].slice(-MAX_LOSER_HASHES);
+  return { place: isLater ? 'wins' : 'loses', tie: { ...later, losers } };
+}
