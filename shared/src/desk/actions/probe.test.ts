@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { guarded } from '../../guarded.ts';
 import { debounce } from '../../policies/debounce.ts';
+import { select } from '../../policies/select.ts';
 import { forward } from '../../publish/forward.ts';
 import { memoryTasks } from '../../tasks/memory.ts';
 import { type DeskWorld, deskWorld, EDITOR, topicOf } from '../../fixtures/desk-world.ts';
@@ -58,6 +59,11 @@ test('a function with debounce passes the probe without forwarding it', async ()
     ['shop-return', 'dead'].map(topicOf),
   );
   assert.deepEqual(await world.list(), []);
+});
+
+test('a function passes the probe although its selectors find no value in it', async () => {
+  for (const selectors of [{ dedupId: 'body:/id' }, { sequenceKey: 'value:all' }])
+    assert.match(await probe(deskWorld({ select: select(selectors) }), 'shop'), /^0 ok /);
 });
 
 test('a probe fails if the function is down or misconfigured, or dead letters are not stored', async () => {

@@ -74,7 +74,7 @@ async function probeFunction(
       return ok(`${consumer} wrote the probe to its ledger within ${elapsedSeconds()} s.`);
     const { reason } = (await findProbeReceipt(desk, key)) ?? {};
     if (reason === undefined) continue;
-    return reason === DEBOUNCE_DEAD_LETTER_REASON ||
+    return POLICY_DEAD_LETTER_REASONS.includes(reason) ||
       (ledger === undefined && EXPECTED_DEAD_LETTER_REASONS.includes(reason))
       ? ok(`${consumer} returned the probe through its dead-letter topic within ${elapsedSeconds()} s.`)
       : fail(`The probe of ${consumer} ended with ${reason}.`, remedy);
@@ -84,5 +84,5 @@ async function probeFunction(
 
 /** With `STRICT_ATTRIBUTES`, `fifo` rejects a message without a sequence number, which gives the second reason. */
 const EXPECTED_DEAD_LETTER_REASONS = ['SCHEDULE_KEY_UNSUPPORTED', 'ATTRIBUTE_REFUSED'];
-/** A consumer with debounce has a ledger, but rejects a message that brings its own `scheduleKey`. */
-const DEBOUNCE_DEAD_LETTER_REASON = 'INVALID_ATTRIBUTE';
+/** Even with a ledger: debounce rejects a message with its own `scheduleKey`, and selectors find no value in a probe. */
+const POLICY_DEAD_LETTER_REASONS = ['INVALID_ATTRIBUTE', 'SELECTOR_FAILED'];
