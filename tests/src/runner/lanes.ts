@@ -25,7 +25,7 @@ export const LANES: Readonly<Record<string, readonly string[]>> = {
     'tests/src/jobs/{interruptions,limits,recurring,schedules}.test.ts',
     'tests/src/{order/streams,order/killers,outbox/starving,sagas/programs}.test.ts',
     'tests/src/dedup/{inbox,row}-schedules.test.ts',
-    'tests/src/combinations/schedules.test.ts',
+    'tests/src/{combinations,throttle}/schedules.test.ts',
   ],
   conformance: ['tests/src/emulator/conformance/*/suite.test.ts'],
   examples: [
@@ -41,7 +41,7 @@ export const LANES: Readonly<Record<string, readonly string[]>> = {
     'functions/src/{streams,ledger-all,saga-rolling,trace}.test.ts',
     'tests/src/{app,cli}/**',
     'tests/src/order/batch-kills.test.ts',
-    'tests/src/policies/functions.test.ts',
+    'tests/src/policies/**',
     'tests/src/desk/{overview,plans,hostile-text}.test.ts',
     'tests/src/{credentials,cli,runner/cli,testing/on-stack,testing/replay,receive/pubsub-process}.test.ts',
   ],
