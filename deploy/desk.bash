@@ -19,13 +19,15 @@ members() { # NAME=VALUE …: as the members of a JSON object
   for each in "$@"; do
     each=${each//\\/\\\\}
     each=${each//\"/\\\"}
+    # A semicolon would end the description in --set-env-vars.
+    each=${each//;/\\u003b}
     all+=",\"${each%%=*}\":\"${each#*=}\""
   done
   printf '%s' "${all#,}"
 }
 
 describe_function() { # name, source topic, URL, its variables
-  local place="projects/$project/locations/$region" return_topic=()
+  local place="projects/$project/locations/$region" return_topic=() filter=${filters[$1-push]:-}
   ! has_return_topic "$1" || return_topic=("returnTopic=$1-return")
   described_functions+=("$(
     printf '{'
@@ -34,7 +36,8 @@ describe_function() { # name, source topic, URL, its variables
     printf ',"environment":{'
     members "${@:4}"
     printf '},"subscription":{"maxDeliveryAttempts":%s,' "$attempts"
-    members "ackDeadline=${ack_deadline}s" "retention=${message_retention}s" "minimumBackoff=${minimum_backoff}s" "maximumBackoff=${maximum_backoff}s"
+    members "ackDeadline=${ack_deadline}s" "retention=${message_retention}s" "minimumBackoff=${minimum_backoff}s" "maximumBackoff=${maximum_backoff}s" \
+      ${filter:+"filter=$filter"}
     if is_swept "$1"; then
       printf '},"sweep":{'
       members every=1m "job=$place/jobs/$1-sweep" "account=$1-sweep@$domain"

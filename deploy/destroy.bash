@@ -97,7 +97,6 @@ undo() { # a command of the deployment
     'gcloud iam service-accounts add-iam-policy-binding '*)
       gone_with_account "$5" "${words[@]/#add-iam-policy-binding/remove-iam-policy-binding}"
       ;;
-    *' add-iam-policy-binding '*) gone "${words[@]/#add-iam-policy-binding/remove-iam-policy-binding}" ;;
     'gcloud alpha monitoring policies create '*)
       title=$(printf '%s\n' "$@" | sed -n 's/^--display-name=//p; s/^--policy={"displayName":"\([^"]*\)".*/\1/p')
       gone_by_title "$title" gcloud alpha monitoring policies
@@ -138,6 +137,8 @@ undo() { # a command of the deployment
     'gcloud services enable '*) kept+=('the enabled APIs, because other services may use them.') ;;
     # Part of what was undone above.
     'gcloud tasks queues create '* | 'gcloud firestore '* | 'gcloud run services update-traffic '* | 'gcloud beta services identity create '*) ;;
+    # This pattern is last, because a filter or a variable of another command may contain the same words.
+    *' add-iam-policy-binding '*) gone "${words[@]/#add-iam-policy-binding/remove-iam-policy-binding}" ;;
     *) stop "deploy/destroy.bash has no undo step for this command, which is a bug in the script: $*" ;;
   esac
 }

@@ -8,6 +8,8 @@ usage: deploy/gcloud.sh --project P --region R --function NAME:KIND:SOURCE:TARGE
   --function NAME:KIND:SOURCE:TARGET  Deploy a function (repeatable). KIND is dedup, delay, fifo or pipeline, and SOURCE and
                                       TARGET are topic IDs. For a saga orchestrator, use NAME:saga:TOPIC:STEP,STEP with its
                                       own topic and the topics of its steps.
+  --filter NAME:EXPRESSION            Give the subscription of the dedup or delay function NAME a Pub/Sub filter
+                                      (repeatable). Pub/Sub cannot change it later.
   --packages FOLDER                   The folder that "pubsub-guarantees package" wrote (default: build).
   --queues A,B                        The queues for delayed messages (default: delay).
   --wake-queue Q                      The queue for retries of ordered streams (default: wake).
@@ -45,14 +47,14 @@ TEXT
 project='' region='' packages=build queues=${defaults[delay_queue]} wake_queue=${defaults[wake_queue]} republisher=app-engine
 service=${defaults[service]} database=${defaults[database]} prefix=${defaults[prefix]} runtime=nodejs24 build_account='' channels=''
 new_database=yes new_topics=yes monitoring=yes jobs='' enable='' dry='' redis='' network='' destroy='' desk='' describe=''
-functions=() outboxes=() triggers=() variables=() instance_limits=() secret_options=() store_options=()
+functions=() outboxes=() triggers=() variables=() instance_limits=() secret_options=() store_options=() filter_options=()
 
 while [ $# -gt 0 ]; do
   case "$1" in --*=*) set -- "${1%%=*}" "${1#*=}" "${@:2}" ;; esac
   case "$1" in
     --project | --region | --function | --packages | --queues | --wake-queue | --republisher | --app-engine-service | --database | \
       --build-account | --prefix | --runtime | --notification-channels | --redis | --outbox | --outbox-trigger | --env | \
-      --max-instances | --secret | --store | --network)
+      --max-instances | --secret | --store | --network | --filter)
       # A value that looks like an option means that the real value is missing. It must not swallow --dry-run.
       case "${2:-}" in '' | --*) stop "$1 needs a value." ;; esac
       case "$1" in
@@ -77,6 +79,7 @@ while [ $# -gt 0 ]; do
         --secret) secret_options+=("$2") ;;
         --store) store_options+=("$2") ;;
         --network) network=$2 ;;
+        --filter) filter_options+=("$2") ;;
       esac
       shift 2
       ;;
@@ -194,6 +197,20 @@ for each in "${instance_limits[@]}"; do
     stop "--max-instances is $each. Expected: NAME:N with the name of a --function and a positive integer."
   fi
   max_instances[${each%:*}]=${each#*:}
+done
+
+# By subscription. Only the source subscription has a filter, so a message that has passed it can always return.
+declare -A filters=()
+for each in "${filter_options[@]}"; do
+  name=${each%%:*}
+  if ! matches "$each" '^[a-z][a-z0-9-]*:' || [ -z "${kinds[$name]:-}" ]; then
+    stop "--filter is $each. Expected: NAME:EXPRESSION with the name of a --function."
+  fi
+  if matches "$each" '[[:cntrl:]]' || ! matches "${each#*:}" "${patterns[filter]}"; then
+    stop "--filter is $each. Use one line of at most 256 bytes, without outer spaces."
+  fi
+  [ -z "${filters[$name-push]:-}" ] || stop "--filter: $name has two filters. Join them with AND or OR."
+  filters[$name-push]=${each#*:}
 done
 
 # The ID of each store's secret, and the store of each function that does not use Firestore.

@@ -29,9 +29,11 @@ declare -A returns=()
 # `pubsub-guarantees deploy` has printed these warnings, with their lines in the config file.
 warn_once() { [ -n "${GUARANTEES_CONFIG_CHECKED:-}" ] || warn "$@"; }
 
-has_format() { # value, single or list, pattern, "MINIMUM MAXIMUM" of an integer
-  local rest=$1 string='"(([^"\\]|\\.)*)"'
-  if [ "$2" = list ] && matches "$1" "^\\[$string(, ?$string)*\\]$"; then
+# A `selector` can also be {"firstOf":[…]}, and a `list` can be that or a JSON array.
+has_format() { # value; single, selector or list; pattern; "MINIMUM MAXIMUM" of an integer
+  local rest=${1#*[} string='"(([^"\\]|\\.)*)"'
+  if { [ "$2" = list ] && matches "$1" "^\\[$string(, ?$string)*\\]$"; } ||
+    { [ "$2" != single ] && matches "$1" "^\\{ ?\"firstOf\": ?\\[$string(, ?$string)+\\] ?\\}$"; }; then
     while matches "$rest" "$string(.*)"; do
       rest=${BASH_REMATCH[3]}
       matches "${BASH_REMATCH[1]}" "$3" || return 1
@@ -91,13 +93,14 @@ read_value() { # target, path or constant duration
 }
 
 holds() { # condition
-  matches "$1" '^([^!<=>]+)(!=|<=|[=<>])?(.*)$'
+  matches "$1" '^([^!<=>~]+)(!=|<=|[=~<>])?(.*)$'
   local operator=${BASH_REMATCH[2]} operand=${BASH_REMATCH[3]} left right
   read_value left "${BASH_REMATCH[1]}"
   [ -n "$left" ] || return 1
   case "$operator" in
     '') return 0 ;;
     =) [ "$left" = "$operand" ] ;;
+    '~') matches "$left" "$operand" ;;
     '!=') read_value right "$operand" && [ -n "$right" ] && [ "$left" != "$right" ] ;;
     *)
       read_value right "$operand"
@@ -110,20 +113,24 @@ holds() { # condition
 }
 
 any_holds() { # conditions, separated by spaces
-  local condition
-  for condition in $1; do ! holds "$condition" || return 0; done
+  local condition conditions
+  # A pattern in an unquoted word would be matched against file names.
+  read -ra conditions <<<"$1"
+  for condition in "${conditions[@]}"; do ! holds "$condition" || return 0; done
   return 1
 }
 
 rule() { # error, warning or chain; keys; the conditions when, all and unless; reason
-  local key condition text
+  local key condition conditions text option
   if [ "$1" = chain ]; then [ -n "$upstream" ] || return 0; else [ -z "$upstream" ] || return 0; fi
   for key in $2; do
     [ -n "${values["$name $key"]:-}" ] || continue
     if { [ -n "$3" ] && ! any_holds "$3"; } || any_holds "$5"; then return 0; fi
-    for condition in $4; do holds "$condition" || return 0; done
+    read -ra conditions <<<"$4"
+    for condition in "${conditions[@]}"; do holds "$condition" || return 0; done
     text="${set_by["$name $key"]:-$key} of $name $6."
-    [ "$1" != error ] || stop "--env: $text"
+    [ "$key" = filter ] && option=--filter || option=--env
+    [ "$1" != error ] || stop "$option: $text"
     warn_once "${upstream:+Behind $upstream, }$text"
   done
 }
@@ -133,6 +140,7 @@ for function in "${functions[@]}"; do
   values["$name kind"]=$kind values["$name from"]=$source values["$name to"]=$target values["$name route"]=script
   [ "$kind" = saga ] || [ -z "${outbox[$name]:-}" ] || values["$name env.OUTBOX"]=on
   [ "$kind" != dedup ] || [ -z "$redis" ] || values["$name env.DEDUP_STORE"]=redis
+  values["$name filter"]=${filters[$name-push]:-}
   [ -z "${stores[$name]:-}" ] || values["$name store"]=${stores[$name]} values["$name stores.${stores[$name]}"]=declared
 done
 for name in "${names[@]}"; do

@@ -166,6 +166,19 @@ same_topic() { # subscription, topic
   [ -z "$found" ] || [ "$found" = "$2" ] || stop "The subscription $1 belongs to the topic $found, not $2, and Pub/Sub cannot change that. Give the function another name, or delete the subscription once it is empty."
 }
 
+same_filter() { # subscription
+  local found wanted=${filters[$1]:-}
+  query gcloud pubsub subscriptions describe "$1" --project="$project" --format='value(filter)' || return 0
+  found=$output
+  if [ "$found" = "$wanted" ]; then return 0; fi
+  # The subscription may have been created by hand, with a filter that the script has never been given.
+  if [ -z "$wanted" ]; then
+    warn "The subscription $1 keeps its filter, because Pub/Sub cannot remove it: $found"
+  else
+    stop "The subscription $1 has ${found:+the filter }${found:-no filter}, and Pub/Sub cannot change that to $wanted. Give the function another name, or delete the subscription once it is empty."
+  fi
+}
+
 # An existing resource with one of the deployment's names must already have the settings that cannot be changed.
 check_existing_resources() {
   mode=$(value gcloud firestore databases describe --database="$database" --project="$project" --format='value[separator=" "](type,databaseEdition)')
@@ -180,6 +193,7 @@ check_existing_resources() {
   for function in "${functions[@]}"; do
     IFS=: read -r name kind source target <<<"$function"
     same_topic "$name-push" "$source"
+    same_filter "$name-push"
     same_topic "$name-dead-letters" "$name-dead-letters"
     ! has_return_topic "$name" || same_topic "$name-return" "$name-return"
     generation=$(value gcloud functions describe "$name" --project="$project" --region="$region" --format='value(environment)')

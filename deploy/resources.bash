@@ -50,7 +50,8 @@ subscribe() { # subscription, topic, flags
   if exists gcloud pubsub subscriptions describe "$1" --project="$project"; then
     run gcloud pubsub subscriptions update "$1" --project="$project" "${@:3}"
   else
-    run gcloud pubsub subscriptions create "$1" --project="$project" --topic="$2" "${@:3}"
+    run gcloud pubsub subscriptions create "$1" --project="$project" --topic="$2" "${@:3}" \
+      ${filters[$1]:+"--message-filter=${filters[$1]}"}
   fi
 }
 

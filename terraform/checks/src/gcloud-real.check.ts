@@ -99,6 +99,27 @@ test('gcloud lists and deletes App Engine versions as the script expects', needs
   assert.deepEqual(apis.strays, []);
 });
 
+test('gcloud stores a filter and reads it back as the same text', needsGcloud, async (t) => {
+  const [all, apis] = await Promise.all([projects(), googleApis()]);
+  t.after(async () => Promise.all([all.close(), apis.close()]));
+  const subscriptions = 'pubsub/projects/demo-project/subscriptions';
+  for (const topic of ['orders', 'once-dead-letters'])
+    apis.resources.set(`pubsub/projects/demo-project/topics/${topic}`, {});
+  const filter = String.raw`-attributes.a = "'b'; c,\" é"`;
+  const options = {
+    state: await all.project(WITH_APIS),
+    faults: { REAL: '^pubsub subscriptions (describe|create) once-push ' },
+    environment: apis.environment,
+  };
+  const args = ['--function=once:dedup:orders:unique', '--no-monitoring'];
+  const first = await all.run([...args, `--filter=once:${filter}`], options);
+  assert.equal(first.code, 0, first.err);
+  assert.equal(apis.resources.get(`${subscriptions}/once-push`)?.['filter'], filter);
+  const { err } = await all.run([...args, '--filter=once:attributes:b'], options);
+  assert.ok(err.includes(`has the filter ${filter}, and`), err);
+  assert.deepEqual(apis.strays, []);
+});
+
 const keys = ({ resources }: GoogleApis, pattern: RegExp): readonly string[] =>
   [...resources.keys()].filter((key) => pattern.test(key)).toSorted();
 

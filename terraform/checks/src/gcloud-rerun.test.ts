@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { parseDescription } from 'pubsub-guarantees/desk';
 import { WITH_APIS } from './gcloud-project/failure-points.ts';
 import { type Faults, type Projects, projects } from './gcloud-project/project.ts';
 
@@ -69,6 +70,37 @@ test('a database that an earlier run created in another region causes a warning'
   const { code, err } = await run([...REDIS, '--region=us-east1'], { state: first.state });
   assert.equal(code, 0, err);
   assert.match(err, /warning: The database pubsub-guarantees is in europe-west1, not us-east1/);
+});
+
+test('a filter reaches only the source subscription and the description, as the same text', async () => {
+  const filter = String.raw`-attributes.a = "$(exit 1) ${'`exit`'} 'b'; X=&,* \" add-iam-policy-binding é"`;
+  const args = ['--function=once:dedup:orders:unique', `--filter=once:${filter}`, '--desk'];
+  const first = await run(args);
+  assert.equal(first.code, 0, first.err);
+  assert.deepEqual(
+    first.changes
+      .filter((line) => line.includes('--message-filter'))
+      .map((line) => line.replace(/ --project.* --message-filter=/, ' ')),
+    [`pubsub subscriptions create once-push ${filter}`],
+  );
+  // gcloud splits the variables at semicolons.
+  const [description = ''] = /(?<=;DESK_DESCRIPTION=)[^;]*/.exec(first.changes.join()) ?? [];
+  assert.equal(parseDescription(description).functions[0]?.subscription?.filter, filter);
+
+  const removal = await run([...args, '--destroy'], { state: first.state });
+  assert.equal(removal.code, 0, removal.err);
+  assert.match(removal.changes.join('\n'), /^pubsub subscriptions modify-push-config once-push /m);
+});
+
+test('gcloud.sh stops before any change if a filter differs, and warns if it is left out', async () => {
+  const once = '--function=once:dedup:orders:unique';
+  const { state } = await run([once, '--filter=once:attributes:a']);
+  const changed = await run([once, '--filter=once:attributes:b'], { state });
+  assert.deepEqual([changed.code, changed.changes], [1, []]);
+  assert.match(changed.err, /once-push has the filter attributes:a, and .* change that to attributes:b\./);
+  const omitted = await run([once], { state });
+  assert.equal(omitted.code, 0, omitted.err);
+  assert.match(omitted.err, /warning: The subscription once-push keeps its filter.*: attributes:a/);
 });
 
 const FIRST: readonly (readonly [title: string, faults: Faults, says: RegExp])[] = [
@@ -141,6 +173,9 @@ const REFUSED: readonly (readonly [args: readonly string[], says: RegExp])[] = [
   [[...PIPE, '--env', 'you:LOG_LEVEL=debug'], /there is no --function you/],
   [[...PIPE, '--max-instances', 'pay:0'], /--max-instances is pay:0\. Expected: NAME:N/],
   [[...PIPE, '--max-instances', 'you:3'], /--max-instances is you:3\. Expected: NAME:N/],
+  [[...PIPE, '--filter', 'pay:attributes:a'], /--filter: filter of pay /],
+  [[...REDIS, '--filter', 'attributes:a'], /--filter is attributes:a\. Expected: NAME:EXPRESSION/],
+  [[...REDIS, '--filter=orders-once:attributes:a', '--filter=orders-once:attributes:b'], /has two filters/],
   [[...PIPE, '--outbox', 'you:topic'], /with the name of a --function/],
 ];
 for (const [args, says] of REFUSED) {

@@ -155,6 +155,7 @@ gcloud() {
         'firestore databases describe'*type,*) printf 'FIRESTORE_NATIVE STANDARD\n' ;;
         'functions describe'*serviceConfig*) printf 'https://%s.example\n' "$3" ;;
         'pubsub subscriptions describe'*'value(topic'*) topic_of "$STATE/$named" && printf '%s\n' "${topic#*=}" ;;
+        'pubsub subscriptions describe'*'value(filter'*) sed -n 's/^--message-filter=//p' "$STATE/$named" ;;
       esac
       return
       ;;
@@ -183,7 +184,11 @@ list_json() { # the first two words of the command
     entries+=",{\"name\":\"projects/demo-project/${given[--region]:+locations/${given[--region]}/}${kind#* }/${file##* }\""
     case "$kind" in
       functions) entries+=",\"buildConfig\":{\"entryPoint\":\"${given[--entry-point]}\"},\"serviceConfig\":{\"secretEnvironmentVariables\":[$secret],\"environmentVariables\":{\"${variables//;/\",\"}\"}}" ;;
-      *subscriptions) entries+=",\"topic\":\"projects/demo-project/topics/${given[--topic]}\"" ;;
+      *subscriptions)
+        entries+=",\"topic\":\"projects/demo-project/topics/${given[--topic]}\""
+        flag=${given[--message-filter]:-} && flag=${flag//\\/\\\\}
+        [ -z "$flag" ] || entries+=",\"filter\":\"${flag//\"/\\\"}\""
+        ;;
     esac
     entries+='}'
   done
@@ -242,7 +247,8 @@ thing() {
 }
 
 change() {
-  local all="$*" named='' api grant=grant
+  # Other flags are left out, because their values may contain the words of a command.
+  local all="${words[*]} ${option[--all]:-}" named='' api grant=grant
   case "$all" in
     'services enable'*)
       for api in "${@:3}"; do
@@ -313,8 +319,13 @@ change() {
       if [ "$1 $2" = 'iam service-accounts' ]; then printf 1 >"$STATE/young $4"; fi
       printf '%s\n' "${flags[@]}" >"$STATE/$named"
       ;;
-    # The topic is said once, when the subscription is made.
-    'pubsub subscriptions update'*) topic_of "$STATE/$named" && printf '%s\n' "${flags[@]}" "$topic" >"$STATE/$named" ;;
+    # Only `create` takes the topic and the filter.
+    'pubsub subscriptions update'*)
+      while read -r word; do
+        case "$word" in --topic=* | --message-filter=*) flags+=("$word") ;; esac
+      done <"$STATE/$named"
+      printf '%s\n' "${flags[@]}" >"$STATE/$named"
+      ;;
     'tasks queues update'*) sed -i "s/^--max-doublings=.*/--max-doublings=${option[--max-doublings]}/" "$STATE/$named" ;;
     *' update '*)
       [ -f "$STATE/$named" ] || { fail "NOT_FOUND: $named: it is not there"; return; }
