@@ -15,8 +15,8 @@ functions:
     to: reminders-due
     select: { deliverAt: body:/at }
     expire: { after: 10m, onExpired: ack }
-  searches: { kind: delay, from: searches, to: searches-quiet, debounce: { key: [body:/user], wait: 30s, maxWait: 5m } }
-  ledger: { kind: fifo, from: ledger, to: ledger-ordered, select: { sequence: body:/n, sequenceKey: body:/account } }
+  searches: { kind: delay, from: searches, to: searches-quiet, debounce: { key: [body:/user], wait: 30s, maxWait: 5m, onMissing: continue } }
+  ledger: { kind: fifo, from: ledger, to: ledger-ordered, select: { sequence: body:/n, sequenceKey: value:all } }
   payments:
     kind: pipeline
     from: payments

@@ -79,6 +79,14 @@ const REFUSED: Readonly<Record<string, readonly [settings: object, says: RegExp]
     { select: { dedup_id: ['body:/a', 'b'] } },
     /select\.dedup_id of orders-once is not valid/,
   ],
+  'one-fallback': [
+    { latest: { key: 'body:/a', version: { firstOf: ['body:/v'] } } },
+    /latest\.version of orders-once is not valid/,
+  ],
+  'constant-id': [
+    { select: { dedup_id: 'value:a' } },
+    /select\.dedup_id of orders-once cannot be a constant/,
+  ],
   'latest-on-redis': [
     { network, redis: store, latest: { key: 'body:/a', version: 'body:/v' } },
     /latest of orders-once needs Firestore. Remove redis or postgres/,

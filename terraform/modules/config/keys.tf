@@ -36,11 +36,14 @@ locals {
     })
   ]
 
-  # `json` checks the type. `pattern` applies to a string and to each string of a list, and the range to a number.
+  # `json` checks the type. `pattern` applies to a string, also in a list or in `firstOf`, and the range to a number.
   invalid_nodes = [
     for node in local.nodes : node if node.is_known && !try(
       !can(regex(local.rules[node.rule].json, node.json)) ? false :
-      can(regex("^[\"\\[]", node.json)) ? can([for part in flatten([node.value]) : regex(try(local.rules[node.rule].pattern, ""), part)]) :
+      can(regex("^[\"\\[{]", node.json)) ? can([
+        for part in flatten([try(node.value.firstOf, node.value)]) : regex(local.rules[node.rule].pattern, part)
+        if can(local.rules[node.rule].pattern)
+      ]) :
       try(node.value >= local.rules[node.rule].minimum, true) && try(node.value <= local.rules[node.rule].maximum, true),
       false,
     )

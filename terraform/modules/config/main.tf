@@ -12,6 +12,7 @@ locals {
       kind         = try(function.kind, "")
       from         = try(function.from, "")
       to           = try(function.to, null)
+      filter       = try(function.filter, null)
       steps        = try(function.steps, [])
       store        = try(function.store, "firestore")
       maxInstances = try(function.maxInstances, null)
@@ -27,6 +28,11 @@ locals {
     for name, subscriber in try(local.file.subscribers, {}) :
     name => merge({ topic = "", once = false, inOrder = false, later = false }, subscriber)
   }
+  # The subscribers whose messages can wait in the delay queue.
+  delaying_subscribers = [
+    for name, subscriber in local.subscribers : name
+    if anytrue([for key in local.queue_options : try(subscriber[key], false) != false])
+  ]
   topics = {
     for name in toset(compact(flatten([
       keys(try(local.file.topics, {})),
@@ -76,8 +82,10 @@ locals {
     ],
     [
       for reader, subscriber in local.subscribers :
-      "subscribers.${reader} needs inOrder: true, or it loses the order that ${name} gives ${subscriber.topic}."
-      if contains(["fifo", "pipeline"], function.kind) && subscriber.topic == function.to && !subscriber.inOrder && !can(subscriber.debounce) && !can(subscriber.latest)
+      "subscribers.${reader} needs ${can(subscriber.filter) ? "orderingKeys" : "inOrder"}: true, or it loses the order that ${name} gives ${subscriber.topic}."
+      if contains(["fifo", "pipeline"], function.kind) && subscriber.topic == function.to && alltrue([
+        for key in ["inOrder", "orderingKeys", "debounce", "latest", "retry", "throttle"] : try(subscriber[key], false) == false
+      ])
     ],
   ]]
 

@@ -1,5 +1,5 @@
 output "config" {
-  description = "The config with defaults filled in. `topics` lists every topic that the file names. Each function's `seconds` has the durations from its `env`, in seconds. Each service's `env` is split into `variables` and `secrets`, and its `command` into words. `stores` has the declared stores, and `network` their network and subnetwork. `version` is the version of PUBSUB_GUARANTEES. `warnings` has, by name, the warnings about the function in front of a subscriber or function."
+  description = "The config with defaults filled in. `topics` lists every topic that the file names. Each function's `seconds` has the durations from its `env`, in seconds. Each service's `env` is split into `variables` and `secrets`, and its `command` into words. `stores` has the declared stores, and `network` their network and subnetwork. `delaying_subscribers` names the subscribers that need the delay queue. `version` is the version of PUBSUB_GUARANTEES. `warnings` has, by name, the warnings about the function in front of a subscriber or function."
   value = {
     project        = try(local.file.project, "")
     region         = try(local.file.region, "")
@@ -17,6 +17,8 @@ output "config" {
     database       = merge(local.defaults["database."], try(local.file.database, {}))
     alerts         = { enabled = try(local.file.alerts, true) != false, channels = try(local.file.alerts.channels, []) }
     warnings       = { for finding in module.rules.findings : finding.name => finding.text... if finding.level == "chain" }
+
+    delaying_subscribers = local.delaying_subscribers
   }
 
   precondition {

@@ -43,6 +43,6 @@ locals {
   service_warnings = flatten([for name, service in local.services : [
     for subscriber in service.subscribers :
     "A failing message slows all of ${subscriber}, because Pub/Sub pauses its pushes to ${name} after each nack. Add later: true, so that failed messages wait in the delay queue."
-    if !try(local.subscribers[subscriber].later, true) && !can(local.subscribers[subscriber].debounce)
+    if can(local.subscribers[subscriber]) && !contains(local.delaying_subscribers, subscriber) && !try(local.subscribers[subscriber].orderingKeys, false)
   ] if service.is_pushed])
 }

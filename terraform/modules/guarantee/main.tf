@@ -294,6 +294,11 @@ resource "google_pubsub_subscription_iam_member" "viewer" {
   subscription = google_pubsub_subscription.push.name
   role         = "roles/pubsub.viewer"
   member       = google_service_account.runtime.member
+
+  lifecycle {
+    # Replacing a subscription removes the roles that were granted on it.
+    replace_triggered_by = [google_pubsub_subscription.push.id]
+  }
 }
 
 # Firestore has no IAM policy of its own, so a condition limits the grant to the database.
@@ -473,6 +478,10 @@ resource "google_pubsub_subscription_iam_member" "pubsub_agent" {
   subscription = google_pubsub_subscription.push.name
   role         = "roles/pubsub.subscriber"
   member       = local.pubsub_agent
+
+  lifecycle {
+    replace_triggered_by = [google_pubsub_subscription.push.id]
+  }
 }
 
 resource "google_service_account_iam_member" "pubsub_agent" {

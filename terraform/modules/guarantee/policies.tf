@@ -55,7 +55,10 @@ locals {
     [for key in local.policy_settings : "${key.policy}.${key.attribute} of ${var.name} is required." if key.required && key.value == null],
     [
       for key in local.policy_settings : "${key.policy}.${key.attribute} of ${var.name} is not valid. ${key.advice}."
-      if key.value != null && !can([for part in coalescelist(flatten([key.value]), [""]) : regex(key.pattern, part)])
+      if key.value != null && !can([
+        regex(key.json, jsonencode(key.value)),
+        [for part in flatten([try(key.value.firstOf, key.value)]) : regex(key.pattern, part)],
+      ])
     ],
     [for finding in local.findings : finding.text if finding.level == "error"],
     local.returns && !contains(var.republisher_returns.topics, "${var.name}-return") ? "Add ${var.name}-return to return_topics of the republisher, and pass its output `returns` as republisher_returns." : "",

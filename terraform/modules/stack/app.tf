@@ -77,6 +77,8 @@ module "subscribers" {
   storage_regions = var.storage_regions
   name            = each.key
   topic           = each.value.topic
+  filter          = try(each.value.filter, null)
+  ordering_keys   = try(each.value.orderingKeys, false)
   return_topic    = google_pubsub_topic.return[each.key].name
   service_account = local.app_email
   other_accounts  = local.subscriber_accounts[each.key]

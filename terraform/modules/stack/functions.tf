@@ -38,6 +38,7 @@ module "functions" {
   name         = each.key
   function     = each.value.kind
   source_topic = each.value.from
+  filter       = each.value.filter
   target_topic = each.value.to
   return_topic = local.config.desk
   firestore    = module.store.firestore

@@ -19,7 +19,7 @@ locals {
 
   delaying_functions   = { for name, function in local.functions : name => function if contains(["delay", "pipeline", "saga"], function.kind) }
   ordering_functions   = [for name, function in local.functions : name if contains(["fifo", "pipeline"], function.kind)]
-  delaying_subscribers = [for name, subscriber in local.subscribers : name if subscriber.later || can(subscriber.debounce)]
+  delaying_subscribers = local.config.delaying_subscribers
   returning_functions  = [for name, function in local.delaying_functions : name if length(function.policies) > 0]
 
   delays        = length(local.delaying_functions) + length(local.delaying_subscribers) > 0
@@ -52,6 +52,7 @@ resource "terraform_data" "topology" {
         { kind = function.kind, from = function.from, to = function.to },
         contains(local.returning_functions, name) ? { returns = true, debounces = can(function.policies.debounce) } : {},
         function.store == "firestore" ? {} : { store = function.store },
+        function.filter == null ? {} : { filter = function.filter },
       )
     }
     subscribers = local.subscribers

@@ -9,9 +9,10 @@ locals {
   # Unlike the topic's id, this is known at plan time.
   dead_letter_topic = "projects/${var.project_id}/topics/${google_pubsub_topic.dead_letters.name}"
 
+  # The return subscription has no filter, which could drop a message that the subscriber has already accepted.
   subscriptions = {
-    main   = { name = var.name, topic = var.topic }
-    return = { name = "${var.name}-return", topic = var.return_topic }
+    main   = { name = var.name, topic = var.topic, filter = var.filter, is_ordered = var.ordering_keys }
+    return = { name = "${var.name}-return", topic = var.return_topic, filter = null, is_ordered = false }
   }
 }
 
@@ -25,6 +26,8 @@ resource "google_pubsub_subscription" "pull" {
   labels                     = var.labels
   ack_deadline_seconds       = var.push == null ? 90 : 600
   message_retention_duration = "604800s"
+  filter                     = each.value.filter
+  enable_message_ordering    = each.value.is_ordered ? true : null
 
   dynamic "push_config" {
     for_each = var.push[*]
@@ -53,6 +56,7 @@ resource "google_pubsub_subscription" "pull" {
     ttl = ""
   }
 
+  # Changing the topic, filter or ordering replaces the subscription and loses its backlog (see docs/deploy.md).
   lifecycle {
     prevent_destroy = true
   }
@@ -93,6 +97,7 @@ resource "google_pubsub_subscription" "dead_letters" {
   }
 }
 
+# Replacing a subscription removes the roles that were granted on it, so each grant is replaced with it.
 resource "google_pubsub_subscription_iam_member" "app" {
   for_each = local.subscriptions
 
@@ -100,6 +105,10 @@ resource "google_pubsub_subscription_iam_member" "app" {
   subscription = google_pubsub_subscription.pull[each.key].name
   role         = "roles/pubsub.subscriber"
   member       = local.app
+
+  lifecycle {
+    replace_triggered_by = [google_pubsub_subscription.pull[each.key].id]
+  }
 }
 
 resource "google_pubsub_topic_iam_member" "app" {
@@ -116,6 +125,10 @@ resource "google_pubsub_subscription_iam_member" "others" {
   subscription = google_pubsub_subscription.pull[each.value[1]].name
   role         = "roles/pubsub.subscriber"
   member       = local.others[each.value[0]]
+
+  lifecycle {
+    replace_triggered_by = [google_pubsub_subscription.pull["main"].id]
+  }
 }
 
 resource "google_pubsub_topic_iam_member" "others" {
@@ -135,6 +148,10 @@ resource "google_pubsub_subscription_iam_member" "pubsub_agent" {
   subscription = google_pubsub_subscription.pull[each.key].name
   role         = "roles/pubsub.subscriber"
   member       = local.pubsub_agent
+
+  lifecycle {
+    replace_triggered_by = [google_pubsub_subscription.pull[each.key].id]
+  }
 }
 
 resource "google_pubsub_topic_iam_member" "pubsub_agent" {

@@ -23,6 +23,19 @@ variable "return_topic" {
   type        = string
 }
 
+variable "filter" {
+  description = "The filter of the subscription on `topic`. Pub/Sub cannot change it later."
+  type        = string
+  default     = null
+}
+
+variable "ordering_keys" {
+  description = "Whether the subscription on `topic` delivers messages with the same ordering key in order. Pub/Sub cannot change this later."
+  type        = bool
+  default     = false
+  nullable    = false
+}
+
 variable "service_account" {
   description = "The email address of the service account that your code runs as."
   type        = string

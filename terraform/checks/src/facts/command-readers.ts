@@ -93,6 +93,9 @@ export const COMMANDS: readonly CommandReader[] = [
         `subscription ${name}`,
         {
           topic: flag('topic'),
+          filter: flag('message-filter'),
+          // Only subscribers have ordering keys, and the script deploys none.
+          isOrdered: 'false',
           ackDeadline: flag('ack-deadline'),
           retention: flag('message-retention-duration'),
           expires: flag('expiration-period') === 'never' ? 'never' : 'by itself',

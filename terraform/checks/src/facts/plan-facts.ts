@@ -82,6 +82,8 @@ const THINGS: Readonly<Record<string, Reader>> = {
       `subscription ${text(values['name'])}`,
       {
         topic: last(values['topic']),
+        filter: text(values['filter']),
+        isOrdered: String(values['enable_message_ordering'] === true),
         ackDeadline: text(values['ack_deadline_seconds']),
         retention: text(values['message_retention_duration']),
         expires: neverExpires(values) ? 'never' : 'by itself',

@@ -157,7 +157,9 @@ test('subscribers.yaml gives the same settings in dev, the Terraform plan and th
   // deploy/gcloud.sh cannot deploy subscribers, so its republisher's ALLOWED_TOPICS lacks their return topics.
   const isOfFunctions = (key: string): boolean =>
     isOfScript(key) && !/^subscription (billing|audit|mail)\b/.test(key);
-  const expected = ['republisher: ALLOWED_TOPICS is billing-return,reminders-due or reminders-due'];
+  const expected = [
+    'republisher: ALLOWED_TOPICS is billing-return,mail-return,reminders-due or reminders-due',
+  ];
   assert.deepEqual(compareWithDev(dev, dryRun, isOfFunctions), expected);
   assert.deepEqual(compare(plan, dryRun, isOfFunctions), expected);
 
@@ -177,6 +179,7 @@ test('subscribers.yaml gives the same settings in dev, the Terraform plan and th
     found.filter((line) => !/audit|mail/.test(line)),
     [
       'app: subscribers.billing.returnTopic is "billing-return" or "billing-dead-letters"',
+      'function accounts: LOG_LEVEL is absent or debug',
       'function reminders: LOG_LEVEL is absent or debug',
       'subscription billing-return: attempts is 20 or 21',
       'subscription billing: attempts is 20 or 21',

@@ -3,6 +3,8 @@
  * user's code, and protects the resources that hold messages.
  */
 import assert from 'node:assert/strict';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { parseDescription } from 'pubsub-guarantees/desk';
 import { factsOfPlan } from '../facts/plan-facts.ts';
@@ -73,7 +75,7 @@ test('the stack module does not create a topic, database or service account that
   const plan = await planStack(
     existing,
     `${HEAD}topics: { orders: { existing: true } }
-subscribers: { billing: { topic: orders, later: true } }
+subscribers: { billing: { topic: orders, retry: { after: [1m, 1h] } } }
 database: { existing: true }
 republisher: { image: registry.example/republisher }
 serviceAccount: shop@demo-project.iam.gserviceaccount.com
@@ -125,11 +127,22 @@ test('after an apply, the same file plans no changes, and a change that would lo
   skip,
 }, async () => {
   const config = `topics: { orders: {} }
-functions: { once: { kind: dedup, from: signups, to: unique } }
-subscribers: { billing: { topic: orders, later: true } }
+functions: { once: { kind: dedup, from: signups, to: unique, filter: 'attributes:shop' } }
+subscribers:
+  billing: { topic: orders, throttle: { limit: 10, per: 1s }, store: redis }
+  audit: { topic: signups, filter: 'attributes:user', orderingKeys: true }
+stores: { redis: { secret: redis-url } }
 republisher: { createApp: true }
 desk: true`;
+  there!.apis.resources
+    .set('secretmanager/projects/demo-project/secrets/redis-url', {})
+    .set('secretmanager/projects/demo-project/secrets/redis-url/versions/1', {});
   const plan = await planStack(there!, HEAD + config, 'apply');
+  assert.deepEqual(
+    grantsOf(plan, 'guarantees-app').filter((grant) => /^(queue|secret) /.test(grant)),
+    ['queue delay: roles/cloudtasks.enqueuer', 'secret redis-url: roles/secretmanager.secretAccessor'],
+  );
+  assert.ok(grantsOf(plan, 'republisher-run').includes('topic billing-return: roles/pubsub.publisher'));
   assert.deepEqual(
     grantsOf(plan, 'desk-worker').filter((grant) => /^topic (billing|orders)/.test(grant)),
     ['topic billing-dead-letters: roles/pubsub.publisher', 'topic billing-return: roles/pubsub.publisher'],
@@ -149,4 +162,21 @@ desk: true`;
     // still has the same name.
     assert.doesNotMatch(errors, /\+\/- resource "google_pubsub_subscription"/);
   }
+
+  // `deploy --retire` switches the protection off. A new subscription has no grants, so they must be replaced with it.
+  for (const module of ['guarantee', 'subscriber']) {
+    const path = join(there!.folder, 'modules', module, 'main.tf');
+    const source = await readFile(path, 'utf8');
+    await writeFile(path, source.replaceAll('prevent_destroy = true', 'prevent_destroy = false'));
+  }
+  const changed = config.replace('attributes:shop', 'attributes:mall').replace(', orderingKeys: true', '');
+  const output = outputOf(await runStackPlan(there!, HEAD + changed));
+  assert.deepEqual(output.match(/(?<=\]\.google_pubsub_)\S+(?= (must|will) be replaced)/g), [
+    'subscription.push',
+    'subscription_iam_member.pubsub_agent',
+    'subscription_iam_member.viewer',
+    'subscription.pull["main"]',
+    'subscription_iam_member.app["main"]',
+    'subscription_iam_member.pubsub_agent["main"]',
+  ]);
 });

@@ -77,7 +77,7 @@ const alertOf = ({ resources }: StackPlan, title: string): JsonObject =>
 const BASE = `functions: { once: { kind: dedup, from: signups, to: unique } }
 subscribers:
   billing: { topic: orders, inOrder: true, later: true }
-  search: { topic: unique, later: true }
+  search: { topic: unique, throttle: { key: body:/shop, limit: 5, per: 1s } }
   audit: { topic: orders }
   mail: { topic: orders }
 stores: { postgres: { secret: database-url }, network: shop }
@@ -360,7 +360,7 @@ test("created stores reach the services and Desk's pages, which admit only the u
   const { apply, read, there } = await newProject();
   there.apis.resources.set('compute/projects/demo-project/global/networks/shop', {});
   const { output, plan } =
-    await apply(`subscribers: { billing: { topic: orders, once: true, store: redis, later: true } }
+    await apply(`subscribers: { billing: { topic: orders, store: redis, throttle: { limit: 5, per: 1s } } }
 stores: { postgres: { create: true }, redis: { create: true }, network: shop }
 republisher: { createApp: true }
 desk: { users: [ana@example.com] }

@@ -75,6 +75,8 @@ function subscriptionOf(subscription: Json): Readonly<Record<string, string>> {
     ...address,
     ...deliveryOf(address),
     topic: last(read('topic')),
+    filter: read('filter'),
+    isOrdered: String(at(subscription, 'enableMessageOrdering') === true),
     ackDeadline: read('ackDeadlineSeconds'),
     retention: read('messageRetentionDuration'),
     expires: read('expirationPolicy') === '{}' ? 'never' : 'by itself',

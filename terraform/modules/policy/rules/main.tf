@@ -32,9 +32,11 @@ locals {
   ]])
 
   unit_milliseconds = { s = 1000, m = 60000, h = 3600000, d = 86400000 }
+  # Each duration, and each list of durations, as a list of milliseconds.
   milliseconds = [for case in local.cases : {
-    for path, value in case.settings : path => tonumber(trim(value, "smhd")) * local.unit_milliseconds[substr(value, -1, 1)]
-    if can(regex("^[0-9]+[smhd]$", value))
+    for path, value in case.settings :
+    path => [for parts in regexall("([0-9]+)([smhd])", value) : tonumber(parts[0]) * local.unit_milliseconds[parts[1]]]
+    if can(regex("^([0-9]+[smhd]|\\[(\"[0-9]+[smhd]\",?)+\\])$", value))
   }]
 
   conditions_by_path = { for test in local.conditions : test.path => test... }
@@ -45,9 +47,13 @@ locals {
       test.operator == "set" ? true :
       test.operator == "=" ? value == test.text :
       test.operator == "!=" ? value != case.settings[test.other] :
+      test.operator == "~" ? can(regex(test.text, value)) :
       contains(
         { "<" = [-1], "<=" = [-1, 0], ">" = [1] }[test.operator],
-        signum(local.milliseconds[index][path] - try(test.milliseconds, local.milliseconds[index][test.other])),
+        signum(
+          try(sum(local.milliseconds[index][path]) * test.sumPercent / 100, max(local.milliseconds[index][path]...))
+          -try(test.milliseconds, local.milliseconds[index][test.other][0])
+        ),
       ),
       false,
     )
