@@ -39,6 +39,7 @@ const HORIZON_MS = 3_600_000;
 const FORMATS = {
   integer: (version: number) => String(2n ** 62n + BigInt(version)),
   time: (version: number) => `2030-01-01T00:00:00.00000000${version}Z`,
+  tie: () => '1',
 };
 
 type Run = Readonly<{ key: string; version: number; token: bigint; isLive(): boolean }>;
@@ -98,6 +99,7 @@ export async function play(way: Way, schedule: Schedule, died?: (place: string) 
     const stage = way.stage(store, {
       key: 'attribute:key',
       version: 'attribute:version',
+      ...(schedule.format === 'tie' && { onTie: 'lastPublished' }),
       clock: process.clock,
     });
     return { process, pause, handler: compose(work, [stage]) };
@@ -111,7 +113,11 @@ export async function play(way: Way, schedule: Schedule, died?: (place: string) 
 
   for (const [index, { key, version, atMs, process }] of schedule.deliveries.entries()) {
     const attributes = { key, version: FORMATS[schedule.format](version) };
-    const message = aMessage(String(index), { text: String(version), attributes });
+    const message = aMessage(String(index), {
+      text: String(version),
+      attributes,
+      publishTime: new Date(version),
+    });
     const deliver = async (attempt: number): Promise<void> => {
       if (!unacknowledged.has(index)) return;
       const redeliver = () => void deliver(attempt + 1);

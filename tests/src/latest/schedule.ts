@@ -18,7 +18,8 @@ const delivery = fc.record({
 });
 
 export type Schedule = Readonly<{
-  format: 'integer' | 'time';
+  /** With `tie`, all messages have the same version, and `version` is the order in which they were published. */
+  format: 'integer' | 'time' | 'tie';
   /** Two deliveries with the same key and version are duplicates. */
   deliveries: readonly Readonly<{ key: string; version: number; atMs: number; process: number }>[];
   /** The behavior of the first handler calls. Later calls succeed immediately. */
