@@ -13,16 +13,20 @@ import { findCronProblem, normalizeCron } from './cron-fields.ts';
 
 export type Croner = Readonly<{ Cron: typeof Cron }>;
 
-export const importCroner = (): Promise<Croner> => import('croner');
+let requiredCroner: Croner | undefined;
 
-/** For synchronous code. Returns undefined in a bundle that runs without `node_modules`. */
+/** Returns undefined in a bundle that runs without `node_modules`. */
 export function requireCroner(): Croner | undefined {
   try {
-    return createRequire(import.meta.url)('croner') as Croner;
+    requiredCroner ??= createRequire(import.meta.url)('croner') as Croner;
+    return requiredCroner;
   } catch {
     return undefined;
   }
 }
+
+/** Prefers `require`, because a virtual clock cannot wait for the file reads of `import`. Bundlers follow `import`. */
+export const importCroner = async (): Promise<Croner> => requireCroner() ?? import('croner');
 
 /** Times are whole seconds, given in milliseconds since the epoch. */
 export type DueTimes = Readonly<{

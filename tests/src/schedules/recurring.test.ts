@@ -1,0 +1,284 @@
+/** Tests recurring schedules with the middleware, the republisher and `schedules()`, in virtual time. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { checkAttributes } from '#shared/attributes/check.ts';
+import { occurrenceMsOf } from '#shared/core/attributes.ts';
+import { PermanentError } from '#shared/core/errors.ts';
+import { delay } from '#shared/delay/delay.ts';
+import { policyConsumer } from '#shared/fixtures/policy-consumer.ts';
+import { memoryPayloads } from '#shared/payload/memory.ts';
+import { debounce } from '#shared/policies/debounce.ts';
+import { outgoing } from '#shared/publish/compose-message.ts';
+import { fire } from '#shared/schedules/decide.ts';
+import { entryId } from '#shared/schedules/entry.ts';
+import { memoryLedger } from '#shared/schedules/memory.ts';
+import { memoryTasks } from '#shared/tasks/memory.ts';
+import { CONSUMER, play, reasonOf, SOURCE, START, TOPIC } from './play.ts';
+
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+const ID = entryId({ consumer: CONSUMER, source: SOURCE, key: 'k' });
+const HOURLY = { scheduleKey: 'k', scheduleCron: '0 * * * *' };
+
+type Stage = ReturnType<typeof play>;
+const set = async (stage: Stage, attributes: Record<string, string> = HOURLY, data = 'first') =>
+  reasonOf(await stage.deliver(stage.message(attributes, data)));
+/** Returns the data of each publish, and the hours from the start to its cron time. */
+const occurrences = ({ target }: Stage): string[] =>
+  target.published.map(
+    ({ data, attributes }) =>
+      `${Buffer.from(data).toString()} ${(occurrenceMsOf(attributes)! - START) / HOUR_MS}`,
+  );
+/** Leaves the first occurrence firing, as a crash of the republisher would. */
+const startFiring = (stage: Stage) =>
+  stage.memory.change(ID, fire({ generation: stage.entry('k')!.generation, token: 'crashed', leaseMs: 1 }));
+
+test("an occurrence has its own identity and times, and none of the request's attributes", async () => {
+  const stage = play();
+  const traceparent = `00-${'1'.repeat(32)}-${'2'.repeat(16)}-01`;
+  await set(stage, { ...HOURLY, scheduleTimeZone: 'UTC', dedupId: 'mine', traceparent, user: '17' });
+  await stage.clock.advance(2 * HOUR_MS);
+  assert.deepEqual(
+    stage.target.published.map(({ attributes }) => attributes),
+    ['2030-01-01T01:00:00.000Z', '2030-01-01T02:00:00.000Z'].map((time) => ({
+      user: '17',
+      dedupId: `${ID}/${time}`,
+      deliveredAfter: time,
+      originPublishTime: time,
+    })),
+  );
+});
+
+test('a daily time that daylight saving skips or repeats runs once on that day', async () => {
+  const stage = play();
+  await set(stage, { scheduleKey: 'k', scheduleCron: '30 2 * * *', scheduleTimeZone: 'Europe/Warsaw' });
+  await stage.clock.advance(365 * DAY_MS);
+  const times = stage.publishedAt.map((ms) => new Date(ms).toISOString().slice(5, 16));
+  assert.equal(times.length, 365);
+  assert.deepEqual(
+    times.filter((time) => /^(03-3|04-01|10-2[678])/.test(time)),
+    ['03-30T01:30', '03-31T01:00', '04-01T00:30', '10-26T00:30', '10-27T00:30', '10-28T01:30'],
+  );
+});
+
+test('a yearly schedule runs through a chain of tasks', async () => {
+  const stage = play();
+  await set(stage, { scheduleKey: 'k', scheduleCron: '0 0 1 7 *' });
+  await stage.clock.advance(730 * DAY_MS);
+  assert.deepEqual(stage.publishedAt, [Date.UTC(2030, 6), Date.UTC(2031, 6)]);
+});
+
+test('after an outage, only the overdue occurrence and the newest one run', async () => {
+  const stage = play({ dispatches: false });
+  await set(stage);
+  await stage.clock.advance(5.5 * HOUR_MS);
+  stage.tasks.dispatchTo(stage.dispatch);
+  await stage.clock.advance(HOUR_MS);
+  assert.deepEqual(occurrences(stage), ['first 1', 'first 5', 'first 6']);
+});
+
+test('setting a schedule again keeps its overdue occurrence and changes the data', async () => {
+  const stage = play({ dispatches: false });
+  await set(stage);
+  await stage.clock.advance(1.5 * HOUR_MS);
+  assert.equal(await set(stage, HOURLY, 'second'), 'scheduled');
+  stage.tasks.dispatchTo(stage.dispatch);
+  await stage.clock.advance(HOUR_MS);
+  assert.deepEqual(occurrences(stage), ['second 1', 'second 2']);
+});
+
+const EVERY_THIRD_HOUR = { data: 'second', scheduleCron: '0 */3 * * *' };
+const CHANGES_DURING_A_PUBLISH: readonly (readonly [
+  string,
+  (stage: Stage) => Promise<string>,
+  string,
+  string[],
+])[] = [
+  [
+    'a message replaces',
+    (stage) => set(stage, { ...HOURLY, scheduleCron: '0 */3 * * *' }, 'second'),
+    'scheduled',
+    ['first 1', 'second 3'],
+  ],
+  [
+    'a transaction replaces',
+    async ({ memory, schedules }) => {
+      const { answer, afterCommit } = await memory.transact((tx) => schedules.put(tx, 'k', EVERY_THIRD_HOUR));
+      await afterCommit();
+      return answer;
+    },
+    'scheduled',
+    ['first 1', 'second 3'],
+  ],
+  ['a message cancels', (stage) => set(stage, { scheduleKey: 'k', cancel: 'true' }), 'stale', ['first 1']],
+  [
+    'a transaction cancels',
+    async ({ memory, schedules }) => (await memory.transact((tx) => schedules.cancel(tx, 'k'))).answer,
+    'tooLate',
+    ['first 1'],
+  ],
+];
+
+for (const [name, change, answer, expected] of CHANGES_DURING_A_PUBLISH) {
+  test(`if ${name} a schedule during a publish, the running occurrence finishes with its old data`, async () => {
+    const stage = play({ dispatches: false });
+    await set(stage);
+    await stage.clock.advance(HOUR_MS);
+    await startFiring(stage);
+    assert.equal(await change(stage), answer);
+    assert.equal(stage.tasks.created.length, 1);
+    stage.tasks.dispatchTo(stage.dispatch);
+    await stage.clock.advance(3 * HOUR_MS);
+    assert.deepEqual(occurrences(stage), expected);
+  });
+}
+
+test('a run that lost its lease fails, so that its task outlives a crash of the other run', async () => {
+  const stage = play({ dispatches: false });
+  await set(stage);
+  await stage.clock.advance(HOUR_MS);
+  const { publish } = stage.target;
+  const takeover = (entry = stage.entry('k')!) => ({ ...entry, firing: { token: 'other', untilMs: 0 } });
+  Object.assign(stage.target, {
+    publish: async (message: Parameters<typeof publish>[0]) => {
+      await stage.memory.change(ID, () => ({ answer: undefined, entry: takeover() }));
+      return publish(message);
+    },
+  });
+  assert.deepEqual(await stage.dispatch(stage.tasks.created[0]!), { status: 409 });
+});
+
+test('put sets a recurring schedule, and get shows its expression', async () => {
+  const { memory, schedules, clock, publishedAt } = play();
+  const parts = { data: 'x', scheduleCron: '0 9 * * *', scheduleTimeZone: 'Asia/Tokyo' };
+  await (await memory.transact((tx) => schedules.put(tx, 'k', parts))).afterCommit();
+  await clock.advance(DAY_MS);
+  assert.deepEqual(publishedAt, [START + DAY_MS]);
+  assert.deepEqual(await schedules.get('k'), {
+    key: 'k',
+    state: 'scheduled',
+    isPending: true,
+    deliverAt: new Date(START + 2 * DAY_MS),
+    scheduleCron: '0 9 * * *',
+    scheduleTimeZone: 'Asia/Tokyo',
+  });
+  await assert.rejects(
+    memory.transact((tx) => schedules.put(tx, 'k', { ...parts, scheduleCron: '0 25 * * *' })),
+    /in the hour field/,
+  );
+});
+
+test('an occurrence that the topic rejects is dead-lettered and ends the schedule', async () => {
+  const stage = play();
+  await set(stage);
+  Object.assign(stage.target, {
+    publish: () => Promise.reject(new PermanentError('PUBLISH_REFUSED', 'schema')),
+  });
+  await stage.clock.advance(3 * HOUR_MS);
+  assert.deepEqual([stage.dead.published.length, stage.entry('k')?.state], [1, 'deadLettered']);
+  assert.equal(stage.entry('k')?.repeat, undefined);
+});
+
+test('if the queue rejects the next task, the delivered occurrence is neither dead-lettered nor repeated', async () => {
+  let isRejecting = false;
+  const stage = play({
+    wrapQueue: (queue) => ({
+      ...queue,
+      create: (task) =>
+        isRejecting ? Promise.reject(new PermanentError('TASK_REFUSED', 'no')) : queue.create(task),
+    }),
+  });
+  await set(stage);
+  isRejecting = true;
+  await stage.clock.advance(HOUR_MS + 5_000);
+  isRejecting = false;
+  await stage.clock.advance(HOUR_MS);
+  assert.deepEqual([occurrences(stage), stage.dead.published], [['first 1', 'first 2'], []]);
+});
+
+test('a stored time zone that the republisher does not know stops the publish', async () => {
+  const stage = play({ dispatches: false });
+  await set(stage);
+  const entry = stage.entry('k')!;
+  const repeat = { ...entry.repeat!, timeZone: 'Mars/Olympus' };
+  await stage.memory.change(ID, () => ({ answer: undefined, entry: { ...entry, repeat } }));
+  await stage.clock.advance(HOUR_MS);
+  assert.deepEqual([await stage.dispatch(stage.tasks.created[0]!), stage.published()], [{ status: 409 }, []]);
+});
+
+const INVALID_REQUESTS: readonly (readonly [Record<string, string>, RegExp])[] = [
+  [
+    { scheduleCron: '0 25 * * *' },
+    /scheduleCron is "0 25 \* \* \*".* in the hour field, "25" is not .* 0 to 23/,
+  ],
+  [{ scheduleCron: '0 0 9 * * *' }, /five fields.* This one has 6/],
+  [{ scheduleCron: '@daily' }, /five fields.* This one has 1/],
+  [{ scheduleCron: '' }, /five fields.* This one has 0/],
+  [{ scheduleCron: '0 0 30 2 *' }, /matches at least one date/],
+  [
+    { scheduleTimeZone: 'Europe/Warsow' },
+    /scheduleTimeZone is "Europe\/Warsow". Expected: an IANA time zone/,
+  ],
+  [{ delay: '0' }, /either scheduleCron or delay/],
+  [{ deliverAt: '2030-02-01T00:00:00Z' }, /either scheduleCron or deliverAt/],
+  [{ cancel: 'true' }, /either scheduleCron or cancel/],
+  [{ sequence: '1', sequenceKey: 's' }, /on a numbered message/],
+];
+
+for (const [attributes, cause] of INVALID_REQUESTS) {
+  test(`a request with ${JSON.stringify(attributes)} is rejected by its publisher and by its consumer`, async () => {
+    assert.throws(() => outgoing('t', { attributes: { ...HOURLY, ...attributes } }), cause);
+    const stage = play();
+    await set(stage);
+    const entry = stage.entry('k');
+    const reason = await set(stage, { ...HOURLY, ...attributes });
+    assert.match(reason, /^deadLetter/);
+    assert.match(reason, cause);
+    assert.equal(stage.entry('k'), entry);
+  });
+}
+
+test('outgoing rejects an expression without a key, and a time zone without an expression', () => {
+  assert.throws(() => outgoing('t', { scheduleCron: '0 * * * *' }), /a scheduleKey attribute/);
+  assert.throws(() => outgoing('t', { scheduleKey: 'k', scheduleTimeZone: 'UTC' }), /without scheduleCron/);
+});
+
+test('without scheduleCron, the attribute scheduleTimeZone belongs to the publisher', async () => {
+  const stage = play();
+  await set(stage, { scheduleKey: 'k', delay: '1', scheduleTimeZone: 'local' });
+  await stage.clock.advance(1_000);
+  assert.equal(stage.target.published[0]?.attributes['scheduleTimeZone'], 'local');
+});
+
+test('a request that does not fit in a task is rejected, even with a payload store', async () => {
+  const stage = play({ payloads: memoryPayloads() });
+  assert.match(
+    await set(stage, HOURLY, 'x'.repeat(110_000)),
+    /^deadLetter A recurring message must fit in a task/,
+  );
+  const attributes = Object.fromEntries(Array.from({ length: 98 }, (_, index) => [`a${index}`, '']));
+  assert.match(await set(stage, { ...HOURLY, ...attributes }), /^deadLetter .*101/);
+  assert.equal(stage.entry('k'), undefined);
+});
+
+test('a consumer that cannot repeat a message dead-letters the request', async () => {
+  const [queue, ledger] = [memoryTasks(), memoryLedger()];
+  const burst = { key: 'attribute:scheduleKey', wait: '1s', maxWait: '1s' } as const;
+  const cases = [
+    [{}, 'SCHEDULE_KEY_UNSUPPORTED'],
+    [{ later: delay(queue, { topic: TOPIC }) }, 'SCHEDULE_KEY_UNSUPPORTED'],
+    [{ debounce: debounce(queue, { ...burst, topic: TOPIC, ledger }) }, 'INVALID_ATTRIBUTE'],
+  ] as const;
+  for (const [stages, code] of cases) {
+    const { send, runs, published } = policyConsumer(() => stages);
+    assert.deepEqual([await send('x', { attributes: HOURLY }), runs, published.length], [code, [], 1]);
+  }
+});
+
+test('strict attributes reject a misspelled time zone only on a recurring message', async () => {
+  const { send } = policyConsumer(() => ({
+    attributes: checkAttributes({ applied: ['later'], strict: true }),
+  }));
+  assert.equal(await send('x', { attributes: { ...HOURLY, scheduleTimezone: 'UTC' } }), 'ATTRIBUTE_REFUSED');
+  assert.equal(await send('x', { attributes: { schedule_cron: 'mine' } }), 'handled');
+});
