@@ -21,6 +21,7 @@ import { memoryStreams } from './order/memory.ts';
 import { memoryOutbox } from './outbox/memory/index.ts';
 import { postgresOutbox } from './outbox/postgres/index.ts';
 import { ack } from './core/outcome.ts';
+import { memoryThrottle } from './policies/throttle/memory.ts';
 import { memoryLatest } from './policies/latest/memory.ts';
 import { memoryTraces } from './sagas/memory/traces.ts';
 import { memorySagas, memoryStepRecords } from './sagas/memory/index.ts';
@@ -210,6 +211,8 @@ const OPTIONS: Readonly<Record<string, Case>> = {
     valid: { key: 'body:/id', version: 'body:/v' },
     near: ['leese', 'lease'],
   },
+  memoryThrottle: { before: [], valid: { clock }, near: ['clok', 'clock'] },
+  throttle: { before: [memoryThrottle()], valid: { limit: 1, per: '1s' }, near: ['brust', 'burst'] },
   memoryInbox: { before: [], valid: { clock }, near: ['maxAttemps', 'maxAttempts'] },
   memoryJobs: { before: [], valid: { clock }, near: ['clocks', 'clock'] },
   memoryLedger: { before: [], valid: { clock }, near: ['time', 'times'] },
@@ -283,6 +286,7 @@ const OPTIONS: Readonly<Record<string, Case>> = {
   },
   firestoreClaims: { before: [firestore], valid: {}, near: ['colection', 'collection'] },
   firestoreLatest: { before: [firestore], valid: {}, near: ['colection', 'collection'] },
+  firestoreThrottle: { before: [firestore], valid: {}, near: ['colection', 'collection'] },
   firestoreInbox: { before: [firestore], valid: {}, near: ['attempttimeout', 'attemptTimeout'] },
   firestoreStreams: { before: [firestore], valid: {}, near: ['shard', 'shards'] },
   firestoreCounterStart: { before: [firestore], valid: {}, near: ['scopes', 'scope'] },
@@ -307,6 +311,7 @@ const OPTIONS: Readonly<Record<string, Case>> = {
   },
   lazyLedger: { before: [async () => ledger], valid: { shards: 4 }, near: ['shard', 'shards'] },
   redisClaims: { before: [redis], valid: {}, near: ['prefixx', 'prefix'] },
+  redisThrottle: { before: [redis], valid: {}, near: ['prefixx', 'prefix'] },
   migrateClaims: { before: [postgres], valid: { schema: 's' }, near: ['grant', 'grants'] },
   postgresClaims: {
     before: [postgres],

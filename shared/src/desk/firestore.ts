@@ -138,7 +138,7 @@ function createFirestoreStores(
   firestore: Firestore,
   consumerConfig: DescribedFunction,
   clock: Clock,
-): Omit<Stores, 'claim' | 'redis'> {
+): Omit<Stores, 'claim' | 'throttle' | 'redis'> {
   const { collectionPrefix: prefix } = consumerConfig.firestore;
   const scope = optional(consumerConfig.environment, 'COUNTER_SCOPE');
   const shards = optional(consumerConfig.environment, 'OUTBOX_SHARDS');

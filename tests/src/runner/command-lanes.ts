@@ -19,6 +19,7 @@ export const COMMAND_LANES: Readonly<Record<string, string>> = {
   deep: `TEST_SCHEDULES=3000 ${NODE} tests/src/runner/cli.ts --searches`,
   kills: `TEST_KILLS=50 ${NODE} --test --test-concurrency=1 --test-timeout=3600000 ${KILL_TESTS.join(' ')}`,
   'push-kills': `TEST_PUSH_UNITS=40 ${NODE} --test --test-timeout=3600000 tests/src/app/push-kills.test.ts`,
+  'throttle-rate': `${NODE_TEST} tests/src/throttle/rate.check.ts`,
   releases: `tsc -b shared emulator && ${NODE_TEST} packaging/src/npm/releases.check.ts`,
   install: `${NODE} packaging/src/npm/install.check.ts`,
   projects: `${NODE} packaging/src/projects/cli.ts`,

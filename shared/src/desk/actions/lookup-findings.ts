@@ -129,8 +129,9 @@ function explainDeadLetter(letter: FoundDeadLetter): Finding {
 const upperFirst = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 const lowerFirst = (text: string): string => text.charAt(0).toLowerCase() + text.slice(1);
 
-function labelOf({ state, dueAt, missing }: ConsumerStatus): string {
+function labelOf({ state, dueAt, missing, backlog }: ConsumerStatus): string {
   if (state !== 'waiting') return STATE_DISPLAY[state][2];
+  if (backlog !== undefined) return 'Throttled';
   if (dueAt !== undefined) return 'Delayed';
   return missing === undefined ? 'Held' : 'Held behind a gap';
 }

@@ -21,6 +21,7 @@ export const lookup = action({
     messageId: parameter.text('the ID of a message that has no dedupId'),
     scheduleKey: parameter.text('a scheduleKey or debounce key'),
     latestKey: parameter.text('a newest-wins key'),
+    throttleKey: parameter.text('a throttle key, or any text for a throttle without a key'),
     sequenceKey: parameter.text('the key of a stream; also give the number'),
     number: parameter.integer('the sequence number in that stream', 1),
     consumer: parameter.text('search only this function or subscriber'),

@@ -11,6 +11,7 @@ import { oneOf } from '../../core/options.ts';
 import type { CounterStart } from '../../order/options.ts';
 import type { StreamAdmin, StreamStore } from '../../order/stream-store.ts';
 import type { LatestStore } from '../../policies/latest/store.ts';
+import type { ThrottleStore } from '../../policies/throttle/store.ts';
 import type { Ledger } from '../../schedules/ledger.ts';
 import { propertyOf } from '../../core/format-value.ts';
 import type { DescribedFunction, Description } from './description.ts';
@@ -38,6 +39,8 @@ export type ReadStores = Readonly<{
   ledger: Pick<Ledger, 'read'>;
   /** Only for a consumer that uses newest wins. */
   latest?: Pick<LatestStore, 'read'> | undefined;
+  /** Only for a subscriber that has a throttle. */
+  throttle?: Pick<ThrottleStore, 'read'> | undefined;
   counters: CounterStart;
   /** Only checked for unmigrated data. */
   outbox?: object;

@@ -12,7 +12,8 @@ import {
   DEAD_LETTER_STATES,
 } from '../dead-letters/dead-letter.ts';
 import type { Plan } from '../plans/plan.ts';
-import { isoTime, publishTimeOf } from './lookup.ts';
+import { publishTimeOf } from './lookup.ts';
+import { isoTime } from './status.ts';
 import type { MessageMatcher } from './scans.ts';
 
 export type FoundDeadLetter = Pick<

@@ -1,4 +1,4 @@
-/** Reads a consumer's claims from Firestore, Redis or Postgres. The first read loads the Redis or Postgres client. */
+/** Reads a consumer's claims and throttle records from Firestore, Redis or Postgres. The first read loads the Redis or Postgres client. */
 import type { Firestore } from '@google-cloud/firestore';
 import { loadOnce } from '../../async/load-once.ts';
 import type { Clock } from '../../core/clock.ts';
@@ -6,6 +6,7 @@ import { createClaimTimeBudget } from '../../dedup/claim-budget.ts';
 import { firestoreDocuments } from '../../dedup/firestore/documents.ts';
 import { toMilliseconds } from '../../core/duration.ts';
 import { type Environment, optional } from '../../environment/index.ts';
+import { firestoreThrottle } from '../../policies/throttle/firestore.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import {
   CLAIM_READ_TIMEOUT_MS,
@@ -39,11 +40,22 @@ export function createClaimReaders(environment: Environment, clock: Clock) {
     (await import('./postgres-claims.ts')).openPostgres(url, clock),
   );
   return {
-    of: (consumerConfig: DescribedFunction, firestore: Firestore): Pick<ReadStores, 'claim' | 'redis'> => ({
+    of: (
+      consumerConfig: DescribedFunction,
+      firestore: Firestore,
+    ): Pick<ReadStores, 'claim' | 'throttle' | 'redis'> => ({
       async claim(key) {
         const store = consumerConfig.claims?.store ?? 'firestore';
         if (store === 'firestore') return readFirestoreClaim(firestore, consumerConfig, key, clock);
         return (await { redis, postgres }[store]()).claim(consumerConfig, key);
+      },
+      throttle: {
+        async read(id) {
+          const prefix = consumerConfig.firestore.collectionPrefix;
+          return consumerConfig.throttle?.store === 'redis'
+            ? (await redis()).throttle(prefix, id)
+            : firestoreThrottle(firestore, { collection: `${prefix}-claims`, clock }).read(id);
+        },
       },
       redis: async () => (await redis()).state(consumerConfig),
     }),

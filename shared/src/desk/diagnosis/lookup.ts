@@ -13,7 +13,9 @@ import { type Entry, type EntryState, entryId } from '../../schedules/entry.ts';
 import type { Message } from '../../core/message.ts';
 import { type Deployment, functionsOf, settingOf, usesLatest } from '../core/deployment.ts';
 import type { DescribedFunction } from '../core/description.ts';
+import { isoTime, type Status, timeText } from './status.ts';
 import { lastErrorText, messagesText } from './stream-text.ts';
+import { readThrottleStatus } from './throttle-status.ts';
 
 export type Identifier = Readonly<{
   dedupId?: string | undefined;
@@ -24,48 +26,23 @@ export type Identifier = Readonly<{
   /** Also finds the key of a debounced burst. */
   scheduleKey?: string | undefined;
   latestKey?: string | undefined;
+  throttleKey?: string | undefined;
 }>;
 
 /** Exactly one identifier. Without `consumer`, every consumer is searched. */
 export type LookupQuery = Identifier & Readonly<{ consumer?: string | undefined }>;
 
-/** Times are in RFC 3339. */
-export type Status = Readonly<{
-  state:
-    | 'done'
-    | 'in progress'
-    | 'interrupted'
-    | 'expired'
-    | 'waiting'
-    | 'blocked'
-    | 'not delivered'
-    | 'no record'
-    | 'unknown';
-  text: string;
-  publishedAt?: string;
-  /** When the stream began to wait or was blocked, or when the schedule last changed. */
-  since?: string;
-  doneAt?: string;
-  /** When the lease or the record expires. */
-  countsUntil?: string;
-  dueAt?: string;
-  isOverdue?: true;
-  /** Further messages cannot postpone a debounced burst beyond this time. */
-  dueBy?: string;
-  /** The first number that the stream is waiting for. */
-  missing?: number;
-  /** The newest version that has started. */
-  version?: string;
-  messageId?: string;
-  /** The delivery that holds or completed the claim. */
-  owner?: string;
-  fencingToken?: string;
-}>;
-
 /** `foundBy` is the identifier under which the store was read. */
 export type ConsumerStatus = Status & Readonly<{ consumer: string; foundBy: Identifier }>;
 
-export const IDENTIFIERS = ['dedupId', 'messageId', 'sequenceKey', 'scheduleKey', 'latestKey'] as const;
+export const IDENTIFIERS = [
+  'dedupId',
+  'messageId',
+  'sequenceKey',
+  'scheduleKey',
+  'latestKey',
+  'throttleKey',
+] as const;
 
 /** Takes one to three reads per consumer. Rejects with ConfigError unless the question has exactly one identifier. */
 export async function lookUp(
@@ -98,9 +75,9 @@ export const unknownStatus = (error: unknown): Status => ({ state: 'unknown', te
 function readStatus(
   deployment: Deployment,
   consumerConfig: DescribedFunction,
-  { dedupId, messageId, sequenceKey, number = 1, scheduleKey, latestKey }: Identifier,
+  { dedupId, messageId, sequenceKey, number = 1, scheduleKey, latestKey, throttleKey }: Identifier,
 ): Promise<Status> | undefined {
-  const { claims, streams, delays } = consumerConfig;
+  const { consumer, claims, streams, delays, throttle } = consumerConfig;
   if (claims && dedupId !== undefined) return readClaimStatus(deployment, consumerConfig, 'dedupId', dedupId);
   if (claims && messageId !== undefined)
     return readClaimStatus(deployment, consumerConfig, 'messageId', messageId);
@@ -110,13 +87,10 @@ function readStatus(
     return readScheduleStatus(deployment, consumerConfig, scheduleKey);
   if (latestKey !== undefined && usesLatest(consumerConfig))
     return readLatestVersionStatus(deployment, consumerConfig, latestKey);
+  if (throttle && throttleKey !== undefined)
+    return readThrottleStatus(deployment.storesOf(consumerConfig), consumer, throttle, throttleKey);
   return undefined;
 }
-
-export const isoTime = (ms: number): string => new Date(ms).toISOString();
-
-/** The format in which the pages print times. */
-export const timeText = (ms: number): string => `${isoTime(ms).slice(0, 19).replace('T', ' ')} UTC`;
 
 /** The first publish, also if the toolkit has forwarded the message since. */
 export const publishTimeOf = ({ attributes, publishTime }: Message): string =>

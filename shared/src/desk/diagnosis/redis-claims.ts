@@ -1,4 +1,4 @@
-/** Reads claims and server status from Redis. It never writes. */
+/** Reads claims, throttle records and server status from Redis. It never writes. */
 import type { Clock } from '../../core/clock.ts';
 import { createClaimTimeBudget } from '../../dedup/claim-budget.ts';
 import { redisCalls } from '../../dedup/redis/calls.ts';
@@ -7,6 +7,7 @@ import { readInfo } from '../../dedup/redis/info.ts';
 import { fingerprintOf, recordKey } from '../../dedup/redis/records.ts';
 import { INSPECT_SCRIPT } from '../../dedup/redis/scripts.ts';
 import { redisNames } from '../../environment/index.ts';
+import { redisThrottleWithTime, throttlePrefixOf } from '../../policies/throttle/redis.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import {
   CLAIM_READ_TIMEOUT_MS,
@@ -36,6 +37,11 @@ export function openRedis(url: string, clock: Clock) {
         return { state: 'claimed', leftMs, owner: secondField, fencingToken: thirdField };
       const fingerprint = recordKind === 'packed' ? fingerprintOf(secondField) : secondField;
       return { state: 'done', leftMs, fingerprint, messageId: thirdField };
+    },
+    async throttle(collectionPrefix: string, id: string) {
+      const options = { prefix: throttlePrefixOf(collectionPrefix), clock };
+      // Under the local stack, the record has the stack's time instead of the server's.
+      return redisThrottleWithTime(await connection.client(), options, () => clock.now()).read(id);
     },
     async state({ environment }: DescribedFunction): Promise<RedisState> {
       const redis = await connection.client();

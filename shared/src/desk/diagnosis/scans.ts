@@ -8,14 +8,8 @@ import { decodeMessage } from '../../core/stored-message.ts';
 import { type Delayed, decodeDelayed } from '../../tasks/task-body.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { type Desk, streamRefOf } from '../core/desk.ts';
-import {
-  type ConsumerStatus,
-  delayedStatus,
-  lookUp,
-  publishTimeOf,
-  scheduleStatus,
-  timeText,
-} from './lookup.ts';
+import { type ConsumerStatus, delayedStatus, lookUp, publishTimeOf, scheduleStatus } from './lookup.ts';
+import { timeText } from './status.ts';
 import { lastErrorText, timesText } from './stream-text.ts';
 
 export type MessageMatcher = (message: Pick<Message, 'id' | 'attributes'>) => boolean;
@@ -78,9 +72,10 @@ export async function scanTasks(
   const entry =
     earliestTask.entry && (await desk.storesOf(consumerConfig).ledger.read(earliestTask.entry.id)).entry;
   if (entry === undefined) {
-    const isRetry = ATTRIBUTE.retryAttempt in message.attributes && dueTimeMs >= nowMs;
+    const isThrottled = ATTRIBUTE.throttleSlot in message.attributes;
+    const isRetry = (isThrottled || ATTRIBUTE.retryAttempt in message.attributes) && dueTimeMs >= nowMs;
     const retryDetails = isRetry && {
-      text: `It was rescheduled, and will be retried at ${timeText(dueTimeMs)}.`,
+      text: `It was ${isThrottled ? 'throttled' : 'rescheduled'}, and will be retried at ${timeText(dueTimeMs)}.`,
     };
     return [{ ...delayedStatus(dueTimeMs, nowMs), ...retryDetails, ...taskDetails }];
   }
