@@ -95,15 +95,19 @@ export function layoutOf(
     functions: Object.fromEntries(
       functions.map(({ name, kind, from, filter, targets, variables }) => [
         name,
-        { kind, from, to: targets[0] ?? null, ...filterOf({ filter }), ...layoutSettingsOf(variables) },
+        {
+          kind,
+          from,
+          to: targets[0] ?? null,
+          ...(filter !== undefined && { filter }),
+          ...layoutSettingsOf(variables),
+        },
       ]),
     ),
     subscribers: {},
     stores: Object.fromEntries(storeSecrets(config).map(([store, secret]) => [store, { secret }])),
   };
 }
-
-const filterOf = ({ filter }: Readonly<{ filter?: string | undefined }> = {}) => (filter ? { filter } : {});
 
 const layoutSettingsOf = (variables: Readonly<Record<string, string>>) => ({
   returns: 'RETURN_TOPIC' in variables,
@@ -128,13 +132,18 @@ export function deployedLayout(
 ): DeploymentLayout {
   const findDifferingValue = (readValue: (each: CloudFunction) => string | undefined, value: string | null) =>
     functions.map(readValue).find((deployedValue) => deployedValue !== undefined && deployedValue !== value);
+  // If the file has no filter, an existing one may have been set by hand, so it stays and is not compared.
+  const deployedFilter = (name: string) => {
+    const desiredFunction = desiredLayout.functions[name];
+    const { filter } = subscriptions.get(`${name}-push`) ?? desiredFunction ?? {};
+    return desiredFunction?.filter !== undefined && { filter };
+  };
   const functionLayouts = new Map<string, DeploymentLayout['functions'][string]>();
   // `gcloud.sh --destroy` deletes a function but keeps its subscription, which may still hold messages. Such a function
   // still counts as deployed.
-  for (const [name, { filter: _, ...each }] of Object.entries(desiredLayout.functions)) {
-    const subscription = subscriptions.get(`${name}-push`);
-    if (subscription !== undefined)
-      functionLayouts.set(name, { ...each, from: subscription.topic, ...filterOf(subscription) });
+  for (const [name, each] of Object.entries(desiredLayout.functions)) {
+    const from = subscriptions.get(`${name}-push`)?.topic;
+    if (from !== undefined) functionLayouts.set(name, { ...each, from, ...deployedFilter(name) });
   }
   for (const each of functions) {
     const name = basename(each.name);
@@ -143,7 +152,7 @@ export function deployedLayout(
       kind: String(each.buildConfig?.entryPoint),
       from: subscriptions.get(`${name}-push`)?.topic ?? desiredLayout.functions[name]?.from ?? '',
       to,
-      ...filterOf(subscriptions.get(`${name}-push`) ?? desiredLayout.functions[name]),
+      ...deployedFilter(name),
       ...layoutSettingsOf(variablesOf(each)),
       // A config file cannot name this instance, because `secret` does not mount its certificate.
       ...(certificates === '/etc/redis/ca.pem' && { store: 'the instance of gcloud.sh --redis' }),

@@ -71,9 +71,16 @@ async function proposeDeployment({
   const removedFunctions = functions.filter(
     ({ name }) => !Object.hasOwn(desiredLayout.functions, basename(name)),
   );
-  const replacedSubscriptions = topology.functions.flatMap(({ subscription, from, filter = '' }) => {
+  const replacedSubscriptions = topology.functions.flatMap(({ name, subscription, from, filter }) => {
     const existing = inventory.subscriptions.get(subscription);
-    return existing && (existing.topic !== from || (existing.filter ?? '') !== filter) ? [subscription] : [];
+    const isChanged = existing?.topic !== from || currentLayout.functions[name]?.filter !== filter;
+    return existing && isChanged ? [subscription] : [];
+  });
+  const keptFilterNotes = topology.functions.flatMap(({ subscription, filter }) => {
+    const existingFilter = inventory.subscriptions.get(subscription)?.filter;
+    return existingFilter && filter === undefined && !replacedSubscriptions.includes(subscription)
+      ? `The subscription ${subscription} keeps its filter \`${existingFilter}\`, which the config file does not have. To remove the filter, delete the subscription when it is empty, and deploy again.`
+      : [];
   });
   // A redeployed function would keep its secret, and a function on Firestore does not start with POSTGRES_URL.
   const recreatedFunctions = functions.filter(
@@ -120,7 +127,7 @@ async function proposeDeployment({
   return {
     summary,
     losses: compareLayouts(currentLayout, desiredLayout),
-    notes,
+    notes: [...notes, ...keptFilterNotes],
     details: commandsFile,
     apply: applyDeployment,
   };
