@@ -233,6 +233,14 @@ describe('deploy applies the first plan, and afterwards stops at unsafe changes'
     ['a renamed subscriber', DEPLOYED.replace('mover', 'shaker'), /Subscriber "mover" is removed or renamed/],
     ['a removed function', DEPLOYED.replace(/ {2}ledger.*/, ''), /Function "ledger" is removed or renamed/],
     ['another source', DEPLOYED.replace('from: orders', 'from: sales'), /"renamed" changes its source/],
+    [
+      'a new filter and ordering',
+      DEPLOYED.replace('to: unique', "to: unique, filter: 'attributes:a'").replace(
+        'orders, later: true',
+        'orders, orderingKeys: true',
+      ),
+      /"renamed" changes its filter from none to `attributes:a`.*"mover" gains `orderingKeys`/s,
+    ],
     ['a removed topic', DEPLOYED.replaceAll('unique', 'other'), /--retire topics\/unique/],
     ['another region', DEPLOYED.replace('europe-west1', 'us-east1'), /The region changes/],
     ['another prefix', `${DEPLOYED}database: { prefix: other }`, /The prefix changes/],

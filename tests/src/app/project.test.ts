@@ -23,6 +23,7 @@ subscribers:
   billing: { topic: orders, inbox: true }
   invoices: { topic: invoices, inOrder: true }
   reader: { topic: clean }
+  keyed: { topic: keyed, orderingKeys: true, filter: 'NOT attributes:skip' }
   strict: { topic: strict }
   batches: { topic: batches }
   unstarted: { topic: orders }
@@ -57,6 +58,15 @@ test('advance runs every retry that is due, with and without ordering', async ()
   }
   await project.advance('1h');
   assert.deepEqual(attempts, { flaky: 4, ledger: 4 });
+});
+
+test('advance retries an ordering key in order, without the messages that the filter drops', async () => {
+  const runs: number[] = [];
+  for (const id of [1, 2, 3])
+    await app.publish('keyed', id, { orderingKey: 'a', attributes: id === 2 ? { skip: 'yes' } : {} });
+  app.subscribe('keyed', (message) => assert.ok(runs.push(message.json()) > 2));
+  await project.advance('1m');
+  assert.deepEqual(runs, [1, 1, 1, 3]);
 });
 
 test('idle waits for a chain through an outbox, an inbox, a function and a stream', async () => {

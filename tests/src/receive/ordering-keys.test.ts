@@ -34,7 +34,7 @@ function startReceiver(options: Partial<ReceiveOptions> = {}, failing: readonly 
   );
   return {
     receiver,
-    send(...ids: readonly string[]): void {
+    send: (...ids: readonly string[]): void => {
       for (const id of ids) {
         subscription.emit('message', {
           id,
@@ -48,7 +48,7 @@ function startReceiver(options: Partial<ReceiveOptions> = {}, failing: readonly 
       }
     },
     /** Returns the events since the last call. */
-    async after(milliseconds: number): Promise<string> {
+    after: async (milliseconds: number): Promise<string> => {
       await clock.advance(milliseconds);
       return events.splice(0).join(', ');
     },
