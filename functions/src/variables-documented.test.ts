@@ -43,7 +43,7 @@ test('docs/variables.md lists exactly the variables that the functions and the r
   const source = sourceOf(
     '{functions,appengine}/src/**/*.ts',
     'shared/src/environment/index.ts',
-    'shared/src/config/subscriber.ts',
+    'shared/src/config/policies.ts',
   );
   const reads =
     /(?:environment,\s*(?:project,\s*)?|environment\[|process\.env\[|variable(?: =|:) )'([A-Z]\w+)'/g;
@@ -66,6 +66,15 @@ test('setting a function variable to its documented default changes nothing', ()
     LATEST_KEY: 'body:/id',
     LATEST_VERSION: 'body:/version',
   };
+  const debounce = {
+    ...pipeline,
+    SOURCE_SUBSCRIPTION: 'pushes',
+    RETURN_TOPIC: 'returns',
+    RETURN_SUBSCRIPTION: 'returns',
+    DEBOUNCE_KEY: 'body:/id',
+    DEBOUNCE_WAIT: '1m',
+    DEBOUNCE_MAX_WAIT: '5m',
+  };
   const postgres = { ...base, DEDUP_STORE: 'postgres', POSTGRES_URL: 'postgresql://user@host/database' };
   // The stores and the republisher apply these defaults, so a function's configuration does not show them.
   const appliedElsewhere = ['REDIS_PREFIX', 'OUTBOX_SHARDS', 'OUTBOX_RETENTION', 'PORT'];
@@ -76,7 +85,10 @@ test('setting a function variable to its documented default changes nothing', ()
     const special = name.startsWith('POSTGRES_')
       ? postgres
       : /^(SELECT|EXPIRE|LATEST)_/.test(name) && policies;
-    const [environment, target] = special ? [special, 'dedup'] : [pipeline, 'pipeline'];
+    const delaying = name.startsWith('DEBOUNCE_')
+      ? ([debounce, 'delay'] as const)
+      : ([pipeline, 'pipeline'] as const);
+    const [environment, target] = special ? [special, 'dedup'] : delaying;
     const expected = readConfig(environment, target);
     assert.deepEqual(readConfig({ ...environment, [name]: value }, target), expected, name);
     checked += 1;
