@@ -21,6 +21,8 @@ subscribers:
   due: { topic: due }
   reminded: { topic: reminders-due }
   forwarded: { topic: customer-states, orderingKeys: true }
+  digests: { topic: digests, later: true, once: true, select: { dedupId: body:/user, delay: value:5m } }
+  versions: { topic: digests, later: true, latest: { key: body:/user, version: value:1, onMissing: continue } }
   devices:
     topic: devices
     debounce: { key: orderingKey, wait: 1m, maxWait: 1m, onMissing: continue }
@@ -96,6 +98,16 @@ describe('under pull delivery and in functions', () => {
     assert.deepEqual(received, []);
     await project.advance('1h');
     assert.deepEqual(received, [reminder]);
+  });
+
+  test('a selected dedupId drops no occurrence of a schedule, and latest dead-letters its request', async () => {
+    const [digests, versions] = [collect(app, 'digests'), collect(app, 'versions')];
+    await project.publish('digests', { user: 17 }, { scheduleKey: 'digest', scheduleCron: '* * * * *' });
+    await project.advance('3m');
+    assert.ok(digests.length >= 2, `${digests.length} occurrences ran`);
+    const reasons = project.deadLetters('versions').map(({ attributes }) => attributes['deadLetterReason']);
+    assert.deepEqual([versions, reasons], [[], ['INVALID_ATTRIBUTE']]);
+    await project.publish('digests', { user: 17 }, { scheduleKey: 'digest', cancel: 'true' });
   });
 
   for (const [name, feed] of Object.entries(FEEDS)) {

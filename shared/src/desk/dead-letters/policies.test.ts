@@ -55,6 +55,17 @@ test('a retried dead letter runs once if its dedupId is selected from several bo
   assert.deepEqual(world.effects, [body]);
 });
 
+test('a retry finds its dedupId through firstOf, and a constant delay does not apply to it again', async () => {
+  const selectors = { dedupId: { firstOf: ['body:/id', 'attribute:id'] }, delay: 'value:5m' };
+  const world = deskWorld({ select: select(selectors) }, policyVariables({ select: selectors }));
+  world.state.refuse = () => 'BROKEN';
+  await world.publish('shop-return', '{"id":null}', { id: '7' });
+  world.state.refuse = () => undefined;
+  assert.deepEqual(await relaunch(world), ['runs']);
+  assert.deepEqual([world.effects, world.queue.created.length], [['{"id":null}'], 0]);
+  assert.equal(world.returned().at(-1)?.attributes['dedupId'], '7');
+});
+
 for (const isDescribed of [true, false]) {
   test(`a message whose delay selector failed keeps its delay on retry (selector ${isDescribed ? 'described' : 'undescribed'} in guarantees.json)`, async () => {
     const selectors = { deliverAt: 'attribute:at' };
