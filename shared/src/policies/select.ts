@@ -109,6 +109,8 @@ export function compileSelectors(
       ...(isResentAs(message, 'unordered') ? STREAM_FIELDS : []),
       // The occurrences of a recurring schedule have equal bodies, so only their own `dedupId` tells them apart.
       ...(occurrenceMsOf(attributes) === undefined ? [] : ['dedupId']),
+      // A cancellation is never deduplicated, and often has no body.
+      ...(ATTRIBUTE.cancel in attributes ? ['dedupId'] : []),
     ];
     const values: Partial<Record<SelectorName, string>> = {};
     for (const field of fields.filter(({ name }) => !skippedFields.includes(name))) {
