@@ -279,7 +279,8 @@ export function scheduleStatus(entry: Entry, nowMs: number): Status {
   return {
     ...(isDelayed && !isReady ? delayedStatus(dueTimeMs, nowMs) : SCHEDULE_STATUSES[state]),
     ...(state === 'delivered' ? { doneAt: isoTime(atMs) } : { since: isoTime(atMs) }),
-    ...(delayed && { publishedAt: publishTimeOf(delayed.message) }),
+    // An occurrence counts as published at its due time, which is still ahead.
+    ...(delayed && !entry.repeat && { publishedAt: publishTimeOf(delayed.message) }),
     ...(dueTimeMs !== undefined && { dueAt: isoTime(dueTimeMs) }),
     ...(burstDeadlineMs !== undefined && { dueBy: isoTime(burstDeadlineMs) }),
   };
