@@ -12,7 +12,7 @@ const SECTIONS: Readonly<Record<string, readonly string[]>> = {
     'docs/delayed-delivery',
     'docs/ordering',
     'docs/guarantees',
-    'docs/{app,library,policies}',
+    'docs/{app,library,policies,flow-control}',
     'docs/transactions',
     'docs/sagas',
     'docs/{jobs,testing}',

@@ -19,6 +19,7 @@ export const LANES: Readonly<Record<string, readonly string[]>> = {
     '{tests,emulator,examples}/src/postgres/**',
     'tests/src/{cli/run-jobs,cli/run-claims,desk/databases}.test.ts',
     'examples/src/jobs/**',
+    'examples/src/recipes/*-postgres.test.ts',
     'tests/src/{sagas/firestore,servers/firestore-resilience}.test.ts',
   ],
   simulations: [
