@@ -23,6 +23,8 @@ function* typeEntries(tokens: string[], path: string, isOptional: boolean): Iter
     return;
   }
   yield `${path}: ${kind}`;
+  // An input that was a string still accepts every string.
+  if (kind === 'any') yield `${path}: string`;
   if (!isOptional) yield path + REQUIRED;
   if (tokens[0] !== '(') return;
   tokens.shift();
