@@ -7,6 +7,7 @@ import type { ConfigPath, ConfigProblem } from './config.ts';
 import { explainUnsettable } from './variables.ts';
 
 const schema = createRequire(import.meta.url)(CONFIG_SCHEMA) as Schema;
+const validator = new Validator(schema, '7', false);
 
 /** Errors with these keywords only wrap the more specific errors of a child value. */
 const WRAPPER_KEYWORDS = new Set([
@@ -27,7 +28,7 @@ const TYPE_ADVICE: Readonly<Record<string, string>> = {
 };
 
 export function schemaProblems(file: unknown): ConfigProblem[] {
-  const { errors } = new Validator(schema, '7', false).validate(file);
+  const { errors } = validator.validate(file);
   const errorsByLocation = new Map<string, OutputUnit>();
   // Keeps one error per location and keyword. The validator reports each missing or unknown key separately, but
   // `explainSchemaError` explains all of an object's keys from one error.

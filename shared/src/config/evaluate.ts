@@ -79,15 +79,16 @@ function measureDurations(value: unknown, sumPercent: number | undefined): numbe
 function isConditionMet(condition: Condition, consumer: object): boolean {
   const { path, operator, other, text = '', milliseconds, sumPercent } = parseCondition(condition);
   const left = valueAt(consumer, path);
+  if (left === undefined) return false;
   const right = other === undefined ? undefined : valueAt(consumer, other);
   const differenceMs = measureDurations(left, sumPercent) - (milliseconds ?? millisecondsOf(right));
   switch (operator) {
     case 'set':
-      return left !== undefined;
+      return true;
     case '=':
-      return left !== undefined && `${left as string}` === text;
+      return `${left as string}` === text;
     case '!=':
-      return left !== undefined && right !== undefined && !isSameValue(left, right);
+      return right !== undefined && !isSameValue(left, right);
     case '~':
       return new RegExp(text).test(textOf(left) ?? '');
     case '<':
