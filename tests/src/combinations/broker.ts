@@ -1,8 +1,9 @@
 /**
- * Simulates Pub/Sub in virtual time, with a topology's subscriptions. It reorders, duplicates and dead-letters
- * messages.
+ * Simulates Pub/Sub in virtual time, with a topology's subscriptions. It filters, reorders, duplicates and
+ * dead-letters messages. With ordering keys, it delivers one message of a key at a time.
  */
 import type { Subscription, Topology } from '../../../emulator/src/config-loader/index.ts';
+import { parseFilter } from '../../../emulator/src/pubsub/filter.ts';
 import { checkOutgoing, type Message, type OutgoingMessage } from '#shared/core/message.ts';
 import type { World } from './world.ts';
 
@@ -26,6 +27,8 @@ export class Broker {
   readonly #mayGiveUp: boolean;
   readonly #receivers = new Map<string, Receive>();
   readonly #watchers: ((topic: string, message: Message, publisher: string) => void)[] = [];
+  /** The unacknowledged messages of each ordered subscription and key. */
+  readonly #lines = new Map<string, Message[]>();
   #nextId = FIRST_MESSAGE_ID;
   #backlog = 0;
 
@@ -64,10 +67,28 @@ export class Broker {
     const message = { ...rest, id, data: Buffer.from(data), publishTime: new Date(this.#world.clock.now()) };
     for (const watcher of this.#watchers) watcher(topic, message, publisher);
     for (const subscription of subscriptions) {
+      if (!parseFilter(subscription.filter ?? '')(message.attributes)) continue;
       this.#backlog += 1;
-      this.#deliverAfter(0, subscription, message, 1);
+      if (this.#lineOf(subscription, message).push(message) === 1)
+        this.#deliverAfter(0, subscription, message, 1);
     }
     return id;
+  }
+
+  /** An unordered message has a line of its own. */
+  #lineOf({ name, orderingKeys }: Subscription, { orderingKey }: Message): Message[] {
+    if (!orderingKeys || !orderingKey) return [];
+    const id = `${name} ${orderingKey}`;
+    const line = this.#lines.get(id) ?? [];
+    this.#lines.set(id, line);
+    return line;
+  }
+
+  #remove(subscription: Subscription, message: Message): void {
+    this.#backlog -= 1;
+    const line = this.#lineOf(subscription, message);
+    line.shift();
+    if (line[0]) this.#deliverAfter(0, subscription, line[0], 1);
   }
 
   #deliverAfter(backoffMs: number, subscription: Subscription, message: Message, attempt: number): void {
@@ -86,9 +107,11 @@ export class Broker {
     });
     const isLastAttempt = () =>
       attempt === deadLetter?.maxDeliveryAttempts || (this.#mayGiveUp && goesWrong(0.15));
-    if (answer === 'ack' && !goesWrong(0.08)) this.#backlog -= 1;
-    else if (answer !== 'ack' && deadLetter && isLastAttempt()) this.#giveUp(name, deadLetter.topic, message);
-    else this.#deliverAfter(REDELIVERY_MS, subscription, message, attempt + 1);
+    if (answer === 'ack' && !goesWrong(0.08)) this.#remove(subscription, message);
+    else if (answer !== 'ack' && deadLetter && isLastAttempt()) {
+      this.#giveUp(name, deadLetter.topic, message);
+      this.#remove(subscription, message);
+    } else this.#deliverAfter(REDELIVERY_MS, subscription, message, attempt + 1);
   }
 
   #giveUp(
@@ -107,6 +130,5 @@ export class Broker {
       ...(orderingKey && { orderingKey }),
     };
     this.publish(letter, 'Pub/Sub');
-    this.#backlog -= 1;
   }
 }

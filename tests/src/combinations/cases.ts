@@ -5,6 +5,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
 import { deriveTopology, loadConfig, type Topology } from '../../../emulator/src/config-loader/index.ts';
 import {
   chainWarnings,
@@ -12,18 +13,21 @@ import {
   COMBINATION_RULES,
   DELAYING_KINDS,
   evaluateRules,
+  type FileSubscriber,
   flattenKeys,
   FORWARDING_KINDS,
   ORDERING_KINDS,
   consumerWarnings,
   parseCondition,
   POLICIES,
-  SUBSCRIBER_OPTIONS,
-  type SubscriberOptions,
+  SUBSCRIBER_KEYS,
 } from '#shared/config/index.ts';
+import { sampleOf, type SelectorStyle } from './samples.ts';
+
+type Entry = Omit<FileSubscriber, 'topic'>;
 
 /** A function or a subscriber. A function's kind sets `once`, `inOrder` and `later`. Resource names are IDs. */
-export type Consumer = SubscriberOptions &
+export type Consumer = Entry &
   Readonly<{
     name: string;
     from: string;
@@ -39,61 +43,40 @@ export type Case = Readonly<{
   file: object;
   topology: Topology;
   consumers: readonly Consumer[];
+  style: SelectorStyle;
 }>;
 
-/**
- * A sample value for each config key that is not a boolean. The selectors point into the message body that traffic.ts
- * writes.
- */
-const SAMPLES: Readonly<Record<string, string>> = {
-  'select.dedupId': 'body:/dedupId',
-  'select.delay': 'body:/delay',
-  'select.deliverAt': 'body:/deliverAt',
-  'select.scheduleKey': 'body:/scheduleKey',
-  'select.sequence': 'body:/sequence',
-  'select.sequenceKey': 'body:/sequenceKey',
-  'select.onMissing': 'continue',
-  'expire.after': '2m',
-  'expire.onExpired': 'ack',
-  'debounce.key': 'body:/key',
-  'debounce.wait': '10s',
-  'debounce.maxWait': '30s',
-  'latest.key': 'body:/key',
-  'latest.version': 'body:/version',
-  'latest.retention': '1d',
-};
-
-const KEYS = new Map(flattenKeys(SUBSCRIBER_OPTIONS));
+const KEYS = new Map(flattenKeys(SUBSCRIBER_KEYS));
+const isFlag = (path: string): boolean => typeof KEYS.get(path)?.default === 'boolean';
 const parentOf = (path: string): string => path.split('.')[0] ?? path;
 const requiredKeysOf = (path: string): readonly string[] =>
   [...KEYS].flatMap(([each, { required }]) => (required && parentOf(each) === path ? [each] : []));
 
 /**
- * The paths of all optional config keys. A mapping is listed only if it has required keys. Choosing the mapping sets
+ * The paths of all optional config keys. A mapping is listed only if it has required keys or is also a flag. Choosing the mapping sets
  * those keys. `store` is left out, because it only selects an adapter, and every adapter passes the same contract suite.
  */
 const OPTIONS = [...KEYS].flatMap(([path, { keys, required }]) =>
-  required || path === 'store' || (keys && requiredKeysOf(path).length === 0) ? [] : [path],
+  required || path === 'store' || (keys && !isFlag(path) && requiredKeysOf(path).length === 0) ? [] : [path],
 );
 
 function optionsOf(kind: string): readonly string[] {
   if (kind === 'subscriber') return OPTIONS;
   const applies = (path: string): boolean => KEYS.get(path)?.kinds?.some((each) => each === kind) ?? true;
-  return OPTIONS.filter((path) => parentOf(path) in POLICIES && applies(parentOf(path)) && applies(path));
+  const isPolicy = (path: string): boolean => parentOf(path) in POLICIES && applies(parentOf(path));
+  return OPTIONS.filter((path) => (path === 'filter' || isPolicy(path)) && applies(path));
 }
 
-function sampleOf(path: string): string | true {
-  const sample = typeof KEYS.get(path)?.default === 'boolean' || SAMPLES[path];
-  if (sample === undefined) throw new Error(`Add a value for ${path} to SAMPLES in ${import.meta.filename}.`);
-  return sample;
-}
+/** These only tune a stage, so they are tested in pairs but not in chains. */
+const TUNING = ['once.retention', 'latest.retention', 'throttle.key', 'throttle.burst'];
 
-function entryOf(options: readonly string[]): SubscriberOptions {
+function entryOf(options: readonly string[], style: SelectorStyle = 'body'): Entry {
   const entry: Record<string, unknown> = {};
   for (const path of options.flatMap((option) => [...requiredKeysOf(parentOf(option)), option])) {
     const [name = '', key] = path.split('.');
-    if (key !== undefined) entry[name] = { ...(entry[name] as object), [key]: sampleOf(path) };
-    else if (KEYS.get(name)?.keys === undefined) entry[name] = sampleOf(path);
+    if (key !== undefined) entry[name] = { ...(entry[name] as object), [key]: sampleOf(path, style) };
+    else if (isFlag(name)) entry[name] = true;
+    else if (KEYS.get(name)?.keys === undefined) entry[name] = sampleOf(path, style);
   }
   return entry;
 }
@@ -123,13 +106,14 @@ const subsets = (items: readonly string[], size: number): readonly (readonly str
 
 /**
  * Chooses the options of a subscriber that reads a function's output. After an ordering function, the config loader
- * requires `inOrder`, unless the subscriber uses `debounce` or `latest`.
+ * requires an option that keeps the order or gives it up.
  */
 function behind(kind: string, options: readonly string[]): Choice {
   const isOrdered = ORDERING_KINDS.some((each) => each === kind);
-  const needsOrder =
-    isOrdered && !options.some((option) => ['debounce', 'latest'].includes(parentOf(option)));
-  return choose('subscriber', needsOrder ? [...options, 'inOrder'] : options);
+  const choicesOfOrder = ['orderingKeys', 'debounce', 'latest', 'retry', 'throttle'];
+  const needsOrder = isOrdered && !options.some((option) => choicesOfOrder.includes(parentOf(option)));
+  const remedy = options.includes('filter') ? 'orderingKeys' : 'inOrder';
+  return choose('subscriber', needsOrder ? [...options, remedy] : options);
 }
 
 function* choices(): Generator<readonly Choice[]> {
@@ -138,28 +122,43 @@ function* choices(): Generator<readonly Choice[]> {
   // Top-level options are also combined in threes, for example `once`, `debounce` and `latest`.
   const stages = OPTIONS.filter((option) => option === parentOf(option));
   for (const options of subsets(stages, 3)) yield [choose('subscriber', options)];
+  const links = (kind: string) =>
+    subsets(
+      optionsOf(kind).filter((option) => !TUNING.includes(option)),
+      1,
+    );
   for (const kind of FORWARDING_KINDS) {
-    for (const first of subsets(optionsOf(kind), 1))
-      for (const second of subsets(OPTIONS, 1)) yield [choose(kind, first), behind(kind, second)];
+    for (const first of links(kind))
+      for (const second of links('subscriber')) yield [choose(kind, first), behind(kind, second)];
   }
 }
 
 const nameOf = (chain: readonly Choice[]): string =>
   chain.map(({ kind, options }) => `${kind}(${options.join(' ')})`).join(' > ');
 
-function fileOf(chain: readonly Choice[]): object {
+/** Spreads the styles over the cases. A constant is never missing, and would apply twice in a chain. */
+function styleOf(name: string): SelectorStyle {
+  const keyStyle = / > |select\.onMissing/.test(name) ? 'key' : 'constant';
+  return (['body', 'fallback', keyStyle] as const)[crc32(name) % 3] ?? 'body';
+}
+
+function fileOf(chain: readonly Choice[], style: SelectorStyle): object {
   const sections = chain.map(({ kind, options }, index) =>
     kind === 'subscriber'
-      ? { subscribers: { reader: { topic: index === 0 ? 'source' : 'target', ...entryOf(options) } } }
-      : { functions: { relay: { kind, from: 'source', to: 'target', ...entryOf(options) } } },
+      ? { subscribers: { reader: { topic: index === 0 ? 'source' : 'target', ...entryOf(options, style) } } }
+      : { functions: { relay: { kind, from: 'source', to: 'target', ...entryOf(options, style) } } },
   );
   return Object.assign({ desk: true }, ...sections);
 }
 
-function consumersOf({ functions, subscribers }: Topology, [first]: readonly Choice[]): readonly Consumer[] {
+function consumersOf(
+  { functions, subscribers }: Topology,
+  [first]: readonly Choice[],
+  style: SelectorStyle,
+): readonly Consumer[] {
   return [
     ...functions.map(({ name, kind, from, subscription, returnTopic = '', deadLetterTopic }) => ({
-      ...entryOf(first?.options ?? []),
+      ...entryOf(first?.options ?? [], style),
       once: DEDUPLICATING_KINDS.includes(kind),
       inOrder: ORDERING_KINDS.includes(kind),
       later: DELAYING_KINDS.includes(kind),
@@ -181,7 +180,9 @@ function consumersOf({ functions, subscribers }: Topology, [first]: readonly Cho
 function hasWarnings(chain: readonly Choice[]): boolean {
   const [first, second] = chain.map(({ kind, options }) => ({ kind, ...entryOf(options) }));
   const own = [first, second].flatMap((consumer) => (consumer ? consumerWarnings('', consumer) : []));
-  return [...own, ...(first && second ? chainWarnings('', second, { first }) : [])].length > 0;
+  const warnings = [...own, ...(first && second ? chainWarnings('', second, { first }) : [])];
+  // Behind an ordering function, these two lose only the order, which no invariant expects of them.
+  return warnings.some(({ key }) => key !== 'retry' && key !== 'throttle');
 }
 
 export type Cases = Readonly<{
@@ -198,7 +199,8 @@ export function generateCases(isWanted: (name: string) => boolean = () => true):
   try {
     for (const [name, chain] of new Map(Array.from(choices(), (each) => [nameOf(each), each]))) {
       if (!isWanted(name)) continue;
-      const file = fileOf(chain);
+      const style = styleOf(name);
+      const file = fileOf(chain, style);
       writeFileSync(path, JSON.stringify(file));
       let topology: Topology;
       try {
@@ -207,7 +209,7 @@ export function generateCases(isWanted: (name: string) => boolean = () => true):
         cases.rejected.push(`${name}: ${String(error)}`);
         continue;
       }
-      const chosen = { name, file, topology, consumers: consumersOf(topology, chain) };
+      const chosen = { name, file, topology, style, consumers: consumersOf(topology, chain, style) };
       cases[hasWarnings(chain) ? 'warned' : 'accepted'].push(chosen);
     }
   } finally {

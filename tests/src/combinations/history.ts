@@ -2,7 +2,7 @@
  * Gives access to one consumer's events in a simulation. It also computes each message's due time, age and order, as
  * the manual defines them.
  */
-import { millisecondsOf } from '#shared/config/index.ts';
+import { millisecondsOf, usesQueue } from '#shared/config/index.ts';
 import type { Consumer } from './cases.ts';
 import type { Change, Traffic } from './traffic.ts';
 import type { Fact } from './world.ts';
@@ -19,17 +19,21 @@ export type Observed = Readonly<{
 /** Returns whether the message `change` is certainly older than the message `other`. Both have the same key. */
 export type Order = (change: Change, other: Change) => boolean;
 
+/** A message that broke an invariant, and how. */
+export type Breach = readonly [change: Pick<Change, 'id' | 'key'>, text: string];
+
+/** The longest latency of one request. A function's publish can reach its topic this long after it started. */
+export const REQUEST_MS = 3_000;
+
 /** Larger than every message ID in a simulation, so that a time and an ID can be combined into one sortable number. */
 const IDS_PER_MS = 100_000;
 
 const selectsDueTime = ({ select }: Consumer): boolean => (select?.delay ?? select?.deliverAt) !== undefined;
 
-export const byVersion: Order = (change, other) => change.version < other.version;
-
 export class History {
   readonly consumer: Consumer;
   readonly observed: Observed;
-  /** The test messages that reached the consumer's topic. */
+  /** The test messages that reached the consumer's topic, and that match its filter. */
   readonly inputs: readonly Change[];
   /** This consumer and its upstream consumer, if any. */
   readonly #path: readonly Consumer[];
@@ -38,10 +42,16 @@ export class History {
     this.consumer = consumer;
     this.observed = observed;
     this.#path = observed.consumers.slice(0, observed.consumers.indexOf(consumer) + 1);
-    this.inputs = observed.traffic.changes.filter((change) => this.facts('published', change).length > 0);
+    this.inputs = observed.traffic.changes.filter(
+      (change) => this.facts('published', change).length > 0 && (change.isWanted || !consumer.filter),
+    );
   }
 
-  facts(kind: Fact['kind'], change?: Change, { name }: Consumer = this.consumer): readonly Fact[] {
+  facts(
+    kind: Fact['kind'],
+    change?: Pick<Change, 'id'>,
+    { name }: Consumer = this.consumer,
+  ): readonly Fact[] {
     return this.observed.facts.filter(
       (fact) => fact.kind === kind && fact.consumer === name && (!change || fact.change === change.id),
     );
@@ -50,6 +60,11 @@ export class History {
   /** Returns the other messages with the same key that reached this consumer's topic. */
   siblings(change: Change): readonly Change[] {
     return this.inputs.filter((other) => other.key === change.key && other !== change);
+  }
+
+  /** Whether `debounce` and `latest` let the message pass unchecked, because it lacks a value. */
+  isUnchecked({ lacks }: Change): boolean {
+    return lacks === 'key' || (lacks === 'version' && this.consumer.latest !== undefined);
   }
 
   isBefore(fact: Fact, other: Fact): boolean {
@@ -80,11 +95,22 @@ export class History {
       ...this.#copies(change),
       ...this.#path.flatMap((each) => this.facts('resent', change, each)),
       // A `delay` starts when the message is published to the topic of the consumer that applies the delay.
-      ...(isRelative && this.consumer.later ? this.facts('published', change) : []),
+      ...(isRelative && usesQueue(this.consumer) ? this.facts('published', change) : []),
     ];
     const waitsMs = this.#path.reduce((sum, { debounce }) => sum + millisecondsOf(debounce?.wait ?? '0s'), 0);
     return Math.max(...starts.map((fact) => (fact.atMs <= atMs ? fact.atMs : -Infinity))) + delayMs + waitsMs;
   }
+
+  /** Orders by version. With `onTie`, the first publish of any copy can decide between equal versions. */
+  readonly byVersion: Order = (change, other) => {
+    if (change.version !== other.version) return change.version < other.version;
+    const [last, first] = [this.#copies(change).at(-1), this.#copies(other)[0]];
+    if (last === undefined || first === undefined) return false;
+    // An ordering function does not forward a numbered message's first ID.
+    const holders = this.observed.traffic.isNumbered ? this.#path : this.#path.slice(0, 1);
+    const haveIds = !holders.some((each) => this.#hasLostId(change, each) || this.#hasLostId(other, each));
+    return haveIds ? this.isBefore(last, first) : last.atMs < first.atMs;
+  };
 
   /** Orders scheduled messages that have the same key: by first publish time, and then by first message ID. */
   readonly byPublish: Order = (change, other) => this.#compare(change, other, false);
@@ -107,13 +133,17 @@ export class History {
     const mayCount = ({ detail: id }: Fact): boolean =>
       !known || deliveries.some((delivery) => delivery.detail === id && this.isBefore(delivery, known));
     const copies = this.#copies(change);
-    // A message that Pub/Sub itself dead-letters does not keep its original message ID.
-    const hasLostId = this.facts('dead letter', change, head).some(({ detail }) => detail === GIVEN_UP);
+    const hasLostId = this.#hasLostId(change, head);
     return (hasLostId ? copies : copies.filter(mayCount)).flatMap(({ atMs, detail: id }) => {
       const dueMs = this.observed.traffic.timing === 'delay' ? atMs + change.delayMs : this.dueMs(change);
       const rank = (isByDueTime ? Math.max(atMs, dueMs) : atMs) * IDS_PER_MS;
       return hasLostId ? [rank, rank + IDS_PER_MS - 1] : [rank + Number(id)];
     });
+  }
+
+  /** A message that Pub/Sub itself dead-letters does not keep its original message ID. */
+  #hasLostId(change: Change, consumer: Consumer | undefined): boolean {
+    return this.facts('dead letter', change, consumer).some(({ detail }) => detail === GIVEN_UP);
   }
 
   #copies(change: Change): readonly Fact[] {
@@ -122,7 +152,7 @@ export class History {
 
   #appliesDelay(): boolean {
     const { isTimingAttribute } = this.observed.traffic;
-    return this.#path.some((each) => selectsDueTime(each) || (isTimingAttribute && each.later));
+    return this.#path.some((each) => selectsDueTime(each) || (isTimingAttribute && usesQueue(each)));
   }
 }
 

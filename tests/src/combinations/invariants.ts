@@ -3,19 +3,24 @@
  * of a case. For a function, the publish to the target topic counts as the handler.
  */
 import { millisecondsOf } from '#shared/config/index.ts';
-import { byVersion, GIVEN_UP, History, type Observed, type Order } from './history.ts';
+import {
+  expiryLeadMs,
+  filterHolds,
+  orderingKeysHold,
+  retriesFollowSchedule,
+  throttleKeepsRate,
+} from './flow-invariants.ts';
+import { type Breach, GIVEN_UP, History, type Observed, type Order, REQUEST_MS } from './history.ts';
+import { recurringRunsOnTime } from './recurring.ts';
 import { type Change, seesNumbers } from './traffic.ts';
 import type { Fact } from './world.ts';
 
 /** The code of the handler's permanent failure. */
 export const HANDLER_ERROR = 'REJECTED';
 
-/** The longest latency of one request. A function's publish can reach its topic this long after it started. */
-const REQUEST_MS = 3_000;
 /** A fault within this time of a handler run may have prevented its success from being recorded. */
 const RECORDING_MS = 10_000;
 
-type Breach = readonly [change: Change, text: string];
 type Check = (history: History) => Iterable<Breach>;
 
 const CHECKS = {
@@ -30,6 +35,11 @@ const CHECKS = {
   'nothing starts after its expiry': nothingStartsExpired,
   'a completed message repeats only after a fault': repeatsHaveCauses,
   'an inbox commits a message at most once': inboxCommitsOnce,
+  'retries follow their schedule': retriesFollowSchedule,
+  'a throttle keeps its rate': throttleKeepsRate,
+  'a filtered message never starts': filterHolds,
+  'an ordering key starts in order': orderingKeysHold,
+  'a recurring message runs on time until it is canceled': recurringRunsOnTime,
 } as const satisfies Record<string, Check>;
 
 export type Invariant = keyof typeof CHECKS | 'all work ends';
@@ -55,22 +65,25 @@ export function findViolations(observed: Observed): readonly Violation[] {
 function burstOrder(history: History): Order {
   const { consumers, traffic } = history.observed;
   const isStream = traffic.isNumbered && consumers[0]?.inOrder === true;
-  return isStream || consumers.some(({ latest }) => latest) ? byVersion : history.byDueTime;
+  return isStream || consumers.some(({ latest }) => latest) ? history.byVersion : history.byDueTime;
 }
 
-/** Returns the comparisons by which this consumer may decide that a message is outdated and drop it. */
-function dropOrders(history: History): readonly Order[] {
+/** Returns the comparisons by which this consumer may drop one of the two messages in favor of the other. */
+function dropOrders(history: History, ...pair: readonly Change[]): readonly Order[] {
   const { consumer, observed } = history;
+  const isChecked = !pair.some((change) => history.isUnchecked(change));
   return [
-    ...(consumer.debounce ? [burstOrder(history)] : []),
-    ...(consumer.latest ? [byVersion] : []),
+    ...(consumer.debounce && isChecked ? [burstOrder(history)] : []),
+    ...(consumer.latest && isChecked ? [history.byVersion] : []),
     ...(observed.traffic.scheduledAt.includes(consumer.name) ? [history.byPublish] : []),
   ];
 }
 
 function isOldAt(history: History, change: Change, { atMs }: Fact): boolean {
   const { expire } = history.consumer;
-  return expire !== undefined && atMs >= history.firstAgeStartMs(change) + millisecondsOf(expire.after);
+  if (expire === undefined) return false;
+  const expiryMs = history.firstAgeStartMs(change) + millisecondsOf(expire.after);
+  return atMs >= expiryMs - expiryLeadMs(history, change, atMs);
 }
 
 /**
@@ -95,7 +108,6 @@ function isDroppedAsExpired(history: History, change: Change): boolean {
  * a key never counts as replaced.
  */
 function unaccounted(history: History, hasExcuse: (change: Change) => boolean): readonly Change[] {
-  const orders = dropOrders(history);
   const open = new Set(
     history.inputs.filter(
       (change) =>
@@ -107,7 +119,10 @@ function unaccounted(history: History, hasExcuse: (change: Change) => boolean): 
   const isReplaced = (change: Change): boolean =>
     history
       .siblings(change)
-      .some((other) => !open.has(other) && orders.some((isOlder) => !isOlder(other, change)));
+      .some(
+        (other) =>
+          !open.has(other) && dropOrders(history, change, other).some((isOlder) => !isOlder(other, change)),
+      );
   for (let size = Infinity; open.size < size; ) {
     size = open.size;
     for (const change of open) if (isReplaced(change)) open.delete(change);
@@ -165,6 +180,7 @@ function* deadLettersHaveCauses(history: History): Iterable<Breach> {
     for (const letter of letters) {
       const { detail: reason } = letter;
       if (reason === HANDLER_ERROR || reason === GIVEN_UP) continue;
+      if (reason === 'RETRIES_EXHAUSTED' && history.consumer.retry) continue;
       if (reason === 'EXPIRED' && isOldAt(history, change, letter)) continue;
       // Allows LATE_ARRIVAL for a duplicate of a message that its stream has already skipped.
       if (reason === 'LATE_ARRIVAL' && letters[0]?.detail !== reason) continue;
@@ -188,9 +204,10 @@ function* olderNeverFollows(history: History): Iterable<Breach> {
   const { debounce, latest } = history.consumer;
   if (!debounce && !latest) return;
   const isOlder = burstOrder(history);
-  for (const change of history.inputs) {
+  const isChecked = (change: Change): boolean => !history.isUnchecked(change);
+  for (const change of history.inputs.filter(isChecked)) {
     const last = history.facts('started', change).at(-1);
-    for (const other of last ? history.siblings(change) : []) {
+    for (const other of last ? history.siblings(change).filter(isChecked) : []) {
       const [first] = history.facts('started', other);
       if (last && first && history.isBefore(first, last) && isOlder(change, other))
         yield [change, `started after ${other.id}`];
@@ -238,7 +255,7 @@ function* nothingStartsEarly(history: History): Iterable<Breach> {
     const [start] = history.facts('started', change);
     if (start === undefined) continue;
     if (start.atMs < history.dueMs(change)) yield [change, 'started before its due time'];
-    if (debounce === undefined) continue;
+    if (debounce === undefined || history.isUnchecked(change)) continue;
     const beganMs = Math.min(...[change, ...history.siblings(change)].map(arrivalMs));
     const dueMs = Math.min(
       arrivalMs(change) + millisecondsOf(debounce.wait),
@@ -267,7 +284,7 @@ function* nothingStartsExpired(history: History): Iterable<Breach> {
 function* repeatsHaveCauses(history: History): Iterable<Breach> {
   const { once, latest } = history.consumer;
   if (!once && !latest) return;
-  for (const change of history.inputs) {
+  for (const change of history.inputs.filter((each) => once || !history.isUnchecked(each))) {
     const starts = history.facts('started', change);
     for (const completed of history.facts('completed', change)) {
       const isNear = ({ process, atMs }: Fact): boolean =>

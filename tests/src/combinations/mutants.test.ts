@@ -4,11 +4,15 @@
  */
 import fc from 'fast-check';
 import { ATTRIBUTE, omitAttributes } from '#shared/core/attributes.ts';
+import type { Attributes, Message, OutgoingMessage } from '#shared/core/message.ts';
+import { memoryThrottle } from '#shared/policies/throttle/memory.ts';
 import type { Entry } from '#shared/schedules/entry.ts';
+import { START_MS } from '#shared/testing/virtual-clock.ts';
 import { catchMutants } from '../engine/catch-mutants.ts';
 import { generateCases } from './cases.ts';
 import type { Invariant } from './invariants.ts';
 import { player, type Way } from './play.ts';
+import { WANTED_ATTRIBUTES } from './samples.ts';
 
 /** Returns a mutant that applies `change` to each schedule record that a consumer reads. */
 const reading = (change: (entry: Entry) => Entry | undefined): Way => ({
@@ -27,6 +31,19 @@ const hiding = (subscription: 'reader' | 'reader-return', ...names: readonly str
     message.subscription?.endsWith(`/${subscription}`)
       ? { ...message, attributes: omitAttributes(message.attributes, names) }
       : message,
+});
+
+/** Sets attributes in the messages that a consumer receives. */
+const changing = (change: (message: Message) => Attributes | false | undefined): Way => ({
+  received: (message) => ({ ...message, attributes: { ...message.attributes, ...change(message) } }),
+});
+
+/** Changes the messages that a consumer publishes. */
+const publishing = (change: (message: OutgoingMessage) => OutgoingMessage): Way => ({
+  clients: ({ publisher, ...instance }) => ({
+    ...instance,
+    publisher: { publish: (message) => publisher.publish(change(message)) },
+  }),
 });
 
 const LOST = 'every message is handled, dead-lettered or dropped as promised';
@@ -129,6 +146,46 @@ const MUTANTS: readonly (readonly [name: string, inCase: string, breaks: Invaria
     'subscriber(debounce)',
     'no stage throws an unexpected error',
     reading(() => ({}) as Entry),
+  ],
+  [
+    'the first retry skips a pause',
+    'subscriber(retry)',
+    'retries follow their schedule',
+    changing(({ attributes }) => ATTRIBUTE.retryAttempt in attributes && { [ATTRIBUTE.retryAttempt]: '2' }),
+  ],
+  [
+    'each process has its own limit',
+    'subscriber(throttle)',
+    'a throttle keeps its rate',
+    { clients: (instance) => ({ ...instance, throttle: memoryThrottle({ clock: instance.clock }) }) },
+  ],
+  [
+    'the first publish wins a tie',
+    'subscriber(latest latest.onTie)',
+    LOST,
+    changing(({ publishTime }) => ({
+      [ATTRIBUTE.originPublishTime]: new Date(2 * START_MS - publishTime.getTime()).toISOString(),
+    })),
+  ],
+  [
+    'a function drops the ordering key',
+    'fifo() > subscriber(orderingKeys)',
+    'an ordering key starts in order',
+    publishing(({ orderingKey: _key, ...message }) => message),
+  ],
+  [
+    'a function adds the attribute that a filter tests',
+    'dedup() > subscriber(filter)',
+    'a filtered message never starts',
+    publishing((message) => ({ ...message, attributes: { ...message.attributes, ...WANTED_ATTRIBUTES } })),
+  ],
+  [
+    'a selector replaces the identity of each occurrence',
+    'subscriber(once later select.dedupId)',
+    'a recurring message runs on time until it is canceled',
+    changing(
+      ({ attributes }) => attributes[ATTRIBUTE.dedupId]?.endsWith('Z') && { [ATTRIBUTE.dedupId]: 'same' },
+    ),
   ],
 ];
 

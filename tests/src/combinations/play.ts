@@ -14,9 +14,11 @@ import { settle } from '#shared/receive/settle.ts';
 import { isPending } from '#shared/schedules/entry.ts';
 import { Broker } from './broker.ts';
 import type { Case, Consumer } from './cases.ts';
+import { REQUESTED_PAUSE } from './flow-invariants.ts';
 import { findViolations, HANDLER_ERROR, type Violation } from './invariants.ts';
 import { describe, startDesk } from './operator.ts';
 import { functionProgram, type Receiver, republisherProgram, subscriberProgram } from './programs.ts';
+import { CANCEL_MS, RECURRING_MESSAGES } from './recurring.ts';
 import { type Instance, Service } from './service.ts';
 import { changeIdOf, drawTraffic, type Traffic } from './traffic.ts';
 import { createWorld, type Fact, type World } from './world.ts';
@@ -38,6 +40,8 @@ const FAULTS_MS = 150_000;
 const STREAM_IDLE_MS = 160_000;
 const MAX_MS = 3_600_000;
 const MAX_RETRY_ROUNDS = 6;
+/** A recurring message makes a simulation longer, so only some seeds have one. */
+const RECURRING_EVERY = 7;
 
 /** The distance between the seeds of one case. */
 export const SEED_STEP = 1_000_000;
@@ -63,7 +67,7 @@ export function player(chosen: Case, way: Way = {}): (seed: number, isPushed?: b
   return async (seed, isPushed = Math.floor(seed / SEED_STEP) % 2 === 1) => {
     const world = createWorld(seed);
     const { clock, random, stores, facts } = world;
-    const traffic = drawTraffic(consumers, random);
+    const traffic = drawTraffic(chosen, random, seed % RECURRING_EVERY === 0);
     // A message that Pub/Sub itself dead-letters gets a new message ID, so only a `dedupId` can identify it.
     const broker = new Broker(world, topology, traffic.hasDedupIds);
     recordPublishes(world, broker, consumers);
@@ -95,18 +99,21 @@ export function player(chosen: Case, way: Way = {}): (seed: number, isPushed?: b
 
     const topic = consumers[0]?.from ?? '';
     for (const change of traffic.changes) {
-      for (const atMs of change.publishMs)
-        clock.after(atMs, () => broker.publish({ topic, ...traffic.encode(change) }, 'publisher'));
+      for (const [copy, atMs] of change.publishMs.entries())
+        clock.after(atMs, () => broker.publish({ topic, ...traffic.encode(change, copy) }, 'publisher'));
     }
+    for (const { atMs, ...message } of traffic.isRecurring ? RECURRING_MESSAGES : [])
+      clock.after(atMs, () => broker.publish({ topic, ...message }, 'publisher'));
     if (random.chance(0.5)) clock.after(random.upTo(FAULTS_MS), () => void retryDeadLetters());
     clock.after(FAULTS_MS, world.endFaults);
 
     const lastPublishMs = Math.max(FAULTS_MS, ...traffic.changes.flatMap(({ publishMs }) => publishMs));
+    const endMs = Math.max(lastPublishMs, traffic.isRecurring ? CANCEL_MS : 0);
     const idleMs = traffic.isNumbered ? STREAM_IDLE_MS : 0;
     const isBusy = (): boolean =>
       broker.backlog + stores.tasks.pending() > 0 ||
       [...stores.ledger.entries().values()].some(isPending) ||
-      clock.monotonic() <= Math.max(lastPublishMs, (facts.at(-1)?.atMs ?? 0) + idleMs);
+      clock.monotonic() <= Math.max(endMs, (facts.at(-1)?.atMs ?? 0) + idleMs);
     let quietMs = Infinity;
     let hasEnded = false;
     for (let round = 0; round < MAX_RETRY_ROUNDS && !hasEnded; round += 1) {
@@ -137,8 +144,8 @@ function recordPublishes({ record }: World, broker: Broker, consumers: readonly 
     const change = changeIdOf(data);
     for (const { name: consumer, from, to, deadLetterTopic } of consumers) {
       if (topic === to) {
-        record({ kind: 'started', consumer, change, process });
-        record({ kind: 'completed', consumer, change, process });
+        record({ kind: 'started', consumer, change, process, attributes });
+        record({ kind: 'completed', consumer, change, process, attributes });
       }
       // Ignores the first consumer's own publishes to its source topic, where a `pipeline` function's delayed messages
       // can return.
@@ -160,10 +167,10 @@ function recordPublishes({ record }: World, broker: Broker, consumers: readonly 
 function handlers({ record, random }: World, { changes }: Traffic) {
   const failures = new Map(changes.map((change) => [change.id, [...change.failures]]));
   return (consumer: Consumer, { name, process, clock }: Instance): AppHandler =>
-    async ({ data }, context) => {
+    async ({ data, attributes }, context) => {
       await process.awake();
       const change = changeIdOf(data);
-      const about = { consumer: consumer.name, change, process: name };
+      const about = { consumer: consumer.name, change, process: name, attributes };
       record({ kind: 'started', ...about });
       const failure = failures.get(change)?.shift();
       await sleep(clock, random.pick([10, 10, 3_000]));
@@ -174,6 +181,6 @@ function handlers({ record, random }: World, { changes }: Traffic) {
       if (failure) record({ kind: 'failed', ...about, detail: failure });
       if (failure === 'throws') throw new Error('The handler failed.');
       if (failure === 'fails permanently') throw new PermanentError(HANDLER_ERROR, 'The handler failed.');
-      return failure && retry(new Error('The handler failed.'), '20s');
+      return failure && retry(new Error('The handler failed.'), REQUESTED_PAUSE);
     };
 }

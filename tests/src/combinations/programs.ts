@@ -38,6 +38,7 @@ export function subscriberProgram({ app }: Topology, name: string, isPushed: boo
       claims: () => instance.claims,
       outbox: () => instance.inbox.outbox,
       latest: () => instance.latest,
+      throttle: () => instance.throttle,
       streams: () => instance.streams,
       ledger: () => instance.ledger,
       payloads: () => instance.payloads,
@@ -100,6 +101,7 @@ export function republisherProgram(project: string, republisher: NonNullable<Top
 
 const asAppClock = (clock: Clock): AppClock => ({
   ...clock,
+  isLocal: false,
   sync: () => Promise.resolve(),
   observe() {},
   sleepUntil: (atMs, signal) => sleep(clock, atMs - clock.now(), signal),

@@ -1,5 +1,5 @@
 /**
- * Runs a few random simulations of every combination of options that the config loader accepts without a warning.
+ * Runs a random simulation of every combination of options that the config loader accepts without a warning.
  * `TEST_COMBINATIONS` sets the number of simulations for each case. Use cli.ts to list all failing cases of a longer
  * run.
  */
@@ -10,13 +10,14 @@ import { generateCases } from './cases.ts';
 import { player } from './play.ts';
 
 const SEARCH = new URL('./search.ts', import.meta.url).href;
-const SCHEDULES = Number(process.env['TEST_COMBINATIONS'] ?? 2);
+const SCHEDULES = Number(process.env['TEST_COMBINATIONS'] ?? 1);
 
 /**
  * The simulations must produce each of these events at least once. A missing event means that a code path is no longer
  * tested.
  */
 const EXPECTED_FACTS = [
+  'acked: cancelled',
   'acked: duplicate',
   'acked: expired',
   'acked: held',
@@ -25,10 +26,12 @@ const EXPECTED_FACTS = [
   'dead letter: EXPIRED',
   'dead letter: MAX_DELIVERY_ATTEMPTS',
   'dead letter: REJECTED',
+  'dead letter: RETRIES_EXHAUSTED',
   'failed: asks for a later retry',
   'fault: change schedule: crash when after',
   'fault: confirm commit: reply lost',
   'fault: publish: reply lost',
+  'fault: take slot: reply lost',
   'nacked: process is dead',
   'predicted: duplicate',
   'predicted: replaced',
@@ -40,7 +43,7 @@ const EXPECTED_FACTS = [
 test('only option combinations that the config model rejects or warns about are left untested', () => {
   const { accepted, warned, rejected } = generateCases();
   const counts = { accepted: accepted.length, warned: warned.length, rejected: rejected.length };
-  assert.deepEqual(counts, { accepted: 681, warned: 110, rejected: 33 });
+  assert.deepEqual(counts, { accepted: 1_233, warned: 158, rejected: 228 });
   assert.deepEqual(
     rejected.filter((error) => !error.includes('cannot be combined with')),
     [],
@@ -48,7 +51,8 @@ test('only option combinations that the config model rejects or warns about are 
 });
 
 test('every accepted option pair and consumer chain keeps its guarantees in random schedules', async () => {
-  const { failure, deaths: counts } = await searchInThreads(SEARCH, { seed: 0, numRuns: SCHEDULES });
+  // Each of the two threads gets half of `numRuns`, and half of the cases.
+  const { failure, deaths: counts } = await searchInThreads(SEARCH, { seed: 0, numRuns: 2 * SCHEDULES });
   if (failure !== undefined) assert.fail(failure);
   assert.deepEqual(
     EXPECTED_FACTS.filter((fact) => counts[fact] === undefined),

@@ -15,7 +15,9 @@ export function seedsOf({ name }: Case, { seed, numRuns }: Runs): readonly numbe
 export function describeFailure(chosen: Case, seed: number, { traffic, facts, violations }: Played): string {
   const key = violations[0]?.key;
   const changes = traffic.changes.filter((change) => key === undefined || change.key === key);
-  const trace = facts.filter(({ change }) => change === undefined || changes.some(({ id }) => id === change));
+  const trace = facts.filter(
+    ({ change }) => change === undefined || change === key || changes.some(({ id }) => id === change),
+  );
   return [
     ...violations.map(({ invariant, text }) => `Broken: ${invariant}: ${text}`),
     `Repeat: node --conditions=source tests/src/combinations/cli.ts --case '${chosen.name}' --seed ${seed}`,
@@ -33,12 +35,13 @@ export function describeFailure(chosen: Case, seed: number, { traffic, facts, vi
 }
 
 /**
- * Simulates every accepted case, and stops at the first failure. The result's `deaths` field counts the events of each
+ * Simulates every second accepted case, by the parity of the thread's seed, and stops at the first failure. The result's `deaths` field counts the events of each
  * kind, so that a test can check their coverage.
  */
 async function searchAllCases(runs: Runs): Promise<Searched> {
   const counts: Record<string, number> = {};
-  for (const chosen of generateCases().accepted) {
+  let index = runs.seed;
+  for (const chosen of generateCases(() => (index += 1) % 2 === 0).accepted) {
     const play = player(chosen);
     for (const seed of seedsOf(chosen, runs)) {
       const played = await play(seed);

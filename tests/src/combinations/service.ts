@@ -57,6 +57,7 @@ function connect({ stores }: World, broker: Broker, name: string, { call, clock 
     inbox: documentInbox({ ...claims, transact }, clock, CLAIM_TIMEOUT_MS),
     claims: documentClaims(claims, clock, CLAIM_TIMEOUT_MS),
     latest: through(call, stores.latest, { read: 'read version', write: 'write version' }),
+    throttle: through(call, stores.throttle, { take: 'take slot' }),
     streams: through(call, stores.streams, {
       read: 'read stream',
       held: 'read held messages',

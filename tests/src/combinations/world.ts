@@ -1,7 +1,10 @@
 /** The state that the processes of one simulation share: time, randomness, the stores and the event log. */
+import type { Attributes } from '#shared/core/message.ts';
 import { type MemoryInboxDocuments, memoryInboxDocuments } from '#shared/dedup/inbox/memory.ts';
 import { memoryLatest } from '#shared/policies/latest/memory.ts';
 import type { LatestStore } from '#shared/policies/latest/store.ts';
+import { memoryThrottle } from '#shared/policies/throttle/memory.ts';
+import type { ThrottleStore } from '#shared/policies/throttle/store.ts';
 import { type Random, randomFrom } from '#shared/testing/engine/random.ts';
 import {
   type MemoryLedger,
@@ -42,6 +45,8 @@ export type Fact = Readonly<{
   change?: string | undefined;
   process?: string;
   detail?: string;
+  /** The attributes of the message that `started`, `completed` or `failed`. */
+  attributes?: Attributes;
 }>;
 
 export type World = Readonly<{
@@ -52,6 +57,7 @@ export type World = Readonly<{
     /** The records of `once` and of `inbox`. */
     claims: MemoryInboxDocuments;
     latest: LatestStore;
+    throttle: ThrottleStore;
     streams: MemoryStreams;
     ledger: MemoryLedger;
     payloads: MemoryPayloads;
@@ -75,6 +81,7 @@ export function createWorld(seed: number): World {
     stores: {
       claims: memoryInboxDocuments({ clock, shards: 1 }),
       latest: memoryLatest({ clock }),
+      throttle: memoryThrottle({ clock }),
       streams: memoryStreams({ clock }),
       // Uses one shard, because every sweep reads every shard and the sweeps would otherwise take most of the run time.
       ledger: memoryLedger({ clock, shards: 1 }),
