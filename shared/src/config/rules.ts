@@ -148,16 +148,19 @@ const MAX_RETENTION = '36500d';
 const MAX_DURATION = '104249991d';
 const VERSION_FORGOTTEN_REASON = 'or a version would be forgotten while its message is processed';
 
+/** Matches up to the text of a constant, which is the whole selector or a member of `firstOf`. */
+const CONSTANT_START = String.raw`^(\{.*[^\\]")?value:`;
+
 const constantRule = (key: string, pattern: string, expected: string): Rule => ({
   keys: [key],
-  when: [`${key}~^value:`],
-  unless: [`${key}~^value:${pattern}`],
+  when: [`${key}~${CONSTANT_START}`],
+  unless: [`${key}~${CONSTANT_START}${pattern}`],
   reason: `is a constant that no message could use. Use ${expected}`,
 });
 
 /** Finds the usual mistakes before a deployment. A stage parses its constants exactly when it starts. */
 const CONSTANT_RULES: readonly Rule[] = [
-  constantRule('select.delay', '(0|[1-9][0-9]*)(ms|s|m|h|d)?$', 'a duration, such as value:5m'),
+  constantRule('select.delay', '(0|[1-9][0-9]*)(ms|s|m|h|d)?($|")', 'a duration, such as value:5m'),
   constantRule('select.deliverAt', '[0-9]{4}-', 'a time, such as value:2030-01-01T09:00:00Z'),
   constantRule('latest.version', '-?[0-9]', 'a number, such as value:1'),
 ];
