@@ -10,7 +10,8 @@ import { after, test } from 'node:test';
 import { environmentOf, seedFrom, startStack } from 'pubsub-guarantees-emulator';
 import { needsProvider } from '../google/server.ts';
 import { terraform } from '../terraform.ts';
-import { generateFiles, serviceFiles, storeFiles } from './generate-config-files.ts';
+import { serviceFiles, storeFiles, structuredValueFiles } from './fixed-config-files.ts';
+import { generateFiles } from './generate-config-files.ts';
 import { inLoader, inRunningCode, inScript } from './in-programs.ts';
 import { inTerraform } from './in-terraform.ts';
 import { disagreements, type Verdict, type Verdicts } from './verdict.ts';
@@ -67,7 +68,7 @@ test(
     await writeFile(join(there!.folder, 'sagas.ts'), '');
 
     const generated = process.env['TEST_AGREEMENT'] === 'full' ? generateFiles() : sampleOf(generateFiles());
-    const files = [...generated, ...storeFiles(), ...serviceFiles()];
+    const files = [...generated, ...structuredValueFiles(), ...storeFiles(), ...serviceFiles()];
     const verdicts = await verdictsOf(files);
     const counts = {
       accepted: verdicts.filter(({ loader }) => loader.errors.length === 0).length,

@@ -16,11 +16,10 @@ import {
   millisecondsOf,
   parseCondition,
   type Rule,
-  SERVICE_KEYS,
   SUBSCRIBER_KEYS,
   WARNINGS,
 } from 'pubsub-guarantees/internal/config';
-import { isDuration } from '../generate/model.ts';
+import { isDuration, typesOf } from '../generate/model.ts';
 
 type Kind = FunctionKind | 'subscriber';
 /** A consumer's settings, keyed by dotted path, such as `debounce.wait`. */
@@ -40,13 +39,37 @@ const KEYS = {
   function: new Map(flattenKeys(FUNCTION_KEYS)),
 };
 
+/** The rules that have a pattern look for constants. */
+const CONSTANT_SELECTORS: readonly unknown[] = [
+  'value:5',
+  ['value:a', 'value:"b"'],
+  { firstOf: ['body:/id', 'value:5'] },
+];
+
+/** Valid and invalid forms of a selector. */
+const SELECTORS: readonly unknown[] = [
+  ...CONSTANT_SELECTORS,
+  'orderingKey',
+  'value:',
+  ['attribute:shop', 'body:/a~1b'],
+  ['body:/id', 'body:id'],
+  ['value:a', 'body:/id'],
+  [],
+  { firstOf: ['body:/id', 'attribute:"value:'] },
+  { firstOf: ['body:/id', 'body:id'] },
+  { firstOf: ['body:/id', ['body:/a', 'body:/b']] },
+  { firstOf: ['body:/id'] },
+  { firstOf: ['body:/id', 'orderingKey'], lastOf: [] },
+  {},
+];
+
 const keysOf = (kind: Kind): ReadonlyMap<string, Key> => KEYS[kind === 'subscriber' ? kind : 'function'];
 const parentOf = (path: string): string => path.replace(/\.?\w+$/, '');
 
-/** Returns the paths of all leaf keys, except required top-level keys such as the topics. */
+/** Returns the paths of all keys that take a value, except required top-level keys such as the topics. */
 const pathsOf = (kind: Kind): string[] =>
   [...keysOf(kind)]
-    .filter(([path, { keys, required }]) => keys === undefined && (path.includes('.') || !required))
+    .filter(([path, { format, required }]) => format !== undefined && (path.includes('.') || !required))
     .map(([path]) => path);
 
 const accepts = (kind: Kind, path: string): boolean =>
@@ -57,7 +80,9 @@ const accepts = (kind: Kind, path: string): boolean =>
 /** Returns a valid sample value for a config key. For a boolean or an enum, the value turns the option on. */
 function sampleOf({ format = {}, default: standard }: Key): unknown {
   if (format.enum !== undefined) return format.enum.find((value) => value !== standard);
-  if (format.type === 'boolean') return true;
+  if (typesOf(format).includes('boolean')) return true;
+  if (format === FORMATS.filter) return 'attributes.type = "${paid}"';
+  if (isDuration(format.items)) return ['1m', '1h'];
   if (format === FORMATS.duration) return standard ?? '1m';
   return standard ?? format.minimum ?? 'body:/id';
 }
@@ -65,7 +90,8 @@ function sampleOf({ format = {}, default: standard }: Key): unknown {
 /**
  * Returns valid and invalid test values for a config key, including values around the limits in the validation rules.
  */
-function valuesOf(path: string, { format = {} }: Key): unknown[] {
+function valuesOf(path: string, { format = {}, keys }: Key): unknown[] {
+  const { maxItems } = format;
   const limits = RULES.flatMap(conditionsOf)
     .map(parseCondition)
     .flatMap((each) => (each.path === path && each.milliseconds !== undefined ? [each.milliseconds] : []));
@@ -75,7 +101,11 @@ function valuesOf(path: string, { format = {} }: Key): unknown[] {
     ...(isDuration(format) ? ['0s', '1s', '999999999d', ...limits.flatMap(around)] : []),
     ...(format.minimum === undefined ? [] : [format.minimum - 1, format.minimum]),
     ...(format.maximum === undefined ? [] : [format.maximum, format.maximum + 1]),
-    ...(format.items === undefined ? [] : [['attribute:shop', 'body:/a~1b'], ['body:/id', 'body:id'], []]),
+    ...(format.firstOf === undefined ? [] : SELECTORS),
+    ...(maxItems === undefined ? [] : [0, maxItems, maxItems + 1].map((count) => Array(count).fill('1s'))),
+    ...(isDuration(format.items) ? ['1m', ['1m', '0s'], [60]] : []),
+    ...(format === FORMATS.filter ? ['', ...[256, 257].map((size) => 'attributes:'.padEnd(size, 'a'))] : []),
+    ...(keys === undefined ? [] : [{}, false, { unknown: 1 }]),
   ];
 }
 
@@ -90,12 +120,14 @@ function around(milliseconds: number): string[] {
 
 /**
  * Returns the consumer with the config key `path` set, along with any required keys in the same section. If `path`
- * names a section, the section's first key is set.
+ * names a section that takes no plain value, the section's first key is set.
  */
 function set({ kind, settings }: Consumer, path: string, value?: unknown): Consumer {
   const keys = [...keysOf(kind)];
-  const [leaf, key] = keys.find(([each]) => parentOf(each) === path) ?? [path, keysOf(kind).get(path)];
-  if (key === undefined) return { kind, settings };
+  const [leaf, key] = keys.find(([each, one]) => one.format && [each, parentOf(each)].includes(path)) ?? [];
+  // `toFile` sets the required top-level keys, such as the topics.
+  if (leaf === undefined || key === undefined || (key.required && !leaf.includes('.')))
+    return { kind, settings };
   const required = keys.filter(
     ([each, one]) => one.required && leaf.includes('.') && parentOf(each) === parentOf(leaf),
   );
@@ -109,7 +141,8 @@ function nested(settings: Settings): Record<string, unknown> {
   const entry: Record<string, unknown> = {};
   for (const [path, value] of Object.entries(settings)) {
     const [parent = '', child] = path.split('.');
-    entry[parent] = child === undefined ? value : { ...(entry[parent] as object), [child]: value };
+    entry[parent] =
+      child === undefined ? (entry[parent] ?? value) : { ...(entry[parent] as object), [child]: value };
   }
   return entry;
 }
@@ -134,7 +167,7 @@ function storesOf(chain: readonly Consumer[]): object | undefined {
 }
 
 /** Returns a config file in which each consumer reads the previous consumer's output. */
-function toFile(chain: readonly Consumer[], stores: object | undefined = storesOf(chain)): string {
+export function toFile(chain: readonly Consumer[], stores: object | undefined = storesOf(chain)): string {
   const sections = { functions: {}, subscribers: {} };
   for (const [index, { kind, settings }] of chain.entries()) {
     const [from, to] = [`topic-${index}`, `topic-${index + 1}`];
@@ -202,11 +235,17 @@ function satisfying(chain: Chain, condition: string): Chain[] {
     if (key === 'kind') return { ...each, [side]: { ...each[side], kind: value as Kind } };
     return { ...each, [side]: set(each[side], key, value) };
   };
-  const { path, operator, text, other, milliseconds } = parseCondition(condition);
+  const { path, operator, text, other, milliseconds, sumPercent } = parseCondition(condition);
   if (operator === 'set' || operator === '=') return [assign(chain, path, text)];
   if (operator === '!=') return [assign(assign(chain, other ?? ''), path, 'body:/other')];
-  const base = other === undefined ? chain : assign(chain, other, '90s');
-  return around(milliseconds ?? 90_000).map((value) => assign(base, path, value));
+  if (operator === '~') return CONSTANT_SELECTORS.map((value) => assign(chain, path, value));
+  const limit = sumPercent === undefined ? '90s' : '11d';
+  const base = other === undefined ? chain : assign(chain, other, limit);
+  const limitMs = milliseconds ?? millisecondsOf(limit);
+  if (!isDuration(keysOf(chain.own.kind).get(path)?.format?.items))
+    return around(limitMs).map((value) => assign(base, path, value));
+  const lastMs = sumPercent === undefined ? limitMs : (Math.floor(limitMs / sumPercent / 10) - 1) * 1_000;
+  return around(lastMs).map((value) => assign(base, path, ['1s', value]));
 }
 
 const isAccepted = ({ kind, settings }: Consumer): boolean =>
@@ -241,63 +280,6 @@ function* casesOf({ keys, when, all = [], unless = [] }: Rule): Generator<Consum
       }
     }
   }
-}
-
-/** Returns files with valid and invalid forms of the section `stores`, and with each way to need version 2. */
-export const storeFiles = (): string[] => [
-  ...[
-    {},
-    { postgres: {} },
-    { postgres: { secret: 'url' } },
-    { postgres: { secret: 'url' }, network: 'shop', subnetwork: 'west' },
-    { postgres: { secret: 'url' }, subnetwork: 'west' },
-    { postgres: { secret: 'postgresql://host/shop' } },
-    { postgres: { create: true } },
-    { postgres: { create: true }, network: 'shop' },
-    { postgres: { create: true, secret: 'url' }, network: 'shop' },
-  ].map((stores) => toFile([{ kind: 'dedup', settings: { store: 'postgres' } }], stores)),
-  ...[{ inbox: true }, { inbox: false, store: 'firestore' }, { once: true, store: 'redis' }].map((settings) =>
-    toFile([{ kind: 'subscriber', settings }]),
-  ),
-];
-
-const SUBSCRIBERS = { one: { topic: 'topic-0', later: true }, two: { topic: 'topic-0' } };
-
-/** Returns files with each key of `services` and `desk`, and with each way to break a rule across their keys. */
-export function serviceFiles(): string[] {
-  const api = (keys: object) => ({ services: { api: { command: 'node api.mts', ...keys } } });
-  const named = (name: string) => ({ services: { [name]: { command: 'node api.mts' } } });
-  const stores = { postgres: { secret: 'url' } };
-  return [
-    ...[
-      ...Object.keys(SERVICE_KEYS).map((key) => ({ [key]: ' invalid' })),
-      { command: undefined },
-      { command: 'node api.mts && echo' },
-      { port: 8080 },
-      { image: 'registry.example/api:1', memory: '2Gi', maxInstances: 1 },
-      ...[['one'], ['two'], ['six'], ['one', 'one']].map((subscribers) => ({ subscribers })),
-      { subscribers: ['two'], alwaysOn: true, public: true },
-      { subscribers: ['one'], public: true },
-      { subscribers: ['one'], public: true, mount: '/a/b' },
-      { mount: '/pubsub', alwaysOn: true },
-      {
-        env: { TEXT: '', COUNT: 1.5, FLAG: false, KEY: { secret: 'key' }, DATABASE_URL: 'url', OTEL_X: 'a' },
-      },
-      ...[null, ['a'], {}, { secret: 'a/b' }, { secret: 'a', version: 1 }].map((KEY) => ({ env: { KEY } })),
-      ...['PORT', 'K_X', 'PUBSUB_EMULATOR_HOST', '1A', '*'].map((name) => ({ env: { [name]: 'a' } })),
-    ].map(api),
-    { ...api({ env: { DATABASE_URL: 'url' } }), stores },
-    ...['one', 'google', 'desk-view', 'Api'].map(named),
-    { ...named('six'), functions: { six: { kind: 'dedup', from: 'aaa', to: 'bbb' } } },
-    {
-      services: { api: { command: 'a', subscribers: ['one'] }, web: { command: 'a', subscribers: ['one'] } },
-    },
-    ...[true, {}, { users: [] }, { users: ['ana@example.com'] }, { users: ['user:ana@example.com'] }].map(
-      (desk) => ({ desk }),
-    ),
-  ].map((sections) =>
-    JSON.stringify({ project: 'my-shop', region: 'europe-west1', subscribers: SUBSCRIBERS, ...sections }),
-  );
 }
 
 /** Returns the text of every generated config file, without duplicates. The text is JSON, which is also valid YAML. */

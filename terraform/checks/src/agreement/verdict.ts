@@ -24,9 +24,10 @@ const TIMEOUT_CONFLICT = /^\w+: [A-Z_]+: /;
 
 /**
  * Matches loader errors that do not prevent a function from starting. A function ignores variables meant for other
- * kinds of function. It also cannot check its platform's limits or a downstream subscriber.
+ * kinds of function. It also cannot check its platform's limits, its subscription's settings or a downstream subscriber.
  */
-const HARMLESS_AT_STARTUP = /^functions\.\w+\.(env\.|maxInstances)|^[A-Z_]+ of |would lose the order/;
+const HARMLESS_AT_STARTUP =
+  /^functions\.\w+\.(env\.|maxInstances)|^\w+\.\w+\.filter |^(filter|[A-Z_]+) of |can redeliver a message for that long|would lose the order/;
 
 const accepts = ({ errors }: Verdict): boolean => errors.length === 0;
 

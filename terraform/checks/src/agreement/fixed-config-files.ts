@@ -1,0 +1,87 @@
+/** The config files that every run of the agreement check includes, whatever its sample of the generated files. */
+import { SERVICE_KEYS } from 'pubsub-guarantees/internal/config';
+import { toFile } from './generate-config-files.ts';
+
+/** Returns files on both sides of the checks that need more than a plain pattern: `firstOf`, constants and lists. */
+export const structuredValueFiles = (): string[] => [
+  ...[
+    { firstOf: ['body:/id', 'orderingKey'] },
+    { firstOf: ['body:/id', 'body:id'] },
+    { firstOf: ['body:/id'] },
+    { firstOf: ['body:/id', 'value:a'] },
+    ['value:a', 'body:/id'],
+    ['value:a', 'value:b'],
+  ].map((selector) => toFile([{ kind: 'dedup', settings: { 'select.dedupId': selector } }])),
+  ...['value:5m', 'value:soon'].map((fallback) =>
+    toFile([{ kind: 'delay', settings: { 'select.delay': { firstOf: ['body:/wait', fallback] } } }]),
+  ),
+  ...[
+    { once: {} },
+    { once: { retention: '11d' }, retry: { after: ['9d', '1d'] } },
+    { once: { retention: '11d' }, retry: { after: ['9d', '1d', '1s'] } },
+    { once: {}, retry: { after: ['4d', '4d'] } },
+    { retry: { after: ['30d', '30d'] } },
+    { retry: { after: ['1s', '31d'] } },
+  ].map((settings) => toFile([{ kind: 'subscriber', settings }])),
+];
+
+/** Returns files with valid and invalid forms of the section `stores`, and with each way to need version 2. */
+export const storeFiles = (): string[] => [
+  ...[
+    {},
+    { postgres: {} },
+    { postgres: { secret: 'url' } },
+    { postgres: { secret: 'url' }, network: 'shop', subnetwork: 'west' },
+    { postgres: { secret: 'url' }, subnetwork: 'west' },
+    { postgres: { secret: 'postgresql://host/shop' } },
+    { postgres: { create: true } },
+    { postgres: { create: true }, network: 'shop' },
+    { postgres: { create: true, secret: 'url' }, network: 'shop' },
+  ].map((stores) => toFile([{ kind: 'dedup', settings: { store: 'postgres' } }], stores)),
+  ...[{ inbox: true }, { inbox: false, store: 'firestore' }, { once: true, store: 'redis' }].map((settings) =>
+    toFile([{ kind: 'subscriber', settings }]),
+  ),
+];
+
+const SUBSCRIBERS = { one: { topic: 'topic-0', later: true }, two: { topic: 'topic-0' } };
+
+/** Returns files with each key of `services` and `desk`, and with each way to break a rule across their keys. */
+export function serviceFiles(): string[] {
+  const api = (keys: object) => ({ services: { api: { command: 'node api.mts', ...keys } } });
+  const named = (name: string) => ({ services: { [name]: { command: 'node api.mts' } } });
+  const stores = { postgres: { secret: 'url' } };
+  return [
+    ...[
+      ...Object.keys(SERVICE_KEYS).map((key) => ({ [key]: ' invalid' })),
+      { command: undefined },
+      { command: 'node api.mts && echo' },
+      { port: 8080 },
+      { image: 'registry.example/api:1', memory: '2Gi', maxInstances: 1 },
+      ...[['one'], ['two'], ['six'], ['one', 'one']].map((subscribers) => ({ subscribers })),
+      { subscribers: ['two'], alwaysOn: true, public: true },
+      { subscribers: ['one'], public: true },
+      { subscribers: ['one'], public: true, mount: '/a/b' },
+      { mount: '/pubsub', alwaysOn: true },
+      {
+        env: { TEXT: '', COUNT: 1.5, FLAG: false, KEY: { secret: 'key' }, DATABASE_URL: 'url', OTEL_X: 'a' },
+      },
+      ...[null, ['a'], {}, { secret: 'a/b' }, { secret: 'a', version: 1 }].map((KEY) => ({ env: { KEY } })),
+      ...['PORT', 'K_X', 'PUBSUB_EMULATOR_HOST', '1A', '*'].map((name) => ({ env: { [name]: 'a' } })),
+    ].map(api),
+    { ...api({ env: { DATABASE_URL: 'url' } }), stores },
+    ...[{ orderingKeys: true }, { retry: { after: ['1m'] } }].map((keys) => ({
+      ...api({ subscribers: ['one'] }),
+      subscribers: { one: { topic: 'topic-0', ...keys } },
+    })),
+    ...['one', 'google', 'desk-view', 'Api'].map(named),
+    { ...named('six'), functions: { six: { kind: 'dedup', from: 'aaa', to: 'bbb' } } },
+    {
+      services: { api: { command: 'a', subscribers: ['one'] }, web: { command: 'a', subscribers: ['one'] } },
+    },
+    ...[true, {}, { users: [] }, { users: ['ana@example.com'] }, { users: ['user:ana@example.com'] }].map(
+      (desk) => ({ desk }),
+    ),
+  ].map((sections) =>
+    JSON.stringify({ project: 'my-shop', region: 'europe-west1', subscribers: SUBSCRIBERS, ...sections }),
+  );
+}
