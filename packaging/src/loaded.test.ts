@@ -133,13 +133,16 @@ test('delay without a ledger and without payloads never loads Firestore', async 
   assertLoaded(await running.loaded(), ['google-gax'], [...FIRESTORE, 'ioredis', '@google-cloud/tasks']);
 });
 
-test('the delay function loads Firestore only when the first message with a scheduleKey arrives', async (t) => {
+test('the delay function loads Firestore and the cron parser only when a message first needs them', async (t) => {
   const running = await run('delay');
   t.after(running.close);
   assert.equal((await running.post('/', push('plain', { delay: '3600' }))).status, 204);
   assertLoaded(await running.loaded(), ['google-gax'], FIRESTORE);
   assert.equal((await running.post('/', push('keyed', { delay: '3600', scheduleKey: 'k' }))).status, 204);
-  assertLoaded(await running.loaded(), FIRESTORE, ['ioredis']);
+  assertLoaded(await running.loaded(), FIRESTORE, ['ioredis', 'croner']);
+  const recurring = push('recurring', { scheduleKey: 'r', scheduleCron: '0 9 * * *' });
+  assert.equal((await running.post('/', recurring)).status, 204);
+  assertLoaded(await running.loaded(), ['croner'], []);
 });
 
 test('the republisher does not load Firestore for a health check or an invalid task', async (t) => {
@@ -152,6 +155,6 @@ test('the republisher does not load Firestore for a health check or an invalid t
   assertLoaded(
     await running.loaded(),
     ['@google-cloud/pubsub'],
-    [...FIRESTORE, 'ioredis', '@google-cloud/tasks'],
+    [...FIRESTORE, 'ioredis', '@google-cloud/tasks', 'croner'],
   );
 });

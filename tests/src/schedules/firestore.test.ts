@@ -1,9 +1,11 @@
 /** Runs the ledger contract on the local Firestore, and on the server in TEST_FIRESTORE_EMULATOR_HOST if it is set. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { after, before, suite, test } from 'node:test';
 import type { Firestore } from '@google-cloud/firestore';
 import { systemClock } from '#shared/core/clock.ts';
+import { decodeDelayed, taskFor } from '#shared/tasks/task-body.ts';
 import { memoryTasks } from '#shared/tasks/memory.ts';
 import { firestoreServers, onLocalStack, type OpenedFirestore } from '../servers/firestore-servers.ts';
 import { anEntry, ledgerContract } from '#shared/contracts/schedules/store.ts';
@@ -12,7 +14,8 @@ import { entryId } from '#shared/schedules/entry.ts';
 import { firestoreLedger } from '#shared/schedules/firestore/index.ts';
 import { schedules } from '#shared/schedules/schedules.ts';
 import { refusal } from '#shared/fixtures/option-error.ts';
-import { CONSUMER, play, SOURCE, START } from './play.ts';
+import { rowOf } from '../dedup/documented-costs.ts';
+import { CONSUMER, play, reasonOf, SOURCE, START } from './play.ts';
 
 const servers = firestoreServers('enforce');
 
@@ -179,6 +182,63 @@ suite('the Firestore ledger changes schedules atomically, with the expected read
     const undebounced = play(parts);
     await undebounced.handle(undebounced.message({ scheduleKey: 'plain', delay: '60' }));
     assert.equal(Object.hasOwn((await stored('plain'))!, 'burstDeadline'), false);
+  });
+
+  /** Returns a stage on Firestore whose clock is past the first due time of `request`. */
+  const recurringStage = async (firestore: Firestore, key: string) => {
+    const stage = play({ wrapLedger: () => firestoreLedger(firestore, { collection }), dispatches: false });
+    const request = stage.message({ scheduleKey: key, scheduleCron: '0 0 1 1 *' });
+    const nowMs = Math.max(Date.now(), START);
+    await stage.clock.advance(nowMs + 367 * 86_400_000 - START);
+    // The store's clock is real, so the first task is a hop. The final task has the due time as its schedule time.
+    const document = firestore
+      .collection(collection)
+      .doc(entryId({ consumer: CONSUMER, source: SOURCE, key }));
+    const finalTask = async () => taskFor(decodeDelayed((await document.get()).get('delayed')));
+    return { stage, request, document, finalTask };
+  };
+
+  test('a recurring message uses the operations that docs/costs.md lists', async (t) => {
+    const { firestore, close } = await onLocalStack('enforce');
+    t.after(close);
+    const counts = countOperations(firestore);
+    const { stage, request, finalTask } = await recurringStage(firestore, 'costs');
+    const cost = async (work: () => Promise<unknown>): Promise<string> => {
+      Object.assign(counts, { reads: 0, writes: 0 });
+      const { tasks, target } = stage;
+      const [calls, created, published] = [tasks.calls(), tasks.created.length, target.published.length];
+      await work();
+      const newTasks = tasks.created.length - created;
+      const countsByName = {
+        read: counts.reads,
+        write: counts.writes,
+        task: newTasks,
+        'rejected task': tasks.calls() - calls - newTasks,
+        publish: target.published.length - published,
+      };
+      return Object.entries(countsByName)
+        .flatMap(([name, count]) => (count === 0 ? [] : [`${count} ${name}${count > 1 ? 's' : ''}`]))
+        .join(', ');
+    };
+    const page = readFileSync(new URL('../../../docs/costs.md', import.meta.url), 'utf8');
+    const twice = async (work: () => Promise<unknown>) => [await cost(work), await cost(work)];
+    assert.deepEqual(
+      await twice(() => stage.handle(request)),
+      rowOf(page, 'Setting a recurring').slice(1, 3),
+    );
+    const task = await finalTask();
+    assert.deepEqual(await twice(() => stage.dispatch(task)), rowOf(page, 'An occurrence').slice(1, 3));
+  });
+
+  test('an entry has format 3 only while it recurs', async () => {
+    const { stage, request, document } = await recurringStage(opened.firestore, 'format');
+    await stage.handle(request);
+    assert.equal((await document.get()).get('v'), 3);
+    await stage.handle(stage.message({ scheduleKey: 'format', cancel: 'true' }));
+    const { v, repeat } = (await document.get()).data()!;
+    assert.deepEqual([v, repeat], [2, undefined]);
+    await document.update({ v: 3 });
+    assert.match(reasonOf(await stage.handle(request)), /^retry .*field repeat is invalid/);
   });
 
   test("the sweep's query does not fetch the messages in ledger entries", async () => {

@@ -40,6 +40,8 @@ export function ledgerContract<Transaction>(
         { ...full, state: 'unscheduled' },
         { ...full, state: 'unscheduled', tried: { times: 2, atMs: 1_900_000_000_789 } },
         { ...full, state: 'firing', firing: { token: 't', untilMs: 1_900_000_000_123 } },
+        { ...full, repeat: { cron: '0 9 * * *', timeZone: 'UTC', sinceMs: 4 }, lastDueMs: 5 },
+        { ...rest, state: 'cancelled', lastDueMs: 5 },
         { ...rest, state: 'delivered' },
         { ...rest, state: 'deadLettered' },
         { ...rest, state: 'refused' },

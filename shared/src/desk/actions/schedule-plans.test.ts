@@ -200,3 +200,78 @@ test('a relaunch delivers a dead-lettered schedule only if it was due before its
   await world.run('dead-letters relaunch', { consumer: 'shop' });
   assert.deepEqual(world.delivered.map(({ data }) => data).toSorted(), ['due', 'replacement']);
 });
+
+const HOUR_MS = 3_600_000;
+
+/** Sets a schedule for every noon. `hours` returns the times of its deliveries, counted from the start. */
+async function everyNoon() {
+  const world = scheduling();
+  const startMs = world.clock.now();
+  const set = (scheduleCron = '0 12 * * *') => world.publish('shop', 'x', { scheduleKey: 'k', scheduleCron });
+  await set();
+  return {
+    ...world,
+    set,
+    hours: () => world.delivered.map(({ atMs }) => Math.floor((atMs - startMs) / HOUR_MS)),
+  };
+}
+
+test('the pages of a recurring schedule show its expression, its time zone and the next three times', async () => {
+  const world = await everyNoon();
+  type Shown = { scheduleCron: string; scheduleTimeZone: string; nextTimes: Date[] };
+  const { scheduleCron, scheduleTimeZone, nextTimes } = await world.ask<Shown>('schedules show', {
+    key: 'k',
+  });
+  assert.deepEqual([scheduleCron, scheduleTimeZone], ['0 12 * * *', 'UTC']);
+  assert.deepEqual(
+    nextTimes,
+    [1, 2, 3].map((day) => new Date(Date.UTC(2030, 0, day, 12))),
+  );
+  const { schedules } = await world.ask<{ schedules: Shown[] }>('schedules list');
+  assert.equal(schedules[0]?.scheduleCron, '0 12 * * *');
+});
+
+test('an occurrence that is delivered now does not run again, even if its schedule is set again', async () => {
+  const world = await everyNoon();
+  await world.run('schedules deliver', { keys: ['k'] });
+  await world.set();
+  await world.sweepAndWait(0.1);
+  await world.set();
+  await world.sweepAndWait(3);
+  assert.deepEqual(world.hours(), [0, 36, 60]);
+});
+
+test('a new expression starts immediately after an occurrence was delivered early', async () => {
+  const world = await everyNoon();
+  await world.run('schedules deliver', { keys: ['k'] });
+  await world.sweepAndWait(0.1);
+  await world.set('0 6 * * *');
+  await world.sweepAndWait(1);
+  assert.deepEqual(world.hours(), [0, 6]);
+});
+
+test('after a moved occurrence, the schedule continues with its first later time', async () => {
+  const world = await everyNoon();
+  await world.run('schedules move', { keys: ['k'], by: '26h' });
+  await world.sweepAndWait(4);
+  assert.deepEqual(world.hours(), [38, 60, 84]);
+});
+
+test('cancel ends a recurring schedule that has run since the dry run', async () => {
+  const world = await everyNoon();
+  await world.clock.advance(11.9 * HOUR_MS);
+  const draft = await world.ask('schedules cancel', { keys: ['k'] });
+  await world.clock.advance(0.2 * HOUR_MS);
+  assert.equal(progressOf(await world.apply(draft)), '1 done');
+  await world.sweepAndWait(3);
+  assert.deepEqual(world.hours(), [12]);
+});
+
+test('cancel leaves a recurring schedule that was set again since the dry run', async () => {
+  const world = await everyNoon();
+  const draft = await world.ask('schedules cancel', { keys: ['k'] });
+  await world.set('0 6 * * *');
+  assert.match(progressOf(await world.apply(draft)), /1 changed/);
+  await world.sweepAndWait(2);
+  assert.deepEqual(world.hours(), [6, 30]);
+});

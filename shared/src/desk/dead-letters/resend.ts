@@ -129,14 +129,15 @@ async function readLedgerStatus(
     : { class: 'duplicate' };
 }
 
-/** An entry that has ended no longer says which message scheduled it, unless that message was forwarded. */
+/** An ended or recurring entry no longer says which message scheduled it, unless that message was forwarded. */
 function belongsToAnotherMessage(
-  { state, floor, delayed, version }: Entry,
+  { state, floor, delayed, version, repeat }: Entry,
   { isCancel, dedupId, firstId }: RecordLocator & { in: 'ledger' },
 ): boolean {
   if (state === 'cancelled' || floor !== undefined) return !isCancel;
   if (isCancel) return true;
-  if (delayed === undefined) return firstId !== undefined && hasOtherFirstId(version, firstId);
+  if (delayed === undefined || repeat !== undefined)
+    return firstId !== undefined && hasOtherFirstId(version, firstId);
   return (delayed.message.attributes[ATTRIBUTE.dedupId] ?? dedupId) !== dedupId;
 }
 

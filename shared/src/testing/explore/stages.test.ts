@@ -404,3 +404,11 @@ test('outbox: explore reports lost work if a handler commits a "seen" marker bef
   });
   assert.match(failure?.message ?? '', /^Invariant "nothing is lost"[^]*1 of 2 documents were changed/);
 });
+
+test('later: explore rejects a recurring message, because its run would never end', async () => {
+  const messages = [{ data: 'x', scheduleKey: 'k', scheduleCron: '0 9 * * *' }];
+  await assert.rejects(
+    explore({ stage: 'later', handler: charging, effects: { card }, messages }),
+    /messages\[0\] is a recurring message/,
+  );
+});

@@ -1,0 +1,84 @@
+/** Tests recurring messages through the config file, with pulling subscribers and the ready-made functions. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { guarantees } from 'pubsub-guarantees/app';
+import { startProject } from 'pubsub-guarantees-emulator';
+import { memoryLog } from '#shared/fixtures/deliveries.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'recurring-'));
+const config = join(folder, 'pubsub-guarantees.yaml');
+writeFileSync(
+  config,
+  `functions:
+  timer: { kind: delay, from: timer-in, to: timed }
+  all: { kind: pipeline, from: all-in, to: piped }
+subscribers:
+  digests: { topic: digests, later: true, once: true, select: { dedupId: body:/id }, expire: { after: 1h } }
+  timed: { topic: timed, once: true, select: { dedupId: body:/id } }
+  piped: { topic: piped, inOrder: true }
+  newest: { topic: newest, later: true, latest: { key: body:/id, version: body:/version } }
+`,
+);
+const project = await startProject({ config });
+after(async () => {
+  await project.close();
+  rmSync(folder, { recursive: true });
+});
+const app = guarantees({ log: memoryLog() });
+const received: string[] = [];
+for (const name of ['digests', 'timed', 'piped', 'newest'])
+  app.subscribe(name, (message) => void received.push(`${name} ${message.json<{ id: string }>().id}`));
+
+test('a schedule recurs in a subscriber, through the outbox and in the functions, until it is canceled', async () => {
+  // The time of day is half a day away, so every 24 hours contain it once.
+  const scheduleCron = `0 ${(new Date().getUTCHours() + 12) % 24} * * *`;
+  const topics = ['digests', 'timer-in', 'all-in'];
+  for (const topic of topics) await app.publish(topic, { id: 'a' }, { scheduleKey: 'a', scheduleCron });
+  await app.transaction((transaction) =>
+    app.publish('digests', { id: 'b' }, { transaction, scheduleKey: 'b', scheduleCron }),
+  );
+  await project.advance('2d');
+  const daily = ['digests a', 'digests b', 'piped a', 'timed a'];
+  assert.deepEqual(received.splice(0).toSorted(), [...daily, ...daily].toSorted());
+  for (const topic of topics) await app.publish(topic, undefined, { scheduleKey: 'a', cancel: true });
+  await project.advance('1d');
+  assert.deepEqual(received.splice(0), ['digests b']);
+});
+
+test('publish rejects an invalid expression or time zone, also in a transaction', async () => {
+  const options = { scheduleKey: 'bad', scheduleCron: '0 9 * * MOM' };
+  await assert.rejects(app.publish('digests', {}, options), /in the day-of-week field, "MOM"/);
+  const zoned = { ...options, scheduleCron: '0 9 * * *', scheduleTimeZone: 'Warsaw' };
+  await assert.rejects(
+    app.transaction((transaction) => app.publish('digests', {}, { ...zoned, transaction })),
+    /scheduleTimeZone is "Warsaw"/,
+  );
+});
+
+test('a request from another language that cannot be applied is a dead letter that names the cause', async () => {
+  const cases = [
+    ['timer-in', 'timer', '0 0 31 2 *', /^INVALID_ATTRIBUTE: .*matches at least one date/],
+    ['digests', 'digests', '61 * * * *', /^INVALID_ATTRIBUTE: .*in the minute field/],
+    [
+      'newest',
+      'newest',
+      '0 9 * * *',
+      /^INVALID_ATTRIBUTE: A consumer with "latest" cannot apply scheduleCron/,
+    ],
+    ['piped', 'piped', '0 9 * * *', /^SCHEDULE_KEY_UNSUPPORTED: .*Set "later: true"/],
+  ] as const;
+  for (const [topic, , scheduleCron] of cases)
+    await project.publish(topic, { id: 'c', version: 1 }, { scheduleKey: 'c', scheduleCron });
+  await project.idle();
+  for (const [, consumer, , cause] of cases) {
+    const errors = project
+      .deadLetters(consumer)
+      .map(({ attributes }) => `${attributes['deadLetterReason']}: ${attributes['deadLetterError']}`);
+    assert.equal(errors.length, 1, consumer);
+    assert.match(errors[0] ?? '', cause);
+  }
+  assert.deepEqual(received, []);
+});
