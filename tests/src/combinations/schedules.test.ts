@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { searchInThreads } from '../engine/search.ts';
 import { generateCases } from './cases.ts';
-import { player } from './play.ts';
+import { player, type Way } from './play.ts';
 
 const SEARCH = new URL('./search.ts', import.meta.url).href;
 const SCHEDULES = Number(process.env['TEST_COMBINATIONS'] ?? 1);
@@ -79,3 +79,21 @@ for (const [title, name, seed] of RARE_SCHEDULES) {
     assert.deepEqual((await player(chosen!)(seed, false)).violations, []);
   });
 }
+
+// A simulation is too short for a record to expire.
+test('a subscriber asks its store to keep records for once.retention', async () => {
+  const [chosen] = generateCases((name) => name === 'subscriber(once once.retention)').accepted;
+  const retentionsMs = new Set<number>();
+  const clients: Way['clients'] = ({ claims, ...instance }) => ({
+    ...instance,
+    claims: {
+      ...claims,
+      claim(request) {
+        retentionsMs.add(request.retentionMs);
+        return claims.claim(request);
+      },
+    },
+  });
+  await player(chosen!, { clients })(1);
+  assert.deepEqual([...retentionsMs], [9 * 86_400_000]);
+});
