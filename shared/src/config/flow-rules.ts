@@ -37,7 +37,7 @@ export const FLOW_RULES: readonly Rule[] = [
     keys: ['throttle'],
     when: ['inbox'],
     reason:
-      'cannot be combined with inbox, because a message would wait inside a transaction. Use once instead of inbox',
+      'cannot be combined with inbox, because every duplicate would take a slot. Use once instead of inbox',
   },
   ...retryRetentionRules('once', 'a message could run twice'),
   ...retryRetentionRules('latest', 'an old version could overwrite a newer one'),

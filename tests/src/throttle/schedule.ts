@@ -9,7 +9,7 @@ export const PLACES = placesOf(['take', 'create task', 'handler']);
 /** A start is late by the time that the store's reply takes, so it can fall into the next period. */
 export const SLOW_REPLY_MS = 700;
 
-export type Trouble = Readonly<{
+type Trouble = Readonly<{
   /** The faults of the first calls to the store and the queue. */
   faults: readonly (NetworkFault | undefined)[];
   deaths: readonly Death<string>[];
