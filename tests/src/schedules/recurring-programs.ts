@@ -37,7 +37,7 @@ const LAG_MS = 10_000;
 /** A number sets a schedule that runs every so many minutes. `once` replaces it with a single delivery. */
 export type Change = 4 | 6 | 'cancel' | 'once';
 
-export type Op = Readonly<{ sentMs: number }> &
+type Op = Readonly<{ sentMs: number }> &
   (
     | Readonly<{ kind: 'message'; change: Change; arrivals: readonly number[] }>
     | Readonly<{ kind: 'program'; change: Exclude<Change, 'once'> }>
