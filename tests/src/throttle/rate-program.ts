@@ -8,8 +8,8 @@ const problem = (text: string): boolean => print({ problem: text });
 // Without the stack's clock, Redis uses its own, as it does in production.
 delete process.env['LOCAL_STACK_CONTROL'];
 const app = guarantees({
-  redis: new Redis(process.env['REDIS_URL']!),
+  redis: new Redis(process.env['REDIS_URL'] ?? ''),
   log: { info() {}, warn: problem, error: problem },
 });
-app.subscribe(process.argv[2]!, (message) => print({ ...message.json<object>(), atMs: Date.now() }));
+app.subscribe('sync', (message) => print({ ...message.json<object>(), atMs: Date.now() }));
 print({ isReady: true });

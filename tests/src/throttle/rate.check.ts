@@ -32,7 +32,7 @@ subscribers:
       tasksById.set(id, (tasksById.get(id) ?? 0) + 1);
       message.ack();
     });
-    const programs = [1, 2, 3].map(() => dev.run(join(import.meta.dirname, 'rate-program.ts'), 'sync'));
+    const programs = [1, 2, 3].map(() => dev.run(join(import.meta.dirname, 'rate-program.ts')));
     const lines = () =>
       programs.flatMap((program) => program.lines().map((line) => JSON.parse(line) as Line));
     const startsOf = (account: string) => lines().filter((line) => line.account === account);
