@@ -149,3 +149,8 @@ for (const [file, warning] of [
     assert.deepEqual(others, []);
   });
 }
+
+test('orderingKeys behind newest wins has no warning, because each key is forwarded in order', () => {
+  const file = relay('dedup', 'latest: { key: body:/id, version: body:/v }') + subscriber(ORDERED);
+  assert.deepEqual(configWarnings(load(file)), []);
+});

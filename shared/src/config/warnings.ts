@@ -104,6 +104,8 @@ export const WARNINGS: readonly Rule[] = [
   {
     keys: ['orderingKeys'],
     when: ['upstream.kind=dedup', 'upstream.kind=delay'],
+    // Newest wins forwards the versions of a key one at a time.
+    unless: ['upstream.latest'],
     reason:
       "cannot keep the publisher's order, because the function forwards messages in any order. Read the function's source topic instead",
   },

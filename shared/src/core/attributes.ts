@@ -288,7 +288,7 @@ function parseSequence(attributes: Attributes, orderingKey: string | undefined):
     throw invalidAttributeError(
       ATTRIBUTE.sequence,
       text,
-      'a sequenceKey attribute or an ordering key that names the stream',
+      'a sequenceKey attribute or an ordering key that names the stream. If all messages form one stream, set select.sequenceKey to value:all',
     );
   }
   return { number: Number(text), key, ...(epoch !== undefined && { epoch }) };

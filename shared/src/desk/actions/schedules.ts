@@ -117,7 +117,7 @@ const listAction = action({
         isLate ? { text: `${STATE_NAMES[state]}, overdue`, tone: 'warning' } : STATE_NAMES[state],
         ...(hasRecurring(schedules) ? [scheduleCron && `${scheduleCron} (${scheduleTimeZone})`] : []),
       ]),
-      empty: `No pending schedule${pageQualifier(pageToken, nextPageToken)}${(prefix ?? from ?? before) === undefined ? '' : ' matches the filter'}. Delayed messages without a scheduleKey are not listed here.`,
+      empty: `No pending schedule${pageQualifier(pageToken, nextPageToken)}${(prefix ?? from ?? before) === undefined ? '' : ' matches the filter'} at ${consumer}. Delayed messages without a scheduleKey are not listed here.`,
       select: {
         parameter: 'keys',
         values: schedules.map(({ key }) => key),
