@@ -180,10 +180,7 @@ describe('gcloud.sh rejects invalid arguments with an explanation', () => {
       /SAGA_MODULE of reminders applies only to a saga function/,
     ],
     [[...COMPLETE, '--desk', '--function', 'sweep:dedup:a-topic:b-topic'], /--desk reserves the name sweep/],
-    [
-      [...COMPLETE, '--env', 'reminders:SELECT_DELAY=["body:/a"]'],
-      /Use one selector: attribute:NAME, or body:/,
-    ],
+    [[...COMPLETE, '--env', 'reminders:SELECT_DELAY=["body:/a"]'], /Use one selector: attribute:NAME, body:/],
     [
       [...COMPLETE, '--env', 'reminders:DEBOUNCE_KEY=body:/a'],
       /DEBOUNCE_KEY of reminders needs DEBOUNCE_WAIT/,
