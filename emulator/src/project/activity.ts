@@ -11,8 +11,8 @@ import type { Apps } from './apps.ts';
 export type Activity = Readonly<{
   /** Resolves when nothing is busy. Rejects with a list of the busy parts after `timeoutMs` of real time. */
   idle(timeoutMs: number): Promise<void>;
-  /** The earliest time at which waiting work is due, or Infinity. */
-  nextDueMs(): number;
+  /** The times at which waiting work is due, in no order. They include the earliest. */
+  dueTimesMs(): readonly number[];
 }>;
 
 const POLL_INTERVAL_MS = 10;
@@ -76,13 +76,12 @@ export function projectActivity(stack: DevStack, apps: Apps, signal: AbortSignal
         await wait(POLL_INTERVAL_MS);
       }
     },
-    nextDueMs: () =>
-      [
-        ...backlogs().flatMap(({ messages }) =>
-          messages.flatMap(({ state, untilMs }) => (state === 'backing off' ? (untilMs ?? []) : [])),
-        ),
-        ...tasks().map(({ dueMs }) => dueMs),
-        ...streamRetryTimes(),
-      ].reduce((earliest, dueMs) => Math.min(earliest, dueMs), Infinity),
+    dueTimesMs: () => [
+      ...backlogs().flatMap(({ messages }) =>
+        messages.flatMap(({ state, untilMs }) => (state === 'backing off' ? (untilMs ?? []) : [])),
+      ),
+      ...tasks().map(({ dueMs }) => dueMs),
+      ...streamRetryTimes(),
+    ],
   };
 }

@@ -40,7 +40,14 @@ export type Project = Readonly<{
 }>;
 
 /** Due times that are closer together share a step, so that a burst of messages does not need one step for each. */
-const MIN_STEP_MS = 1_000;
+const SHARED_STEP_MS = 1_000;
+
+/** A step ends on a due time. A throttled message that returned late would make all later ones wait in real time. */
+function nextStepMs(dueTimesMs: readonly number[], nowMs: number): number {
+  const waitsMs = dueTimesMs.map((dueMs) => dueMs - nowMs).toSorted((a, b) => a - b);
+  const lastSharedMs = waitsMs.findLast((waitMs) => waitMs > 0 && waitMs <= SHARED_STEP_MS);
+  return lastSharedMs ?? Math.max(waitsMs[0] ?? Infinity, SHARED_STEP_MS);
+}
 
 /**
  * Starts the stack of `pubsub-guarantees dev` on free ports and sets its variables in `process.env`. Call it before you
@@ -132,7 +139,7 @@ function projectOf(stack: DevStack, apps: Apps, closers: Closers, idleTimeoutMs:
       const endMs = clock.now() + durationMs;
       do {
         const nowMs = clock.now();
-        const stepMs = Math.min(Math.max(activity.nextDueMs() - nowMs, MIN_STEP_MS), endMs - nowMs);
+        const stepMs = Math.min(nextStepMs(activity.dueTimesMs(), nowMs), endMs - nowMs);
         await clock.advance(Math.max(stepMs, 0));
         await Promise.all(apps.open().map((app) => app.clock.sync().then(() => app.sweep())));
         await idle();
