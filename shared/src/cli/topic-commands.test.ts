@@ -11,6 +11,8 @@ test('publish rejects an invalid message before it connects', () => {
     ['--deliver-at tomorrow', /RFC 3339/],
     ['--delay 5m --deliver-at 2030-01-31T08:00:00Z', /either delay or deliverAt/],
     ['--cancel', /a scheduleKey attribute/],
+    ['--schedule-key k --schedule-cron daily', /a cron expression of five fields/],
+    ['--schedule-time-zone UTC', /set without scheduleCron/],
     ['--sequence 1', /--sequence needs --sequence-key/],
     ['--sequence 1 --sequence-key k --delay 5', /no delay, deliverAt or scheduleKey/],
     ['--dedup-id=', /dedupId is ""/],
