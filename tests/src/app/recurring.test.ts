@@ -82,3 +82,13 @@ test('a request from another language that cannot be applied is a dead letter th
   }
   assert.deepEqual(received, []);
 });
+
+test("Desk's list of schedules starts with a consumer that has some", async () => {
+  await app.publish('digests', { id: 'd' }, { scheduleKey: 'listed', scheduleCron: '0 9 1 1 *' });
+  await project.idle();
+  const response = await fetch(
+    `${process.env['LOCAL_STACK_CONTROL']}/desk/api/v1/schedules/list?prefix=listed`,
+  );
+  const { consumer, schedules } = await response.json();
+  assert.deepEqual([consumer, schedules.length], ['digests', 1]);
+});

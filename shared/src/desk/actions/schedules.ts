@@ -43,6 +43,19 @@ export async function readSchedulePage(
   };
 }
 
+/** Every subscriber with a queue can have schedules, but many have none. Returns undefined if there is no choice. */
+async function firstConsumerWithSchedules(
+  desk: Desk,
+  filter: parameter.InputOf<typeof SCHEDULE_FILTER>,
+): Promise<string | undefined> {
+  const consumers = schedulingConsumers.all(desk);
+  for (const described of consumers.length > 1 ? consumers : []) {
+    const { items } = await readSchedulePage(desk, described, filter, { limit: 1 });
+    if (items.length > 0) return described.consumer;
+  }
+  return undefined;
+}
+
 export function locateSchedule(desk: Desk, input: Readonly<{ consumer: string | undefined }>, key: string) {
   const consumerConfig = schedulingConsumers.named(desk, input);
   const { consumer, source } = consumerConfig;
@@ -89,7 +102,8 @@ const listAction = action({
   parameters: { ...SCHEDULE_FILTER, ...parameter.PAGINATION },
   async run(desk, input) {
     const { pageSize: limit, pageToken: after } = input;
-    const { described, whose } = schedulingConsumers.listed(desk, input);
+    const consumer = input.consumer ?? (await firstConsumerWithSchedules(desk, input));
+    const { described, whose } = schedulingConsumers.listed(desk, { consumer });
     const { items, next } = await readSchedulePage(desk, described, input, {
       limit,
       ...(after && { after }),
