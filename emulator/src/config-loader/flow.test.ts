@@ -112,6 +112,7 @@ for (const [file, problem] of [
   [relay('delay', "filter: attributes.a = 'b'"), /^6: relay: .* a string in double quotes expected/],
   [subscriber(`filter: attributes.a = "${'é'.repeat(120)}"`), /^4: .* 257 bytes, and the maximum is 256/],
   [subscriber(`filter: attributes:${'a'.repeat(246)}`), /^4: .*filter is .* at most 256 bytes/],
+  [subscriber('retry: [1m, 10m]'), /^4: .*retry is a list. Use a map, such as \{ after: … \}/],
   [subscriber(FILTER, 'inOrder: true'), /^4: filter of one cannot be combined with inOrder/],
   [relay('pipeline', FILTER), /^6: filter of relay cannot be combined with the kind fifo or pipeline/],
   [relay('fifo') + subscriber(FILTER), /^7: one would lose the order .* Add orderingKeys: true/],

@@ -86,6 +86,8 @@ function explainUnknownKey(key: string, parent: ConfigPath, rule: Schema): strin
 }
 
 function adviceFor(rule: Schema, value: unknown): string {
+  if (rule.type === 'object' && rule.required?.length && rule['errorMessage'] === undefined)
+    return `Use a map, such as { ${rule.required.map((key) => `${key}: …`).join(', ')} }`;
   if (rule.enum === undefined)
     return (rule['errorMessage'] as string | undefined) ?? TYPE_ADVICE[String(rule.type)] ?? '';
   const values = rule.enum.map(String);
