@@ -8,6 +8,8 @@ import { dedup } from './dedup/dedup.ts';
 import { memoryClaims } from './dedup/memory.ts';
 import { contextFor } from './core/context.ts';
 import { ConfigError, PermanentError } from './core/errors.ts';
+import { checkAttributes } from './attributes/check.ts';
+import { aContext, aMessage, memoryLog } from './fixtures/deliveries.ts';
 import { guarded, type GuardedOptions } from './guarded.ts';
 import type { Context, Handler, Middleware } from './core/handler.ts';
 import type { Message } from './core/message.ts';
@@ -194,4 +196,17 @@ test('guarded warns about a misspelled attribute, but not about a valid one such
   await handler(message('x', { attributes: { dedupID: 'a', delay: '5' } }), { ...context, log });
   assert.equal(warnings.length, 1);
   assert.match(warnings.join(), /Attribute dedupID has no effect\. Did you mean "dedupId"/);
+});
+
+test('a scheduleCron without a scheduleKey only warns, even in strict mode', async () => {
+  const log = memoryLog();
+  const check = checkAttributes({ applied: ['later'], strict: true });
+  const handler = guarded(async () => ack(), {
+    publisher: memoryPublisher(),
+    deadLetterTopic: 'dead',
+    attributes: check,
+  });
+  const message = aMessage('1', { attributes: { scheduleCron: '0 9 * * *' } });
+  assert.deepEqual(await handler(message, aContext(virtualClock(), { log })), ack());
+  assert.match(JSON.stringify(log.lines), /scheduleCron has no effect. Expected: a scheduleKey/);
 });

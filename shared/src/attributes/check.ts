@@ -5,7 +5,14 @@
  * The message is passed on, because a later consumer may apply the attribute. Each case is counted, and logged at
  * most once a minute per name. In strict mode, the message is dead-lettered instead.
  */
-import { asksForDelay, ATTRIBUTE, PUBLISHER_ATTRIBUTES, RECURRENCE_ATTRIBUTES } from '../core/attributes.ts';
+import {
+  asksForDelay,
+  asksForRecurrence,
+  ATTRIBUTE,
+  findRecurrenceProblem,
+  PUBLISHER_ATTRIBUTES,
+  RECURRENCE_ATTRIBUTES,
+} from '../core/attributes.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { PermanentError, describedOptionError } from '../core/errors.ts';
 import type { Middleware } from '../core/handler.ts';
@@ -84,7 +91,7 @@ export function checkAttributes(options: CheckAttributesOptions): Middleware {
     const findings = findingsIn(message, options);
     // A message that does not recur may have its own attribute named like `schedule_cron`, so that only warns.
     const isRejected = ({ meant }: Finding): boolean =>
-      strict && (!RECURRENCE_ATTRIBUTES.includes(meant) || ATTRIBUTE.scheduleCron in message.attributes);
+      strict && (!RECURRENCE_ATTRIBUTES.includes(meant) || asksForRecurrence(message.attributes));
     for (const finding of findings) {
       const { kind, meant, name, text } = finding;
       const { consumer } = context;
@@ -110,7 +117,7 @@ export function checkAttributes(options: CheckAttributesOptions): Middleware {
 
 /** Takes the place of `delay` in a consumer without it, whose handler would otherwise run once and immediately. */
 export const rejectRecurring: Middleware = (next) => (message, context) => {
-  if (message.attributes[ATTRIBUTE.scheduleCron] === undefined) return next(message, context);
+  if (!asksForRecurrence(message.attributes)) return next(message, context);
   const text =
     'The message has a scheduleCron, but this consumer has no delayed delivery. Publish it to a delay or pipeline function with a ledger, or to a subscriber with "later".';
   return Promise.resolve(deadLetter(new PermanentError('SCHEDULE_KEY_UNSUPPORTED', text)));
@@ -120,6 +127,7 @@ function findingsIn({ attributes }: Message, options: CheckAttributesOptions): r
   return [
     ...findMisspelled(attributes),
     ...findNotApplied(attributes, options),
+    ...findUnusedCron(attributes),
     ...findMissing(attributes, options),
   ];
 }
@@ -145,6 +153,18 @@ function* findNotApplied(attributes: Attributes, { applied }: CheckAttributesOpt
     const text = `Attribute ${name} has no effect here, because this consumer does not provide ${FEATURE_LABELS[feature]}.`;
     yield { kind: 'not_applied', meant: name, name, text };
   }
+}
+
+function* findUnusedCron(attributes: Attributes): Generator<Finding> {
+  const name = ATTRIBUTE.scheduleCron;
+  const problem = name in attributes ? findRecurrenceProblem(attributes) : undefined;
+  if (problem === undefined) return;
+  yield {
+    kind: 'not_applied',
+    meant: name,
+    name,
+    text: `Attribute ${name} has no effect. Expected: ${problem}.`,
+  };
 }
 
 function* findMissing(

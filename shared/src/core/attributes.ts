@@ -195,26 +195,26 @@ function parseCancel(attributes: Attributes): true | undefined {
   return true;
 }
 
-/** Without `scheduleCron`, `scheduleTimeZone` is an ordinary attribute of the publisher. */
-function parseRecurrence(attributes: Attributes): Pick<DeliveryOptions, 'scheduleCron' | 'scheduleTimeZone'> {
-  const { [ATTRIBUTE.scheduleCron]: scheduleCron, [ATTRIBUTE.scheduleTimeZone]: scheduleTimeZone } =
-    attributes;
-  if (scheduleCron === undefined) return {};
+/** Returns what `scheduleCron` needs in order to set a recurring schedule, or undefined if nothing is missing. */
+export function findRecurrenceProblem(attributes: Attributes): string | undefined {
   const conflict = [ATTRIBUTE.delay, ATTRIBUTE.deliverAt, ATTRIBUTE.cancel].find(
     (name) => name in attributes,
   );
-  if (conflict !== undefined)
-    throw invalidAttributeError(
-      ATTRIBUTE.scheduleCron,
-      scheduleCron,
-      `either scheduleCron or ${conflict}, not both`,
-    );
-  if (attributes[ATTRIBUTE.scheduleKey] === undefined)
-    throw invalidAttributeError(
-      ATTRIBUTE.scheduleCron,
-      scheduleCron,
-      'a scheduleKey attribute that names the schedule',
-    );
+  if (conflict !== undefined) return `either scheduleCron or ${conflict}, not both`;
+  return ATTRIBUTE.scheduleKey in attributes ? undefined : 'a scheduleKey attribute that names the schedule';
+}
+
+/**
+ * Whether the message sets a recurring schedule. On any other message, `scheduleCron` and `scheduleTimeZone` are the
+ * publisher's own attributes, as they are for the releases without recurring schedules.
+ */
+export const asksForRecurrence = (attributes: Attributes): boolean =>
+  attributes[ATTRIBUTE.scheduleCron] !== undefined && findRecurrenceProblem(attributes) === undefined;
+
+function parseRecurrence(attributes: Attributes): Pick<DeliveryOptions, 'scheduleCron' | 'scheduleTimeZone'> {
+  if (!asksForRecurrence(attributes)) return {};
+  const { [ATTRIBUTE.scheduleCron]: scheduleCron = '', [ATTRIBUTE.scheduleTimeZone]: scheduleTimeZone } =
+    attributes;
   return { scheduleCron, ...(scheduleTimeZone !== undefined && { scheduleTimeZone }) };
 }
 

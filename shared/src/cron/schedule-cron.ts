@@ -1,5 +1,5 @@
 /** Parses the attributes `scheduleCron` and `scheduleTimeZone`. */
-import { ATTRIBUTE, invalidAttributeError } from '../core/attributes.ts';
+import { asksForRecurrence, ATTRIBUTE, invalidAttributeError } from '../core/attributes.ts';
 import type { Attributes } from '../core/message.ts';
 import { splitFields } from './cron-fields.ts';
 import { type Croner, type CronSpec, type DueTimes, parseCron } from './croner.ts';
@@ -9,8 +9,8 @@ const ATTRIBUTE_BY_FIELD = { cron: ATTRIBUTE.scheduleCron, timeZone: ATTRIBUTE.s
 
 /** Returns undefined if the message does not set a recurring schedule. */
 export function cronSpecOf(attributes: Attributes): CronSpec | undefined {
-  const { [ATTRIBUTE.scheduleCron]: cron, [ATTRIBUTE.scheduleTimeZone]: timeZone = 'UTC' } = attributes;
-  return cron === undefined ? undefined : { cron, timeZone };
+  const { [ATTRIBUTE.scheduleCron]: cron = '', [ATTRIBUTE.scheduleTimeZone]: timeZone = 'UTC' } = attributes;
+  return asksForRecurrence(attributes) ? { cron, timeZone } : undefined;
 }
 
 /** Throws PermanentError `INVALID_ATTRIBUTE`. */

@@ -182,7 +182,7 @@ export function ledgerScheduler(queue: TaskQueue, options: LedgerSchedulerSettin
     const dedupId = dedupIdOf(message, context);
     const messageWithoutKey = {
       ...message,
-      attributes: omitAttributes(message.attributes, [ATTRIBUTE.scheduleKey, ATTRIBUTE.scheduleCron]),
+      attributes: omitAttributes(message.attributes, [ATTRIBUTE.scheduleKey]),
     };
     const composedTask = composeDelayed(messageWithoutKey, {
       key: id,

@@ -1,5 +1,11 @@
 /** The selector stage. It writes selected values into the attributes of the wire contract, where all stages read them. */
-import { ATTRIBUTE, occurrenceMsOf, parseDeliveryOptions, omitAttributes } from '../core/attributes.ts';
+import {
+  asksForRecurrence,
+  ATTRIBUTE,
+  occurrenceMsOf,
+  parseDeliveryOptions,
+  omitAttributes,
+} from '../core/attributes.ts';
 import { optionError, describedOptionError, textOf } from '../core/errors.ts';
 import type { Middleware } from '../core/handler.ts';
 import type { Attributes, Message } from '../core/message.ts';
@@ -103,7 +109,7 @@ export function compileSelectors(
   }
   return (message, isReturn = false) => {
     const { attributes } = message;
-    const hasNoDueTime = ATTRIBUTE.cancel in attributes || ATTRIBUTE.scheduleCron in attributes;
+    const hasNoDueTime = ATTRIBUTE.cancel in attributes || asksForRecurrence(attributes);
     const skippedFields = [
       ...(isReturn ? TIMING_FIELDS : hasNoDueTime ? DUE_TIME_FIELDS : []),
       ...(isResentAs(message, 'unordered') ? STREAM_FIELDS : []),

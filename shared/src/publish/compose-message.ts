@@ -4,7 +4,12 @@
  *
  * It is stricter than the wire contract in one way: the message must leave room for the toolkit's own attributes.
  */
-import { ATTRIBUTE, parseDeliveryOptions } from '../core/attributes.ts';
+import {
+  ATTRIBUTE,
+  findRecurrenceProblem,
+  invalidAttributeError,
+  parseDeliveryOptions,
+} from '../core/attributes.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { PermanentError } from '../core/errors.ts';
@@ -119,7 +124,10 @@ export function outgoing(topic: string, parts: MessageParts, options: ComposeOpt
 }
 
 /** If a bundle cannot load the parser synchronously, the consumer still rejects an invalid expression. */
-function checkCron(attributes: Attributes, { scheduleTimeZone }: MessageParts): void {
+function checkCron(attributes: Attributes, { scheduleCron, scheduleTimeZone }: MessageParts): void {
+  const problem = scheduleCron === undefined ? undefined : findRecurrenceProblem(attributes);
+  if (problem !== undefined)
+    throw invalidAttributeError(ATTRIBUTE.scheduleCron, String(scheduleCron), problem);
   const spec = cronSpecOf(attributes);
   if (spec === undefined && scheduleTimeZone !== undefined)
     throw invalidFieldError(

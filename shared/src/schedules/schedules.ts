@@ -5,7 +5,7 @@
  * returns the same result and writes nothing twice.
  */
 import { randomUUID } from 'node:crypto';
-import { ATTRIBUTE, parseDeliveryOptions } from '../core/attributes.ts';
+import { parseDeliveryOptions } from '../core/attributes.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { cronSpecOf } from '../cron/schedule-cron.ts';
 import { offload } from '../tasks/claim-check.ts';
@@ -198,7 +198,7 @@ export function schedules<Transaction extends object>(
   };
   const delayedOf = ({ version, generation }: ChangeIdentity, id: string, parts: ScheduleParts) => {
     // `scheduleCron` is valid only with a key. It is removed from every occurrence.
-    const isRecurring = (parts?.scheduleCron ?? parts?.attributes?.[ATTRIBUTE.scheduleCron]) !== undefined;
+    const isRecurring = parts?.scheduleCron !== undefined;
     const keyedParts = isRecurring ? { scheduleKey: id, ...parts } : parts;
     const message = outgoing(topic, keyedParts, { clock: { now: () => version.atMs } });
     const receivedMessage = {

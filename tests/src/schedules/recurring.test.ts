@@ -219,9 +219,6 @@ const INVALID_REQUESTS: readonly (readonly [Record<string, string>, RegExp])[] =
     { scheduleTimeZone: 'Europe/Warsow' },
     /scheduleTimeZone is "Europe\/Warsow". Expected: an IANA time zone/,
   ],
-  [{ delay: '0' }, /either scheduleCron or delay/],
-  [{ deliverAt: '2030-02-01T00:00:00Z' }, /either scheduleCron or deliverAt/],
-  [{ cancel: 'true' }, /either scheduleCron or cancel/],
   [{ sequence: '1', sequenceKey: 's' }, /on a numbered message/],
 ];
 
@@ -238,9 +235,25 @@ for (const [attributes, cause] of INVALID_REQUESTS) {
   });
 }
 
-test('outgoing rejects an expression without a key, and a time zone without an expression', () => {
+test('outgoing rejects the option scheduleCron without a key or with a due time, and a lone time zone', () => {
+  for (const other of [{ delay: '1m' }, { deliverAt: new Date() }, { cancel: true }] as const)
+    assert.throws(() => outgoing('t', { ...HOURLY, ...other }), /either scheduleCron or \w+, not both/);
   assert.throws(() => outgoing('t', { scheduleCron: '0 * * * *' }), /a scheduleKey attribute/);
   assert.throws(() => outgoing('t', { scheduleKey: 'k', scheduleTimeZone: 'UTC' }), /without scheduleCron/);
+});
+
+test('without a key or with a delay, the attribute scheduleCron belongs to the publisher', async () => {
+  for (const others of [{}, { scheduleKey: 'k' }]) {
+    const attributes = { ...others, delay: '1', scheduleCron: 'nightly' };
+    assert.deepEqual(outgoing('t', { attributes }).attributes, attributes);
+    const stage = play();
+    await set(stage, attributes);
+    await stage.clock.advance(2 * HOUR_MS);
+    assert.deepEqual(
+      stage.target.published.map((message) => message.attributes['scheduleCron']),
+      ['nightly'],
+    );
+  }
 });
 
 test('without scheduleCron, the attribute scheduleTimeZone belongs to the publisher', async () => {

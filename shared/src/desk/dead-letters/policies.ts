@@ -1,6 +1,6 @@
 /** Applies a consumer's policies to a message that Desk sends again, so that the dry run stays true. */
 import { policyKeys } from '../../config/index.ts';
-import { ATTRIBUTE, parseDeliveryOptions, omitAttributes } from '../../core/attributes.ts';
+import { asksForRecurrence, ATTRIBUTE, parseDeliveryOptions, omitAttributes } from '../../core/attributes.ts';
 import { PermanentError } from '../../core/errors.ts';
 import type { Message } from '../../core/message.ts';
 import { resentAs } from '../../core/resent.ts';
@@ -76,7 +76,7 @@ function readKeyVersion(receiver: DescribedFunction, message: Message) {
 export async function predictNewestWins(desk: Desk, receiver: DescribedFunction, message: Message) {
   // A cancel ends at the delay stage, so it needs no version.
   if (!receiver.environment['LATEST_VERSION'] || ATTRIBUTE.cancel in message.attributes) return undefined;
-  if (ATTRIBUTE.scheduleCron in message.attributes)
+  if (asksForRecurrence(message.attributes))
     return { class: 'fails-again', note: 'newest wins accepts no scheduleCron' } as const;
   const keyVersion = readKeyVersion(receiver, message);
   if (keyVersion === undefined) {

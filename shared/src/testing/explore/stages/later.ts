@@ -2,7 +2,7 @@
  * The `later` stage: the delay middleware, an in-memory task queue and the republisher. It checks that no message
  * arrives early. Messages with a `scheduleKey` also use a ledger and its sweep.
  */
-import { ATTRIBUTE } from '../../../core/attributes.ts';
+import { asksForRecurrence, ATTRIBUTE } from '../../../core/attributes.ts';
 import { contextFor } from '../../../core/context.ts';
 import { describedOptionError } from '../../../core/errors.ts';
 import { deadLettering } from '../../../dead-letter/dead-lettering.ts';
@@ -82,7 +82,7 @@ export type Delays = Readonly<{
 
 export function openDelays(runContext: RunContext, mutateStores: MutateStores = (ports) => ports): Delays {
   const { world, messages } = runContext;
-  const recurringIndex = messages.findIndex(({ attributes }) => ATTRIBUTE.scheduleCron in attributes);
+  const recurringIndex = messages.findIndex(({ attributes }) => asksForRecurrence(attributes));
   if (recurringIndex >= 0) {
     const expected = 'no scheduleCron, because a run must end. Pass single occurrences as messages';
     throw describedOptionError(`messages[${recurringIndex}]`, 'a recurring message', expected);
