@@ -49,7 +49,6 @@ export function forward(topic: string, options: ForwardOptions = {}): Handler {
     // The next subscriber must start its own retry count, and Desk's requests are not meant for it.
     const publisherAttributes = omitAttributes(withoutReservedAttributes(attributes), [
       ATTRIBUTE.retryAttempt,
-      ATTRIBUTE.throttleSlot,
       ATTRIBUTE.resentAs,
       ...EARLIER_STAGE_ATTRIBUTES,
     ]);
