@@ -1,5 +1,6 @@
 /** The records of `throttle` in Firestore. A call is one read and at most one conditional write, without a lock. */
 import type { DocumentData, Firestore } from '@google-cloud/firestore';
+import { exponentialBackoffMs } from '../../async/backoff.ts';
 import { sleep, systemClock } from '../../core/clock.ts';
 import { toMilliseconds } from '../../core/duration.ts';
 import { TransientError } from '../../core/errors.ts';
@@ -16,7 +17,7 @@ import { decideStarts, RECORD_RETENTION_MS, type ThrottleRecord } from './rule.t
 import { FORMAT_VERSION, type ThrottleStore, unreadableRecordError } from './store.ts';
 
 const MAX_CONFLICTS = 8;
-const FIRST_CONFLICT_BACKOFF_MS = 10;
+const CONFLICT_BACKOFF = { minMs: 20, maxMs: 1_280 };
 /** Firestore's timestamps end with the year 9999. */
 const MAX_EXPIRY_MS = Date.UTC(9999, 0);
 
@@ -61,7 +62,8 @@ export function firestoreThrottle(firestore: Firestore, options: FirestoreClaims
     read: (id) => read(id).then(({ record, nowMs }) => ({ record, nowMs })),
     async take(id, rate, requests) {
       for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
-        if (conflicts > 0) await sleep(clock, Math.random() * FIRST_CONFLICT_BACKOFF_MS * 2 ** conflicts);
+        if (conflicts > 0)
+          await sleep(clock, Math.random() * exponentialBackoffMs(conflicts, CONFLICT_BACKOFF));
         const { record: storedRecord, nowMs, lastUpdateTime } = await read(id);
         const readAtMs = clock.monotonic();
         const { record, grants } = decideStarts(storedRecord, nowMs, rate, requests);
