@@ -15,7 +15,7 @@ const FILTER = 'filter: attributes.type = "paid"';
 const RETRY = 'retry: { after: [1m, 1h] }';
 const THROTTLE = 'throttle: { limit: 10, per: 1s }';
 const ORDERED = 'orderingKeys: true';
-const retrying = (pauses: string): string => `retry: { after: [${pauses}] }`;
+const retrying = (delays: string): string => `retry: { after: [${delays}] }`;
 const throttling = (keys: string): string => `throttle: { ${keys} }`;
 const latest = (keys = ''): string => `latest: { key: body:/id, version: body:/v${keys} }`;
 
@@ -94,10 +94,10 @@ for (const [file, problem] of [
   [subscriber(THROTTLE, 'inOrder: true'), /^4: throttle of one cannot be combined with inOrder/],
   [subscriber(THROTTLE, 'inbox: true'), /^4: throttle of one cannot be combined with inbox/],
   [subscriber(RETRY, 'inOrder: true'), /^4: retry of one cannot be combined with inOrder/],
-  [subscriber(retrying('')), /^4: .*retry.after is a list. Use a list of 1 to 100 pauses/],
+  [subscriber(retrying('')), /^4: .*retry.after is a list. Use a list of 1 to 100 delays/],
   [subscriber(retrying('1s, '.repeat(101))), /^4: .*retry.after is a list. Use a list of 1 to 100/],
   [subscriber('retry:', '  after:', '  - 1m', '  - 90'), /^7: .*retry.after.1 is 90. Use an integer above 0/],
-  [subscriber(retrying('31d, 1m')), /^4: retry.after of one has a pause that is longer than 30d/],
+  [subscriber(retrying('31d, 1m')), /^4: retry.after of one has a delay that is longer than 30d/],
   [subscriber('once: true', retrying('4d, 80h')), /^5: retry.after .* 8d .* could run twice/],
   [subscriber('once: { retention: 11d }', retrying('10d, 1s')), /^5: .* more than once.retention/],
   [subscriber('inbox: true', retrying('8d')), /^5: retry.after .* the inbox's retention/],

@@ -3,14 +3,14 @@ import type { Rule } from './evaluate.ts';
 import { ORDERING_KINDS } from './key.ts';
 import { QUEUE_OPTIONS } from './subscriber.ts';
 
-/** Each pause can be 10% longer than it is written. */
+/** Each delay can be 10% longer than it is written. */
 const RETRY_TOTAL = 'sum(retry.after)+10%';
 
 /** A retry must start while `record` still has the message's record. Its `retention` key, if any, defaults to 8d. */
 function retryRetentionRules(record: 'once' | 'latest', consequence: string): Rule[] {
   const retention = `${record}.retention`;
   const reason = (limit: string): string =>
-    `adds up to more than ${limit} with its 10% of jitter, so ${consequence}. Shorten the pauses, or set a longer ${retention}`;
+    `adds up to more than ${limit} with its 10% of jitter, so ${consequence}. Shorten the delays, or set a longer ${retention}`;
   const keys = ['retry.after'];
   return [
     { keys, all: [`${RETRY_TOTAL}>${retention}`], reason: reason(retention) },
@@ -45,7 +45,7 @@ export const FLOW_RULES: readonly Rule[] = [
     keys: ['retry.after'],
     all: ['inbox', `${RETRY_TOTAL}>8d`],
     reason:
-      "adds up to more than the inbox's retention of 8d with its 10% of jitter, so a message could run twice. Shorten the pauses",
+      "adds up to more than the inbox's retention of 8d with its 10% of jitter, so a message could run twice. Shorten the delays",
   },
   ...QUEUE_OPTIONS.map((option) => ({
     keys: ['orderingKeys'],

@@ -191,7 +191,7 @@ export const POLICY_LIMITS: readonly Rule[] = [
     reason: 'must be at least 7d, because Pub/Sub can redeliver a message for that long',
   },
   maxDurationRule('once.retention', MAX_RETENTION),
-  maxDurationRule('retry.after', '30d', 'has a pause that is longer than 30d'),
+  maxDurationRule('retry.after', '30d', 'has a delay that is longer than 30d'),
   maxDurationRule('throttle.per', '24h'),
 ];
 

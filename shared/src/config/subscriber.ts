@@ -19,7 +19,7 @@ type Guarantees<Reader> = Readonly<{
   inOrder?: boolean;
   /** Applies `delay`, `deliverAt` and `scheduleKey` (default: false). */
   later?: boolean;
-  /** Retries a failed message after each of 1 to 100 pauses of `1s` to `30d`, then dead-letters it (default: none). */
+  /** Retries a failed message after each of 1 to 100 delays of `1s` to `30d`, then dead-letters it (default: none). */
   retry?: Retry;
   /** Starts at most `limit` handlers for each key in the period `per`, from `1s` to `24h` (default: no limit). */
   throttle?: Throttle<Reader>;
@@ -79,13 +79,13 @@ export const SUBSCRIBER_OPTIONS: KeyTable<SubscriberOptions> = {
     description: 'Retry a failed message on a schedule.',
     keys: {
       after: {
-        description: 'The pause before each retry, at most 30d. The next failure makes a dead letter.',
+        description: 'The delay before each retry, at most 30d. The next failure is a dead letter.',
         format: {
           type: 'array',
           minItems: 1,
           maxItems: 100,
           items: FORMATS.duration,
-          errorMessage: 'Use a list of 1 to 100 pauses, such as [1m, 10m, 1h]',
+          errorMessage: 'Use a list of 1 to 100 delays, such as [1m, 10m, 1h]',
         },
         required: true,
       },

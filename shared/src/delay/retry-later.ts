@@ -48,10 +48,10 @@ export type RetryLaterOptions = Readonly<{
   /** The topic through which the message returns, as `projects/…/topics/…`. The republisher must allow it. */
   topic: string;
   /**
-   * A retry schedule of 1 to 100 pauses, each from `1s` to `30d` (default: none, and a failure that requests no delay is
-   * nacked). Failure number n waits for pause number n, plus up to 10%. The failure after the last pause is dead-lettered
+   * A retry schedule of 1 to 100 delays, each from `1s` to `30d` (default: none, and a failure that requests no delay is
+   * nacked). Failure number n waits for delay number n, plus up to 10%. The failure after the last delay is dead-lettered
    * as `RETRIES_EXHAUSTED`. Failures of the handler's own clients count, such as an HTTP 503, but store outages do not.
-   * The pauses must fit in the `retention` of `dedup`, `inbox` and `latest`.
+   * The delays must fit in the `retention` of `dedup`, `inbox` and `latest`.
    */
   after?: readonly Duration[];
   /**
@@ -76,12 +76,12 @@ export type RetryLaterOptions = Readonly<{
 }>;
 
 const DEFAULT_MAX_ATTEMPTS = 100;
-const MAX_PAUSES = 100;
+const MAX_SCHEDULE_LENGTH = 100;
 
 const checkSchedule: Check = (path, value) => {
-  const expected = `1 to ${MAX_PAUSES} durations, such as ['1m', '1h']`;
-  if (Array.isArray(value) && (value.length === 0 || value.length > MAX_PAUSES))
-    throw describedOptionError(path, `a list of ${value.length} pauses`, expected);
+  const expected = `1 to ${MAX_SCHEDULE_LENGTH} durations, such as ['1m', '1h']`;
+  if (Array.isArray(value) && (value.length === 0 || value.length > MAX_SCHEDULE_LENGTH))
+    throw describedOptionError(path, `a list of ${value.length} delays`, expected);
   listOf(durationFrom('1s', '30d'), expected)(path, value);
 };
 
@@ -132,13 +132,13 @@ export function retryLaterWithBackoff(
   });
   const { clock = systemClock(), topic, maxTaskBytes = MAX_TASK_BYTES, payloads } = options;
   const { inProgress = '0ms', contention = '0ms' } = options;
-  const scheduleMs = options.after?.map((pause) => toMilliseconds(pause));
+  const scheduleMs = options.after?.map((delay) => toMilliseconds(delay));
   checkAboveOverhead(maxTaskBytes, queue);
   const policy: RetryPolicy = {
     maxAttempts: options.maxAttempts ?? (scheduleMs === undefined ? DEFAULT_MAX_ATTEMPTS : Infinity),
     inProgressMs: toMilliseconds(inProgress),
     contentionMs: toMilliseconds(contention),
-    pausesMs: scheduleMs ?? backoffMs,
+    backoffMs: scheduleMs ?? backoffMs,
     isSchedule: scheduleMs !== undefined,
   };
 
@@ -204,7 +204,7 @@ export function retryLaterWithBackoff(
         const slot = outcome.error instanceof ThrottledError ? outcome.error.slot : undefined;
         const task = await reschedule(unorderedMessage, context, delayMs, { attempt, slot });
         // The receiver sees only an ack, so it would never log this failure.
-        if (reason === 'pause') logOutcome(message, outcome, context.log, { task, attempt });
+        if (reason === 'backoff') logOutcome(message, outcome, context.log, { task, attempt });
       } catch (error) {
         const fields = { messageId: message.id, code: codeOf(error), error: textOf(error) };
         context.log.warn('Could not reschedule the message. Pub/Sub will redeliver it instead.', fields);
@@ -230,7 +230,7 @@ export function retryLaterWithBackoff(
 /** A message that returns after its record has expired could run twice, or overwrite a newer version. */
 function checkRetention(scheduleMs: readonly number[], next: Handler): void {
   const { retention } = traitsOf(next);
-  const totalMs = scheduleMs.reduce((sum, pauseMs) => sum + pauseMs, 0);
+  const totalMs = scheduleMs.reduce((sum, entryMs) => sum + entryMs, 0);
   if (retention === undefined || Math.round(totalMs * (1 + MAX_JITTER)) <= retention.milliseconds) return;
   throw describedOptionError(
     'after',

@@ -12,7 +12,7 @@ import { ThrottledError } from './throttled.ts';
 
 /** Ten years, the limit of the `delay` attribute. */
 export const MAX_RETRY_DELAY = `${LONGEST_DELAY_SECONDS}s` as const;
-/** The largest share that is added to a pause of a retry schedule. */
+/** The largest share that is added to a delay of a retry schedule. */
 export const MAX_JITTER = 0.1;
 
 export type RetryPolicy = Readonly<{
@@ -21,13 +21,13 @@ export type RetryPolicy = Readonly<{
   inProgressMs: number;
   contentionMs: number;
   /** Failure number n of the handler waits for entry n, unless it requests a delay. Without entries, it is nacked. */
-  pausesMs: readonly number[];
-  /** The pauses are the option `after`: they get jitter, and they also limit failures that request a delay. */
+  backoffMs: readonly number[];
+  /** The delays are the option `after`: they get jitter, and they also limit failures that request a delay. */
   isSchedule: boolean;
 }>;
 
 export type RetryPlan = Readonly<{
-  reason: 'requested' | 'pause' | 'brokenRecord';
+  reason: 'requested' | 'backoff' | 'brokenRecord';
   /** The number of failed attempts, including this failure if it counts. */
   attempt: number;
   /** Undefined if the message has used all of its attempts. */
@@ -43,23 +43,23 @@ export function planRetry(
   policy: RetryPolicy,
   nowMs: number,
 ): RetryPlan | undefined {
-  const { maxAttempts, pausesMs, isSchedule } = policy;
+  const { maxAttempts, backoffMs, isSchedule } = policy;
   const previousAttempts = attemptOf(message);
   const brokenRecordMs = brokenRecordDelayMs(message, failure.error, nowMs);
   if (brokenRecordMs !== undefined)
     return { reason: 'brokenRecord', attempt: previousAttempts, delayMs: brokenRecordMs };
   const requestedMs = requestedDelayMs(failure, policy);
-  const usesPause = requestedMs === 0;
+  const usesBackoff = requestedMs === 0;
   // The failures of the handler's own clients count too, or a dead webhook would be retried forever.
-  const isCounted = countsAsAttempt(failure.error, usesPause || isSchedule);
-  if (usesPause && (!isCounted || pausesMs.length === 0)) return undefined;
+  const isCounted = countsAsAttempt(failure.error, usesBackoff || isSchedule);
+  if (usesBackoff && (!isCounted || backoffMs.length === 0)) return undefined;
   const attempt = previousAttempts + (isCounted ? 1 : 0);
-  const reason = usesPause ? 'pause' : 'requested';
-  const pauseMs = pausesMs[previousAttempts];
-  if (isCounted && (attempt >= maxAttempts || (pauseMs === undefined && (usesPause || isSchedule))))
+  const reason = usesBackoff ? 'backoff' : 'requested';
+  const entryMs = backoffMs[previousAttempts];
+  if (isCounted && (attempt >= maxAttempts || (entryMs === undefined && (usesBackoff || isSchedule))))
     return { reason, attempt, delayMs: undefined };
   const jitter = isSchedule ? MAX_JITTER * fractionOf(message, attempt) : 0;
-  return { reason, attempt, delayMs: usesPause ? (pauseMs ?? 0) * (1 + jitter) : requestedMs };
+  return { reason, attempt, delayMs: usesBackoff ? (entryMs ?? 0) * (1 + jitter) : requestedMs };
 }
 
 /** A number from 0 to 1 that spreads the messages of one outage, and is the same for each copy of a message. */
@@ -111,5 +111,5 @@ function brokenRecordDelayMs(message: Message, error: unknown, nowMs: number): n
     ageOf(message, nowMs) > MAX_BROKEN_RECORD_AGE_MS
   )
     return undefined;
-  return toMilliseconds(backoffByAge(message, nowMs, MAX_BROKEN_RECORD_DELAY_MS), 'pause');
+  return toMilliseconds(backoffByAge(message, nowMs, MAX_BROKEN_RECORD_DELAY_MS), 'backoff');
 }

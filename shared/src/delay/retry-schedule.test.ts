@@ -15,55 +15,55 @@ import { retryLater, type RetryLaterOptions } from './retry-later.ts';
 const topic = 'projects/p/topics/return';
 const unavailable = Object.assign(new Error('Service Unavailable'), { status: 503 });
 
-/** Delivers a message, and then each of its retries. Returns the last outcome, the pauses and the last task. */
+/** Delivers a message, and then each of its retries. Returns the last outcome, the delays and the last task. */
 async function retryUntilDone(options: Partial<RetryLaterOptions>, handler: Handler, attributes = {}) {
   let tasks!: ReturnType<typeof memoryTasks>;
   const { send, clock } = policyConsumer(({ clock: taskClock }) => {
     tasks = memoryTasks({ clock: taskClock });
     return { retryLater: retryLater(tasks, { topic, clock: taskClock, ...options }) };
   }, handler);
-  const pausesMs: number[] = [];
+  const delaysMs: number[] = [];
   let outcome = await send('a', { attributes });
   let task;
-  while (outcome === 'scheduled' && pausesMs.length < 200) {
+  while (outcome === 'scheduled' && delaysMs.length < 200) {
     task = decodeDelayed(tasks.created.at(-1)!.body);
-    pausesMs.push(task.dueTimeMs - clock.now());
+    delaysMs.push(task.dueTimeMs - clock.now());
     await clock.advance(task.dueTimeMs - clock.now());
     outcome = await send('a', { attributes: task.message.attributes, subscription: RETURN });
   }
-  return { outcome, pausesMs, task };
+  return { outcome, delaysMs, task };
 }
 
-test('each failure waits for its pause plus up to 10%, and the next failure is a dead letter', async () => {
+test('each failure waits for its delay plus up to 10%, and the next failure is a dead letter', async () => {
   for (const error of [new Error('bug'), unavailable, Object.assign(new Error('denied'), { status: 401 })]) {
-    const { outcome, pausesMs } = await retryUntilDone({ after: ['1s', '1h', '30d'] }, () =>
+    const { outcome, delaysMs } = await retryUntilDone({ after: ['1s', '1h', '30d'] }, () =>
       Promise.reject(error),
     );
     assert.equal(outcome, 'RETRIES_EXHAUSTED');
-    const ratios = [1_000, 3_600_000, 30 * 86_400_000].map((pauseMs, index) => pausesMs[index]! / pauseMs);
-    assert.ok(pausesMs.length === 3 && ratios.every((ratio) => ratio >= 1 && ratio <= 1.1), ratios.join());
+    const ratios = [1_000, 3_600_000, 30 * 86_400_000].map((delayMs, index) => delaysMs[index]! / delayMs);
+    assert.ok(delaysMs.length === 3 && ratios.every((ratio) => ratio >= 1 && ratio <= 1.1), ratios.join());
     assert.equal(new Set(ratios).size, 3);
   }
 });
 
-test('a schedule of 100 pauses is not cut short by the default of maxAttempts', async () => {
+test('a schedule of 100 delays is not cut short by the default of maxAttempts', async () => {
   const after = Array(100).fill('1s');
   const fail = () => Promise.reject(unavailable);
-  assert.equal((await retryUntilDone({ after }, fail)).pausesMs.length, 100);
-  assert.equal((await retryUntilDone({ after, maxAttempts: 3 }, fail)).pausesMs.length, 2);
+  assert.equal((await retryUntilDone({ after }, fail)).delaysMs.length, 100);
+  assert.equal((await retryUntilDone({ after, maxAttempts: 3 }, fail)).delaysMs.length, 2);
 });
 
-test('a requested delay replaces the pause and uses an attempt', async () => {
-  const { outcome, pausesMs } = await retryUntilDone({ after: ['1m', '1m'] }, async () =>
+test('a requested delay replaces the delay and uses an attempt', async () => {
+  const { outcome, delaysMs } = await retryUntilDone({ after: ['1m', '1m'] }, async () =>
     retry(unavailable, '5s'),
   );
-  assert.deepEqual([outcome, pausesMs], ['RETRIES_EXHAUSTED', [5_000, 5_000]]);
+  assert.deepEqual([outcome, delaysMs], ['RETRIES_EXHAUSTED', [5_000, 5_000]]);
 });
 
 test('a permanent error is a dead letter at once, and a store outage is nacked', async () => {
   for (const error of [new PermanentError('GONE', 'gone'), storeUnavailable('down')]) {
-    const { outcome, pausesMs } = await retryUntilDone({ after: ['1m'] }, () => Promise.reject(error));
-    assert.deepEqual([outcome, pausesMs], [error.code, []]);
+    const { outcome, delaysMs } = await retryUntilDone({ after: ['1m'] }, () => Promise.reject(error));
+    assert.deepEqual([outcome, delaysMs], [error.code, []]);
   }
 });
 
@@ -86,8 +86,8 @@ const build = (after: unknown, stages: Partial<GuardedOptions> = {}, handler: Ha
   });
 
 test('an invalid schedule fails at startup, and the error names the cause', () => {
-  assert.throws(() => build([]), /after is a list of 0 pauses\. Expected: 1 to 100 durations/);
-  assert.throws(() => build(Array(101).fill('1s')), /after is a list of 101 pauses/);
+  assert.throws(() => build([]), /after is a list of 0 delays\. Expected: 1 to 100 durations/);
+  assert.throws(() => build(Array(101).fill('1s')), /after is a list of 101 delays/);
   assert.throws(() => build('1m'), /after is "1m"\. Expected: 1 to 100 durations/);
   assert.throws(() => build(['1m', '31d']), /after\[1\] is "31d"/);
   assert.throws(() => build(['1m'], { inOrder: (next) => next }), /given `after` together with inOrder/);

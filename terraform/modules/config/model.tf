@@ -81,7 +81,7 @@ locals {
     { parent = "subscribers.*.", name = "inOrder", default = false, json = "^(true|false)$", advice = "Use true or false" },
     { parent = "subscribers.*.", name = "later", default = false, json = "^(true|false)$", advice = "Use true or false" },
     { parent = "subscribers.*.", name = "retry", json = "^(\\{.*)$", advice = "Use a mapping, or {}" },
-    { parent = "subscribers.*.retry.", name = "after", required = true, json = "^(\\[(\"([^\"\\\\]|\\\\.)*\",?){1,100}\\])$", pattern = "^[1-9][0-9]{0,8}[smhd]$", advice = "Use a list of 1 to 100 pauses, such as [1m, 10m, 1h]" },
+    { parent = "subscribers.*.retry.", name = "after", required = true, json = "^(\\[(\"([^\"\\\\]|\\\\.)*\",?){1,100}\\])$", pattern = "^[1-9][0-9]{0,8}[smhd]$", advice = "Use a list of 1 to 100 delays, such as [1m, 10m, 1h]" },
     { parent = "subscribers.*.", name = "throttle", json = "^(\\{.*)$", advice = "Use a mapping, or {}" },
     { parent = "subscribers.*.throttle.", name = "key", json = "^(\".*|\\[(\"([^\"\\\\]|\\\\.)*\",?){1,}\\]|\\{\"firstOf\":\\[(\"([^\"\\\\]|\\\\.)*\",?){2,}\\]\\})$", pattern = "^(attribute:.+|body:(/([^~]|~[01])*)?|orderingKey|value:.+)$", advice = "Use attribute:NAME, body: with a JSON Pointer such as body:/order/id, orderingKey or value:TEXT, a list of these, or firstOf with two or more of these" },
     { parent = "subscribers.*.throttle.", name = "limit", required = true, json = "^(-?[0-9]+)$", minimum = 1, advice = "Use an integer from 1" },

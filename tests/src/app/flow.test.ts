@@ -70,7 +70,7 @@ for (const delivery of ['pull', 'push'] as const) {
     for (const [index, minutes] of [1, 10, 60, 360, 1_440].entries()) {
       await settled(1);
       await advance(requestsMs[index]! + minutes * MINUTE_MS - 1 - clock.now());
-      assert.equal(requestsMs.length, index + 1, `before the pause of ${minutes} minutes has ended`);
+      assert.equal(requestsMs.length, index + 1, `before the delay of ${minutes} minutes has ended`);
       await clock.advance((minutes * MINUTE_MS) / 10 + 1);
       await until(() => requestsMs.length === index + 2, `a retry after ${minutes} minutes and the jitter`);
     }

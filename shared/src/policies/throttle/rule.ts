@@ -36,7 +36,7 @@ export function decideStarts(
   const initial =
     storedRecord?.intervalMs === intervalMs
       ? storedRecord
-      : // The slots and the pause of another rate no longer apply.
+      : // The slots and the delay of another rate no longer apply.
         startLineAt(Math.min(storedRecord?.gateMs ?? 0, nowMs + MAX_SLOT_HOLD_MS + allowanceMs + intervalMs));
   let { gateMs, lineMs } = initial;
 
