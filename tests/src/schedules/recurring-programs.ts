@@ -225,7 +225,7 @@ export async function runScenario(
         source: SOURCE,
         topic: TOPIC,
       });
-      const parts = { data: write.name, attributes: attributesOf(write.change) };
+      const parts = { data: write.name, scheduleCron: attributesOf(write.change)['scheduleCron'] };
       const { afterCommit } = await memory.transact<{ afterCommit: () => Promise<void> }>((transaction) =>
         write.change === 'cancel' ? api.cancel(transaction, 'k') : api.put(transaction, 'k', parts),
       );
