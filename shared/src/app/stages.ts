@@ -98,6 +98,15 @@ function ignoresOrderingKey(
     : !requestedGuarantees(attributes).includes('inOrder');
 }
 
+/** Returns advice for a subscriber whose options exclude `inOrder`. */
+function alternativeToInOrder({ policies }: Subscriber): string | undefined {
+  if (policies.throttle) return 'A throttle keeps no order.';
+  if (policies.debounce ?? policies.latest)
+    return 'To let the highest number win, give `latest` the version "attribute:sequence".';
+  if (policies.retry) return 'A retry schedule keeps no order.';
+  return policies.orderingKeys ? 'Publish it with an orderingKey.' : undefined;
+}
+
 /**
  * Warns about misspelled attributes. Warns once about an ordering key, and once about each requested guarantee that the
  * subscriber does not apply.
@@ -106,11 +115,8 @@ export function checkRequestedGuarantees({ clock }: Runtime, subscriber: Subscri
   const reportedWarnings = new Set<Guarantee | 'orderingKey'>();
   const checkSpelling = checkAttributes({ clock, applied: ['later', 'inOrder'] });
   const adviceFor = (guarantee: Guarantee): string =>
-    guarantee === 'inOrder' && (subscriber.policies.debounce ?? subscriber.policies.latest)
-      ? 'To let the highest number win, give `latest` the version "attribute:sequence".'
-      : guarantee === 'inOrder' && subscriber.policies.orderingKeys
-        ? 'Publish it with an orderingKey.'
-        : `Set "${guarantee}: true" for the subscriber "${subscriber.name}".`;
+    (guarantee === 'inOrder' ? alternativeToInOrder(subscriber) : undefined) ??
+    `Set "${guarantee}: true" for the subscriber "${subscriber.name}".`;
   return (next) =>
     checkSpelling(async (message, context) => {
       const { attributes, id: messageId } = message;

@@ -138,3 +138,13 @@ test('the options of once set its retention and its outcome for different data',
   assert.deepEqual(handled, [0, 2]);
   assert.ok(!app.problems.includes('dead-lettered'));
 });
+
+test('the warning about an ignored sequence does not advise inOrder, which a throttle excludes', async (t) => {
+  const { app } = await start(t, 'pull', 'throttle: { limit: 1, per: 1m }');
+  app.subscribe('sync', () => {});
+  await app.publish('events', 1, { sequenceKey: 'a', sequence: 1 });
+  await settled();
+  assert.deepEqual(app.problems, [
+    'A message asks for "inOrder" but is handled without it. A throttle keeps no order.',
+  ]);
+});
