@@ -12,6 +12,7 @@ import { listExports } from '../entry-points.ts';
 import { readJson } from '../workspaces.ts';
 import { writeBundled } from './bundled.ts';
 import { assertImportsDeclared } from './declared-imports.ts';
+import { writeLibrary } from './library.ts';
 import { type Manifest, publishedManifest } from './published.ts';
 
 /** The workspace folders that are published. */
@@ -34,7 +35,7 @@ async function packTarball(
   const from = join(root, workspace);
   const own = (await readJson(join(from, 'package.json'))) as Manifest;
   const manifest = publishedManifest({ ...own, exports: listExports(from) });
-  if (!existsSync(join(from, 'dist/index.js')))
+  if (!existsSync(join(from, 'dist/index.d.ts')))
     throw new Error(`${workspace} is not built. Run "npm run build" first.`);
   const staged = join(out, manifest.name);
   await rm(staged, { recursive: true, force: true });
@@ -48,7 +49,7 @@ async function packTarball(
     cpSync(join(from, path), join(staged, path), { recursive: true, filter });
   cpSync(join(root, 'LICENSE'), join(staged, 'LICENSE'));
   await writeFile(join(staged, 'package.json'), `${JSON.stringify(manifest, undefined, 2)}\n`);
-  if (workspace === 'emulator') await writeBundled(root, staged);
+  await (workspace === 'emulator' ? writeBundled(root, staged) : writeLibrary(staged, listExports(from)));
   const { filename, size, files } = await npmPack(staged, out);
   await assertImportsDeclared(staged, manifest, files);
   return { manifest, path: join(out, filename), bytes: size, files: files.length };

@@ -13,6 +13,7 @@ import { promisify } from 'node:util';
 import { until } from 'pubsub-guarantees-emulator';
 import { PROGRAM_SOURCES } from '../../../emulator/src/assets.ts';
 import { type Lock, lockedVersion, prunedLock } from '../pruned-lock.ts';
+import { LIBRARY_PROGRAMS } from './library.ts';
 import { packTarballs, type Tarball } from './pack.ts';
 import { type Program, startProgram } from './program.ts';
 import { noRegistry } from './published.ts';
@@ -31,10 +32,12 @@ const BESIDE = [
   '@types/node',
 ];
 const SEED = { topics: { 'dedup-out': { subscriptions: ['dedup-out-sub'] }, 'dead-letters': {} } };
+/** `app` imports about 250 source files. */
+const MAX_LOADED_FILES = 25;
 const SCHEMA = 'pubsub-guarantees.schema.json';
 /** Files that the packages load by path instead of importing them. */
 const STARTED_BY_PATH: Readonly<Record<string, readonly string[]>> = {
-  'pubsub-guarantees': ['dist/cli.js', 'dist/testing/stack/service-main.js'],
+  'pubsub-guarantees': LIBRARY_PROGRAMS.map((name) => `dist/${name}.js`),
   'pubsub-guarantees-emulator': [
     'dist/cli.js',
     'dist/postgres/guard.js',
@@ -140,7 +143,7 @@ test('each tarball has a licence, a README and a build, but no tests, secrets or
       .trim()
       .split('\n')
       .map((file) => file.replace('package/', ''));
-    for (const file of ['LICENSE', 'README.md', 'package.json', 'dist/index.js', 'dist/index.d.ts']) {
+    for (const file of ['LICENSE', 'README.md', 'package.json', 'dist/cli.js', 'dist/index.d.ts']) {
       assert.ok(files.includes(file), `${manifest.name} has ${file}`);
     }
     const extra = files.filter(
@@ -158,7 +161,7 @@ test('every file in a tarball is reachable from an entry point, and every import
     assert.deepEqual(checkReachability(folder, entries), { unreachable: [], missing: [] });
 
     await writeFile(join(folder, 'dist/stray.js'), '');
-    await appendFile(join(folder, 'dist/index.js'), "\nimport './absent.js';\n");
+    await appendFile(join(folder, 'dist/cli.js'), "\nimport './absent.js';\n");
     assert.deepEqual(checkReachability(folder, entries), {
       unreachable: ['dist/stray.js'],
       missing: ['dist/absent.js'],
@@ -224,6 +227,80 @@ test("an uncaught ConfigError prints its message once, with only the caller's st
   await assert.rejects(run(process.execPath, ['wrong.mjs'], { cwd: project }), {
     stderr: /\nConfigError: store is a promise.*\n +at .*wrong\.mjs:2:1 \{\n +code: 'INVALID_OPTION'\n\}/,
   });
+});
+
+/** Runs an ES module in the project, and parses its output as JSON. */
+async function evaluate(code: string, flags: readonly string[] = []): Promise<unknown> {
+  await writeFile(join(project, 'program.mjs'), code);
+  return JSON.parse((await run(process.execPath, [...flags, 'program.mjs'], { cwd: project })).stdout);
+}
+
+test('each error class exists once across the entry points, and keeps its name', async (t) => {
+  if (!needsProject(t)) return;
+  const classes = (await evaluate(`
+    const classes = new Map();
+    for (const name of ${JSON.stringify(entryPoints().filter((name) => !name.includes('emulator')))})
+      for (const [key, value] of Object.entries(await import(name)))
+        if (value?.prototype instanceof Error) classes.set(value, key + ' is ' + value.name);
+    const { ConfigError } = await import('pubsub-guarantees');
+    const { guarantees } = await import('pubsub-guarantees/app');
+    try { guarantees({ prefix: 1 }); } catch (error) { if (!(error instanceof ConfigError)) throw error; }
+    console.log(JSON.stringify([...classes.values()]));
+  `)) as string[];
+  assert.deepEqual(classes, [...new Set(classes)]);
+  for (const name of ['ConfigError', 'PermanentError', 'TransientError'])
+    assert.ok(classes.includes(`${name} is ${name}`), classes.join());
+});
+
+test('each entry point of the library exports the same names as its source', async (t) => {
+  if (!needsProject(t)) return;
+  const names = entryPoints().filter((name) => !name.includes('emulator'));
+  const packedExports = await evaluate(`
+    const modules = await Promise.all(${JSON.stringify(names)}.map((name) => import(name)));
+    console.log(JSON.stringify(modules.map(Object.keys)));`);
+  const sources = await Promise.all(names.map((name) => import(name)));
+  assert.deepEqual(packedExports, sources.map(Object.keys));
+});
+
+test("a stack trace names the library's functions, and with source maps its source files", async (t) => {
+  if (!needsProject(t)) return;
+  const program = `
+    import { ack, deliver } from 'pubsub-guarantees';
+    const message = { id: '1', data: new Uint8Array(), attributes: {}, publishTime: new Date() };
+    const handler = async () => (console.log(JSON.stringify(new Error().stack)), ack());
+    await deliver(handler, message, { consumer: 'billing', source: 'orders', handlerTimeout: '1s' });`;
+  assert.match(String(await evaluate(program)), /at runWithDeadline \(.*\/pubsub-guarantees\/dist\//);
+  assert.match(
+    String(await evaluate(program, ['--enable-source-maps'])),
+    /at runWithDeadline \(.*\/pubsub-guarantees\/src\/receive\/deliver\.ts:/,
+  );
+});
+
+test('a subscriber with once and later loads few files of the library, and no client that it does not need', async (t) => {
+  if (!needsProject(t)) return;
+  const urls = (await evaluate(`
+    import { registerHooks } from 'node:module';
+    const urls = [];
+    registerHooks({ load: (url, context, next) => (urls.push(url), next(url, context)) });
+    Object.assign(process.env, {
+      METADATA_SERVER_DETECTION: 'none', PUBSUB_EMULATOR_HOST: '127.0.0.1:9', FIRESTORE_EMULATOR_HOST: '127.0.0.1:9',
+    });
+    const { guarantees } = await import('pubsub-guarantees/app');
+    guarantees({
+      projectId: 'shop',
+      log: { info() {}, warn() {}, error() {} },
+      subscribers: { billing: { deadLetterTopic: 'dead', once: true, later: true, returnTopic: 'due', returnSubscription: 'due' } },
+      delay: { queues: ['projects/shop/locations/here/queues/later'], republisher: { service: 'default' } },
+    }).subscribe('billing', () => {});
+    process.stdout.write(JSON.stringify(urls.map((url) => url.split('/node_modules/').at(-1))), () => process.exit());
+  `)) as string[];
+  const ownFiles = urls.filter((url) => url.startsWith('pubsub-guarantees/')).length;
+  assert.ok(ownFiles > 0 && ownFiles <= MAX_LOADED_FILES, `${ownFiles} files`);
+  const unneeded = /^(?:@google-cloud\/tasks|ioredis|jsonc-parser|mongodb|pg|yaml)\//;
+  assert.deepEqual(
+    urls.filter((url) => unneeded.test(url)),
+    [],
+  );
 });
 
 test('the first example in docs/library.md, run with the tarballs, handles a duplicate message once', async (t) => {

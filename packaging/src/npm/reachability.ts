@@ -14,7 +14,8 @@ const SOURCE_MAP = /^\/\/# sourceMappingURL=(.+)$/gm;
 
 /**
  * Starts at the package's exports, its bins and `entries`, and follows imports, type imports and source maps. A
- * compiled module and its declaration file count as one unit. Paths are relative to `folder`.
+ * declaration file counts as one unit with its source or, in a package without sources, with its compiled module. Paths
+ * are relative to `folder`.
  */
 export function checkReachability(folder: string, entries: readonly string[]): Reachability {
   const read = (file: string): string => readFileSync(join(folder, file), 'utf8');
@@ -27,9 +28,12 @@ export function checkReachability(folder: string, entries: readonly string[]): R
   const exported = Object.values(exports).flatMap((conditions) => Object.values(conditions));
   const roots = [...METADATA, ...exported, ...Object.values(bin), ...entries];
   const reached = new Set(roots.map((path) => join(path)));
+  const hasSources = files.has('src/index.ts');
   // Iteration over a Set also visits the items that are added on the way.
   for (const file of reached) {
-    if (files.has(file)) for (const next of listReferences(file, read(file))) reached.add(next);
+    if (!files.has(file)) continue;
+    for (const next of [...listReferences(file, read(file)), ...partnerOf(file, hasSources)])
+      reached.add(next);
   }
   return {
     unreachable: [...files].filter((file) => !reached.has(file) && !BUNDLED_DATA.test(file)).toSorted(),
@@ -43,10 +47,13 @@ function listReferences(file: string, text: string): readonly string[] {
   if (!/\.[jt]s$/.test(file)) return [];
   const code = text.replaceAll(COMMENT_LINE, '');
   const imports = [...code.matchAll(RELATIVE_IMPORT)].map(([, path]) => resolve(path));
-  // A declaration file's imports end in `.ts`, as in the source, so map them to the compiled `.js` files.
-  if (file.endsWith('.d.ts')) return imports.map((path) => path.replace(/\.ts$/, '.js'));
-  const maps = [...text.matchAll(SOURCE_MAP)].map(([, path]) => resolve(path));
-  const isCompiled = file.startsWith('dist/') && !file.startsWith('dist/bundled/');
-  const declarations = isCompiled ? [file.replace(/\.js$/, '.d.ts')] : [];
-  return [...imports, ...maps, ...declarations];
+  // A declaration file's imports end in `.ts` or `.js`, and mean another declaration file.
+  if (file.endsWith('.d.ts')) return imports.map((path) => path.replace(/\.[jt]s$/, '.d.ts'));
+  return [...imports, ...[...text.matchAll(SOURCE_MAP)].map(([, path]) => resolve(path))];
+}
+
+function partnerOf(file: string, hasSources: boolean): readonly string[] {
+  const [, folder, name, extension] = /^(dist|src)\/(?!bundled\/)(.+?)\.(d\.ts|ts|js)$/.exec(file) ?? [];
+  if (extension === 'd.ts') return [hasSources ? `src/${name}.ts` : `dist/${name}.js`];
+  return folder === (hasSources ? 'src' : 'dist') ? [`dist/${name}.d.ts`] : [];
 }

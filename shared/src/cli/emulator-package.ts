@@ -3,15 +3,14 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { textOf } from '../core/errors.ts';
+import { libraryExtension, libraryUrl } from '../core/library-url.ts';
 import { CommandError } from './usage.ts';
 
 const EMULATOR_PACKAGE_NAME = 'pubsub-guarantees-emulator';
-const LIBRARY_FOLDER = join(import.meta.dirname, '../..');
-const COMMANDS_ENTRY_FILE = import.meta.filename.endsWith('.ts')
-  ? 'src/commands/index.ts'
-  : 'dist/commands/index.js';
+const LIBRARY_FOLDER = fileURLToPath(libraryUrl('..'));
+const COMMANDS_ENTRY_FILE = libraryExtension() === '.ts' ? 'src/commands/index.ts' : 'dist/commands/index.js';
 
 type Manifest = Readonly<{ name?: string; version?: string }>;
 

@@ -76,11 +76,13 @@ export function invalidOption(message: string, option: RefusedOption): ConfigErr
 
 /**
  * Removes the library's and Node's frames, because the mistake is in the caller's code. The trace stays complete if
- * no frame would remain, or if the library is bundled.
+ * no frame would remain, or if the caller has bundled the library.
  */
 function keepCallerFrames(stack: string): string {
   const [message, ...frames] = stack.split(/(?=\n {4}at )/);
-  const libraryFolder = /\((.+[/\\])core[/\\]errors\.[jt]s:/.exec(frames[0] ?? '')?.[1];
+  const libraryFolder = /\((.+[/\\])(?:core[/\\]errors\.ts|library-chunks[/\\][\w-]+\.js):/.exec(
+    frames[0] ?? '',
+  )?.[1];
   if (libraryFolder === undefined) return stack;
   const callerFrames = frames.filter(
     (frame) => !frame.includes(libraryFolder) && !/node:|\(<anonymous>\)/.test(frame),

@@ -5,8 +5,9 @@
 /* oxlint-disable no-restricted-imports -- the adapter for processes, behind an entry point of its own */
 import { fork } from 'node:child_process';
 import { tmpdir } from 'node:os';
-import { extname, join } from 'node:path';
+import { join } from 'node:path';
 import { codeOf, PermanentError, textOf } from '../../core/errors.ts';
+import { libraryExtension, libraryUrl } from '../../core/library-url.ts';
 import type { ServiceResponse, EffectCall, FromService, ToService } from './protocol.ts';
 
 export type ServiceProcess = Readonly<{
@@ -60,7 +61,7 @@ export function startProcesses(module: URL, environment: Readonly<Record<string,
 }
 
 function startProcess(module: URL, environment: Readonly<Record<string, string>>): ServiceProcess {
-  const entryPointUrl = new URL(`service-main${extname(import.meta.filename)}`, import.meta.url);
+  const entryPointUrl = libraryUrl(`testing/stack/service-main${libraryExtension()}`);
   const child = fork(entryPointUrl, [module.href], {
     // This is Node's default directory for the compile cache: https://nodejs.org/api/module.html#module-compile-cache
     env: { NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'), ...process.env, ...environment },
