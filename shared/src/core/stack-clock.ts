@@ -27,8 +27,14 @@ async function readClock(controlUrl: string): Promise<StackClockReading> {
 }
 
 export function stackClock(controlUrl: string, realClock: Clock): StackClock {
-  let lastReading: (StackClockReading & Readonly<{ request: number; readAt: number }>) | undefined;
-  let requestCount = 0;
+  let lastReading: (StackClockReading & Readonly<{ readAt: number }>) | undefined;
+  /** Resolves when the newest read, running or waiting, has ended. */
+  let readsEnded: Promise<unknown> = Promise.resolve();
+  let waitingRead: Promise<void> | undefined;
+  const read = async (): Promise<void> => {
+    waitingRead = undefined;
+    lastReading = { ...(await readClock(controlUrl)), readAt: realClock.monotonic() };
+  };
   return {
     now() {
       if (lastReading === undefined) return realClock.now();
@@ -38,13 +44,11 @@ export function stackClock(controlUrl: string, realClock: Clock): StackClock {
     },
     monotonic: () => realClock.monotonic(),
     after: (milliseconds, callback) => realClock.after(milliseconds, callback),
-    async sync() {
-      requestCount += 1;
-      const request = requestCount;
-      const reading = await readClock(controlUrl);
-      // A slow response from before a move must not set the clock back.
-      if (request > (lastReading?.request ?? 0))
-        lastReading = { ...reading, request, readAt: realClock.monotonic() };
+    // Callers share a read that has not started. A running read may predate a move of the clock that they must see.
+    sync() {
+      waitingRead ??= readsEnded.then(read);
+      readsEnded = waitingRead.catch(() => undefined);
+      return waitingRead;
     },
   };
 }
