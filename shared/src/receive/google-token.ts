@@ -28,6 +28,10 @@ export type TokenVerification =
 const ISSUERS = ['https://accounts.google.com', 'accounts.google.com'];
 /** The allowed clock skew, which matches the library's allowance for `iat` and `exp`. */
 const MAX_CLOCK_SKEW_MS = 300_000;
+const MAX_VERIFIED_TOKENS = 100;
+
+/** It counts only until other keys are fetched. Each request checks the expiry and the account again. */
+type VerifiedToken = Readonly<{ payload: TokenPayload; certificates: Certificates }>;
 
 /** Returns a function that checks the value of an Authorization header and never rejects. */
 export function tokenVerifier(
@@ -36,6 +40,17 @@ export function tokenVerifier(
   clock: Pick<Clock, 'now' | 'monotonic'>,
 ): (authorization: string) => Promise<TokenVerification> {
   const keysFor = createKeyCache(readKeys, () => clock.monotonic());
+  // Google reuses a token for up to an hour, and its signature costs as much CPU time as the rest of a delivery.
+  const verifiedTokens = new Map<string, VerifiedToken>();
+  const payloadOf = async (token: string, certificates: Certificates): Promise<TokenPayload | undefined> => {
+    const verifiedToken = verifiedTokens.get(token);
+    if (verifiedToken?.certificates === certificates) return verifiedToken.payload;
+    const payload = await verifiedPayloadOf(token, certificates, audiences);
+    if (payload === undefined) return undefined;
+    if (verifiedTokens.size >= MAX_VERIFIED_TOKENS) verifiedTokens.clear();
+    verifiedTokens.set(token, { payload, certificates });
+    return payload;
+  };
   return async (authorization) => {
     const token = /^Bearer ([\w.~+/=-]+)$/i.exec(authorization)?.[1];
     if (token === undefined)
@@ -56,11 +71,7 @@ export function tokenVerifier(
         proof: 'not judged',
       };
     }
-    return verifyClaims(
-      await verifiedPayloadOf(token, certificates, audiences),
-      serviceAccounts,
-      clock.now(),
-    );
+    return verifyClaims(await payloadOf(token, certificates), serviceAccounts, clock.now());
   };
 }
 
