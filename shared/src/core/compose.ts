@@ -33,7 +33,8 @@ function assertHandler(handler: Handler): Handler {
 const wrapLayer = (handler: Handler, ...innerHandlers: readonly Handler[]): Handler =>
   inheritTraits(catchErrors(handler), handler, ...innerHandlers);
 
-function catchErrors(handler: Handler): Handler {
+/** Unlike `compose`, it validates nothing and passes on no traits, so it is cheap enough for each delivery. */
+export function catchErrors(handler: Handler): Handler {
   return async (message, context) => {
     try {
       const outcome: unknown = await handler(message, context);

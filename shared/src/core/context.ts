@@ -2,7 +2,7 @@
 import type { Clock } from './clock.ts';
 import type { Context } from './handler.ts';
 import { silent } from './log.ts';
-import { clock as checkClock, isObject, required, text } from './options.ts';
+import { clock as checkClock, isObject, text } from './options.ts';
 
 /** The time limit if the caller gives no deadline. */
 const DEFAULT_TIMEOUT_MS = 60_000;
@@ -18,7 +18,7 @@ const DEFAULT_TIMEOUT_MS = 60_000;
 export function contextFor(clock: Clock, parts: Readonly<{ consumer: string }> & Partial<Context>): Context {
   checkClock('clock', clock);
   isObject('parts', parts);
-  required(text)('consumer', parts.consumer);
+  text('consumer', parts.consumer);
   return {
     source: parts.consumer,
     now: () => clock.now(),

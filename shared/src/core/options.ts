@@ -39,7 +39,9 @@ export function checkOptions<Options extends object>(
   for (const name of Object.keys(options)) {
     if (!Object.hasOwn(checks, name)) throw unknownOptionError(pathOf(name), name, Object.keys(checks));
   }
-  for (const [name, check] of Object.entries(checks)) {
+  // Each delivery and each publish runs this loop, and `Object.entries` would allocate an array for each option.
+  for (const name in checks) {
+    const check = checks[name] as Check;
     const value: unknown = Reflect.get(options, name);
     if (value !== undefined || requiredChecks.has(check)) check(pathOf(name), value);
   }

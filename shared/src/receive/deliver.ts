@@ -4,12 +4,11 @@
  */
 import { types } from 'node:util';
 import { onAbort } from '../async/on-abort.ts';
-import { contextFor } from '../core/context.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
-import { type Duration, toMilliseconds } from '../core/duration.ts';
+import type { Duration } from '../core/duration.ts';
 import { codeOf, ConfigError, faultOf, stackOf, textOf, TransientError } from '../core/errors.ts';
-import { compose } from '../core/compose.ts';
-import type { Handler } from '../core/handler.ts';
+import { catchErrors } from '../core/compose.ts';
+import type { Context, Handler } from '../core/handler.ts';
 import { type Log, type LogFields, withHashedIdentifiers, consoleLog } from '../core/log.ts';
 import { ATTRIBUTE } from '../core/attributes.ts';
 import type { Message } from '../core/message.ts';
@@ -82,7 +81,16 @@ export async function deliver(handler: Handler, message: Message, options: Deliv
   callable('handler', handler);
   checkMessage(message);
   checkOptions<DeliverOptions>(options, OPTIONS_SHAPE);
-  checkTimeout(handler, options.handlerTimeout);
+  return deliverValidated(handler, message, options, checkTimeout(handler, options.handlerTimeout));
+}
+
+/** `deliver` for a receiver that has validated its options at startup. `timeoutMs` is `handlerTimeout` as a number. */
+export function deliverValidated(
+  handler: Handler,
+  message: Message,
+  options: DeliverOptions,
+  timeoutMs: number,
+): Promise<Outcome> {
   const {
     consumer,
     source = message.subscription,
@@ -101,7 +109,7 @@ export async function deliver(handler: Handler, message: Message, options: Deliv
     const outcome =
       source === undefined
         ? retry(unknownSourceError(message))
-        : await runWithDeadline(handler, message, source, { ...options, clock, log });
+        : await runWithDeadline(handler, message, options, { source, clock, log, timeoutMs });
     callReport(options, outcome, log);
     return outcome;
   });
@@ -110,15 +118,11 @@ export async function deliver(handler: Handler, message: Message, options: Deliv
 /** The usual mistake is to pass a function's event, whose failures would then be acknowledged. */
 function checkMessage(message: unknown): void {
   const attributes = propertyOf(message, 'attributes');
-  const validityByField = {
-    id: typeof propertyOf(message, 'id') === 'string',
-    data: types.isUint8Array(propertyOf(message, 'data')),
-    attributes: typeof attributes === 'object' && attributes !== null,
-    publishTime: types.isDate(propertyOf(message, 'publishTime')),
-  };
-  const invalidFields = Object.entries(validityByField).flatMap(([field, isValid]) =>
-    isValid ? [] : [field],
-  );
+  const invalidFields: string[] = [];
+  if (typeof propertyOf(message, 'id') !== 'string') invalidFields.push('id');
+  if (!types.isUint8Array(propertyOf(message, 'data'))) invalidFields.push('data');
+  if (typeof attributes !== 'object' || attributes === null) invalidFields.push('attributes');
+  if (!types.isDate(propertyOf(message, 'publishTime'))) invalidFields.push('publishTime');
   if (invalidFields.length === 0) return;
   throw new ConfigError(
     'INVALID_OPTION',
@@ -136,25 +140,24 @@ function callReport({ report }: DeliverOptions, outcome: Outcome, log: Log): voi
   }
 }
 
-type RunOptions = DeliverOptions & Readonly<{ clock: Clock; log: Log }>;
+type ResolvedOptions = Readonly<{ source: string; clock: Clock; log: Log; timeoutMs: number }>;
 
 function runWithDeadline(
   handler: Handler,
   message: Message,
-  source: string,
-  options: RunOptions,
+  options: DeliverOptions,
+  { source, clock, log, timeoutMs }: ResolvedOptions,
 ): Promise<Outcome> {
-  const { clock, consumer, log } = options;
-  const timeoutMs = toMilliseconds(options.handlerTimeout, 'handlerTimeout');
   const controller = new AbortController();
-  const context = contextFor(clock, {
-    consumer,
+  const context: Context = {
+    consumer: options.consumer,
     source,
+    now: () => clock.now(),
     deadline: clock.monotonic() + timeoutMs,
     signal: controller.signal,
     log,
     ...(options.isLastTry === true && { isLastTry: true }),
-  });
+  };
   return new Promise((resolve) => {
     let hasEnded = false;
     const abortDelivery = (error: TransientError): void => {
@@ -178,7 +181,7 @@ function runWithDeadline(
     };
     // An abort listener is not called for a signal that is already aborted.
     if (options.stop?.aborted === true) return onStop();
-    void compose(handler, [])(message, context).then((outcome) => {
+    void catchErrors(handler)(message, context).then((outcome) => {
       removeTimerAndListener();
       if (hasEnded)
         log.warn(

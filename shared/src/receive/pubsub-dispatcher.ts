@@ -8,10 +8,11 @@
 import type { Message as ClientMessage, Subscription } from '@google-cloud/pubsub';
 import { RECEIVER_STATE_KEY, type ReceiverState } from '../core/batching.ts';
 import { sleep } from '../core/clock.ts';
+import { toMilliseconds } from '../core/duration.ts';
 import { codeOf, textOf } from '../core/errors.ts';
 import type { Handler } from '../core/handler.ts';
 import { requestedDelayMs, type Outcome } from '../core/outcome.ts';
-import { deliver, logOutcome } from './deliver.ts';
+import { type DeliverOptions, deliverValidated, logOutcome } from './deliver.ts';
 import { keyOrder } from './key-order.ts';
 import type { FailedOutcome } from './nack-backoff.ts';
 import { ackOrNack, subscriptionNameOf, toMessage } from './pubsub-message.ts';
@@ -57,6 +58,7 @@ export function pubsubDispatcher(
 ): Dispatcher {
   const { consumer, source, clock, log, handlerTimeout } = settings;
   const { concurrency, backoff, maxWaiting, maxExtensionMs } = settings;
+  const timeoutMs = toMilliseconds(handlerTimeout);
   const keys = keyOrder(clock, settings.orderingKeys);
   const nack = (clientMessage: ClientMessage): Promise<void> => ackOrNack(clientMessage, false, log);
   /** Closes the key of a message that is about to be nacked, and returns its queued messages for the caller to nack. */
@@ -90,7 +92,7 @@ export function pubsubDispatcher(
   const runHandler = async (clientMessage: ClientMessage): Promise<Outcome> => {
     try {
       const message = toMessage(clientMessage, subscriptionNameOf(subscription), clock.now());
-      return await deliver(handlerWithReceiverState, message, {
+      const options: DeliverOptions = {
         consumer,
         clock,
         log,
@@ -99,7 +101,8 @@ export function pubsubDispatcher(
         isLastTry: backoff.noOutcomes(clientMessage.id) >= MAX_MISSING_OUTCOMES - 1,
         report: (outcome, tracedLog) => logOutcome(message, outcome, tracedLog),
         ...(source !== undefined && { source }),
-      });
+      };
+      return await deliverValidated(handlerWithReceiverState, message, options, timeoutMs);
     } catch (error) {
       log.error('A delivery failed.', {
         messageId: clientMessage.id,
