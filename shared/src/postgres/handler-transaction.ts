@@ -31,8 +31,12 @@ const TRANSACTION_CONTROL_PATTERN = new RegExp(
   'i',
 );
 
+const openTransactions = new WeakSet<object>();
+
+/** Such a transaction rejects a late statement by itself, so a statement need not check the transaction's ID. */
+export const isOpenHandlerTransaction = (tx: object): boolean => openTransactions.has(tx);
+
 export function createHandlerTransaction(queries: PostgresQueries): HandlerTransaction {
-  let isClosed = false;
   let lastError: unknown;
   let controlError: ConfigError | undefined;
   let isNested = false;
@@ -55,28 +59,30 @@ export function createHandlerTransaction(queries: PostgresQueries): HandlerTrans
     throw controlError;
   };
 
-  return {
-    tx: {
-      // Like `pg`, this also accepts a query object with a `text` property.
-      async query(statement: unknown, ...rest: [values?: unknown[]]) {
-        try {
-          if (isClosed)
-            throw new PermanentError(
-              'TRANSACTION_OVER',
-              'The transaction has ended. Await every query before your function returns.',
-            );
-          return await queries.query(statementOf(statement, toSavepointSql) as string, ...rest);
-        } catch (error) {
-          lastError = error;
-          throw error;
-        }
-      },
+  const tx: PostgresQueries = {
+    // Like `pg`, this also accepts a query object with a `text` property.
+    async query(statement: unknown, ...rest: [values?: unknown[]]) {
+      try {
+        if (!openTransactions.has(tx))
+          throw new PermanentError(
+            'TRANSACTION_OVER',
+            'The transaction has ended. Await every query before your function returns.',
+          );
+        return await queries.query(statementOf(statement, toSavepointSql) as string, ...rest);
+      } catch (error) {
+        lastError = error;
+        throw error;
+      }
     },
+  };
+  openTransactions.add(tx);
+  return {
+    tx,
     failure: () => lastError,
     assertNoneRejected() {
       if (controlError !== undefined) throw controlError;
     },
-    close: () => void (isClosed = true),
+    close: () => void openTransactions.delete(tx),
   };
 }
 

@@ -1,7 +1,7 @@
 /** Transactions and the inbox of `guarantees()` in Postgres. examples/projects/orms covers the ORMs. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { Pool } from 'pg';
+import { Client, Pool } from 'pg';
 import { inTransaction } from 'pubsub-guarantees/outbox/postgres';
 import { postgresBinaries, until } from 'pubsub-guarantees-emulator';
 import { inboxContract } from './inbox-contract.ts';
@@ -46,6 +46,21 @@ async function defineTests() {
     open(t, { postgres: pool }).subscribe('events', (message) => bodies.push(message.json()));
     await until(() => bodies.length > 0);
     assert.deepEqual(bodies, ['left behind']);
+  });
+
+  test('concurrent transactions add one outbox statement each and take no lock', async (t) => {
+    const bodies = [];
+    const app = open(t, { postgres: pool });
+    app.subscribe('events', (message) => bodies.push(message.json()));
+    const queries = t.mock.method(Client.prototype, 'query');
+    const numbers = [0, 1, 2, 3, 4, 5, 6, 7];
+    await Promise.all(numbers.map((n) => app.transaction((transaction) => app.publish('events', n, { transaction }))));
+
+    const countOf = (pattern: RegExp) => queries.mock.calls.filter((call) => pattern.test(String(call.arguments[0]))).length;
+    assert.equal(countOf(/insert into \S+outbox_row/), numbers.length);
+    assert.equal(countOf(/pg_advisory_xact_lock|'committed'/), 0);
+    await until(() => bodies.length === numbers.length);
+    assert.deepEqual(bodies.toSorted(), numbers);
   });
 
   const ground = {

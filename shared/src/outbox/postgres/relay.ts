@@ -1,5 +1,5 @@
 /**
- * The relay's reads and writes in Postgres. Each method is one statement and one commit.
+ * The relay's reads and writes in Postgres. Each method takes one statement and one commit.
  *
  * Postgres transactions have no maximum duration, so a row can appear with an arbitrarily old due time. Each pass
  * therefore scans the partial index of pending rows from its start. The bound is stored, but queries ignore it.
@@ -9,17 +9,16 @@ import { jsonOf } from '../../postgres/connection.ts';
 import type { Schema } from '../../postgres/schema.ts';
 import type {
   ClaimedRow,
-  RowStatus,
   PendingRow,
   RelayStore,
   StreamRow,
   StreamState,
   OutboxFailures,
 } from '../outbox-store.ts';
+import { batchedRowCalls } from './batched-row-calls.ts';
+import { MARK_SENT_SQL, NOW_MS_SQL, nextVersionSqlOf } from './sql.ts';
 import { WRITER_LEASE_PREFIX } from './tables.ts';
 import type { Row, StreamRef } from '../rows.ts';
-
-export const NOW_MS_SQL = `floor(extract(epoch from clock_timestamp()) * 1000)::bigint`;
 
 /** The columns of the row with the alias `r`, as JSON. */
 const ROW_JSON_SQL = `json_build_object('id', r.id, 'topic', r.topic, 'message', encode(r.message, 'base64'), 'key', r.key,
@@ -56,13 +55,10 @@ const pageSql = (schema: string, where: string, order: string): string =>
     from (select * from ${schema}.outbox_row where ${where} order by ${order} limit $1) l) r
   where $2::bigint is null or r.bytes_before < $2::bigint order by r.${order}`;
 
-/** Marks a row as sent, which hides it from passes. */
-const MARK_SENT_SQL = `state = 1, owner = null, due_ms = null, sent_ms = ${NOW_MS_SQL}`;
-
 export function postgresRelay(schema: string, { query, storable }: Schema, shards: number): RelayStore {
   const failureJson = async (code: string, text: string, number?: number): Promise<string> =>
     JSON.stringify({ number, code: await storable(code), text: await storable(text) });
-  const nextVersionSql = `nextval('${schema}.outbox_write')`;
+  const nextVersionSql = nextVersionSqlOf(schema);
   const queryValue = async <Value>(
     operation: string,
     text: string,
@@ -210,18 +206,7 @@ export function postgresRelay(schema: string, { query, storable }: Schema, shard
       const text = `select count(*)::text as answer from ${schema}.outbox_stream where blocked is not null`;
       return (await queryValue<number>('streams', text)) ?? 0;
     },
-    async look(id) {
-      type EntryJson = Omit<RowStatus, 'place'> & Readonly<{ place: RowStatus['place'] | null }>;
-      const text = `select json_build_object('createdMs', created_ms, 'nowMs', ${NOW_MS_SQL}, 'isSelected', due_ms is not null,
-          'isWriters', owner is not null and starts_with(owner, '${WRITER_LEASE_PREFIX}') and until_ms > ${NOW_MS_SQL},
-          'place', case when key is not null
-            then json_build_object('key', key, 'epoch', epoch, 'number', number, 'after', after) end)::text as answer
-        from ${schema}.outbox_row where id = $1 and state = 0`;
-      const result = await queryValue<EntryJson>('a row', text, [id]);
-      if (result === undefined) return undefined;
-      const { place, ...rest } = result;
-      return { ...rest, ...(place && { place }) };
-    },
+    ...batchedRowCalls(schema, query),
     async claim(id, owner, leaseMs, { fromWriter = false } = {}) {
       const text = `update ${schema}.outbox_row r set owner = $2, until_ms = ${NOW_MS_SQL} + $3::bigint, version = ${nextVersionSql}
         where r.id = $1 and r.state = 0 and r.next_try_ms <= ${NOW_MS_SQL}
@@ -236,13 +221,6 @@ export function postgresRelay(schema: string, { query, storable }: Schema, shard
         fromWriter,
       ]);
       return result && { ...result, row: rowFrom(result.row) };
-    },
-    async markSent(ids) {
-      await query(
-        'rows',
-        `update ${schema}.outbox_row set ${MARK_SENT_SQL}, version = ${nextVersionSql} where id = any ($1)`,
-        [ids],
-      );
     },
     async remove(ids) {
       await query('rows', `delete from ${schema}.outbox_row where id = any ($1)`, [ids]);

@@ -16,13 +16,14 @@ import {
   transactionOverError,
 } from '../../postgres/caller-transaction.ts';
 import { jsonOf } from '../../postgres/connection.ts';
+import { isOpenHandlerTransaction } from '../../postgres/handler-transaction.ts';
 import { quote } from '../../postgres/names.ts';
 import { statementIn, transactionIdOf } from '../../postgres/statements.ts';
 import type { PostgresTransaction } from '../../postgres/transaction.ts';
 import type { CounterHead, OutboxWriter, CommittedSlot } from '../outbox-store.ts';
 import { outgoingOf, type Row } from '../rows.ts';
 import { type Lock, transactionLocks } from './locks.ts';
-import { NOW_MS_SQL } from './relay.ts';
+import { NOW_MS_SQL } from './sql.ts';
 import { WRITER_LEASE_PREFIX } from './tables.ts';
 
 type WriterPorts = Readonly<{ schema: string; shards: number; log: Log; onWrite(rows: number): void }>;
@@ -165,17 +166,21 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
       }
     },
     async readSlot(tx, firstRow, key, isUnique) {
+      // A new call without a key has no earlier row to find, no counter and no lock.
+      const isNewCall = key === undefined && isUnique;
+      if (isNewCall && isOpenHandlerTransaction(tx)) return {};
       // Whatever another transaction writes under this key or this ID is committed before the read. A row ID depends on
       // the key, so the key's lock covers it.
       const lock: Lock = { kind: key === undefined ? 'ids' : 'keys', name: `${schema} ${key ?? firstRow}` };
       const lockTransactionId = await takeLock(underlyingTransactionOf(tx), {
-        lock: key === undefined && isUnique ? undefined : lock,
+        lock: isNewCall ? undefined : lock,
         transactionId: isOrmTransaction(tx) ? await transactionIdOf(tx) : undefined,
         run: (text, values) => queryInTransaction(tx, 'a lock', text, values),
       });
       const transactionId = autoCommitClients.has(tx) ? undefined : lockTransactionId;
       // A pooled client comes back for other transactions, which must not inherit an error.
       if (insertsByTransaction.get(tx)?.transactionId !== transactionId) insertsByTransaction.delete(tx);
+      if (isNewCall) return { transactionId };
       const row = await queryInTransaction(tx, 'a slot', readSql, [
         firstRow,
         key ?? null,
