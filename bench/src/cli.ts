@@ -5,6 +5,7 @@
  * Machine load varies, so the implementations being compared take turns within one run. The last output line is a JSON
  * object with the results.
  */
+import { appBench } from './app/app.ts';
 import { coldStart } from './cold-start/cold-start.ts';
 import { deskFlood } from './desk/flood.ts';
 import { deskPages } from './desk/pages.ts';
@@ -39,8 +40,13 @@ type Benchmark = Readonly<{
 }>;
 
 const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
+  app: {
+    what: 'guarantees(): CPU time to start, receive, publish and commit, against hand-written programs; peak memory',
+    run: appBench,
+    hasSizes: true,
+  },
   'cold-start': {
-    what: 'process start to first answered push of each packaged function, against a hello-world and its clients alone',
+    what: 'CPU time until the first push is handled, for each function and a service, against hand-written programs',
     run: coldStart,
     hasSizes: true,
   },

@@ -1,62 +1,56 @@
 /**
- * The cold-start cases. Each defines a packaged function's environment, the client libraries that it needs, and a first
- * request that is processed fully, up to a publish or a task creation.
+ * The cold-start cases. Each has a program's environment, its hand-written control, and a first request that is
+ * processed fully, up to a publish, a task or the handler.
  */
 import { ack, compose, type Context, silent, systemClock } from 'pubsub-guarantees';
 import { delay } from 'pubsub-guarantees/delay';
+import { AUDIENCE, type Environment, QUEUE, subscriberEnvironment } from '../app/environment.ts';
 
 export type Case = Readonly<{
   name: string;
-  /** The function's entry point, or undefined for the republisher. */
-  target?: string;
-  env: Readonly<Record<string, string>>;
-  /** The client libraries that the baseline program also imports. */
-  clients: readonly string[];
+  /** `republisher`, `service` for a pushed `guarantees()` service, or a function's entry point. */
+  target: string;
+  /** A program in `programs/` that does the same with Google's clients. */
+  control: string;
+  env?: Environment;
   attributes?: Readonly<Record<string, string>>;
+  /** The target for the ratio of CPU times. */
+  limit?: number;
 }>;
 
-const PUBSUB = '@google-cloud/pubsub';
-const FIRESTORE = '@google-cloud/firestore';
-/** The functions create tasks through google-gax, so they do not import `@google-cloud/tasks`. */
-const TASKS = 'google-gax';
-export const LOCATION = 'projects/demo-project/locations/us-central1';
-export const QUEUE = `${LOCATION}/queues/delay-queue`;
-export const TOPICS = ['incoming', 'out', 'dead-letters'];
+export const SUBSCRIPTION = 'incoming-sub';
 
-/** Omits the Redis case if `redisPort` is undefined. */
-export function cases(redisPort: number | undefined): readonly Case[] {
+/** Omits the Redis case if `redisPort` is undefined. `keys` configures the verification of tokens. */
+export function cases(redisPort: number | undefined, keys: Environment): readonly Case[] {
   const later = { DELAY_QUEUE: QUEUE, REPUBLISHER_SERVICE: 'republisher' };
+  const redis = { DEDUP_STORE: 'redis', REDIS_URL: `redis://127.0.0.1:${redisPort}` };
+  const first = { sequence: '1', sequenceKey: 'KEY' };
   return [
-    { name: 'dedup', target: 'dedup', env: {}, clients: [PUBSUB, FIRESTORE] },
+    {
+      name: 'service with once',
+      target: 'service',
+      control: 'bare-endpoint',
+      env: { ...keys, ...subscriberEnvironment(SUBSCRIPTION, { once: true, serviceUrl: AUDIENCE }) },
+      limit: 1.1,
+    },
+    { name: 'dedup', target: 'dedup', control: 'bare-dedup', limit: 1.1 },
     ...(redisPort === undefined
       ? []
-      : [
-          {
-            name: 'dedup on Redis',
-            target: 'dedup',
-            env: { DEDUP_STORE: 'redis', REDIS_URL: `redis://127.0.0.1:${redisPort}` },
-            clients: [PUBSUB, 'ioredis'],
-          },
-        ]),
-    { name: 'delay', target: 'delay', env: later, clients: [PUBSUB, TASKS], attributes: { delay: '3600' } },
-    {
-      name: 'fifo',
-      target: 'fifo',
-      env: {},
-      clients: [PUBSUB, FIRESTORE],
-      attributes: { sequence: '1', sequenceKey: 'KEY' },
-    },
+      : [{ name: 'dedup on Redis', target: 'dedup', control: 'bare-dedup-redis', env: redis }]),
+    { name: 'delay', target: 'delay', control: 'bare-delay', env: later, attributes: { delay: '3600' } },
+    { name: 'fifo', target: 'fifo', control: 'bare-fifo', attributes: first },
     {
       name: 'pipeline',
       target: 'pipeline',
+      control: 'bare-pipeline',
       env: { ...later, SOURCE_TOPIC: 'incoming' },
-      clients: [PUBSUB, FIRESTORE, TASKS],
-      attributes: { sequence: '1', sequenceKey: 'KEY' },
+      attributes: first,
     },
     {
       name: 'republisher',
+      target: 'republisher',
+      control: 'bare-republisher',
       env: { DELAY_QUEUE: QUEUE, ALLOWED_TOPICS: 'out', GAE_ENV: 'standard' },
-      clients: [PUBSUB, TASKS, 'google-auth-library'],
     },
   ];
 }
@@ -71,7 +65,7 @@ export function pushBody({ attributes = {} }: Case, unique: string): Buffer {
     publishTime: new Date().toISOString(),
   };
   return Buffer.from(
-    JSON.stringify({ message, subscription: 'projects/demo-project/subscriptions/incoming-sub' }),
+    JSON.stringify({ message, subscription: `projects/demo-project/subscriptions/${SUBSCRIPTION}` }),
   );
 }
 

@@ -1,146 +1,105 @@
 /**
- * Measures the time from process start to the first push response for each packaged function. The baselines are a
- * hello-world on the same framework and a program that only imports the same clients. The programs alternate, and their
- * medians are compared.
+ * Measures each packaged function, the republisher and a pushed service from the start of the process to the first
+ * response, against a hand-written program that does the same.
  *
  * The packages come from `npm run package`. They load third-party packages from the repository's node_modules, which
  * has the same versions as their lock files.
  */
 import { execFile } from 'node:child_process';
-import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { randomUUID } from 'node:crypto';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { PubSub } from '@google-cloud/pubsub';
-import { cloudTasksClient } from 'pubsub-guarantees/tasks/cloud-tasks';
-import { startCloudTasks, startFirestore, startPubsub, systemClock } from 'pubsub-guarantees-emulator';
+import { seedFrom, startStack, systemClock } from 'pubsub-guarantees-emulator';
+import { createTokenSigner } from '../../../emulator/src/identity.ts';
+import { AUDIENCE, CALLER, QUEUE, serveKeys, stackEnvironment } from '../app/environment.ts';
+import { compare } from '../app/program.ts';
+import { buildPrograms, programPath } from '../build-programs.ts';
+import { limits } from '../limits.ts';
 import { median } from '../median.ts';
 import { startRedis } from '../servers/redis.ts';
-import { type Case, cases, LOCATION, pushBody, QUEUE, taskBody, TOPICS } from './cases.ts';
-import { firstAnswer, type Server, type Start } from './first-response.ts';
+import { type Case, cases, pushBody, SUBSCRIPTION, taskBody } from './cases.ts';
+import { firstAnswer, type Server } from './first-response.ts';
 
-const ROUNDS = 7;
-const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
-const DIST = join(ROOT, 'build');
+const ROUNDS = 11;
+const ROOT = join(import.meta.dirname, '../../..');
 const FRAMEWORK = join(
-  dirname(createRequire(join(ROOT, 'functions/src/main.ts')).resolve('@google-cloud/functions-framework')),
+  dirname(createRequire(import.meta.url).resolve('@google-cloud/functions-framework')),
   'main.js',
 );
-
-type Environment = Readonly<Record<string, string>>;
-type Sides = Readonly<{ ours: Start[]; hello: Start[]; clients: Start[] }>;
+const SEED = {
+  topics: { incoming: { subscriptions: [SUBSCRIPTION] }, out: {}, 'dead-letters': {} },
+  queues: [QUEUE],
+};
 
 export async function coldStart(print: (line: string) => void, size: number): Promise<object> {
   const rounds = Math.ceil(ROUNDS * size);
-  // Stops Google's clients from searching for credentials, which the local servers do not need.
-  process.env['METADATA_SERVER_DETECTION'] = 'none';
   await promisify(execFile)(process.execPath, ['--conditions=source', join(ROOT, 'packaging/src/cli.ts')]);
-  const clock = systemClock();
-  const pubsub = await startPubsub({ clock });
-  const firestore = await startFirestore({ clock });
-  const tasks = await startCloudTasks({ clock, appEngine: () => 'http://127.0.0.1:9' });
+  await buildPrograms();
+  const stack = await startStack({ seed: seedFrom(SEED), appEngine: 'http://127.0.0.1:9' });
   const redis = await startRedis(print);
-  const bare = join(DIST, 'cold-start');
-  try {
-    await provision(pubsub.address, tasks.address);
-    const env = {
-      GOOGLE_CLOUD_PROJECT: 'demo-project',
-      TARGET_TOPIC: 'out',
-      DEAD_LETTER_TOPIC: 'dead-letters',
-      METADATA_SERVER_DETECTION: 'none',
-      PUBSUB_EMULATOR_HOST: pubsub.address,
-      FIRESTORE_EMULATOR_HOST: firestore.address,
-      CLOUD_TASKS_EMULATOR_HOST: tasks.address,
-    };
-    const figures: Record<string, object> = {};
-    for (const each of cases(redis?.port))
-      figures[each.name] = await compared(each, env, bare, rounds, print);
-    return { rounds, ...figures };
-  } finally {
-    await rm(bare, { recursive: true, force: true });
-    await redis?.close();
-    await Promise.all([tasks.close(), firestore.close(), pubsub.close()]);
-  }
-}
-
-async function provision(pubsubAddress: string, tasksAddress: string): Promise<void> {
-  const pubsub = new PubSub({ projectId: 'demo-project', apiEndpoint: pubsubAddress });
-  const tasks = cloudTasksClient({ projectId: 'demo-project', emulatorHost: tasksAddress });
-  for (const topic of TOPICS) await pubsub.createTopic(topic);
-  await pubsub.topic('incoming').createSubscription('incoming-sub');
-  await tasks.createQueue({ parent: LOCATION, queue: { name: QUEUE } });
-  await pubsub.close();
-  await tasks.close();
-}
-
-async function compared(
-  each: Case,
-  env: Environment,
-  bare: string,
-  rounds: number,
-  print: (line: string) => void,
-): Promise<object> {
-  const hello = await bareProgram(join(bare, 'hello'), each, []);
-  const clients = await bareProgram(join(bare, 'clients'), each, each.clients);
-  const ours = join(DIST, each.target === undefined ? 'republisher' : 'functions');
-  const sides: Sides = { ours: [], hello: [], clients: [] };
-  // The first round only warms the page cache and is not counted.
-  for (let round = 0; round <= rounds; round += 1) {
-    const unique = `${each.name.replaceAll(' ', '-')}-${round}`;
-    for (const [side, folder] of Object.entries({ ours, clients, hello }) as [keyof Sides, string][]) {
-      const start = await firstAnswer(await server(each, folder, env, unique));
-      if (round > 0) sides[side].push(start);
-    }
-  }
-  return summary(each, sides, print);
-}
-
-async function server(each: Case, folder: string, env: Environment, unique: string): Promise<Server> {
-  const json = { 'content-type': 'application/json' };
-  if (each.target === undefined) {
-    return {
-      args: [join(folder, 'index.js')],
-      env: { ...env, ...each.env },
-      first: {
-        path: '/republish',
-        headers: { 'X-AppEngine-QueueName': 'delay-queue' },
-        body: await taskBody(unique),
-      },
-    };
-  }
-  return {
-    args: [FRAMEWORK, `--target=${each.target}`, `--source=${folder}`, '--signature-type=http'],
-    env: { ...env, ...each.env },
-    first: { path: '/', headers: json, body: pushBody(each, unique) },
+  const signer = createTokenSigner(systemClock());
+  const token = signer.token({ audience: AUDIENCE, email: CALLER });
+  const keys = await serveKeys(signer.jwks());
+  const common = {
+    ...stackEnvironment(stack.addresses),
+    TARGET_TOPIC: 'out',
+    DEAD_LETTER_TOPIC: 'dead-letters',
   };
+  const { atMost, missed } = limits(print);
+  const figures: Record<string, object> = {};
+  try {
+    for (const each of cases(redis?.port, keys.environment)) {
+      const wallTimesMs = { ours: [] as number[], control: [] as number[] };
+      const start = (side: 'ours' | 'control', path: string) => async (): Promise<number> => {
+        const env = { ...common, ...each.env };
+        const { wallMs, cpuMs } = await firstAnswer({
+          args: argsOf(each, path),
+          env,
+          first: await requestOf(each, token),
+        });
+        wallTimesMs[side].push(wallMs);
+        return cpuMs;
+      };
+      const cpu = await compare(
+        rounds,
+        start('ours', pathOf(each)),
+        start('control', programPath(each.control)),
+      );
+      const [ours, control] = Object.values(wallTimesMs).map((times) => Math.round(median(times.slice(1))));
+      const text = `${each.name}: responds after ${ours} ms, the control after ${control} ms; CPU ${cpu.oursMs} ms ÷ ${cpu.controlMs} ms`;
+      if (each.limit === undefined) print(`       ${text}: ${cpu.ratio.toFixed(2)}`);
+      else atMost(text, cpu.ratio, each.limit);
+      figures[each.name] = { cpu, wallMs: { ours, control } };
+    }
+    return { rounds, ...figures, missed: missed() };
+  } finally {
+    keys.close();
+    await redis?.close();
+    await stack.close();
+  }
 }
 
-/**
- * Writes a baseline program that imports `clients` and returns 204. Like the real package, it uses the Functions
- * Framework or Node's HTTP server.
- */
-async function bareProgram(folder: string, each: Case, clients: readonly string[]): Promise<string> {
-  const imports = clients.map((name) => `import ${JSON.stringify(name)};\n`).join('');
-  const program =
-    each.target === undefined
-      ? `import { createServer } from 'node:http';\n${imports}createServer((request, response) => request.resume().once('end', () => response.writeHead(204).end())).listen(Number(process.env.PORT));\n`
-      : `import { http } from '@google-cloud/functions-framework';\n${imports}http(${JSON.stringify(each.target)}, (_, response) => response.status(204).send());\n`;
-  await mkdir(folder, { recursive: true });
-  await writeFile(join(folder, 'package.json'), '{ "type": "module", "main": "index.js" }\n');
-  await writeFile(join(folder, 'index.js'), program);
-  return folder;
+function pathOf({ target }: Case): string {
+  if (target === 'service') return programPath('app-subscriber');
+  return join(ROOT, target === 'republisher' ? 'build/republisher/index.js' : 'build/functions');
 }
 
-function summary({ name, clients }: Case, sides: Sides, print: (line: string) => void): object {
-  const of = (side: keyof Sides, key: keyof Start): number =>
-    Math.round(median(sides[side].map((start) => start[key])));
-  const [ours, hello, imports] = [of('ours', 'wallMs'), of('hello', 'wallMs'), of('clients', 'wallMs')];
-  const cpu = { ours: of('ours', 'cpuMs'), hello: of('hello', 'cpuMs'), clients: of('clients', 'cpuMs') };
-  const ratio = Number((ours / imports).toFixed(2));
-  const cpuRatio = Number((cpu.ours / cpu.clients).toFixed(2));
-  print(
-    `${name.padEnd(15)} ${ours} ms; hello ${hello} ms (+${ours - hello} ms); clients alone ${imports} ms, ratio ${ratio}; CPU ${cpu.ours}/${cpu.hello}/${cpu.clients} ms, ratio ${cpuRatio} (${clients.join(', ')})`,
-  );
-  return { ms: ours, helloMs: hello, overHelloMs: ours - hello, clientsMs: imports, ratio, cpu, cpuRatio };
+const argsOf = ({ target }: Case, path: string): readonly string[] =>
+  target === 'service' || target === 'republisher'
+    ? [path]
+    : [FRAMEWORK, `--target=${target}`, `--source=${path}`, '--signature-type=http'];
+
+async function requestOf(each: Case, token: string): Promise<Server['first']> {
+  const unique = randomUUID();
+  if (each.target === 'republisher')
+    return {
+      path: '/republish',
+      headers: { 'X-AppEngine-QueueName': 'delay-queue' },
+      body: await taskBody(unique),
+    };
+  const push = { path: '/', headers: { 'content-type': 'application/json' }, body: pushBody(each, unique) };
+  if (each.target !== 'service') return push;
+  const headers = { ...push.headers, authorization: `Bearer ${token}` };
+  return { ...push, path: `/?subscription=${SUBSCRIPTION}`, headers };
 }

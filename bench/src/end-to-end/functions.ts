@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { seedFrom, type Stack, startStack, until } from 'pubsub-guarantees-emulator';
 import { type Started, started } from 'pubsub-guarantees-packaging/started';
-import { QUEUE } from '../cold-start/cases.ts';
+import { QUEUE } from '../app/environment.ts';
 import { cpuMs } from '../cold-start/first-response.ts';
 import { startRedis } from '../servers/redis.ts';
 
@@ -96,7 +96,7 @@ export async function* subjects(
 const start = ({ target, env }: Case, { addresses }: Stack): Promise<Started> =>
   started({
     target,
-    folder: path(target === 'bare' ? 'bare.ts' : '../../../build/functions'),
+    folder: path(target === 'bare' ? '../programs/bare-forwarder.ts' : '../../../build/functions'),
     env: {
       NODE_ENV: 'production',
       GOOGLE_CLOUD_PROJECT: addresses.project,

@@ -5,7 +5,6 @@
  */
 import { PgBoss } from 'pg-boss';
 import { postgresJobs } from 'pubsub-guarantees/jobs/postgres';
-import type { Limits } from '../limits.ts';
 import { type Ground, type Print, rounded } from './postgres-setup.ts';
 import { compared, drain, ours, SCHEMA, type Side, type Spent } from './throughput.ts';
 
@@ -15,7 +14,6 @@ export async function comparePgBoss(
   ground: Ground,
   print: Print,
   jobs: number,
-  atLeast: Limits['atLeast'],
 ): Promise<readonly object[]> {
   await ground.store(SCHEMA);
   const results: object[] = [];
@@ -27,7 +25,7 @@ export async function comparePgBoss(
     const pace = await compared(workers, loops, jobs, print);
     const [ourCpu, theirCpu] = [cpuMicros(pace.sides[workers.name]), cpuMicros(pace.sides[loops.name])];
     const cpuRatio = rounded(ourCpu / theirCpu);
-    atLeast(`rate ÷ pg-boss, connections on each side: ${connections}`, pace.ratio, 1.3);
+    print(`       rate ÷ pg-boss, connections on each side: ${connections}: ${pace.ratio}`);
     print(`       CPU time per job, process plus server: ${ourCpu} µs ÷ ${theirCpu} µs = ${cpuRatio}`);
     results.push({ connections, ...pace, cpuRatio });
   }

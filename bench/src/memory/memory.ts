@@ -21,7 +21,7 @@ import {
   startPubsub,
   systemClock,
 } from 'pubsub-guarantees-emulator';
-import { LOCATION, QUEUE, TOPICS } from '../cold-start/cases.ts';
+import { LOCATION, QUEUE } from '../app/environment.ts';
 import { largeTask, pushOf } from './bodies.ts';
 import { limited } from './memory-limited-process.ts';
 import { allAnswered } from './send.ts';
@@ -65,7 +65,7 @@ async function measured(each: Case, print: (line: string) => void): Promise<obje
   const queues = cloudTasksClient({ projectId: 'demo-project', emulatorHost: tasks.address });
   process.env['FIRESTORE_EMULATOR_HOST'] = firestore.address;
   const store = new Firestore({ projectId: 'demo-project' });
-  for (const topic of TOPICS) await client.createTopic(topic);
+  for (const topic of ['incoming', 'out', 'dead-letters']) await client.createTopic(topic);
   const [subscription] = await client.topic('out').createSubscription('out-sub', { ackDeadlineSeconds: 600 });
   const arrived = new Set<string>();
   subscription.on('message', (message) => {

@@ -1,6 +1,6 @@
 /**
  * Checks that scenarios that take minutes or days on the stack's clock happen on schedule without a real wait. The test
- * suite runs each case once. `npm run bench -- real-time` sets TEST_REAL_TIME and requires each case to take under 300
+ * suite runs each case once. With TEST_REAL_TIME=1, each case must also take under 300
  * ms of real time. The measurement includes the resources that a case creates, but not starting or warming up the
  * servers, programs and clients.
  */

@@ -1,0 +1,3 @@
+import { serveForwarder } from './parts/forwarder.ts';
+
+serveForwarder('bare', () => Promise.resolve(true));
