@@ -1,6 +1,6 @@
 /**
- * Checks that the files named in docs/architecture.md exist, and that its walkthrough of an in-order delivery stays
- * short.
+ * Checks that the files named in the contributors' maps of the code exist, and that the walkthrough of an in-order
+ * delivery stays short.
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
@@ -13,8 +13,11 @@ const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 /** The folders against which a partial path is resolved. */
 const FOLDERS = ['', 'shared/src', 'shared/src/order', 'docs'];
 
-test('every file named in docs/architecture.md exists', async () => {
-  const page = await readFile(join(ROOT, 'docs/architecture.md'), 'utf8');
+const WALK = 'shared/src/order/README.md';
+
+test('every file named in docs/architecture.md or in the walkthrough exists', async () => {
+  const pages = ['docs/architecture.md', WALK].map((path) => readFile(join(ROOT, path), 'utf8'));
+  const page = (await Promise.all(pages)).join('');
   const names = [...page.matchAll(/`([\w./-]+\.ts)`/g)].map(([, name = '']) => name);
   assert.ok(names.length > 40);
   assert.deepEqual(
@@ -24,8 +27,7 @@ test('every file named in docs/architecture.md exists', async () => {
 });
 
 test('the documented path of an in-order delivery has at most twelve steps in five files', async () => {
-  const page = await readFile(join(ROOT, 'docs/architecture.md'), 'utf8');
-  const [, walk = ''] = page.split('## The walk of an in-order delivery');
+  const walk = await readFile(join(ROOT, WALK), 'utf8');
   const stops = [...walk.matchAll(/^\| (\d+) \| `([\w-]+\.ts)`(?: `(\w+)`)?/gm)];
   assert.ok(stops.length > 0 && stops.length <= 12, `${stops.length} stops`);
   const files = new Set(stops.map(([, , file = '']) => file));
