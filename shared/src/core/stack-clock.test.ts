@@ -15,7 +15,7 @@ async function setUp(t: TestContext) {
   return {
     clock: stackClock(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, systemClock()),
     requests: () => requests,
-    async nextRequest() {
+    nextRequest: async () => {
       const [, response] = (await once(server, 'request')) as [unknown, ServerResponse];
       return (nowMs: number, status = 200) =>
         response.writeHead(status).end(JSON.stringify({ nowMs, frozen: true }));

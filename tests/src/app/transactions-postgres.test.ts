@@ -54,13 +54,16 @@ async function defineTests() {
     app.subscribe('events', (message) => bodies.push(message.json()));
     const queries = t.mock.method(Client.prototype, 'query');
     const numbers = [0, 1, 2, 3, 4, 5, 6, 7];
-    await Promise.all(numbers.map((n) => app.transaction((transaction) => app.publish('events', n, { transaction }))));
+    await Promise.all(
+      numbers.map((n) => app.transaction((transaction) => app.publish('events', n, { transaction }))),
+    );
 
-    const countOf = (pattern: RegExp) => queries.mock.calls.filter((call) => pattern.test(String(call.arguments[0]))).length;
+    const countOf = (pattern: RegExp) =>
+      queries.mock.calls.filter((call) => pattern.test(String(call.arguments[0]))).length;
     assert.equal(countOf(/insert into \S+outbox_row/), numbers.length);
     assert.equal(countOf(/pg_advisory_xact_lock|'committed'/), 0);
     await until(() => bodies.length === numbers.length);
-    assert.deepEqual(bodies.toSorted(), numbers);
+    assert.deepEqual(new Set(bodies), new Set(numbers));
   });
 
   const ground = {
