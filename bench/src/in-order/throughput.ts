@@ -110,7 +110,9 @@ export async function throughput(
       print(
         `       of ordering keys' throughput ${ratio.toFixed(2)}, at most ${most.toFixed(2)} with ${WRITES_BEFORE_ACK} writes of ${writeMs.toFixed(1)} ms before an acknowledgement`,
       );
-      limits.atLeast(`${name}: of what is possible with such writes, ${what}`, ratio / most, OF_BOUND);
+      // Above 1, the servers' speed is the bottleneck and the writes are not, so the bound does not apply.
+      if (most <= 1)
+        limits.atLeast(`${name}: of what is possible with such writes, ${what}`, ratio / most, OF_BOUND);
     }
     found[what] = { count, ours: medianOf(mine), native: medianOf(theirs), ratio, most };
   }
