@@ -59,7 +59,7 @@ function createProject(t: TestContext) {
     });
     const output = { lines: [] as string[], errors: '' };
     createInterface(child.stdout).on('line', (text) => {
-      const own = line.endsWith(' dev') ? /Z {2}worker +(?! |Listening)(.*)/.exec(text)?.[1] : text;
+      const own = / dev\b/.test(line) ? /Z {2}worker +(?! |Listening)(.*)/.exec(text)?.[1] : text;
       if (own === undefined) output.errors += `${text}\n`;
       else output.lines.push(own);
     });
@@ -124,7 +124,8 @@ suite('the getting-started code in the README and docs/first-project.md runs as 
     const [first = [], afterMove = []] = blocksOf('text').map(linesOf);
     await printed(first.length);
     await untilAcknowledged();
-    const lines = await printed(0);
+    // After the service has started, dev prints nothing but the service's own lines.
+    const lines = await printed(0, /Listening on .*\n$/);
     // Order is guaranteed only within the stream.
     assert.deepEqual(lines.toSorted(), first.toSorted());
     const isStep = (line: string): boolean => line.includes('step');
@@ -145,7 +146,7 @@ suite('the getting-started code in the README and docs/first-project.md runs as 
     const { write, run, start, call, untilAcknowledged } = createProject(t);
     await run(commandsOf('pubsub-guarantees init')[0]);
     write('subscriber.mts', `${blocksOf('ts')[0]}console.log('published');`);
-    const printed = start(commandsOf('pubsub-guarantees dev')[0]);
+    const printed = start(`${commandsOf('pubsub-guarantees dev')[0]} --verbose`);
     await printed(1);
     const [publish] = commandsOf('pubsub-guarantees publish');
     await Promise.all([run(publish), run(publish)]);

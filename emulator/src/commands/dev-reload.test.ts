@@ -22,7 +22,7 @@ const WORKER = `${APP_PRELUDE}
 
 test('plain dev applies each save of the config file', async (t) => {
   const shop = project(t, PULLED, { 'worker.mjs': WORKER });
-  const dev = shop.dev();
+  const dev = shop.dev('--verbose');
   const { request, publish, pull, receive } = clientOf(await shop.ready(dev));
   const next = outputReader(dev);
   const untilNoPushIsOpen = (): Promise<unknown> =>

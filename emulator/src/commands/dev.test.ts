@@ -36,7 +36,7 @@ const SAGA_FILES = {
 test('dev runs the functions that the config file declares on the local emulators', async (t) => {
   const shop = project(t, FUNCTIONS, SAGA_FILES);
   const base = await freeBase();
-  const dev = shop.dev('--port-base', String(base));
+  const dev = shop.dev('--port-base', String(base), '--verbose');
   const { request, publish, pull, receive } = clientOf(await shop.ready(dev));
   const logged = (line: RegExp): Promise<unknown> =>
     until(

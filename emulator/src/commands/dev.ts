@@ -7,7 +7,7 @@ import { relative, resolve } from 'node:path';
 import { checkConfig, type Config, CONFIG_FILE, configWarnings, loadConfig } from '../config-loader/index.ts';
 import { shellWord } from '../input/index.js';
 import { explainBusyPort, runInForeground, type StartedStack } from '../stack/foreground.ts';
-import { readLogLine, terminalLine } from '../stack/log-line.ts';
+import { isRoutineLine, readLogLine, terminalLine } from '../stack/log-line.ts';
 import { DEFAULT_PORT_BASE } from '../stack/services.ts';
 import { portCount } from '../stack/topology.ts';
 import { stamped } from './dev-file-changes.ts';
@@ -24,6 +24,8 @@ export type DevOptions = StoreUrls &
     config?: string;
     /** The first of the consecutive ports, or 0 for any free ports. Default: 8700. */
     portBase?: number;
+    /** Also prints the toolkit's routine lines, such as one for each duplicate. */
+    verbose?: boolean;
     command: readonly string[];
   }>;
 
@@ -44,6 +46,7 @@ async function startDevSession({
   portBase = DEFAULT_PORT_BASE,
   postgresUrl,
   redisUrl,
+  verbose = false,
   command,
 }: DevOptions): Promise<StartedStack> {
   const configFile = stamped(resolve(path ?? CONFIG_FILE));
@@ -62,6 +65,9 @@ async function startDevSession({
   const programNames = ['republisher', ...Object.keys(config.functions), ...Object.keys(config.services)];
   const nameWidth = Math.max(...programNames.map((name) => name.length));
   let now: (() => number) | undefined;
+  let functions: DevStack['topology']['functions'] = [];
+  const hasLogLevel = (source: string): boolean =>
+    functions.some(({ name, variables }) => name === source && variables['LOG_LEVEL'] !== undefined);
   const stack = await startDevStack(config, {
     portBase,
     postgresUrl,
@@ -69,14 +75,18 @@ async function startDevSession({
     ...(!hasCommand && { services: {} }),
     log(line) {
       // Hides info lines during startup. If startup fails, the error quotes the program's last lines.
-      if (now === undefined && readLogLine(line).severity === 'info') return;
+      const { source, severity } = readLogLine(line);
+      if (now === undefined && severity === 'info') return;
+      if (!verbose && isRoutineLine(line) && !hasLogLevel(source)) return;
       terminal.log(terminalLine(line, now?.() ?? Date.now(), nameWidth));
     },
   });
   now = stack.clock.now;
 
+  const overrides = { ...files.withoutCredentials, ...(verbose && { LOCAL_STACK_VERBOSE: '1' }) };
   const exportEnvironment = (currentStack: DevStack): StartedStack['environment'] => {
-    const variables = { ...currentStack.environment, ...files.withoutCredentials };
+    functions = currentStack.topology.functions;
+    const variables = { ...currentStack.environment, ...overrides };
     // Sets the variables in this process too, because Desk runs here. Google's clients give environment variables
     // precedence over their options.
     Object.assign(process.env, variables);
@@ -107,7 +117,7 @@ async function startDevSession({
   const stopSession = startSession(stack, {
     configPath: path,
     configFile,
-    overrides: files.withoutCredentials,
+    overrides,
     print: (text) => terminal.log(text),
     log: (service, line) => terminal.log(serviceLine(service, line, stack.clock.now(), nameWidth)),
     onReload: exportEnvironment,

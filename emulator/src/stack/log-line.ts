@@ -40,6 +40,14 @@ export function shouldShowLine(line: string): boolean {
   );
 }
 
+/**
+ * Whether the toolkit wrote the line at the debug or info level. A program's own output is not routine, and neither is a
+ * dead letter.
+ */
+export const isRoutineLine = (line: string): boolean =>
+  /^\{"severity":"(?:DEBUG|INFO)"/.test(line.replace(SOURCE_PREFIX, '')) &&
+  !line.includes('"event":"dead_letter_stored"');
+
 /** Never throws. The text has no control characters, and at most 2,000 characters. */
 export function readLogLine(line: string): LogLine {
   const source = SOURCE_PREFIX.exec(line)?.[1] ?? 'stack';

@@ -15,7 +15,8 @@ const UNBLOCK_HINT =
   'Resume or skip it in Desk, or find its key with `pubsub-guarantees desk streams list`. The stream then continues within a minute.';
 const HIDDEN_FIELDS = new Set(['outcome', 'stack_trace', 'traceId', 'spanId', 'traceSampled']);
 
-export function devLog(source: string, now: () => number): Log {
+/** Unless `isVerbose`, writes only warnings, errors and the line that a subscriber has started. */
+export function devLog(source: string, now: () => number, isVerbose: boolean): Log {
   function writeLine(text: string, fields: LogFields = {}): void {
     if (DEPRECATED_EVENTS.has(fields['event'])) return;
     const fieldPairs = Object.entries(fields)
@@ -31,9 +32,11 @@ export function devLog(source: string, now: () => number): Log {
   return {
     debug(_text, { reason, ...fields } = {}) {
       const outcome = ACK_REASON_TEXTS[String(reason)];
-      if (outcome !== undefined) writeLine(outcome, fields);
+      if (isVerbose && outcome !== undefined) writeLine(outcome, fields);
     },
-    info: writeLine,
+    info(text, fields) {
+      if (isVerbose || fields?.['event'] === 'receiver_started') writeLine(text, fields);
+    },
     warn: (text, fields) => writeLine(`WARNING  ${text}`, fields),
     error: (text, fields) => writeLine(`ERROR  ${text}`, fields),
   };

@@ -94,10 +94,11 @@ export class Runtime {
     this.clock = clock;
     const isDev = DEV_VARIABLES.every((name) => optional(environment, name) !== undefined);
     const controlUrl = isDev ? optional(environment, 'LOCAL_STACK_CONTROL') : undefined;
+    const isVerbose = optional(environment, 'LOCAL_STACK_VERBOSE') !== undefined;
     this.#logFor = (source) =>
       controlUrl === undefined
         ? log
-        : withFailureReports(log ?? devLog(source, clock.now), source, controlUrl);
+        : withFailureReports(log ?? devLog(source, clock.now, isVerbose), source, controlUrl);
     this.log = withHashedIdentifiers(this.#logFor('app') ?? consoleLog());
     this.transport = new Transport({
       settings,

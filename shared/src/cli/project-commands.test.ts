@@ -23,6 +23,7 @@ test('dev leaves everything after "--" to the program', () => {
     {
       command: ['node', '--help', '--', '--config'],
       portBase: 0,
+      verbose: false,
       json: false,
     },
   );

@@ -49,6 +49,7 @@ export const DEV_COMMAND: Command = command({
       (url) => url,
       'URL',
     ),
+    verbose: flag('also log each duplicate, held, scheduled and republished message'),
   },
   read: p.omitUndefined,
   run: emulatorPackageRunner('runDev'),

@@ -204,10 +204,12 @@ test('a publish-only script exits by itself, and SIGTERM waits for the running h
   await settled();
 });
 
-test('the default log under dev is plain text with full stack traces and no deprecated events', async (t) => {
+test('the log under dev --verbose is plain text with full stack traces and no deprecated events', async (t) => {
   const written = t.mock.method(console, 'error', () => {});
   const log = (): string => written.mock.calls.map((call) => call.arguments[0]).join('\n');
+  process.env['LOCAL_STACK_VERBOSE'] = '1';
   const app = guarantees();
+  delete process.env['LOCAL_STACK_VERBOSE'];
   t.after(() => app.close());
   app.subscribe('logged', (message) => {
     throw message.json() === 'bug' ? new Error('broken\u001b[2J') : new PermanentError('POISON', 'never');
