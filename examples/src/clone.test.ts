@@ -9,12 +9,13 @@ import { until } from 'pubsub-guarantees-emulator';
 import { blocksRunBy } from './code-blocks.ts';
 import { ROOT } from './quotes.ts';
 
-const [install, demo, start, ...rest] = blocksRunBy('README.md', import.meta.url)
-  .flatMap((code) => code.trimEnd().split('\n'))
-  .map((line) => line.replace(/ *#.*/, ''));
+const [installAndDemo = '', installAndTest] = blocksRunBy('README.md', import.meta.url).flatMap((code) =>
+  code.trimEnd().split('\n'),
+);
+const [install, demo] = installAndDemo.split(' && ');
 
-test("CI runs the README's install and test commands", () => {
-  assert.deepEqual([install, ...rest], ['npm ci', 'npm test']);
+test("CI runs the README's test command", () => {
+  assert.deepEqual([install, installAndTest], ['npm ci', 'npm cit']);
   // `npm cit` is short for `npm ci` followed by `npm test`.
   assert.match(readFileSync(new URL('.ci/run', ROOT), 'utf8'), /^npm cit$/m);
 });
@@ -24,7 +25,7 @@ test('the demo command succeeds', async () => {
 });
 
 test('the start command serves Desk', async (t) => {
-  const child = spawn('sh', ['-c', `${start} -- --port-base 0`], { cwd: ROOT, detached: true });
+  const child = spawn('sh', ['-c', 'npm start -- --port-base 0'], { cwd: ROOT, detached: true });
   const closed = once(child, 'close');
   t.after(async () => {
     process.kill(-child.pid!, 'SIGTERM');

@@ -14,24 +14,11 @@ const ROOT = join(import.meta.dirname, '../..');
 const GUIDES = [
   'README.md',
   'docs/{first-project,shop,local,deduplication,delayed-delivery,ordering,policies,flow-control,app,library}.md',
-  'docs/{transactions,sagas,jobs,testing,guarantees,config-file}.md',
-  'docs/recipes/*.md',
+  'docs/{transactions,sagas,jobs,testing,guarantees,config-file,services}.md',
+  'docs/{recipes,low-level}/*.md',
 ];
 /** Block languages that hold output or diagrams, which need no check. */
 const NOT_CODE = new Set(['text', 'mermaid']);
-
-/** The names that a block may use without declaring them. */
-const GIVEN = `
-declare const app: import('pubsub-guarantees/app').App;
-declare const claims: import('pubsub-guarantees/dedup').ClaimStore;
-declare const firestore: import('@google-cloud/firestore').Firestore;
-declare const handler: import('pubsub-guarantees').Handler;
-declare const ledger: import('pubsub-guarantees/schedules').Ledger;
-declare const pool: import('pg').Pool;
-declare const publisher: import('pubsub-guarantees').Publisher;
-declare const pubsub: import('@google-cloud/pubsub').PubSub;
-declare const queue: import('pubsub-guarantees/tasks').TaskQueue;
-`;
 
 const pages = process.env['PAGES']?.split(',') ?? globSync(GUIDES, { cwd: ROOT });
 const blocks = pages.flatMap(codeBlocks);
@@ -73,8 +60,7 @@ test('every YAML block is a valid config file', async (t) => {
 
 test('every TypeScript block compiles', (t) => {
   const folder = createFolder(t);
-  const files = ['given.d.ts'];
-  writeFileSync(join(folder, 'given.d.ts'), GIVEN);
+  const files = [];
   let source = '';
   for (const { location, code, marker } of unmarked('ts')) {
     source = marker === 'continues' ? source + code : code;

@@ -48,6 +48,9 @@ type Delivery<Base> = BatchMember<Base> &
  * The handler returns the outcome of every message on which it did not call `settle`. Push endpoints have no `close()`,
  * so their batches wait for `maxMessages` or `maxWait`.
  *
+ * A delivery that is aborted while it waits leaves the batch. If it is aborted while the batch runs, the batch's
+ * `context.signal` is aborted too.
+ *
  * @example
  * const insert = batched(async (messages) => {
  *   await pool.query('INSERT INTO events SELECT unnest($1::text[])', [messages.map(({ data }) => String(data))]);

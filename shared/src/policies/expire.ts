@@ -25,6 +25,9 @@ export type ExpireOptions = Readonly<{
  * Stops old messages from starting. It never interrupts a running handler. Pass it to `guarded` as `expire`.
  * Throws ConfigError `INVALID_OPTION`.
  *
+ * No age counts from a publish time that was missing and had to be assumed. With `once`, or an inbox that is passed
+ * directly to `guarded`, a late copy of a completed message is a duplicate and does not expire.
+ *
  * @example
  * const handler = guarded(book, { publisher, deadLetterTopic: 'dead-letters', expire: expire({ after: '10m' }) });
  */

@@ -67,6 +67,10 @@ export type LatestOptions = Readonly<{
  * Throws ConfigError `INVALID_OPTION`. Its own outcomes are: ack `stale` or `duplicate`; retry with
  * `IN_PROGRESS_ELSEWHERE`, `LEASE_LOST` or `STORE_UNAVAILABLE`; dead letter `VERSION_CONFLICT` or `SELECTOR_FAILED`.
  *
+ * With `onTie: 'lastPublished'`, the message ID decides within one millisecond, and Pub/Sub's own dead-lettering loses
+ * that ID. A message with the `dedupId` or data of an earlier one is a copy. If a version started before you set the
+ * option, its next message wins.
+ *
  * @example
  * const handler = guarded(book, {
  *   publisher,

@@ -79,6 +79,11 @@ const SELECTORS_SHAPE = {
  * that topic to `delay` and `retryLater`, and pass its subscription to `guarded` as `returnSubscription`. Receive both
  * subscriptions with the same handler and `source`.
  *
+ * Delayed and retried messages must return through a private topic, so that their body does not delay them again. If
+ * you add a `delay` selector to a running `pipeline`, messages that are already waiting are delayed once more. A
+ * recurring schedule's request skips the `delay` and `deliverAt` selectors. Its occurrences skip `dedupId`, because
+ * their bodies are equal.
+ *
  * @example
  * const handler = guarded(book, {
  *   publisher,

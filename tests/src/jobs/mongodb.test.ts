@@ -291,8 +291,8 @@ function suites(): void {
     assert.match((await ended).stdout, /^The worker has stopped\. /);
   });
 
-  test('the MongoDB example in docs/jobs.md runs its job', async (t) => {
-    const page = await readFile(new URL('../../../docs/jobs.md', import.meta.url), 'utf8');
+  test('the MongoDB example in docs/low-level/jobs.md runs its job', async (t) => {
+    const page = await readFile(new URL('../../../docs/low-level/jobs.md', import.meta.url), 'utf8');
     const [, example = ''] = /## MongoDB\n.*?```ts\n(.*?)```/s.exec(page) ?? [];
     const { written } = await untilWritten(t, 'results', '--input-type=module', '--eval', example);
     assert.deepEqual(written, { scene: 42 });

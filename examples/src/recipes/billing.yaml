@@ -1,0 +1,5 @@
+subscribers:
+  billing:
+    topic: orders
+    once: true
+    select: { dedupId: body:/id } # The publishers set no dedupId.
