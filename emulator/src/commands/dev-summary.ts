@@ -5,6 +5,7 @@ import type { DevStack } from './dev-stack.ts';
 import type { StoreUrls } from './dev-stores.ts';
 
 const GUARANTEES = ['once', 'inbox', 'inOrder', 'later'] as const;
+const POLICIES = ['select', 'expire', 'debounce', 'latest', 'retry', 'throttle'] as const;
 
 /**
  * Pass `envFile` if the user starts their program separately. The summary then shows how to run the program with that
@@ -53,7 +54,7 @@ function consumerRows({ functions, subscribers, app }: Topology): (readonly stri
     ...functions.map(({ name, kind, from, targets }) => [name, kind, from, targets.join(', ')]),
     ...Object.entries(subscribers).map(([name, each]) => {
       const enabledGuarantees = [
-        ...GUARANTEES.filter((guarantee) => each[guarantee]),
+        ...[...GUARANTEES, ...POLICIES].filter((key) => each[key]),
         ...(each.store === undefined ? [] : [`store: ${each.store}`]),
       ].join(', ');
       const handler = new Map(Object.entries(app.runBy ?? {})).get(name) ?? 'your code';

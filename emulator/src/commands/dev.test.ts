@@ -20,7 +20,7 @@ functions:
   food: { kind: saga, from: saga, steps: [food-payments], module: ./sagas.ts }
 subscribers:
   unique: { topic: orders-unique }
-  audited: { topic: orders-audited }
+  audited: { topic: orders-audited, expire: { after: 1h } }
   due: { topic: reminders-due }
   ordered: { topic: ledger-ordered, inOrder: true }
 database: { name: shop-data, prefix: shop }
@@ -48,6 +48,7 @@ test('dev runs the functions that the config file declares on the local emulator
     assert.match(dev.out(), /^Ready\./);
     assert.match(dev.out(), /^ {2}ledger +fifo +ledger +ledger-ordered$/m);
     assert.match(dev.out(), /^ {2}due +subscriber +reminders-due +your code$/m);
+    assert.match(dev.out(), /^ {2}audited +subscriber +orders-audited +your code \(expire\)$/m);
     assert.ok(dev.out().includes(`http://127.0.0.1:${base + 3}/desk/`));
   });
 
