@@ -19,6 +19,6 @@ test('a repeated order is charged once, and an order without an ID is a dead let
   await project.idle();
 
   assert.deepEqual(charged, [1990]);
-  const [letter] = await project.deadLetters('billing');
+  const [letter] = project.deadLetters('billing');
   assert.equal(letter?.attributes['deadLetterReason'], 'SELECTOR_FAILED');
 });
