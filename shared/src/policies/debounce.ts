@@ -70,6 +70,7 @@ export type DebounceOptions = Pick<DelayOptions, 'clock' | 'maxTaskBytes' | 'pay
  * 3. After a `fifo` or `pipeline` function, the higher number of a stream wins.
  * 4. The message that was first published later wins. A delayed message counts from its due time.
  * 5. The higher original message ID wins. Pub/Sub's own dead letters lose that ID, so their retry wins a tie.
+ *
  * The delivered message has no `sequence`, `sequenceKey` or `sequenceEpoch`, unless one of the consumer's selectors
  * reads them. Each burst also writes a second document twice, for its lease.
  *
