@@ -10,11 +10,7 @@ import { compared, drain, ours, SCHEMA, type Side, type Spent } from './throughp
 
 const JOBS_IN_HAND = 200;
 
-export async function comparePgBoss(
-  ground: Ground,
-  print: Print,
-  jobs: number,
-): Promise<readonly object[]> {
+export async function comparePgBoss(ground: Ground, print: Print, jobs: number): Promise<readonly object[]> {
   await ground.store(SCHEMA);
   const results: object[] = [];
   for (const connections of [1, 2]) {
