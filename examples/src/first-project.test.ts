@@ -11,6 +11,8 @@ import { parseEnv, promisify } from 'node:util';
 import { until } from 'pubsub-guarantees-emulator';
 
 const ROOT = join(import.meta.dirname, '../..');
+/** `dev` prints this under the service's name if the service needs 15 seconds to start, as it can on a busy machine. */
+const SLOW_START_WARNING = /WARNING {2}Nothing listens on \S+ yet\./;
 
 const linesOf = (text: string): string[] => text.trimEnd().split('\n');
 
@@ -36,6 +38,7 @@ function createProject(t: TestContext) {
   const env = {
     PATH: [dirname(process.execPath), join(ROOT, 'node_modules/.bin'), process.env['PATH']].join(':'),
     NODE_OPTIONS: '--conditions=source',
+    NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
     METADATA_SERVER_DETECTION: 'none',
   };
   const stops: (() => Promise<unknown>)[] = [];
@@ -59,6 +62,7 @@ function createProject(t: TestContext) {
     });
     const output = { lines: [] as string[], errors: '' };
     createInterface(child.stdout).on('line', (text) => {
+      if (SLOW_START_WARNING.test(text)) return;
       const own = / dev\b/.test(line) ? /Z {2}worker +(?! |Listening)(.*)/.exec(text)?.[1] : text;
       if (own === undefined) output.errors += `${text}\n`;
       else output.lines.push(own);
