@@ -12,7 +12,8 @@ export const LANES: Readonly<Record<string, readonly string[]>> = {
   compatibility: [
     'tests/src/compatibility/{api,stored/format-2}/**',
     'tests/src/compatibility/stored/format-1-stack.test.ts',
-    'tests/src/upgrade/command.test.ts',
+    'tests/src/compatibility/unmigrated.test.ts',
+    'tests/src/upgrade/{command,upgrade}.test.ts',
   ],
   databases: [
     '{tests,emulator}/src/**/*{postgres,mongodb,redis}*.test.ts',
@@ -21,16 +22,24 @@ export const LANES: Readonly<Record<string, readonly string[]>> = {
     'examples/src/jobs/**',
     'examples/src/recipes/*-postgres.test.ts',
     'tests/src/{sagas/firestore,servers/firestore-resilience}.test.ts',
+    'tests/src/{order,outbox,payload,sequence}/firestore.test.ts',
+    'tests/src/{dedup/firestore-inbox,dedup/outage,sequence/counters}.test.ts',
   ],
   simulations: [
     'tests/src/jobs/{interruptions,limits,recurring,schedules}.test.ts',
     'tests/src/{order/streams,order/killers,outbox/starving,sagas/programs}.test.ts',
     'tests/src/dedup/{inbox,row}-schedules.test.ts',
-    'tests/src/{combinations,throttle}/schedules.test.ts',
+    'tests/src/{combinations,outbox,throttle}/schedules.test.ts',
+    'tests/src/{order/simulation,order/with-dedup,outbox/fair,schedules/*programs}.test.ts',
+    'shared/src/{desk/actions/*-plans,testing/explore/stages}.test.ts',
   ],
-  conformance: ['tests/src/emulator/conformance/*/suite.test.ts'],
+  conformance: [
+    'tests/src/emulator/conformance/*/suite.test.ts',
+    'emulator/src/firestore/{index-entry-limits,transactions}.test.ts',
+  ],
   examples: [
-    'examples/src/{examples,first-project,code-blocks,clone,python,demo/cli,sagas/demo/cli,sagas/approval,recipes/recipes,recipes/services/services,testing/on-stack}.test.ts',
+    'examples/src/{examples,first-project,code-blocks,doc-comments,clone,python,demo/cli,sagas/demo/cli,sagas/approval,recipes/recipes,recipes/services/services,testing/on-stack}.test.ts',
+    'examples/src/testing/{gallery,stages}.test.ts',
   ],
   processes: [
     'bench/src/**',
@@ -38,7 +47,9 @@ export const LANES: Readonly<Record<string, readonly string[]>> = {
     'emulator/src/official/**',
     'emulator/src/commands/dev{,-reload,-services}.test.ts',
     'emulator/src/faults/same-seed.test.ts',
-    'emulator/src/stack/{cli,command,foreign*,later*,moved-*,real-time,toolkit-state}.test.ts',
+    'emulator/src/stack/{child,cli,clock,command,foreign*,isolate,later*,moved-*,real-time}.test.ts',
+    'emulator/src/stack/{slow-store,toolkit,toolkit-state}.test.ts',
+    '{appengine,functions}/src/main.test.ts',
     'functions/src/{streams,ledger-all,saga-rolling,trace}.test.ts',
     'tests/src/{app,cli}/**',
     'tests/src/order/batch-kills.test.ts',
