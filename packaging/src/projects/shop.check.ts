@@ -71,6 +71,8 @@ test('the shop tutorial works as printed', {
       ['The shop is closed.', ...printed].toSorted(),
     );
     assert.doesNotMatch(dev.errors(), /WARNING|ERROR|Error/);
+    // The services' logs are on standard output. A busy machine can cause warnings there, such as for a slow start.
+    assert.doesNotMatch(dev.lines.join('\n'), /ERROR/);
   });
 
   await t.test('the shop compiles and passes its own tests', async () => {
