@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Transaction } from '@google-cloud/firestore';
+import { Hono } from 'hono';
 import { Redis } from 'ioredis';
 import { Pool } from 'pg';
 import { z } from 'zod';
@@ -36,6 +37,10 @@ export async function useTypes(options: GuaranteesOptions, handler: AppHandler):
     topic: 'orders',
     batch: { maxMessages: 2, maxWait: '1s' },
   });
+  // The result type of `json()` is inferred from the parameter, which must not include a cancellation's `undefined`.
+  new Hono().post('/', async (context) =>
+    context.text(await app.publish('orders', await context.req.json())),
+  );
   app.job('receipt', ({ body }) => body.length);
   app.job('nightly', ({ body }) => body satisfies null, { cron: '@daily' });
 

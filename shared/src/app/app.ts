@@ -71,12 +71,18 @@ export type App<Tx = Transaction, All extends Schemas = Schemas> = Readonly<{
         body: NoInfer<Body>,
         options?: PublishOptions<Body> & TransactionOption<Tx>,
       ) => Promise<string>
-    : <Topic extends NameIn<All>>(
-        topic: Topic,
-        ...message:
-          | [body: Input<All, Topic>, options?: TypedPublishOptions<Tx>]
-          | [body: undefined, options: TypedPublishOptions<Tx> & Readonly<{ cancel: true }>]
-      ) => Promise<string>;
+    : {
+        <Topic extends NameIn<All>>(
+          topic: Topic,
+          body: Input<All, Topic>,
+          options?: TypedPublishOptions<Tx>,
+        ): Promise<string>;
+        (
+          topic: NameIn<All>,
+          body: undefined,
+          options: TypedPublishOptions<Tx> & Readonly<{ cancel: true }>,
+        ): Promise<string>;
+      };
   /**
    * Commits the writes of `work` together with the messages, jobs and sagas that are given its transaction. Then it
    * publishes the messages and returns the result of `work`. The relay retries a publish that fails. If `work` throws,
