@@ -25,7 +25,7 @@ const STORES = suites(
 const GOOGLE = [
   ...STORES,
   ...suites('publish/pubsub', 'receive/pubsub', 'receive/pubsub-process', 'receive/pubsub-timeouts'),
-  ...suites('app/guarantees', 'credentials', 'servers/firestore-resilience'),
+  ...suites('app/guarantees', 'credentials', 'support/firestore-resilience'),
 ];
 
 type Case = Readonly<{

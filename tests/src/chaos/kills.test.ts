@@ -1,8 +1,8 @@
 /** A short chaos run with every kind of fault. `npm run chaos` starts the long run. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { hasMongod } from '../servers/mongodb-server.ts';
-import { postgresBinaries } from '../servers/postgres-server.ts';
+import { hasMongod } from '../support/mongodb-server.ts';
+import { postgresBinaries } from '../support/postgres-server.ts';
 import { type Evidence, judge } from './checks.ts';
 import { runChaos } from './run.ts';
 

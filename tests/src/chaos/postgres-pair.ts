@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import pg from 'pg';
 import { until } from 'pubsub-guarantees-emulator';
-import { postgresBinaries, type RunningPostgres, startPostgres } from '../servers/postgres-server.ts';
+import { postgresBinaries, type RunningPostgres, startPostgres } from '../support/postgres-server.ts';
 
 export type Closable = Readonly<{ close(): Promise<unknown> }>;
 /** Registers a started resource to be closed at the end of the run. */

@@ -17,8 +17,8 @@ import { EDITOR } from '#shared/fixtures/desk-world.ts';
 import { relay } from '#shared/outbox/relay.ts';
 import { pubsubClient } from '#shared/publish/pubsub.ts';
 import { openOutbox } from '../outbox/postgres-fixture.ts';
-import { end } from '../servers/child-processes.ts';
-import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
+import { end } from '../support/child-processes.ts';
+import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 

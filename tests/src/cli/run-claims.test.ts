@@ -10,7 +10,7 @@ import { request } from '#shared/contracts/dedup/store.ts';
 import { postgresClaims } from '#shared/dedup/postgres/index.ts';
 import { silent } from '#shared/core/log.ts';
 import { poolOf } from '../jobs/postgres-jobs.ts';
-import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
+import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 
 const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
 const TITLE = 'claims migrate creates the table and grants access, and claims tidy deletes expired claims';

@@ -20,8 +20,8 @@ import type { NewJob } from '#shared/jobs/job.ts';
 import type { Ending, JobStore } from '#shared/jobs/job-store.ts';
 import { postgresJobs, type PostgresTransaction } from '#shared/jobs/postgres/index.ts';
 import { poolOf } from '../jobs/postgres-jobs.ts';
-import { end } from '../servers/child-processes.ts';
-import { postgresBinaries, type RunningPostgres, startPostgres } from '../servers/postgres-server.ts';
+import { end } from '../support/child-processes.ts';
+import { postgresBinaries, type RunningPostgres, startPostgres } from '../support/postgres-server.ts';
 
 const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
 const SOURCE = pathToFileURL(fileURLToPath(new URL('../../../shared/src/', import.meta.url))).href;

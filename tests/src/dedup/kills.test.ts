@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { startFirestore, systemClock } from 'pubsub-guarantees-emulator';
-import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
+import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 import { claimsDatabase } from './postgres-claims.ts';
 import type { WorkerLine, WorkerTask } from './pubsub-worker.ts';
 import { killWorkers, type KillReport } from './pubsub-workers.ts';

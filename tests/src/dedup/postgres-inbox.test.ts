@@ -2,8 +2,8 @@
 import { test } from 'node:test';
 import { claimStoreContract } from '#shared/contracts/dedup/store.ts';
 import { inboxContract } from '#shared/contracts/dedup/inbox.ts';
-import { pgbouncerProgram, startPgbouncer } from '../servers/pgbouncer.ts';
-import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
+import { pgbouncerProgram, startPgbouncer } from '../support/pgbouncer.ts';
+import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 import { type OpenInbox, openInbox } from './postgres-inbox.ts';
 
 const binaries = postgresBinaries();

@@ -9,7 +9,7 @@ import { connectionsOf } from '#shared/postgres/connection.ts';
 import { systemClock } from '#shared/core/clock.ts';
 import { postgresRows } from '#shared/dedup/postgres/rows.ts';
 import { virtualClock } from '#shared/testing/index.ts';
-import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
+import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 import { claimsDatabase } from './postgres-claims.ts';
 import { modelRows, RULES, type Rule } from './row-model.ts';
 import { answersOf, type Step, steps } from './row-steps.ts';

@@ -3,8 +3,8 @@ import { test } from 'node:test';
 import { claimStoreContract } from '#shared/contracts/dedup/store.ts';
 import { rowClaims } from '#shared/dedup/row-claims.ts';
 import { virtualClock } from '#shared/testing/index.ts';
-import { pgbouncerProgram, startPgbouncer } from '../servers/pgbouncer.ts';
-import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
+import { pgbouncerProgram, startPgbouncer } from '../support/pgbouncer.ts';
+import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 import { claimsUnderTest } from './postgres-claims.ts';
 import { modelRows } from './row-model.ts';
 

@@ -9,8 +9,8 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { PubSub } from '@google-cloud/pubsub';
 import { startPubsub, systemClock } from 'pubsub-guarantees-emulator';
-import { end, heard } from '../servers/child-processes.ts';
-import { fastClock } from '../servers/fast-clock.ts';
+import { end, heard } from '../support/child-processes.ts';
+import { fastClock } from '../support/fast-clock.ts';
 import type { WorkerLine, WorkerTask } from './pubsub-worker.ts';
 
 /** `begun` resolves when the worker starts its first run. */

@@ -14,7 +14,7 @@ import { connectRedis } from '#shared/dedup/redis/connection.ts';
 import { evictionWarning, redisClaims } from '#shared/dedup/redis/index.ts';
 import type { DescribedFunction } from '#shared/desk/core/description.ts';
 import { openRedis } from '#shared/desk/diagnosis/redis-claims.ts';
-import { startSilenceableProxy } from '../servers/silenceable-proxy.ts';
+import { startSilenceableProxy } from '../support/silenceable-proxy.ts';
 import { type RunningCluster, startRedisCluster } from './redis-cluster.ts';
 import { hasRedisServer, startRedis } from './redis-server.ts';
 

@@ -8,7 +8,7 @@ import { freePort } from 'pubsub-guarantees-emulator';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { kill } from '../servers/kill.ts';
+import { kill } from '../support/kill.ts';
 
 export type RunningRedis = Readonly<{ port: number; close(): Promise<void> }>;
 

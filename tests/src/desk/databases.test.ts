@@ -27,8 +27,8 @@ import { EDITOR } from '#shared/fixtures/desk-world.ts';
 import { timelineOf } from '#shared/fixtures/desk-timeline.ts';
 import { type Posted, stage } from '#shared/fixtures/saga-harness.ts';
 import { postgresGround } from '../sagas/postgres-ground.ts';
-import { hasMongod, NO_MONGOD, startMongodb } from '../servers/mongodb-server.ts';
-import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
+import { hasMongod, NO_MONGOD, startMongodb } from '../support/mongodb-server.ts';
+import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 
 const [binaries] = postgresBinaries();
 const server = binaries && (await startPostgres(binaries));

@@ -16,7 +16,7 @@ import { openDesk } from '#shared/desk/firestore.ts';
 import type { Message } from '#shared/core/message.ts';
 import { claimsDatabase } from '../dedup/postgres-claims.ts';
 import { hasRedisServer, startRedis } from '../dedup/redis-server.ts';
-import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
+import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 
 const stack = await startStack({ services: ['firestore', 'pubsub'] });
 after(() => stack.close());

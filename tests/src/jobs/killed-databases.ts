@@ -7,8 +7,8 @@ import { migrateMongodbJobs, mongodbJobs } from '#shared/jobs/mongodb/index.ts';
 import { collectionsOf } from '#shared/jobs/mongodb/documents.ts';
 import { inTransaction, migrate, postgresJobs } from '#shared/jobs/postgres/index.ts';
 import { silent } from '#shared/core/log.ts';
-import { hasMongod, NO_MONGOD, startMongodb } from '../servers/mongodb-server.ts';
-import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
+import { hasMongod, NO_MONGOD, startMongodb } from '../support/mongodb-server.ts';
+import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 import type { WorkingTask } from './killed-worker.ts';
 import { poolOf } from './postgres-jobs.ts';
 

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { until } from 'pubsub-guarantees-emulator';
-import { end, heard } from '../servers/child-processes.ts';
+import { end, heard } from '../support/child-processes.ts';
 import { DATABASES } from './killed-databases.ts';
 
 /** The number of worker processes to kill. The default is small, because restarting a process is slow. */

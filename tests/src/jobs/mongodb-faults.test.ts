@@ -12,14 +12,14 @@ import type { ClaimedJob } from '#shared/jobs/job.ts';
 import { migrateMongodbJobs, mongodbJobs } from '#shared/jobs/mongodb/index.ts';
 import { collectionsOf } from '#shared/jobs/mongodb/documents.ts';
 import { jobError } from '#shared/jobs/outcome.ts';
-import { startHangingProxy } from '../servers/hanging-proxy.ts';
+import { startHangingProxy } from '../support/hanging-proxy.ts';
 import {
   hasMongod,
   mongodbUrl,
   NO_MONGOD,
   type RunningMongodb,
   startMongodb,
-} from '../servers/mongodb-server.ts';
+} from '../support/mongodb-server.ts';
 import { type OpenMongodbJobs, openMongodbJobs } from './mongodb-jobs.ts';
 
 const PLAIN = { publish: [], enqueue: [] };

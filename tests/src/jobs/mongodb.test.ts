@@ -20,8 +20,8 @@ import type { HeldJob } from '#shared/jobs/job-store.ts';
 import { migrateMongodbJobs, mongodbJobs } from '#shared/jobs/mongodb/index.ts';
 import { type Database, createJobDatabase } from '#shared/jobs/mongodb/database.ts';
 import { createLeaseOperations } from '#shared/jobs/mongodb/leases.ts';
-import { end as endProcess } from '../servers/child-processes.ts';
-import { startHangingProxy } from '../servers/hanging-proxy.ts';
+import { end as endProcess } from '../support/child-processes.ts';
+import { startHangingProxy } from '../support/hanging-proxy.ts';
 import {
   hasMongod,
   mongodbUrl,
@@ -29,7 +29,7 @@ import {
   type RunningMongodb,
   startMongod,
   startMongodb,
-} from '../servers/mongodb-server.ts';
+} from '../support/mongodb-server.ts';
 import { assertKeepsTrace } from './kept-trace.ts';
 import { type OpenMongodbJobs, openMongodbJobs } from './mongodb-jobs.ts';
 

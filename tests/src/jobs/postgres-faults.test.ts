@@ -17,9 +17,9 @@ import { silent } from '#shared/core/log.ts';
 import { ack } from '#shared/core/outcome.ts';
 import { type Closable, startPostgresPair } from '../chaos/postgres-pair.ts';
 import { readRecording } from '../compatibility/stored/format-2/recordings.ts';
-import { end, heard } from '../servers/child-processes.ts';
-import { postgresBinaries, type RunningPostgres, startPostgres } from '../servers/postgres-server.ts';
-import { startSilentProxy } from '../servers/silent-proxy.ts';
+import { end, heard } from '../support/child-processes.ts';
+import { postgresBinaries, type RunningPostgres, startPostgres } from '../support/postgres-server.ts';
+import { startSilentProxy } from '../support/silent-proxy.ts';
 import { poolOf } from './postgres-jobs.ts';
 
 /** Recovery takes about one lease. This limit allows for a busy machine and is far below the `runTimeout` of 1 hour. */

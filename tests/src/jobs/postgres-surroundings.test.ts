@@ -9,7 +9,7 @@ import { postgresJobViews } from '#shared/jobs/postgres/views.ts';
 import { checkRecurrences, RECURRENCE_RULES } from '#shared/jobs/recurrence.ts';
 import { recurringJobs } from '#shared/jobs/recurring.ts';
 import { silent } from '#shared/core/log.ts';
-import { postgresBinaries, type RunningPostgres, startPostgres } from '../servers/postgres-server.ts';
+import { postgresBinaries, type RunningPostgres, startPostgres } from '../support/postgres-server.ts';
 import { poolOf } from './postgres-jobs.ts';
 
 const [binaries] = postgresBinaries();

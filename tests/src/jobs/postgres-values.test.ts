@@ -12,7 +12,7 @@ import { jobs } from '#shared/jobs/jobs.ts';
 import { migrate, postgresJobs } from '#shared/jobs/postgres/index.ts';
 import { postgresJobViews } from '#shared/jobs/postgres/views.ts';
 import { readRecording } from '../compatibility/stored/format-2/recordings.ts';
-import { postgresBinaries, type RunningPostgres, startPostgres } from '../servers/postgres-server.ts';
+import { postgresBinaries, type RunningPostgres, startPostgres } from '../support/postgres-server.ts';
 import { poolOf } from './postgres-jobs.ts';
 
 type Store = ReturnType<typeof postgresJobs>;

@@ -1,6 +1,6 @@
 import { test } from 'node:test';
-import { pgbouncerProgram, startPgbouncer } from '../servers/pgbouncer.ts';
-import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
+import { pgbouncerProgram, startPgbouncer } from '../support/pgbouncer.ts';
+import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 import { jobsContract } from '#shared/contracts/jobs/store.ts';
 import { openJobs } from './postgres-jobs.ts';
 

@@ -8,8 +8,8 @@ import { test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Message, PubSub, type Subscription } from '@google-cloud/pubsub';
 import { startFirestore, startPubsub, systemClock } from 'pubsub-guarantees-emulator';
-import { end } from '../servers/child-processes.ts';
-import { fastClock } from '../servers/fast-clock.ts';
+import { end } from '../support/child-processes.ts';
+import { fastClock } from '../support/fast-clock.ts';
 import type { ForwardingTask } from './forwarding-worker.ts';
 
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';

@@ -9,7 +9,7 @@ import { systemClock } from '#shared/core/clock.ts';
 import { compose } from '#shared/core/compose.ts';
 import { silent } from '#shared/core/log.ts';
 import { ack } from '#shared/core/outcome.ts';
-import { onLocalStack } from '../servers/firestore-servers.ts';
+import { onLocalStack } from '../support/firestore-servers.ts';
 import { firestoreStreams } from '#shared/order/firestore/index.ts';
 import { orderedDelivery } from '#shared/order/in-order.ts';
 import { kindOf, messageOf } from './bench.ts';

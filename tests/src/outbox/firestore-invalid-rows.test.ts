@@ -6,7 +6,7 @@ import { FieldValue } from '@google-cloud/firestore';
 import { until } from 'pubsub-guarantees-emulator';
 import { PermanentError } from '#shared/core/errors.ts';
 import { silent } from '#shared/core/log.ts';
-import { firestoreServers, type OpenedFirestore } from '../servers/firestore-servers.ts';
+import { firestoreServers, type OpenedFirestore } from '../support/firestore-servers.ts';
 import { memoryPublisher } from '#shared/testing/memory-publisher.ts';
 import { firestoreOutbox } from '#shared/outbox/firestore/index.ts';
 import { type Added, outbox } from '#shared/outbox/outbox.ts';

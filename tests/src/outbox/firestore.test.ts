@@ -17,8 +17,8 @@ import { PENDING_FIELDS } from '#shared/outbox/firestore/rows.ts';
 import { type Added, outbox } from '#shared/outbox/outbox.ts';
 import { relay } from '#shared/outbox/relay.ts';
 import { message } from './world.ts';
-import { countOperations, loseReply, watchSelected } from '../servers/firestore-client.ts';
-import { clientOf, firestoreServers, type OpenedFirestore } from '../servers/firestore-servers.ts';
+import { countOperations, loseReply, watchSelected } from '../support/firestore-client.ts';
+import { clientOf, firestoreServers, type OpenedFirestore } from '../support/firestore-servers.ts';
 import { refusal } from '#shared/fixtures/option-error.ts';
 
 const servers = firestoreServers('enforce');

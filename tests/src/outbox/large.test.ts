@@ -7,7 +7,7 @@ import { after, before, suite, test } from 'node:test';
 import { silent } from '#shared/core/log.ts';
 import { firestorePayloads } from '#shared/payload/firestore/index.ts';
 import { memoryPayloads } from '#shared/payload/memory.ts';
-import { firestoreServers, type OpenedFirestore } from '../servers/firestore-servers.ts';
+import { firestoreServers, type OpenedFirestore } from '../support/firestore-servers.ts';
 import { memoryPublisher } from '#shared/testing/memory-publisher.ts';
 import { firestoreOutbox } from '#shared/outbox/firestore/index.ts';
 import { outbox } from '#shared/outbox/outbox.ts';

@@ -9,7 +9,7 @@ import {
   postgresOutbox,
 } from '#shared/outbox/postgres/index.ts';
 import { poolOf } from '../jobs/postgres-jobs.ts';
-import type { RunningPostgres } from '../servers/postgres-server.ts';
+import type { RunningPostgres } from '../support/postgres-server.ts';
 
 export async function openOutbox(t: TestContext, server: RunningPostgres, schema = 'outbox') {
   const database = `test_${randomUUID().slice(0, 8)}`;

@@ -8,7 +8,7 @@ import { postgresOutboxAdmin } from '#shared/outbox/postgres/admin.ts';
 import { inTransaction, postgresOutbox } from '#shared/outbox/postgres/index.ts';
 import { relay } from '#shared/outbox/relay.ts';
 import { memoryPublisher } from '#shared/testing/memory-publisher.ts';
-import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
+import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 import { openOutbox } from './postgres-fixture.ts';
 
 const [binaries] = postgresBinaries();

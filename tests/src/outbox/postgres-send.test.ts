@@ -11,7 +11,7 @@ import { outbox } from '#shared/outbox/outbox.ts';
 import { inTransaction, migrateOutbox, postgresOutbox } from '#shared/outbox/postgres/index.ts';
 import { until } from 'pubsub-guarantees-emulator';
 import { poolOf } from '../jobs/postgres-jobs.ts';
-import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
+import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 
 const [binaries] = postgresBinaries();
 const message = { topic: 'orders', data: Buffer.from('x'), attributes: { dedupId: 'order-17' } };

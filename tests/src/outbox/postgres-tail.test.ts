@@ -9,9 +9,9 @@ import { type LogFields, silent } from '#shared/core/log.ts';
 import type { RelayStore } from '#shared/outbox/outbox-store.ts';
 import { postgresTail, type PostgresTailOptions } from '#shared/outbox/postgres/tail.ts';
 import { relay, type RelayOptions } from '#shared/outbox/relay.ts';
-import { pgbouncerProgram, startPgbouncer } from '../servers/pgbouncer.ts';
-import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
-import { startSilenceableProxy } from '../servers/silenceable-proxy.ts';
+import { pgbouncerProgram, startPgbouncer } from '../support/pgbouncer.ts';
+import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
+import { startSilenceableProxy } from '../support/silenceable-proxy.ts';
 import { openOutbox } from './postgres-fixture.ts';
 
 const [binaries] = postgresBinaries();

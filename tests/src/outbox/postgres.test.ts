@@ -11,8 +11,8 @@ import { migrateOutbox, postgresOutbox, type PostgresTransaction } from '#shared
 import { relay } from '#shared/outbox/relay.ts';
 import { memoryPublisher } from '#shared/testing/memory-publisher.ts';
 import { poolOf } from '../jobs/postgres-jobs.ts';
-import { pgbouncerProgram, startPgbouncer } from '../servers/pgbouncer.ts';
-import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
+import { pgbouncerProgram, startPgbouncer } from '../support/pgbouncer.ts';
+import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 
 const versions = postgresBinaries();
 const [binaries] = versions;

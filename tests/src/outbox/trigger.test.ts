@@ -17,7 +17,7 @@ import { firestoreOutbox } from '#shared/outbox/firestore/index.ts';
 import { outbox } from '#shared/outbox/outbox.ts';
 import { type Relay, relay } from '#shared/outbox/relay.ts';
 import { outboxTrigger } from '#shared/outbox/trigger.ts';
-import { clientOf } from '../servers/firestore-servers.ts';
+import { clientOf } from '../support/firestore-servers.ts';
 import type { DyingTask } from './dying-writer.ts';
 import { message } from './world.ts';
 

@@ -7,7 +7,7 @@ import { hashOf } from '#shared/core/hash.ts';
 import type { PayloadStoreUnderTest } from '#shared/contracts/payload/store.ts';
 import { firestorePayloads } from '#shared/payload/firestore/index.ts';
 import type { PayloadRef } from '#shared/payload/payload-store.ts';
-import { watchSelected } from '../servers/firestore-client.ts';
+import { watchSelected } from '../support/firestore-client.ts';
 
 // Disables the client's probe for Google's metadata server. The probe runs even with an emulator, and logs a warning.
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';

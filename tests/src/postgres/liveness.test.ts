@@ -17,9 +17,9 @@ import { inTransaction } from '#shared/postgres/transaction.ts';
 import { aRecord } from '#shared/fixtures/saga-samples.ts';
 import { virtualClock } from '#shared/testing/virtual-clock.ts';
 import { poolOf } from '../jobs/postgres-jobs.ts';
-import { pgbouncerProgram, startPgbouncer } from '../servers/pgbouncer.ts';
-import { postgresBinaries, type RunningPostgres, startPostgres } from '../servers/postgres-server.ts';
-import { type Silence, startSilentProxy } from '../servers/silent-proxy.ts';
+import { pgbouncerProgram, startPgbouncer } from '../support/pgbouncer.ts';
+import { postgresBinaries, type RunningPostgres, startPostgres } from '../support/postgres-server.ts';
+import { type Silence, startSilentProxy } from '../support/silent-proxy.ts';
 import { migrateAll, storesIn, workload } from './stores.ts';
 
 const [binaries] = postgresBinaries();

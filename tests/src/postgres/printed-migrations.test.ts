@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { COMMANDS } from '#shared/cli/commands.ts';
 import { parseCommandLine } from '#shared/cli/parser.ts';
 import { formatOutput, type CommandOutput } from '#shared/cli/usage.ts';
-import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
+import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 
 const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
 const RELEASED = new URL('../../releases/ac5f078a/stored/postgres/schema.sql', import.meta.url);

@@ -21,7 +21,7 @@ export const LANES: Readonly<Record<string, readonly string[]>> = {
     'tests/src/{cli/run-jobs,cli/run-claims,desk/databases}.test.ts',
     'examples/src/jobs/**',
     'examples/src/recipes/*-postgres.test.ts',
-    'tests/src/{sagas/firestore,servers/firestore-resilience}.test.ts',
+    'tests/src/{sagas/firestore,support/firestore-resilience}.test.ts',
     'tests/src/{order,outbox,payload,sequence}/firestore.test.ts',
     'tests/src/{dedup/firestore-inbox,dedup/outage,sequence/counters}.test.ts',
   ],

@@ -3,7 +3,7 @@ import { after, before, test } from 'node:test';
 import { FieldValue, type Transaction } from '@google-cloud/firestore';
 import { done, type ParticipantStep, refused, undone } from '#shared/sagas/participant.ts';
 import { checkCommutes } from '#shared/testing/check-commutes.ts';
-import { onLocalStack, type OpenedFirestore } from '../servers/firestore-servers.ts';
+import { onLocalStack, type OpenedFirestore } from '../support/firestore-servers.ts';
 
 let opened: OpenedFirestore;
 before(async () => {

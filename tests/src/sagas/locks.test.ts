@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, suite, test } from 'node:test';
 import { firestoreLocks, reread, versionOf } from '#shared/sagas/firestore/locks.ts';
-import { onLocalStack, type OpenedFirestore } from '../servers/firestore-servers.ts';
+import { onLocalStack, type OpenedFirestore } from '../support/firestore-servers.ts';
 
 suite('on Firestore, a saga lock excludes other sagas and reread detects a changed document', () => {
   let opened: OpenedFirestore;

@@ -7,7 +7,7 @@ import { inTransaction, migrateOutbox, postgresOutbox } from '#shared/outbox/pos
 import { relay } from '#shared/outbox/relay.ts';
 import { memoryPublisher } from '#shared/testing/memory-publisher.ts';
 import { poolOf } from '../jobs/postgres-jobs.ts';
-import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
+import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 import { registerSdk } from './sdk.ts';
 
 const [binaries] = postgresBinaries();

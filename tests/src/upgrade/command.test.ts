@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { startFirestore, systemClock } from 'pubsub-guarantees-emulator';
 import type { UpgradeRequest } from '#shared/cli/firestore-upgrade.ts';
 import { readCommandLine } from '#shared/fixtures/command-line.ts';
-import { clientOf } from '../servers/firestore-servers.ts';
+import { clientOf } from '../support/firestore-servers.ts';
 import {
   comparableDocuments,
   everyKind,

@@ -14,7 +14,7 @@ import type { Task } from 'pubsub-guarantees/tasks';
 import { dumpDocuments } from '../../../src/compatibility/stored/documents.ts';
 import * as scenario from '../../../src/compatibility/stored/format-1-scenario.ts';
 import { startRedis } from '../../../src/dedup/redis-server.ts';
-import { clientOf } from '../../../src/servers/firestore-servers.ts';
+import { clientOf } from '../../../src/support/firestore-servers.ts';
 
 const { CONSUMER, HOUR, LARGE, MINUTE, SOURCE, START, TOPIC, message, numbered } = scenario;
 const checkout = process.argv[2];

@@ -10,7 +10,7 @@ import type { Task } from 'pubsub-guarantees/tasks';
 import { type MemoryPublisher, memoryPublisher } from 'pubsub-guarantees/testing';
 import { startFirestore } from 'pubsub-guarantees-emulator';
 import { upgrade } from '#shared/upgrade/upgrade.ts';
-import { clientOf } from '../../servers/firestore-servers.ts';
+import { clientOf } from '../../support/firestore-servers.ts';
 import { type Documents, loadDocuments } from './documents.ts';
 import {
   CONSUMER,

@@ -8,7 +8,7 @@ import { firestoreClaims, firestoreInbox } from 'pubsub-guarantees/dedup/firesto
 import { firestoreOutbox } from 'pubsub-guarantees/outbox/firestore';
 import { firestoreSagas, firestoreStepRecords, firestoreTraces } from 'pubsub-guarantees/sagas/firestore';
 import { startFirestore } from 'pubsub-guarantees-emulator';
-import { clientOf } from '../../../../servers/firestore-servers.ts';
+import { clientOf } from '../../../../support/firestore-servers.ts';
 import { dumpDocuments } from '../../documents.ts';
 import { type Release, recordScenarios } from '../recordings.ts';
 import {

@@ -13,7 +13,7 @@ import {
 import { silent, systemClock } from 'pubsub-guarantees';
 import type { JobStore } from 'pubsub-guarantees/jobs';
 import { migrateMongodbJobs, mongodbJobs } from 'pubsub-guarantees/jobs/mongodb';
-import { startMongodb } from '../../../../servers/mongodb-server.ts';
+import { startMongodb } from '../../../../support/mongodb-server.ts';
 import { type Release, readRecording, recordScenarios, writeRecording } from '../recordings.ts';
 import type { Backend } from '../scenario.ts';
 import { jobsScenario } from '../scenarios/jobs.ts';

@@ -27,7 +27,7 @@ import {
   postgresBinaries,
   type RunningPostgres,
   startPostgres,
-} from '../../../../servers/postgres-server.ts';
+} from '../../../../support/postgres-server.ts';
 import { type Release, readRecording, recordScenarios, writeRecording } from '../recordings.ts';
 import { type Backend, PROJECT, type TransactionalStores } from '../scenario.ts';
 import { claimsScenario, inboxScenario } from '../scenarios/claims.ts';
