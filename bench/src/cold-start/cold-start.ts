@@ -17,7 +17,7 @@ import { compare } from '../app/program.ts';
 import { buildPrograms, programPath } from '../build-programs.ts';
 import { limits } from '../limits.ts';
 import { median } from '../median.ts';
-import { startRedis } from '../servers/redis.ts';
+import { startRedisIfInstalled } from '../servers/redis.ts';
 import { type Case, cases, pushBody, SUBSCRIPTION, taskBody } from './cases.ts';
 import { firstAnswer, type Server } from './first-response.ts';
 
@@ -37,7 +37,7 @@ export async function coldStart(print: (line: string) => void, size: number): Pr
   await promisify(execFile)(process.execPath, ['--conditions=source', join(ROOT, 'packaging/src/cli.ts')]);
   await buildPrograms();
   const stack = await startStack({ seed: seedFrom(SEED), appEngine: 'http://127.0.0.1:9' });
-  const redis = await startRedis(print);
+  const redis = await startRedisIfInstalled(print);
   const signer = createTokenSigner(systemClock());
   const token = signer.token({ audience: AUDIENCE, email: CALLER });
   const keys = await serveKeys(signer.jwks());

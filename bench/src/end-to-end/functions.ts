@@ -11,7 +11,7 @@ import { seedFrom, type Stack, startStack, until } from 'pubsub-guarantees-emula
 import { type Started, started } from 'pubsub-guarantees-packaging/started';
 import { QUEUE } from '../app/environment.ts';
 import { cpuMs } from '../cold-start/first-response.ts';
-import { startRedis } from '../servers/redis.ts';
+import { startRedisIfInstalled } from '../servers/redis.ts';
 
 export type Run = Readonly<{
   /** The function's CPU time per message. */
@@ -75,7 +75,7 @@ export async function* subjects(
 ): AsyncGenerator<Subject> {
   await promisify(execFile)(process.execPath, ['--conditions=source', path('../../../packaging/src/cli.ts')]);
   const stack = await startStack({ seed: seedFrom(SEED), appEngine: 'http://127.0.0.1:9' });
-  const redis = await startRedis(print);
+  const redis = await startRedisIfInstalled(print);
   try {
     for (const each of cases(redis?.port)) {
       if (names !== undefined && !names.includes(each.name)) continue;

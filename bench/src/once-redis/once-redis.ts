@@ -5,7 +5,7 @@
  */
 import { Redis } from 'ioredis';
 import { redisClaims } from 'pubsub-guarantees/dedup/redis';
-import { startRedis } from '../servers/redis.ts';
+import { startRedisIfInstalled } from '../servers/redis.ts';
 import { keptBytes } from './memory.ts';
 import { deduplicating, deliverAll, freshMessages, LANES } from './messages.ts';
 import { speed } from './speed.ts';
@@ -16,7 +16,7 @@ const KEYS = [100_000, 135_000];
 const DUPLICATES = 300;
 
 export async function onceRedis(print: Print): Promise<object> {
-  const server = await startRedis(print);
+  const server = await startRedisIfInstalled(print);
   if (server === undefined) return { skipped: 'redis-server' };
   const redis = new Redis(server.port, '127.0.0.1', { enableAutoPipelining: true });
   try {

@@ -3,19 +3,15 @@
  * own prefix.
  */
 import assert from 'node:assert/strict';
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
 import { after, before, test } from 'node:test';
-import { freePort } from '../free-ports.ts';
-import { until } from '../until.ts';
-import { isPortListening } from './child.ts';
 import { laterFixture } from './later-fixture.ts';
+import { hasRedisServer, type RunningRedis, startRedis } from './redis-server.ts';
 import { startToolkit, type Toolkit } from './toolkit.ts';
 
-const found = spawnSync('redis-server', ['--version'], { stdio: 'ignore' }).status === 0;
+const found = hasRedisServer();
 const options = found ? {} : { skip: 'redis-server is not on the PATH' };
 
-let redis: ChildProcess | undefined;
+let redis: RunningRedis | undefined;
 let stack: Toolkit | undefined;
 const { publish, pulled } = laterFixture(() => {
   assert.ok(stack !== undefined);
@@ -24,26 +20,17 @@ const { publish, pulled } = laterFixture(() => {
 
 before(async () => {
   if (!found) return;
-  const port = await freePort();
-  redis = spawn(
-    'redis-server',
-    ['--port', String(port), '--bind', '127.0.0.1', '--save', '', '--appendonly', 'no'],
-    { stdio: 'ignore' },
-  );
-  await until(() => isPortListening(port), 'Redis listens');
+  redis = await startRedis();
   stack = await startToolkit({
     swept: ['delay', 'pipeline'],
     store: 'redis',
-    redisUrl: `redis://127.0.0.1:${port}`,
+    redisUrl: redis.url,
   });
   stack.clock.freeze();
 });
 after(async () => {
   await stack?.close();
-  if (redis === undefined || redis.exitCode !== null) return;
-  const gone = once(redis, 'exit');
-  redis.kill('SIGKILL');
-  await gone;
+  await redis?.close();
 });
 
 for (const route of ['delay', 'pipeline']) {

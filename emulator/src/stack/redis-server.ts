@@ -5,14 +5,14 @@ import { tmpdir } from 'node:os';
 import { freePort } from '../free-ports.ts';
 import { spawnTied } from '../official/spawn-tied.ts';
 
-export type RunningRedis = Readonly<{ url: string; close(): Promise<void> }>;
+export type RunningRedis = Readonly<{ port: number; url: string; close(): Promise<void> }>;
 
 export const hasRedisServer = (): boolean =>
   spawnSync('redis-server', ['--version'], { stdio: 'ignore' }).status === 0;
 
-/** Rejects with the server's last log line if it exits during startup. */
-export async function startRedis(): Promise<RunningRedis> {
-  const port = await freePort();
+/** `flags` override the default settings. Rejects with the server's last log line if it exits during startup. */
+export async function startRedis(fixedPort?: number, flags: readonly string[] = []): Promise<RunningRedis> {
+  const port = fixedPort ?? (await freePort());
   const settings = {
     port: String(port),
     bind: '127.0.0.1',
@@ -21,10 +21,10 @@ export async function startRedis(): Promise<RunningRedis> {
     dir: tmpdir(),
     dbfilename: `${randomUUID()}.rdb`,
   };
-  const { child } = spawnTied(
-    'redis-server',
-    Object.entries(settings).flatMap(([name, value]) => [`--${name}`, value]),
-  );
+  const { child } = spawnTied('redis-server', [
+    ...Object.entries(settings).flatMap(([name, value]) => [`--${name}`, value]),
+    ...flags,
+  ]);
   const serverExited = new Promise<void>((resolve) => child.once('close', () => resolve()));
   await new Promise<void>((resolve, reject) => {
     let log = '';
@@ -39,6 +39,7 @@ export async function startRedis(): Promise<RunningRedis> {
     });
   });
   return {
+    port,
     url: `redis://127.0.0.1:${port}`,
     close() {
       child.kill('SIGKILL');

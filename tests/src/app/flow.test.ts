@@ -7,7 +7,7 @@ import { test, type TestContext } from 'node:test';
 import { Redis } from 'ioredis';
 import type { GuaranteesOptions } from 'pubsub-guarantees/app';
 import { freePort, until } from 'pubsub-guarantees-emulator';
-import { hasRedisServer } from '../dedup/redis-server.ts';
+import { hasRedisServer } from '../support/redis-server.ts';
 import { startPushStack } from './push-stack.ts';
 import { open, settled, stackState } from './suite.ts';
 

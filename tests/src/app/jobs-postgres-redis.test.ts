@@ -7,7 +7,7 @@ import { Pool } from 'pg';
 import { PermanentError } from 'pubsub-guarantees/app';
 import { postgresBinaries, until } from 'pubsub-guarantees-emulator';
 import { z } from 'zod';
-import { hasRedisServer } from '../dedup/redis-server.ts';
+import { hasRedisServer } from '../support/redis-server.ts';
 import { open, settled, startSuite, takeDeadLetters } from './suite.ts';
 
 const CONFIG = `

@@ -15,7 +15,7 @@ import { memoryDocuments } from '#shared/dedup/memory.ts';
 import { redisClaims } from '#shared/dedup/redis/index.ts';
 import { aContext, aMessage, memoryLog } from '#shared/fixtures/deliveries.ts';
 import { faultyDocuments } from './fixture.ts';
-import { hasRedisServer, startRedis } from './redis-server.ts';
+import { hasRedisServer, startRedis } from '../support/redis-server.ts';
 
 // Without this, the client probes for Google's metadata server and logs a warning.
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';

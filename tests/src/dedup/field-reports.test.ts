@@ -13,7 +13,7 @@ import { memoryClaims } from '#shared/dedup/memory.ts';
 import { evictionWarning, redisClaims } from '#shared/dedup/redis/index.ts';
 import type { DedupOptions } from '#shared/dedup/settings.ts';
 import { aContext, aMessage } from '#shared/fixtures/deliveries.ts';
-import { hasRedisServer, startRedis } from './redis-server.ts';
+import { hasRedisServer, startRedis } from '../support/redis-server.ts';
 
 test('B10: copies created by publisher retries are deduplicated only if they have a dedupId', async () => {
   const clock = virtualClock();

@@ -9,7 +9,7 @@ import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 import { claimsDatabase } from './postgres-claims.ts';
 import type { WorkerLine, WorkerTask } from './pubsub-worker.ts';
 import { killWorkers, type KillReport } from './pubsub-workers.ts';
-import { hasRedisServer, startRedis } from './redis-server.ts';
+import { hasRedisServer, startRedis } from '../support/redis-server.ts';
 
 // Without this, the clients probe for Google's metadata server and log a warning.
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';

@@ -7,7 +7,7 @@ import { createFaults, freePort, startFirestore, systemClock } from 'pubsub-guar
 import { firestoreClaims } from '#shared/dedup/firestore/index.ts';
 import { redisClaims } from '#shared/dedup/redis/index.ts';
 import { type LoadResult, loadThroughOutage, type Outage } from './outage.ts';
-import { hasRedisServer, startRedis } from './redis-server.ts';
+import { hasRedisServer, startRedis } from '../support/redis-server.ts';
 
 // Without this, the client probes for Google's metadata server and logs a warning.
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';

@@ -9,9 +9,9 @@ import { claimed, claimStoreContract, request } from '#shared/contracts/dedup/st
 import { dedup } from '#shared/dedup/dedup.ts';
 import { redisClaims } from '#shared/dedup/redis/index.ts';
 import { aContext, aMessage } from '#shared/fixtures/deliveries.ts';
-import { type RunningCluster, startRedisCluster } from './redis-cluster.ts';
+import { type RunningCluster, startRedisCluster } from '../support/redis-cluster.ts';
 import { recordKey } from '#shared/dedup/redis/records.ts';
-import { hasRedisServer } from './redis-server.ts';
+import { hasRedisServer } from '../support/redis-server.ts';
 
 const PREFIX = 'test:claims:';
 

@@ -15,8 +15,8 @@ import { evictionWarning, redisClaims } from '#shared/dedup/redis/index.ts';
 import type { DescribedFunction } from '#shared/desk/core/description.ts';
 import { openRedis } from '#shared/desk/diagnosis/redis-claims.ts';
 import { startSilenceableProxy } from '../support/silenceable-proxy.ts';
-import { type RunningCluster, startRedisCluster } from './redis-cluster.ts';
-import { hasRedisServer, startRedis } from './redis-server.ts';
+import { type RunningCluster, startRedisCluster } from '../support/redis-cluster.ts';
+import { hasRedisServer, startRedis } from '../support/redis-server.ts';
 
 const skip = !hasRedisServer() && 'no redis-server on the PATH';
 

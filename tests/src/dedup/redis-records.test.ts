@@ -11,7 +11,7 @@ import { claimed, claimStoreContract, request } from '#shared/contracts/dedup/st
 import { redisClaims } from '#shared/dedup/redis/index.ts';
 import { recordKey } from '#shared/dedup/redis/records.ts';
 import { EXPIRED_CLAIM_RETENTION_MS } from '#shared/dedup/redis/scripts.ts';
-import { hasRedisServer, startRedis } from './redis-server.ts';
+import { hasRedisServer, startRedis } from '../support/redis-server.ts';
 
 const PREFIX = 't:';
 const hashed = (fields: Parameters<typeof request>[0] = {}) => {

@@ -11,7 +11,7 @@ import { claimed, claimStoreContract, request } from '#shared/contracts/dedup/st
 import { evictionWarning, redisClaims } from '#shared/dedup/redis/index.ts';
 import { EXPIRED_CLAIM_RETENTION_MS } from '#shared/dedup/redis/scripts.ts';
 import { recordKey } from '#shared/dedup/redis/records.ts';
-import { hasRedisServer, type RunningRedis, startRedis } from './redis-server.ts';
+import { hasRedisServer, type RunningRedis, startRedis } from '../support/redis-server.ts';
 
 const PREFIX = 'test:claims:';
 

@@ -15,7 +15,7 @@ import { lookUp } from '#shared/desk/diagnosis/lookup.ts';
 import { openDesk } from '#shared/desk/firestore.ts';
 import type { Message } from '#shared/core/message.ts';
 import { claimsDatabase } from '../dedup/postgres-claims.ts';
-import { hasRedisServer, startRedis } from '../dedup/redis-server.ts';
+import { hasRedisServer, startRedis } from '../support/redis-server.ts';
 import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 
 const stack = await startStack({ services: ['firestore', 'pubsub'] });

@@ -21,7 +21,7 @@ import { firestoreOutbox } from '#shared/outbox/firestore/index.ts';
 import { outbox } from '#shared/outbox/outbox.ts';
 import { relay } from '#shared/outbox/relay.ts';
 import { firestoreCounters } from '#shared/sequence/firestore.ts';
-import { hasRedisServer, startRedis } from '../dedup/redis-server.ts';
+import { hasRedisServer, startRedis } from '../support/redis-server.ts';
 import { descriptionOf, healthyWorld } from './google-responses.ts';
 
 const redis = hasRedisServer() ? await startRedis() : undefined;

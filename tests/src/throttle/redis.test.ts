@@ -6,7 +6,7 @@ import { Redis } from 'ioredis';
 import { throttleStoreContract } from '#shared/contracts/throttle/store.ts';
 import { redisThrottle, redisThrottleWithTime } from '#shared/policies/throttle/redis.ts';
 import { decideStarts, type ThrottleRecord } from '#shared/policies/throttle/rule.ts';
-import { hasRedisServer, startRedis } from '../dedup/redis-server.ts';
+import { hasRedisServer, startRedis } from '../support/redis-server.ts';
 
 const HOURLY = { intervalMs: 3_600_000, burst: 1 };
 const options = { callTimeout: '60s' } as const;

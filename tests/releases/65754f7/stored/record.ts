@@ -13,7 +13,7 @@ import type { Message, OutgoingMessage } from 'pubsub-guarantees';
 import type { Task } from 'pubsub-guarantees/tasks';
 import { dumpDocuments } from '../../../src/compatibility/stored/documents.ts';
 import * as scenario from '../../../src/compatibility/stored/format-1-scenario.ts';
-import { startRedis } from '../../../src/dedup/redis-server.ts';
+import { startRedis } from '../../../src/support/redis-server.ts';
 import { clientOf } from '../../../src/support/firestore-servers.ts';
 
 const { CONSUMER, HOUR, LARGE, MINUTE, SOURCE, START, TOPIC, message, numbered } = scenario;

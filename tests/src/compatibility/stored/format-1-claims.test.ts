@@ -9,7 +9,7 @@ import { redisClaims } from 'pubsub-guarantees/dedup/redis';
 import { firestoreCounters } from 'pubsub-guarantees/order/firestore';
 import { firestoreOutbox } from 'pubsub-guarantees/outbox/firestore';
 import { sequencer } from 'pubsub-guarantees/sequence';
-import { hasRedisServer, startRedis } from '../../dedup/redis-server.ts';
+import { hasRedisServer, startRedis } from '../../support/redis-server.ts';
 import type { Documents } from './documents.ts';
 import { HOUR, message, MESSAGE_IDS, MINUTE } from './format-1-scenario.ts';
 import { publishedData, readFixture, type State, summarise, upgradedState } from './format-1-state.ts';

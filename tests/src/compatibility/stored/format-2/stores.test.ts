@@ -1,6 +1,6 @@
 /** Checks that the current code resumes the work that each release left in each store, without an upgrade command. */
 import { test } from 'node:test';
-import { hasRedisServer } from '../../../dedup/redis-server.ts';
+import { hasRedisServer } from '../../../support/redis-server.ts';
 import { hasMongod, NO_MONGOD } from '../../../support/mongodb-server.ts';
 import { postgresBinaries, startPostgres } from '../../../support/postgres-server.ts';
 import { firestoreBackend } from './backends/firestore.ts';

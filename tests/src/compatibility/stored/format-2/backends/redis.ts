@@ -6,7 +6,7 @@ import { Redis } from 'ioredis';
 import { systemClock } from 'pubsub-guarantees';
 import type { ClaimStore } from 'pubsub-guarantees/dedup';
 import { redisClaims } from 'pubsub-guarantees/dedup/redis';
-import { startRedis } from '../../../../dedup/redis-server.ts';
+import { startRedis } from '../../../../support/redis-server.ts';
 import { type Release, recordScenarios } from '../recordings.ts';
 import { type Backend, DOWNTIME_MS } from '../scenario.ts';
 import { claimsScenario } from '../scenarios/claims.ts';

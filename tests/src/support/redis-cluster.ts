@@ -2,6 +2,9 @@
  * A Redis cluster for tests: three masters on the loopback interface, each with a third of the slots, joined with
  * CLUSTER MEET. It has no persistence, and is stopped by its process IDs.
  */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Cluster, Redis } from 'ioredis';
 import { freePorts } from 'pubsub-guarantees-emulator';
@@ -21,13 +24,22 @@ export async function startRedisCluster(): Promise<RunningCluster> {
   const free = await freePorts(2 * MASTERS);
   const ports = free.slice(0, MASTERS);
   const busPorts = free.slice(MASTERS);
+  const directory = await mkdtemp(join(tmpdir(), 'redis-cluster-'));
   const servers = await Promise.all(
     ports.map((port, index) =>
-      startRedis(port, ['--cluster-enabled', 'yes', '--cluster-port', String(busPorts[index])]),
+      startRedis(port, [
+        '--cluster-enabled',
+        'yes',
+        '--cluster-port',
+        String(busPorts[index]),
+        '--cluster-config-file',
+        join(directory, `${port}.conf`),
+      ]),
     ),
   );
   const close = async (): Promise<void> => {
     await Promise.all(servers.map((server) => server.close()));
+    await rm(directory, { recursive: true, force: true });
   };
   const clients = ports.map((port) => new Redis(port, '127.0.0.1'));
   try {
