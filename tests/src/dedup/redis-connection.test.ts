@@ -14,7 +14,7 @@ import { connectRedis } from '#shared/dedup/redis/connection.ts';
 import { evictionWarning, redisClaims } from '#shared/dedup/redis/index.ts';
 import type { DescribedFunction } from '#shared/desk/core/description.ts';
 import { openRedis } from '#shared/desk/diagnosis/redis-claims.ts';
-import { startSilenceableProxy } from '../support/silenceable-proxy.ts';
+import { startProxy } from '../support/proxy.ts';
 import { type RunningCluster, startRedisCluster } from '../support/redis-cluster.ts';
 import { hasRedisServer, startRedis } from '../support/redis-server.ts';
 
@@ -39,25 +39,27 @@ suite('an unresponsive Redis connection is replaced, or reported if the caller o
   test('an unresponsive Redis connection is replaced, even if the next connection hangs in its handshake', async (t) => {
     const server = await startRedis();
     t.after(server.close);
-    const proxy = await startSilenceableProxy(t, server.port);
+    const proxy = await startProxy(server.port);
+    t.after(proxy.close);
     const store = connectQuickly(t, proxy.port);
     await until(() => canClaim(store), 'the first claims succeed');
     const opened = proxy.connections();
-    proxy.silence();
+    const recover = proxy.cut();
     await assert.rejects(store.claim(request()), { code: 'STORE_UNAVAILABLE' });
     await until(() => proxy.connections() > opened, 'the client reconnects');
-    proxy.recover();
+    recover();
     await until(() => canClaim(store), 'claims succeed again');
   });
 
   test("a claim on the caller's unresponsive Redis client fails with an error that recommends socketTimeout", async (t) => {
     const server = await startRedis();
     t.after(server.close);
-    const proxy = await startSilenceableProxy(t, server.port);
+    const proxy = await startProxy(server.port);
+    t.after(proxy.close);
     const redis = new Redis(proxy.port, '127.0.0.1', { disconnectTimeout: 0 }).on('error', () => {});
     t.after(() => redis.disconnect());
     await redis.ping();
-    proxy.silence();
+    proxy.cut();
     await assert.rejects(redisClaims(redis, { callTimeout: '50ms' }).claim(request()), {
       code: 'STORE_UNAVAILABLE',
       message: /Set socketTimeout/,
@@ -116,16 +118,17 @@ suite('a Redis URL that names one node of a three-node cluster gives access to a
 
   test('an unresponsive connection to one node of a Redis cluster is replaced', async (t) => {
     const [seedPort = 0, , port = 0] = cluster.ports;
-    const proxy = await startSilenceableProxy(t, port);
+    const proxy = await startProxy(port);
+    t.after(proxy.close);
     await nodes[2]?.config('SET', 'cluster-announce-port', String(proxy.port));
     const isAnnounced = async (node: Redis) =>
       String(await node.cluster('NODES')).includes(`:${proxy.port}@`);
     for (const node of nodes) await until(() => isAnnounced(node), 'each node announces the proxy');
     const store = connectQuickly(t, seedPort);
     await until(() => canClaim(store), 'the first claims succeed');
-    proxy.silence();
+    const recover = proxy.cut();
     assert.equal(await canClaim(store), false);
-    proxy.recover();
+    recover();
     await until(() => canClaim(store), 'claims succeed again');
   });
 });

@@ -12,7 +12,7 @@ import type { ClaimedJob } from '#shared/jobs/job.ts';
 import { migrateMongodbJobs, mongodbJobs } from '#shared/jobs/mongodb/index.ts';
 import { collectionsOf } from '#shared/jobs/mongodb/documents.ts';
 import { jobError } from '#shared/jobs/outcome.ts';
-import { startHangingProxy } from '../support/hanging-proxy.ts';
+import { startProxy } from '../support/proxy.ts';
 import {
   hasMongod,
   mongodbUrl,
@@ -55,7 +55,7 @@ describe('the MongoDB job store recovers from write conflicts, hung connections 
     return session;
   };
   const connectThroughProxy = async (t: TestContext, options: MongoClientOptions = {}) => {
-    const proxy = await startHangingProxy(server.port);
+    const proxy = await startProxy(server.port);
     t.after(() => proxy.close());
     const db = connect(t, proxy.port, { serverSelectionTimeoutMS: 500, ...options });
     const open = new Set<unknown>();
@@ -102,7 +102,7 @@ describe('the MongoDB job store recovers from write conflicts, hung connections 
     for (const call of [() => store.wake('lost'), () => store.dead({ limit: 1 })]) {
       await respond();
       const silent = [...open];
-      proxy.hang();
+      proxy.dropReplies();
       await assert.rejects(call(), { code: 'STORE_UNAVAILABLE' });
       await until(() => silent.every((id) => !open.has(id)), 'all silent connections are closed');
     }
@@ -113,7 +113,10 @@ describe('the MongoDB job store recovers from write conflicts, hung connections 
     const options = { monitorCommands: true, socketTimeoutMS: 2_000 };
     const { proxy, db, store } = await connectThroughProxy(t, options);
     const { tx, commit } = await store.begin(await running());
-    db.client.on('commandStarted', ({ commandName }) => commandName === 'commitTransaction' && proxy.hang());
+    db.client.on(
+      'commandStarted',
+      ({ commandName }) => commandName === 'commitTransaction' && proxy.dropReplies(),
+    );
     await assert.rejects(commit(PLAIN), { code: 'STORE_UNAVAILABLE' });
     await until(() => tx.hasEnded, 'the session has ended');
   });

@@ -21,7 +21,7 @@ import { migrateMongodbJobs, mongodbJobs } from '#shared/jobs/mongodb/index.ts';
 import { type Database, createJobDatabase } from '#shared/jobs/mongodb/database.ts';
 import { createLeaseOperations } from '#shared/jobs/mongodb/leases.ts';
 import { end as endProcess } from '../support/child-processes.ts';
-import { startHangingProxy } from '../support/hanging-proxy.ts';
+import { startProxy } from '../support/proxy.ts';
 import {
   hasMongod,
   mongodbUrl,
@@ -222,7 +222,7 @@ function suites(): void {
   });
 
   test('T31: a hung request times out, and the store continues on another connection', async (t) => {
-    const proxy = await startHangingProxy(server.port);
+    const proxy = await startProxy(server.port);
     t.after(() => proxy.close());
     const store = mongodbJobs(connect(t, proxy.port, { serverSelectionTimeoutMS: 1_000 }), {
       ...subject.options,
@@ -231,7 +231,7 @@ function suites(): void {
     const ask = () => store.exchange('w', 1, { ...NOTHING, claim: query('none') });
     const answers = () => until(() => ask().catch(() => false), 'the store answers');
     await answers();
-    proxy.hang();
+    proxy.dropReplies();
     await assert.rejects(ask(), { code: 'STORE_UNAVAILABLE' });
     await answers();
   });

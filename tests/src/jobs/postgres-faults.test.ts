@@ -19,7 +19,7 @@ import { type Closable, startPostgresPair } from '../chaos/postgres-pair.ts';
 import { readRecording } from '../compatibility/stored/format-2/recordings.ts';
 import { end, heard } from '../support/child-processes.ts';
 import { postgresBinaries, type RunningPostgres, startPostgres } from '../support/postgres-server.ts';
-import { startSilentProxy } from '../support/silent-proxy.ts';
+import { startProxy } from '../support/proxy.ts';
 import { poolOf } from './postgres-jobs.ts';
 
 /** Recovery takes about one lease. This limit allows for a busy machine and is far below the `runTimeout` of 1 hour. */
@@ -109,10 +109,12 @@ describe('jobs in Postgres complete despite hung connections, paused workers and
           async (t) => {
             const role = `${lost}${index}`;
             let hasStruck = false;
-            const proxy = await startSilentProxy(server.port, (chunk) => {
-              if (hasStruck || !chunk.includes(statement)) return undefined;
-              hasStruck = true;
-              return lost;
+            const proxy = await startProxy(server.port, {
+              silenceAt: (chunk) => {
+                if (hasStruck || !chunk.includes(statement)) return undefined;
+                hasStruck = true;
+                return lost;
+              },
             });
             const through = poolOf({ ...server.config, port: proxy.port, application_name: role });
             await submit(role, 2);
@@ -191,9 +193,9 @@ describe('jobs in Postgres complete despite hung connections, paused workers and
       'a statement whose error response is lost fails with STORE_UNAVAILABLE instead of hanging',
       RECOVERY,
       async (t) => {
-        const proxy = await startSilentProxy(server.port, (chunk) =>
-          chunk.includes('1 / 0') ? 'reply' : undefined,
-        );
+        const proxy = await startProxy(server.port, {
+          silenceAt: (chunk) => (chunk.includes('1 / 0') ? 'reply' : undefined),
+        });
         const through = poolOf({ ...server.config, port: proxy.port });
         t.after(() => through.end().then(proxy.close));
         const limits = { leaseMs: 3_000, runTimeoutMs: 3_600_000 };

@@ -9,7 +9,7 @@ import { systemClock } from '#shared/core/clock.ts';
 import { silent } from '#shared/core/log.ts';
 import { connectionsOf } from '#shared/postgres/connection.ts';
 import { checkVersion, runMigrationPlan } from '#shared/postgres/migrations.ts';
-import { startHangingProxy } from '../support/hanging-proxy.ts';
+import { startProxy } from '../support/proxy.ts';
 import { postgresBinaries, type RunningPostgres, startPostgres } from '../support/postgres-server.ts';
 import type { NewJob } from '#shared/jobs/job.ts';
 import type { ClaimQuery } from '#shared/jobs/job-store.ts';
@@ -234,13 +234,13 @@ if (binaries === undefined) {
     });
 
     test('T31: a hung claim request times out, and the worker can still recover the jobs that it claimed', async () => {
-      const proxy = await startHangingProxy(server.port);
+      const proxy = await startProxy(server.port);
       const through = poolOf({ ...server.config, port: proxy.port });
       const clock = virtualClock();
       const store = open({ callTimeout: '300ms', clock }, through);
       await claim(store, 'none');
       await enqueue(job('hung'));
-      proxy.hang();
+      proxy.dropReplies();
       let removed = 0;
       through.on('release', (isDestroyed) => (removed += isDestroyed ? 1 : 0));
       const failure = { code: 'STORE_UNAVAILABLE', message: /did not respond within 300 ms \(an exchange\)/ };

@@ -11,7 +11,7 @@ import { postgresTail, type PostgresTailOptions } from '#shared/outbox/postgres/
 import { relay, type RelayOptions } from '#shared/outbox/relay.ts';
 import { pgbouncerProgram, startPgbouncer } from '../support/pgbouncer.ts';
 import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
-import { startSilenceableProxy } from '../support/silenceable-proxy.ts';
+import { startProxy } from '../support/proxy.ts';
 import { openOutbox } from './postgres-fixture.ts';
 
 const [binaries] = postgresBinaries();
@@ -109,7 +109,8 @@ test('log tailing replaces an unresponsive connection and publishes the commits 
 }, async (t) => {
   const { store, config, createPublication, write } = await openOutbox(t, server!);
   await createPublication();
-  const proxy = await startSilenceableProxy(t, config.port);
+  const proxy = await startProxy(config.port);
+  t.after(proxy.close);
   const { published, warnings, counts } = startRelay(
     t,
     store,
@@ -118,7 +119,6 @@ test('log tailing replaces an unresponsive connection and publishes the commits 
   );
   await until(() => counts.starts === 1);
   proxy.silence();
-  proxy.recover();
   await write('missed');
   await until(() => counts.starts > 1 && published.length === 1);
   assert.equal(warnings[0], 'Postgres did not respond within 30 s.');

@@ -19,7 +19,7 @@ import { virtualClock } from '#shared/testing/virtual-clock.ts';
 import { poolOf } from '../jobs/postgres-jobs.ts';
 import { pgbouncerProgram, startPgbouncer } from '../support/pgbouncer.ts';
 import { postgresBinaries, type RunningPostgres, startPostgres } from '../support/postgres-server.ts';
-import { type Silence, startSilentProxy } from '../support/silent-proxy.ts';
+import { type Silence, startProxy } from '../support/proxy.ts';
 import { migrateAll, storesIn, workload } from './stores.ts';
 
 const [binaries] = postgresBinaries();
@@ -52,9 +52,9 @@ suite('a hung connection or paused process does not block the Postgres stores in
     await migrateAll(admin, schema);
     let statements = 0;
     // In the Postgres wire protocol, a simple query starts with Q and an extended query starts with P.
-    const proxy = await startSilentProxy(server.port, (chunk) =>
-      /^[QP]/.test(chunk) && (statements += 1) === position ? silence : undefined,
-    );
+    const proxy = await startProxy(server.port, {
+      silenceAt: (chunk) => (/^[QP]/.test(chunk) && (statements += 1) === position ? silence : undefined),
+    });
     const pool = new Pool({ ...server.config, port: proxy.port, application_name: schema });
     try {
       for (const step of workload(pool, schema, '1s')) {
@@ -159,9 +159,9 @@ suite('a hung connection or paused process does not block the Postgres stores in
 
   test('a connection whose server never responds releases its pool slot', async (t) => {
     let [isSilent, silenced] = [true, 0];
-    const proxy = await startSilentProxy(server.port, () =>
-      isSilent ? ((silenced += 1), 'request') : undefined,
-    );
+    const proxy = await startProxy(server.port, {
+      silenceAt: () => (isSilent ? ((silenced += 1), 'request') : undefined),
+    });
     const [pool, clock] = [new Pool({ ...server.config, port: proxy.port, max: 1 }), virtualClock()];
     t.after(() => pool.end().then(proxy.close));
     const { query } = connectionsOf(pool, clock, 5_000);
@@ -177,7 +177,7 @@ suite('a hung connection or paused process does not block the Postgres stores in
   });
 
   test('an unresponsive LISTEN connection is replaced, and does not delay shutdown', async (t) => {
-    const proxy = await startSilentProxy(server.port);
+    const proxy = await startProxy(server.port);
     t.after(proxy.close);
     const [clock, stop] = [virtualClock(), new AbortController()];
     const received: (string | undefined)[] = [];
@@ -186,13 +186,13 @@ suite('a hung connection or paused process does not block the Postgres stores in
     const ports = { open, clock, log: silent, random: () => 0.5 };
     const done = listenForNotifications(ports, 'wake-up', (payload) => received.push(payload), stop.signal);
     await until(() => received.length === 1);
-    proxy.silenceAll();
+    proxy.silence();
     for (let seconds = 0; seconds < 30; seconds += 1) if (opened === 1) await clock.advance(1_000);
     await until(async () => opened === 2 || (await clock.advance(100), false));
     await until(() => received.length === 2);
     await admin.query(`select pg_notify('wake-up', 'role')`);
     await until(() => received.at(-1) === 'role');
-    proxy.silenceAll();
+    proxy.silence();
     stop.abort();
     await clock.until(done);
   });

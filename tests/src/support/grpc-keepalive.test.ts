@@ -5,11 +5,12 @@ import { request } from '#shared/contracts/dedup/store.ts';
 import { firestoreClaims } from '#shared/dedup/firestore/index.ts';
 import { GRPC_KEEPALIVE } from '#shared/google/grpc-keepalive.ts';
 import { clientOf } from './firestore-servers.ts';
-import { startSilenceableProxy } from './silenceable-proxy.ts';
+import { startProxy } from './proxy.ts';
 
 test('a Firestore client with the gRPC keepalive settings replaces an unresponsive connection', async (t) => {
   const server = await startFirestore({});
-  const proxy = await startSilenceableProxy(t, Number(server.address.split(':')[1]));
+  const proxy = await startProxy(Number(server.address.split(':')[1]));
+  t.after(proxy.close);
   const shortened = Object.fromEntries(Object.keys(GRPC_KEEPALIVE).map((name) => [name, 500]));
   const firestore = clientOf(`127.0.0.1:${proxy.port}`, shortened);
   const claims = firestoreClaims(firestore, { callTimeout: '60s' });
@@ -22,7 +23,6 @@ test('a Firestore client with the gRPC keepalive settings replaces an unresponsi
   await until(canClaim, 'the first claim succeeds');
   const opened = proxy.connections();
   proxy.silence();
-  proxy.recover();
   await until(canClaim, 'a claim succeeds again');
   assert.ok(proxy.connections() > opened);
 });
