@@ -31,8 +31,8 @@ const environment = {
 type Process = { child: ChildProcess; ended: Promise<number | null>; text: { out: string; err: string } };
 
 function run(t: TestContext, change: Record<string, string> = {}): Process {
-  const { PATH = '', NODE_OPTIONS = '' } = process.env;
-  const env = { PATH, NODE_OPTIONS, ...environment, ...change };
+  const { PATH = '', NODE_OPTIONS = '', NODE_COMPILE_CACHE } = process.env;
+  const env = { PATH, NODE_OPTIONS, NODE_COMPILE_CACHE, ...environment, ...change };
   const child = spawn(process.execPath, ['--conditions=source', MAIN], {
     env,
     stdio: ['ignore', 'pipe', 'pipe'],

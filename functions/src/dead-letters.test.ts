@@ -15,6 +15,7 @@ test('POST /CONSUMER stores a dead letter for that consumer, or returns 503 if t
     cwd: fileURLToPath(new URL('..', import.meta.url)),
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     env: {
+      NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
       PORT: String(port),
       FUNCTION_TARGET: 'dead-letters',
       DESK_DESCRIPTION: JSON.stringify({ version: 1, project: 'shop', functions: [] }),

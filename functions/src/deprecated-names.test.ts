@@ -58,6 +58,7 @@ test('a function with the deprecated ORDER_GAP=skip warns once and still skips a
     ['--conditions=source', '--import', PROGRAM_PRELOAD, host, '--target=fifo', `--port=${port}`],
     {
       env: {
+        NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
         ...environmentOf(stack.addresses),
         METADATA_SERVER_DETECTION: 'none',
         TARGET_TOPIC: 'out',

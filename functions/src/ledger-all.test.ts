@@ -75,7 +75,12 @@ type Program = keyof typeof PROGRAMS;
 async function launch(name: Program): Promise<void> {
   const { port, args, env } = PROGRAMS[name]();
   const child = spawn(process.execPath, ['--conditions=source', '--import', PROGRAM_PRELOAD, ...args], {
-    env: { ...common(), NODE_ENV: 'production', ...env },
+    env: {
+      NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
+      ...common(),
+      NODE_ENV: 'production',
+      ...env,
+    },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   for (const stream of [child.stdout, child.stderr]) {

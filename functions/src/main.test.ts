@@ -17,7 +17,7 @@ async function start(
 ): Promise<{ code: number | null; err: string }> {
   const args = [join(dirname(framework), 'main.js'), `--target=${target}`, `--source=${PACKAGE}`, '--port=0'];
   const child = spawn(process.execPath, ['--conditions=source', ...args], {
-    env,
+    env: { NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'], ...env },
     stdio: ['ignore', 'ignore', 'pipe'],
     // Kills a function that starts unexpectedly.
     timeout: 240_000,
@@ -75,6 +75,7 @@ test("invalid JSON is rejected by the function, not by the framework's body pars
     ],
     {
       env: {
+        NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
         GOOGLE_CLOUD_PROJECT: 'p',
         TARGET_TOPIC: 'out',
         DEAD_LETTER_TOPIC: 'dead',

@@ -110,7 +110,7 @@ async function startFunction(t: TestContext, { env, folder }: Servers, name: str
   const flags = ['--target=saga', `--source=${PACKAGE}`, `--port=${port}`, '--signature-type=http'];
   const program = ['--conditions=source', join(dirname(framework), 'main.js'), ...flags];
   const child = spawn(process.execPath, program, {
-    env: { ...env, SAGA_MODULE: file },
+    env: { NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'], ...env, SAGA_MODULE: file },
     stdio: ['ignore', 'ignore', 'pipe'],
   });
   let complaints = '';

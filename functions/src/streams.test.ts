@@ -61,6 +61,7 @@ async function launch(name: Name): Promise<void> {
     ['--conditions=source', '--import', PROGRAM_PRELOAD, join(dirname(framework), 'main.js'), ...args],
     {
       env: {
+        NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
         PATH: process.env['PATH'] ?? '',
         GOOGLE_CLOUD_PROJECT: PROJECT,
         PUBSUB_EMULATOR_HOST: pubsub,
@@ -308,7 +309,11 @@ test('the sweep publishes the outbox rows of a killed publisher in order', async
     process.kill(process.pid, 'SIGKILL');`;
   const child = spawn(process.execPath, ['--conditions=source', '--input-type=module', '-e', script], {
     cwd: PACKAGE,
-    env: { ...process.env, FIRESTORE_EMULATOR_HOST: stack.addresses.firestore },
+    env: {
+      NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
+      ...process.env,
+      FIRESTORE_EMULATOR_HOST: stack.addresses.firestore,
+    },
     stdio: ['ignore', 'ignore', 'inherit'],
   });
   const [, signal] = (await once(child, 'exit')) as [number | null, string | null];

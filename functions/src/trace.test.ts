@@ -39,6 +39,7 @@ async function start(t: TestContext, flags: readonly string[]) {
   ];
   const child = spawn(process.execPath, ['--conditions=source', ...flags, ...args, '--signature-type=http'], {
     env: {
+      NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
       GOOGLE_CLOUD_PROJECT: 'demo',
       TARGET_TOPIC: 'out',
       DEAD_LETTER_TOPIC: 'dead-letters',

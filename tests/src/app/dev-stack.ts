@@ -1,24 +1,14 @@
 /** Runs `pubsub-guarantees dev` in a temporary folder, and starts test programs that connect to it. */
 import assert from 'node:assert/strict';
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseEnv } from 'node:util';
 import { until } from 'pubsub-guarantees-emulator';
+import { NODE, type Program, startProgram } from '../support/child-processes.ts';
 
 const CLI = join(import.meta.dirname, '../../../shared/src/cli.ts');
-
-type Program = Readonly<{
-  child: ChildProcess;
-  /** The lines of standard output so far. */
-  lines(): readonly string[];
-  stderr(): string;
-  /** Resolves with the exit code or the signal. */
-  ended: Promise<number | string>;
-}>;
 
 export type DevStack = Readonly<{
   environment: Readonly<Record<string, string | undefined>>;
@@ -29,24 +19,13 @@ export type DevStack = Readonly<{
   close(): Promise<void>;
 }>;
 
-function startProgram(args: readonly string[], cwd: string, env: NodeJS.ProcessEnv): Program {
-  const child = spawn(process.execPath, ['--conditions=source', ...args], { cwd, env });
-  const output = { stdout: '', stderr: '' };
-  for (const stream of ['stdout', 'stderr'] as const) {
-    child[stream].setEncoding('utf8').on('data', (text: string) => (output[stream] += text));
-  }
-  return {
-    child,
-    lines: () => output.stdout.split('\n').slice(0, -1),
-    stderr: () => output.stderr,
-    ended: once(child, 'close').then(([code, signal]) => (code ?? signal) as number | string),
-  };
-}
-
 export async function startDev(config: string, variables: NodeJS.ProcessEnv = {}): Promise<DevStack> {
   const folder = await mkdtemp(join(tmpdir(), 'app-'));
   await writeFile(join(folder, 'pubsub-guarantees.yaml'), config);
-  const dev = startProgram([CLI, 'dev', '--port-base', '0'], folder, { ...process.env, ...variables });
+  const dev = startProgram([...NODE, CLI, 'dev', '--port-base', '0'], {
+    cwd: folder,
+    env: { ...process.env, ...variables },
+  });
   const file = join(folder, '.pubsub-guarantees/dev.env');
   await until(() => existsSync(file) || dev.child.exitCode !== null, dev.stderr, 50);
   assert.equal(dev.child.exitCode, null, dev.stderr());
@@ -56,7 +35,10 @@ export async function startDev(config: string, variables: NodeJS.ProcessEnv = {}
   return {
     environment,
     run(...args) {
-      const program = startProgram(args, folder, { ...process.env, ...environment });
+      const program = startProgram([...NODE, ...args], {
+        cwd: folder,
+        env: { ...process.env, ...environment },
+      });
       programs.push(program);
       return program;
     },

@@ -1,14 +1,14 @@
 /** Shuts down real processes that have ordered, batched and delayed work, and checks that no message is lost. */
 import assert from 'node:assert/strict';
-import { spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
+import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { until } from 'pubsub-guarantees-emulator';
+import { hasEnded, NODE, startProgram } from '../support/child-processes.ts';
 import { open, stackState, startSuite } from './suite.ts';
 
-const NODE = [process.execPath, '--conditions=source', join(import.meta.dirname, 'shutdown-program.ts')];
+const WORKER = [...NODE, join(import.meta.dirname, 'shutdown-program.ts')];
 const UNSHARE = ['--pid', '--fork', '--mount-proc', '--kill-child'];
 const STEPS = 100;
 
@@ -26,20 +26,15 @@ async function failCalls(service: string, methods: readonly string[]): Promise<v
   assert.ok(response.ok, await response.text());
 }
 
-function startProgram(t: TestContext, isFirstProcess: boolean) {
-  const [command = '', ...args] = isFirstProcess ? ['unshare', ...UNSHARE, ...NODE] : NODE;
-  const child = spawn(command, args);
+function startWorker(t: TestContext, isFirstProcess: boolean) {
+  const program = startProgram(isFirstProcess ? ['unshare', ...UNSHARE, ...WORKER] : WORKER);
+  const { child } = program;
   t.after(() => child.kill('SIGKILL'));
-  const output = { stdout: '', stderr: '' };
-  for (const stream of ['stdout', 'stderr'] as const)
-    child[stream].setEncoding('utf8').on('data', (text: string) => (output[stream] += text));
   const children = `/proc/${child.pid}/task/${child.pid}/children`;
   return {
-    output,
-    hasEnded: () => child.exitCode !== null || child.signalCode !== null,
-    ended: once(child, 'close').then(([code, signal]) => (code ?? signal) as number | string),
+    ...program,
     bodies: (verb: string) =>
-      [...output.stdout.matchAll(new RegExp(`^${verb} (.*)\n`, 'gm'))].map(([, body]) => body),
+      program.lines().flatMap((line) => (line.startsWith(`${verb} `) ? line.slice(verb.length + 1) : [])),
     kill: (signal: NodeJS.Signals) =>
       isFirstProcess
         ? process.kill(Number.parseInt(readFileSync(children, 'utf8')), signal)
@@ -71,10 +66,10 @@ async function shutDown(
   await app.publish('delayed', `${key} stuck`);
   await Promise.all(steps.map(publishStep));
 
-  const program = startProgram(t, isFirstProcess);
-  const describe = (): string => JSON.stringify(program.output);
+  const program = startWorker(t, isFirstProcess);
+  const describe = (): string => JSON.stringify({ stdout: program.lines(), stderr: program.stderr() });
   const started = (kind: string): number =>
-    program.bodies('start').filter((body) => body?.startsWith(`${key} ${kind}`)).length;
+    program.bodies('start').filter((body) => body.startsWith(`${key} ${kind}`)).length;
   await until(() => started('step') >= 2 && started('batched') === 2 && started('stuck') === 1, describe);
   if (outage !== undefined) await failCalls(...outage);
   const signalledMs = performance.now();
@@ -82,7 +77,7 @@ async function shutDown(
   // The partly filled batch runs as soon as the shutdown begins.
   await until(() => started('batched') === 3, describe);
   const stepsAtShutdown = started('step');
-  await until(() => program.hasEnded() || /^closed$/m.test(program.output.stdout), describe);
+  await until(() => hasEnded(program.child) || program.lines().includes('closed'), describe);
   t.diagnostic(`${key}: ended ${((performance.now() - signalledMs) / 1_000).toFixed(1)} s after ${signal}`);
   assert.equal(await program.ended, end, describe());
   assert.equal(started('step'), stepsAtShutdown, 'an ordered handler started during the shutdown');
@@ -99,7 +94,7 @@ async function shutDown(
     return [...steps, ...others].every((body) => done.includes(body)) && (await stackState()).unacked === 0;
   };
   await until(isComplete, () => done.join(', '), 50);
-  assert.deepEqual([...new Set(done.filter((body) => body?.startsWith(`${key} step`)))], steps);
+  assert.deepEqual([...new Set(done.filter((body) => body.startsWith(`${key} step`)))], steps);
 }
 
 const FIRESTORE_DOWN = ['firestore', ['Commit', 'BatchGetDocuments', 'RunQuery']] as const;

@@ -20,12 +20,14 @@ import { outbox } from '#shared/outbox/outbox.ts';
 import { relay } from '#shared/outbox/relay.ts';
 import { deadLetter } from '#shared/core/outcome.ts';
 import { message } from '../outbox/world.ts';
+import { COMPILE_CACHE } from '../support/child-processes.ts';
 
 const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
 const { signal } = new AbortController();
 
 const server = await startFirestore({ clock: systemClock() });
 const env = {
+  ...COMPILE_CACHE,
   METADATA_SERVER_DETECTION: 'none',
   FIRESTORE_EMULATOR_HOST: server.address,
   GOOGLE_CLOUD_PROJECT: 'demo-project',

@@ -20,6 +20,7 @@ import { ack } from '#shared/core/outcome.ts';
 import type { EraseRequest } from '#shared/cli/firestore-erase.ts';
 import { readCommandLine } from '#shared/fixtures/command-line.ts';
 import { CommandLineError } from '#shared/cli/usage.ts';
+import { COMPILE_CACHE } from '../support/child-processes.ts';
 
 const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
 const PROJECT = 'demo-project';
@@ -41,6 +42,7 @@ suite('the erase command deletes exactly one Firestore record, unless a handler 
   const run = (...args: string[]): Promise<{ code: number; out: string; err: string }> =>
     new Promise((resolve) => {
       const env = {
+        ...COMPILE_CACHE,
         PATH: process.env['PATH'],
         METADATA_SERVER_DETECTION: 'none',
         FIRESTORE_EMULATOR_HOST: server.address,

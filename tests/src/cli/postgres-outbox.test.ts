@@ -17,7 +17,7 @@ import { EDITOR } from '#shared/fixtures/desk-world.ts';
 import { relay } from '#shared/outbox/relay.ts';
 import { pubsubClient } from '#shared/publish/pubsub.ts';
 import { openOutbox } from '../outbox/postgres-fixture.ts';
-import { end } from '../support/child-processes.ts';
+import { COMPILE_CACHE, end } from '../support/child-processes.ts';
 import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 
 process.env['METADATA_SERVER_DETECTION'] = 'none';
@@ -30,7 +30,12 @@ const broker = await startPubsub({ clock: systemClock() });
 after(() => Promise.all([server?.close(), broker.close()]));
 
 function start(t: TestContext, url: string, ...args: string[]) {
-  const env = { METADATA_SERVER_DETECTION: 'none', PUBSUB_EMULATOR_HOST: broker.address, DATABASE_URL: url };
+  const env = {
+    ...COMPILE_CACHE,
+    METADATA_SERVER_DETECTION: 'none',
+    PUBSUB_EMULATOR_HOST: broker.address,
+    DATABASE_URL: url,
+  };
   const child = spawn(process.execPath, [BIN, 'outbox', ...args], { env });
   t.after(() => end(child));
   let output = '';
@@ -170,6 +175,7 @@ test('an outbox command that uses Firestore suggests --url if DATABASE_URL is se
   const firestore = await startFirestore({ clock: systemClock() });
   t.after(() => firestore.close());
   const env = {
+    ...COMPILE_CACHE,
     METADATA_SERVER_DETECTION: 'none',
     FIRESTORE_EMULATOR_HOST: firestore.address,
     DATABASE_URL: 'postgresql://localhost/unused',

@@ -11,6 +11,7 @@ import { postgresClaims } from '#shared/dedup/postgres/index.ts';
 import { silent } from '#shared/core/log.ts';
 import { poolOf } from '../jobs/postgres-jobs.ts';
 import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
+import { COMPILE_CACHE } from '../support/child-processes.ts';
 
 const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
 const TITLE = 'claims migrate creates the table and grants access, and claims tidy deletes expired claims';
@@ -36,7 +37,7 @@ if (binaries === undefined) {
 
     await assert.rejects(run('tidy'), { code: 'STORE_NOT_MIGRATED' });
     const out = await new Promise<string>((resolve) => {
-      const env = { PATH: process.env['PATH'], ...environment };
+      const env = { ...COMPILE_CACHE, PATH: process.env['PATH'], ...environment };
       execFile(
         process.execPath,
         [BIN, 'claims', 'migrate', '--schema', 'once'],

@@ -20,7 +20,7 @@ import type { NewJob } from '#shared/jobs/job.ts';
 import type { Ending, JobStore } from '#shared/jobs/job-store.ts';
 import { postgresJobs, type PostgresTransaction } from '#shared/jobs/postgres/index.ts';
 import { poolOf } from '../jobs/postgres-jobs.ts';
-import { end } from '../support/child-processes.ts';
+import { COMPILE_CACHE, end } from '../support/child-processes.ts';
 import { postgresBinaries, type RunningPostgres, startPostgres } from '../support/postgres-server.ts';
 
 const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
@@ -55,7 +55,7 @@ if (binaries === undefined) {
 
     const command = (...args: string[]): Promise<Readonly<{ code: number; out: string; err: string }>> =>
       new Promise((resolve) => {
-        const env = { PATH: process.env['PATH'], ...environment };
+        const env = { ...COMPILE_CACHE, PATH: process.env['PATH'], ...environment };
         execFile(process.execPath, [BIN, 'jobs', ...args], { env, timeout: 240_000 }, (error, out, err) => {
           resolve({ code: typeof error?.code === 'number' ? error.code : error === null ? 0 : -1, out, err });
         });
@@ -271,7 +271,7 @@ if (binaries === undefined) {
       );
       await pool.query('create table public.sum (value integer)');
       await enqueued({ role: 'works', kind: 'sum', payload: { left: 40, right: 2 } });
-      const env = { PATH: process.env['PATH'], ...environment };
+      const env = { ...COMPILE_CACHE, PATH: process.env['PATH'], ...environment };
       const args = [
         BIN,
         'jobs',
@@ -311,7 +311,7 @@ if (binaries === undefined) {
         } });`;
       const args = ['--import', `data:text/javascript,${encodeURIComponent(hook)}`, BIN, 'jobs', 'list'];
       const err = await new Promise<string>((resolve) => {
-        const env = { PATH: process.env['PATH'], ...environment };
+        const env = { ...COMPILE_CACHE, PATH: process.env['PATH'], ...environment };
         execFile(process.execPath, args, { env, timeout: 240_000 }, (_error, _out, text) => resolve(text));
       });
       assert.match(

@@ -15,6 +15,7 @@ import type { OutboxRequest } from '#shared/cli/firestore-outbox.ts';
 import { readCommandLine } from '#shared/fixtures/command-line.ts';
 import { type OutboxCommand, runOutbox } from '#shared/cli/run-outbox.ts';
 import { CommandLineError } from '#shared/cli/usage.ts';
+import { COMPILE_CACHE } from '../support/child-processes.ts';
 
 const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
 const PROJECT = 'demo-project';
@@ -29,6 +30,7 @@ suite('the outbox commands list and repair blocked streams and failed rows', () 
     const [host = '', port] = server.address.split(':');
     firestore = new Firestore({ projectId: PROJECT, host, port: Number(port), ssl: false });
     env = {
+      ...COMPILE_CACHE,
       PATH: process.env['PATH'],
       METADATA_SERVER_DETECTION: 'none',
       FIRESTORE_EMULATOR_HOST: server.address,

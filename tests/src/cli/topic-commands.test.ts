@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { startStack, until } from 'pubsub-guarantees-emulator';
+import { COMPILE_CACHE } from '../support/child-processes.ts';
 
 const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
 
@@ -28,7 +29,11 @@ async function startProject(t: TestContext) {
   assert.ok((await fetch(`${api}/topics/orders`, { method: 'PUT', body: '{}' })).ok);
 
   function start(args: readonly string[], input = '') {
-    const env = { METADATA_SERVER_DETECTION: 'none', GOOGLE_CLOUD_PROJECT: 'another-project' };
+    const env = {
+      ...COMPILE_CACHE,
+      METADATA_SERVER_DETECTION: 'none',
+      GOOGLE_CLOUD_PROJECT: 'another-project',
+    };
     const child = spawn(process.execPath, [BIN, ...args], { cwd: join(folder, 'src'), env });
     t.after(() => child.kill('SIGKILL'));
     const output = { out: '', err: '' };

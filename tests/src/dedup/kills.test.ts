@@ -1,8 +1,5 @@
 import assert from 'node:assert/strict';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { describe, test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { startFirestore, systemClock } from 'pubsub-guarantees-emulator';
 import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
@@ -118,18 +115,12 @@ const STORES: readonly Store[] = [
 
 // The tests run concurrently, because they mostly wait for ack deadlines and leases.
 describe('deduplication loses no message when its processes are killed', { concurrency: true }, () => {
-  let compiled = '';
-  before(async () => {
-    compiled = await mkdtemp(join(tmpdir(), 'kills-compiled-'));
-  });
-  after(() => rm(compiled, { recursive: true, force: true }));
-
   for (const { name, missing, start } of STORES) {
     const title = `two processes killed ${KILLS} times lose no message with ${name}`;
     test(title, missing === undefined ? {} : { skip: missing }, async (t) => {
       const { store, killServer, close } = await start();
       try {
-        const report = await killWorkers(store, { kills: KILLS, compiled, halfway: killServer });
+        const report = await killWorkers(store, { kills: KILLS, halfway: killServer });
         check(name, report, (text) => t.diagnostic(text));
       } finally {
         await close();

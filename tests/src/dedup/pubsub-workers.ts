@@ -40,8 +40,6 @@ const BEGIN_MS = 60_000;
 
 export type KillPlan = Readonly<{
   kills: number;
-  /** The directory of the processes' compile cache. */
-  compiled: string;
   /** Called once after half of the kills, to inject another failure while the workers run. */
   halfway?: (() => Promise<void>) | undefined;
 }>;
@@ -52,7 +50,7 @@ export type KillPlan = Readonly<{
  */
 export async function killWorkers(
   store: WorkerTask['store'],
-  { kills, compiled, halfway }: KillPlan,
+  { kills, halfway }: KillPlan,
 ): Promise<KillReport> {
   const directory = await mkdtemp(join(tmpdir(), 'kills-'));
   const file = join(directory, 'lines');
@@ -70,7 +68,6 @@ export async function killWorkers(
       const task: WorkerTask = { name, pubsub: server.address, subscription: 'work', store, file };
       const child = fork(new URL('./pubsub-worker.ts', import.meta.url), [JSON.stringify(task)], {
         stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-        env: { NODE_COMPILE_CACHE: compiled, ...process.env },
       });
       children.add(child);
       const ready = heard(child).then(() => ({ child, name, begun: Promise.resolve() }));

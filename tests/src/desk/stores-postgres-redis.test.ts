@@ -13,6 +13,7 @@ import { silent } from '#shared/core/log.ts';
 import { parseDescription } from '#shared/desk/core/description.ts';
 import { diagnose, type Finding } from '#shared/desk/diagnosis/doctor.ts';
 import { openDesk } from '#shared/desk/firestore.ts';
+import { COMPILE_CACHE } from '../support/child-processes.ts';
 
 const CLI = join(import.meta.dirname, '../../../shared/src/cli.ts');
 const CONFIG = `
@@ -133,7 +134,12 @@ describe('a project with Postgres and Redis', { skip }, () => {
 
   test('without a URL, outbox list does not fall back to Firestore unless it is named', async () => {
     const { FIRESTORE_EMULATOR_HOST, GOOGLE_CLOUD_PROJECT, METADATA_SERVER_DETECTION } = process.env;
-    const env = { FIRESTORE_EMULATOR_HOST, GOOGLE_CLOUD_PROJECT, METADATA_SERVER_DETECTION };
+    const env = {
+      ...COMPILE_CACHE,
+      FIRESTORE_EMULATOR_HOST,
+      GOOGLE_CLOUD_PROJECT,
+      METADATA_SERVER_DETECTION,
+    };
     assert.match((await run('outbox list', env)).stderr, /declares Postgres.*set DATABASE_URL/);
     assert.match((await run('outbox list --database other', env)).stderr, /in Firestore database other/);
   });

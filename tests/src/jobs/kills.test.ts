@@ -2,9 +2,6 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { until } from 'pubsub-guarantees-emulator';
@@ -26,14 +23,12 @@ for (const { name, skip, open } of DATABASES) {
   test(`T28: no job is lost or has two effects after ${KILLS} worker kills and one kill of ${name}`, {
     skip,
   }, async (t) => {
-    const compiled = await mkdtemp(join(tmpdir(), 'jobs-kills-'));
     const database = await open();
     const { server, store, task } = database;
     const children = new Set<ChildProcess>();
     t.after(async () => {
       await Promise.all([...children].map(end));
       await database.close();
-      await rm(compiled, { recursive: true, force: true });
     });
 
     const acknowledged = new Map<number, string>();
@@ -63,7 +58,6 @@ for (const { name, skip, open } of DATABASES) {
     const start = async (): Promise<ChildProcess> => {
       const child = fork(new URL('./killed-worker.ts', import.meta.url), [JSON.stringify(task)], {
         stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-        env: { NODE_COMPILE_CACHE: compiled, ...process.env },
       });
       children.add(child);
       await heard(child);

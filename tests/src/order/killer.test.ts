@@ -121,7 +121,6 @@ async function runKillers(native: boolean): Promise<
     if (isOver) return;
     const child = fork(MODULE, [JSON.stringify(task)], {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-      env: { NODE_COMPILE_CACHE: join(directory, 'compiled'), ...process.env },
     });
     children.add(child);
     child.once('exit', () => {

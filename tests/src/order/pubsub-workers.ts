@@ -77,7 +77,7 @@ export async function killWorkers(kills: number): Promise<KillReport> {
   try {
     const [topic] = await pubsub.createTopic('orders');
     await topic.createSubscription(SUBSCRIPTION, { ackDeadlineSeconds: 10 });
-    const start = starting(servers, file, join(directory, 'compiled'), children);
+    const start = starting(servers, file, children);
     const killed = await killing(kills, firestore, start);
     const last = firestoreOutbox(firestore);
     const rows = await pendingOf(last);
@@ -162,7 +162,6 @@ async function killing(
 function starting(
   servers: Pick<ConsumingTask, 'firestore' | 'pubsub'>,
   file: string,
-  compiled: string,
   children: Set<ChildProcess>,
 ): (role: Role) => Promise<ChildProcess> {
   let made = 0;
@@ -180,7 +179,6 @@ function starting(
         : { name, ...servers, subscription: SUBSCRIPTION, file };
     const child = fork(MODULES[role], [JSON.stringify(task)], {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-      env: { NODE_COMPILE_CACHE: compiled, ...process.env },
     });
     children.add(child);
     // Waits until a publisher has committed an order or a consumer is receiving.

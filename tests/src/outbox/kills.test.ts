@@ -4,9 +4,6 @@
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, fork } from 'node:child_process';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Message, PubSub } from '@google-cloud/pubsub';
@@ -66,7 +63,6 @@ if (binaries === undefined) {
 }
 
 async function killPublishers(t: TestContext, server: Server): Promise<void> {
-  const compiled = await mkdtemp(join(tmpdir(), 'outbox-kills-'));
   const pubsubServer = await startPubsub({ clock: systemClock() });
   const own = await ordersOf(server.store, true);
   const pubsub = new PubSub({ projectId: 'demo-project', apiEndpoint: pubsubServer.address });
@@ -78,7 +74,6 @@ async function killPublishers(t: TestContext, server: Server): Promise<void> {
     await pubsub.close();
     await own.close();
     await Promise.all([server.close(), pubsubServer.close()]);
-    await rm(compiled, { recursive: true, force: true });
   });
   const [topic] = await pubsub.createTopic('orders');
   const [subscription] = await topic.createSubscription('orders', { enableMessageOrdering: true });
@@ -89,7 +84,6 @@ async function killPublishers(t: TestContext, server: Server): Promise<void> {
     const task: PublishingTask = { name, store: server.store, pubsub: pubsubServer.address, keys: KEYS };
     const child = fork(new URL('./pubsub-worker.ts', import.meta.url), [JSON.stringify(task)], {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-      env: { NODE_COMPILE_CACHE: compiled, ...process.env },
     });
     children.add(child);
     await heard(child);

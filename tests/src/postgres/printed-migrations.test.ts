@@ -8,6 +8,7 @@ import { COMMANDS } from '#shared/cli/commands.ts';
 import { parseCommandLine } from '#shared/cli/parser.ts';
 import { formatOutput, type CommandOutput } from '#shared/cli/usage.ts';
 import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
+import { COMPILE_CACHE } from '../support/child-processes.ts';
 
 const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
 const RELEASED = new URL('../../releases/ac5f078a/stored/postgres/schema.sql', import.meta.url);
@@ -88,7 +89,7 @@ test('printed SQL has no question mark, which Knex would treat as a placeholder'
 test('--print writes the whole script to a pipe, without a database', async () => {
   const args = [...ALL_AT_ONCE, '--print'];
   const printed = execFileSync(process.execPath, ['--conditions=source', BIN, ...args], {
-    env: {},
+    env: { ...COMPILE_CACHE },
     encoding: 'utf8',
   });
   assert.equal(printed, `${await cli(args)}\n`);

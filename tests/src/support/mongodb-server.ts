@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Document, MongoClient } from 'mongodb';
 import { freePort, until } from 'pubsub-guarantees-emulator';
-import { kill } from './kill.ts';
+import { end } from './child-processes.ts';
 
 export type RunningMongodb = Readonly<{
   /** The port of the first member. */
@@ -86,7 +86,7 @@ export async function startMongod(flags: readonly string[] = []) {
       return hello();
     };
     await until(answers, 'mongod answers').catch(async (error: unknown) => {
-      await kill(child);
+      await end(child);
       throw error;
     });
     return child;
@@ -96,13 +96,13 @@ export async function startMongod(flags: readonly string[] = []) {
     port,
     url,
     hello,
-    kill: () => kill(server),
+    kill: () => end(server),
     async restart() {
-      await kill(server);
+      await end(server);
       server = await start();
     },
     async close() {
-      await kill(server);
+      await end(server);
       await rm(directory, { recursive: true, force: true });
     },
   };

@@ -7,7 +7,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { answering, freePort, type RunningPostgres, unprivileged } from 'pubsub-guarantees-emulator';
-import { kill } from './kill.ts';
+import { end } from './child-processes.ts';
 
 export type RunningPgbouncer = Readonly<{ config: RunningPostgres['config']; close(): Promise<void> }>;
 
@@ -50,7 +50,7 @@ ignore_startup_parameters = extra_float_digits
   return {
     config: behind,
     async close() {
-      await kill(server);
+      await end(server);
       await rm(directory, { recursive: true, force: true });
     },
   };

@@ -10,6 +10,7 @@ import { startFirestore, systemClock } from 'pubsub-guarantees-emulator';
 import type { UpgradeRequest } from '#shared/cli/firestore-upgrade.ts';
 import { readCommandLine } from '#shared/fixtures/command-line.ts';
 import { clientOf } from '../support/firestore-servers.ts';
+import { COMPILE_CACHE } from '../support/child-processes.ts';
 import {
   comparableDocuments,
   everyKind,
@@ -57,7 +58,12 @@ async function runCommand(port: number, args: readonly string[], killAfterBytes 
   });
   await once(proxy.listen(0, '127.0.0.1'), 'listening');
   const host = `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
-  const env = { ...ENVIRONMENT, METADATA_SERVER_DETECTION: 'none', FIRESTORE_EMULATOR_HOST: host };
+  const env = {
+    ...COMPILE_CACHE,
+    ...ENVIRONMENT,
+    METADATA_SERVER_DETECTION: 'none',
+    FIRESTORE_EMULATOR_HOST: host,
+  };
   const child = spawn(process.execPath, [BIN, 'upgrade', ...args], { env, timeout: 240_000 });
   const [out, err] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')]);
   proxy.close();
