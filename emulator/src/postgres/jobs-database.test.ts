@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { startDatabase } from './jobs-database.ts';
 import { postgresBinaries } from './postgres-server.ts';
@@ -18,11 +18,9 @@ const addressOf = (text: string) => {
   return { host, port: Number(port), user, database: pathname.slice(1) };
 };
 
-if (postgresBinaries().length === 0) {
-  test('the local stack starts and stops a temporary Postgres server', {
-    skip: 'no postgres on this machine',
-  }, () => {});
-} else {
+const skip = postgresBinaries().length === 0 && 'no postgres on this machine';
+
+describe('the local stack starts and stops a temporary Postgres server', { skip }, () => {
   test('startDatabase creates the job tables, and close() stops the server', async () => {
     const { url, close } = await startDatabase('--jobs', true);
     const address = addressOf(url);
@@ -53,4 +51,4 @@ if (postgresBinaries().length === 0) {
     await exited;
     while (await acceptsQueries(address)) await new Promise((resolve) => setTimeout(resolve, 50));
   });
-}
+});

@@ -1,13 +1,14 @@
 /** Jobs, claim stores, schemas, readiness and the shutdown of `guarantees()`, with real Postgres and Redis. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { after, test } from 'node:test';
+import { after, describe, test } from 'node:test';
 import { Redis } from 'ioredis';
 import { Pool } from 'pg';
 import { PermanentError } from 'pubsub-guarantees/app';
-import { postgresBinaries, until } from 'pubsub-guarantees-emulator';
+import { until } from 'pubsub-guarantees-emulator';
 import { z } from 'zod';
-import { hasRedisServer } from '../support/redis-server.ts';
+import { needsRedis } from '../support/redis-server.ts';
+import { needsPostgres } from '../support/postgres-server.ts';
 import { open, settled, startSuite, takeDeadLetters } from './suite.ts';
 
 const CONFIG = `
@@ -18,12 +19,11 @@ subscribers:
   typed: { topic: orders }
 `;
 
-await defineTests();
+const skip = needsPostgres.skip || needsRedis.skip;
+const suite = skip ? undefined : await startSuite(CONFIG);
 
-async function defineTests() {
-  if (postgresBinaries().length === 0 || !hasRedisServer())
-    return void test('jobs and stores of an app', { skip: 'Postgres or Redis is not installed' });
-  const { pubsub } = await startSuite(CONFIG);
+describe('jobs and stores of an app', { skip }, () => {
+  const { pubsub } = suite!;
   const postgres = new Pool({ connectionString: process.env.DATABASE_URL }).on('error', () => {});
   const redis = new Redis(process.env.REDIS_URL).on('error', () => {});
   after(() => (redis.disconnect(), postgres.end()));
@@ -186,4 +186,4 @@ async function defineTests() {
     await closedRedis.quit();
     await assert.rejects(open(t, { redis: closedRedis }).ready(), { code: 'STORE_UNAVAILABLE' });
   });
-}
+});

@@ -1,22 +1,20 @@
 /** Transactions and the inbox of `guarantees()` in Postgres. examples/projects/orms covers the ORMs. */
 import assert from 'node:assert/strict';
-import { after, before, test } from 'node:test';
+import { after, before, describe, test } from 'node:test';
 import { Client, Pool } from 'pg';
 import { inTransaction } from 'pubsub-guarantees/outbox/postgres';
-import { postgresBinaries, until } from 'pubsub-guarantees-emulator';
+import { until } from 'pubsub-guarantees-emulator';
+import { needsPostgres } from '../support/postgres-server.ts';
 import { inboxContract } from './inbox-contract.ts';
 import { open, startSuite } from './suite.ts';
 import { transactionContract } from './transaction-contract.ts';
 import { transactionSubscribers } from './transaction-ground.ts';
 
-await defineTests();
+const CONFIG = `stores: { postgres: {} }\n${transactionSubscribers('postgres')}  plain: { topic: plain, inbox: true }\n`;
+const started = needsPostgres.skip ? undefined : await startSuite(CONFIG);
 
-async function defineTests() {
-  if (postgresBinaries().length === 0)
-    return void test('transactions in Postgres', { skip: 'Postgres is not installed' });
-  const suite = await startSuite(
-    `stores: { postgres: {} }\n${transactionSubscribers('postgres')}  plain: { topic: plain, inbox: true }\n`,
-  );
+describe('transactions in Postgres', needsPostgres, () => {
+  const suite = started!;
   const pool = new Pool({ connectionString: process.env.DATABASE_URL }).on('error', () => {});
   before(() => pool.query('create table rows (text text)'));
   after(() => pool.end());
@@ -78,4 +76,4 @@ async function defineTests() {
   };
   transactionContract(ground);
   inboxContract(ground);
-}
+});

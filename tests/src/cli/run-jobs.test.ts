@@ -21,18 +21,21 @@ import type { Ending, JobStore } from '#shared/jobs/job-store.ts';
 import { postgresJobs, type PostgresTransaction } from '#shared/jobs/postgres/index.ts';
 import { poolOf } from '../jobs/postgres-jobs.ts';
 import { COMPILE_CACHE, end } from '../support/child-processes.ts';
-import { postgresBinaries, type RunningPostgres, startPostgres } from '../support/postgres-server.ts';
+import {
+  needsPostgres,
+  postgresBinaries,
+  type RunningPostgres,
+  startPostgres,
+} from '../support/postgres-server.ts';
 
 const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
 const SOURCE = pathToFileURL(fileURLToPath(new URL('../../../shared/src/', import.meta.url))).href;
 
 const [binaries] = postgresBinaries();
-if (binaries === undefined) {
-  test('the jobs commands migrate the tables, and list, relaunch and run jobs in Postgres', {
-    skip: 'no postgres on this machine',
-  }, () => {});
-} else {
-  suite('the jobs commands migrate the tables, and list, relaunch and run jobs in Postgres', () => {
+suite(
+  'the jobs commands migrate the tables, and list, relaunch and run jobs in Postgres',
+  needsPostgres,
+  () => {
     let server: RunningPostgres;
     let pool: ReturnType<typeof poolOf>;
     let store: JobStore<PostgresTransaction>;
@@ -41,7 +44,7 @@ if (binaries === undefined) {
     let call = 0;
     before(async () => {
       folder = await mkdtemp(join(tmpdir(), 'jobs-command-'));
-      server = await startPostgres(binaries);
+      server = await startPostgres(binaries!);
       const { host, port, user, database } = server.config;
       environment = { DATABASE_URL: `postgresql://${user}@${host}:${port}/${database}` };
       pool = poolOf(server.config);
@@ -330,5 +333,5 @@ if (binaries === undefined) {
         /^error: MODULE is .*, which exports no roles\. Expected: a file .* \(INVALID_OPTION\)\n$/,
       );
     });
-  });
-}
+  },
+);

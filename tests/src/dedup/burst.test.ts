@@ -15,7 +15,7 @@ import { memoryDocuments } from '#shared/dedup/memory.ts';
 import { redisClaims } from '#shared/dedup/redis/index.ts';
 import { aContext, aMessage, memoryLog } from '#shared/fixtures/deliveries.ts';
 import { faultyDocuments } from './fixture.ts';
-import { hasRedisServer, startRedis } from '../support/redis-server.ts';
+import { needsRedis, startRedis } from '../support/redis-server.ts';
 
 // Without this, the client probes for Google's metadata server and logs a warning.
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
@@ -90,20 +90,16 @@ test(within('Firestore'), async (t) => {
   }
 });
 
-if (!hasRedisServer()) {
-  test(within('Redis'), { skip: 'no redis-server on the PATH' }, () => {});
-} else {
-  test(within('Redis'), async (t) => {
-    const server = await startRedis();
-    const redis = new Redis(server.port, '127.0.0.1').on('error', () => {});
-    try {
-      for (const ids of IDS) await burst(t, redisClaims(redis), ids);
-    } finally {
-      redis.disconnect();
-      await server.close();
-    }
-  });
-}
+test(within('Redis'), needsRedis, async (t) => {
+  const server = await startRedis();
+  const redis = new Redis(server.port, '127.0.0.1').on('error', () => {});
+  try {
+    for (const ids of IDS) await burst(t, redisClaims(redis), ids);
+  } finally {
+    redis.disconnect();
+    await server.close();
+  }
+});
 
 /** Sets up concurrent deliveries of one key in one process, on a document store that records its calls. */
 function together(plan: Parameters<typeof faultyDocuments>[2] = () => undefined) {

@@ -13,7 +13,7 @@ import { memoryClaims } from '#shared/dedup/memory.ts';
 import { evictionWarning, redisClaims } from '#shared/dedup/redis/index.ts';
 import type { DedupOptions } from '#shared/dedup/settings.ts';
 import { aContext, aMessage } from '#shared/fixtures/deliveries.ts';
-import { hasRedisServer, startRedis } from '../support/redis-server.ts';
+import { needsRedis, startRedis } from '../support/redis-server.ts';
 
 test('B10: copies created by publisher retries are deduplicated only if they have a dedupId', async () => {
   const clock = virtualClock();
@@ -60,36 +60,32 @@ test('B36: an unreachable Redis causes a retry, or a possibleDuplicate run if th
 
 const EVICTED =
   'B44: a Redis eviction policy causes a warning, and evicted keys can be claimed again without an error';
-if (!hasRedisServer()) {
-  test(EVICTED, { skip: 'no redis-server on the PATH' }, () => {});
-} else {
-  test(EVICTED, async (t) => {
-    const server = await startRedis(undefined, ['--maxmemory', '2mb', '--maxmemory-policy', 'volatile-lru']);
-    const redis = new Redis(server.port, '127.0.0.1').on('error', () => {});
-    try {
-      assert.match((await evictionWarning(redis)) ?? '', /volatile-lru/);
-      const store = redisClaims(redis);
-      const asked = Array.from({ length: 10_000 }, () => request());
-      const inBatches = async (work: (one: (typeof asked)[number]) => Promise<unknown>): Promise<void> => {
-        for (let first = 0; first < asked.length; first += 500)
-          await Promise.all(asked.slice(first, first + 500).map(work));
-      };
-      await inBatches(async (one) => store.complete((await claimed(store, one)).held));
-      assert.ok((await redis.dbsize()) < asked.length, 'some are gone');
-      const kinds: Record<string, number> = {};
-      await inBatches(async ({ key }) => {
-        const { kind } = await store.claim(request({ key }));
-        kinds[kind] = (kinds[kind] ?? 0) + 1;
-      });
-      t.diagnostic(JSON.stringify(kinds));
-      assert.deepEqual(
-        Object.keys(kinds).filter((kind) => kind !== 'duplicate' && kind !== 'claimed'),
-        [],
-      );
-      assert.ok((kinds['claimed'] ?? 0) > 0);
-    } finally {
-      redis.disconnect();
-      await server.close();
-    }
-  });
-}
+test(EVICTED, needsRedis, async (t) => {
+  const server = await startRedis(undefined, ['--maxmemory', '2mb', '--maxmemory-policy', 'volatile-lru']);
+  const redis = new Redis(server.port, '127.0.0.1').on('error', () => {});
+  try {
+    assert.match((await evictionWarning(redis)) ?? '', /volatile-lru/);
+    const store = redisClaims(redis);
+    const asked = Array.from({ length: 10_000 }, () => request());
+    const inBatches = async (work: (one: (typeof asked)[number]) => Promise<unknown>): Promise<void> => {
+      for (let first = 0; first < asked.length; first += 500)
+        await Promise.all(asked.slice(first, first + 500).map(work));
+    };
+    await inBatches(async (one) => store.complete((await claimed(store, one)).held));
+    assert.ok((await redis.dbsize()) < asked.length, 'some are gone');
+    const kinds: Record<string, number> = {};
+    await inBatches(async ({ key }) => {
+      const { kind } = await store.claim(request({ key }));
+      kinds[kind] = (kinds[kind] ?? 0) + 1;
+    });
+    t.diagnostic(JSON.stringify(kinds));
+    assert.deepEqual(
+      Object.keys(kinds).filter((kind) => kind !== 'duplicate' && kind !== 'claimed'),
+      [],
+    );
+    assert.ok((kinds['claimed'] ?? 0) > 0);
+  } finally {
+    redis.disconnect();
+    await server.close();
+  }
+});

@@ -7,7 +7,7 @@ import { createFaults, freePort, startFirestore, systemClock } from 'pubsub-guar
 import { firestoreClaims } from '#shared/dedup/firestore/index.ts';
 import { redisClaims } from '#shared/dedup/redis/index.ts';
 import { type LoadResult, loadThroughOutage, type Outage } from './outage.ts';
-import { hasRedisServer, startRedis } from '../support/redis-server.ts';
+import { needsRedis, startRedis } from '../support/redis-server.ts';
 
 // Without this, the client probes for Google's metadata server and logs a warning.
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
@@ -113,16 +113,12 @@ describe('dedup loses no message if its store goes down and recovers under load'
       }));
 
     const name = `B36: a Redis that is killed and started again, policy ${policy}`;
-    if (!hasRedisServer()) {
-      test(name, { skip: 'no redis-server on the PATH' }, () => {});
-    } else {
-      test(name, (t) =>
-        withRedis(async (outage) => {
-          const result = await loadThroughOutage(outage, policy);
-          t.diagnostic(JSON.stringify({ ...result, again: undefined, andAgain: undefined }));
-          check(policy, result, false);
-        }),
-      );
-    }
+    test(name, needsRedis, (t) =>
+      withRedis(async (outage) => {
+        const result = await loadThroughOutage(outage, policy);
+        t.diagnostic(JSON.stringify({ ...result, again: undefined, andAgain: undefined }));
+        check(policy, result, false);
+      }),
+    );
   }
 });

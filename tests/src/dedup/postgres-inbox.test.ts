@@ -1,14 +1,12 @@
 /** Runs the claim store and inbox contracts on each installed Postgres version, directly and through PgBouncer. */
-import { test } from 'node:test';
+import { describe } from 'node:test';
 import { claimStoreContract } from '#shared/contracts/dedup/store.ts';
 import { inboxContract } from '#shared/contracts/dedup/inbox.ts';
-import { pgbouncerProgram, startPgbouncer } from '../support/pgbouncer.ts';
-import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
+import { needsPgbouncer, pgbouncerProgram, startPgbouncer } from '../support/pgbouncer.ts';
+import { needsPostgres, postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 import { type OpenInbox, openInbox } from './postgres-inbox.ts';
 
 const binaries = postgresBinaries();
-if (binaries.length === 0)
-  test('the inbox meets its contract in Postgres', { skip: 'no postgres on this machine' }, () => {});
 
 /** Runs both contract suites on one shared server. */
 function suite(name: string, open: () => Promise<OpenInbox>): void {
@@ -32,26 +30,24 @@ function suite(name: string, open: () => Promise<OpenInbox>): void {
   inboxContract(name, shared);
 }
 
-for (const binary of binaries) {
-  suite(`Postgres ${binary.name}`, async () => {
-    const server = await startPostgres(binary);
-    return openInbox(server.config, () => server.close());
-  });
-}
+describe('the inbox meets its contract in Postgres', needsPostgres, () => {
+  for (const binary of binaries) {
+    suite(`Postgres ${binary.name}`, async () => {
+      const server = await startPostgres(binary);
+      return openInbox(server.config, () => server.close());
+    });
+  }
+});
 
 const [first] = binaries;
 const program = pgbouncerProgram();
-if (first === undefined || program === undefined) {
-  test('the inbox meets its contract through PgBouncer', {
-    skip: 'no postgres or no pgbouncer on this machine',
-  }, () => {});
-} else {
-  suite(`Postgres ${first.name} behind PgBouncer in transaction mode`, async () => {
-    const server = await startPostgres(first);
-    const pooler = await startPgbouncer(program, server, 6);
+describe('the inbox meets its contract through PgBouncer', needsPgbouncer, () => {
+  suite(`Postgres ${first!.name} behind PgBouncer in transaction mode`, async () => {
+    const server = await startPostgres(first!);
+    const pooler = await startPgbouncer(program!, server, 6);
     return openInbox(pooler.config, async () => {
       await pooler.close();
       await server.close();
     });
   });
-}
+});

@@ -3,13 +3,13 @@
  * that the results differ if any rule is removed from the model.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { connectionsOf } from '#shared/postgres/connection.ts';
 import { systemClock } from '#shared/core/clock.ts';
 import { postgresRows } from '#shared/dedup/postgres/rows.ts';
 import { virtualClock } from '#shared/testing/index.ts';
-import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
+import { needsPostgres, postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 import { claimsDatabase } from './postgres-claims.ts';
 import { modelRows, RULES, type Rule } from './row-model.ts';
 import { answersOf, type Step, steps } from './row-steps.ts';
@@ -26,25 +26,23 @@ async function ofModel(without?: Rule): Promise<readonly string[][]> {
   return answers;
 }
 
-for (const binaries of postgresBinaries()) {
-  test(`${LISTS.length} random sequences of claim statements give the same results in Postgres ${binaries.name} and in memory`, async (t) => {
-    const server = await startPostgres(binaries);
-    const { pool, pass, close } = await claimsDatabase(server.config, () => server.close());
-    t.after(close);
-    const rows = postgresRows('claims', connectionsOf(pool, systemClock(), 120_000).query);
-    const real: string[][] = [];
-    for (const [index, list] of LISTS.entries())
-      real.push(await answersOf({ rows, pass }, `list ${index}`, list));
-    assert.deepEqual(real, await ofModel());
-    const kinds = new Set(real.flat().map((answer) => answer.replaceAll(/ for .*| of .*/g, '')));
-    t.diagnostic(`${real.flat().length} answers: ${[...kinds].toSorted().join('; ')}`);
-    for (const rule of RULES) {
-      const changed = await ofModel(rule);
-      assert.notDeepEqual(changed, real, `no list shows whether the rule holds: ${rule}`);
-    }
-  });
-}
-if (postgresBinaries().length === 0)
-  test('the claim statements give the same results in Postgres and in the model', {
-    skip: 'no postgres on this machine',
-  }, () => {});
+describe('the claim statements give the same results in Postgres and in the model', needsPostgres, () => {
+  for (const binaries of postgresBinaries()) {
+    test(`${LISTS.length} random sequences of claim statements give the same results in Postgres ${binaries.name} and in memory`, async (t) => {
+      const server = await startPostgres(binaries);
+      const { pool, pass, close } = await claimsDatabase(server.config, () => server.close());
+      t.after(close);
+      const rows = postgresRows('claims', connectionsOf(pool, systemClock(), 120_000).query);
+      const real: string[][] = [];
+      for (const [index, list] of LISTS.entries())
+        real.push(await answersOf({ rows, pass }, `list ${index}`, list));
+      assert.deepEqual(real, await ofModel());
+      const kinds = new Set(real.flat().map((answer) => answer.replaceAll(/ for .*| of .*/g, '')));
+      t.diagnostic(`${real.flat().length} answers: ${[...kinds].toSorted().join('; ')}`);
+      for (const rule of RULES) {
+        const changed = await ofModel(rule);
+        assert.notDeepEqual(changed, real, `no list shows whether the rule holds: ${rule}`);
+      }
+    });
+  }
+});

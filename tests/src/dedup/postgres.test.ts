@@ -1,10 +1,10 @@
 /** Runs the claim store contract on real Postgres servers, directly and through a pooler. */
-import { test } from 'node:test';
+import { describe } from 'node:test';
 import { claimStoreContract } from '#shared/contracts/dedup/store.ts';
 import { rowClaims } from '#shared/dedup/row-claims.ts';
 import { virtualClock } from '#shared/testing/index.ts';
-import { pgbouncerProgram, startPgbouncer } from '../support/pgbouncer.ts';
-import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
+import { needsPgbouncer, pgbouncerProgram, startPgbouncer } from '../support/pgbouncer.ts';
+import { needsPostgres, postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 import { claimsUnderTest } from './postgres-claims.ts';
 import { modelRows } from './row-model.ts';
 
@@ -15,29 +15,25 @@ claimStoreContract('the model of the statements of Postgres', async () => {
 });
 
 const binaries = postgresBinaries();
-if (binaries.length === 0)
-  test('the claim store contract holds in Postgres', { skip: 'no postgres on this machine' }, () => {});
 
-for (const binary of binaries) {
-  claimStoreContract(`Postgres ${binary.name}`, async () => {
-    const server = await startPostgres(binary);
-    return claimsUnderTest(server.config, () => server.close());
-  });
-}
+describe('the claim store contract holds in Postgres', needsPostgres, () => {
+  for (const binary of binaries) {
+    claimStoreContract(`Postgres ${binary.name}`, async () => {
+      const server = await startPostgres(binary);
+      return claimsUnderTest(server.config, () => server.close());
+    });
+  }
+});
 
 const [first] = binaries;
 const program = pgbouncerProgram();
-if (first === undefined || program === undefined) {
-  test('the claim store contract holds through PgBouncer', {
-    skip: 'no postgres or no pgbouncer on this machine',
-  }, () => {});
-} else {
-  claimStoreContract(`Postgres ${first.name} behind PgBouncer in transaction mode`, async () => {
-    const server = await startPostgres(first);
-    const pooler = await startPgbouncer(program, server, 2);
+describe('the claim store contract holds through PgBouncer', needsPgbouncer, () => {
+  claimStoreContract(`Postgres ${first!.name} behind PgBouncer in transaction mode`, async () => {
+    const server = await startPostgres(first!);
+    const pooler = await startPgbouncer(program!, server, 2);
     return claimsUnderTest(pooler.config, async () => {
       await pooler.close();
       await server.close();
     });
   });
-}
+});

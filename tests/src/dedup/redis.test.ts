@@ -11,7 +11,7 @@ import { claimed, claimStoreContract, request } from '#shared/contracts/dedup/st
 import { evictionWarning, redisClaims } from '#shared/dedup/redis/index.ts';
 import { EXPIRED_CLAIM_RETENTION_MS } from '#shared/dedup/redis/scripts.ts';
 import { recordKey } from '#shared/dedup/redis/records.ts';
-import { hasRedisServer, type RunningRedis, startRedis } from '../support/redis-server.ts';
+import { needsRedis, type RunningRedis, startRedis } from '../support/redis-server.ts';
 
 const PREFIX = 'test:claims:';
 
@@ -42,9 +42,7 @@ async function withRedis(
 
 const unavailable = (error: unknown): boolean => codeOf(error) === 'STORE_UNAVAILABLE';
 
-if (!hasRedisServer()) {
-  test('the claim store contract holds in Redis', { skip: 'no redis-server on the PATH' }, () => {});
-} else {
+describe('the claim store contract holds in Redis', needsRedis, () => {
   claimStoreContract('Redis', async () => {
     const server = await startRedis();
     const redis = connect(server);
@@ -297,4 +295,4 @@ if (!hasRedisServer()) {
         }
       }));
   });
-}
+});

@@ -7,7 +7,7 @@ import { execFile } from 'node:child_process';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before, describe, type TestContext, test } from 'node:test';
+import { after, before, describe, test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { MongoClient } from 'mongodb';
@@ -39,15 +39,11 @@ const PLAIN = { publish: [], enqueue: [] };
 const given = process.env['MONGODB_URL'];
 if (given !== undefined) jobsContract('the MongoDB of MONGODB_URL', () => openMongodbJobs(given));
 
-if (hasMongod())
-  describe(
-    'the MongoDB job store keeps the job guarantees under concurrent claims, takeovers and restarts',
-    suites,
-  );
-else
-  test('the MongoDB job store keeps the job guarantees under concurrent claims, takeovers and restarts', {
-    skip: NO_MONGOD,
-  }, () => {});
+describe(
+  'the MongoDB job store keeps the job guarantees under concurrent claims, takeovers and restarts',
+  { skip: !hasMongod() && NO_MONGOD },
+  suites,
+);
 
 function suites(): void {
   let server: RunningMongodb;

@@ -1,6 +1,6 @@
 /** Tests jobs in a Postgres server with non-default settings and other databases, accounts and writers. */
 import assert from 'node:assert/strict';
-import { after, before, describe, type TestContext, test } from 'node:test';
+import { after, before, describe, test, type TestContext } from 'node:test';
 import type pg from 'pg';
 import { systemClock } from '#shared/core/clock.ts';
 import { NOTHING } from '#shared/contracts/jobs/kit.ts';
@@ -9,20 +9,21 @@ import { postgresJobViews } from '#shared/jobs/postgres/views.ts';
 import { checkRecurrences, RECURRENCE_RULES } from '#shared/jobs/recurrence.ts';
 import { recurringJobs } from '#shared/jobs/recurring.ts';
 import { silent } from '#shared/core/log.ts';
-import { postgresBinaries, type RunningPostgres, startPostgres } from '../support/postgres-server.ts';
+import {
+  needsPostgres,
+  postgresBinaries,
+  type RunningPostgres,
+  startPostgres,
+} from '../support/postgres-server.ts';
 import { poolOf } from './postgres-jobs.ts';
 
 const [binaries] = postgresBinaries();
 
-if (binaries === undefined)
-  test('the job store works on a shared Postgres server with other isolation levels, accounts and databases', {
-    skip: 'no postgres on this machine',
-  }, () => {});
-else
-  describe(
-    'the job store works on a shared Postgres server with other isolation levels, accounts and databases',
-    suite,
-  );
+describe(
+  'the job store works on a shared Postgres server with other isolation levels, accounts and databases',
+  needsPostgres,
+  suite,
+);
 
 function suite(): void {
   let server: RunningPostgres;

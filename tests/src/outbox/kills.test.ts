@@ -11,7 +11,7 @@ import { startFirestore, startPubsub, systemClock, until } from 'pubsub-guarante
 import { silent } from '#shared/core/log.ts';
 import { pubsubPublisher } from '#shared/publish/pubsub.ts';
 import { end, heard } from '../support/child-processes.ts';
-import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
+import { needsPostgres, postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 import { pendingOf } from './pending-of.ts';
 import { relay } from '#shared/outbox/relay.ts';
 import type { PublishingTask } from './pubsub-worker.ts';
@@ -45,22 +45,18 @@ test(title('Firestore'), async (t) => {
 });
 
 const [binaries] = postgresBinaries();
-if (binaries === undefined) {
-  test(title('Postgres, which is also killed once'), { skip: 'no postgres on this machine' }, () => {});
-} else {
-  test(title('Postgres, which is also killed once'), async (t) => {
-    const server = await startPostgres(binaries);
-    await killPublishers(t, {
-      store: { kind: 'postgres', config: server.config },
-      async killed() {
-        await server.kill();
-        await pause(AWAY_MS);
-        await server.restart();
-      },
-      close: () => server.close(),
-    });
+test(title('Postgres, which is also killed once'), needsPostgres, async (t) => {
+  const server = await startPostgres(binaries!);
+  await killPublishers(t, {
+    store: { kind: 'postgres', config: server.config },
+    async killed() {
+      await server.kill();
+      await pause(AWAY_MS);
+      await server.restart();
+    },
+    close: () => server.close(),
   });
-}
+});
 
 async function killPublishers(t: TestContext, server: Server): Promise<void> {
   const pubsubServer = await startPubsub({ clock: systemClock() });

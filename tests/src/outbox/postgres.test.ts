@@ -1,6 +1,6 @@
 /** Tests the outbox in a real Postgres: the contract, and messages that are committed with a job's completion. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { silent } from '#shared/core/log.ts';
 import { inTransaction, jobOutbox, migrate, postgresJobs } from '#shared/jobs/postgres/index.ts';
 import { complete } from '#shared/jobs/outcome.ts';
@@ -11,8 +11,8 @@ import { migrateOutbox, postgresOutbox, type PostgresTransaction } from '#shared
 import { relay } from '#shared/outbox/relay.ts';
 import { memoryPublisher } from '#shared/testing/memory-publisher.ts';
 import { poolOf } from '../jobs/postgres-jobs.ts';
-import { pgbouncerProgram, startPgbouncer } from '../support/pgbouncer.ts';
-import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
+import { needsPgbouncer, pgbouncerProgram, startPgbouncer } from '../support/pgbouncer.ts';
+import { needsPostgres, postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 
 const versions = postgresBinaries();
 const [binaries] = versions;
@@ -35,19 +35,16 @@ async function open(version = binaries, pgbouncer?: string) {
   return { pool, store: postgresOutbox(pool, PROJECT), close };
 }
 
-if (binaries === undefined) {
-  test('the outbox contract holds in Postgres', { skip: 'no postgres on this machine' }, () => {});
-} else {
+describe('the outbox contract holds in Postgres', needsPostgres, () => {
   const contract = (name: string, ...where: Parameters<typeof open>): void =>
     outboxContract(name, async () => {
       const { pool, store, close } = await open(...where);
       return { store, transact: (work) => inTransaction(pool, work), close };
     });
   for (const version of versions) contract(`Postgres ${version.name}`, version);
-  const pgbouncer = pgbouncerProgram();
-  if (pgbouncer === undefined)
-    test('the outbox contract holds through PgBouncer', { skip: 'no pgbouncer on this machine' }, () => {});
-  else contract(`Postgres ${binaries.name} behind PgBouncer in transaction mode`, binaries, pgbouncer);
+  describe('the outbox contract holds through PgBouncer', needsPgbouncer, () => {
+    contract(`Postgres ${binaries!.name} behind PgBouncer in transaction mode`, binaries, pgbouncerProgram());
+  });
 
   test('a failed row insert fails its transaction, whether or not the caller awaits written()', async (t) => {
     const { pool, store, close } = await open();
@@ -156,4 +153,4 @@ if (binaries === undefined) {
     assert.equal(await store.tidy(), 0);
     assert.equal(await postgresOutbox(pool, { ...PROJECT, retention: '0ms' }).deleteExpired(), 3);
   });
-}
+});

@@ -47,5 +47,5 @@ export function firestoreServers(indexes: Indexes): readonly [string, () => Prom
     const firestore = clientOf(given);
     return { firestore, close: () => firestore.terminate() };
   };
-  return [local, [`Firestore at ${given}`, open]];
+  return [local, ["Google's emulator", open]];
 }

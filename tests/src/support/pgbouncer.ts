@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { answering, freePort, type RunningPostgres, unprivileged } from 'pubsub-guarantees-emulator';
 import { end } from './child-processes.ts';
+import { needsPostgres } from './postgres-server.ts';
 
 export type RunningPgbouncer = Readonly<{ config: RunningPostgres['config']; close(): Promise<void> }>;
 
@@ -16,6 +17,10 @@ const PROGRAMS = ['pgbouncer', '/usr/sbin/pgbouncer'];
 
 export const pgbouncerProgram = (): string | undefined =>
   PROGRAMS.find((program) => spawnSync(program, ['--version'], { stdio: 'ignore' }).status === 0);
+
+export const needsPgbouncer = {
+  skip: needsPostgres.skip || (pgbouncerProgram() === undefined && 'no pgbouncer on this machine'),
+};
 
 /** `size` is the number of server connections, regardless of the number of clients. */
 export async function startPgbouncer(

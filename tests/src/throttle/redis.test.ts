@@ -1,12 +1,12 @@
 /** Tests the throttle's Lua script on a real Redis server. */
 import assert from 'node:assert/strict';
-import { after, test } from 'node:test';
+import { after, describe, test } from 'node:test';
 import fc from 'fast-check';
 import { Redis } from 'ioredis';
 import { throttleStoreContract } from '#shared/contracts/throttle/store.ts';
 import { redisThrottle, redisThrottleWithTime } from '#shared/policies/throttle/redis.ts';
 import { decideStarts, type ThrottleRecord } from '#shared/policies/throttle/rule.ts';
-import { hasRedisServer, startRedis } from '../support/redis-server.ts';
+import { needsRedis, startRedis } from '../support/redis-server.ts';
 
 const HOURLY = { intervalMs: 3_600_000, burst: 1 };
 const options = { callTimeout: '60s' } as const;
@@ -35,8 +35,7 @@ const calls = fc.array(
   { minLength: 5 },
 );
 
-if (!hasRedisServer()) test('redisThrottle', { skip: 'redis-server is not installed' });
-else {
+describe('redisThrottle', needsRedis, async () => {
   const server = await startRedis();
   const redis = new Redis(server.port, '127.0.0.1');
   after(async () => {
@@ -83,4 +82,4 @@ else {
       ['2 1 1 1', 'hash'],
     );
   });
-}
+});
