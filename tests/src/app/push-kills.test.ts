@@ -1,6 +1,6 @@
 /**
  * Runs every guarantee by push, on instances that have no CPU between requests and that are killed during them.
- * `npm test -- --lane push-kills` runs it with 2,240 messages.
+ * The full run pushes 2,240 messages.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -11,6 +11,7 @@ import { test, type TestContext } from 'node:test';
 import { Firestore } from '@google-cloud/firestore';
 import { guarantees } from 'pubsub-guarantees/app';
 import { until } from 'pubsub-guarantees-emulator';
+import { byDepth, fullOnly } from '#shared/fixtures/depth.ts';
 import { Platform, type PlatformOptions } from './push-platform.ts';
 import { startPushStack } from './push-stack.ts';
 import {
@@ -24,7 +25,7 @@ import {
 } from './push-workload.ts';
 import { stackState } from './suite.ts';
 
-const UNITS = Number(process.env['TEST_PUSH_UNITS'] ?? 2);
+const UNITS = byDepth(2, 40);
 const PROGRAM = join(import.meta.dirname, 'push-program.ts');
 const MAX_CLOCK_STEPS = 40;
 
@@ -124,9 +125,7 @@ test('no message is lost, early or out of order if instances are frozen, killed 
   );
 });
 
-test('no message is repeated if every idle instance is killed', {
-  skip: UNITS <= 2 && 'needs TEST_PUSH_UNITS',
-}, async (t) => {
+test('no message is repeated if every idle instance is killed', fullOnly, async (t) => {
   const run = await start(t, SUBSCRIBERS + SERVICE, { whenIdle: () => 'SIGKILL', whenBusy: () => undefined });
   await run.publish({ name: 'a', units: UNITS, hasFailures: true });
   await run.finish();

@@ -1,15 +1,16 @@
 /**
  * Runs daily and weekly schedules across the start of daylight saving time, and kills the republisher every day. No sweep runs.
- * TEST_RECURRING=full runs 1,000 keys for 30 days.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
 import { freePort, until } from 'pubsub-guarantees-emulator';
+import { byDepth } from '#shared/fixtures/depth.ts';
 import { startPushStack } from './push-stack.ts';
 import { open } from './suite.ts';
 
-const [KEYS, DAYS] = process.env['TEST_RECURRING'] === 'full' ? [1_000, 30] : [24, 3];
+const KEYS = byDepth(24, 1_000);
+const DAYS = byDepth(3, 30);
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 const ZONES = ['Europe/Warsaw', 'America/New_York', 'Asia/Kolkata', 'UTC'];

@@ -3,6 +3,7 @@ import { describe, test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { startFirestore, systemClock } from 'pubsub-guarantees-emulator';
 import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
+import { byDepth } from '#shared/fixtures/depth.ts';
 import { claimsDatabase } from './postgres-claims.ts';
 import type { WorkerLine, WorkerTask } from './pubsub-worker.ts';
 import { killWorkers, type KillReport } from './pubsub-workers.ts';
@@ -11,11 +12,8 @@ import { hasRedisServer, startRedis } from '../support/redis-server.ts';
 // Without this, the clients probe for Google's metadata server and log a warning.
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
-/**
- * The number of worker processes to kill. The default is low because each kill starts a new process. `npm test --
- * --lane kills` uses 50.
- */
-const KILLS = Number(process.env['TEST_KILLS'] ?? 2);
+/** The gate kills few processes, because each kill needs a process start. */
+const KILLS = byDepth(2, 50);
 
 type Counts = Readonly<{ lost: readonly string[]; effects: number; recoveries: number; repeats: number }>;
 

@@ -9,6 +9,7 @@ import { inTransaction, migrate, postgresJobs } from '#shared/jobs/postgres/inde
 import { silent } from '#shared/core/log.ts';
 import { hasMongod, NO_MONGOD, startMongodb } from '../support/mongodb-server.ts';
 import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
+import { fullOnly } from '#shared/fixtures/depth.ts';
 import type { WorkingTask } from './killed-worker.ts';
 import { poolOf } from './postgres-jobs.ts';
 
@@ -33,9 +34,7 @@ export const DATABASES = [
   { name: 'MongoDB', skip: !hasMongod() && NO_MONGOD, open: () => mongodb(1) },
   {
     name: 'the primary of three MongoDB servers',
-    skip: hasMongod()
-      ? process.env['TEST_KILLS'] === undefined && 'long: npm test -- --lane kills runs it'
-      : NO_MONGOD,
+    skip: fullOnly.skip || (!hasMongod() && NO_MONGOD),
     open: () => mongodb(3),
   },
 ] as const;

@@ -6,10 +6,11 @@ import { test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { until } from 'pubsub-guarantees-emulator';
 import { end, heard } from '../support/child-processes.ts';
+import { byDepth } from '#shared/fixtures/depth.ts';
 import { DATABASES } from './killed-databases.ts';
 
-/** The number of worker processes to kill. The default is small, because restarting a process is slow. */
-const KILLS = Number(process.env['TEST_KILLS'] ?? 3);
+/** The gate kills few processes, because each kill needs a process start. */
+const KILLS = byDepth(3, 50);
 /** The minimum number of jobs. Enqueuing continues until the last kill, so that each kill interrupts work. */
 const JOBS = KILLS * 30;
 /** Limits the pending jobs, so that a slow machine does not need a long time to drain them at the end. */

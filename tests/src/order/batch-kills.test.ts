@@ -10,11 +10,12 @@ import { type Message, PubSub, type Subscription } from '@google-cloud/pubsub';
 import { startFirestore, startPubsub, systemClock } from 'pubsub-guarantees-emulator';
 import { end } from '../support/child-processes.ts';
 import { fastClock } from '../support/fast-clock.ts';
+import { byDepth } from '#shared/fixtures/depth.ts';
 import type { ForwardingTask } from './forwarding-worker.ts';
 
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
-const KILLS = Number(process.env['TEST_KILLS'] ?? 2);
+const KILLS = byDepth(2, 50);
 /** The number of messages. It is large enough for every process to reach its second batch request. */
 const COUNT = 150 * KILLS;
 const MAX_BATCH = 50;

@@ -21,15 +21,13 @@ import { fastClock } from '../support/fast-clock.ts';
 import { firestoreStreams } from '#shared/order/firestore/index.ts';
 import { orderedDelivery } from '#shared/order/in-order.ts';
 import type { StreamDetails } from '#shared/order/admin.ts';
+import { byDepth } from '#shared/fixtures/depth.ts';
 import { CONSUMER, type KilledTask, KILLER, type StartedLine } from './killed-task.ts';
 
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
-/**
- * The number of crashing streams, and also of healthy streams. The default is 1, because each crash needs a process
- * start. `npm test -- --lane kills` uses 8.
- */
-const STREAMS = process.env['TEST_KILLS'] === undefined ? 1 : 8;
+/** The number of crashing streams, and also of healthy streams. Each crash needs a process start. */
+const STREAMS = byDepth(1, 8);
 const MESSAGES = 20;
 const NUMBER = 7;
 const MAX_ATTEMPTS = 3;

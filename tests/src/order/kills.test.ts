@@ -4,13 +4,14 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { byDepth } from '#shared/fixtures/depth.ts';
 import type { RunLine } from './consuming-task.ts';
 import { killWorkers, type KillReport } from './pubsub-workers.ts';
 
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
-/** The default is small because each kill needs a process start. `npm test -- --lane kills` uses 50. */
-const KILLS = Number(process.env['TEST_KILLS'] ?? 2);
+/** The gate kills few processes, because each kill needs a process start. */
+const KILLS = byDepth(2, 50);
 /** The maximum rounding error of two system clock readings. */
 const ROUNDING_MS = 2;
 

@@ -12,6 +12,7 @@ import { silent } from '#shared/core/log.ts';
 import { pubsubPublisher } from '#shared/publish/pubsub.ts';
 import { end, heard } from '../support/child-processes.ts';
 import { needsPostgres, postgresBinaries, startPostgres } from '../support/postgres-server.ts';
+import { byDepth } from '#shared/fixtures/depth.ts';
 import { pendingOf } from './pending-of.ts';
 import { relay } from '#shared/outbox/relay.ts';
 import type { PublishingTask } from './pubsub-worker.ts';
@@ -19,8 +20,8 @@ import { ordersOf, type StoreOfTask } from './stores.ts';
 
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
-/** The default is small because each kill needs a process start. Set `TEST_KILLS` for more. */
-const KILLS = Number(process.env['TEST_KILLS'] ?? 2);
+/** The gate kills few processes, because each kill needs a process start. */
+const KILLS = byDepth(2, 50);
 const KEYS = 8;
 const WORKERS = 2;
 /** How long a killed database stays down. */

@@ -7,11 +7,12 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { byDepth } from '#shared/fixtures/depth.ts';
 
 const DEMO = fileURLToPath(new URL('../../../examples/src/sagas/demo/cli.ts', import.meta.url));
 
-/** The default is small because each kill needs a process start. `npm test -- --lane kills` uses 50. */
-const KILLS = Number(process.env['TEST_KILLS'] ?? 2);
+/** The gate kills few processes, because each kill needs a process start. */
+const KILLS = byDepth(2, 50);
 const SAGAS = Math.max(16, 4 * KILLS);
 /** The limit is generous because a process can take several seconds to start on a busy machine. */
 const LIMIT_SECONDS = 120 + 30 * KILLS;
