@@ -9,7 +9,7 @@ import { randomUUID } from 'node:crypto';
 import { ack, type Context, type Message, silent, systemClock } from 'pubsub-guarantees';
 import { orderedDelivery, type StreamRef, type StreamStore } from 'pubsub-guarantees/order';
 import { memoryStreams } from 'pubsub-guarantees/testing';
-import { inLanes } from '../once-redis/messages.ts';
+import { inLanes } from '../messages.ts';
 import { CONSUMER } from './receiving.ts';
 
 /** The number of held messages per commit. Each commit also writes the stream's document. */

@@ -4,7 +4,7 @@
  */
 import { jobs, type NewJob } from 'pubsub-guarantees/jobs';
 import { median } from '../median.ts';
-import { inLanes } from '../once-redis/messages.ts';
+import { inLanes } from '../messages.ts';
 import { type Ground, perSecond, type Print, rounded, timed } from './postgres-setup.ts';
 
 const ROUNDS = 5;

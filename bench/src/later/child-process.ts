@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 export type Beside<Ready> = Readonly<{ ready: Ready; close(): Promise<void> }>;
 
 /** The same Node flags as the local stack's command uses. */
-export const FLAGS = ['--conditions=source', '--max-semi-space-size=16'];
+const FLAGS = ['--conditions=source', '--max-semi-space-size=16'];
 
 export async function beside<Ready>(
   file: string | URL,

@@ -15,7 +15,7 @@ import { delay } from 'pubsub-guarantees/delay';
 import { cloudTasksClient, cloudTasksQueue } from 'pubsub-guarantees/tasks/cloud-tasks';
 import type { ToolkitAddresses } from 'pubsub-guarantees-emulator';
 import { median, percentile } from '../median.ts';
-import { aContext, freshMessages, inLanes } from '../once-redis/messages.ts';
+import { aContext, freshMessages, inLanes } from '../messages.ts';
 import { arrivals, withinLimit } from './arrivals.ts';
 import { beside } from './child-process.ts';
 

@@ -6,8 +6,8 @@
 import { compose, type Handler, type Message, systemClock } from 'pubsub-guarantees';
 import { delay } from 'pubsub-guarantees/delay';
 import { cloudTasksClient, cloudTasksQueue } from 'pubsub-guarantees/tasks/cloud-tasks';
-import { aContext, freshMessages, inLanes } from '../once-redis/messages.ts';
-import { medianPace, type Pace, round, type Side } from '../once-redis/throughput.ts';
+import { aContext, freshMessages, inLanes } from '../messages.ts';
+import { medianPace, type Pace, round, type Side } from '../throughput.ts';
 import { beside } from './child-process.ts';
 
 type Print = (line: string) => void;

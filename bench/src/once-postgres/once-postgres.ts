@@ -9,8 +9,8 @@ import { migrateClaims, postgresClaims } from 'pubsub-guarantees/dedup/postgres'
 import { openGround, type Print, rounded, timed } from '../jobs/postgres-setup.ts';
 import { limits } from '../limits.ts';
 import { median } from '../median.ts';
-import { deliverAll, freshMessages } from '../once-redis/messages.ts';
-import { medianPace, type Pace, round, type Side } from '../once-redis/throughput.ts';
+import { deliverAll, freshMessages } from '../messages.ts';
+import { medianPace, type Pace, round, type Side } from '../throughput.ts';
 
 type Reason = 'handled' | 'duplicate';
 type Way = Readonly<{ name: string; stage: Middleware }>;

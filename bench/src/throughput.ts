@@ -2,7 +2,7 @@
  * Measures the throughput and CPU time per message of several implementations. They take turns processing small
  * batches, so that other load on the machine affects all of them equally.
  */
-import { median } from '../median.ts';
+import { median } from './median.ts';
 
 /**
  * An implementation to benchmark. It prepares `count` messages outside the timed section, then returns the function to

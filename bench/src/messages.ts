@@ -1,13 +1,6 @@
-/** Benchmark helpers: new messages, the middleware around a no-op handler, and concurrent delivery loops. */
+/** Benchmark helpers: new messages and concurrent delivery loops. */
 import { randomUUID } from 'node:crypto';
-import { ack, compose, type Context, type Handler, type Message, silent } from 'pubsub-guarantees';
-import { type ClaimStore, dedup } from 'pubsub-guarantees/dedup';
-
-/** Deliveries in flight at a time. */
-export const LANES = 64;
-
-/** Wraps a no-op handler in the deduplication middleware with default options. */
-export const deduplicating = (claims: ClaimStore): Handler => compose(async () => ack(), [dedup(claims)]);
+import { type Context, type Handler, type Message, silent } from 'pubsub-guarantees';
 
 /** Creates messages with unique 36-character IDs. */
 export function freshMessages(count: number): readonly Message[] {
