@@ -1,16 +1,17 @@
 /**
  * Runs a random simulation of every combination of options that the config loader accepts without a warning.
- * `TEST_COMBINATIONS` sets the number of simulations for each case. Use cli.ts to list all failing cases of a longer
- * run.
+ * Use cli.ts to list all failing cases of a longer run.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { byDepth, SEED } from '#shared/fixtures/depth.ts';
 import { searchInThreads } from '../engine/search.ts';
 import { generateCases } from './cases.ts';
 import { player, type Way } from './play.ts';
 
 const SEARCH = new URL('./search.ts', import.meta.url).href;
-const SCHEDULES = Number(process.env['TEST_COMBINATIONS'] ?? 1);
+/** The number of simulations for each case. */
+const SCHEDULES = byDepth(1, 20);
 
 /**
  * The simulations must produce each of these events at least once. A missing event means that a code path is no longer
@@ -52,7 +53,7 @@ test('only option combinations that the config model rejects or warns about are 
 
 test('every accepted option pair and consumer chain keeps its guarantees in random schedules', async () => {
   // Each of the two threads gets half of `numRuns`, and half of the cases.
-  const { failure, deaths: counts } = await searchInThreads(SEARCH, { seed: 0, numRuns: 2 * SCHEDULES });
+  const { failure, deaths: counts } = await searchInThreads(SEARCH, { seed: SEED, numRuns: 2 * SCHEDULES });
   if (failure !== undefined) assert.fail(failure);
   assert.deepEqual(
     EXPECTED_FACTS.filter((fact) => counts[fact] === undefined),

@@ -4,28 +4,20 @@ import fc from 'fast-check';
 import { TransientError } from '#shared/core/errors.ts';
 import { hashOf } from '#shared/core/hash.ts';
 import type { HeldClaim } from '#shared/dedup/claim-store.ts';
+import { byDepth, SEED } from '#shared/fixtures/depth.ts';
 import { diedEverywhere } from '../engine/died-everywhere.ts';
 import { deathSites } from './inbox-process.ts';
 import { type Mutation, playInbox } from './inbox-play.ts';
 import { proveInbox } from './inbox-proof.ts';
 import { type InboxSchedule, schedules } from './inbox-schedule.ts';
 
-/**
- * `npm test -- --lane deep` runs this many simulations. It then also requires that a process crashed at every await at
- * least once.
- */
-const DEEP = 3_000;
-const SCHEDULES = Number(process.env['TEST_SCHEDULES'] ?? 300);
-/**
- * The seed is fixed, so that every test run produces the same crash counts. A failure prints the seed and the schedule.
- */
-const seed = Number(process.env['TEST_SEED'] ?? 20_260_101);
+const SCHEDULES = byDepth(300, 3_000);
 
 test('the inbox applies each effect exactly once and loses no message in random schedules', async (t) => {
-  const { failure, deaths } = await proveInbox({ seed, numRuns: SCHEDULES });
+  const { failure, deaths } = await proveInbox({ seed: SEED, numRuns: SCHEDULES });
   assert.equal(failure, undefined, failure);
   const counts = deathSites.map((site) => [site, deaths[site] ?? 0] as const);
-  diedEverywhere(t, counts, SCHEDULES >= DEEP);
+  diedEverywhere(t, counts);
 });
 
 /**
@@ -80,7 +72,7 @@ for (const [name, mutation, symptom] of [
       const broken = await playInbox(schedule, () => {}, mutation);
       assert.ok(!broken.some((text) => symptom.test(text)), broken.join('; '));
     };
-    const options = { numRuns: 2_000, seed, endOnFailure: true };
+    const options = { numRuns: 2_000, seed: SEED, endOnFailure: true };
     const { failed, numRuns } = await fc.check(fc.asyncProperty(schedules, play), options);
     t.diagnostic(`${name}: seen in schedule ${numRuns}`);
     assert.ok(failed, `not seen in ${numRuns} schedules`);

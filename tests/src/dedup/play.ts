@@ -12,6 +12,7 @@ import type { Handler, Middleware } from '#shared/core/handler.ts';
 import type { Message } from '#shared/core/message.ts';
 import { type Outcome, retry } from '#shared/core/outcome.ts';
 import { virtualClock } from '#shared/testing/index.ts';
+import type { ClaimStore } from '#shared/dedup/claim-store.ts';
 import { dedup } from '#shared/dedup/dedup.ts';
 import { type ClaimDocuments, documentClaims } from '#shared/dedup/document-claims.ts';
 import { memoryDocuments } from '#shared/dedup/memory.ts';
@@ -23,12 +24,12 @@ import { through } from '#shared/fixtures/simulated-port.ts';
 import { aContext, aMessage } from '#shared/fixtures/deliveries.ts';
 import { faultyDocuments } from './fixture.ts';
 import { type Violation, watch } from './invariants.ts';
-import { type Call, type Place, siteOf } from './await-sites.ts';
+import { namedPorts, PLACES } from './places.ts';
 import { type Recorded, recorded } from './recorded.ts';
 import type { Schedule } from './schedule.ts';
 
 /** Creates one process's deduplication middleware on a store that may fail. */
-export type Way<Records> = (records: Records, parts: Parts) => Middleware;
+export type Way<Records> = (records: Records, parts: Parts<Records>) => Middleware;
 export type Dedup = Way<ClaimDocuments>;
 
 /** A kind of store that the simulated processes share. */
@@ -36,21 +37,34 @@ export type Kind<Records extends object> = Readonly<{
   /** Creates a fault-free store that records its own state for the invariant checks. */
   recorded(clock: Clock): Recorded & Readonly<{ records: Records }>;
   faulty(records: Records, clock: Clock, fault: () => NetworkFault | undefined): Records;
-  /** Wraps the store so that its calls go through a simulated process. `site` returns a call's source location. */
-  through(call: Process['call'], records: Records, site: (call: Call) => string): Records;
+  /** Wraps the store so that its calls go through a simulated process. */
+  through(call: Process['call'], records: Records): Records;
+  /** Converts one of `PLACES` to this store's crash point. */
+  toPlace(place: string): string;
 }>;
 
-/** The dependencies of one process's middleware. `guardClock` is the clock for the timeouts of store calls. */
-type Parts = Readonly<{ clock: Clock; guardClock: Clock; newId: () => string }>;
+/** The dependencies of one process's middleware. */
+type Parts<Records> = Readonly<{
+  clock: Clock;
+  /** The clock for the timeouts of store calls. */
+  guardClock: Clock;
+  newId: () => string;
+  /** Creates a claim store whose requests are crash points. */
+  withCrashPoints?: (create: (records: Records) => ClaimStore) => ClaimStore;
+}>;
 
-export const asBuilt: Dedup = (documents, { clock, guardClock, newId }) =>
-  dedup(documentClaims(documents, guardClock, STORE_TIMEOUT_MS), { clock, newId });
+/** The real middleware on the claim store that `claims` creates. */
+export const dedupOver =
+  <Records>(claims: (records: Records, clock: Clock, timeoutMs: number) => ClaimStore): Way<Records> =>
+  (records, { clock, guardClock, newId, withCrashPoints }) => {
+    const create = (port: Records): ClaimStore => claims(port, guardClock, STORE_TIMEOUT_MS);
+    return dedup(withCrashPoints?.(create) ?? create(records), { clock, newId });
+  };
 
-/**
- * `places` lists the points in the source at which the simulation can kill a process. `died` is called for each kill,
- * with a label of the form `before file.ts:line` or `after file.ts:line`.
- */
-export type Deaths = Readonly<{ places: readonly Place[]; died(place: string): void }>;
+export const asBuilt: Dedup = dedupOver(documentClaims);
+
+/** Receives the crash point of each crash. Without this callback, a schedule runs without its planned crashes. */
+export type Died = (place: string) => void;
 
 export const STORE_TIMEOUT_MS = 5_000;
 const WORKERS = 3;
@@ -65,23 +79,19 @@ const LIMIT_MS = (ACK_DEADLINE_MS + BACK_OFF_MS + REDRIVE_MS) * ATTEMPTS;
 const documentsKind: Kind<ClaimDocuments> = {
   recorded: (clock) => recorded(memoryDocuments({ clock }), clock),
   faulty: faultyDocuments,
-  through: (call, documents, site) =>
-    through(call, documents, {
-      create: () => site('documents.create'),
-      read: () => site('documents.read'),
-      update: () => site('documents.update'),
-      remove: () => site('documents.remove'),
-    }),
+  through: (call, documents) =>
+    through(call, documents, { create: 'create', read: 'read', update: 'update', remove: 'remove' }),
+  toPlace: (place) => place,
 };
 
-export const play = (way: Dedup, schedule: Schedule, deaths: Partial<Deaths> = {}) =>
-  playOver(documentsKind, way, schedule, deaths);
+export const play = (way: Dedup, schedule: Schedule, died?: Died) =>
+  playOver(documentsKind, way, schedule, died);
 
 export async function playOver<Records extends object>(
   kind: Kind<Records>,
   way: Way<Records>,
   schedule: Schedule,
-  deaths: Partial<Deaths> = {},
+  died?: Died,
 ): Promise<readonly Violation[]> {
   const { publishes, runs, faults, outages, pauses, crashes } = schedule;
   const clock = virtualClock();
@@ -105,44 +115,34 @@ export async function playOver<Records extends object>(
     hasFaults,
   );
 
-  const { places = [], died } = deaths;
-  const planned = crashes.flatMap(({ site, hit, among }) => {
-    const candidates = places.filter(({ name }) => name.includes(among));
-    const place = candidates[site % candidates.length];
-    return place === undefined ? [] : [{ ...place, place: `${place.when} ${place.site}`, hit }];
-  });
-  const due = plannedDeaths(planned, died);
-  /**
-   * Returns the call's source location if a crash is still planned for this kind of call. Otherwise it returns the
-   * call's name, because reading the stack trace is slow.
-   */
-  const siteIfDue = (call: Call): string => {
-    if (!hasFaults()) return call;
-    const open = due.open();
-    return planned.some((one) => one.call === call && open.includes(one.place)) ? siteOf(call) : call;
-  };
+  const due = plannedDeaths(
+    crashes.map(({ place, hit }) => ({ place: kind.toPlace(place), hit })),
+    died,
+  );
+  const reached = new Set<string>();
 
   let owners = 0;
   const workers = supervise(WORKERS, (_slot, replace) => {
     const process = startProcess(clock, {
-      dies: (site, when) => due.dies(`${when} ${site}`),
-      died: replace,
-      lost: (_site, how) => storeUnavailable(how),
-    });
-    const sleepy: Clock = {
-      ...process.clock,
-      after(milliseconds, callback) {
-        process.pass(siteIfDue('sleep'), 'before');
-        return process.clock.after(milliseconds, callback);
+      dies(request, when) {
+        if (died === undefined) return false;
+        const place = kind.toPlace(`${when} ${request}`);
+        reached.add(place);
+        return hasFaults() && due.dies(place);
       },
-    };
-    const mine = kind.through(process.call, records, siteIfDue);
-    const watching = watched.handler(() => sleepy);
-    const handler: Handler = (...delivery) =>
-      process.call(siteIfDue('await next'), () => watching(...delivery));
-    const newId = (): string => `owner-${(owners += 1)}`;
-    const deliver = compose(handler, [way(mine, { clock: sleepy, guardClock: process.clock, newId })]);
-    return { process, clock: sleepy, deliver };
+      died: replace,
+      lost: (_request, how) => storeUnavailable(how),
+    });
+    const named = namedPorts(process);
+    const watching = watched.handler(() => process.clock);
+    const handler: Handler = (...delivery) => process.call('handler', () => watching(...delivery));
+    const middleware = way(kind.through(process.call, records), {
+      clock: named.clock,
+      guardClock: process.clock,
+      newId: () => `owner-${(owners += 1)}`,
+      withCrashPoints: (create) => named.claims((call) => create(kind.through(call, records))),
+    });
+    return { process, deliver: compose(handler, [middleware]) };
   });
   for (const { at, worker, milliseconds } of pauses) {
     clock.after(at, () => {
@@ -160,7 +160,7 @@ export async function playOver<Records extends object>(
       const deadline = clock.monotonic() + ACK_DEADLINE_MS;
       const noAnswer = sleep(clock, ACK_DEADLINE_MS).then((): Outcome => retry(new Error('no answer')));
       const outcome = await Promise.race([
-        worker.deliver(message, aContext(worker.clock, { deadline })),
+        worker.deliver(message, aContext(worker.process.clock, { deadline })),
         noAnswer,
       ]);
       const isConflict = outcome.kind === 'deadLetter' && codeOf(outcome.error) === 'DEDUP_CONFLICT';
@@ -177,5 +177,7 @@ export async function playOver<Records extends object>(
     return settleOne(aMessage(id, { text, dedupId: `key-${key}` }), at);
   });
   await clock.until(Promise.all(all), LIMIT_MS);
+  for (const place of PLACES) reached.delete(kind.toPlace(place));
+  if (reached.size > 0) throw new Error(`Add these crash points to PLACES: ${[...reached].join(', ')}.`);
   return watched.violations();
 }

@@ -4,12 +4,12 @@
  */
 import type { Clock } from '#shared/core/clock.ts';
 import { storeUnavailable } from '#shared/core/errors.ts';
-import { dedup } from '#shared/dedup/dedup.ts';
 import { type ClaimRows, rowClaims } from '#shared/dedup/row-claims.ts';
 import { send } from '#shared/testing/engine/faults.ts';
 import { through } from '#shared/fixtures/simulated-port.ts';
 import type { Invariant } from './invariants.ts';
-import { type Deaths, type Kind, playOver, STORE_TIMEOUT_MS, type Way } from './play.ts';
+import { toRowPlace } from './places.ts';
+import { dedupOver, type Died, type Kind, playOver, type Way } from './play.ts';
 import type { Recorded } from './recorded.ts';
 import { modelRows, type Rule } from './row-model.ts';
 import type { Schedule } from './schedule.ts';
@@ -20,16 +20,15 @@ import type { Schedule } from './schedule.ts';
  */
 export type RowWay = Readonly<{ without?: Rule; way: Way<ClaimRows> }>;
 
-const dedupOverRows: Way<ClaimRows> = (rows, { clock, guardClock, newId }) =>
-  dedup(rowClaims(rows, guardClock, STORE_TIMEOUT_MS), { clock, newId });
+const dedupOverRows = dedupOver(rowClaims);
 
 export const rowsAsBuilt: RowWay = { way: dedupOverRows };
 
 export const playRows = (
   { without, way }: RowWay,
   schedule: Schedule,
-  deaths: Partial<Deaths> = {},
-): ReturnType<typeof playOver> => playOver(rowsKind(without), way, schedule, deaths);
+  died?: Died,
+): ReturnType<typeof playOver> => playOver(rowsKind(without), way, schedule, died);
 
 function rowsKind(without?: Rule): Kind<ClaimRows> {
   return {
@@ -44,13 +43,9 @@ function rowsKind(without?: Rule): Kind<ClaimRows> {
         free: (request) => sent(() => rows.free(request)),
       };
     },
-    through: (call, rows, site) =>
-      through(call, rows, {
-        take: () => site('rows.take'),
-        renew: () => site('rows.renew'),
-        finish: () => site('rows.finish'),
-        free: () => site('rows.free'),
-      }),
+    through: (call, rows) =>
+      through(call, rows, { take: 'take', renew: 'renew', finish: 'finish', free: 'free' }),
+    toPlace: toRowPlace,
   };
 }
 
@@ -91,10 +86,8 @@ const withoutRule = (without: Rule, breaks: Invariant): RowMutant => ({
   way: { without, way: dedupOverRows },
 });
 
-const over =
-  (change: (rows: ClaimRows) => ClaimRows): Way<ClaimRows> =>
-  (rows, parts) =>
-    dedupOverRows(change(rows), parts);
+const over = (change: (rows: ClaimRows) => ClaimRows): Way<ClaimRows> =>
+  dedupOver((rows, clock, timeoutMs) => rowClaims(change(rows), clock, timeoutMs));
 
 export const rowMutants: readonly RowMutant[] = [
   withoutRule('a claim leaves a lease that runs to its owner', 'two live leases'),

@@ -3,22 +3,19 @@
  */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
+import { byDepth } from '#shared/fixtures/depth.ts';
 
-/** The minimum number of crashes at each crash point in a long run (`--lane deep`). */
-const LEAST = 20;
+export const MIN_CRASHES: number = byDepth(1, 20);
 
-/**
- * Reports the number of simulated crashes at each crash point. If `isDeep` is true, it also asserts that each point has
- * at least 20.
- */
+/** Reports the number of simulated crashes at each crash point, and asserts that each has at least `MIN_CRASHES`. */
 export function diedEverywhere(
   t: Pick<TestContext, 'diagnostic'>,
   deaths: readonly (readonly [place: string, count: number])[],
-  isDeep: boolean,
 ): void {
   for (const [place, count] of deaths) t.diagnostic(`${count} died ${place}`);
-  if (!isDeep) return;
-  const rare = deaths.filter(([, count]) => count < LEAST).map(([place, count]) => `${count} died ${place}`);
+  const rare = deaths
+    .filter(([, count]) => count < MIN_CRASHES)
+    .map(([place, count]) => `${count} died ${place}`);
   assert.ok(deaths.length > 0, 'no place is listed');
-  assert.deepEqual(rare, [], `at least ${LEAST} processes die at each place`);
+  assert.deepEqual(rare, [], `at least ${MIN_CRASHES} processes die at each place`);
 }

@@ -1,10 +1,7 @@
 /**
- * The points at which a simulated process can crash. A point is identified by a request name, or by the source line
- * that awaits the request. The list of lines is read from the source files, because crash counts are only meaningful if
- * no point is missing.
+ * The points at which a simulated process can crash. A point is named after a request to a port, so that renaming or
+ * moving the code under test cannot change it.
  */
-import { readFileSync } from 'node:fs';
-import { getCallSites } from 'node:util';
 import type { CrashTiming } from '#shared/testing/engine/process.ts';
 
 /** A crash point that is named after its request, such as `before commit`. */
@@ -14,43 +11,15 @@ export type Named<Request extends string> = `${CrashTiming} ${Request}`;
 export const placesOf = <Request extends string>(requests: readonly Request[]): readonly Named<Request>[] =>
   requests.flatMap((request): Named<Request>[] => [`before ${request}`, `after ${request}`]);
 
-/** A pattern match in a source file. */
-export type Matched = Readonly<{
-  file: string;
-  /** The line number, starting at 1. */
-  line: number;
-  match: RegExpMatchArray;
-  /** The whole line. */
-  text: string;
-  /** The lines above the match. */
-  above: readonly string[];
-}>;
-
-/** Finds the matches of a global pattern in these files of a folder. Skips comment lines. */
-export function matchesIn(folder: URL, files: readonly string[], pattern: RegExp): readonly Matched[] {
-  return files.flatMap((file) => {
-    const lines = readFileSync(new URL(file, folder), 'utf8').split('\n');
-    return lines.flatMap((text, index) => {
-      if (/^\s*(?:\/?\*|\/\/)/.test(text)) return [];
-      const above = lines.slice(0, index);
-      return [...text.matchAll(pattern)].map((match) => ({ file, line: index + 1, match, text, above }));
-    });
-  });
-}
-
-/**
- * Returns `file.ts:line` of the innermost stack frame whose file matches the pattern. The pattern's first group is the
- * file name.
- *
- * The parameter `frames` limits how much of the stack is inspected, because inspection is slow. Frames from before an
- * await are not available.
- */
-export function callerIn(files: RegExp, frames = 24): string | undefined {
-  for (const { scriptName, lineNumber } of getCallSites(frames + 1).slice(1)) {
-    const file = files.exec(scriptName)?.[1];
-    if (file !== undefined) return `${file}:${lineNumber}`;
-  }
-  return undefined;
+/** Returns the crash points whose names contain `target`. Throws if there are none. */
+export function placesMatching<Place extends string>(
+  places: readonly Place[],
+  target: string,
+): readonly Place[] {
+  const matching = places.filter((place) => place.includes(target));
+  if (matching.length === 0)
+    throw new Error(`No crash point matches "${target}". Use one of: ${places.join(', ')}.`);
+  return matching;
 }
 
 /** A planned crash. It happens the `hit`-th time that any process reaches the crash point `place`, counting from 1. */

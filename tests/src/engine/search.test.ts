@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { byDepth } from '#shared/fixtures/depth.ts';
 import { drawnFaults } from './arbitraries.ts';
 import { diedEverywhere } from './died-everywhere.ts';
 import { faultsByCall, cycleFaults, randomFault } from '#shared/testing/engine/faults.ts';
-import { callerIn, matchesIn, newTally, placesOf, plannedDeaths } from './places.ts';
+import { newTally, placesMatching, placesOf, plannedDeaths } from './places.ts';
 import { randomFrom } from '#shared/testing/engine/random.ts';
 import { search, searchInThreads } from './search.ts';
 
@@ -76,14 +77,10 @@ test('plannedDeaths crashes a process only the nth time that it reaches the plan
   assert.deepEqual([passes, died, deaths.open()], [[false, false, true, false], ['after write'], []]);
 });
 
-test('matchesIn finds a call outside comments, and callerIn reports the same source line', () => {
-  // A callerIn( that is none.
-  const here = (): string | undefined => callerIn(/\/engine\/([\w.-]+)$/);
-  const matched = matchesIn(new URL('./', import.meta.url), ['search.test.ts'], /=> (callerIn)\(/g);
-  const [only] = matched;
-  assert.ok(matched.length === 1 && only !== undefined);
-  assert.deepEqual([only.match[1], `${only.file}:${only.line}`], ['callerIn', here()]);
-  assert.match(only.above.at(-1) ?? '', /that is none/);
+test('placesMatching throws if a target matches no crash point', () => {
+  const places = placesOf(['read', 'write']);
+  assert.deepEqual(placesMatching(places, 'write'), ['before write', 'after write']);
+  assert.throws(() => placesMatching(places, 'commit'), /No crash point matches "commit"/);
 });
 
 test('newTally counts the crashes at each crash point', () => {
@@ -92,16 +89,12 @@ test('newTally counts the crashes at each crash point', () => {
   assert.deepEqual([tally.of('a'), tally.of('b'), tally.of('c'), tally.places()], [2, 1, 0, ['a', 'b']]);
 });
 
-test('diedEverywhere throws for a crash point with fewer than 20 crashes only in a deep search', () => {
+test('diedEverywhere requires one crash at each point in the gate, and 20 in the full run', () => {
   const said: string[] = [];
   const t = { diagnostic: (text: string) => void said.push(text) };
-  const counts = [
-    ['before write', 20],
-    ['after write', 19],
-  ] as const;
-  diedEverywhere(t, counts, false);
-  assert.deepEqual(said, ['20 died before write', '19 died after write']);
-  assert.throws(() => diedEverywhere(t, counts, true), /19 died after write/);
-  diedEverywhere(t, counts.slice(0, 1), true);
-  assert.throws(() => diedEverywhere(t, [], true), /no place is listed/);
+  const minimum = byDepth(1, 20);
+  diedEverywhere(t, [['before write', minimum]]);
+  assert.deepEqual(said, [`${minimum} died before write`]);
+  assert.throws(() => diedEverywhere(t, [['after write', minimum - 1]]), /died after write/);
+  assert.throws(() => diedEverywhere(t, []), /no place is listed/);
 });

@@ -9,6 +9,7 @@ import { type Clock, sleep } from '#shared/core/clock.ts';
 import type { Handler } from '#shared/core/handler.ts';
 import { identifierHash } from '#shared/core/hash.ts';
 import { type LogFields, silent } from '#shared/core/log.ts';
+import { SEED } from '#shared/fixtures/depth.ts';
 import { checkPromises } from './invariants.ts';
 import { MAX_ATTEMPTS, refOf, type Schedule } from './schedule.ts';
 import { simulate } from './simulation.ts';
@@ -82,6 +83,6 @@ for (const [name, fail] of Object.entries(FAULTS)) {
         { ...stall, uncountedFailures: 6 },
       ]);
     });
-    await fc.assert(property, { numRuns: 20, seed: 20_260_101 });
+    await fc.assert(property, { numRuns: 20, seed: SEED });
   });
 }

@@ -7,20 +7,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { byDepth, SEED } from '#shared/fixtures/depth.ts';
 import type { Mutation } from './mutation.ts';
 import { checkPromises } from './invariants.ts';
 import { RACING, type Schedule } from './schedule.ts';
 import { simulate, type Simulated } from './simulation.ts';
 import { diedEverywhere } from '../engine/died-everywhere.ts';
 import { newTally, type Tally } from '../engine/places.ts';
-import { DEAD_LETTER, everyPlace, isSeldom, PUBLISH } from './places.ts';
+import { PLACES } from './places.ts';
 
-/** `npm test -- --lane deep` runs this many schedules and requires crashes at every crash point. */
-const DEEP = 3_000;
-const RUNS = Number(process.env['TEST_SCHEDULES'] ?? 300);
-/** The seed is fixed unless TEST_SEED overrides it. A failure prints its schedule. */
-const SEED = Number(process.env['TEST_SEED'] ?? 20_260_101);
-const places = everyPlace();
+const RUNS = byDepth(300, 3_000);
 
 const plans = (faultRate: fc.Arbitrary<number>): fc.Arbitrary<Schedule> =>
   fc.record({
@@ -56,11 +52,11 @@ async function search(): Promise<Found> {
   let faults = 0;
   let repeats = 0;
   let schedules = 0;
+  const rarest = () => PLACES.reduce((left, right) => (crashes.of(right) < crashes.of(left) ? right : left));
   await fc.assert(
     fc.asyncProperty(plans(fc.constantFrom(0.01, 0.03, 0.08, 0.2)), async (drawn) => {
       schedules += 1;
-      const [rarest = '?'] = places.toSorted((left, right) => crashes.of(left) - crashes.of(right));
-      const run = await checked(schedules % 5 === 0 ? aimedAt(drawn, rarest) : drawn, crashes);
+      const run = await checked(schedules % 5 === 0 ? aimedAt(drawn, rarest()) : drawn, crashes);
       faults += run.faults;
       repeats +=
         run.recording.effects.length - new Set(run.recording.effects.map(({ content }) => content)).size;
@@ -82,16 +78,13 @@ test('the ordering invariants hold in random schedules with crashes, poison, gap
   assert.ok(repeats > 0, 'no schedule repeated a number');
 });
 
-test('the deep search crashes processes often at every crash point of the ordering protocol', (context) => {
-  if (RUNS < DEEP) return context.skip('needs npm test -- --lane deep');
+test('the search crashes processes at every crash point of the ordering protocol', (context) => {
   if (found.status === 'rejected') throw found.reason;
   const { crashes } = found.value;
-  const counts = places.map((place) => [`at ${place}`, crashes.of(place)] as const);
-  diedEverywhere(context, counts, true);
-  // Checks that the scan of the source files found every crash point, because the schedules never target an unlisted
-  // point.
-  const unknown = crashes.places().filter((place) => !places.includes(place) && !isSeldom(place));
-  assert.deepEqual(unknown, []);
+  const counts = PLACES.map((place) => [`at ${place}`, crashes.of(place)] as const);
+  diedEverywhere(context, counts);
+  // The schedules never target an unlisted point.
+  assert.deepEqual(crashes.places().toSorted(), PLACES.toSorted());
 });
 
 async function checked(plan: Schedule, crashes?: Tally): Promise<Simulated> {
@@ -156,7 +149,7 @@ test('the ordering invariants hold when consecutive messages share a Publish req
 });
 
 /** Adjusts a schedule so that processes often reach the given rare crash point and crash there. */
-function aimedAt(plan: Schedule, crashSite: string): Schedule {
+function aimedAt(plan: Schedule, crashSite: (typeof PLACES)[number]): Schedule {
   const aimed: Schedule = {
     ...plan,
     crashSite,
@@ -170,18 +163,39 @@ function aimedAt(plan: Schedule, crashSite: string): Schedule {
     spreadMs: 2_000,
     inTurn: false,
   };
-  if (crashSite.startsWith('admin') || crashSite.startsWith('decided'))
-    return { ...aimed, fatal: 0.6, dropped: 0 };
-  if (crashSite === PUBLISH) return { ...aimed, forwards: true, fatal: 0.1, dropped: 0 };
-  if (crashSite === DEAD_LETTER) return { ...aimed, fatal: 0.6, onPoison: 'skip' };
-  if (crashSite.startsWith('gaps')) {
-    // Drops many messages and disables failures, so that only gaps stop the stream.
-    const repairs = plan.seed % 2 === 0;
-    return { ...aimed, fatal: 0, failing: 0, dropped: 0.5, onGap: 'skip', repairs };
+  switch (crashSite) {
+    case 'update: read':
+    case 'update: held':
+    case 'update: commit':
+    case 'update: transact':
+      return { ...aimed, fatal: 0.6, dropped: 0 };
+    case 'publish':
+      return { ...aimed, forwards: true, fatal: 0.1, dropped: 0 };
+    case 'dead letter':
+      return { ...aimed, fatal: 0.6, onPoison: 'skip' };
+    case 'list gaps':
+    case 'gap: held':
+    case 'republish': {
+      // Drops many messages and disables failures, so that only gaps stop the stream.
+      const repairs = crashSite === 'republish' || plan.seed % 2 === 0;
+      return { ...aimed, fatal: 0, failing: 0, dropped: 0.5, onGap: 'skip', repairs };
+    }
+    case 'put':
+    case 'get':
+    case 'done':
+      return { ...aimed, large: true };
+    case 'hold':
+    case 'hold: held':
+      return { ...aimed, ...RACING };
+    case 'leftovers: held':
+    case 'leftovers: commit':
+      return { ...aimed, ...RACING, failing: 0, dropped: 0.15, resets: 0, onGap: 'wait', repairs: false };
+    case 'transact':
+    case 'transact: read':
+    case 'transact: held':
+      // Makes several processes contend for one stream.
+      return { ...aimed, workers: 4, keys: 1, fatal: 0, dropped: 0 };
+    default:
+      return aimed;
   }
-  if (crashSite.startsWith('stored-form')) return { ...aimed, large: true };
-  if (crashSite.startsWith('fast-hold')) return { ...aimed, ...RACING };
-  // Makes several processes contend for one stream.
-  if (/^(cycle|reads)/.test(crashSite)) return { ...aimed, workers: 4, keys: 1, fatal: 0, dropped: 0 };
-  return aimed;
 }

@@ -1,21 +1,18 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { byDepth, SEED } from '#shared/fixtures/depth.ts';
 import { diedEverywhere } from '../engine/died-everywhere.ts';
 import { prove } from './proof.ts';
 import { sites } from './schedule.ts';
 import { proveTold } from './trigger-proof.ts';
 
-/** `npm test -- --lane deep` runs 3,000 schedules, which must crash a process at every request. */
-const DEEP = 3_000;
-const SCHEDULES = Number(process.env['TEST_SCHEDULES'] ?? 300);
-/** The seed is fixed, so that the crash counts are the same in each run. A failure prints the seed and the schedule. */
-const SEED = Number(process.env['TEST_SEED'] ?? 20_260_101);
+const SCHEDULES = byDepth(300, 3_000);
 
 test(`the outbox invariants hold in ${SCHEDULES} random schedules with crashes at every request`, async (t) => {
   const { failure, deaths } = await prove({ seed: SEED, numRuns: SCHEDULES });
   assert.equal(failure, undefined, failure);
   const counts = sites.map((site) => [site, deaths[site] ?? 0] as const);
-  diedEverywhere(t, counts, SCHEDULES >= DEEP);
+  diedEverywhere(t, counts);
 });
 
 /**

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { sleep } from '#shared/core/clock.ts';
 import { storeUnavailable } from '#shared/core/errors.ts';
 import type { MemoryOutbox } from '#shared/outbox/memory/index.ts';
+import { SEED } from '#shared/fixtures/depth.ts';
 import { search } from '../engine/search.ts';
 import { asBuilt, play, type Way } from './play.ts';
 import { schedules } from './schedule.ts';
@@ -24,7 +25,7 @@ test('B8: every row is published in order although reads of several rows time ou
       return asBuilt.start({ ...parts, store: { ...parts.store, after } });
     },
   };
-  const runs = { seed: 20_260_101, numRuns: 20 };
+  const runs = { seed: SEED, numRuns: 20 };
   const { failure } = await search(schedules, (schedule) => play(slowReads, schedule), runs);
   assert.equal(failure, undefined, failure);
   assert.ok(timeouts > runs.numRuns, `only ${timeouts} reads timed out`);

@@ -1,15 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { byDepth, SEED } from '#shared/fixtures/depth.ts';
 import { expected, violations } from './model.ts';
 import { calmPrograms, programs } from './programs.ts';
 import { runProgram } from './run-program.ts';
 
-/**
- * The number of random scenarios with faults. A quarter as many run without faults. `npm test -- --lane deep` runs
- * 3,000.
- */
-const RUNS = Number(process.env['TEST_SCHEDULES'] ?? 300);
+/** The number of random scenarios with faults. A quarter as many run without faults. */
+const RUNS = byDepth(300, 3_000);
 
 test('without faults, schedules are delivered on time as the reference model predicts', async () => {
   await fc.assert(
@@ -17,7 +15,7 @@ test('without faults, schedules are delivered on time as the reference model pre
       const { publishes } = await runProgram({}, program);
       assert.deepEqual(publishes, expected(program));
     }),
-    { numRuns: Math.ceil(RUNS / 4) },
+    { numRuns: Math.ceil(RUNS / 4), seed: SEED },
   );
 });
 
@@ -27,7 +25,7 @@ test("under random faults, a key's latest schedule is delivered, and never early
       const history = await runProgram({}, program);
       assert.deepEqual(violations(history, program), [], JSON.stringify(history));
     }),
-    { numRuns: RUNS },
+    { numRuns: RUNS, seed: SEED },
   );
 });
 
@@ -37,6 +35,6 @@ test('under random faults, the schedule invariants hold for messages that are to
       const history = await runProgram({ isLarge: true }, program);
       assert.deepEqual(violations(history, program), [], JSON.stringify(history));
     }),
-    { numRuns: Math.ceil(RUNS / 5) },
+    { numRuns: Math.ceil(RUNS / 5), seed: SEED },
   );
 });

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { byDepth, SEED } from '#shared/fixtures/depth.ts';
 import { violations } from './recurring-model.ts';
 import { runScenario, scenarios } from './recurring-programs.ts';
 
-/** `npm test -- --lane deep` runs 3,000. */
-const RUNS = Number(process.env['TEST_SCHEDULES'] ?? 60);
+const RUNS = byDepth(60, 3_000);
 
 test('under random faults, a recurring schedule never stops, doubles, runs early or outlives a change', async (t) => {
   const totals = { changes: 0, publishes: 0, crashes: 0 };
@@ -17,7 +17,7 @@ test('under random faults, a recurring schedule never stops, doubles, runs early
       totals.publishes += history.publishes.length;
       totals.crashes += history.crashes;
     }),
-    { numRuns: RUNS, seed: 20_261_227 },
+    { numRuns: RUNS, seed: SEED },
   );
   t.diagnostic(JSON.stringify(totals));
   assert.ok(totals.crashes > 0 && totals.publishes > RUNS);
