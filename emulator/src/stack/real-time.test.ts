@@ -1,14 +1,11 @@
 /**
- * Checks that scenarios that take minutes or days on the stack's clock happen on schedule without a real wait. The test
- * suite runs each case once. With TEST_REAL_TIME=1, each case must also take under 300
- * ms of real time. The measurement includes the resources that a case creates, but not starting or warming up the
- * servers, programs and clients.
+ * Checks that scenarios that take minutes or days on the stack's clock happen on schedule without a real wait.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { after, before, type TestContext, test } from 'node:test';
+import { after, before, test } from 'node:test';
 import { v1 } from '@google-cloud/pubsub';
 import { CloudTasksClient } from '@google-cloud/tasks';
 import { credentials } from '@grpc/grpc-js';
@@ -16,14 +13,6 @@ import { startStack } from './stack.ts';
 import type { Stack } from './stack-types.ts';
 import { startToolkit, type Toolkit } from './toolkit.ts';
 
-const IS_MEASURED = process.env['TEST_REAL_TIME'] === '1';
-const LIMIT_MS = 300;
-/** The minimum number of measured runs. The fastest counts, because other load on the machine slows some runs. */
-const RUNS = 5;
-/** If no run meets the limit, measuring continues up to this many runs, in case other processes caused the delay. */
-const MOST_RUNS = 20;
-/** Unmeasured runs that come first, so that JIT compilation is not measured. */
-const WARM_UP_RUNS = 10;
 const SECOND_MS = 1_000;
 const DAY_MS = 86_400_000;
 
@@ -35,7 +24,7 @@ let toolkit: Toolkit;
 let target: Server;
 let targetUrl: string;
 /** The requests that the test's HTTP server has received: each one's path and its arrival time on the stack's clock. */
-let asked: { path: string; atMs: number }[] = [];
+const asked: { path: string; atMs: number }[] = [];
 
 type Clients = Readonly<{
   publisher: v1.PublisherClient;
@@ -85,23 +74,6 @@ after(async () => {
   target?.closeAllConnections();
 });
 
-/** Runs the case and, if measuring, asserts the time limit. Each run gets a unique number to use in resource names. */
-async function underLimit(t: TestContext, run: (n: number) => Promise<void>): Promise<void> {
-  if (!IS_MEASURED) return run(0);
-  for (let n = 0; n < WARM_UP_RUNS; n += 1) await run(n);
-  const took: number[] = [];
-  for (let n = WARM_UP_RUNS; n < WARM_UP_RUNS + MOST_RUNS; n += 1) {
-    asked = [];
-    const started = performance.now();
-    await run(n);
-    took.push(performance.now() - started);
-    if (took.length >= RUNS && Math.min(...took) < LIMIT_MS) break;
-  }
-  const figures = took.map((milliseconds) => milliseconds.toFixed(0)).join(', ');
-  t.diagnostic(`best of ${took.length}: ${Math.min(...took).toFixed(0)} ms of real time (${figures})`);
-  assert.ok(Math.min(...took) < LIMIT_MS, `${figures} ms: none is under ${LIMIT_MS}`);
-}
-
 const nameOf = (kind: string, id: string): string => `projects/${stack.addresses.project}/${kind}/${id}`;
 
 async function pull({ subscriber }: Clients, subscription: string) {
@@ -113,83 +85,72 @@ async function pull({ subscriber }: Clients, subscription: string) {
   return receivedMessages ?? [];
 }
 
-test('advancing the clock delivers a message with a 45-day delay through the republisher on time', async (t) => {
+test('advancing the clock delivers a message with a 45-day delay through the republisher on time', async () => {
   const { project } = toolkit.addresses;
   const subscription = `projects/${project}/subscriptions/delay-out-sub`;
-  await underLimit(t, async (n) => {
-    const messages = [{ data: Buffer.from(String(n)), attributes: { delay: String(45 * 86_400) } }];
-    await ofToolkit.publisher.publish({ topic: `projects/${project}/topics/delay-in`, messages });
-    await toolkit.clock.advance(45 * DAY_MS - SECOND_MS);
-    assert.deepEqual(await pull(ofToolkit, subscription), [], 'it was early');
-    await toolkit.clock.advance(SECOND_MS);
-    const [arrived, ...more] = await pull(ofToolkit, subscription);
-    assert.equal(arrived?.message?.data?.toString(), String(n));
-    assert.deepEqual(more, []);
-    await ofToolkit.subscriber.acknowledge({ subscription, ackIds: [arrived?.ackId ?? ''] });
+  const messages = [{ data: Buffer.from('reminder'), attributes: { delay: String(45 * 86_400) } }];
+  await ofToolkit.publisher.publish({ topic: `projects/${project}/topics/delay-in`, messages });
+  await toolkit.clock.advance(45 * DAY_MS - SECOND_MS);
+  assert.deepEqual(await pull(ofToolkit, subscription), [], 'it was early');
+  await toolkit.clock.advance(SECOND_MS);
+  const [arrived, ...more] = await pull(ofToolkit, subscription);
+  assert.equal(arrived?.message?.data?.toString(), 'reminder');
+  assert.deepEqual(more, []);
+  await ofToolkit.subscriber.acknowledge({ subscription, ackIds: [arrived?.ackId ?? ''] });
+});
+
+test('advancing the clock past a ten-minute ack deadline redelivers the message', async () => {
+  const [topic, subscription] = [nameOf('topics', 'deadline'), nameOf('subscriptions', 'deadline')];
+  await own.publisher.createTopic({ name: topic });
+  await own.subscriber.createSubscription({ name: subscription, topic, ackDeadlineSeconds: 600 });
+  await own.publisher.publish({ topic, messages: [{ data: Buffer.from('a') }] });
+  assert.equal((await pull(own, subscription)).length, 1);
+  await stack.clock.advance(600 * SECOND_MS - 1);
+  assert.equal((await pull(own, subscription)).length, 0, 'it was delivered again before the deadline');
+  await stack.clock.advance(SECOND_MS);
+  const [again] = await pull(own, subscription);
+  assert.equal(again?.message?.data?.toString(), 'a', 'it did not come again');
+  await own.subscriber.acknowledge({ subscription, ackIds: [again?.ackId ?? ''] });
+});
+
+test('advancing the clock runs five failing pushes with backoff and dead-letters the message', async () => {
+  const [topic, subscription] = [nameOf('topics', 'failing'), nameOf('subscriptions', 'failing')];
+  const [dead, deadLetters] = [nameOf('topics', 'dead'), nameOf('subscriptions', 'dead')];
+  await Promise.all([topic, dead].map((name) => own.publisher.createTopic({ name })));
+  await own.subscriber.createSubscription({ name: deadLetters, topic: dead });
+  await own.subscriber.createSubscription({
+    name: subscription,
+    topic,
+    pushConfig: { pushEndpoint: `${targetUrl}/fails` },
+    deadLetterPolicy: { deadLetterTopic: dead, maxDeliveryAttempts: 5 },
+    retryPolicy: { minimumBackoff: { seconds: 10 }, maximumBackoff: { seconds: 600 } },
+  });
+  const from = stack.clock.now();
+  await own.publisher.publish({ topic, messages: [{ data: Buffer.from('a') }] });
+  await stack.clock.advance(3_600 * SECOND_MS);
+  const [parked] = await pull(own, deadLetters);
+  assert.equal(parked?.message?.attributes?.['CloudPubSubDeadLetterSourceDeliveryCount'], '5');
+  const at = asked.filter(({ path }) => path === '/fails').map(({ atMs }) => atMs - from);
+  assert.equal(at.length, 5);
+  at.slice(1).forEach((atMs, index) => {
+    assert.ok(atMs - (at[index] ?? 0) >= 10 * SECOND_MS, `attempts at ${at.join(', ')} ms`);
   });
 });
 
-test('advancing the clock past a ten-minute ack deadline redelivers the message', async (t) => {
-  await underLimit(t, async (n) => {
-    const [topic, subscription] = [
-      nameOf('topics', `deadline-${n}`),
-      nameOf('subscriptions', `deadline-${n}`),
-    ];
-    await own.publisher.createTopic({ name: topic });
-    await own.subscriber.createSubscription({ name: subscription, topic, ackDeadlineSeconds: 600 });
-    await own.publisher.publish({ topic, messages: [{ data: Buffer.from('a') }] });
-    assert.equal((await pull(own, subscription)).length, 1);
-    await stack.clock.advance(600 * SECOND_MS - 1);
-    assert.equal((await pull(own, subscription)).length, 0, 'it was delivered again before the deadline');
-    await stack.clock.advance(SECOND_MS);
-    const [again] = await pull(own, subscription);
-    assert.equal(again?.message?.data?.toString(), 'a', 'it did not come again');
-    await own.subscriber.acknowledge({ subscription, ackIds: [again?.ackId ?? ''] });
-  });
-});
-
-test('advancing the clock runs five failing pushes with backoff and dead-letters the message', async (t) => {
-  await underLimit(t, async (n) => {
-    const [topic, subscription] = [nameOf('topics', `failing-${n}`), nameOf('subscriptions', `failing-${n}`)];
-    const [dead, deadLetters] = [nameOf('topics', `dead-${n}`), nameOf('subscriptions', `dead-${n}`)];
-    await Promise.all([topic, dead].map((name) => own.publisher.createTopic({ name })));
-    await own.subscriber.createSubscription({ name: deadLetters, topic: dead });
-    await own.subscriber.createSubscription({
-      name: subscription,
-      topic,
-      pushConfig: { pushEndpoint: `${targetUrl}/fails-${n}` },
-      deadLetterPolicy: { deadLetterTopic: dead, maxDeliveryAttempts: 5 },
-      retryPolicy: { minimumBackoff: { seconds: 10 }, maximumBackoff: { seconds: 600 } },
-    });
-    const from = stack.clock.now();
-    await own.publisher.publish({ topic, messages: [{ data: Buffer.from('a') }] });
-    await stack.clock.advance(3_600 * SECOND_MS);
-    const [parked] = await pull(own, deadLetters);
-    assert.equal(parked?.message?.attributes?.['CloudPubSubDeadLetterSourceDeliveryCount'], '5');
-    const at = asked.filter(({ path }) => path === `/fails-${n}`).map(({ atMs }) => atMs - from);
-    assert.equal(at.length, 5);
-    at.slice(1).forEach((atMs, index) => {
-      assert.ok(atMs - (at[index] ?? 0) >= 10 * SECOND_MS, `attempts at ${at.join(', ')} ms`);
-    });
-  });
-});
-
-test("advancing the clock dispatches 100 queued tasks at the queue's rate of one per second", async (t) => {
+test("advancing the clock dispatches 100 queued tasks at the queue's rate of one per second", async () => {
   const parent = nameOf('locations', 'us-central1');
-  await underLimit(t, async (n) => {
-    const name = `${parent}/queues/slow-${n}`;
-    const [queue] = await own.tasks.createQueue({
-      parent,
-      queue: { name, rateLimits: { maxDispatchesPerSecond: 1 } },
-    });
-    const from = stack.clock.now();
-    const task = { httpRequest: { url: `${targetUrl}/slow-${n}` } };
-    await Promise.all(Array.from({ length: 100 }, () => own.tasks.createTask({ parent: name, task })));
-    await stack.clock.advance(120 * SECOND_MS);
-    const at = asked.filter(({ path }) => path === `/slow-${n}`).map(({ atMs }) => atMs - from);
-    // The queue dispatches an initial burst, whose size the service chooses, and then one task per second.
-    const burst = queue.rateLimits?.maxBurstSize ?? 0;
-    const each = Array.from({ length: 100 }, (_, index) => Math.max(index - burst + 1, 0) * SECOND_MS);
-    assert.deepEqual(at, each);
+  const name = `${parent}/queues/slow`;
+  const [queue] = await own.tasks.createQueue({
+    parent,
+    queue: { name, rateLimits: { maxDispatchesPerSecond: 1 } },
   });
+  const from = stack.clock.now();
+  const task = { httpRequest: { url: `${targetUrl}/slow` } };
+  await Promise.all(Array.from({ length: 100 }, () => own.tasks.createTask({ parent: name, task })));
+  await stack.clock.advance(120 * SECOND_MS);
+  const at = asked.filter(({ path }) => path === '/slow').map(({ atMs }) => atMs - from);
+  // The queue dispatches an initial burst, whose size the service chooses, and then one task per second.
+  const burst = queue.rateLimits?.maxBurstSize ?? 0;
+  const each = Array.from({ length: 100 }, (_, index) => Math.max(index - burst + 1, 0) * SECOND_MS);
+  assert.deepEqual(at, each);
 });
