@@ -1,11 +1,12 @@
 /** Projects in temporary folders that install the packed packages as a user would. Dependencies come from the registry. */
+import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { cpSync, existsSync, globSync, mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, delimiter, dirname, join, resolve } from 'node:path';
 import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
-import { packTarballs } from '../npm/pack.ts';
+import { findOrPack } from '../npm/pack.ts';
 import { noRegistry } from '../npm/published.ts';
 
 export const ROOT = resolve(import.meta.dirname, '../../..');
@@ -63,23 +64,11 @@ type Tarballs = Readonly<{ library: string; emulator: string }>;
 let packed: Promise<Tarballs> | undefined;
 
 /** Packs once per process, unless `TEST_TARBALLS` names a folder with the output of `npm run pack`. */
-export const tarballs = (): Promise<Tarballs> => (packed ??= findOrPack(process.env['TEST_TARBALLS']));
-
-async function findOrPack(given: string | undefined): Promise<Tarballs> {
-  const folder = given ? resolve(given) : temporaryFolder('tarballs');
-  if (!given) {
-    const compile = ['node_modules/typescript/bin/tsc', '-b', 'shared', 'emulator', '--noCheck'];
-    await run(ROOT, process.execPath, compile);
-    await packTarballs(ROOT, folder);
-  }
-  const find = (name: string): string => {
-    const [file, ...others] = globSync(`${name}-[0-9]*.tgz`, { cwd: folder });
-    if (file === undefined || others.length > 0)
-      throw new Error(`Expected one tarball of ${name} in ${folder}. Run "npm run pack".`);
-    return join(folder, file);
-  };
-  return { library: find('pubsub-guarantees'), emulator: find('pubsub-guarantees-emulator') };
-}
+export const tarballs = (): Promise<Tarballs> =>
+  (packed ??= findOrPack(ROOT, temporaryFolder('tarballs')).then(([library, emulator]) => {
+    assert.ok(library && emulator);
+    return { library: library.path, emulator: emulator.path };
+  }));
 
 /** Runs `npm` with each list of arguments. Skips the test and returns false if no registry is reachable. */
 export async function installOrSkip(
