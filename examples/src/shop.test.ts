@@ -1,4 +1,4 @@
-/** Keeps examples/projects/shop simple. The `projects` lane runs it. */
+/** Keeps examples/projects/shop simple. The `projects` job runs it. */
 import assert from 'node:assert/strict';
 import { globSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';

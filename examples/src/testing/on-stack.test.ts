@@ -1,13 +1,14 @@
 /**
  * Explores the Firestore examples with the real clients. Each crash needs a new process, so `npm test` samples a few
- * cases and `npm test -- --lane kills` runs them all.
+ * cases and the full run runs them all.
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { exploreOnStack } from 'pubsub-guarantees/testing/stack';
 import { seedFrom, startStack } from 'pubsub-guarantees-emulator';
+import { byDepth } from 'pubsub-guarantees/src/fixtures/depth.ts';
 
-const runs = process.env['TEST_KILLS'] === undefined ? 3 : 2_000;
+const runs = byDepth(3, 2_000);
 
 const stack = await startStack({ seed: seedFrom({ topics: { receipts: {}, orders: {} } }) });
 after(() => stack.close());

@@ -6,6 +6,7 @@ import { complete, type JobHandler, type MemoryJobTransaction } from 'pubsub-gua
 import type { PostgresTransaction } from 'pubsub-guarantees/jobs/postgres';
 import { done, type ParticipantStep, refused, undone } from 'pubsub-guarantees/sagas';
 import { effect, explore, type MemoryTransaction } from 'pubsub-guarantees/testing';
+import { byDepth } from 'pubsub-guarantees/src/fixtures/depth.ts';
 import { type Card, charge, keyOf, type Reminders, remind, ship, type Tracking } from '../handlers.ts';
 import { roles } from '../jobs/roles.ts';
 import { foodOrder } from '../sagas/food-order.ts';
@@ -178,8 +179,8 @@ test('the jobs example exports a scene once across its three job queues under ev
   });
 });
 
-/** A saga has hundreds of fault cases. `npm test` samples some, and `npm test -- --lane deep` runs them all. */
-const runs = Number(process.env['TEST_SCHEDULES'] ?? 50);
+/** A saga has hundreds of fault cases. The gate samples some, and the full run has them all. */
+const runs = byDepth(50, 3_000);
 
 for (const dish of ['rice', 'soup']) {
   test(`the food order saga for ${dish} applies all of its steps or none`, async () => {

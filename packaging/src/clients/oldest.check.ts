@@ -1,15 +1,10 @@
-/**
- * `npm test -- --lane oldest [CASE… FILE…]`: runs the adapters' test suites on older clients, in a copy of the working
- * tree. The clients come from the registry. Test files given as arguments replace each case's own list.
- */
+/** Runs the adapters' test suites on older clients from the registry, in a copy of the working tree. */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
-import { parseArgs } from 'node:util';
-import { copyWorkingTree, env, installOrSkip, ROOT, temporaryFolder } from '../projects/project.ts';
+import { fullOnly } from '../../../shared/src/fixtures/depth.ts';
+import { copyWorkingTree, installOrSkip, ROOT, run, temporaryFolder } from '../projects/project.ts';
 import { MIDDLE, OLDEST, toSpecs } from './versions.ts';
 
 const FIRESTORE = '@google-cloud/firestore';
@@ -71,14 +66,8 @@ function linkDependencies(tree: string, except: readonly string[]): void {
 const versionIn = (folder: string): string =>
   JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')).version;
 
-const { positionals } = parseArgs({ allowPositionals: true });
-const givenFiles = positionals.filter((arg) => arg.endsWith('.ts'));
-const givenCases = positionals.filter((arg) => !arg.endsWith('.ts'));
-
-for (const name of givenCases.length > 0 ? givenCases : ['oldest']) {
-  test(name, async (t) => {
-    const { versions, files, workspace } =
-      CASES[name] ?? assert.fail(`Unknown case. Choose from: ${Object.keys(CASES).join(', ')}`);
+for (const [name, { versions, files, workspace }] of Object.entries(CASES)) {
+  test(name, name === 'oldest' ? {} : fullOnly, async (t) => {
     const clients = temporaryFolder('clients');
     writeFileSync(join(clients, 'package.json'), '{}');
     if (!(await installOrSkip(t, clients, [['install', '--ignore-scripts', ...toSpecs(versions)]]))) return;
@@ -90,23 +79,21 @@ for (const name of givenCases.length > 0 ? givenCases : ['oldest']) {
       link(join(clients, 'node_modules', client), join(tree, workspace ?? '', 'node_modules', client));
 
     const record = join(clients, 'loaded.txt');
-    const runner = ['--conditions=source', 'tests/src/runner/cli.ts', '--slowest'];
-    const tests = spawn(process.execPath, [...runner, ...(givenFiles.length > 0 ? givenFiles : files)], {
-      cwd: tree,
-      stdio: 'inherit',
-      env: {
-        ...env,
+    const output = await run(
+      tree,
+      process.execPath,
+      ['--conditions=source', 'tests/src/runner/cli.ts', ...files],
+      {
         NODE_OPTIONS: `--import=${import.meta.resolve('./record-loaded.ts')}`,
         LOADED_PACKAGES_FILE: record,
       },
-    });
-    assert.deepEqual(await once(tests, 'exit'), [0, null], 'the suites pass');
+    );
+    t.diagnostic(output.trimEnd().split('\n').at(-1)!);
 
     const folders = [...new Set(readFileSync(record, 'utf8').split('\n'))];
     for (const [client, version] of Object.entries(versions)) {
       const loaded = folders.filter((folder) => folder.endsWith(`/node_modules/${client}`)).map(versionIn);
       t.diagnostic(`${client} loaded: ${loaded.join(', ') || 'none'}`);
-      if (givenFiles.length > 0 && loaded.length === 0) continue;
       assert.deepEqual(loaded, [version], client);
     }
   });

@@ -26,8 +26,14 @@ type Step = Readonly<{
   exits?: true;
 }>;
 
-/** The paths are relative to the release's `programs` folder. */
-type DevRun = Readonly<{ config: string; program: string; steps: readonly Step[] }>;
+/** The paths are relative to the release's `programs` folder, or listed in its examples.txt. */
+type DevRun = Readonly<{
+  config: string;
+  program: string;
+  /** The file that the config's service starts. If it is set, the program runs as that service. */
+  serviceFile?: string;
+  steps: readonly Step[];
+}>;
 
 type StackState = Readonly<{ pubsub: { outstanding: number; backlog: number }; tasks: { pending: number } }>;
 
@@ -59,7 +65,9 @@ export async function runUnderDev(
   copyFileSync(join(folder, run.config), join(cwd, 'pubsub-guarantees.yaml'));
   const cli = join(project, 'node_modules/pubsub-guarantees/bin/pubsub-guarantees.js');
   const options = { cwd, env: { PATH: process.env['PATH'], METADATA_SERVER_DETECTION: 'none' } };
-  const args = [cli, 'dev', '--port-base', '0', '--', process.execPath, join(folder, run.program)];
+  const args = [cli, 'dev', '--port-base', '0'];
+  if (run.serviceFile === undefined) args.push('--', process.execPath, join(folder, run.program));
+  else copyFileSync(join(folder, run.program), join(cwd, run.serviceFile));
   const dev = spawn(process.execPath, args, { ...options, stdio: ['ignore', 'pipe', 'pipe'] });
   let isClosed = false;
   const closed = once(dev, 'close').then(() => (isClosed = true));

@@ -1,5 +1,5 @@
 /**
- * Tests that the packed library installs and type-checks with older client libraries. `npm test -- --lane oldest` tests
+ * Tests that the packed library installs and type-checks with older client libraries. `npm test -- --job oldest` tests
  * its runtime behavior with them.
  */
 import assert from 'node:assert/strict';

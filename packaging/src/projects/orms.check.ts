@@ -1,9 +1,6 @@
 /**
  * Tests the packed library with `pg`, six ORMs, a real Postgres and the emulators. The test cases are in
  * examples/projects/orms/verify.
- *
- * `TEST_ORMS=prisma,knex` selects clients. `TEST_KILL_RUNS=firestore,pg,drizzle,prisma` runs only the kill runs, with
- * 1,000 orders on each of these databases.
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
@@ -14,10 +11,12 @@ import {
   startPubsub,
   systemClock,
 } from 'pubsub-guarantees-emulator';
+import { fullOnly } from '../../../shared/src/fixtures/depth.ts';
 import { runWithKills } from './kill-run.ts';
 import { installProject, run } from './project.ts';
 
 const CLIENTS = ['pg', 'prisma', 'drizzle', 'drizzle-unguarded', 'kysely', 'knex', 'typeorm', 'postgres-js'];
+const GATE_CLIENTS = ['prisma', 'drizzle', 'drizzle-unguarded'];
 const [binaries] = postgresBinaries();
 
 // Point Prisma's schema engine path at any existing file, so that Prisma does not download the engine. `prisma
@@ -32,19 +31,14 @@ test('the packed library works with each ORM', {
   if (folder === undefined) return;
   await run(folder, 'npm', ['run', 'build'], PRISMA_OFFLINE);
 
-  const longRuns = process.env['TEST_KILL_RUNS']?.split(',');
-  for (const database of longRuns ?? []) {
-    await t.test(`${database}: 1,000 orders are invoiced once under SIGKILL`, (each) =>
-      runWithKills(each, folder, { database, orders: 1_000, maxOrdersPerProcess: 80 }),
-    );
-  }
-  if (longRuns !== undefined) return;
-
-  for (const name of process.env['TEST_ORMS']?.split(',') ?? CLIENTS) {
+  for (const name of CLIENTS) {
+    const depth = GATE_CLIENTS.includes(name) ? {} : fullOnly;
     if (name !== 'pg')
-      await t.test(`${name}: the low-level API`, (each) => checkLowLevel(each, binaries, folder, name));
+      await t.test(`${name}: the low-level API`, depth, (each) =>
+        checkLowLevel(each, binaries, folder, name),
+      );
     if (name !== 'drizzle-unguarded')
-      await t.test(`${name}: guarantees()`, (each) => checkApp(each, folder, name));
+      await t.test(`${name}: guarantees()`, depth, (each) => checkApp(each, folder, name));
   }
   await t.test('firestore: 40 orders are invoiced once under SIGKILL', (each) =>
     runWithKills(each, folder, {
@@ -54,6 +48,11 @@ test('the packed library works with each ORM', {
       skipsLeases: true,
     }),
   );
+  for (const database of ['firestore', 'pg', 'drizzle', 'prisma']) {
+    await t.test(`${database}: 1,000 orders are invoiced once under SIGKILL`, fullOnly, (each) =>
+      runWithKills(each, folder, { database, orders: 1_000, maxOrdersPerProcess: 80 }),
+    );
+  }
 });
 
 async function checkLowLevel(

@@ -1,4 +1,4 @@
-/** The errors have the shapes that Drizzle 0.45 and Prisma 7 throw. `npm test -- --lane projects orms` uses the real clients. */
+/** The errors have the shapes that Drizzle 0.45 and Prisma 7 throw. `npm test -- --job projects` uses the real clients. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { countsAsAttempt } from './errors.ts';

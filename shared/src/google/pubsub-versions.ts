@@ -1,6 +1,6 @@
 /**
  * Makes older versions of Google's Pub/Sub client behave like the newest. The private fields used here are the same in
- * all affected releases, and `npm test -- --lane oldest` runs the receiver's tests on them.
+ * all affected releases, and `npm test -- --job oldest` runs the receiver's tests on them.
  */
 import type { Message, Subscription } from '@google-cloud/pubsub';
 

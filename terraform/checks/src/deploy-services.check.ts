@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
-import { fullOnly, userProject } from './deploy-command/user-project.ts';
+import { fullOnly } from 'pubsub-guarantees/src/fixtures/depth.ts';
+import { userProject } from './deploy-command/user-project.ts';
 import { objectOf, type Reply, stringOf } from './google/call.ts';
 import { googleApis, needsProvider } from './google/server.ts';
 
@@ -40,7 +41,7 @@ const endpoint = () =>
     'pushEndpoint'
   ];
 
-describe('deploy with services', { skip: needsProvider.skip || fullOnly.skip }, () => {
+describe('deploy with services', needsProvider, () => {
   test('a dry run without credentials plans the builds and calls no API', async () => {
     const output = await exitsWith(0, PUSH, { dryRun: true }, { GOOGLE_OAUTH_ACCESS_TOKEN: '' });
     assert.match(output, /^mail-worker:\n( {2}.*\n)* {2}create {2}Cloud Run service mail-worker$/m);
@@ -85,7 +86,7 @@ describe('deploy with services', { skip: needsProvider.skip || fullOnly.skip }, 
     }
   });
 
-  test('only a change of the source builds the image again', async () => {
+  test('only a change of the source builds the image again', fullOnly, async () => {
     assert.match(await exitsWith(0, PUSH, { dryRun: true }), /No changes/);
     write('main.mjs', ';');
     const output = await exitsWith(0, PUSH, YES);
@@ -93,13 +94,13 @@ describe('deploy with services', { skip: needsProvider.skip || fullOnly.skip }, 
     assert.equal(buildCount(), 5);
   });
 
-  test("removing the services and Desk's pages needs no --retire", async () => {
+  test("removing the services and Desk's pages needs no --retire", fullOnly, async () => {
     const output = await exitsWith(0, `${PULL}desk: true\n`, YES);
     assert.match(output, /billing changes from push to pull[^]*Run your own code/);
     assert.equal(endpoint(), undefined);
   });
 
-  test('--destroy removes the services and their images, without the source', async () => {
+  test('--destroy removes the services and their images, without the source', fullOnly, async () => {
     await exitsWith(0, PUSH, YES);
     write('package.json', 'invalid');
     const output = await exitsWith(0, PUSH, { destroy: true, input: 'demo-project\n' });

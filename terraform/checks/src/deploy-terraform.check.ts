@@ -5,7 +5,8 @@ import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { after, afterEach, before, describe, test } from 'node:test';
 import { promisify } from 'node:util';
-import { fullOnly, userProject, WITH_DOCTOR } from './deploy-command/user-project.ts';
+import { fullOnly } from 'pubsub-guarantees/src/fixtures/depth.ts';
+import { userProject, WITH_DOCTOR } from './deploy-command/user-project.ts';
 import { type Call, failure, type Reply } from './google/call.ts';
 import { googleApis, needsProvider } from './google/server.ts';
 

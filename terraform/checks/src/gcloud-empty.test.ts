@@ -7,9 +7,6 @@ import { after, describe, test } from 'node:test';
 import { EVERYTHING, kindsOf, WITH_APP } from './gcloud-project/failure-points.ts';
 import { contents, projects, type Ran } from './gcloud-project/project.ts';
 
-/** `npm test -- --lane deep` interrupts the script at every kind of command. */
-const IS_DEEP = Number(process.env['TEST_SCHEDULES'] ?? 300) >= 3_000;
-
 const all = await projects();
 after(async () => all.close());
 const empty = await all.project(WITH_APP);
@@ -58,7 +55,7 @@ test('a second run of gcloud.sh leaves the project unchanged', async () => {
 
 // Each case is a separate test, so that it has its own timeout on a busy machine.
 describe('an interrupted deployment completes when gcloud.sh is run again', { concurrency: 2 }, () => {
-  for (const [number, command] of kindsOf(whole.changes, IS_DEEP)) {
+  for (const [number, command] of kindsOf(whole.changes)) {
     test(`rerunning gcloud.sh completes the deployment after a failure at command ${number}, ${command.slice(0, 60)}`, async () => {
       const broken = await all.run(EVERYTHING, { state: empty, failAt: number });
       assert.equal(broken.code, 1, broken.out);

@@ -2,13 +2,15 @@
  * Runs groups of test files ("units") concurrently, each in its own process with node:test's `run()`. A unit's events
  * are forwarded when it ends, so that the output of two units never interleaves.
  */
+import { randomUUID } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, relative } from 'node:path';
+import { join } from 'node:path';
 import { run } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import type { Unit } from './units.ts';
 import { MARK } from './leaks.ts';
+import type { Task } from './plan.ts';
 import { USAGE } from './usage.ts';
 
 /** The part of node:test's events that is read here. */
@@ -33,22 +35,18 @@ export type Ran = Readonly<{ unit: Unit; events: readonly TestEvent[]; seconds: 
 
 export type Running = Readonly<{
   root: string;
-  /**
-   * How many test processes run at once. `waiting` slots are for files that start child processes, and `working` slots
-   * are for all other files. An idle slot takes files of the other kind.
-   */
-  slots: Readonly<{ waiting: number; working: number }>;
-  /** The timeout for one test. */
-  testTimeoutMs: number;
+  /** The `system` and `background` queues each run this many test processes at once. */
+  cores: number;
   /**
    * The prefix of an environment variable's value in each test process. The leak check uses it to find processes that
    * this run started.
    */
   mark: string;
-  ended(ran: Ran): void;
+  ended(task: Task, ran: Ran): void;
 }>;
 
 const TOGETHER = fileURLToPath(new URL('./together.ts', import.meta.url));
+const COMMAND = fileURLToPath(new URL('./command.ts', import.meta.url));
 const USAGE_FILE = new URL('./usage.ts', import.meta.url).href;
 /**
  * The timeout of a whole test process, as a multiple of the timeout for one test. It is generous and only stops hangs,
@@ -56,36 +54,40 @@ const USAGE_FILE = new URL('./usage.ts', import.meta.url).href;
  */
 const UNIT_TIMEOUTS = 6;
 
-export async function runUnits(all: readonly Unit[], running: Running): Promise<void> {
+export async function runTasks(tasks: readonly Task[], running: Running): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), 'suite-'));
-  const waiting = all.filter(({ kind }) => kind === 'children').values();
-  const working = all.filter(({ kind }) => kind !== 'children').values();
-  const work = async (...queues: readonly Iterable<Unit>[]): Promise<void> => {
-    for (const queue of queues) for (const unit of queue) running.ended(await runUnit(unit, running, folder));
+  const queueOf = (name: Task['queue']): Iterable<Task> =>
+    tasks.filter(({ queue }) => queue === name).values();
+  const [system, background] = [queueOf('system'), queueOf('background')];
+  const work = async (...queues: readonly Iterable<Task>[]): Promise<void> => {
+    for (const queue of queues)
+      for (const task of queue) running.ended(task, await runTask(task, running, folder));
   };
-  const { slots } = running;
-  const workers = [
-    ...Array.from({ length: slots.waiting }, () => work(waiting, working)),
-    ...Array.from({ length: slots.working }, () => work(working, waiting)),
-  ];
   try {
-    await Promise.all(workers);
+    await Promise.all(
+      Array.from({ length: running.cores }).flatMap(() => [work(system, background), work(background)]),
+    );
+    await work(queueOf('exclusive'));
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
 }
 
-async function runUnit(unit: Unit, running: Running, folder: string): Promise<Ran> {
-  const files = unit.files.map((file) => join(running.root, file));
-  const usage = join(folder, relative('/', files[0] ?? '').replaceAll('/', '-'));
+function programOf(unit: Unit, root: string): Readonly<{ files: string[]; argv: string[] }> {
+  if (unit.isCommand) return { files: [COMMAND], argv: [...unit.files] };
+  const files = unit.files.map((file) => join(root, file));
+  return unit.isShared ? { files: [TOGETHER], argv: [unit.kind, ...files] } : { files, argv: [] };
+}
+
+async function runTask({ unit, env, timeoutMs }: Task, running: Running, folder: string): Promise<Ran> {
+  const usage = join(folder, randomUUID());
   const started = performance.now();
   const stream = run({
     cwd: running.root,
-    files: unit.isShared ? [TOGETHER] : files,
-    argv: unit.isShared ? [unit.kind, ...files] : [],
-    execArgv: [`--test-timeout=${running.testTimeoutMs}`, '--import', USAGE_FILE],
-    env: { ...process.env, [USAGE]: usage, [MARK]: `${running.mark}${unit.files.join(' ')}` },
-    timeout: UNIT_TIMEOUTS * running.testTimeoutMs,
+    ...programOf(unit, running.root),
+    execArgv: [`--test-timeout=${timeoutMs}`, '--import', USAGE_FILE],
+    env: { ...process.env, ...env, [USAGE]: usage, [MARK]: `${running.mark}${unit.files.join(' ')}` },
+    timeout: UNIT_TIMEOUTS * timeoutMs,
   });
   const events: TestEvent[] = [];
   for await (const event of stream as AsyncIterable<TestEvent>) events.push(event);

@@ -17,7 +17,7 @@ export function countsOf({ events }: Ran): Counts {
   const known = all.filter(({ data }) => isSkipped(data.todo));
   const failed = all.filter(({ data }) => !isSkipped(data.todo));
   const passed = events.filter((event) => event.type === 'test:pass' && isTest(event));
-  const skipped = passed.filter(({ data }) => isSkipped(data.skip));
+  const skipped = passed.filter(({ data }) => isSkipped(data.skip) || isSkipped(data.todo));
   const whole = events.findLast(({ type, data }) => type === 'test:summary' && data.file === undefined);
   const isWhole = whole?.data.success === true;
   return {
@@ -26,6 +26,14 @@ export function countsOf({ events }: Ran): Counts {
     skipped: skipped.length + known.length,
   };
 }
+
+/** Lists the tests that count as skipped, with their reasons. */
+export const skipsOf = ({ events }: Ran): readonly Readonly<{ name: string; reason: string }>[] =>
+  events.flatMap(({ type, data: { name = '', skip, todo } }) => {
+    const reason = [skip, todo].find(isSkipped);
+    if (reason === undefined || (type !== 'test:pass' && type !== 'test:fail')) return [];
+    return { name, reason: typeof reason === 'string' ? reason : 'no reason' };
+  });
 
 /**
  * Whether the event belongs to a real test. node:test also reports suites and files without tests, which are excluded.

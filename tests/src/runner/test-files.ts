@@ -1,13 +1,10 @@
-/** Every test file of the repository, found by name in the `src` folder of each workspace. */
-import { globSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+/** Finds every test and check file of the repository by its name. */
+import { globSync } from 'node:fs';
+import { basename } from 'node:path';
+
+const isGenerated = (path: string): boolean =>
+  ['node_modules', 'dist'].includes(basename(path)) || /^(?:examples\/\w+\/)?build$/.test(path);
 
 /** Returns sorted paths relative to `root`. */
-export function testFiles(root: string): readonly string[] {
-  const { workspaces } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as {
-    workspaces: readonly string[];
-  };
-  return workspaces
-    .flatMap((workspace) => globSync(`${workspace}/src/**/*.test.ts`, { cwd: root }))
-    .toSorted();
-}
+export const testFiles = (root: string): readonly string[] =>
+  globSync('**/*.{test,check,spec}.{,c,m}[jt]s', { cwd: root, exclude: isGenerated }).toSorted();

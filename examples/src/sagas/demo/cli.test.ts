@@ -1,5 +1,5 @@
 /**
- * Runs a short version of the saga demo. `npm run demo:saga` runs the full demo, and `--lane kills` runs dozens of kills.
+ * Runs a short version of the saga demo. `npm run demo:saga` runs the full demo, and the `kills` job has more kills.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';

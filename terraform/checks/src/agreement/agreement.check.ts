@@ -1,6 +1,6 @@
 /**
  * Checks that the config loader, Terraform, the deploy script and the running code accept and reject the same generated
- * config files. The test uses a fixed sample of the files. Set TEST_AGREEMENT=full to use all of them.
+ * config files. The gate uses a fixed sample of the files, and the full run uses all of them.
  */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
@@ -8,6 +8,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { environmentOf, seedFrom, startStack } from 'pubsub-guarantees-emulator';
+import { IS_FULL } from 'pubsub-guarantees/src/fixtures/depth.ts';
 import { needsProvider } from '../google/server.ts';
 import { terraform } from '../terraform.ts';
 import { serviceFiles, storeFiles, structuredValueFiles } from './fixed-config-files.ts';
@@ -67,7 +68,7 @@ test(
     Object.assign(process.env, addresses);
     await writeFile(join(there!.folder, 'sagas.ts'), '');
 
-    const generated = process.env['TEST_AGREEMENT'] === 'full' ? generateFiles() : sampleOf(generateFiles());
+    const generated = IS_FULL ? generateFiles() : sampleOf(generateFiles());
     const files = [...generated, ...structuredValueFiles(), ...storeFiles(), ...serviceFiles()];
     const verdicts = await verdictsOf(files);
     const counts = {

@@ -6,9 +6,6 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 
-/** Test options for the cases that are too slow for CI. */
-export const fullOnly = { skip: process.env['TEST_DEPLOY'] !== 'full' && 'runs with TEST_DEPLOY=full' };
-
 /**
  * `deploy` runs its `doctor` check only if default credentials are set. The file need not exist, because the tests also
  * set an access token.

@@ -28,10 +28,9 @@ const isOnPath = (program: string): boolean =>
 /** Test options that skip a test if gcloud is not installed. */
 export const needsGcloud = { skip: !isOnPath('gcloud') && 'gcloud is not on the path' };
 
-/** Test options that skip a test without Terraform or Google's provider. If TEST_TERRAFORM=required, it fails instead. */
+/** Test options that skip a test without Terraform or Google's provider. */
 export const needsProvider = {
   skip:
-    process.env['TEST_TERRAFORM'] !== 'required' &&
     !(isOnPath('terraform') && process.env['TERRAFORM_PLUGINS']) &&
     "needs terraform, and Google's provider in TERRAFORM_PLUGINS (see terraform/README.md)",
 };

@@ -7,11 +7,12 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { startFirestore } from 'pubsub-guarantees-emulator';
+import { fullOnly } from 'pubsub-guarantees/src/fixtures/depth.ts';
 import { doctorAfterDeploy } from '../../../../shared/src/cli/deploy-doctor.ts';
 import { parseDescription } from '../../../../shared/src/desk/core/description.ts';
 import { googleCloud } from '../../../../shared/src/desk/diagnosis/rest-cloud.ts';
 import { openDesk } from '../../../../shared/src/desk/firestore.ts';
-import { fullOnly, userProject } from '../deploy-command/user-project.ts';
+import { userProject } from '../deploy-command/user-project.ts';
 import { googleApis, needsProvider } from '../google/server.ts';
 
 process.env['METADATA_SERVER_DETECTION'] = 'none';

@@ -1,6 +1,7 @@
 /**
  * `audit.ts DATABASE COUNT` receives the numbered messages and prints its progress. When no message is left anywhere,
- * it checks them against the invoices and prints `passed`. It runs throughout, and it has no relay.
+ * it checks them against the invoices and prints `passed`. It runs throughout, and it has no relay. It fails as
+ * soon as a subscriber has a dead letter.
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -31,7 +32,18 @@ async function hasMessagesLeft(): Promise<boolean> {
   return pubsub.backlog + pubsub.outstanding > 0 || database.hasUnsentMessages();
 }
 
+async function assertNoDeadLetters(subscriber: string): Promise<void> {
+  const { LOCAL_STACK_CONTROL: control, GOOGLE_CLOUD_PROJECT: project } = process.env;
+  const url = `${control}/v1/projects/${project}/subscriptions/${subscriber}-dead-letters:pull`;
+  const body = JSON.stringify({ maxMessages: 10, returnImmediately: true });
+  const response = await fetch(url, { method: 'POST', body });
+  const text = await response.text();
+  assert.ok(response.ok, text);
+  assert.deepEqual(JSON.parse(text).receivedMessages ?? [], [], `${subscriber} has dead letters: ${text}`);
+}
+
 do {
+  await Promise.all(['billing', 'ledger', 'copies'].map(assertNoDeadLetters));
   console.log(`received ${inOrder.length}`);
   await sleep(250);
 } while (inOrder.length < Number(count) || (await hasMessagesLeft()));

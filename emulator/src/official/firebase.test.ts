@@ -1,5 +1,5 @@
 /**
- * `npm test -- --lane firebase`: runs the toolkit alongside `firebase emulators:start`, as described in
+ * `npm test -- --job firebase`: runs the toolkit alongside `firebase emulators:start`, as described in
  * emulator/firebase/README.md. The test is skipped if firebase-tools or Google's emulators are not installed. It uses
  * the ports in firebase.json.
  */

@@ -1,10 +1,9 @@
 /**
- * `npm test -- --lane polyglot` runs Google's unmodified Python and Go clients against the local stack. A language's
+ * `npm test -- --job polyglot` runs Google's unmodified Python and Go clients against the local stack. A language's
  * test is skipped if the language is not installed, and fails if the client libraries cannot be downloaded.
  */
 import { spawn, spawnSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
@@ -24,26 +23,8 @@ beforeEach(async () => {
 afterEach(() => stack?.close());
 
 void test('Google’s Python clients work against the local stack', { timeout: LIMIT_MS }, async (t) => {
-  if (!answers('python3', '-c', 'import venv, ensurepip'))
-    return t.skip('python3 with venv is not installed');
-  const requirements = join(PROGRAMS, 'python/requirements.txt');
-  const venv = join(CACHE, `python-${fingerprint(requirements)}`);
-  const python = join(venv, 'bin/python');
-  const installed = join(venv, 'bin/.installed');
-  if (!existsSync(installed)) {
-    await run(t, 'python3', ['-m', 'venv', '--clear', venv]);
-    await run(t, python, [
-      '-I',
-      '-m',
-      'pip',
-      'install',
-      '--quiet',
-      '--disable-pip-version-check',
-      '-r',
-      requirements,
-    ]);
-    await run(t, python, ['-c', `open(${JSON.stringify(installed)}, 'w').close()`]);
-  }
+  const python = join(CACHE, 'python/bin/python');
+  if (!existsSync(python)) return t.skip('needs python3 with venv, and npm test -- --job polyglot');
   await run(t, python, [join(PROGRAMS, 'python/check.py')]);
 });
 
@@ -56,10 +37,6 @@ void test('Google’s Go clients work against the local stack', { timeout: LIMIT
 
 function answers(command: string, ...args: readonly string[]): boolean {
   return spawnSync(command, args, { stdio: 'ignore', timeout: 30_000 }).status === 0;
-}
-
-function fingerprint(file: string): string {
-  return createHash('sha256').update(readFileSync(file)).digest('hex').slice(0, 12);
 }
 
 /** Rejects with the program's output if its exit code is not 0. */
