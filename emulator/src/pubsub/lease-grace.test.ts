@@ -83,6 +83,22 @@ test('without an ack, each clock.advance() expires one lease and counts no deliv
   assert.deepEqual(attempts(received).slice(7), [2, 3]);
 });
 
+test('with TEST_COUNT_ALL_ATTEMPTS, leases that clock.advance() expires lead to a dead letter', async (t) => {
+  process.env['TEST_COUNT_ALL_ATTEMPTS'] = '1';
+  t.after(() => delete process.env['TEST_COUNT_ALL_ATTEMPTS']);
+  const { clock, real, received, publish, pull, server } = await fixture(t);
+  await publish('orders', message('a'));
+  for (let moves = 1; moves <= 5; moves += 1) {
+    await until(() => received.length === moves);
+    const move = clock.advance(45 * MINUTE_MS);
+    await until(() => server.inFlight() === 1);
+    real.advance(2_000);
+    await move;
+  }
+  assert.deepEqual(attempts(received), [1, 2, 3, 4, 5]);
+  assert.equal((await pull('dead-sub')).length, 1);
+});
+
 test('advancing the clock waits only once for a client that sends no acks', async (t) => {
   const { clock, real, received, publish, server } = await fixture(t);
   await publish('orders', message('a'));

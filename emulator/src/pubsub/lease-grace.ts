@@ -98,7 +98,7 @@ export function createLeaseGrace(clock: Clock, ports: LeaseGracePorts): LeaseGra
       expiredInMove.set(lease.entry, move);
       if (wasInGracePeriod) timedOutInMove.set(consumer, move);
     }
-    ports.expire(lease, wasPulledBeforeMove(lease));
+    ports.expire(lease, wasPulledBeforeMove(lease) || countsAllAttempts());
   }
 
   return {
@@ -134,5 +134,11 @@ export function createLeaseGrace(clock: Clock, ports: LeaseGracePorts): LeaseGra
 /** Whether a unary pull received the message before the clock started advancing. */
 const wasPulledBeforeMove = ({ consumer, givenIn }: Lease): boolean =>
   consumer.kind === 'pull' && givenIn === undefined;
+
+/**
+ * The toolkit's own kill tests advance the clock past a dead process's leases, and Pub/Sub would count each of those as
+ * an attempt. This internal switch is a variable so that it also reaches a stack that `dev` runs.
+ */
+const countsAllAttempts = (): boolean => process.env['TEST_COUNT_ALL_ATTEMPTS'] === '1';
 
 const graceMsOf = (lease: Lease): number => (wasPulledBeforeMove(lease) ? UNARY_PULL_GRACE_MS : GRACE_MS);

@@ -25,6 +25,9 @@ import {
 } from './push-workload.ts';
 import { stackState } from './suite.ts';
 
+// A lease that a clock move ends uses a delivery attempt, as in Pub/Sub.
+process.env['TEST_COUNT_ALL_ATTEMPTS'] = '1';
+
 const UNITS = byDepth(2, 40);
 const PROGRAM = join(import.meta.dirname, 'push-program.ts');
 const MAX_CLOCK_STEPS = 40;

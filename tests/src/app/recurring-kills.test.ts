@@ -6,6 +6,7 @@ import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
 import { freePort, until } from 'pubsub-guarantees-emulator';
 import { byDepth } from '#shared/fixtures/depth.ts';
+import { listDeadLetters } from '../../../emulator/src/project/topics.ts';
 import { startPushStack } from './push-stack.ts';
 import { open } from './suite.ts';
 
@@ -122,6 +123,8 @@ test('each occurrence is handled once although the republisher is killed', {
   }
 
   t.diagnostic(JSON.stringify(counts));
+  for (const consumer of ['digests', 'republisher'])
+    assert.deepEqual(listDeadLetters(stack.current(), consumer), []);
   for (const key of keys) {
     const expected = expectedTimes(key, startMs, isCanceled(key) ? cancelMs : endMs);
     assert.deepEqual(handled[key], expected, `key ${key}`);

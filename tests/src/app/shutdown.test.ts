@@ -8,6 +8,9 @@ import { until } from 'pubsub-guarantees-emulator';
 import { hasEnded, NODE, startProgram } from '../support/child-processes.ts';
 import { open, stackState, startSuite } from './suite.ts';
 
+// A lease that a clock move ends uses a delivery attempt, as in Pub/Sub.
+process.env['TEST_COUNT_ALL_ATTEMPTS'] = '1';
+
 const WORKER = [...NODE, join(import.meta.dirname, 'shutdown-program.ts')];
 const UNSHARE = ['--pid', '--fork', '--mount-proc', '--kill-child'];
 const STEPS = 100;
@@ -91,6 +94,7 @@ async function shutDown(
   const isComplete = async (): Promise<boolean> => {
     // A message that was nacked, or whose lease expired, is redelivered after the subscription's backoff.
     if ((polls += 1) % 20 === 0) await dev.advance('1m');
+    // A dead letter stays in a backlog, so it counts as unacked.
     return [...steps, ...others].every((body) => done.includes(body)) && (await stackState()).unacked === 0;
   };
   await until(isComplete, () => done.join(', '), 50);
