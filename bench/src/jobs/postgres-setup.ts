@@ -95,17 +95,17 @@ function serverCpuMs(pid: number): number | undefined {
   }
 }
 
-/** Inserts ready jobs with one role and priority directly in SQL, bypassing the library. */
+/** Inserts ready jobs with one role directly in SQL, bypassing the library. */
 export async function fill(
   pool: pg.Pool,
   schema: string,
-  jobs: Readonly<{ role: string; count: number; priority?: number }>,
+  jobs: Readonly<{ role: string; count: number }>,
 ): Promise<void> {
-  const { role, count, priority = 5 } = jobs;
+  const { role, count } = jobs;
   await pool.query(
     `insert into "${schema}".job (role, kind, payload, state, priority, run_at)
-     select $1, 'k', jsonb_build_object('n', n), 0, $3, clock_timestamp() from generate_series(1, $2::integer) n`,
-    [role, count, priority],
+     select $1, 'k', jsonb_build_object('n', n), 0, 5, clock_timestamp() from generate_series(1, $2::integer) n`,
+    [role, count],
   );
 }
 
