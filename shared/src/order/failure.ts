@@ -5,9 +5,12 @@
  * A failed number is retried with exponential backoff. It becomes poison after `retry.maxAttempts` attempts, or
  * immediately if the handler dead-letters it. The dead letter is published before the stream passes the number. A crash
  * in between duplicates the dead letter, and a failed publish leaves the stream where it is.
+ *
+ * An outage uses no attempts. But a URL can be gone for good, so with `onPoison: 'skip'`, failed fetches count toward
+ * the limit once the first of them is an hour old.
  */
 import { exponentialBackoffMs } from '../async/backoff.ts';
-import { codeOf, isOutage, PermanentError, textOf } from '../core/errors.ts';
+import { codeOf, isFailedFetch, isOutage, PermanentError, textOf } from '../core/errors.ts';
 import { compose } from '../core/compose.ts';
 import type { Context, Handler } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
@@ -22,6 +25,8 @@ export type Failure = Readonly<{
   error: unknown;
   /** Whether the failure counts as an attempt. A lost lease or a store outage does not. */
   counts: boolean;
+  /** It does not count, because the handler's `fetch` could not reach its URL. */
+  isFailedFetch?: boolean;
   /** It can never succeed. */
   permanent: boolean;
   /** Its dead letter is confirmed already. */
@@ -42,12 +47,18 @@ export type RetryDecision = Readonly<{
   isPoison: boolean;
 }>;
 
+/** A number's earlier failed fetches, and the time since the first of them. */
+export type FailedFetches = Readonly<{ count: number; elapsedMs: number }>;
+
+const MAX_FETCH_OUTAGE_MS = 3_600_000;
+
 /** Ten years, like the longest delay. Stores cannot write times after the year 9999. */
 const MAX_BACKOFF_MS = 315_360_000_000;
 
 export function decideRetry(
-  policy: Pick<StreamPolicy, 'retryMinMs' | 'retryMaxMs' | 'maxAttempts'>,
-  earlierFailures: Pick<RetryDecision, 'attempts' | 'uncounted'>,
+  policy: Pick<StreamPolicy, 'retryMinMs' | 'retryMaxMs' | 'maxAttempts' | 'onPoison'>,
+  earlierFailures: Pick<RetryDecision, 'attempts' | 'uncounted'> &
+    Readonly<{ failedFetches?: FailedFetches }>,
   failure: Failure,
 ): RetryDecision {
   const { retryMinMs, retryMaxMs, maxAttempts } = policy;
@@ -57,12 +68,18 @@ export function decideRetry(
     minMs: retryMinMs,
     maxMs: retryMaxMs,
   });
+  const { count = 0, elapsedMs = 0 } = earlierFailures.failedFetches ?? {};
+  const isDeadUrl =
+    policy.onPoison === 'skip' &&
+    failure.isFailedFetch === true &&
+    attempts + count + 1 >= maxAttempts &&
+    elapsedMs >= MAX_FETCH_OUTAGE_MS;
   return {
     failure,
     attempts,
     uncounted: uncountedFailures,
     pauseMs: Math.min(Math.max(pauseMs, failure.afterMs), MAX_BACKOFF_MS),
-    isPoison: failure.permanent || (failure.counts && attempts >= maxAttempts),
+    isPoison: failure.permanent || isDeadUrl || (failure.counts && attempts >= maxAttempts),
   };
 }
 
@@ -83,6 +100,7 @@ export function failureOf(outcome: Exclude<Outcome, { kind: 'ack' }>, wasAborted
   return {
     error: outcome.error,
     counts: !wasAborted && !isOutage(outcome.error) && !isPayloadStoreMissing(outcome.error),
+    isFailedFetch: !wasAborted && isFailedFetch(outcome.error),
     permanent: !wasAborted && outcome.kind === 'deadLetter' && !isPayloadStoreMissing(outcome.error),
     published: outcome.kind === 'deadLetter' && outcome.published === true,
     afterMs: requestedDelayMs(outcome),

@@ -6,6 +6,13 @@ import { inbox } from 'pubsub-guarantees/dedup';
 import { orderedDelivery, type StreamOptions } from 'pubsub-guarantees/order';
 import { memoryInbox, memoryStreams, virtualClock } from 'pubsub-guarantees/testing';
 
+const deadLetters =
+  (next: Handler): Handler =>
+  async (message, context) => {
+    const outcome = await next(message, context);
+    return outcome.kind === 'deadLetter' ? { ...outcome, published: true } : outcome;
+  };
+
 function setUp(options: StreamOptions) {
   const clock = virtualClock();
   const streams = orderedDelivery(memoryStreams({ clock }), { clock, ...options });
@@ -56,12 +63,6 @@ for (const [onPoison, status, last] of [
   ['skip', 'idle', 1],
 ] as const) {
   test(`a handler that hangs inside the inbox uses up its attempts (onPoison: ${onPoison})`, async () => {
-    const deadLetters =
-      (next: Handler): Handler =>
-      async (message, context) => {
-        const outcome = await next(message, context);
-        return outcome.kind === 'deadLetter' ? { ...outcome, published: true } : outcome;
-      };
     const { clock, deliver, sweep, inspect } = setUp({ retry: { maxAttempts: 3 }, onPoison, deadLetters });
     let starts = 0;
     const hangs = inbox(memoryInbox({ clock }), { clock })(() => new Promise(() => (starts += 1)));
@@ -70,5 +71,44 @@ for (const [onPoison, status, last] of [
     await sweep(hangs, 6, 60_000);
     assert.equal(starts, 3);
     assert.partialDeepStrictEqual(await inspect(), { status, last });
+  });
+}
+
+const refused = Object.assign(new Error('connect'), { code: 'ECONNREFUSED' });
+const failedFetch = new TypeError('fetch failed', { cause: refused });
+const failedQuery = new Error('Failed query', { cause: refused });
+const failWith =
+  (error: Error): Handler =>
+  () =>
+    Promise.reject(error);
+const TEN_MINUTES_MS = 600_000;
+
+for (const [condition, error, maxAttempts, retries] of [
+  ['a fetch has failed for an hour', failedFetch, 3, 6],
+  ['a wrapped fetch has failed for an hour', new Error('No callback.', { cause: failedFetch }), 3, 6],
+  ['a fetch has failed as often as allowed', failedFetch, 10, 9],
+] as const) {
+  test(`onPoison: skip passes each message only when ${condition}`, async () => {
+    const { deliver, sweep, inspect } = setUp({ retry: { maxAttempts }, onPoison: 'skip', deadLetters });
+    for (const sequence of [1, 2]) {
+      await deliver(failWith(error), String(sequence));
+      await sweep(failWith(error), retries - 1, TEN_MINUTES_MS);
+      assert.equal((await inspect())?.last, sequence - 1);
+      await sweep(failWith(error), 1, TEN_MINUTES_MS);
+      assert.equal((await inspect())?.last, sequence);
+    }
+  });
+}
+
+for (const [onPoison, outage, error] of [
+  ['block', 'failed fetches', failedFetch],
+  ['skip', 'a database outage', failedQuery],
+] as const) {
+  test(`onPoison: ${onPoison} retries a failed fetch after hours of ${outage}`, async () => {
+    const { deliver, sweep, inspect } = setUp({ retry: { maxAttempts: 3 }, onPoison, deadLetters });
+    await deliver(failWith(error));
+    await sweep(failWith(error), 12, TEN_MINUTES_MS);
+    await sweep(failWith(failedFetch), 4, TEN_MINUTES_MS);
+    assert.partialDeepStrictEqual(await inspect(), { status: 'retrying', last: 0 });
   });
 }
