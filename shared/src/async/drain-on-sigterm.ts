@@ -4,6 +4,8 @@
  *
  * The program's own listener takes precedence: after SIGTERM it decides when to exit, and SIGINT is left to it entirely.
  *
+ * A listener cannot run during synchronous work, so SIGINT has a listener only while there is something to drain.
+ *
  * A second SIGINT within one second is ignored, because npm forwards Ctrl-C. The listener of `signal-exit`, which
  * packages such as execa use, does not count as the program's own. A container's first process exits with code 143
  * after SIGTERM, or 130 after SIGINT.
@@ -11,7 +13,13 @@
 import { propertyOf } from '../core/format-value.ts';
 
 type Signal = 'SIGTERM' | 'SIGINT';
-type Drainable = Readonly<{ close: () => Promise<void>; hurry: (() => void) | undefined }>;
+type Drainable = {
+  readonly close: () => Promise<void>;
+  readonly hurry?: (() => void) | undefined;
+  isBusy: boolean;
+};
+
+export type DrainRegistration = Readonly<{ setBusy: (isBusy: boolean) => void; unregister: () => void }>;
 
 /** Marks the listeners of every copy of this library in the process. */
 const DRAIN_LISTENER_MARK = Symbol.for('pubsub-guarantees.drains');
@@ -32,12 +40,26 @@ let listeners: Readonly<Record<Signal, () => void>> | undefined;
  * a function that unregisters both.
  */
 export function drainOnSigterm(close: () => Promise<void>, hurry?: () => void): () => void {
-  const drainable = { close, hurry };
+  return register({ close, hurry, isBusy: true }).unregister;
+}
+
+/** Like `drainOnSigterm`, but SIGINT keeps its default action unless the caller has set itself busy. */
+export const drainWhileBusy = (close: () => Promise<void>): DrainRegistration =>
+  register({ close, isBusy: false });
+
+function register(drainable: Drainable): DrainRegistration {
   drainables.add(drainable);
-  installSignalListeners();
-  return () => {
-    drainables.delete(drainable);
-    if (drainables.size === 0 && activeDrain === undefined) stopListening();
+  listeners ??= createListeners();
+  updateListeners();
+  return {
+    setBusy(isBusy) {
+      drainable.isBusy = isBusy;
+      updateListeners();
+    },
+    unregister() {
+      drainables.delete(drainable);
+      if (activeDrain === undefined) updateListeners();
+    },
   };
 }
 
@@ -52,17 +74,30 @@ export function oncePerInterrupt(listener: (isFirst: boolean) => void): () => vo
   };
 }
 
-function installSignalListeners(): void {
-  if (listeners !== undefined) return;
+function createListeners(): typeof listeners {
   const handleInterrupt = oncePerInterrupt(onSigint);
   // A SIGINT that the program handles is not counted, because its listener may remove itself and raise the signal again.
-  listeners = {
+  return {
     SIGTERM: onSigterm,
     SIGINT: () => (hasApplicationListener('SIGINT') ? undefined : handleInterrupt()),
   };
+}
+
+function updateListeners(): void {
+  if (drainables.size === 0 && activeDrain === undefined) return stopListening();
+  setListening('SIGTERM', true);
+  setListening(
+    'SIGINT',
+    [...drainables].some(({ isBusy }) => isBusy),
+  );
+}
+
+function setListening(signal: Signal, shouldListen: boolean): void {
+  const listener = listeners?.[signal];
+  if (listener === undefined || process.listeners(signal).includes(listener) === shouldListen) return;
   // Runs first, so that it can count the program's listeners, including those added with `once`.
-  for (const [signal, listener] of Object.entries(listeners))
-    process.prependListener(signal as Signal, Object.assign(listener, { [DRAIN_LISTENER_MARK]: true }));
+  if (shouldListen) process.prependListener(signal, Object.assign(listener, { [DRAIN_LISTENER_MARK]: true }));
+  else process.off(signal, listener);
 }
 
 function stopListening(): void {
@@ -90,7 +125,7 @@ async function drainAll(exitSignal: Signal | undefined): Promise<void> {
   for (const closedDrainable of drainablesToClose) drainables.delete(closedDrainable);
   activeDrain = undefined;
   if (drainState.endBy !== undefined) exitWithSignal(drainState.endBy);
-  else if (drainables.size === 0) stopListening();
+  else updateListeners();
 }
 
 /** Raises the signal again, so that the parent process sees it and the hooks of signal-exit run. */
