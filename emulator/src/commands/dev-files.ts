@@ -5,12 +5,13 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { writeFileAtomically } from '../stack/environment.ts';
+import { envFileText } from './env-file.ts';
 
 export type DevFiles = Readonly<{
   envFile: string;
   /** Environment variables that stop Google's clients from using the user's real credentials. */
   withoutCredentials: Readonly<Record<string, string>>;
-  /** Writes dev.env in the format of `node --env-file`. Only its owner can read a private file. */
+  /** Writes dev.env for `node --env-file` and for a shell. Only its owner can read a private file. */
   writeEnvironment(environment: Readonly<Record<string, string>>, isPrivate: boolean): void;
 }>;
 
@@ -28,7 +29,7 @@ export function lockAndCreateDevFiles(folder: string): DevFiles {
     envFile,
     withoutCredentials: disableCredentials(credentialsFile),
     writeEnvironment: (environment, isPrivate) =>
-      writeFileAtomically(envFile, Object.entries(environment).map(envLine), isPrivate ? 0o600 : undefined),
+      writeFileAtomically(envFile, envFileText(environment), isPrivate ? 0o600 : undefined),
   };
 }
 
@@ -83,12 +84,3 @@ const unusableCredentials = (folder: string): object => ({
   token_url: 'https://disabled.invalid/token',
   credential_source: { file: join(folder, 'google-credentials-are-disabled-by-pubsub-guarantees-dev') },
 });
-
-/**
- * Formats one line of an env file. Node's parser has no escape sequences for quotes, so the value is wrapped in a quote
- * character that it does not contain.
- */
-function envLine([name, value]: readonly [string, string]): string {
-  const quote = ["'", '`', '"'].find((each) => !value.includes(each)) ?? '';
-  return `${name}=${/^[\w./:-]*$/.test(value) ? value : `${quote}${value}${quote}`}\n`;
-}
