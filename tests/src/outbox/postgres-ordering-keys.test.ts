@@ -1,0 +1,88 @@
+/** Concurrent calls of `outbox_send` that have an ordering key and no sequence key. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { silent } from '#shared/core/log.ts';
+import { migrateOutbox, postgresOutbox } from '#shared/outbox/postgres/index.ts';
+import { relay } from '#shared/outbox/relay.ts';
+import { memoryPublisher } from '#shared/testing/memory-publisher.ts';
+import { poolOf } from '../jobs/postgres-jobs.ts';
+import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
+
+const [binaries] = postgresBinaries();
+
+/** Each message's first letter is its ordering key. */
+const send = (...messages: readonly string[]): string =>
+  messages
+    .map((text) => `select outbox.outbox_send('accounts', '${text}', ordering_key => '${text[0]}');`)
+    .join('');
+
+test('the SQL outbox numbers the messages of an ordering key at the commit', {
+  skip: binaries === undefined && 'no postgres on this machine',
+}, async (suite) => {
+  assert.ok(binaries !== undefined);
+  const server = await startPostgres(binaries);
+  const pool = poolOf(server.config);
+  const [first, second] = [await pool.connect(), await pool.connect()];
+  suite.after(async () => {
+    for (const client of [first, second]) client.release(true);
+    await pool.end();
+    await server.close();
+  });
+  suite.afterEach(() => Promise.all([first, second].map((client) => client.query('rollback'))));
+  await migrateOutbox(pool);
+
+  /** Returns the messages by key, in the order of their publishes. */
+  async function publish(): Promise<readonly string[]> {
+    const publisher = memoryPublisher();
+    await relay(postgresOutbox(pool, { projectId: 'shop' }), publisher, { log: silent }).sweep({
+      signal: suite.signal,
+    });
+    const { rowCount } = await pool.query('select from outbox.outbox_row where after is null');
+    assert.equal(rowCount, 0, 'a row has no place in its stream');
+    return publisher.published
+      .map(({ data }) => String(data))
+      .sort((a, b) => a.charCodeAt(0) - b.charCodeAt(0));
+  }
+
+  await suite.test('opposite transfers commit, and each key is published in commit order', async () => {
+    await first.query(`begin; ${send('a2')}`);
+    await second.query(`begin; ${send('b1')}`);
+    await Promise.all([first.query(send('b2', 'a3')), second.query(send('a1'))]);
+    for (const client of [second, first]) await client.query('commit');
+    assert.deepEqual(await publish(), ['a1', 'a2', 'a3', 'b1', 'b2']);
+  });
+
+  await suite.test('simultaneous commits do not deadlock', async () => {
+    const keys = 'abcdefghijklmnopqrstuvwxyz'.split('');
+    for (let round = 0; round < 10; round += 1)
+      await Promise.all([first.query(send(...keys)), second.query(send(...keys.toReversed()))]);
+    assert.equal((await publish()).length, 520);
+  });
+
+  await suite.test('the order survives a savepoint, immediate constraints and replica mode', async () => {
+    await first.query(`begin; set local session_replication_role = replica; savepoint s; ${send('a0')} rollback to s;
+      ${send('a1', 'a2')} set constraints all immediate; ${send('a3')} commit`);
+    assert.deepEqual(await publish(), ['a1', 'a2', 'a3']);
+  });
+
+  await suite.test('the role that commits needs no rights on the outbox', async () => {
+    await first.query(`begin; create role guest; ${send('a1')} set local role guest; commit`);
+    assert.deepEqual(await publish(), ['a1']);
+  });
+
+  await suite.test('a call from an outdated snapshot fails with a serialization error', async () => {
+    await first.query('begin isolation level repeatable read; select 1');
+    await second.query(send('a1'));
+    await assert.rejects(first.query(send('a2')), { code: '40001' });
+    await first.query(`rollback; begin isolation level repeatable read; ${send('a2')} commit`);
+    assert.deepEqual(await publish(), ['a1', 'a2']);
+  });
+
+  await suite.test('the migration repairs version 3 without changing the recorded version', async () => {
+    await pool.query('drop function outbox.outbox_number, outbox.outbox_send cascade');
+    await migrateOutbox(pool);
+    await first.query(send('a1', 'a2'));
+    assert.deepEqual(await publish(), ['a1', 'a2']);
+    assert.deepEqual((await pool.query('select max(v) from outbox.outbox_version')).rows, [{ max: 3 }]);
+  });
+});
