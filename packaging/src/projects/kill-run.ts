@@ -39,7 +39,10 @@ subscribers:
 export async function runWithKills(t: TestContext, cwd: string, options: KillRun): Promise<void> {
   const { database, orders, maxOrdersPerProcess, skipsLeases = false } = options;
   writeFileSync(join(cwd, 'kills.yaml'), configFor(database === 'firestore' ? 'firestore' : 'postgres'));
-  const dev = startProgram(t, [CLI, 'dev', '--config', 'kills.yaml', '--port-base', '0'], { cwd, env });
+  const dev = startProgram(t, [CLI, 'dev', '--config', 'kills.yaml', '--port-base', '0'], {
+    cwd,
+    env: { ...env, TEST_COUNT_ALL_ATTEMPTS: '1' },
+  });
   const programs: Program[] = [];
   try {
     await whileRunning(dev, () => dev.lines.some((line) => line.startsWith('Ready.')));
@@ -53,11 +56,13 @@ export async function runWithKills(t: TestContext, cwd: string, options: KillRun
       return program;
     };
 
+    const audit = start('audit.ts');
+    const findResult = () => audit.lines.find((line) => line.startsWith('passed'));
     let hasPlacedAll = false;
     /** Waits longer than `whileRunning`: for a killed process's leases, the next sweep and Pub/Sub's backoff. */
     async function waitFor(program: Program, check: () => unknown): Promise<void> {
       for (let polls = 1; !check(); polls += 1) {
-        if (program.hasEnded() || polls > MAX_POLLS)
+        if (program.hasEnded() || (audit.hasEnded() && !findResult()) || polls > MAX_POLLS)
           assert.fail([program.lines.at(-1), ...programs.map(({ errors }) => errors())].join('\n'));
         if (skipsLeases && hasPlacedAll && polls % POLLS_PER_CLOCK_MOVE === 0) await advanceClock(variables);
         await sleep(POLL_INTERVAL_MS);
@@ -83,13 +88,11 @@ export async function runWithKills(t: TestContext, cwd: string, options: KillRun
       }
     }
 
-    const audit = start('audit.ts');
     await whileRunning(audit, () => audit.lines.length);
     const [placerKills, billerKills] = await Promise.all([
       killRepeatedly('place.ts', 1).finally(() => (hasPlacedAll = true)),
       killRepeatedly('bill.ts', 2),
     ]);
-    const findResult = () => audit.lines.find((line) => line.startsWith('passed'));
     await waitFor(audit, findResult);
     assert.ok(placerKills > 0 && billerKills > 0, 'both programs were killed');
     t.diagnostic(
