@@ -22,7 +22,7 @@ const lacks = ['redis-server', 'openssl'].filter(
 );
 const skip = lacks.length > 0 && `not on the path: ${lacks.join(', ')}`;
 
-describe('a function verifies the TLS certificate of its Redis server', { skip: skip !== false }, () => {
+describe('a function verifies the TLS certificate of its Redis server', { skip }, () => {
   let folder: string;
   let ports: Readonly<Record<string, number>>;
   const ends: (() => Promise<void>)[] = [];
@@ -114,6 +114,3 @@ describe('a function verifies the TLS certificate of its Redis server', { skip: 
     assert.match(other ?? '', /^STORE_UNAVAILABLE \| .*does not match certificate/);
   });
 });
-
-// The runner does not count a skipped suite, so this test makes the skip visible.
-test('redis-server and openssl are installed', { skip }, () => {});

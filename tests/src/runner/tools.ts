@@ -27,7 +27,13 @@ const TOOLS = {
   curl: { probe: 'curl --version' },
   'discovery-documents': { probe: 'ls "$DISCOVERY_DOCUMENTS/pubsub.v1.json"' },
   'firebase-tools': { setUp: 'npm ci --prefix emulator/firebase --ignore-scripts --prefer-offline' },
-  gcloud: { probe: 'CLOUDSDK_CORE_CHECK_GCE_METADATA=false gcloud --version' },
+  gcloud: {
+    probe: 'gcloud --version',
+    env: () => ({
+      CLOUDSDK_CORE_CHECK_GCE_METADATA: 'false',
+      CLOUDSDK_COMPONENT_MANAGER_DISABLE_UPDATE_CHECK: 'true',
+    }),
+  },
   'git-history': {
     probe: 'for commit in tests/releases/*/; do git cat-file -e "$(basename "$commit")"; done',
   },

@@ -48,6 +48,7 @@ export async function createEnvironment(port: number, home: string): Promise<Env
     ...all('GCE_METADATA_ROOT GCE_METADATA_HOST GCE_METADATA_IP', address),
     METADATA_SERVER_DETECTION: 'none',
     HOME: home,
+    NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] ?? join(home, 'compile-cache'),
     ...(await forGcloud(port, home)),
     ...(await forTerraform(address, home)),
   };
