@@ -42,7 +42,7 @@ export const hasBash = (): boolean =>
   spawnSync('bash', ['-c', '((BASH_VERSINFO[0] * 100 + BASH_VERSINFO[1] >= 404))']).status === 0;
 
 function parseLine(text: string): Line {
-  const words = text.split(' ');
+  const words = [...text.matchAll(/"([^"]*)"|\S+/g)].map(([word, quoted]) => quoted ?? word);
   const start = words.findIndex((word) => !/^[A-Z_]+=/.test(word));
   const env = Object.fromEntries(words.slice(0, start).map((word) => word.split(/=(.*)/, 2))) as Run['env'];
   return { text, env: { ...ENVIRONMENT, ...env }, program: words[start] ?? '', args: words.slice(start + 1) };

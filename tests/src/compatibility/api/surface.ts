@@ -8,7 +8,7 @@ import { probeRoutes } from './routes.ts';
 import { probeMetrics } from './source-names.ts';
 import { probeTerraform } from './terraform.ts';
 
-const PUBLIC_SCRIPTS = ['start', 'test', 'demo', 'pack', 'package'];
+const PUBLIC_SCRIPTS = ['start', 'test', 'demo', 'pack', 'package', 'accept'];
 
 /**
  * Returns the API entries that a checkout supports. Commands and routes cannot be discovered, so `candidates` lists the
