@@ -11,6 +11,7 @@ export type Release = Readonly<{ commit: string; format: number }>;
 export const RELEASES: readonly Release[] = [
   { commit: 'ac5f078a', format: 2 },
   { commit: 'cd87276a', format: 3 },
+  { commit: '928998bc', format: 4 },
 ];
 
 const fileOf = ({ commit }: Release, path: string): URL =>

@@ -18,14 +18,25 @@ import {
   type Dump,
   type TransactionalStores,
 } from '../scenario.ts';
-import { appScenario } from '../scenarios/app.ts';
+import { appScenario, transactionsScenario } from '../scenarios/app.ts';
 import { claimsScenario, inboxScenario } from '../scenarios/claims.ts';
-import { delaysScenario } from '../scenarios/delays.ts';
-import { deskScenario, editedDeadLettersScenario } from '../scenarios/desk.ts';
+import { delaysScenario, recurringScenario } from '../scenarios/delays.ts';
+import { deskScenario, editedDeadLettersScenario, forwardedDeadLettersScenario } from '../scenarios/desk.ts';
+import {
+  openFirestoreThrottle,
+  retriesScenario,
+  throttledMessagesScenario,
+  throttleScenario,
+} from '../scenarios/flow-control.ts';
 import { outboxScenario } from '../scenarios/outbox.ts';
-import { debounceScenario, latestScenario } from '../scenarios/policies.ts';
+import { debounceScenario, latestScenario, tiesScenario } from '../scenarios/policies.ts';
 import { sagasScenario, tracesScenario } from '../scenarios/sagas.ts';
-import { countersScenario, fastHoldScenario, streamsScenario } from '../scenarios/streams.ts';
+import {
+  countersScenario,
+  fastHoldScenario,
+  streamsScenario,
+  wakeUpsScenario,
+} from '../scenarios/streams.ts';
 
 const START_MS = Date.UTC(2026, 0, 1);
 /** Generous, so that a busy machine does not fail a scenario. */
@@ -92,6 +103,14 @@ export function firestoreBackend(): Backend<Stores> {
       debounceScenario,
       latestScenario,
       appScenario,
+      throttleScenario(openFirestoreThrottle),
+      throttledMessagesScenario,
+      retriesScenario,
+      recurringScenario,
+      tiesScenario,
+      transactionsScenario,
+      wakeUpsScenario,
+      forwardedDeadLettersScenario,
     ],
     open,
   };

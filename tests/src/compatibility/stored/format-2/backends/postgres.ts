@@ -30,6 +30,7 @@ import {
 } from '../../../../support/postgres-server.ts';
 import { type Release, readRecording, recordScenarios, writeRecording } from '../recordings.ts';
 import { type Backend, PROJECT, type TransactionalStores } from '../scenario.ts';
+import { appJobsScenario, transactionsScenario } from '../scenarios/app.ts';
 import { claimsScenario, inboxScenario } from '../scenarios/claims.ts';
 import { jobsScenario } from '../scenarios/jobs.ts';
 import { outboxScenario } from '../scenarios/outbox.ts';
@@ -120,6 +121,8 @@ export async function postgresBackend(
       jobsScenario<PostgresTransaction>(),
       sqlOutboxScenario,
       sqlJobsScenario,
+      transactionsScenario,
+      appJobsScenario,
     ],
     async open(dump) {
       const address = { ...config, database: `scenario_${(databases += 1)}` };

@@ -1,5 +1,5 @@
 /**
- * Records and loads Redis claims for the compatibility tests. A recording has each key's value in Latin-1 (one
+ * Records and loads Redis records for the compatibility tests. A recording has each key's value in Latin-1 (one
  * character per byte) and its remaining time to live.
  */
 import { Redis } from 'ioredis';
@@ -10,6 +10,8 @@ import { startRedis } from '../../../../support/redis-server.ts';
 import { type Release, recordScenarios } from '../recordings.ts';
 import { type Backend, DOWNTIME_MS } from '../scenario.ts';
 import { claimsScenario } from '../scenarios/claims.ts';
+import { openRedisThrottle, throttleScenario } from '../scenarios/flow-control.ts';
+import { shiftTimes } from './shift-times.ts';
 
 type Entry = Readonly<{ key: string; value: string; ttlMs: number }>;
 
@@ -30,26 +32,40 @@ function omitToken(value: string): string {
   return value.startsWith('2') ? value.replace(/ \d+/, '') : value.slice(0, 1) + value.slice(3);
 }
 
-export function redisBackend(): Backend<{ claims: ClaimStore }> {
+const isThrottleKey = (key: string): boolean => key.startsWith('ps-throttle:');
+
+/** Replaces each time in a throttle record with its distance from the first time, which is equal in every run. */
+function toRelativeTimes(value: string): string {
+  const firstMs = Number(/\d{13}/.exec(value)?.[0]);
+  return value.replaceAll(/\d{13}/g, (time) => `+${Number(time) - firstMs}`);
+}
+
+export function redisBackend(): Backend<{ claims: ClaimStore; redis: Redis }> {
   return {
     name: 'redis',
     extension: 'json',
-    scenarios: [claimsScenario],
+    scenarios: [claimsScenario, throttleScenario(openRedisThrottle)],
     async open(dump) {
       const server = await startRedis();
       const redis = new Redis(server.port, '127.0.0.1');
       for (const { key, value, ttlMs } of JSON.parse(dump?.text ?? '[]') as Entry[]) {
-        await redis.set(key, Buffer.from(value, 'latin1'), 'PX', ttlMs - DOWNTIME_MS);
+        const shifted = dump && isThrottleKey(key) ? shiftTimes({ ...dump, text: value }) : value;
+        await redis.set(key, Buffer.from(shifted, 'latin1'), 'PX', ttlMs - DOWNTIME_MS);
       }
       return {
         clock: systemClock(),
-        stores: { claims: redisClaims(redis, { callTimeout: '60s' }) },
+        stores: { redis, claims: redisClaims(redis, { callTimeout: '60s' }) },
         dump: async () => JSON.stringify(await readEntries(redis)),
         // A Redis record has no field names, so its bytes are returned as the field `v`. The test compares that field
         // by value, and other fields only by type.
         async records() {
           const entries = await readEntries(redis);
-          return Object.fromEntries(entries.map(({ key, value }) => [key, { v: omitToken(value) }]));
+          return Object.fromEntries(
+            entries.map(({ key, value }) => [
+              key,
+              { v: isThrottleKey(key) ? toRelativeTimes(value) : omitToken(value) },
+            ]),
+          );
         },
         async close() {
           redis.disconnect();

@@ -5,7 +5,7 @@ const EPOCH_MS = /(?<![\w-])(000)?([1-9]\d{12})(?![\w-])/g;
 const TIMESTAMPTZ = /'(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(?:\.\d+)?)\+00'/g;
 
 /**
- * Moves every time in a dump by the same amount, so that the dump is `DOWNTIME_MS` old on any date. Postgres and
+ * Moves every time in a dump by the same amount, so that the dump is `DOWNTIME_MS` old on any date. Postgres, Redis and
  * MongoDB compare these times with the server's clock, which a test cannot set.
  */
 export function shiftTimes({ text, atMs }: Dump): string {

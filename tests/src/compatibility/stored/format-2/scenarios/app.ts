@@ -5,33 +5,49 @@
 import assert from 'node:assert/strict';
 import type { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
+import type { Pool } from 'pg';
 import { silent } from 'pubsub-guarantees';
-import type { Guarantees } from 'pubsub-guarantees/app';
+import type { App, GuaranteesOptions } from 'pubsub-guarantees/app';
 import { seedFrom, startStack, until } from 'pubsub-guarantees-emulator';
 import { PROJECT, type Scenario } from '../scenario.ts';
 
 type Stores = Readonly<{ firestore: Firestore }>;
+type PostgresStores = Readonly<{ pool: Pool }>;
+type AnyStores = Stores | PostgresStores;
 
 const SUBSCRIBERS = {
   billing: { deadLetterTopic: 'dead', once: true, inOrder: true },
   mirror: { deadLetterTopic: 'dead', latest: { key: 'body:/id', version: 'body:/version' } },
 } as const;
 
-/** Returns the messages that reached a handler. */
-async function runApp({ firestore }: Stores, publish: (app: Guarantees) => Promise<void>): Promise<string[]> {
+type AppSetup = Readonly<{
+  /** The subscriber of each topic that exists. */
+  topics: Readonly<Record<string, string>>;
+  subscribers: NonNullable<GuaranteesOptions['subscribers']>;
+}>;
+
+/** Runs `work` with an app on an empty Pub/Sub emulator, and waits until every message is acknowledged. */
+async function withApp(
+  stores: AnyStores,
+  setup: AppSetup,
+  work: (app: App<unknown>) => Promise<void>,
+): Promise<void> {
   const { guarantees } = await import('pubsub-guarantees/app');
-  const topics = {
-    orders: { subscriptions: { billing: {} } },
-    products: { subscriptions: { mirror: {} } },
-    dead: { subscriptions: { dead: {} } },
-  };
+  const topics = Object.fromEntries(
+    Object.entries({ ...setup.topics, dead: 'dead' }).map(([id, name]) => [
+      id,
+      { subscriptions: { [name]: {} } },
+    ]),
+  );
   const stack = await startStack({ project: PROJECT, seed: seedFrom({ project: PROJECT, topics }) });
   const pubsub = new PubSub({ projectId: PROJECT, apiEndpoint: stack.addresses.pubsub });
-  const app = guarantees({ pubsub, firestore, subscribers: SUBSCRIBERS, log: silent });
-  const handled: string[] = [];
+  const options = { pubsub, subscribers: setup.subscribers, log: silent };
+  const app =
+    'pool' in stores
+      ? guarantees({ ...options, postgres: stores.pool })
+      : guarantees({ ...options, firestore: stores.firestore });
   try {
-    for (const name of Object.keys(SUBSCRIBERS)) app.subscribe(name, (one) => handled.push(one.text()));
-    await publish(app);
+    await work(app as App<unknown>);
     await until(() => {
       const { outstanding, backlog } = stack.state().pubsub as { outstanding: number; backlog: number };
       return outstanding + backlog === 0;
@@ -41,6 +57,19 @@ async function runApp({ firestore }: Stores, publish: (app: Guarantees) => Promi
     await pubsub.close();
     await stack.close();
   }
+}
+
+/** Returns the messages that reached a handler. */
+async function runApp(stores: Stores, publish: (app: App<unknown>) => Promise<void>): Promise<string[]> {
+  const handled: string[] = [];
+  await withApp(
+    stores,
+    { topics: { orders: 'billing', products: 'mirror' }, subscribers: SUBSCRIBERS },
+    (app) => {
+      for (const name of Object.keys(SUBSCRIBERS)) app.subscribe(name, (one) => handled.push(one.text()));
+      return publish(app);
+    },
+  );
   return handled;
 }
 
@@ -64,5 +93,90 @@ export const appScenario: Scenario<Stores> = {
       await app.publish('products', { id: 'tea', version: 4 });
     });
     assert.deepEqual(handled, ['1', '2']);
+  },
+};
+
+/** Runs an app whose inbox publishes a numbered invoice for each order. */
+async function withBilling(
+  stores: AnyStores,
+  topics: AppSetup['topics'],
+  work: (app: App<unknown>) => Promise<void>,
+): Promise<void> {
+  const subscribers = {
+    billing: { deadLetterTopic: 'dead', inbox: true, store: 'pool' in stores ? 'postgres' : 'firestore' },
+    shipping: { deadLetterTopic: 'dead' },
+  } as const;
+  await withApp(stores, { topics, subscribers }, (app) => {
+    app.subscribe('billing', async (order, { transaction }) => {
+      await app.publish('invoices', order.json(), { transaction, sequenceKey: 'customer' });
+    });
+    return work(app);
+  });
+}
+
+export const transactionsScenario: Scenario<AnyStores> = {
+  name: 'transactions',
+  outcome:
+    "an app publishes its committed messages, continues their numbering, and drops its inbox's duplicates",
+  sinceFormat: 4,
+
+  // The topic `invoices` does not exist yet, so the committed messages stay in the outbox.
+  write: (stores) =>
+    withBilling(stores, { orders: 'billing' }, async (app) => {
+      await app.transaction((transaction) =>
+        app.publish('invoices', 'deposit', { transaction, sequenceKey: 'customer' }),
+      );
+      await app.publish('orders', 'tea', { dedupId: 'tea' });
+    }),
+
+  async resume(stores) {
+    const invoices = new Set<string>();
+    const epochs = new Set<string | undefined>();
+    await withBilling(stores, { orders: 'billing', invoices: 'shipping' }, async (app) => {
+      app.subscribe('shipping', (invoice) => {
+        const { sequenceKey, sequence, sequenceEpoch } = invoice.attributes;
+        invoices.add(`${sequenceKey} ${sequence} ${invoice.json<string>()}`);
+        epochs.add(sequenceEpoch);
+      });
+      await until(() => invoices.size >= 2, 'the relay publishes the recorded invoices');
+      for (const id of ['tea', 'cake']) await app.publish('orders', id, { dedupId: id });
+      await until(() => [...invoices].some((text) => text.endsWith('cake')), 'the new invoice arrives');
+      // This number shows whether the duplicate has added an invoice.
+      await app.transaction((transaction) =>
+        app.publish('invoices', 'total', { transaction, sequenceKey: 'customer' }),
+      );
+      await until(() => [...invoices].some((text) => text.endsWith('total')), 'the last invoice arrives');
+    });
+    assert.deepEqual(
+      [...invoices].toSorted(),
+      ['1 deposit', '2 tea', '3 cake', '4 total'].map((text) => `invoices:customer ${text}`),
+    );
+    assert.equal(epochs.size, 1);
+  },
+};
+
+const NO_SUBSCRIBERS: AppSetup = { topics: {}, subscribers: {} };
+
+export const appJobsScenario: Scenario<PostgresStores> = {
+  name: 'app-jobs',
+  outcome: 'an app runs a job that was enqueued in a transaction, and its key holds',
+  sinceFormat: 4,
+
+  write: (stores) =>
+    withApp(stores, NO_SUBSCRIBERS, async (app) => {
+      await app.transaction((transaction) => app.enqueue('receipt', 'original', { transaction, key: '17' }));
+    }),
+
+  async resume(stores) {
+    const countJobs = async () => (await stores.pool.query('select from jobs.job')).rowCount;
+    const bodies: unknown[] = [];
+    await withApp(stores, NO_SUBSCRIBERS, async (app) => {
+      assert.equal(await countJobs(), 1);
+      await app.enqueue('receipt', 'original', { key: '17' });
+      assert.equal(await countJobs(), 1);
+      app.job('receipt', ({ body }) => void bodies.push(body));
+      await until(() => bodies.length > 0, 'the job runs');
+    });
+    assert.deepEqual(bodies, ['original']);
   },
 };

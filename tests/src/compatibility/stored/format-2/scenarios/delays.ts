@@ -33,6 +33,8 @@ function connect(
   );
   return {
     ledger,
+    request: async (text: string, attributes: Record<string, string>) =>
+      assert.equal((await stage(message(run, text, attributes), run.context())).kind, 'ack'),
     api: schedules(ledger, queue, { clock, consumer: CONSUMER, source: SOURCE, topic: TOPIC }),
     send: async (id: string, afterMs: number, attributes: Record<string, string> = {}, text = id) => {
       const deliverAt = new Date(clock.now() + afterMs).toISOString();
@@ -103,5 +105,63 @@ export const delaysScenario: Scenario<Stores> = {
     assert.deepEqual(await publishAfter(10 * DAY_MS), ['distant']);
     assert.deepEqual([...new Set(publisher.published.map((sent) => sent.topic))], [TOPIC]);
     assert.equal(publisher.published.find((sent) => textOf(sent) === 'inline')?.attributes['colour'], 'red');
+  },
+};
+
+/** In January, this is 08:00 UTC. */
+const DAILY = { scheduleCron: '0 9 * * *', scheduleTimeZone: 'Europe/Warsaw' };
+
+export const recurringScenario: Scenario<Stores> = {
+  name: 'recurring',
+  outcome: 'recurring schedules continue in their time zone, and can be cancelled and replaced',
+  sinceFormat: 4,
+
+  async write(stores, run) {
+    const { request, dispatch } = connect(stores, run);
+    for (const key of ['running', 'firing']) await request(key, { scheduleKey: key, ...DAILY });
+    const [running, firing] = run.queue.created;
+    assert(running && firing);
+    stores.advance(DAY_MS / 3);
+    await dispatch(running);
+    // The process stops after it has published the occurrence, before it records that.
+    await run.interrupt((hang) =>
+      connect(stores, run, { publish: (sent) => run.publisher.publish(sent).then(hang) }).dispatch(firing),
+    );
+    stores.advance(1_000);
+    for (const key of ['cancelled', 'replaced']) await request(key, { scheduleKey: key, ...DAILY });
+  },
+
+  async resume(stores, run, { tasks, messages }) {
+    const { clock, queue, publisher } = run;
+    const { request, dispatch } = connect(stores, run);
+    await request('cancellation', { scheduleKey: 'cancelled', cancel: 'true' });
+    await request('replacement', { scheduleKey: 'replaced', ...DAILY });
+
+    // Finished tasks run again each day, and must publish nothing.
+    for (const [day, texts] of [
+      ['01', ['firing']],
+      ['02', ['firing', 'replacement', 'running']],
+      ['03', ['firing', 'replacement', 'running']],
+    ] as const) {
+      const before = publisher.published.length;
+      for (const task of [...tasks, ...queue.created]) {
+        if (task.scheduleTimeMs <= clock.now()) assert((await dispatch(task)).status < 300);
+      }
+      assert.deepEqual(
+        publisher.published
+          .slice(before)
+          .map((sent) => `${textOf(sent)} ${sent.attributes['deliveredAfter']}`)
+          .toSorted(),
+        texts.map((text) => `${text} 2026-01-${day}T08:00:00.000Z`),
+      );
+      stores.advance(DAY_MS);
+    }
+    const dedupIds = publisher.published.map(({ attributes }) => attributes['dedupId']);
+    assert.equal(
+      dedupIds[0],
+      messages.at(-1)?.attributes['dedupId'],
+      'a repeated occurrence keeps its dedupId',
+    );
+    assert.equal(new Set(dedupIds).size, dedupIds.length);
   },
 };

@@ -102,15 +102,21 @@ export const debounceScenario: Scenario<Stores> = {
 };
 
 /** Returns a function that delivers one version of a key. */
-async function connectLatest({ firestore }: Stores, run: Run) {
+async function connectLatest(
+  { firestore }: Stores,
+  run: Run,
+  tieOptions: Readonly<{ onTie?: 'lastPublished' }> = {},
+) {
   const { latest } = await import('pubsub-guarantees/policies');
   const { firestoreLatest } = await import('pubsub-guarantees/policies/firestore');
   const { clock } = run;
   const store = firestoreLatest(firestore, { clock, callTimeout: '60s' });
   const options = { clock, key: ['attribute:shop', 'attribute:id'], version: 'attribute:version' } as const;
-  return (handler: Handler, id: string, version: string, text = `${id} ${version}`) =>
-    latest(store, { ...options, waitBudget: '0s', lease: id === 'live' ? '1h' : '30s' })(handler)(
-      message(run, text, { shop: 'berlin', id, version }),
+  return (handler: Handler, id: string, version: string, text = `${id} ${version}`, ageMs = 0) =>
+    latest(store, { ...options, ...tieOptions, waitBudget: '0s', lease: id === 'live' ? '1h' : '30s' })(
+      handler,
+    )(
+      { ...message(run, text, { shop: 'berlin', id, version }), publishTime: new Date(clock.now() - ageMs) },
       run.context(),
     );
 }
@@ -144,5 +150,36 @@ export const latestScenario: Scenario<Stores> = {
     for (const id of ['failed', 'crashed']) await deliver(handler, id, '5');
     await deliver(handler, 'done', '6');
     assert.deepEqual(handled, ['failed 5', 'crashed 5', 'done 6']);
+  },
+};
+
+export const tiesScenario: Scenario<Stores> = {
+  name: 'ties',
+  outcome: 'a tie keeps its winner, its losers and its publish time, and a version keeps its decimals',
+  sinceFormat: 4,
+
+  async write(stores, run) {
+    const deliver = await connectLatest(stores, run, { onTie: 'lastPublished' });
+    for (const id of ['tied', 'crashed']) await deliver(async () => ack(), id, '5', 'loser', MINUTE_MS);
+    await deliver(async () => ack(), 'tied', '5', 'winner');
+    await run.interrupt((hang) => deliver(hang, 'crashed', '5', 'unfinished winner'));
+    await (await connectLatest(stores, run))(async () => ack(), 'decimal', '1767225600.25');
+  },
+
+  // The winners were published five minutes ago.
+  async resume(stores, run) {
+    const deliver = await connectLatest(stores, run, { onTie: 'lastPublished' });
+    const handled: string[] = [];
+    const handler = collectInto(handled);
+    // These copies have a later publish time than the winners, so only the stored hashes identify them.
+    for (const id of ['tied', 'crashed'])
+      assert.deepEqual(await deliver(handler, id, '5', 'loser'), ack('stale'));
+    assert.deepEqual(await deliver(handler, 'tied', '5', 'winner'), ack('duplicate'));
+    assert.deepEqual(await deliver(handler, 'tied', '5', 'earlier', 5.5 * MINUTE_MS), ack('stale'));
+    await deliver(handler, 'tied', '5', 'later', 4.5 * MINUTE_MS);
+    await deliver(handler, 'crashed', '5', 'unfinished winner', 5 * MINUTE_MS);
+    assert.deepEqual(await deliver(handler, 'decimal', '1767225600.125'), ack('stale'));
+    await deliver(handler, 'decimal', '1767225600.3');
+    assert.deepEqual(handled, ['later', 'unfinished winner', 'decimal 1767225600.3']);
   },
 };

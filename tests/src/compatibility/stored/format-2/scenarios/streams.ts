@@ -4,6 +4,7 @@ import { ack, deadLetter, type Handler, PermanentError, retry, TransientError } 
 import { type OrderedDelivery, orderedDelivery, readWake, wakeTasks } from 'pubsub-guarantees/order';
 import { firestoreCounters, firestoreStreams } from 'pubsub-guarantees/order/firestore';
 import { sequencer } from 'pubsub-guarantees/sequence';
+import { until } from 'pubsub-guarantees-emulator';
 import { CONSUMER, collectInto, event, message, type Run, type Scenario, SOURCE } from '../scenario.ts';
 
 type Stores = Readonly<{ firestore: Firestore; advance: (milliseconds: number) => void }>;
@@ -125,5 +126,52 @@ export const fastHoldScenario: Scenario<Stores> = {
     }
     assert.deepEqual(handled, ['fast 3', 'fast 4', 'other 5']);
     assert.equal(await store.countHeld({ consumer: CONSUMER, source: SOURCE, key: 'fast' }), 0);
+  },
+};
+
+/** Ordered delivery that requests its own wake-up tasks. */
+function connectWakeUps({ firestore }: Stores, { clock, queue }: Run) {
+  const wakeUps = wakeTasks(queue, { consumer: CONSUMER, clock });
+  const streams = orderedDelivery(firestoreStreams(firestore, { clock }), {
+    clock,
+    wake: (stream, atMs) => wakeUps.wake(stream, atMs),
+  });
+  return { wakeUps, streams };
+}
+
+export const wakeUpsScenario: Scenario<Stores> = {
+  name: 'wake-ups',
+  outcome: 'a failed stream shows its last error, and its wake-up task runs the held messages once',
+  sinceFormat: 4,
+
+  async write(stores, run) {
+    const { streams, wakeUps } = connectWakeUps(stores, run);
+    const failAfterFirst: Handler = async ({ id }) =>
+      id === 'account 1' ? ack() : retry(new TransientError('DOWN', 'The service is down.'));
+    for (const number of [2, 3, 1]) await deliver(streams, run, failAfterFirst, 'account', number);
+    await until(() => run.queue.created.length > 0, 'the stream requests a wake-up');
+    await streams.stop();
+    await wakeUps.settled();
+  },
+
+  async resume(stores, run, { tasks }) {
+    const { streams, wakeUps } = connectWakeUps(stores, run);
+    const handled: string[] = [];
+    try {
+      const listed = await streams.list(CONSUMER, { state: 'due' });
+      assert.partialDeepStrictEqual(listed.streams, [
+        { key: 'account', attempts: 1, lastError: { code: 'DOWN' } },
+      ]);
+      for (const { body, name, scheduleTimeMs } of [...tasks, ...tasks]) {
+        const call = readWake(body);
+        await streams.wake(collectInto(handled))(call, run.context(call.consumer));
+        // During a rollout, both releases must give the same request the same task name.
+        await wakeUps.wake(call, scheduleTimeMs);
+        assert(run.queue.created.some((task) => task.name === name));
+      }
+    } finally {
+      await streams.stop();
+    }
+    assert.deepEqual(handled, ['account 2', 'account 3']);
   },
 };

@@ -1,0 +1,15 @@
+SELECT pg_catalog.set_config('search_path', '', false);
+SET check_function_bodies = false;
+
+INSERT INTO inbox.inbox_message (key, v, state, owner, fingerprint, message_id, lease_ms, retention_ms, nonce, since_ms, expires_ms, revision) VALUES ('3Tnnq43CcuFNP2mlZTE1RwiNPgTsRrEw6uGdnCgNLSM', 1, 1, '1f01ae70-643c-4b25-9fde-98c6c7b2bf4a', 'QhpLvMheOe2OswWz23f5K1glAbUL9gWw3QLC7TB4c-c', 'done', 30000, 691200000, 0, 1798456092109, 1799150892102, 1798456090767744);
+INSERT INTO inbox.inbox_message (key, v, state, owner, fingerprint, message_id, lease_ms, retention_ms, nonce, since_ms, expires_ms, revision) VALUES ('G_ZK5OfrnFq_Ogsfs1Jzw2gjzg20lqn9IeGYMRyYVs4', 1, 1, 'c6efd3c7-d28e-40be-ae0f-875ccb4bd7ab', '_jv4pPQnSbfAJx03mFUe-8jAojhsbUFxGtN2v4Ts5Ak', 'committed', 30000, 691200000, 0, 1798456092128, 1799150892126, 1798456090767746);
+INSERT INTO inbox.inbox_message (key, v, state, owner, fingerprint, message_id, lease_ms, retention_ms, nonce, since_ms, expires_ms, revision) VALUES ('HsfXKXx2J4jR-bFS09WzgaYtFR5YF5QMSNXg72cAimw', 1, 0, '66b132af-68ea-48ad-82b2-ba347cd325e7', 'x9iWLXrD3sfT1bHyYAIjK7iKaG3argUcGd2kQflvxfI', 'uncommitted', 30000, 691200000, 0, 1798456092133, 1799150892133, 1798456090767747);
+
+INSERT INTO outbox.outbox_row (id, topic, message, key, epoch, number, after, payload, slot_group, slot_count, shard, state, created_ms, due_ms, owner, until_ms, attempts, next_try_ms, failure, sent_ms, version) VALUES ('G_ZK5OfrnFq_Ogsfs1Jzw2gjzg20lqn9IeGYMRyYVs4.2zNypAapcc.000000', 'projects/test-project/topics/events', '\x01000000ab7b226964223a22475f5a4b354f66726e46715f4f67736673314a7a7732676a7a6732306c716e39496547594d5279595673342e327a4e797041617063632e303030303030222c227075626c69736854696d654d73223a313739383435363039323132372c2261747472696275746573223a7b2264656475704964223a2247335478666677503932584d4f6e78595f706d684c7a6e5a4d48684d394e444e736a7633322d56554c7573227d7d6669727374', NULL, NULL, NULL, NULL, NULL, 'G_ZK5OfrnFq_Ogsfs1Jzw2gjzg20lqn9IeGYMRyYVs4.2zNypAapcc', 2, 6, 0, 1798456092129, 1798456092129, 'writer/c6efd3c7-d28e-40be-ae0f-875ccb4bd7ab', 1798456122129, 0, 0, NULL, NULL, 2);
+INSERT INTO outbox.outbox_row (id, topic, message, key, epoch, number, after, payload, slot_group, slot_count, shard, state, created_ms, due_ms, owner, until_ms, attempts, next_try_ms, failure, sent_ms, version) VALUES ('G_ZK5OfrnFq_Ogsfs1Jzw2gjzg20lqn9IeGYMRyYVs4.2zNypAapcc.000001', 'projects/test-project/topics/events', '\x01000000ab7b226964223a22475f5a4b354f66726e46715f4f67736673314a7a7732676a7a6732306c716e39496547594d5279595673342e327a4e797041617063632e303030303031222c227075626c69736854696d654d73223a313739383435363039323132372c2261747472696275746573223a7b2264656475704964223a226c48534762547548384a2d4f427544347a6e424f56357467355f796b7a656c4e6d75326959343649353077227d7d7365636f6e64', NULL, NULL, NULL, NULL, NULL, 'G_ZK5OfrnFq_Ogsfs1Jzw2gjzg20lqn9IeGYMRyYVs4.2zNypAapcc', 2, 6, 0, 1798456092129, NULL, NULL, 0, 0, 0, NULL, NULL, 3);
+
+SELECT pg_catalog.setval('inbox.inbox_revision', 1798456090767747, true);
+
+SELECT pg_catalog.setval('jobs.job_id_seq', 1, false);
+
+SELECT pg_catalog.setval('outbox.outbox_write', 3, true);

@@ -1,0 +1,28 @@
+SELECT pg_catalog.set_config('search_path', '', false);
+SET check_function_bodies = false;
+
+INSERT INTO jobs.job (id, v, role, kind, payload, key, state, priority, run_at, attempts, crashes, max_attempts, token, owner, call, claimed_at, lease_until, cancel_asked, error, traceparent, created_at, limit_key, uncounted_failures) OVERRIDING SYSTEM VALUE VALUES (4, 1, 'mail', 'crashed', '{"for": "crashed"}', NULL, 1, 5, '2026-12-28 11:08:15.947764+00', 1, 0, 3, 1798456096022882, '27dcdaa0-7db2-46d4-ac21-287a5440f490', 1, '2026-12-28 11:08:16.022882+00', '2026-12-28 11:08:46.022882+00', false, NULL, NULL, '2026-12-28 11:08:15.947764+00', NULL, 0);
+INSERT INTO jobs.job (id, v, role, kind, payload, key, state, priority, run_at, attempts, crashes, max_attempts, token, owner, call, claimed_at, lease_until, cancel_asked, error, traceparent, created_at, limit_key, uncounted_failures) OVERRIDING SYSTEM VALUE VALUES (2, 1, 'mail', 'failed', '{"for": "failed"}', NULL, 2, 5, '2026-12-28 11:10:38.297879+00', 1, 0, 3, 1798456096022841, '27dcdaa0-7db2-46d4-ac21-287a5440f490', 1, '2026-12-28 11:08:16.022841+00', '2026-12-28 11:08:46.022841+00', false, '{"code": "MAIL_DOWN", "text": "The mail server is down."}', NULL, '2026-12-28 11:08:15.947759+00', NULL, 0);
+INSERT INTO jobs.job (id, v, role, kind, payload, key, state, priority, run_at, attempts, crashes, max_attempts, token, owner, call, claimed_at, lease_until, cancel_asked, error, traceparent, created_at, limit_key, uncounted_failures) OVERRIDING SYSTEM VALUE VALUES (5, 1, 'print', 'normal', '{"for": "normal"}', NULL, 0, 5, '2026-12-28 11:08:16.095672+00', 0, 0, 3, 0, NULL, NULL, NULL, NULL, false, NULL, NULL, '2026-12-28 11:08:16.095672+00', NULL, 0);
+INSERT INTO jobs.job (id, v, role, kind, payload, key, state, priority, run_at, attempts, crashes, max_attempts, token, owner, call, claimed_at, lease_until, cancel_asked, error, traceparent, created_at, limit_key, uncounted_failures) OVERRIDING SYSTEM VALUE VALUES (6, 1, 'print', 'urgent', '{"for": "urgent"}', '\x2677d5ef43d18f526e071ca19656e02a9dbdc2dfa2cbc1b9745e976361bb0945', 0, 9, '2026-12-28 11:08:16.095987+00', 0, 0, 3, 0, NULL, NULL, NULL, NULL, false, NULL, NULL, '2026-12-28 11:08:16.095987+00', NULL, 0);
+INSERT INTO jobs.job (id, v, role, kind, payload, key, state, priority, run_at, attempts, crashes, max_attempts, token, owner, call, claimed_at, lease_until, cancel_asked, error, traceparent, created_at, limit_key, uncounted_failures) OVERRIDING SYSTEM VALUE VALUES (7, 1, 'print', 'delayed', '{"for": "delayed"}', NULL, 2, 0, '2026-12-28 11:11:16.095991+00', 0, 0, 3, 0, NULL, NULL, NULL, NULL, false, NULL, NULL, '2026-12-28 11:08:16.109291+00', NULL, 0);
+INSERT INTO jobs.job (id, v, role, kind, payload, key, state, priority, run_at, attempts, crashes, max_attempts, token, owner, call, claimed_at, lease_until, cancel_asked, error, traceparent, created_at, limit_key, uncounted_failures) OVERRIDING SYSTEM VALUE VALUES (8, 1, 'print', 'future', '{"for": "future"}', NULL, 2, 5, '2027-01-27 11:08:16.095995+00', 0, 0, 3, 0, NULL, NULL, NULL, NULL, false, NULL, NULL, '2026-12-28 11:08:16.109299+00', NULL, 0);
+
+INSERT INTO jobs.job_dead (id, role, code, text, died_at, job) VALUES (3, 'mail', 'NO_ADDRESS', 'The address is unknown.', '2026-12-28 11:08:16.075133+00', '{"v": 1, "id": 3, "key": null, "call": 1, "kind": "dead", "role": "mail", "error": null, "owner": "27dcdaa0-7db2-46d4-ac21-287a5440f490", "state": 1, "token": 1798456096022865, "run_at": "2026-12-28T11:08:15.947762+00:00", "crashes": 0, "payload": {"for": "dead"}, "attempts": 1, "priority": 5, "limit_key": null, "claimed_at": "2026-12-28T11:08:16.022865+00:00", "created_at": "2026-12-28T11:08:15.947762+00:00", "lease_until": "2026-12-28T11:08:46.022865+00:00", "traceparent": null, "cancel_asked": false, "max_attempts": 3, "uncounted_failures": 0}');
+
+INSERT INTO jobs.job_key (key, role, fingerprint, job_id, expires_at) VALUES ('\x5aaf1dc9a54f3f0ad8d10c0cac545c086f3ec5e6d130fd6220de0741d52c0261', 'mail', '\x06578b07690292632a203d7b8b9803b85a19ed9e8276a0e289431facdeb4b57a', 1, '2027-01-04 11:08:16.075055+00');
+INSERT INTO jobs.job_key (key, role, fingerprint, job_id, expires_at) VALUES ('\x2677d5ef43d18f526e071ca19656e02a9dbdc2dfa2cbc1b9745e976361bb0945', 'print', '\xe205b4d6a596022b2c608b8ab2a8e9dc68cb81349edc1a67314d078b4c8e03a8', 6, NULL);
+
+INSERT INTO jobs.job_log (id, role, kind, outcome, key, token, attempts, crashes, picked_up_ms, ran_ms, created_at, finished_at) VALUES (1, 'mail', 'done', 'done', '\x5aaf1dc9a54f3f0ad8d10c0cac545c086f3ec5e6d130fd6220de0741d52c0261', 1798456096022458, 1, 0, 75, 53, '2026-12-28 11:08:15.947746+00', '2026-12-28 11:08:16.07544+00');
+INSERT INTO jobs.job_log (id, role, kind, outcome, key, token, attempts, crashes, picked_up_ms, ran_ms, created_at, finished_at) VALUES (3, 'mail', 'dead', 'dead', NULL, 1798456096022865, 1, 0, 75, 53, '2026-12-28 11:08:15.947762+00', '2026-12-28 11:08:16.07564+00');
+
+INSERT INTO jobs.job_recurrence (role, name, cron, made_at) VALUES ('cron', 'tick', '* * * * * UTC', '2026-12-28 11:08:16.025+00');
+
+INSERT INTO jobs.job_start (role, limit_key, n, at, expires_at) VALUES ('mail', NULL, 3, '2026-12-28 11:08:16.022949+00', '2026-12-28 12:08:16.022949+00');
+INSERT INTO jobs.job_start (role, limit_key, n, at, expires_at) VALUES ('mail', 'tenant', 1, '2026-12-28 11:08:16.023084+00', '2026-12-28 12:08:16.023084+00');
+
+SELECT pg_catalog.setval('inbox.inbox_revision', 1798456090767742, true);
+
+SELECT pg_catalog.setval('jobs.job_id_seq', 8, true);
+
+SELECT pg_catalog.setval('outbox.outbox_write', 1, false);
