@@ -76,19 +76,30 @@ export async function runUnderDev(
     return closed;
   });
   const lines: string[] = [];
-  let errors = '';
-  createInterface(dev.stdout).on('line', (line) => lines.push(line));
-  dev.stderr.setEncoding('utf8').on('data', (text: string) => (errors += text));
+  let devOutput = '';
+  // If `dev` runs a service, it prints its own lines first, and then the service's lines after a time and a name.
+  let isServiceListening = false;
+  createInterface(dev.stdout).on('line', (line) => {
+    if (run.serviceFile === undefined) lines.push(line);
+    else if (isServiceListening) lines.push(line.replace(/^\S+Z +\S+ +/, ''));
+    else {
+      devOutput += `${line}\n`;
+      isServiceListening = line.includes('Listening on');
+    }
+  });
+  dev.stderr.setEncoding('utf8').on('data', (text: string) => (devOutput += text));
 
   const waitFor = (goal: string, isReached: () => boolean | Promise<boolean>) =>
     until(
-      async () => (await isReached()) || (isClosed && assert.fail(`dev ended too early:\n${errors}`)),
-      () => `${goal}. The output so far:\n${lines.join('\n')}\n${errors}`,
+      async () => (await isReached()) || (isClosed && assert.fail(`dev ended too early:\n${devOutput}`)),
+      () => `${goal}. The output so far:\n${lines.join('\n')}\n${devOutput}`,
       50,
     );
   const state = async () => (await callControl(cwd, '/state')) as StackState;
 
-  await waitFor('dev is ready', () => errors.includes('Press Ctrl-C'));
+  await waitFor('dev is ready', () =>
+    devOutput.includes(run.serviceFile === undefined ? 'Press Ctrl-C' : 'Listening on'),
+  );
   for (const { commands = [], advance, prints, exits } of run.steps) {
     for (const command of commands) {
       await promisify(execFile)(process.execPath, [cli, ...command], { ...options, timeout: 120_000 });
@@ -99,7 +110,7 @@ export async function runUnderDev(
     }
     if (exits) {
       await waitFor('the program ends', () => isClosed);
-      assert.equal(dev.exitCode, 0, errors);
+      assert.equal(dev.exitCode, 0, devOutput);
     } else {
       await waitFor('the program prints its lines', () => lines.length >= prints.flat().length);
       await waitFor('every message is acknowledged, and none is a dead letter', async () => {
