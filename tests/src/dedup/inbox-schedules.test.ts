@@ -5,20 +5,14 @@ import { TransientError } from '#shared/core/errors.ts';
 import { hashOf } from '#shared/core/hash.ts';
 import type { HeldClaim } from '#shared/dedup/claim-store.ts';
 import { byDepth, SEED } from '#shared/fixtures/depth.ts';
+import { findCatches, RECORDED_SEED, reportCatches } from '../engine/catch-mutants.ts';
 import { diedEverywhere } from '../engine/died-everywhere.ts';
 import { deathSites } from './inbox-process.ts';
 import { type Mutation, playInbox } from './inbox-play.ts';
 import { proveInbox } from './inbox-proof.ts';
-import { type InboxSchedule, schedules } from './inbox-schedule.ts';
+import { schedules } from './inbox-schedule.ts';
 
 const SCHEDULES = byDepth(300, 3_000);
-
-test('the inbox applies each effect exactly once and loses no message in random schedules', async (t) => {
-  const { failure, deaths } = await proveInbox({ seed: SEED, numRuns: SCHEDULES });
-  assert.equal(failure, undefined, failure);
-  const counts = deathSites.map((site) => [site, deaths[site] ?? 0] as const);
-  diedEverywhere(t, counts);
-});
 
 /**
  * A deliberately broken inbox that reproduces bug B32. It commits the handler's writes and messages first, and marks
@@ -62,19 +56,22 @@ const noLook: Mutation = (documents) => ({
   outbox: { ...documents.outbox, first: async () => undefined },
 });
 
-for (const [name, mutation, symptom] of [
-  ['two commits', twoCommits, /with [2-9] effects|has [2-9] effects/],
-  ['no fence', noFence, /with [2-9] effects|has [2-9] effects/],
-  ['no look at messages left behind', noLook, /before its message was published/],
-] as const) {
-  test(`random schedules catch a broken inbox: ${name}`, async (t) => {
-    const play = async (schedule: InboxSchedule): Promise<void> => {
-      const broken = await playInbox(schedule, () => {}, mutation);
-      assert.ok(!broken.some((text) => symptom.test(text)), broken.join('; '));
-    };
-    const options = { numRuns: 2_000, seed: SEED, endOnFailure: true };
-    const { failed, numRuns } = await fc.check(fc.asyncProperty(schedules, play), options);
-    t.diagnostic(`${name}: seen in schedule ${numRuns}`);
-    assert.ok(failed, `not seen in ${numRuns} schedules`);
-  });
-}
+const mutants = [
+  { name: 'two commits', mutation: twoCommits, symptom: /with [2-9] effects|has [2-9] effects/ },
+  { name: 'no fence', mutation: noFence, symptom: /with [2-9] effects|has [2-9] effects/ },
+  { name: 'no look at messages left behind', mutation: noLook, symptom: /before its message was published/ },
+];
+const runs = { numRuns: 2_000, caughtBy: [1, 171, 1] };
+const recorded = fc.sample(schedules, { seed: RECORDED_SEED, numRuns: runs.numRuns });
+const found = await findCatches(mutants, runs, async ({ mutation, symptom }, number) => {
+  const broken = await playInbox(recorded[number - 1]!, () => {}, mutation);
+  return broken.some((text) => symptom.test(text));
+});
+reportCatches(mutants, runs, found);
+
+test('the inbox applies each effect exactly once and loses no message in random schedules', async (t) => {
+  const { failure, deaths } = await proveInbox({ seed: SEED, numRuns: SCHEDULES });
+  assert.equal(failure, undefined, failure);
+  const counts = deathSites.map((site) => [site, deaths[site] ?? 0] as const);
+  diedEverywhere(t, counts);
+});

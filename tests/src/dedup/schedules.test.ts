@@ -5,7 +5,8 @@ import { diedEverywhere } from '../engine/died-everywhere.ts';
 import { PLACES } from './places.ts';
 import { prove } from './proof.ts';
 
-const SCHEDULES = byDepth(300, 3_000);
+/** About one schedule in 75 crashes at each of the rarest points, so fewer schedules could miss a point. */
+const SCHEDULES = byDepth(600, 3_000);
 
 test(`deduplication keeps every invariant in ${SCHEDULES} random schedules with crashes`, async (t) => {
   const { failure, deaths } = await prove({ seed: SEED, numRuns: SCHEDULES });

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { byDepth } from '#shared/fixtures/depth.ts';
 import { drawnFaults } from './arbitraries.ts';
+import { findCatches } from './catch-mutants.ts';
 import { diedEverywhere } from './died-everywhere.ts';
 import { faultsByCall, cycleFaults, randomFault } from '#shared/testing/engine/faults.ts';
 import { newTally, placesMatching, placesOf, plannedDeaths } from './places.ts';
@@ -81,6 +82,28 @@ test('placesMatching throws if a target matches no crash point', () => {
   const places = placesOf(['read', 'write']);
   assert.deepEqual(placesMatching(places, 'write'), ['before write', 'after write']);
   assert.throws(() => placesMatching(places, 'commit'), /No crash point matches "commit"/);
+});
+
+test('findCatches replays a recorded schedule, and searches only if it misses the mutant', async () => {
+  const played: string[] = [];
+  const found = await findCatches(
+    ['current', 'stale', 'survivor'],
+    { numRuns: 3, caughtBy: [2, 3] },
+    async (mutant, number) => {
+      played.push(`${mutant} ${number}`);
+      return mutant !== 'survivor' && number === 2;
+    },
+  );
+  assert.deepEqual(found, [2, 2, 0]);
+  assert.deepEqual(played, [
+    'current 2',
+    'stale 3',
+    'stale 1',
+    'stale 2',
+    'survivor 1',
+    'survivor 2',
+    'survivor 3',
+  ]);
 });
 
 test('newTally counts the crashes at each crash point', () => {

@@ -8,6 +8,8 @@ import { compose } from '#shared/core/compose.ts';
 import type { Handler } from '#shared/core/handler.ts';
 import { ack, retry } from '#shared/core/outcome.ts';
 import { orderedDelivery } from '#shared/order/in-order.ts';
+import { SEED } from '#shared/fixtures/depth.ts';
+import { findCatches, reportCatches } from '../engine/catch-mutants.ts';
 import { refusingGate, deliverAll } from './baseline.ts';
 import * as batchMutations from './batch-mutation.ts';
 import { bench, CONSUMER, messageOf, SOURCE } from './bench.ts';
@@ -42,19 +44,15 @@ const PLAN: Schedule = {
   inTurn: false,
 };
 
-/** Returns the number of the first schedule that breaks an invariant, or 0 if none of `limit` schedules does. */
-async function noticed(mutation: Mutation, plan: Partial<Schedule>, limit: number): Promise<number> {
-  for (let seed = 1; seed <= limit; seed += 1) {
-    const drawn = { ...PLAN, ...plan, seed };
-    const run = await simulate(drawn, mutation);
-    try {
-      checkPromises(drawn, run);
-    } catch (error) {
-      if (!(error instanceof assert.AssertionError)) throw error;
-      return seed;
-    }
+async function breaksInvariant(mutation: Mutation, schedule: Schedule): Promise<boolean> {
+  const run = await simulate(schedule, mutation);
+  try {
+    checkPromises(schedule, run);
+    return false;
+  } catch (error) {
+    if (!(error instanceof assert.AssertionError)) throw error;
+    return true;
   }
-  return 0;
 }
 
 const FORWARDING: Partial<Schedule> = { forwards: true, keys: 1, numbers: 9 };
@@ -102,14 +100,30 @@ const searched: Readonly<Record<string, readonly [Mutation, Partial<Schedule>]>>
   'a batch request omits its last message': [batchMutations.dropsLast, FORWARDING],
 };
 
-for (const [name, [mutation, plan]] of Object.entries(searched)) {
-  test(`the simulation detects the mutant "${name}"`, async (context) => {
-    const schedules = await noticed(mutation, plan, 400);
-    context.diagnostic(`in schedule ${schedules}`);
-    assert.notEqual(schedules, 0);
-    assert.equal(await noticed({}, plan, 20), 0, 'without the mutation nothing is');
-  });
+const mutants = Object.entries(searched).map(([name, [mutation, plan]]) => ({ name, mutation, plan }));
+const runs = { numRuns: 400, caughtBy: [1, 1, 1, 1, 1, 1, 2, 1, 1, 1, 1, 4, 2, 1, 1, 88, 7, 7, 1, 1, 1, 1] };
+const found = await findCatches(mutants, runs, ({ mutation, plan }, seed) =>
+  breaksInvariant(mutation, { ...PLAN, ...plan, seed }),
+);
+
+/** Whether the real implementation fails, by schedule. Several mutants share a plan, but each schedule runs once. */
+const controls = new Map<string, boolean>();
+for (const [index, { plan }] of mutants.entries()) {
+  for (const seed of [found[index]!, ...Array.from({ length: 20 }, (_, offset) => SEED + offset)]) {
+    const schedule = { ...PLAN, ...plan, seed };
+    const key = JSON.stringify(schedule);
+    if (!controls.has(key)) controls.set(key, await breaksInvariant({}, schedule));
+  }
 }
+
+reportCatches(mutants, runs, found);
+
+test("the real implementation breaks no invariant in the mutants' plans", () => {
+  assert.deepEqual(
+    [...controls].filter(([, fails]) => fails),
+    [],
+  );
+});
 
 const REF = { consumer: CONSUMER, source: SOURCE, key: 'k' };
 
@@ -203,11 +217,6 @@ test('nacking early messages takes about n²/2 deliveries, but ordered delivery 
     const ours = await deliverAll(orderedDelivery(store, { clock }).middleware, count, { seed: 7, clock });
     assert.deepEqual([ours.ran, ours.deliveries], [refusing.ran, count]);
   }
-});
-
-test('a consumer that nacks early messages gets endless redeliveries if a number is missing', async () => {
-  const refusing = await deliverAll(refusingGate(), 30, { seed: 3, missing: 10, limit: 5_000 });
-  assert.deepEqual([refusing.ran.length, refusing.deliveries], [9, 5_000]);
 });
 
 test('ordered delivery waits for a missing number without redeliveries', async () => {

@@ -163,39 +163,19 @@ function aimedAt(plan: Schedule, crashSite: (typeof PLACES)[number]): Schedule {
     spreadMs: 2_000,
     inTurn: false,
   };
-  switch (crashSite) {
-    case 'update: read':
-    case 'update: held':
-    case 'update: commit':
-    case 'update: transact':
-      return { ...aimed, fatal: 0.6, dropped: 0 };
-    case 'publish':
-      return { ...aimed, forwards: true, fatal: 0.1, dropped: 0 };
-    case 'dead letter':
-      return { ...aimed, fatal: 0.6, onPoison: 'skip' };
-    case 'list gaps':
-    case 'gap: held':
-    case 'republish': {
-      // Drops many messages and disables failures, so that only gaps stop the stream.
-      const repairs = crashSite === 'republish' || plan.seed % 2 === 0;
-      return { ...aimed, fatal: 0, failing: 0, dropped: 0.5, onGap: 'skip', repairs };
-    }
-    case 'put':
-    case 'get':
-    case 'done':
-      return { ...aimed, large: true };
-    case 'hold':
-    case 'hold: held':
-      return { ...aimed, ...RACING };
-    case 'leftovers: held':
-    case 'leftovers: commit':
-      return { ...aimed, ...RACING, failing: 0, dropped: 0.15, resets: 0, onGap: 'wait', repairs: false };
-    case 'transact':
-    case 'transact: read':
-    case 'transact: held':
-      // Makes several processes contend for one stream.
-      return { ...aimed, workers: 4, keys: 1, fatal: 0, dropped: 0 };
-    default:
-      return aimed;
+  if (crashSite.startsWith('update')) return { ...aimed, fatal: 0.6, dropped: 0 };
+  if (crashSite === 'publish') return { ...aimed, forwards: true, fatal: 0.1, dropped: 0 };
+  if (crashSite === 'dead letter') return { ...aimed, fatal: 0.6, onPoison: 'skip' };
+  if (crashSite.includes('gap') || crashSite === 'republish') {
+    // Drops many messages and disables failures, so that only gaps stop the stream.
+    const repairs = crashSite === 'republish' || plan.seed % 2 === 0;
+    return { ...aimed, fatal: 0, failing: 0, dropped: 0.5, onGap: 'skip', repairs };
   }
+  if (['put', 'get', 'done'].includes(crashSite)) return { ...aimed, large: true };
+  if (crashSite.startsWith('hold')) return { ...aimed, ...RACING };
+  if (crashSite === 'leftovers: held' || crashSite === 'leftovers: commit')
+    return { ...aimed, ...RACING, failing: 0, dropped: 0.15, resets: 0, onGap: 'wait', repairs: false };
+  // Makes several processes contend for one stream.
+  if (crashSite.startsWith('transact')) return { ...aimed, workers: 4, keys: 1, fatal: 0, dropped: 0 };
+  return aimed;
 }

@@ -2,21 +2,31 @@
  * Each mutant must break its expected invariant in the random scenarios that the real implementation passes in
  * programs.test.ts.
  */
-import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import fc from 'fast-check';
+import { findCatches, RECORDED_SEED, reportCatches } from '../engine/catch-mutants.ts';
 import { forgetful, mutants } from './mutants.ts';
-import { firstBroken, PROGRAMS } from './proof.ts';
+import { playSagas } from './play.ts';
+import { calm } from './program.ts';
+import { forgetting, schedules } from './proof.ts';
 
 // Disables stack traces. Capturing them for injected faults would take a sixth of the run time.
 Error.stackTraceLimit = 0;
-// The random scenarios run before the first test starts. Inside a test, node:test tracks every promise, which takes
-// longer than the scenarios themselves.
-const found = [];
-for (const mutant of [...mutants, forgetful]) found.push({ ...mutant, program: await firstBroken(mutant) });
 
-for (const { name, breaks, program } of found) {
-  test(`random saga scenarios show that the mutant "${name}" breaks the invariant "${breaks}"`, (t) => {
-    assert.ok(program !== undefined, `not in ${PROGRAMS.numRuns} programs`);
-    t.diagnostic(`by program ${program}`);
-  });
-}
+const runs = {
+  numRuns: 300,
+  caughtBy: [2, 2, 154, 2, 2, 2, 1, 110, 5, 2, 161, 156, 34, 34, 158, 2, 33, 175, 8, 8, 34, 24, 1],
+};
+/** The scenarios that the two threads of programs.test.ts run in the gate. */
+const scenarios = [RECORDED_SEED, RECORDED_SEED + 1].flatMap((seed) =>
+  fc.sample(schedules, { seed, numRuns: runs.numRuns / 2 }),
+);
+
+const all = [...mutants, forgetful];
+const found = await findCatches(all, runs, async ({ breaks, way }, number) => {
+  const scenario = scenarios[number - 1]!;
+  const violations = await (way.forgets
+    ? forgetting(calm(scenario), way)
+    : playSagas(scenario, () => {}, way));
+  return violations.some(({ invariant }) => invariant === breaks);
+});
+reportCatches(all, runs, found);
