@@ -65,6 +65,21 @@ test('the SQL outbox numbers the messages of an ordering key at the commit', {
     assert.deepEqual(await publish(), ['a1', 'a2', 'a3']);
   });
 
+  await suite.test('a writer with immediate constraints locks no key before its commit', async () => {
+    await first.query(`begin; set constraints all immediate; ${send('a2')}`);
+    await second.query(`set local lock_timeout = '5s'; ${send('a1')}`);
+    await first.query('commit');
+    assert.deepEqual(await publish(), ['a1', 'a2']);
+  });
+
+  await suite.test('serializable writers of different keys both commit', async () => {
+    await first.query(`begin isolation level serializable; ${send('a1')}`);
+    await second.query(`begin isolation level serializable; ${send('b1')}`);
+    for (const client of [first, second]) await client.query('commit');
+    await first.query(send('a2'));
+    assert.deepEqual(await publish(), ['a1', 'a2', 'b1']);
+  });
+
   await suite.test('the role that commits needs no rights on the outbox', async () => {
     await first.query(`begin; create role guest; ${send('a1')} set local role guest; commit`);
     assert.deepEqual(await publish(), ['a1']);

@@ -1,5 +1,5 @@
 /**
- * Tests outbox writes inside a transaction that the caller opened with `pg`. `npm test -- --lane projects orms` tests
+ * Tests outbox writes inside a transaction that the caller opened with `pg`. `npm test -- --job projects` tests
  * the ORMs.
  */
 import assert from 'node:assert/strict';

@@ -179,6 +179,20 @@ test('log tailing pauses while synchronous_standby_names would make it a synchro
   }
 });
 
+test('log tailing reports a commit with an ordering key if the publication includes updates', {
+  skip,
+}, async (t) => {
+  const { store, pool, url } = await openOutbox(t, server!);
+  await pool.query('create publication outbox_tail for table outbox.outbox_row');
+  const { published, counts } = startRelay(t, store, { connection: url });
+  await until(() => counts.starts === 1);
+  // The relay's startup passes cannot find all of these rows.
+  for (let count = 1; count <= 5; count += 1) {
+    await pool.query("select outbox.outbox_send('projects/shop/topics/orders', 'a', ordering_key => 'k')");
+    await until(() => published.length === count);
+  }
+});
+
 const pgbouncer = pgbouncerProgram();
 
 test('tailing through PgBouncer logs a warning that suggests --direct-url', {

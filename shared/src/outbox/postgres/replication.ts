@@ -63,7 +63,7 @@ export async function streamCommits(streamOptions: StreamOptions, signal: AbortS
   service.on('data', (_position: string, type: string) => {
     // Before version 15, Postgres also sends the commits of unrelated transactions.
     if (type === 'C' && hasInsert) streamOptions.onCommit();
-    hasInsert = type === 'I';
+    hasInsert = type === 'I' || (hasInsert && type !== 'C');
   });
   const plugin: Plugin = {
     name: 'pgoutput',
