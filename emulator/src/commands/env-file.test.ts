@@ -23,7 +23,9 @@ test('Bash and Node read the same values from an env file', () => {
   assert.deepEqual(output.trimEnd().split('\n'), Object.values(environment));
 });
 
-test('a value that cannot be quoted is rejected with the name of its variable', () => {
+test('a value that cannot be quoted is left out with a warning that names its variable', (t) => {
+  const warn = t.mock.method(process, 'emitWarning', () => {});
   for (const value of ['a\'"`#', "'\n#end\n$(echo run)"])
-    assert.throws(() => envFileText({ DATABASE_URL: value }), /Cannot quote the value of DATABASE_URL/);
+    assert.match(envFileText({ DATABASE_URL: value, A: 'b' }), /^# dev.env lacks DATABASE_URL.*\nA=b\n$/);
+  assert.equal(warn.mock.callCount(), 2);
 });

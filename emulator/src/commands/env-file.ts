@@ -1,10 +1,10 @@
 /** Formats env files from which `node --env-file` and a POSIX shell read the same values. The shell executes none of them. */
-import { parseEnv } from 'node:util';
+import { isDeepStrictEqual, parseEnv } from 'node:util';
 
 /** JSON without an apostrophe fits in single quotes, whatever else it contains. */
 export const toQuotableJson = (value: unknown): string => JSON.stringify(value).replaceAll("'", '\\u0027');
 
-/** Throws if a value has no form that both readers accept. */
+/** Leaves out a value that has no form that both readers accept, with a warning. */
 export const envFileText = (environment: Readonly<Record<string, string>>): string =>
   Object.entries(environment)
     .map(([name, value]) => `${formatVariable(name, value)}\n`)
@@ -19,9 +19,9 @@ function formatVariable(name: string, value: string): string {
   const shellLine = `${name}='${value.replaceAll("'", "'\\''")}'; : <<'#end'`;
   const lines = ['`', '"', '']
     .map((quote) => `${shellLine}\n${name}=${quote}${value}${quote}\n#end`)
-    .find((candidate) => parseEnv(candidate)[name] === value);
-  if (lines !== undefined && !value.includes('\n')) return lines;
-  throw new Error(
-    `Cannot quote the value of ${name} for dev.env. Remove its apostrophes, or write them as %27 in a URL.`,
-  );
+    .find((candidate) => isDeepStrictEqual({ ...parseEnv(candidate) }, { [name]: value }));
+  if (lines !== undefined && !value.includes('\n#end')) return lines;
+  const warning = `dev.env lacks ${name}, because its value cannot be quoted. In a URL, write an apostrophe as %27.`;
+  process.emitWarning(warning);
+  return `# ${warning}`;
 }
