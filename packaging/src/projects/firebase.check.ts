@@ -132,7 +132,8 @@ for (const admin of [13, 14]) {
           );
           // Create the missing account and publish the message again, because the Firebase emulator never redelivers.
           await firestore.doc('accounts/b').create({ cents: 0 });
-          await call('book', 'orders', ...order);
+          // The emulator can send the first copy to the process that it is still killing.
+          await waitFor(async () => (await call('book', 'orders', ...order), read('b', 'cents')));
           assert.equal(await read('b', 'cents'), 5, output());
         },
       );
