@@ -9,12 +9,13 @@ import { connectionsOf } from '#shared/postgres/connection.ts';
 import { systemClock } from '#shared/core/clock.ts';
 import { postgresRows } from '#shared/dedup/postgres/rows.ts';
 import { virtualClock } from '#shared/testing/index.ts';
+import { SEED } from '#shared/fixtures/depth.ts';
 import { needsPostgres, postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 import { claimsDatabase } from './postgres-claims.ts';
 import { modelRows, RULES, type Rule } from './row-model.ts';
 import { answersOf, type Step, steps } from './row-steps.ts';
 
-const LISTS: readonly (readonly Step[])[] = fc.sample(steps, { seed: 20_260_101, numRuns: 40 });
+const LISTS: readonly (readonly Step[])[] = fc.sample(steps, { seed: SEED, numRuns: 40 });
 
 async function ofModel(without?: Rule): Promise<readonly string[][]> {
   const answers: string[][] = [];

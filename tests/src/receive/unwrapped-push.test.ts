@@ -8,6 +8,7 @@ import fc from 'fast-check';
 import { startPubsub, systemClock, until } from 'pubsub-guarantees-emulator';
 import type { Message } from '#shared/core/message.ts';
 import { readPush } from '#shared/receive/push.ts';
+import { SEED } from '#shared/fixtures/depth.ts';
 
 type Fixture = Readonly<{
   /** Publishes a message. Returns it as the receiver read it, with the server's log lines about it. */
@@ -136,6 +137,6 @@ test('each attribute arrives unchanged, or is logged as left out', async (t) => 
       if (lines.length === 0) assert.equal(message.attributes['dedupId'], value);
       else assert.deepEqual(message.attributes, {});
     }),
-    { numRuns: 200 },
+    { seed: SEED, numRuns: 200 },
   );
 });

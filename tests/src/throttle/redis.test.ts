@@ -6,6 +6,7 @@ import { Redis } from 'ioredis';
 import { throttleStoreContract } from '#shared/contracts/throttle/store.ts';
 import { redisThrottle, redisThrottleWithTime } from '#shared/policies/throttle/redis.ts';
 import { decideStarts, type ThrottleRecord } from '#shared/policies/throttle/rule.ts';
+import { SEED } from '#shared/fixtures/depth.ts';
 import { needsRedis, startRedis } from '../support/redis-server.ts';
 
 const HOURLY = { intervalMs: 3_600_000, burst: 1 };
@@ -62,7 +63,7 @@ describe('redisThrottle', needsRedis, async () => {
         assert.deepEqual((await store.read(id)).record, record);
       }
     });
-    await fc.assert(property, { seed: 20_260_101, numRuns: 200 });
+    await fc.assert(property, { seed: SEED, numRuns: 200 });
   });
 
   test('a record expires a day after its line ends', async () => {

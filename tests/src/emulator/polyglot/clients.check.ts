@@ -31,7 +31,8 @@ void test('Google’s Python clients work against the local stack', { timeout: L
 void test('Google’s Go clients work against the local stack', { timeout: LIMIT_MS }, async (t) => {
   if (!answers('go', 'version')) return t.skip('go is not installed');
   const program = join(CACHE, 'polyglot-go');
-  await run(t, 'go', ['build', '-o', program, '.'], join(PROGRAMS, 'go'));
+  // Google's clients compile faster without optimization.
+  await run(t, 'go', ['build', '-gcflags=all=-N -l', '-o', program, '.'], join(PROGRAMS, 'go'));
   await run(t, program, []);
 });
 

@@ -1,8 +1,8 @@
 /** Checks that the current code resumes the work that each release left in each store, without an upgrade command. */
-import { test } from 'node:test';
+import { suite, test } from 'node:test';
 import { hasRedisServer } from '../../../support/redis-server.ts';
 import { hasMongod, NO_MONGOD } from '../../../support/mongodb-server.ts';
-import { postgresBinaries, startPostgres } from '../../../support/postgres-server.ts';
+import { needsPostgres, postgresBinaries, startPostgres } from '../../../support/postgres-server.ts';
 import { firestoreBackend } from './backends/firestore.ts';
 import { mongodbBackend, withMongodb } from './backends/mongodb.ts';
 import { postgresBackend } from './backends/postgres.ts';
@@ -30,16 +30,13 @@ for (const release of RELEASES) {
     (t) => withMongodb((client) => guardRecordings(t, release, mongodbBackend(release, client))),
   );
 
-  if (installed.length === 0)
-    test(`the current code resumes unfinished work stored as ${format} in Postgres`, {
-      skip: 'no postgres on this machine',
-    }, () => {});
-
-  for (const binaries of installed) {
-    test(`the current code resumes unfinished work stored as ${format} in Postgres ${binaries.name}`, async (t) => {
-      const server = await startPostgres(binaries);
-      t.after(() => server.close());
-      await guardRecordings(t, release, await postgresBackend(release, binaries, server));
-    });
-  }
+  suite(`${format} in Postgres`, needsPostgres, () => {
+    for (const binaries of installed) {
+      test(`the current code resumes unfinished work stored as ${format} in Postgres ${binaries.name}`, async (t) => {
+        const server = await startPostgres(binaries);
+        t.after(() => server.close());
+        await guardRecordings(t, release, await postgresBackend(release, binaries, server));
+      });
+    }
+  });
 }
