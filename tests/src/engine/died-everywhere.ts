@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { byDepth } from '#shared/fixtures/depth.ts';
 
-export const MIN_CRASHES: number = byDepth(1, 20);
+const MIN_CRASHES: number = byDepth(1, 20);
 
 /** Reports the number of simulated crashes at each crash point, and asserts that each has at least `MIN_CRASHES`. */
 export function diedEverywhere(
