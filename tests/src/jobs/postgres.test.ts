@@ -1,4 +1,4 @@
-import { describe } from 'node:test';
+import { suite } from 'node:test';
 import { needsPgbouncer, pgbouncerProgram, startPgbouncer } from '../support/pgbouncer.ts';
 import { needsPostgres, postgresBinaries, startPostgres } from '../support/postgres-server.ts';
 import { jobsContract } from '#shared/contracts/jobs/store.ts';
@@ -6,7 +6,7 @@ import { openJobs } from './postgres-jobs.ts';
 
 const binaries = postgresBinaries();
 
-describe('the job store contract holds in Postgres', needsPostgres, () => {
+suite('the job store contract holds in Postgres', needsPostgres, () => {
   for (const binary of binaries) {
     jobsContract(`Postgres ${binary.name}`, async () => {
       const server = await startPostgres(binary);
@@ -17,8 +17,8 @@ describe('the job store contract holds in Postgres', needsPostgres, () => {
 
 const [first] = binaries;
 const program = pgbouncerProgram();
-describe('T29: the job store contract holds through PgBouncer', needsPgbouncer, () => {
-  jobsContract(`T29: Postgres ${first!.name} behind PgBouncer in transaction mode`, async () => {
+suite('T29: the job store contract holds through PgBouncer', needsPgbouncer, () => {
+  jobsContract(`Postgres ${first!.name} behind PgBouncer in transaction mode`, async () => {
     const server = await startPostgres(first!);
     const pooler = await startPgbouncer(program!, server, 2);
     return openJobs(pooler.config, undefined, async () => {

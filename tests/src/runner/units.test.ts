@@ -3,10 +3,18 @@ import { globSync } from 'node:fs';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { canShare, kindOf, type Kind, units } from './units.ts';
-import { testFiles } from './test-files.ts';
+import { JOBS } from './jobs.ts';
+import { select } from './select.ts';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
-const UNITS = units(ROOT, testFiles(ROOT));
+const UNITS = units(
+  ROOT,
+  select(
+    ROOT,
+    Object.keys(JOBS).filter((name) => !JOBS[name]!.repeats),
+    [],
+  ).flatMap(({ files }) => files.filter((file) => file.endsWith('.test.ts'))),
+);
 
 test('the test runner assigns every test file in the repository to exactly one process', () => {
   const everywhere = globSync('**/*.test.ts', {
