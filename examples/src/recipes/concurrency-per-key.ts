@@ -2,7 +2,7 @@ import type { App } from 'pubsub-guarantees/app';
 
 type ExportRequest = Readonly<{ id: string; accountId: string }>;
 
-export function startExports(app: App, runExport: (request: ExportRequest) => Promise<void>): void {
+export function startExports<Tx>(app: App<Tx>, runExport: (request: ExportRequest) => Promise<void>): void {
   app.subscribe('exports', async (message) => {
     const request = message.json<ExportRequest>();
     // The key makes a redelivery add no second job.
