@@ -8,7 +8,8 @@ import type { PostgresClient, PostgresPool } from './client-types.ts';
 /** Time limit for opening or closing a connection. */
 export const HANDSHAKE_TIMEOUT_MS = 10_000;
 
-type ClosableClient = { end(...args: unknown[]): unknown };
+type ConnectCallback = (error?: unknown, ...rest: unknown[]) => void;
+type ClosableClient = { connect(callback?: ConnectCallback): unknown; end(...args: unknown[]): unknown };
 type ClientClass = new (options: object) => ClosableClient;
 
 export const checkPool = (pool: unknown): void =>
@@ -50,6 +51,15 @@ function withHandshakeTimeout(Client: ClientClass): ClientClass {
       const value = options.connectionTimeoutMillis ?? HANDSHAKE_TIMEOUT_MS;
       const connectionTimeoutMillis = { value, enumerable: true, writable: true };
       super(Object.defineProperties({}, { ...descriptors, connectionTimeoutMillis }));
+    }
+
+    override connect(callback?: ConnectCallback): unknown {
+      if (callback === undefined) return super.connect();
+      return super.connect((error, ...rest) => {
+        // The pool drops a rejected client without closing it, so its socket stays open if the server's FIN is lost.
+        if (error) destroySocket(this);
+        callback(error, ...rest);
+      });
     }
 
     override end(...args: unknown[]): unknown {
