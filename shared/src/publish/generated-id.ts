@@ -1,0 +1,23 @@
+/**
+ * Recognizes the values of `dedupId` that no publisher chose: `SUBSCRIPTION/MESSAGE_ID`, the ID of an occurrence, and
+ * either of them with a derived suffix. The IDs of transactions and returned messages have no such form.
+ */
+import { ATTRIBUTE, occurrenceMsOf } from '../core/attributes.ts';
+import { hashOf } from '../core/hash.ts';
+import { idInDedupId } from './position.ts';
+
+const withoutSuffix = (dedupId: string): string => dedupId.replace(/\/[\w-]{43}$/, '');
+
+export function isGeneratedId(dedupId: unknown): boolean {
+  if (typeof dedupId !== 'string') return false;
+  const attributes = { [ATTRIBUTE.dedupId]: withoutSuffix(dedupId) };
+  return (idInDedupId(attributes) ?? occurrenceMsOf(attributes)) !== undefined;
+}
+
+/** Replaces an earlier suffix, so that repeated requeues do not lengthen the ID. */
+export const deriveId = (dedupId: string, contentHash: string): string =>
+  `${withoutSuffix(dedupId)}/${hashOf(dedupId, contentHash)}`;
+
+/** Returns the first message ID if the consumer of `source` generated `dedupId`, and the ID has no suffix. */
+export const ownMessageIdIn = (dedupId: string, source: string): string | undefined =>
+  dedupId.startsWith(`${source}/`) ? idInDedupId({ [ATTRIBUTE.dedupId]: dedupId }) : undefined;
