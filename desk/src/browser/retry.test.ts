@@ -177,11 +177,11 @@ test('an operator retries a dead letter in 3 clicks, or edits and retries it in 
       await publish('orders', { cents: 'twelve' }, { dedupId: 'order-2' });
       await untilOpen(1);
       await open('billing');
-      await edit(/^Attributes/, /$/, '\ndelay=soon');
+      await edit(/^Attributes/, /$/, '\ncancel=soon');
       await press('Edit and retry');
       await main.getByText(/The message was not sent/).waitFor();
       const attributes = main.getByRole('textbox', { name: /^Attributes/ });
-      assert.equal(await attributes.inputValue(), 'dedupId=order-2\ndelay=soon');
+      assert.equal(await attributes.inputValue(), 'dedupId=order-2\ncancel=soon');
       await attributes.fill('dedupId=order-2\nregion=eu');
       await submit('billing', 'Edit and retry', 'Failed', 6);
       await main.getByRole('link', { name: 'Open the new dead letter' }).click();

@@ -40,11 +40,11 @@ export function positionOf(
   attributes: Readonly<Record<string, string>>,
   orderingKey: string | undefined,
 ): Position | undefined {
-  const number = attributes['sequence'];
+  const number = Number(attributes['sequence']);
   const key = attributes['sequenceKey'] ?? orderingKey;
-  if (number === undefined || key === undefined || key === '' || !/^[1-9][0-9]{0,15}$/.test(number))
-    return undefined;
-  return { key, number: Number(number) };
+  const isValid =
+    /^[\d.e+]+$/i.test(attributes['sequence'] ?? '') && Number.isSafeInteger(number) && number > 0;
+  return isValid && key ? { key, number } : undefined;
 }
 
 export const sameBytes = (left: Uint8Array, right: Uint8Array): boolean => Buffer.compare(left, right) === 0;

@@ -61,7 +61,7 @@ export const SAGAS_COMMANDS: readonly Command[] = [
     parameters: {
       saga: p.string('filter by saga name'),
       state: choice('filter by state', ['running', 'compensating', 'completed', 'compensated']),
-      version: p.integer('filter by definition version', 1, Infinity, /^[1-9]\d{0,14}$/),
+      version: p.integer('filter by definition version', 1, Number.MAX_SAFE_INTEGER),
       olderThan: p.duration('filter by minimum age'),
       parked: flag('list only parked instances'),
       page: p.PAGE_TOKEN,

@@ -5,7 +5,7 @@ import { type Command, command, toOptionName } from './command.ts';
 import * as p from './parameters.ts';
 
 const shardCountParameter = (storeName: string, max: number) =>
-  p.integer(`the "shards" option of ${storeName}, 1 to ${max} (default: 16)`, 1, max, /^[1-9]\d*$/);
+  p.integer(`the "shards" option of ${storeName}, 1 to ${max} (default: 16)`, 1, max);
 
 export const UPGRADE_COMMAND: Command = command({
   name: 'upgrade',

@@ -308,11 +308,10 @@ test('retryLater does not add dedupId to a message that is at the size limit', a
   assert.deepEqual(w.runs[0]?.attributes, { a: 'b' });
 });
 
-test('a retry delay that is invalid or over ten years becomes a retry with ConfigError', async () => {
+test("a retry delay that is invalid or over ten years is nacked with the handler's error", async () => {
   for (const after of ['3651d', 'soon'] as const) {
     const w = world([retry(busy, after as '1s')]);
-    const outcome = await w.deliver(w.message());
-    assert.equal(outcome.kind === 'retry' && outcome.error instanceof ConfigError, true);
+    assert.partialDeepStrictEqual(await w.deliver(w.message()), { kind: 'retry', error: busy });
   }
 });
 

@@ -187,7 +187,7 @@ test('B27: forward throws PermanentError for a message that is invalid or exceed
       return text.test(error.message);
     });
   }
-  await assert.rejects(forward('out')(message({ delay: 'soon' }), context()), { code: 'INVALID_ATTRIBUTE' });
+  await assert.rejects(forward('out')(message({ cancel: 'soon' }), context()), { code: 'INVALID_ATTRIBUTE' });
 });
 
 test('forward omits the ordering key of an ordered message if the key would exceed the byte limit', async () => {

@@ -2,7 +2,7 @@
  * Tracks when the original message was published. Forwarding, delaying or retrying a message gives it a new publish
  * time, so the first stage writes `originPublishTime` and later stages keep it.
  */
-import { ATTRIBUTE, parseDeliveryOptions } from '../core/attributes.ts';
+import { ATTRIBUTE, readDeliveryOptions } from '../core/attributes.ts';
 import type { Attributes, Message } from '../core/message.ts';
 import { parseTimestamp } from '../core/timestamp.ts';
 
@@ -39,7 +39,7 @@ export function originOf(
 export function dueMsOf(message: Message): number | undefined {
   const { attributes, assumedPublishTime } = message;
   const isAssumed = assumedPublishTime !== undefined && attributes[ATTRIBUTE.delay] !== undefined;
-  const requestedMs = isAssumed ? undefined : parseDeliveryOptions(message).deliverAtMs;
+  const requestedMs = isAssumed ? undefined : readDeliveryOptions(message).deliverAtMs;
   const appliedMs = parseTimestamp(attributes[ATTRIBUTE.deliveredAfter] ?? '');
   const dueMs = Math.max(requestedMs ?? 0, appliedMs ?? 0);
   return dueMs > 0 ? dueMs : undefined;

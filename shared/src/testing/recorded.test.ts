@@ -20,7 +20,7 @@ function fileOf(t: TestContext, text: string): string {
 test('recorded messages reach explore unchanged, apart from their dead-letter attributes', async (t) => {
   const lines = [
     { messageId: '7', data: '/wA=', orderingKey: 'k', attributes: { kind: 'a', deadLetterReason: 'BUG' } },
-    { message: { attributes: { delay: 'soon' } } },
+    { message: { attributes: { cancel: 'soon' } } },
   ];
   const seen: unknown[] = [];
   await explore({

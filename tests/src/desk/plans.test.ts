@@ -96,10 +96,10 @@ recordsContract('Firestore', () => firestoreRecords(firestore, `test-${randomUUI
 
 test('an edited dead letter is relaunched only to its own function', async () => {
   await pubsub.createSubscription('dedup-in', 'bystander');
-  await publish('dedup-in', 'pay', { delay: 'soon' });
+  await publish('dedup-in', 'pay', { cancel: 'soon' });
   await shows('dead-letters/groups', /INVALID_ATTRIBUTE/);
   assert.deepEqual(await take('bystander'), ['pay']);
-  await apply(await api('dead-letters/edit', { consumer: 'dedup', unset: ['delay'] }));
+  await apply(await api('dead-letters/edit', { consumer: 'dedup', unset: ['cancel'] }));
   assert.equal(progressOf(await apply(await api('dead-letters/relaunch', { consumer: 'dedup' }))), '1 done');
   assert.deepEqual([await take('dedup-out-sub'), await take('bystander')], [['pay'], []]);
 });

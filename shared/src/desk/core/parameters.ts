@@ -2,12 +2,11 @@
  * Declares and parses action parameters. Forms, queries and command lines supply strings, and JSON supplies any type.
  * The same parser reads strings and JSON values, so pages, the API and commands accept the same input.
  */
-import { parseDuration } from '../../core/duration.ts';
 import { ConfigError } from '../../core/errors.ts';
 import { byteLength } from '../../core/message.ts';
 import * as is from '../../core/options.ts';
 import { formatValue } from '../../core/format-value.ts';
-import { parseTimestamp } from '../../core/timestamp.ts';
+import { readBoolean, readInteger, readTime, toDuration } from '../../core/printed-values.ts';
 
 /** One input of an action. */
 export type Parameter<Value = unknown> = Readonly<{
@@ -118,7 +117,7 @@ export const choice = <const Word extends string>(
 
 export const integer = (help: string, min: number, max?: number): Parameter<number | undefined> =>
   optionalParameter(help, (name, rawValue) => {
-    const value = typeof rawValue === 'string' && /^\d+$/.test(rawValue) ? Number(rawValue) : rawValue;
+    const value = readInteger(rawValue) ?? rawValue;
     if (typeof value === 'number' && Number.isSafeInteger(value) && value >= min && value <= (max ?? value))
       return value;
     throw invalidParameterError(
@@ -131,16 +130,15 @@ export const integer = (help: string, min: number, max?: number): Parameter<numb
 /** The value stays a string, so that a link can include it. Parse it with `toMilliseconds`. */
 export const duration = (help: string): Parameter<string | undefined> =>
   optionalParameter(help, (name, rawValue) => {
-    if (parseDuration(rawValue) === undefined)
-      throw invalidParameterError(name, rawValue, 'a duration such as 30s, 5m or 2h');
-    return rawValue as string;
+    const value = toDuration(rawValue);
+    if (value === undefined) throw invalidParameterError(name, rawValue, 'a duration such as 30s, 5m or 2h');
+    return value;
   });
 
 /** The value is an ISO 8601 string in UTC. */
 export const time = (help: string): Parameter<string | undefined> =>
   optionalParameter(`${help}, such as 2030-01-31T08:00:00Z`, (name, rawValue) => {
-    // An operator may paste a time as the pages print it.
-    const milliseconds = parseTimestamp(parseText(name, rawValue).replace(/^(\S+) (\S+) UTC$/, '$1T$2Z'));
+    const milliseconds = readTime(parseText(name, rawValue));
     if (milliseconds === undefined)
       throw invalidParameterError(name, rawValue, 'a time such as 2030-01-31T08:00:00Z');
     return new Date(milliseconds).toISOString();
@@ -150,8 +148,8 @@ export const flag = (help: string): Parameter<boolean> => ({
   kind: 'flag',
   help,
   parse(name, rawValue = false) {
-    if (rawValue === true || rawValue === 'true') return true;
-    if (rawValue === false || rawValue === 'false') return false;
+    const value = typeof rawValue === 'string' ? readBoolean(rawValue) : rawValue;
+    if (typeof value === 'boolean') return value;
     throw invalidParameterError(name, rawValue, 'true or false');
   },
 });
