@@ -10,7 +10,9 @@ import { findOfficial, startOfficialFirestore } from 'pubsub-guarantees-emulator
 import { fullOnly } from '#shared/fixtures/depth.ts';
 
 const cwd = join(import.meta.dirname, '..');
-const files = globSync('**/*.test.ts', { cwd }).filter((file) =>
+/** Google's emulator never completes a commit above 4 MiB. Firestore accepts 10 MiB, and these tests commit up to 7.2 MB. */
+const LARGE_COMMITS = ['payload/firestore.test.ts', 'outbox/large.test.ts'];
+const files = globSync('**/*.test.ts', { cwd, exclude: LARGE_COMMITS }).filter((file) =>
   /firestoreServers\(|TEST_FIRESTORE_EMULATOR_HOST/.test(readFileSync(join(cwd, file), 'utf8')),
 );
 const found = findOfficial({ services: ['firestore'] });
@@ -32,6 +34,7 @@ for (const file of files) {
       cwd,
       env: { ...env, TEST_FIRESTORE_EMULATOR_HOST: emulator.address },
       signal: t.signal,
+      timeout: 900_000,
       stdio: ['ignore', 'pipe', 'inherit'],
     });
     const [output, [code]] = await Promise.all([text(child.stdout), once(child, 'close')]);
