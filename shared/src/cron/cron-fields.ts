@@ -17,6 +17,21 @@ const FIELDS: readonly CronField[] = [
   { name: 'day-of-week', min: 0, max: 7, names: WEEKDAY_NAMES.split(' ') },
 ];
 
+const MACROS: ReadonlyMap<string, string> = new Map([
+  ['@hourly', '0 * * * *'],
+  ['@daily', '0 0 * * *'],
+  ['@midnight', '0 0 * * *'],
+  ['@weekly', '0 0 * * 0'],
+  ['@monthly', '0 0 1 * *'],
+  ['@yearly', '0 0 1 1 *'],
+  ['@annually', '0 0 1 1 *'],
+]);
+
+export const looksLikeMacro = (cron: string): boolean => cron.trimStart().startsWith('@');
+
+/** Returns the five fields of a macro such as `@daily`, and any other expression unchanged. */
+export const expandMacro = (cron: string): string => MACROS.get(cron.trim().toLowerCase()) ?? cron;
+
 export const splitFields = (cron: string): string[] => cron.split(/\s+/).filter((text) => text !== '');
 
 /** Pairs each field with its text. Empty if the expression has neither five nor six fields. */
@@ -62,13 +77,12 @@ function valueOf({ min, max, names = [] }: CronField, text: string): number | un
 export function findCronProblem(cron: string, isValid: (cron: string) => boolean): string {
   const fields = pairFields(cron);
   if (fields.length === 0) {
-    if (cron.trimStart().startsWith('@'))
-      return 'the only shortcuts are @hourly, @daily, @weekly, @monthly and @yearly';
+    if (looksLikeMacro(cron)) return 'the only shortcuts are @hourly, @daily, @weekly, @monthly and @yearly';
     const { length } = splitFields(cron);
     return `it has ${length} ${length === 1 ? 'field' : 'fields'}`;
   }
   for (const { field, text } of fields) {
-    for (const item of text.split(',')) {
+    for (const item of new Set(text.split(','))) {
       const singleItemFields = FIELDS.map((other) => (other === field ? normalizeField(field, item) : '*'));
       if (item === '' || !isValid(singleItemFields.join(' ')))
         return `in the ${field.name} field, ${describeProblem(field, item)}`;

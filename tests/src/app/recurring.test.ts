@@ -27,7 +27,8 @@ after(async () => {
   await project.close();
   rmSync(folder, { recursive: true });
 });
-const app = guarantees({ log: memoryLog() });
+const log = memoryLog();
+const app = guarantees({ log });
 const received: string[] = [];
 for (const name of ['digests', 'timed', 'piped', 'newest'])
   app.subscribe(name, (message) => void received.push(`${name} ${message.json<{ id: string }>().id}`));
@@ -91,4 +92,15 @@ test("Desk's list of schedules starts with a consumer that has some", async () =
   );
   const { consumer, schedules } = await response.json();
   assert.deepEqual([consumer, schedules.length], ['digests', 1]);
+});
+
+test('the publisher and the subscriber each warn once of a time zone abbreviation', async () => {
+  for (const scheduleKey of ['uk-1', 'uk-2'])
+    await app.publish('digests', { id: 'uk' }, { scheduleKey, scheduleCron: 'TZ=BST @yearly' });
+  await project.idle();
+  const warnings = log.lines.filter(({ fields }) => fields['event'] === 'time_zone_abbreviation');
+  assert.deepEqual(
+    warnings.map(({ fields }) => fields['timeZone']),
+    ['Asia/Dhaka', 'Asia/Dhaka'],
+  );
 });
