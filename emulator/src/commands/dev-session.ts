@@ -8,7 +8,7 @@ import {
   loadConfig,
 } from '../config-loader/index.ts';
 import { nextChange, stamped, type StampedFile } from './dev-file-changes.ts';
-import { assertSecretsAreSet } from './dev-secrets.ts';
+import { checkSecrets } from './dev-secrets.ts';
 import { runServices, type ServiceOptions } from './dev-services.ts';
 import type { DevStack } from './dev-stack.ts';
 import { topologyTables } from './dev-summary.ts';
@@ -49,7 +49,7 @@ async function runSession(firstStack: DevStack, ports: SessionPorts, signal: Abo
       const config = loadConfig(configPath);
       watchedFiles = [...watchedFiles.slice(0, 2), ...sagaModules(config)];
       await checkConfig(config);
-      assertSecretsAreSet(config);
+      for (const warning of checkSecrets(config)) print(warning);
       reload = await stack.prepareReload(config);
     } catch (error) {
       print(`error: ${(error as Error).message}\nThe previous config stays in effect.`);

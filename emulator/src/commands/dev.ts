@@ -12,7 +12,7 @@ import { DEFAULT_PORT_BASE } from '../stack/services.ts';
 import { portCount } from '../stack/topology.ts';
 import { stamped } from './dev-file-changes.ts';
 import { lockAndCreateDevFiles } from './dev-files.ts';
-import { assertSecretsAreSet } from './dev-secrets.ts';
+import { checkSecrets } from './dev-secrets.ts';
 import { startSession } from './dev-session.ts';
 import { type DevStack, startDevStack } from './dev-stack.ts';
 import type { StoreUrls } from './dev-stores.ts';
@@ -57,7 +57,7 @@ async function startDevSession({
   checkPortBase(portBase, config);
   const files = lockAndCreateDevFiles(createWorkFolder(config));
   await checkConfig(config);
-  assertSecretsAreSet(config);
+  const secretWarnings = checkSecrets(config);
 
   // If the user gave a command to run, logs go to standard error, so that standard output has only that command's
   // output.
@@ -98,7 +98,7 @@ async function startDevSession({
   };
   const environment = exportEnvironment(stack);
   for (const name of stack.unsetVariables) delete process.env[name];
-  for (const warning of configWarnings(config)) terminal.log(warning);
+  for (const warning of [...configWarnings(config), ...secretWarnings]) terminal.log(warning);
   terminal.log(
     devSummary(
       stack,
