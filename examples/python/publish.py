@@ -1,5 +1,6 @@
 """Requests each guarantee by setting message attributes."""
 import os
+from datetime import timedelta
 
 from google.cloud import pubsub_v1
 
@@ -15,4 +16,4 @@ publish("paid", dedupId="payment-42")
 publish("paid", dedupId="payment-42")
 publish("shipped", sequenceKey="parcel-7", sequence="2")
 publish("packed", sequenceKey="parcel-7", sequence="1")
-publish("reminder", dedupId="reminder-42", delay="2")
+publish("reminder", dedupId="reminder-42", delay=str(timedelta(seconds=2)))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"log"
 	"os"
+	"time"
 
 	"cloud.google.com/go/pubsub/v2"
 )
@@ -29,5 +30,5 @@ func main() {
 	publish("paid", map[string]string{"dedupId": "payment-42"})
 	publish("shipped", map[string]string{"sequenceKey": "parcel-7", "sequence": "2"})
 	publish("packed", map[string]string{"sequenceKey": "parcel-7", "sequence": "1"})
-	publish("reminder", map[string]string{"dedupId": "reminder-42", "delay": "2"})
+	publish("reminder", map[string]string{"dedupId": "reminder-42", "delay": (2 * time.Second).String()})
 }

@@ -3,6 +3,7 @@ import com.google.cloud.pubsub.v1.Publisher;
 import com.google.protobuf.ByteString;
 import com.google.pubsub.v1.PubsubMessage;
 import com.google.pubsub.v1.TopicName;
+import java.time.Duration;
 import java.util.Map;
 
 /** Requests each guarantee by setting message attributes. */
@@ -17,7 +18,7 @@ public final class Publish {
       publish(publisher, "paid", Map.of("dedupId", "payment-42"));
       publish(publisher, "shipped", Map.of("sequenceKey", "parcel-7", "sequence", "2"));
       publish(publisher, "packed", Map.of("sequenceKey", "parcel-7", "sequence", "1"));
-      publish(publisher, "reminder", Map.of("dedupId", "reminder-42", "delay", "2"));
+      publish(publisher, "reminder", Map.of("dedupId", "reminder-42", "delay", Duration.ofSeconds(2).toString()));
     } finally {
       publisher.shutdown();
     }

@@ -1,0 +1,72 @@
+/** `npm test -- --job polyglot` installs Google's Python clients, and runs the Python examples with them. */
+import assert from 'node:assert/strict';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { startToolkit } from 'pubsub-guarantees-emulator';
+import { Examples, testExamples } from './language-tests.ts';
+
+const ROOT = join(import.meta.dirname, '../../..');
+const PYTHON = join(ROOT, 'node_modules/.cache/pubsub-guarantees/python/bin/python');
+const options = { skip: !existsSync(PYTHON) && 'needs python3 with venv, and npm test -- --job polyglot' };
+
+const toolkit = await startToolkit({ swept: ['pipeline'] });
+after(() => toolkit.close());
+const examples = new Examples(toolkit, 'python');
+
+testExamples(examples, (name) => [PYTHON, `${name.toLowerCase()}.py`], options);
+
+void test('the examples require the client versions that these tests use', () => {
+  const read = (folder: string): string[] =>
+    readFileSync(join(ROOT, folder, 'requirements.txt'), 'utf8').split('\n');
+  for (const line of read('examples/python'))
+    assert.ok(read('emulator/polyglot/python').includes(line), line);
+});
+
+/** Retries for ten minutes and then splits the message. It makes every call twice, as a redelivery would. */
+const SUBSCRIBER = `
+import sys
+from republish import *
+
+def handle(message):
+    seconds = message.publish_time.timestamp() - int(sys.argv[1])
+    for _ in range(2):
+        if seconds < 600:
+            retry_later(message)
+        else:
+            for number in range(2):
+                forward(message, "dedup-in", message.data, number)
+    message.ack()
+    print(f"{seconds:.0f} {message.data.decode()} {message.message_id}\\n", end="", flush=True)
+
+client = pubsub_v1.SubscriberClient()
+client.subscribe(client.subscription_path(os.environ["GOOGLE_CLOUD_PROJECT"], "pipeline-out-sub"), handle).result()
+`;
+
+void test(
+  'python: each retry returns once after five minutes, and each forwarded part arrives once',
+  options,
+  async (t) => {
+    const startMs = await examples.reset();
+    const messages = { named: { dedupId: 'a' }, ordered: { sequenceKey: 'k', sequence: '1' }, plain: {} };
+    for (const [text, attributes] of Object.entries(messages))
+      await examples.publish(text, { ...attributes, tenant: 'acme' });
+    const waitForLines = examples.start(t, [PYTHON, '-c', SUBSCRIBER, String(startMs / 1_000)]);
+    for (const count of [3, 6, 9]) {
+      await waitForLines(count);
+      await toolkit.clock.advance(300_000);
+    }
+    const texts = Object.keys(messages);
+    assert.deepEqual(
+      (await waitForLines(9)).map((line) => line.replace(/ \S+$/, '')).toSorted(),
+      [0, 300, 600].flatMap((seconds) => texts.map((text) => `${seconds} ${text}`)),
+    );
+    assert.deepEqual(
+      (await examples.pull('dedup-out'))
+        .map(({ data, attributes }) => `${data} ${attributes['tenant']}`)
+        .toSorted(),
+      texts.flatMap((text) => [`${text} acme`, `${text} acme`]),
+    );
+    assert.deepEqual(await examples.pull('dead-letters'), []);
+  },
+);
