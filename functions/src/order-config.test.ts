@@ -41,17 +41,19 @@ test('orderConfig reads every ORDER_* variable', () => {
   });
 });
 
-test('ORDER_START accepts counter and rejects other words', () => {
+test('ORDER_START accepts 0, counter and lowest, and rejects other words', () => {
   assert.equal(orderConfig({ ORDER_START: 'counter' }).start, 'counter');
+  assert.equal(orderConfig({ ORDER_START: 'lowest' }).start, 'lowest');
+  assert.equal(orderConfig({ ORDER_START: '0' }).start, 0);
   assert.throws(
     () => orderConfig({ ORDER_START: 'first' }),
-    /ORDER_START is "first"\. Expected: an integer of 1 or more, or counter/,
+    /ORDER_START is "first"\. Expected: an integer of 0 or more, counter or lowest/,
   );
 });
 
 test('orderConfig rejects an invalid value and names its variable', () => {
   const wrong = {
-    ORDER_START: '0',
+    ORDER_START: '-1',
     ORDER_MAX_ATTEMPTS: '1.5',
     ORDER_ON_POISON: 'halt',
     ORDER_ON_GAP: 'forever',

@@ -7,8 +7,8 @@ import { envChoice, envDuration } from './env-keys.ts';
 export type OrderConfig = Readonly<{
   /** How long a process can own a stream without progress. It must exceed the time to forward one message. */
   lease: Duration;
-  /** The first sequence number of a new stream. `counter` reads it from the publisher's counter. */
-  start: number | 'counter';
+  /** The first sequence number of a new stream. `counter` reads it from the publisher's counter, and `lowest` from the held messages. */
+  start: number | 'counter' | 'lowest';
   /** The number of attempts after which a message is a poison message. */
   maxAttempts: number;
   /** The action for a poison message. */
@@ -51,10 +51,7 @@ const GAP_ALIAS: DeprecatedAlias<OrderConfig['onGap']> = {
 export function orderConfig(environment: Environment): OrderConfig {
   return {
     lease: envDuration(environment, 'ORDER_LEASE'),
-    start:
-      optional(environment, 'ORDER_START') === 'counter'
-        ? 'counter'
-        : positiveInteger(environment, 'ORDER_START', ENV_KEYS.ORDER_START.default, ', or counter'),
+    start: readStart(environment),
     maxAttempts: positiveInteger(environment, 'ORDER_MAX_ATTEMPTS', ENV_KEYS.ORDER_MAX_ATTEMPTS.default),
     onPoison: applyDeprecatedAlias(environment, POISON_ALIAS, envChoice(environment, 'ORDER_ON_POISON')),
     onGap: applyDeprecatedAlias(environment, GAP_ALIAS, envChoice(environment, 'ORDER_ON_GAP')),
@@ -65,6 +62,14 @@ export function orderConfig(environment: Environment): OrderConfig {
     scope: envChoice(environment, 'ORDER_SCOPE'),
     fastHold: envChoice(environment, 'ORDER_FAST_HOLD') === 'on',
   };
+}
+
+function readStart(environment: Environment): OrderConfig['start'] {
+  const value = optional(environment, 'ORDER_START');
+  if (value === 'counter' || value === 'lowest') return value;
+  if (value === '0') return 0;
+  const expected = 'an integer of 0 or more, counter or lowest';
+  return positiveInteger(environment, 'ORDER_START', ENV_KEYS.ORDER_START.default, expected);
 }
 
 /** One warning for each deprecated variable that is set. */
@@ -99,12 +104,11 @@ function positiveInteger(
   environment: Environment,
   variable: string,
   defaultValue: number,
-  alternativesText = '',
+  expected = 'an integer of 1 or more',
 ): number {
   const value = optional(environment, variable);
   if (value === undefined) return defaultValue;
   const parsedInteger = /^[1-9][0-9]{0,15}$/.test(value) ? Number(value) : Number.NaN;
-  if (!Number.isSafeInteger(parsedInteger))
-    throw bad(variable, value, `an integer of 1 or more${alternativesText}`);
+  if (!Number.isSafeInteger(parsedInteger)) throw bad(variable, value, expected);
   return parsedInteger;
 }

@@ -11,11 +11,11 @@
  */
 import { exponentialBackoffMs } from '../async/backoff.ts';
 import { codeOf, isFailedFetch, isOutage, PermanentError, textOf } from '../core/errors.ts';
-import { compose } from '../core/compose.ts';
-import type { Context, Handler } from '../core/handler.ts';
+import { deadLetterHandler } from '../dead-letter/dead-lettering.ts';
+import type { Handler } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
 import { truncateText } from '../dead-letter/truncate-text.ts';
-import { requestedDelayMs, deadLetter, type Outcome } from '../core/outcome.ts';
+import { requestedDelayMs, type Outcome } from '../core/outcome.ts';
 import type { StreamPolicy } from './options.ts';
 import { loadHeldMessage } from './stored-form.ts';
 import type { BlockedState } from './stream-state.ts';
@@ -115,10 +115,7 @@ const isPayloadStoreMissing = (error: unknown): boolean =>
 export const deadLetterPublisher = (
   { deadLetters }: Pick<StreamPolicy, 'deadLetters'>,
   error: unknown,
-): ((message: Message, context: Context) => Promise<Outcome>) => {
-  const publishDeadLetter: Handler = compose(async () => deadLetter(error), [deadLetters]);
-  return publishDeadLetter;
-};
+): Handler => deadLetterHandler(deadLetters, error);
 
 export const isDeadLettered = (outcome: Outcome): boolean =>
   outcome.kind === 'deadLetter' && outcome.published === true;

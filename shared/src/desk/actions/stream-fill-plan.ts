@@ -13,7 +13,7 @@ import { inspectOutboxRange, openStream, STREAM_PLAN_DEFAULTS } from './stream-p
 const FILL_PARAMETERS = {
   key: parameter.required(parameter.text('the sequenceKey of the stream')),
   consumer: CONSUMER_PARAMETER,
-  number: parameter.required(parameter.integer('the missing number', 1)),
+  number: parameter.required(parameter.integer('the missing number', 0)),
   // The data is stored in the plan's own record.
   data: { ...parameter.bytes('the data of the message', 262_144), placeholder: 'FILE' },
   set: parameter.list('more attributes, as NAME=VALUE'),

@@ -47,6 +47,35 @@ test('lookup reports "unknown" for a message if the stream has merged the skippe
     });
 });
 
+test('an operator can look up, fill in, skip and resume number 0', async () => {
+  const world = deskWorld({}, { ORDER_START: '0' });
+  const keys = ['filled', 'missing', 'poison', 'resumed'];
+  for (const key of keys) await world.publish('shop', key, { sequenceKey: key, sequence: '1' });
+  world.state.refuse = () => 'BUG';
+  for (const key of keys.slice(2)) await world.publish('shop', '0', { sequenceKey: key, sequence: '0' });
+  world.state.refuse = () => undefined;
+  assert.partialDeepStrictEqual(await world.ask('lookup', { sequenceKey: 'poison', number: 0 }), {
+    answers: [{ state: 'blocked' }],
+  });
+  for (const [action, input] of [
+    ['streams fill', { key: 'filled', number: 0, data: btoa('x') }],
+    ['streams skip', { keys: 'missing' }],
+    ['streams skip', { keys: 'poison' }],
+    ['streams resume', { keys: 'resumed' }],
+  ] as const) {
+    assert.equal(progressOf(await world.run(action, input)), '1 done');
+    await world.sweep();
+  }
+  assert.deepEqual(world.effects, ['x', 'filled', 'missing', 'poison', '0', 'resumed']);
+});
+
+test('streams skip starts a stream that waits for its lowest number', async () => {
+  const world = deskWorld({}, { ORDER_START: 'lowest' });
+  await world.publish('shop', 'a', { sequenceKey: 'k', sequence: '5000000' });
+  assert.equal(progressOf(await world.run('streams skip', { keys: 'k' })), '1 done');
+  assert.deepEqual(world.effects, ['a']);
+});
+
 test('streams list shows streams of a former subscription separately', async () => {
   const world = deskWorld();
   await world.publish('former', 'a', { sequenceKey: 'k', sequence: '2' });

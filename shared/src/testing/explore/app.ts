@@ -100,6 +100,7 @@ function checkSubscriber({ subscriber, options }: Description): void {
     ),
     ...(options.batch === undefined ? [] : ['batch']),
     ...(subscriber.inOrder && options.onPoison === 'skip' ? ['onPoison'] : []),
+    ...(subscriber.inOrder && (options.start ?? 1) !== 1 ? ['start'] : []),
   ];
   if (setting === undefined) return;
   throw describedOptionError(
