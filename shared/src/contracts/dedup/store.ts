@@ -73,6 +73,13 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       assert.ok(BigInt(second.fencingToken) > BigInt(first.fencingToken));
     });
 
+    test('a claim of one millisecond leaves a new key free, and finds a completed key', async () => {
+      const probe = { key: newKey(), leaseMs: 1, mayTakeOver: false };
+      await store.release((await claimed(store, request(probe))).held);
+      await store.complete((await claimed(store, request({ key: probe.key }))).held);
+      assert.equal((await store.claim(request(probe))).kind, 'duplicate');
+    });
+
     test('after an expired claim is taken over, its old owner cannot renew, release or complete it', async () => {
       const key = newKey();
       const first = await claimed(store, request({ key, leaseMs: SHORT_MS }));
