@@ -73,6 +73,21 @@ test('True cancels a schedule, and False leaves the selectors in force', async (
   assert.equal(await send({ scheduleKey: 'k', originPublishTime }, { in: 5 }), 'stale');
 });
 
+test("a selector reads the publisher's own text", async () => {
+  const { send, waits } = start(
+    ['later'],
+    select({ delay: ({ attributes }) => Math.ceil(parseFloat(attributes.delay)) }),
+  );
+  await send({ delay: '1.5' });
+  assert.deepEqual(waits(), [2_000]);
+});
+
+test('under onMissing: continue, a negative selected delay does not replace the attribute', async () => {
+  const { send, waits } = start(['later'], select({ delay: 'body:/in' }, { onMissing: 'continue' }));
+  await send({ delay: '60' }, { in: -1 });
+  assert.deepEqual(waits(), [60_000]);
+});
+
 test('debounce accepts a zero delay', async () => {
   const { send, waits } = start(['debounce']);
   await send({ delay: '0s' });

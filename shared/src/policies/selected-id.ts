@@ -16,7 +16,12 @@ export function keepsSelectedId(selector: Selector | undefined, message: Message
   const dedupId = attributes[ATTRIBUTE.dedupId];
   if (dedupId === undefined) return false;
   const isRetry = attemptOf(message) > 0 || ATTRIBUTE.throttleSlot in attributes;
-  if (typeof selector === 'function') return isRetry && readsDedupId(selector, message);
+  if (typeof selector === 'function') {
+    // Pub/Sub's own dead letters have not passed the selector, and have no first ID.
+    const hasWaitedForClaim =
+      ATTRIBUTE.originMessageId in attributes && !(ATTRIBUTE.deliveredAfter in attributes);
+    return (isRetry || hasWaitedForClaim) && readsDedupId(selector, message);
+  }
   // The value of a list is a JSON array. Any other value has not been selected yet.
   if (!Array.isArray(selector) || !selector.includes('attribute:dedupId') || !dedupId.startsWith('["'))
     return false;

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
-import { ALL_FEATURES, parseDeliveryOptions } from '#shared/core/attributes.ts';
-import { normalizeAttributes, toPlainForms } from '#shared/core/normalize-attributes.ts';
+import { parseDeliveryOptions } from '#shared/core/attributes.ts';
+import { toPlainForms } from '#shared/core/normalize-attributes.ts';
 import * as readers from '#shared/core/printed-values.ts';
 import { aMessage } from '#shared/fixtures/deliveries.ts';
 import { byDepth, SEED } from '#shared/fixtures/depth.ts';
@@ -80,9 +80,7 @@ test('a message that passes the selectors of 928998bc still passes, and keeps ev
     );
     if (before === undefined) return;
     passed += 1;
-    const after = parseDeliveryOptions(
-      compileSelectors(selectors, { onMissing })(normalizeAttributes(message, ALL_FEATURES)),
-    );
+    const after = parseDeliveryOptions(compileSelectors(selectors, { onMissing })(message));
     // The only difference is a time that the release ignored, on a message without a number.
     const timeSelector = { [names[0]]: `body:/${names[0]}` };
     const wasIgnored =
