@@ -10,7 +10,8 @@ import { rejectBatches } from '../../core/batching.ts';
 import { sleep, systemClock } from '../../core/clock.ts';
 import { inProgressElsewhere, textOf, TransientError } from '../../core/errors.ts';
 import type { Handler } from '../../core/handler.ts';
-import { type StartCheck, withTraits } from '../../core/traits.ts';
+import { declareRules, type StartCheck } from '../../core/delivery-rules.ts';
+import { withTraits } from '../../core/traits.ts';
 import { LIMITS } from '../../core/message.ts';
 import { ack, type Outcome, retry } from '../../core/outcome.ts';
 import { publishUnordered, publishGroupAfterCommit } from '../../outbox/unordered-rows.ts';
@@ -209,7 +210,8 @@ export function inbox<Tx>(
   return (handler) => {
     callable('handler', handler);
     rejectBatches(handler, 'the inbox');
-    return withTraits(buildHandler(handler), {
+    return declareRules(buildHandler(handler), {
+      deduplicates: true,
       withStartCheck: (startCheck) => buildHandler(handler, startCheck),
     });
   };
