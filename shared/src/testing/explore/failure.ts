@@ -1,5 +1,6 @@
 /** Formats the report of a failed run: the violated invariant, the faults, the trace, the replay setting and a hint. */
 import { isDeepStrictEqual } from 'node:util';
+import { brandErrorClass } from '../../core/error-brand.ts';
 import { ATTRIBUTE } from '../../core/attributes.ts';
 import type { Message } from '../../core/message.ts';
 import { nameOfCase, type PlannedFault } from './case-name.ts';
@@ -11,6 +12,9 @@ import { type TraceLine, BUILT_IN_INVARIANTS, type Violation } from './world.ts'
  * case differ.
  */
 export class ExploreError extends Error {
+  static {
+    brandErrorClass(ExploreError, 'ExploreError');
+  }
   readonly code: 'INVARIANT_BROKEN' | 'NOT_DETERMINISTIC';
   /** The name of the failing case. Set the environment variable `EXPLORE` to it to replay the case. */
   readonly replay: string;
