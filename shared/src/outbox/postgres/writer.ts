@@ -16,6 +16,7 @@ import {
   transactionOverError,
 } from '../../postgres/caller-transaction.ts';
 import { jsonOf } from '../../postgres/connection.ts';
+import { rethrowDuplicateAsConflict } from '../../postgres/errors.ts';
 import { isOpenHandlerTransaction } from '../../postgres/handler-transaction.ts';
 import { quote } from '../../postgres/names.ts';
 import { statementIn, transactionIdOf } from '../../postgres/statements.ts';
@@ -215,7 +216,7 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
         next,
         outboxed,
         transactionId ?? null,
-      ]);
+      ]).catch(rethrowDuplicateAsConflict);
       const pendingInserts = insertsByTransaction.get(tx) ?? {
         transactionId,
         all: new Set(),
