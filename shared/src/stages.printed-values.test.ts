@@ -52,7 +52,7 @@ test('a printed delay or time schedules the message', async () => {
 });
 
 for (const names of [['inOrder'], ['later', 'inOrder']])
-  test(`a padded number with a zero delay and a false cancel is forwarded in its plain form by ${names}`, async () => {
+  test(`a padded number with a zero delay and a false cancel is forwarded in its plain form by ${names.join(' and ')}`, async () => {
     const { send, published } = start(names);
     assert.equal(
       await send({ sequenceKey: 'k', sequence: '001', delay: '0:00:00', cancel: 'False' }),

@@ -50,6 +50,26 @@ test('a callback that Firestore reruns after a lost reply writes and publishes o
   assert.deepEqual([await rows('lost reply'), [...numbers]], [['lost reply'], ['1']]);
 });
 
+for (const rerun of ['uses another key', 'publishes nothing', 'throws'])
+  test(`after a lost reply, a transaction returns the committed result although its rerun ${rerun}`, async (t) => {
+    const app = open(t, { firestore });
+    let runs = 0;
+    const result = await app.transaction(async (transaction) => {
+      const fault = {
+        service: 'firestore',
+        method: 'Commit',
+        action: { type: 'lose-reply', code: 'ABORTED' },
+      };
+      await ((runs += 1) === 1 ? setFaults(fault) : setFaults());
+      await write(transaction, `${rerun} ${runs}`);
+      if (runs > 1 && rerun === 'throws') throw new Error('Sold out.');
+      if (runs === 1 || rerun === 'uses another key')
+        await app.publish('rows', 'x', { transaction, sequenceKey: `${rerun} ${runs}` });
+      return runs;
+    });
+    assert.deepEqual([runs, result, await rows(rerun)], [2, 1, [`${rerun} 1`]]);
+  });
+
 test('a transaction resolves if its publish fails, and the sweep publishes the message', async (t) => {
   const app = open(t, { firestore });
   const bodies = new Set();

@@ -31,7 +31,7 @@ for (const delivery of ['pull', 'push']) {
     const file = join(folder, 'pubsub-guarantees.yaml');
     await writeFile(file, CONFIG);
     const stackLines: string[] = [];
-    const stack = await startDevStack(await loadConfig(file), {
+    const stack = await startDevStack(loadConfig(file), {
       log: (line) => void stackLines.push(line),
       ...(delivery === 'push' && { services: { ports: { worker: await freePort() } } }),
     });
