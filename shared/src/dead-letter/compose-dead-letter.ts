@@ -33,6 +33,8 @@ export function composeDeadLetter(parts: DeadLetterParts): Annotated {
   const originalAttributes = omitAttributes(withoutReservedAttributes(parts.attributes), [
     ...CONSUMER_ATTRIBUTES,
     ...REASON_ATTRIBUTES,
+    // A replay must not reuse the names of finished retry tasks.
+    ATTRIBUTE.retryChain,
   ]);
   const { consumer, source } = from ?? {};
   const message = {
