@@ -12,7 +12,12 @@ export function seedsOf({ name }: Case, { seed, numRuns }: Runs): readonly numbe
   return Array.from({ length: numRuns }, (_, index) => first + index * SEED_STEP);
 }
 
-export function describeFailure(chosen: Case, seed: number, { traffic, facts, violations }: Played): string {
+export function describeFailure(
+  chosen: Case,
+  seed: number,
+  { traffic, facts, violations }: Played,
+  property = 'safety',
+): string {
   const key = violations[0]?.key;
   const changes = traffic.changes.filter((change) => key === undefined || change.key === key);
   const trace = facts.filter(
@@ -20,7 +25,7 @@ export function describeFailure(chosen: Case, seed: number, { traffic, facts, vi
   );
   return [
     ...violations.map(({ invariant, text }) => `Broken: ${invariant}: ${text}`),
-    `Repeat: node --conditions=source tests/src/combinations/cli.ts --case '${chosen.name}' --seed ${seed}`,
+    `Repeat: node --conditions=source tests/src/combinations/cli.ts --property ${property} --case '${chosen.name}' --seed ${seed}`,
     stringify(chosen.file, { collectionStyle: 'flow', lineWidth: 0 }).trim(),
     ...changes.map((change) => {
       const { id, version, delayMs } = change;

@@ -6,7 +6,7 @@ import { START_MS } from '#shared/testing/virtual-clock.ts';
 import type { Case, Consumer } from './cases.ts';
 import { CONSTANT_DELAY_MS, CONSTANT_KEY, WANTED_ATTRIBUTES } from './samples.ts';
 
-type Failure = 'throws' | 'asks for a later retry' | 'fails permanently';
+export type Failure = 'throws' | 'asks for a later retry' | 'fails permanently' | 'crashes' | 'times out';
 
 /**
  * One test message, which represents an update to a key. It may be published more than once. Times count from the start
