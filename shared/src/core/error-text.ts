@@ -1,8 +1,9 @@
 /** Turns a thrown value into one line that names its cause, for stored reasons and logs. */
 import { propertyOf, formatValue } from './format-value.ts';
+import { maskSecrets } from './mask-secrets.ts';
 
 /** Limits the work for a long or circular chain, and for an AggregateError with many members. */
-const MAX_ERRORS = 10;
+export const MAX_ERRORS = 10;
 
 /** The only properties that are read from a thrown object. Others, such as request headers, may hold credentials. */
 const MESSAGE_PROPERTIES = [
@@ -18,20 +19,20 @@ const CODE_PROPERTIES = ['code', 'status', 'statusCode'];
 
 /**
  * The message of `error`, then the members of an AggregateError, then the chain of causes. A cause that the message already
- * quotes is not repeated. Throws only if a getter of `error` itself throws.
+ * quotes is not repeated, and secrets are masked. Throws only if a getter of `error` itself throws.
  */
 export const describeError = (error: unknown): string => describeWithCauses(error, new Set());
 
 function describeWithCauses(error: unknown, seenErrors: Set<unknown>): string {
-  if (typeof error !== 'object' || error === null) return String(error);
+  if (typeof error !== 'object' || error === null) return maskSecrets(String(error));
   seenErrors.add(error);
-  const errorText = textWithoutCauses(error);
+  const errorText = maskSecrets(textWithoutCauses(error));
   const causeTexts = innerErrors(error)
     .map((cause) => describeCause(cause, seenErrors, errorText))
     .filter((text) => text !== '');
   const causes = [...new Set(causeTexts)].join('; ');
   if (errorText !== '' && causes !== '') return `${withCauseSeparator(errorText)}${causes}`;
-  return errorText || causes || fallbackText(error);
+  return errorText || causes || maskSecrets(fallbackText(error));
 }
 
 const withCauseSeparator = (text: string): string => (text.endsWith('.') ? `${text} Cause: ` : `${text}: `);
@@ -44,15 +45,15 @@ function describeCause(cause: unknown, seenErrors: Set<unknown>, outerText: stri
     const text = describeWithCauses(cause, seenErrors);
     if (outerText.includes(text)) return '';
     // A wrapper often quotes the message of its cause, but not the rest of the chain.
-    const repeatedPrefix =
-      cause instanceof Error && outerText.endsWith(cause.message) ? withCauseSeparator(cause.message) : '';
+    const message = cause instanceof Error ? maskSecrets(textWithoutCauses(cause)) : '';
+    const repeatedPrefix = outerText.endsWith(message) ? withCauseSeparator(message) : '';
     return text.startsWith(repeatedPrefix) ? text.slice(repeatedPrefix.length) : text;
   } catch {
     return '';
   }
 }
 
-function innerErrors(error: object): readonly unknown[] {
+export function innerErrors(error: object): readonly unknown[] {
   const isPlainObject = !(error instanceof Error);
   const members = isPlainObject || error instanceof AggregateError ? propertyOf(error, 'errors') : undefined;
   return [

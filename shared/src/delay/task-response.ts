@@ -2,7 +2,8 @@
  * Maps a task's outcome to an HTTP status and a log line. Only a confirmed publish, follow-up task or dead letter is a
  * success. The queue retries every other outcome.
  */
-import { codeOf, faultOf, stackOf, textOf } from '../core/errors.ts';
+import { failureFields } from '../core/failure-fields.ts';
+import { codeOf, faultOf } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 import type { Outcome } from '../core/outcome.ts';
 
@@ -22,12 +23,7 @@ export const TOPIC_NOT_ALLOWED_CODE = 'TOPIC_NOT_ALLOWED';
 /** Logs a failed task without its message data. */
 export function logTaskFailure(outcome: Outcome, log: Log): void {
   if (outcome.kind === 'ack') return;
-  const stack = stackOf(outcome.error);
-  const fields = {
-    code: codeOf(outcome.error),
-    error: textOf(outcome.error),
-    ...(stack !== undefined && { stack_trace: stack }),
-  };
+  const fields = failureFields(outcome.error);
   const isDeadLettered = outcome.kind === 'deadLetter' && outcome.published === true;
   if (isDeadLettered) log.error('The task was dead-lettered.', fields);
   else if (fields.code === TOPIC_NOT_ALLOWED_CODE)

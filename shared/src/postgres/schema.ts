@@ -1,9 +1,11 @@
 /** A store's access to its tables. No statement runs until the schema's version is known to be compatible. */
 import { loadOnce } from '../async/load-once.ts';
 import type { Clock } from '../core/clock.ts';
+import type { Log } from '../core/log.ts';
 import { type Connections, connectionsOf, type PostgresPool, type Statement } from './connection.ts';
 import { checkVersion } from './migrations.ts';
 import { quote } from './names.ts';
+import { HIDDEN_TABLES_SQL, warnOfRowSecurity } from './row-security.ts';
 import { storableText } from './text.ts';
 
 export type SchemaSpec = Readonly<{
@@ -14,28 +16,40 @@ export type SchemaSpec = Readonly<{
   oldest: number;
   /** The version that `migrate` creates. The next version is accepted too, for rolling upgrades. */
   current: number;
+  /** The store's other tables. `log` gets one warning if row-level security applies to any of its tables. */
+  dataTables: readonly string[];
+  log: Log;
 }>;
 
 export type Schema = Omit<Connections, 'take'> &
   Readonly<{
     /** The version in the database. If it is older than `current`, it is read again every minute. */
     version(): Promise<number>;
+    /** Checks for row-level security again, at most every ten minutes. */
+    recheckIfDue(): Promise<void>;
     /** `storableText` for this database's encoding. */
     storable(text: string, maxLength?: number): Promise<string>;
   }>;
 
 const VERSION_RECHECK_INTERVAL_MS = 60_000;
+const ROW_SECURITY_RECHECK_INTERVAL_MS = 600_000;
 
 export function openSchema(
   pool: PostgresPool,
   clock: Clock,
   callTimeoutMs: number,
-  { schema, table, oldest, current }: SchemaSpec,
+  { schema, table, oldest, current, dataTables, log }: SchemaSpec,
 ): Schema {
   const connections = connectionsOf(pool, clock, callTimeoutMs);
-  const text = `select max(v)::text as v, current_setting('server_encoding') as encoding from ${quote(schema)}.${table}`;
+  const text = `select max(v)::text as v, current_setting('server_encoding') as encoding,
+    (${HIDDEN_TABLES_SQL}) as hidden from ${quote(schema)}.${table}`;
+  let hasWarned = false;
   const readVersion = async (): Promise<{ version: number; encoding: string; readAtMs: number }> => {
-    const [row = {}] = await connections.query('the version', text);
+    const [row = {}] = await connections.query('the version', text, [schema, [table, ...dataTables].join()]);
+    if (typeof row['hidden'] === 'string' && !hasWarned) {
+      hasWarned = true;
+      warnOfRowSecurity(log, row['hidden']);
+    }
     const version = Number(row['v'] ?? 0);
     checkVersion(`schema ${schema}`, version, oldest, current);
     return { version, encoding: String(row['encoding']), readAtMs: clock.monotonic() };
@@ -70,6 +84,13 @@ export function openSchema(
         );
       }
       return versionState.version;
+    },
+    async recheckIfDue() {
+      const versionState = await loadVersion();
+      if (clock.monotonic() - versionState.readAtMs < ROW_SECURITY_RECHECK_INTERVAL_MS) return;
+      versionState.readAtMs = clock.monotonic();
+      // A failed check must not stop the caller's work.
+      await readVersion().catch(() => {});
     },
     storable: async (value, maxLength) => storableText(value, (await loadVersion()).encoding, maxLength),
   };

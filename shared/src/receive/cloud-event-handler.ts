@@ -3,7 +3,7 @@ import { type Clock, systemClock } from '../core/clock.ts';
 import type { Duration } from '../core/duration.ts';
 import { codeOf, textOf, TransientError } from '../core/errors.ts';
 import type { Handler } from '../core/handler.ts';
-import { consoleLog, type Log } from '../core/log.ts';
+import { handlerLog, type Log } from '../core/log.ts';
 import type { Message } from '../core/message.ts';
 import {
   callable,
@@ -27,7 +27,7 @@ export type CloudEventHandlerOptions = Readonly<{
   handlerTimeout?: Duration;
   /** Default: the system clock. */
   clock?: Clock;
-  /** Default: warnings and errors as JSON lines on standard error. */
+  /** Default: warnings, errors and the handler's INFO lines, as JSON lines on standard error. */
   log?: Log;
 }>;
 
@@ -60,7 +60,7 @@ export function cloudEventHandler(
     clock: checkClock,
     log: checkLog,
   });
-  const { consumer, handlerTimeout = '50s', clock = systemClock(), log = consoleLog() } = options;
+  const { consumer, handlerTimeout = '50s', clock = systemClock(), log = handlerLog() } = options;
   checkTimeout(handler, handlerTimeout);
 
   const readEventMessage = (event: CloudEvent): Message => {

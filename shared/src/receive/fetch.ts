@@ -1,7 +1,7 @@
 /** `pubsub-guarantees/receive/fetch`: a push endpoint for Hono, Next.js and other frameworks that use the Fetch API. */
 import { systemClock } from '../core/clock.ts';
 import type { Handler } from '../core/handler.ts';
-import { consoleLog } from '../core/log.ts';
+import { handlerLog } from '../core/log.ts';
 import { checkOptions, required, text, integer } from '../core/options.ts';
 import {
   assertFetchRequest,
@@ -60,7 +60,7 @@ export function fetchHandler(
     maxBodyBytes: integer(1),
   });
   const { token, maxBodyBytes = DEFAULT_MAX_BODY_BYTES, ...endpointOptions } = options;
-  const { clock = systemClock(), log = consoleLog() } = endpointOptions;
+  const { clock = systemClock(), log = handlerLog() } = endpointOptions;
   const endpoint = httpEndpoint(handler, { ...endpointOptions, clock, log });
   const verifyToken =
     token &&

@@ -5,6 +5,8 @@
  * Metrics never include the instance ID. Spans and log lines include its short hash.
  */
 import type { Attributes } from '@opentelemetry/api';
+import { failureFields } from '../core/failure-fields.ts';
+import { logRoutine } from '../core/log.ts';
 import { textOf } from '../core/errors.ts';
 import type { Context } from '../core/handler.ts';
 import { identifierHash } from '../core/hash.ts';
@@ -53,7 +55,7 @@ export function withSagaSpan(
 /** Reports an event after its commit is confirmed. `previousInstance` is the instance before the event. */
 export function reportCommitted(
   previousInstance: Instance | undefined,
-  { instance, answer, commands }: Decision,
+  { instance, answer, commands, error }: Decision,
   context: Pick<Context, 'consumer' | 'log'>,
 ): void {
   if (instance === undefined) return;
@@ -63,9 +65,14 @@ export function reportCommitted(
   const { log } = context;
   if (isParked(instance)) {
     const problem = problemsOf(instance).join('; ');
-    log.warn('A saga is parked and needs an operator.', { event: 'saga_parked', ...fields, problem });
+    log.warn('A saga is parked and needs an operator.', {
+      event: 'saga_parked',
+      ...fields,
+      problem,
+      ...(error !== undefined && failureFields(error)),
+    });
   } else if (state === 'compensated') {
-    log.info('A saga was compensated.', { event: 'saga_compensated', ...fields, reason });
+    logRoutine(log, 'A saga was compensated.', { event: 'saga_compensated', ...fields, reason });
   } else log.debug?.('A saga event was applied.', { event: 'saga_moved', ...fields });
 }
 

@@ -17,7 +17,8 @@ import {
   SpanStatusCode,
   trace,
 } from '@opentelemetry/api';
-import { codeOf, stackOf } from '../core/errors.ts';
+import { failureFields, isUnexpected } from '../core/failure-fields.ts';
+import { codeOf } from '../core/errors.ts';
 import type { Outcome } from '../core/outcome.ts';
 import { ATTR, LIBRARY, ignoreSdkErrors } from './instruments.ts';
 
@@ -101,7 +102,11 @@ export function setOutcome(span: Span, outcome: Outcome): void {
     span.setAttributes(outcomeAttributes(outcome));
     if (outcome.kind === 'ack') return;
     setFailure(span, codeOf(outcome.error));
-    if (stackOf(outcome.error) !== undefined) span.recordException(outcome.error as Error);
+    if (!isUnexpected(outcome.error)) return;
+    const { code: name, error: message, stack_trace: stack = '' } = failureFields(outcome.error);
+    // The SDK prefers an error's own code as the exception's type.
+    const { code = name } = outcome.error as NodeJS.ErrnoException;
+    span.recordException({ code, name, message, stack });
   });
 }
 

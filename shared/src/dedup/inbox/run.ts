@@ -5,6 +5,7 @@
  * conditional on the claim's revision. If the commit's outcome is unknown, the claim is deleted at that revision before
  * an outcome is returned, so a late commit is rejected.
  */
+import { failureFields } from '../../core/failure-fields.ts';
 import type { Clock, ClockReading } from '../../core/clock.ts';
 import { countsAsAttempt, leaseLost, textOf, TransientError } from '../../core/errors.ts';
 import { noOutcomeError } from '../../core/compose.ts';
@@ -241,7 +242,7 @@ function runAfterCommitCallbacks(afterCommitCallbacks: readonly (() => void)[], 
     try {
       callback();
     } catch (error) {
-      log.warn('An afterCommit callback failed.', { error: textOf(error) });
+      log.warn('An afterCommit callback failed.', failureFields(error));
     }
   }
 }

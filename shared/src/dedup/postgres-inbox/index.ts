@@ -156,6 +156,8 @@ export function postgresInbox<Tx>(
     table,
     oldest: 1,
     current: INBOX_VERSION,
+    dataTables: Object.keys(INBOX_TABLES.privileges.tables),
+    log,
   });
 
   const retryOnSerializationFailure =

@@ -144,6 +144,8 @@ export function postgresJobs(
     table: JOB_TABLES.table,
     oldest: MIN_TABLES_VERSION,
     current: TABLES_VERSION,
+    dataTables: ['job', 'job_dead', 'job_grant', 'job_key', 'job_log', 'job_recurrence', 'job_start'],
+    log,
   });
   const { query } = tables;
   const exchangePorts = {

@@ -1,4 +1,5 @@
 /** The outbox for operator tools. Unlike `postgresOutbox`, it never deletes expired rows: it does not know the retention. */
+import { consoleLog } from '../../core/log.ts';
 import { systemClock } from '../../core/clock.ts';
 import { DEFAULT_SHARDS } from '../../core/shards.ts';
 import { jsonOf, type PostgresPool } from '../../postgres/connection.ts';
@@ -17,7 +18,14 @@ type OutboxAdmin = RelayStore &
   Readonly<{ readCounter(key: string): Promise<Counter | undefined> }>;
 
 export function postgresOutboxAdmin(pool: PostgresPool, schema: string): OutboxAdmin {
-  const schemaSpec = { schema, table: OUTBOX_TABLES.table, oldest: 1, current: OUTBOX_VERSION };
+  const schemaSpec = {
+    schema,
+    table: OUTBOX_TABLES.table,
+    oldest: 1,
+    current: OUTBOX_VERSION,
+    dataTables: Object.keys(OUTBOX_TABLES.privileges.tables),
+    log: consoleLog(),
+  };
   const quotedSchema = quote(schema);
   const tables = openSchema(pool, systemClock(), CALL_TIMEOUT_MS, schemaSpec);
   return {

@@ -1,4 +1,5 @@
 /** `pubsub-guarantees/outbox/postgres-tail`: log tailing for the Postgres outbox, through logical decoding. */
+import { logRoutine } from '../../core/log.ts';
 import { exponentialBackoffMs } from '../../async/backoff.ts';
 import { sleep } from '../../core/clock.ts';
 import { textOf } from '../../core/errors.ts';
@@ -48,7 +49,7 @@ export function postgresTail(options: PostgresTailOptions = {}): OutboxTail {
       const onStart = (): void => {
         failureCount = 0;
         lastLoggedError = undefined;
-        log.info('Tailing the Postgres log.', { event: 'outbox_tail_started' });
+        logRoutine(log, 'Tailing the Postgres log.', { event: 'outbox_tail_started' });
         // A new slot does not report the commits that preceded it.
         onCommit();
       };

@@ -1,1 +1,1 @@
-export * from '../../core/error-text.ts';
+export { describeError } from '../../core/error-text.ts';

@@ -72,6 +72,8 @@ export function setUpSagaStore(pool: PostgresPool, options: PostgresSagasOptions
     table,
     oldest: 1,
     current: SAGAS_VERSION,
+    dataTables: Object.keys(SAGA_TABLES.privileges.tables),
+    log,
   });
   // A row of another format stays, because only that format's code knows when it expires.
   const cleanupStatements = EXPIRING_TABLES.map(

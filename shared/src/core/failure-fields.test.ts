@@ -1,0 +1,57 @@
+import assert from 'node:assert/strict';
+import test from 'node:test';
+import { PermanentError, storeUnavailable, textOf } from './errors.ts';
+import { failureFields } from './failure-fields.ts';
+import { maskSecrets } from './mask-secrets.ts';
+
+const headersOf = (error: unknown) => failureFields(error).stack_trace?.match(/^\S.*/gm);
+
+test('the stack has every cause, but no error of the library and no text of a parser', () => {
+  const cause = new AggregateError([new RangeError('a'), new SyntaxError('"SECRET" is not JSON')], 'all');
+  cause.cause = cause;
+  assert.deepEqual(headersOf(new PermanentError('RETRIES_EXHAUSTED', 'failed', { cause })), [
+    'AggregateError: all',
+    'Caused by: RangeError: a',
+    'Caused by: SyntaxError: ',
+  ]);
+  assert.deepEqual(headersOf(new PermanentError('NO_ORDER', 'gone')), ['PermanentError: gone']);
+  assert.equal(headersOf(storeUnavailable('down', cause)), undefined);
+});
+
+test('a long message leaves room for the frames, and a throwing getter costs only the stack', () => {
+  assert.match(failureFields(new Error('x'.repeat(20_000))).stack_trace ?? '', /failure-fields\.test\.ts/);
+  const error = Object.defineProperty(new Error('a'), 'stack', { get: () => assert.fail() });
+  assert.deepEqual(failureFields(error), { code: 'Error', error: 'a' });
+});
+
+for (const text of [
+  'postgres://app:SECRET@db/shop and redis://:SECRET@cache',
+  'postgres://app@shop.iam:SECRET@SECRET@db/shop',
+  'amqp://app:SECRET/SECRET@broker',
+  'postgres://db/shop?user=app&password=SECRET',
+  'Failed query: select $1\nparams: SECRET\n    at SECRET',
+  'Invalid `prisma.a.create()` invocation in\na.ts:1\n\n→ 1 a.create({\n  id: "SECRET"\n})\n\nUnknown argument',
+  'invalid input syntax for type uuid: "a"SECRET"',
+  'value "SECRET" is out of range for type integer',
+  'Key (id)=(SECRET) already exists.',
+  'E11000 duplicate key error index: id dup key: { id: "SECRET" }',
+]) {
+  test(`masks ${JSON.stringify(text)}, also in a wrapper, and keeps the cause`, () => {
+    const error = new Error(text, { cause: new Error('the reason') });
+    for (const thrown of [error, new Error(`No: ${text}`, { cause: error }), new Error(textOf(error))]) {
+      assert.doesNotMatch(JSON.stringify(failureFields(thrown)), /SECRET/);
+      assert.match(textOf(thrown), /the reason$/);
+    }
+  });
+}
+
+test('leaves text without a secret unchanged', () => {
+  for (const text of [
+    'http://localhost:8080/users/a@b.example',
+    'http://[::1]:80/@a',
+    'file:///C:/app/node_modules/@scope/a.js:1:2',
+    'postgres://app@db:5432/shop',
+    'invalid\nparams: page',
+  ])
+    assert.equal(maskSecrets(text), text);
+});

@@ -1,0 +1,59 @@
+/** The one way to describe a failure of user code in a log line or a span. */
+import { CONFIG_CODES, MESSAGE_CODES, TRANSIENT_CODES } from './codes.ts';
+import { innerErrors, MAX_ERRORS } from './error-text.ts';
+import { codeOf, ConfigError, faultOf, PermanentError, textOf, TransientError } from './errors.ts';
+import { maskSecrets } from './mask-secrets.ts';
+
+type FailureFields = Readonly<{ code: string; error: string; stack_trace?: string }>;
+
+/** Keeps a log entry well below its limit of 256 KB: https://cloud.google.com/logging/quotas */
+const MAX_STACK_CHARACTERS = 8_000;
+/** A long query must leave room for the frames. The field `error` has the whole message. */
+const MAX_MESSAGE_CHARACTERS = 1_000;
+
+/** Returns the code, the text and the stacks of an error and its causes, with secrets masked. Never throws. */
+export function failureFields(error: unknown): FailureFields {
+  const fields = { code: codeOf(error), error: textOf(error) };
+  try {
+    const stack = stacksOf(error).join('\nCaused by: ').slice(0, MAX_STACK_CHARACTERS);
+    return stack === '' ? fields : { ...fields, stack_trace: stack };
+  } catch {
+    // A getter of the error threw.
+    return fields;
+  }
+}
+
+const isCoded = (error: unknown): boolean =>
+  error instanceof PermanentError || error instanceof TransientError || error instanceof ConfigError;
+
+/** Whether nobody has classified the error, which suggests a bug. */
+export const isUnexpected = (error: unknown): boolean => error instanceof Error && !isCoded(error);
+
+const isFromLibrary = (error: unknown): boolean =>
+  isCoded(error) && [MESSAGE_CODES, TRANSIENT_CODES, CONFIG_CODES].some((codes) => codeOf(error) in codes);
+
+/** Skips the library's own errors, so that a final failure has the same stack as the attempts before it. */
+function stacksOf(error: unknown): readonly string[] {
+  const stacks: string[] = [];
+  const chain = new Set([error]);
+  for (const member of chain) {
+    if (typeof member !== 'object' || member === null) continue;
+    if (isFromLibrary(member)) {
+      if (!canWrapUserError(member)) continue;
+    } else if (member instanceof Error) stacks.push(maskedStack(member, member !== error));
+    for (const inner of innerErrors(member)) if (chain.size < MAX_ERRORS) chain.add(inner);
+  }
+  return stacks;
+}
+
+/** The cause of an outage or of invalid data comes from one of the library's clients or parsers. */
+const canWrapUserError = (error: unknown): boolean =>
+  ['message', 'process'].includes(faultOf(error)) && codeOf(error) !== 'INVALID_DATA';
+
+function maskedStack(error: Error, isCause: boolean): string {
+  // A quoted value can have lines that look like frames, so the message is removed first.
+  const frames = (error.stack ?? '').replace(`: ${error.message}`, '').match(/^ +at .*/gm) ?? [];
+  // A parser's message quotes the data.
+  const message = isCause && error instanceof SyntaxError ? '' : maskSecrets(error.message);
+  return [`${error.name}: ${message.slice(0, MAX_MESSAGE_CHARACTERS)}`, ...frames].join('\n');
+}
