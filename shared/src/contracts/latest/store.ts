@@ -5,6 +5,7 @@ import { systemClock } from '../../core/clock.ts';
 import { codeOf, PermanentError } from '../../core/errors.ts';
 import { compose } from '../../core/compose.ts';
 import type { Handler } from '../../core/handler.ts';
+import { silent } from '../../core/log.ts';
 import { ack, retry } from '../../core/outcome.ts';
 import { aContext, aMessage } from '../../fixtures/deliveries.ts';
 import { type LatestOptions, latest } from '../../policies/latest.ts';
@@ -44,6 +45,23 @@ export function latestStoreContract(
   };
 
   void describe(`${name} satisfies the store contract of the latest() middleware`, () => {
+    void test('a stale version logs a warning only if its record names another selector', async () => {
+      const key = crypto.randomUUID();
+      const send = async (name: string, version: string) => {
+        const warnings: string[] = [];
+        const log = { ...silent, warn: (text: string) => void warnings.push(text) };
+        const handler = latest(store, { key: () => key, version: `attribute:${name}` })(async () => ack());
+        const message = aMessage(version, { attributes: { [name]: version } });
+        const outcome = await handler(message, { ...aContext(systemClock()), log });
+        return [outcome.kind === 'ack' && outcome.reason, ...warnings].join(': ');
+      };
+      await store.write(latestRecordId('consumer', key), aRecord({ state: 'done' }), undefined);
+      assert.equal(await send('revision', '1'), 'stale');
+      assert.equal(await send('time', '1800'), 'handled');
+      assert.equal(await send('time', '1700'), 'stale');
+      assert.match(await send('revision', '2'), /^stale: .*another latest.version.*change latest.key/);
+    });
+
     void test('only one concurrent write to a revision is applied, and fencing tokens increase', async () => {
       const { id } = newKey();
       let revision: string | undefined;
