@@ -39,7 +39,7 @@ test('plain dev applies each save of the config file', async (t) => {
   await t.test('a subscriber that moves into a service gets its backlog pushed', async () => {
     await publish('orders', 'backlog', { dedupId: 'a' });
     assert.match(await request('desk/api/v1/dead-letters/groups'), /^\{/);
-    await saveConfig(PUSHED);
+    await saveConfig(PUSHED, /^warning: .*"audit" is removed[^]*^Reloaded pubsub-guarantees.yaml/m);
     await next(/worker +billing got backlog/);
     assert.match(
       readFileSync(shop.path('.pubsub-guarantees/dev.env'), 'utf8'),

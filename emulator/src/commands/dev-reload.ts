@@ -1,7 +1,9 @@
 /** Decides what a running `dev` can take over from an edited config file. */
 import { isDeepStrictEqual } from 'node:util';
-import { type Config, deriveTopology, type Topology } from '../config-loader/index.ts';
+import { changeWarnings, type Config, deriveTopology, type Topology } from '../config-loader/index.ts';
 import { DECLARABLE_STORES } from '../model/index.js';
+import { layoutOf } from './deploy/gcloud-inventory.ts';
+import { compareLayouts, type DeploymentLayout } from './deploy/losses.ts';
 
 /** The settings that locate the data, or that need another server. Each has the path of its key. */
 function fixedSettings(config: Config): (readonly [string, unknown])[] {
@@ -25,6 +27,21 @@ export function assertReloadable(running: Config, next: Config): void {
   if (path !== undefined)
     throw new Error(`${next.locate(path.split('.'))}: ${path} changed, which needs a restart of dev`);
 }
+
+function deploymentLayoutOf(config: Config): DeploymentLayout {
+  const topology = deriveTopology(config);
+  const { project, region } = topology;
+  return { ...layoutOf({ ...config, project, region }, topology), subscribers: config.subscribers };
+}
+
+/** Describes how an edit can harm stored work. `dev` also applies the edits that `deploy` rejects. */
+export const reloadWarnings = (running: Config, next: Config): string[] => [
+  ...changeWarnings(running.functions, next.functions),
+  ...changeWarnings(running.subscribers, next.subscribers),
+  ...compareLayouts(deploymentLayoutOf(running), deploymentLayoutOf(next)).map(
+    ({ problem, remedy }) => `warning: deploy would reject this change. ${problem} ${remedy}`,
+  ),
+];
 
 /**
  * Adds the resources that only the previous topology has, so that undoing an edit brings their messages back. Nothing

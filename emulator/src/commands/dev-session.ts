@@ -8,6 +8,7 @@ import {
   loadConfig,
 } from '../config-loader/index.ts';
 import { nextChange, stamped, type StampedFile } from './dev-file-changes.ts';
+import { reloadWarnings } from './dev-reload.ts';
 import { checkSecrets } from './dev-secrets.ts';
 import { runServices, type ServiceOptions } from './dev-services.ts';
 import type { DevStack } from './dev-stack.ts';
@@ -57,7 +58,9 @@ async function runSession(firstStack: DevStack, ports: SessionPorts, signal: Abo
     }
     await services.close();
     try {
+      const previousConfig = stack.config;
       stack = await reload();
+      for (const warning of reloadWarnings(previousConfig, stack.config)) print(warning);
       ports.onReload(stack);
       const heading = `Reloaded ${relative('.', changedFile)}, and kept the data.`;
       print([...configWarnings(stack.config), heading, '', ...topologyTables(stack)].join('\n'));

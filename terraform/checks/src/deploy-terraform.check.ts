@@ -229,6 +229,22 @@ describe('deploy applies the first plan, and afterwards stops at unsafe changes'
     },
   );
 
+  test(
+    'deploy warns about edits that can harm the streams of a function or subscriber',
+    fullOnly,
+    async () => {
+      const edited = DEPLOYED.replace('kind: fifo', 'kind: fifo, env: { ORDER_SCOPE: consumer }').replace(
+        'orders, later: true',
+        'orders, later: true, inOrder: true',
+      );
+      const output = await deploys(edited, { dryRun: true });
+      assert.deepEqual(output.match(/(?<=^warning: )\S+ of \S+/gm)?.toSorted(), [
+        'env.ORDER_SCOPE of ledger',
+        'inOrder of mover',
+      ]);
+    },
+  );
+
   for (const [change, config, explanation] of [
     ['a removed subscriber', DEPLOYED.replace(/ {2}mover.*/, ''), /Subscriber "mover" is removed or renamed/],
     ['a renamed subscriber', DEPLOYED.replace('mover', 'shaker'), /Subscriber "mover" is removed or renamed/],

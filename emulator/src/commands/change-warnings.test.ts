@@ -1,0 +1,106 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { load } from '../config-loader/config-fixture.ts';
+import { type Config, configWarnings, deriveTopology } from '../config-loader/index.ts';
+import { functionChangeWarnings } from './deploy/gcloud-inventory.ts';
+import { findChangeWarnings } from './deploy/plan.ts';
+import { reloadWarnings } from './dev-reload.ts';
+
+const subscriber = (keys = '', name = 'copy'): Config =>
+  load(`subscribers: { ${name}: { topic: products, ${keys} } }`);
+const relay = (kind: string, keys = '', rest = ''): Config =>
+  load(`functions: { copy: { kind: ${kind}, from: source, to: products, ${keys} } }\n${rest}`);
+const latest = (version: string, key = 'id'): string =>
+  `latest: { key: body:/${key}, version: body:/${version} }`;
+
+function planWarnings(configs: readonly Config[]): readonly string[] {
+  const update = (
+    type: string,
+    name: string,
+    read: (config: Config) => Record<string, unknown> | undefined,
+  ) => {
+    const [before = null, after = null] = configs.map(read);
+    return { address: `module.stack.${type}.${name}`, type, change: { actions: ['update'], before, after } };
+  };
+  return findChangeWarnings({
+    resource_changes: [
+      update('terraform_data', 'topology', ({ subscribers }) => ({ input: { subscribers } })),
+      update('google_cloudfunctions2_function', 'this', (config) => {
+        const [each] = deriveTopology(config).functions;
+        return (
+          each && {
+            name: each.name,
+            build_config: [{ entry_point: each.kind }],
+            service_config: [{ environment_variables: each.variables }],
+          }
+        );
+      }),
+    ],
+  });
+}
+
+const VERSION_WARNING = /^warning: latest.version of copy is changed.*also change `latest.key`.*$/;
+
+for (const [title, before, after, expected] of [
+  ["a subscriber's version", subscriber(latest('time')), subscriber(latest('revision')), VERSION_WARNING],
+  [
+    "a function's version",
+    relay('dedup', latest('time')),
+    relay('dedup', latest('revision')),
+    VERSION_WARNING,
+  ],
+  [
+    'a version with its key',
+    subscriber(latest('time')),
+    subscriber(latest('revision', 'sku')),
+    /^warning: latest.key .*$/,
+  ],
+  [
+    'an added inOrder',
+    subscriber(),
+    subscriber('inOrder: true'),
+    /inOrder of copy is added.*start: 'lowest'/,
+  ],
+  [
+    'a shorter expiry',
+    relay('dedup', 'expire: { after: 2h }'),
+    relay('dedup', 'expire: { after: 90m }'),
+    /backlog/,
+  ],
+  [
+    'a longer expiry',
+    relay('dedup', 'expire: { after: 90m }'),
+    relay('dedup', 'expire: { after: 2h }'),
+    /^$/,
+  ],
+  ['another scope', relay('fifo'), relay('fifo', 'env: { ORDER_SCOPE: consumer }'), /ORDER_START/],
+  ['a default that is written down', relay('fifo'), relay('fifo', 'env: { ORDER_SCOPE: source }'), /^$/],
+  ['once that becomes inbox', subscriber('once: true'), subscriber('inbox: true'), /^$/],
+] as const) {
+  test(`dev and deploy give the same advice about ${title}`, () => {
+    const warnings = reloadWarnings(before, after);
+    assert.match(warnings.join('\n'), expected);
+    assert.deepEqual(planWarnings([before, after]), warnings);
+    const deployed = deriveTopology(before).functions.map(({ name, kind, variables }) => ({
+      name: `projects/shop/locations/us-central1/functions/${name}`,
+      buildConfig: { entryPoint: kind },
+      serviceConfig: { environmentVariables: variables },
+    }));
+    if (deployed.length > 0)
+      assert.deepEqual(functionChangeWarnings(deployed, deriveTopology(after)), warnings);
+  });
+}
+
+test("a renamed subscriber's losses include its recurring schedules and streams", () => {
+  assert.match(
+    reloadWarnings(subscriber(), subscriber('', 'mirror')).join(),
+    /renamed.*recurring schedules.*streams/,
+  );
+});
+
+test('a subscriber behind latest gets a warning, unless it keeps the order of the versions', () => {
+  const warningsWith = (keys: string): string[] =>
+    configWarnings(relay('dedup', latest('time'), `subscribers: { reader: { topic: products, ${keys} } }`));
+  assert.match(warningsWith('').join(), /:2: warning: Behind copy, .*older version.*latest or orderingKeys/);
+  assert.deepEqual(['orderingKeys: true', latest('time')].flatMap(warningsWith), []);
+});
