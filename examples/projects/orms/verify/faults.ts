@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
-import { ack, type Handler } from 'pubsub-guarantees';
+import { ack, type Handler, jsonLog } from 'pubsub-guarantees';
 import { inbox } from 'pubsub-guarantees/dedup';
 import { postgresInbox } from 'pubsub-guarantees/dedup/postgres-inbox';
 import { fromPrisma } from 'pubsub-guarantees/orm';
@@ -58,6 +58,23 @@ const FAILING_INSERTS = `create or replace function fail() returns trigger langu
     for each row when (new.id ~ '^commit') execute function fail()`;
 
 export function testDatabaseErrors(client: Client): void {
+  test("the log of a failed query has no parameter's value", async () => {
+    const secret = crypto.randomUUID();
+    await client.transact(async (tx) => client.insert(tx, secret));
+    const queries = [
+      (tx: unknown) => client.insert(tx, secret),
+      // Prisma rejects this call itself, and prints its arguments.
+      async (tx: unknown) => [await client.insert(tx, [secret] as never), await client.insert(tx, secret)],
+    ];
+    for (const query of queries) {
+      let line = '';
+      const log = jsonLog((text) => (line = text));
+      await client.transact(async (tx) => query(tx)).catch((error) => log.error('failed', error));
+      assert.match(line, /stack_trace/);
+      assert.ok(!line.includes(secret), line);
+    }
+  });
+
   for (const level of ['read committed', 'repeatable read', 'serializable']) {
     test(`at ${level} isolation, the inbox reruns a transaction after a conflict but not a unique violation`, async (t) => {
       await pool.query(FAILING_INSERTS);

@@ -1,0 +1,2 @@
+subscribers:
+  billing: { topic: orders, retry: { after: [1m] } }

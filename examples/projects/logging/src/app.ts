@@ -1,0 +1,23 @@
+import * as Sentry from '@sentry/node';
+import { pino } from 'pino';
+import type { LogFields } from 'pubsub-guarantees';
+import { guarantees } from 'pubsub-guarantees/app';
+
+Sentry.init(); // Reads SENTRY_DSN.
+const logger = pino();
+
+const write =
+  (level: 'info' | 'warn' | 'error') =>
+  (text: string, fields: LogFields = {}) => {
+    logger[level](fields, text);
+    const { code: name, error: message, stack_trace: stack } = fields;
+    if (stack === undefined) return;
+    Sentry.captureException(Object.assign(new Error(), { name, message, stack }), {
+      level: level === 'warn' ? 'warning' : level,
+      extra: fields,
+    });
+  };
+
+export const app = guarantees({
+  log: { info: write('info'), warn: write('warn'), error: write('error') },
+});
