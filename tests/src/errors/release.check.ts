@@ -2,10 +2,11 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import * as errors from '#shared/core/errors.ts';
+import * as library from '#shared/core/errors.ts';
 import { outcomeOf } from '#shared/core/outcome.ts';
 import { checkOutRelease } from '../support/releases.ts';
 
+const errors = { ...library };
 const NAMES = ['PermanentError', 'TransientError', 'ConfigError'] as const;
 const COPIES = {
   'this release': `${import.meta.resolve('#shared/core/errors.ts')}?second`,
