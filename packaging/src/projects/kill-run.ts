@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { randomFrom } from '../../../shared/src/testing/engine/random.ts';
 import { type Program, startProgram } from '../npm/program.ts';
 import { CLI, devEnvironment, whileRunning } from './dev.ts';
-import { env } from './project.ts';
+import { env, run } from './project.ts';
 
 export type KillRun = Readonly<{
   /** `firestore`, `pg` or an ORM. */
@@ -58,6 +58,7 @@ export async function runWithKills(t: TestContext, cwd: string, options: KillRun
 
     const audit = start('audit.ts');
     const findResult = () => audit.lines.find((line) => line.startsWith('passed'));
+    const needsRetry = (): boolean => audit.lines.includes('dead letters');
     let hasPlacedAll = false;
     /** Waits longer than `whileRunning`: for a killed process's leases, the next sweep and Pub/Sub's backoff. */
     async function waitFor(program: Program, check: () => unknown): Promise<void> {
@@ -77,7 +78,7 @@ export async function runWithKills(t: TestContext, cwd: string, options: KillRun
         const program = start(file);
         const hasStartedAll = (): boolean => {
           for (const line of program.lines) started.add(line);
-          return started.size >= orders;
+          return started.size >= orders || needsRetry();
         };
         const limit = 1 + random.upTo(maxOrdersPerProcess);
         await waitFor(program, () => hasStartedAll() || program.lines.length >= limit);
@@ -93,6 +94,14 @@ export async function runWithKills(t: TestContext, cwd: string, options: KillRun
       killRepeatedly('place.ts', 1).finally(() => (hasPlacedAll = true)),
       killRepeatedly('bill.ts', 2),
     ]);
+    await waitFor(audit, () => findResult() ?? needsRetry());
+    if (needsRetry())
+      await run(
+        cwd,
+        process.execPath,
+        [CLI, ...'desk dead-letters relaunch --consumer billing --yes --reason kills'.split(' ')],
+        variables,
+      );
     await waitFor(audit, findResult);
     assert.ok(placerKills > 0 && billerKills > 0, 'both programs were killed');
     t.diagnostic(

@@ -50,7 +50,12 @@ test('the packed library works with each ORM', {
   );
   for (const database of ['firestore', 'pg', 'drizzle', 'prisma']) {
     await t.test(`${database}: 1,000 orders are invoiced once under SIGKILL`, fullOnly, (each) =>
-      runWithKills(each, folder, { database, orders: 1_000, maxOrdersPerProcess: 80 }),
+      runWithKills(each, folder, {
+        database,
+        orders: 1_000,
+        maxOrdersPerProcess: 80,
+        skipsLeases: database === 'firestore',
+      }),
     );
   }
 });

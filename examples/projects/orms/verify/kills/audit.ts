@@ -1,7 +1,7 @@
 /**
  * `audit.ts DATABASE COUNT` receives the numbered messages and prints its progress. When no message is left anywhere,
- * it checks them against the invoices and prints `passed`. It runs throughout, and it has no relay. It fails as
- * soon as a subscriber has a dead letter.
+ * it checks them against the invoices and prints `passed`. It runs throughout, and it has no relay. Each kill
+ * uses a delivery attempt of every order in flight, so it prints `dead letters` if some orders need a retry.
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -32,23 +32,47 @@ async function hasMessagesLeft(): Promise<boolean> {
   return pubsub.backlog + pubsub.outstanding > 0 || database.hasUnsentMessages();
 }
 
-async function assertNoDeadLetters(subscriber: string): Promise<void> {
+async function callSubscription(path: string, request: object) {
   const { LOCAL_STACK_CONTROL: control, GOOGLE_CLOUD_PROJECT: project } = process.env;
-  const url = `${control}/v1/projects/${project}/subscriptions/${subscriber}-dead-letters:pull`;
-  const body = JSON.stringify({ maxMessages: 10, returnImmediately: true });
-  const response = await fetch(url, { method: 'POST', body });
+  const url = `${control}/v1/projects/${project}/subscriptions/${path}`;
+  const response = await fetch(url, { method: 'POST', body: JSON.stringify(request) });
   const text = await response.text();
   assert.ok(response.ok, text);
-  assert.deepEqual(JSON.parse(text).receivedMessages ?? [], [], `${subscriber} has dead letters: ${text}`);
+  return JSON.parse(text);
 }
 
-do {
-  await Promise.all(['billing', 'ledger', 'copies'].map(assertNoDeadLetters));
-  console.log(`received ${inOrder.length}`);
-  await sleep(250);
-} while (inOrder.length < Number(count) || (await hasMessagesLeft()));
+/** Returns their bodies. Desk has a subscription of its own. */
+async function takeDeadLetters(subscriber: string): Promise<string[]> {
+  const request = { maxMessages: 1_000, returnImmediately: true };
+  const received: { ackId: string; message: { data: string; attributes: Record<string, string> } }[] =
+    (await callSubscription(`${subscriber}-dead-letters:pull`, request)).receivedMessages ?? [];
+  if (received.length === 0) return [];
+  for (const { message } of received) assert.equal(message.attributes['deadLetterError'], undefined);
+  await callSubscription(`${subscriber}-dead-letters:acknowledge`, {
+    ackIds: received.map(({ ackId }) => ackId),
+  });
+  return received.map(({ message }) => JSON.parse(atob(message.data)));
+}
 
 const orderIds = Array.from({ length: Number(count) }, (_, index) => `order-${index}`).toSorted();
+const deadOrders = new Set<string>();
+const invoicedOrders = () => new Set(inOrder.map(({ invoiceId }) => invoiceId.split(' ')[1]));
+
+async function waitForOrders(isDone: (orderId: string, isInvoiced: boolean) => boolean): Promise<void> {
+  for (;;) {
+    for (const orderId of await takeDeadLetters('billing')) deadOrders.add(orderId);
+    assert.deepEqual(await Promise.all(['ledger', 'copies'].map(takeDeadLetters)), [[], []]);
+    console.log(`received ${inOrder.length}`);
+    await sleep(250);
+    const invoiced = invoicedOrders();
+    if (orderIds.every((id) => isDone(id, invoiced.has(id))) && !(await hasMessagesLeft())) return;
+  }
+}
+
+await waitForOrders((orderId, isInvoiced) => isInvoiced || deadOrders.has(orderId));
+if (invoicedOrders().size < orderIds.length) console.log('dead letters');
+await waitForOrders((_, isInvoiced) => isInvoiced);
+
 const ids = (await database.ids()).toSorted();
 const invoiceIds = ids.filter((id) => id.startsWith('invoice'));
 assert.deepEqual(
@@ -75,5 +99,5 @@ const distinct = (entries: readonly Entry[]) => new Set(entries.map((entry) => J
 assert.deepEqual(distinct(copies), distinct(inOrder), 'no number belongs to two messages');
 
 console.log(
-  `passed: ${invoiceIds.length} invoices, ${inOrder.length} messages in ${streams.size} streams, ${copies.length - inOrder.length} extra copies`,
+  `passed: ${invoiceIds.length} invoices, ${inOrder.length} messages in ${streams.size} streams, ${copies.length - inOrder.length} extra copies, ${deadOrders.size} dead letters`,
 );

@@ -5,18 +5,11 @@ import { openDatabase } from './database.ts';
 const database = await openDatabase(process.argv[2] ?? '');
 const app = database.createApp();
 
-// This is the default in Postgres. With Firestore's 100, each kill would use a delivery attempt of 100 messages.
-const concurrency = 4;
-
-app.subscribe(
-  'billing',
-  async (message, { transaction }) => {
-    const orderId = message.json<string>();
-    console.log(orderId);
-    // Each run has its own ID, so no constraint can hide a second invoice.
-    const invoiceId = `invoice ${orderId} ${randomUUID()}`;
-    await database.insert(transaction, invoiceId);
-    await app.publish('invoices', invoiceId, { transaction, sequenceKey: `customer-${orderId.at(-1)}` });
-  },
-  { concurrency },
-);
+app.subscribe('billing', async (message, { transaction }) => {
+  const orderId = message.json<string>();
+  console.log(orderId);
+  // Each run has its own ID, so no constraint can hide a second invoice.
+  const invoiceId = `invoice ${orderId} ${randomUUID()}`;
+  await database.insert(transaction, invoiceId);
+  await app.publish('invoices', invoiceId, { transaction, sequenceKey: `customer-${orderId.at(-1)}` });
+});
