@@ -17,6 +17,8 @@ const PUBSUB_GUARANTEES = JSON.stringify({
   subscribers: { deployed: { subscription: 'deployed', deadLetterTopic: 'dead' } },
 });
 
+const LARGE_DATA = Buffer.alloc(9 * 2 ** 20);
+
 /** Returns the acks and nacks of the first minute. Without `limit`, the policy cannot be read. */
 async function settlementsOf(name: string, concurrency: number, ids: readonly string[], limit?: number) {
   const clock = virtualClock();
@@ -51,7 +53,7 @@ async function settlementsOf(name: string, concurrency: number, ids: readonly st
     subscription.emit('message', {
       id,
       deliveryAttempt,
-      data: Buffer.from(id),
+      data: id.startsWith('large') ? LARGE_DATA : Buffer.from(id),
       attributes: {},
       publishTime: Object.assign(new Date(0), { getMicroseconds: () => 0, getNanoseconds: () => 0 }),
       ackWithResponse: async () => void settlements.push(`ack ${id}`),
@@ -70,6 +72,11 @@ async function settlementsOf(name: string, concurrency: number, ids: readonly st
 test('long retry delays fill 80% of the slots before a message is nacked early', async () => {
   const settlements = await settlementsOf('own', 5, ['a', 'b', 'c', 'd', 'e', 'f', 'healthy'], 5);
   assert.deepEqual(new Set(settlements), new Set(['nack f', 'ack healthy']));
+});
+
+test("large messages leave a fifth of the client's flow control to other messages", async () => {
+  const ids = Array.from({ length: 9 }, (_, index) => `large ${index + 1}`);
+  assert.deepEqual(new Set(await settlementsOf('own', 100, ids, 5)), new Set(['nack large 9']));
 });
 
 for (const [source, name, limit, expectedLimit] of [
