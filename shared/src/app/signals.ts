@@ -22,7 +22,8 @@ export class AppSignals {
     try {
       return await call;
     } finally {
-      // Node drops a queued signal with its last listener. The event loop reads signals between these two turns.
+      // Node drops a queued signal with its last listener. The event loop reads signals between these two turns, so
+      // only a signal during the second turn is lost.
       if (this.#workCount === 1) await setImmediate().then(() => setImmediate());
       this.#workCount -= 1;
       if (this.#workCount === 0) this.#registration.setBusy(false);

@@ -49,7 +49,10 @@ export const drainWhileBusy = (close: () => Promise<void>): DrainRegistration =>
 
 function register(drainable: Drainable): DrainRegistration {
   drainables.add(drainable);
-  listeners ??= createListeners();
+  if (listeners === undefined) {
+    listeners = createListeners();
+    setListening('SIGTERM', true);
+  }
   updateListeners();
   return {
     setBusy(isBusy) {
@@ -85,11 +88,8 @@ function createListeners(): typeof listeners {
 
 function updateListeners(): void {
   if (drainables.size === 0 && activeDrain === undefined) return stopListening();
-  setListening('SIGTERM', true);
-  setListening(
-    'SIGINT',
-    [...drainables].some(({ isBusy }) => isBusy),
-  );
+  // The kernel drops a signal for which a container's first process has no listener.
+  setListening('SIGINT', process.pid === 1 || [...drainables].some(({ isBusy }) => isBusy));
 }
 
 function setListening(signal: Signal, shouldListen: boolean): void {
