@@ -93,6 +93,14 @@ test('the SQL outbox numbers the messages of an ordering key at the commit', {
     assert.deepEqual(await publish(), ['a1', 'a2']);
   });
 
+  await suite.test('the order survives a tool that disables and enables all triggers', async () => {
+    await first.query(`alter table outbox.outbox_row disable trigger all; ${send('a1')}`);
+    await first.query('alter table outbox.outbox_row enable trigger all');
+    await first.query(`set local session_replication_role = replica; ${send('a2')}`);
+    await first.query(send('a3'));
+    assert.deepEqual(await publish(), ['a1', 'a2', 'a3']);
+  });
+
   await suite.test('the migration repairs version 3 without changing the recorded version', async () => {
     await pool.query('drop function outbox.outbox_number, outbox.outbox_send cascade');
     await migrateOutbox(pool);
