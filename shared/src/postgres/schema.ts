@@ -1,6 +1,7 @@
 /** A store's access to its tables. No statement runs until the schema's version is known to be compatible. */
 import { loadOnce } from '../async/load-once.ts';
 import type { Clock } from '../core/clock.ts';
+import { codeOf } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 import { type Connections, connectionsOf, type PostgresPool, type Statement } from './connection.ts';
 import { checkVersion } from './migrations.ts';
@@ -41,11 +42,18 @@ export function openSchema(
   { schema, table, oldest, current, dataTables, log }: SchemaSpec,
 ): Schema {
   const connections = connectionsOf(pool, clock, callTimeoutMs);
-  const text = `select max(v)::text as v, current_setting('server_encoding') as encoding,
-    (${HIDDEN_TABLES_SQL}) as hidden from ${quote(schema)}.${table}`;
+  const selectVersion = (hiddenSql: string): string =>
+    `select max(v)::text as v, current_setting('server_encoding') as encoding,
+    (${hiddenSql}) as hidden from ${quote(schema)}.${table}`;
   let hasWarned = false;
   const readVersion = async (): Promise<{ version: number; encoding: string; readAtMs: number }> => {
-    const [row = {}] = await connections.query('the version', text, [schema, [table, ...dataTables].join()]);
+    const [row = {}] = await connections
+      .query('the version', selectVersion(HIDDEN_TABLES_SQL), [schema, [table, ...dataTables].join()])
+      .catch((error: unknown) => {
+        // A hardened server can deny access to its catalogs, which only the warning needs.
+        if (codeOf(error) !== 'STORE_DENIED') throw error;
+        return connections.query('the version', selectVersion('null'));
+      });
     if (typeof row['hidden'] === 'string' && !hasWarned) {
       hasWarned = true;
       warnOfRowSecurity(log, row['hidden']);
