@@ -60,7 +60,7 @@ function world(handle: Handle, options: WorkerOptions = {}, limits?: RoleLimits)
     );
   const ends = (): string[] => table.log.map(({ state, attempts }) => `${state} ${attempts}`);
   const events = (): unknown[] => lines.map(({ event }) => event);
-  return { clock, table, store, other, running, enqueue, ends, events, lost, sent, beforeReply };
+  return { clock, table, store, other, running, enqueue, ends, events, lines, lost, sent, beforeReply };
 }
 
 test('a worker runs each job once and never exceeds its concurrency', async () => {
@@ -454,7 +454,7 @@ test("if a recurring job's payload function throws, it is retried without delayi
     a: { ...base, payload: brittle },
     b: { ...base, payload: (at: Date) => `b ${at.toISOString()}` },
   };
-  const { clock, running, events } = world(
+  const { clock, running, events, lines } = world(
     async (job) => {
       made.push(job.payload);
       return ack();
@@ -465,6 +465,7 @@ test("if a recurring job's payload function throws, it is retried without delayi
   await clock.advance(330_000);
   assert.deepEqual(made, ['b 2030-01-01T00:05:00.000Z']);
   assert.ok(events().filter((event) => event === 'job_recurrence_failed').length <= 8, 'with pauses');
+  assert.match(String(lines.at(-1)?.['stack_trace']), /at .*brittle/);
   isBroken = false;
   await clock.advance(15_000);
   assert.deepEqual(made[1], 'brittle 2030-01-01T00:05:00.000Z');
