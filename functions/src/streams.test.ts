@@ -30,16 +30,17 @@ const SECOND_MS = 1_000;
 /** The subscription's name as it appears in a push. */
 const SOURCE = `projects/${PROJECT}/subscriptions/fifo-in-sub`;
 /**
- * The environment variables of the three test functions. `late` simulates a function that is deployed after publishing
+ * The environment variables of the test functions. `late` simulates a function that is deployed after publishing
  * has begun. It shares the collection prefix `shop` with its publishers.
  */
 const FUNCTIONS = {
   fifo: { OUTBOX: 'on', ORDER_GAP_TIMEOUT: '30s' },
   late: { OUTBOX: 'on', ORDER_GAP_TIMEOUT: '30s', ORDER_START: 'counter', COLLECTION_PREFIX: 'shop' },
   ending: { COLLECTION_PREFIX: 'ending' },
+  lowest: { ORDER_GAP_TIMEOUT: '30s', ORDER_START: 'lowest' },
 } as const;
 type Name = keyof typeof FUNCTIONS;
-const NAMES: readonly Name[] = ['fifo', 'late', 'ending'];
+const NAMES: readonly Name[] = ['fifo', 'late', 'ending', 'lowest'];
 
 const PACKAGE = fileURLToPath(new URL('..', import.meta.url));
 const framework = createRequire(import.meta.url).resolve('@google-cloud/functions-framework');
@@ -117,6 +118,7 @@ before(async () => {
         ...pushed('fifo'),
         ...pushed('late'),
         ...pushed('ending'),
+        ...pushed('lowest'),
         'dead-letters-sub': { topic: 'dead-letters', ackDeadlineSeconds: 600, ...lasting },
       },
       queues: { wake: { retryConfig: { maxAttempts: 5, minBackoff: '1s', maxBackoff: '5s' } } },
@@ -363,6 +365,15 @@ test('with ORDER_START=counter, a new consumer joins an old stream without skipp
   await publish('late', 'old', [200_002, 200_001, 199_997]);
   assert.deepEqual(await arrived('late-out'), ['old 200001', 'old 200002']);
   assert.deepEqual(await arrived('dead-letters'), ['old 199997'], 'later than its time, and visible');
+});
+
+test('with ORDER_START=lowest, a new consumer joins a stream far beyond maxAhead', async () => {
+  await publish('lowest', 'far', [5_000_001, 5_000_000]);
+  await stack.clock.advance(30 * SECOND_MS);
+  await sweep('lowest');
+  assert.deepEqual(await arrived('lowest-out'), ['far 5000000', 'far 5000001']);
+  await publish('lowest', 'far', [4_999_999]);
+  assert.deepEqual(await arrived('dead-letters'), ['far 4999999']);
 });
 
 test('with ORDER_START=counter, a new stream from an outbox under COLLECTION_PREFIX starts without a wait', async () => {

@@ -3,9 +3,10 @@
  * for timed-out gaps, so deliveries pay nothing for it. Each step is one conditional commit, and the next sweep
  * continues after a crash or a conflict.
  */
+import { PermanentError } from '../core/errors.ts';
+import { deadLetterPublisher, isDeadLettered, loadHeldOrPlaceholder } from './failure.ts';
 import type { VisitContext } from './mailbox.ts';
 import type { CounterStart, StreamPolicy } from './options.ts';
-import { logFieldsOf } from './report.ts';
 import { releasePayloads } from './stored-form.ts';
 import { isUnstarted, NO_GAP, type StreamState } from './stream-state.ts';
 import type { StreamRef } from './stream-store.ts';
@@ -27,31 +28,38 @@ export async function openAtCounter(
   );
 }
 
-/** Moves the stream to a numeric start. Held messages below it are dropped, as they are when they arrive. */
+/**
+ * Moves the stream to a numeric start. Its held messages below the start are already acknowledged, so they become dead
+ * letters first. Returns false if a dead letter was not published, which leaves the gap open.
+ */
 export async function advanceToStart(
-  { store, start, pageSize, payloads, newId, clock }: StreamPolicy,
+  policy: StreamPolicy,
   ref: StreamRef,
   context: VisitContext,
-): Promise<void> {
+): Promise<boolean> {
+  const { store, start, pageSize, payloads, newId, clock } = policy;
+  const text = `The message was held in a stream that now starts at ${start}.`;
+  const publishDeadLetter = deadLetterPublisher(policy, new PermanentError('LATE_ARRIVAL', text));
   while (!context.signal.aborted && clock.monotonic() < context.deadline) {
     const { state, version, nowMs } = await store.read(ref);
-    if (state === undefined || !isUnstarted(state) || state.last + 1 >= start) return;
-    const dropped = (await store.held(ref, state.last + 1, pageSize)).filter(({ number }) => number < start);
-    const remove = dropped.map(({ number }) => number);
-    // A full page may be followed by more messages to drop, so the stream stays on the sweep's list of gaps.
+    if (state === undefined || !isUnstarted(state) || state.last + 1 >= start) break;
+    const passed = (await store.held(ref, state.last + 1, pageSize)).filter(({ number }) => number < start);
+    for (const held of passed) {
+      const message = await loadHeldOrPlaceholder(payloads, ref, held);
+      if (!isDeadLettered(await publishDeadLetter(message, { ...context, source: held.source })))
+        return false;
+    }
+    const remove = passed.map(({ number }) => number);
+    // A full page may be followed by more such messages, so the stream stays on the sweep's list of gaps.
     const isLastPage = remove.length < pageSize;
     const patch = {
       commit: newId(),
       held: state.held - remove.length,
       ...(isLastPage && { last: start - 1, ...NO_GAP, readyAt: nowMs }),
     };
-    if ((await store.commit(ref, { version, state }, { patch, remove })) === undefined) return;
-    if (remove.length === 0) return;
-    context.log.warn('Dropped held messages whose numbers are below the configured start.', {
-      ...logFieldsOf(ref),
-      start,
-      sequences: remove.join(' '),
-    });
-    await releasePayloads(payloads, context, dropped);
+    if ((await store.commit(ref, { version, state }, { patch, remove })) === undefined) break;
+    await releasePayloads(payloads, context, passed);
+    if (isLastPage) break;
   }
+  return true;
 }
