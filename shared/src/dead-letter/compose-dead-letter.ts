@@ -8,6 +8,7 @@
 import { ATTRIBUTE, omitAttributes } from '../core/attributes.ts';
 import { codeOf, textOf } from '../core/errors.ts';
 import { type Attributes, byteLength, LIMITS } from '../core/message.ts';
+import { withoutRetryChain } from '../delay/retry-chain.ts';
 import { type Annotated, annotate } from '../publish/annotate.ts';
 import { withoutReservedAttributes } from '../publish/identity.ts';
 import { schemaAttributes } from '../publish/schema.ts';
@@ -30,11 +31,10 @@ export type DeadLetterParts = Readonly<{
 export function composeDeadLetter(parts: DeadLetterParts): Annotated {
   const { topic, data, orderingKey, error, from, origin = {}, maxBytes = LIMITS.messageBytes } = parts;
   // A retried dead letter that fails again gets a new reason.
-  const originalAttributes = omitAttributes(withoutReservedAttributes(parts.attributes), [
+  // A replay must not reuse the names of finished retry tasks.
+  const originalAttributes = omitAttributes(withoutReservedAttributes(withoutRetryChain(parts).attributes), [
     ...CONSUMER_ATTRIBUTES,
     ...REASON_ATTRIBUTES,
-    // A replay must not reuse the names of finished retry tasks.
-    ATTRIBUTE.retryChain,
   ]);
   const { consumer, source } = from ?? {};
   const message = {

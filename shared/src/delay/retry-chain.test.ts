@@ -127,3 +127,12 @@ test('under an unknown policy, a message runs after 99 crashes but not after 100
   assert.equal(await deliver(ack(), newest(), { deliveryAttempt: 1 }), 'handled');
   assert.equal(await deliver(ack(), newest(), { deliveryAttempt: 2 }), 'RETRIES_EXHAUSTED');
 });
+
+test("a publisher's own retryChain reaches the handler, the retry and the dead letter", async () => {
+  const { deliver, newest, seen, published } = setUp();
+  const own = { retryChain: 'checkout-7' };
+  await deliver(FAILS, own);
+  await deliver(deadLetter(new Error('bad')), own);
+  for (const attributes of [seen[0], newest(), published[0]?.attributes])
+    assert.equal(attributes?.['retryChain'], own.retryChain);
+});
