@@ -10,7 +10,12 @@ import { withHandlerScope } from './handler-scope.ts';
 import { composeMessage, type PublishOptions } from './publish.ts';
 
 const dedupId = 'projects/shop/subscriptions/billing/1';
-const SUBSCRIBER = { once: true, inbox: false, topic: 'projects/shop/topics/own' };
+const SUBSCRIBER = {
+  once: true,
+  inbox: false,
+  topic: 'projects/shop/topics/own',
+  returnSubscription: 'return',
+};
 const clock = virtualClock();
 
 type Call = readonly [topic: string, body: string, options?: PublishOptions];
@@ -54,6 +59,15 @@ test('a forward keeps its ID and time, and loses its retry state', async () => {
     ['b', 'y'],
   );
   assert.deepEqual([sent, warnings], [Array(2).fill({ ...kept, retryAttempt: '0' }), []]);
+});
+
+test("a retry count from the source subscription is the program's own, and stays", async () => {
+  const attributes = { retryAttempt: '2' };
+  let sent: Attributes = {};
+  await runHandler({ ...messageWith(attributes), subscription: 'billing' }, async () => {
+    sent = await compose('a', 'x', { attributes });
+  });
+  assert.deepEqual(sent, attributes);
 });
 
 test('a split has distinct IDs, which a retry repeats', async () => {
