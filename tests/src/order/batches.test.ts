@@ -138,6 +138,8 @@ test('a retry delay is capped at ten years, and an invalid delay falls back to t
   for (const [outcome, pauseMs] of [
     [busy(Number.NaN), 1_000],
     [busy(-5), 1_000],
+    [retry(new Error('not yet'), '599.5s'), 599_500],
+    [retry(new Error('not yet'), '1893456000.5s'), 1_000],
     [busy(Infinity), tenYearsMs],
     [retry(new Error('not yet'), '99999999d'), tenYearsMs],
   ] as const) {
