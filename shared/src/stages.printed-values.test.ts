@@ -16,6 +16,7 @@ import { outgoing } from './publish/compose-message.ts';
 import { forward } from './publish/forward.ts';
 import { memoryLedger } from './schedules/memory.ts';
 import { memoryTasks } from './tasks/memory.ts';
+import { decodeDelayed } from './tasks/task-body.ts';
 
 function start(names, selectStage?, handle = forward('out')) {
   let queue;
@@ -131,6 +132,43 @@ test('under onMissing: continue, a printed form never stops a message that 0.2.0
     warnings().map(({ fields }) => fields.event),
     Array(2).fill('selector_value_ignored'),
   );
+});
+
+test('under onMissing: continue, a printed time in the past does not expire its message', async () => {
+  const { send, clock } = start(
+    ['later', 'expire'],
+    select({ deliverAt: 'body:/at' }, { onMissing: 'continue' }),
+  );
+  assert.equal(await send({}, { at: clock.now() - 7_200_000 }), 'handled');
+});
+
+test("a topic's own sequence neither prevents a retry delay nor disappears in a burst", async () => {
+  const own = { attributes: { sequence: '42' } };
+  for (const name of ['retryLater', 'debounce']) {
+    let queue;
+    const { send } = policyConsumer(
+      ({ clock }) => {
+        queue = memoryTasks({ clock });
+        const options = { clock, topic: 'projects/p/topics/return' };
+        const burst = { ledger: memoryLedger({ clock }), key: 'value:k', wait: '1m', maxWait: '1m' };
+        return {
+          [name]:
+            name === 'debounce' ? debounce(queue, { ...options, ...burst }) : retryLater(queue, options),
+        };
+      },
+      async () => retry(new Error('busy'), '2s'),
+    );
+    assert.equal(await send('x', own), 'scheduled');
+    assert.equal(decodeDelayed(queue.created[0].body).message.attributes['sequence'], '42');
+  }
+});
+
+test('outgoing expands a cron macro next to a false cancel', () => {
+  const attributes = { scheduleKey: 'k', scheduleCron: '@daily', cancel: 'False' };
+  assert.deepEqual(outgoing('t', { data: 'x', attributes }).attributes, {
+    scheduleKey: 'k',
+    scheduleCron: '0 0 * * *',
+  });
 });
 
 test('a retry waits for a fractional delay, and follows the schedule if its delay is unusable', async () => {

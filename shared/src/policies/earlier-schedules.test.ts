@@ -6,12 +6,13 @@ import type { Attributes } from '../core/message.ts';
 import { ack } from '../core/outcome.ts';
 import { delay } from '../delay/delay.ts';
 import { aContext, aMessage } from '../fixtures/deliveries.ts';
+import { decodeDelayed } from '../tasks/task-body.ts';
 import { memoryLedger, memoryTasks, virtualClock } from '../testing/index.ts';
 import { debounce } from './debounce.ts';
 import { latest } from './latest.ts';
 import { memoryLatest } from './latest/memory.ts';
 
-/** Returns one consumer under three configs. Each delivers a message, and resolves with its ack reason or error code. */
+/** Returns one consumer under several configs. Each delivers a message, and resolves with its ack reason or error code. */
 function consumers() {
   const clock = virtualClock();
   const queue = memoryTasks({ clock });
@@ -27,16 +28,24 @@ function consumers() {
       });
       return outcome.kind === 'ack' ? outcome.reason : codeOf(outcome.error);
     };
+  const newestWins = latest(memoryLatest({ clock }), { key, version: 'attribute:v', clock });
   return {
+    lastTask: () => decodeDelayed(queue.created.at(-1)!.body).message.attributes,
     later: consumer(delay(queue, ports)),
-    debounced: consumer(debounce(queue, { ...ports, key, wait: '1s', maxWait: '1s' })),
-    newest: consumer(
+    upstream: consumer(
+      (next) => (message, context) => next(message, { ...context, consumer: 'upstream' }),
       delay(queue, ports),
-      latest(memoryLatest({ clock }), { key, version: 'attribute:v', clock }),
     ),
+    wrapped: consumer(delay(queue, ports), (next) => {
+      const stage = newestWins(next);
+      return (message, context) => ('key' in message.attributes ? stage : next)(message, context);
+    }),
+    debounced: consumer(debounce(queue, { ...ports, key, wait: '1s', maxWait: '1s' })),
+    newest: consumer(delay(queue, ports), newestWins),
   };
 }
 
+const RECURRING = { scheduleKey: 'daily', scheduleCron: '@daily' };
 const CANCEL = { scheduleKey: 'k', cancel: 'true' };
 
 test("the cancellation of an earlier schedule does not drop its key's debounced message", async () => {
@@ -60,6 +69,27 @@ test('latest runs a message without a version only if it was already waiting', a
   assert.equal(await newest('2', { retryAttempt: '1' }, true), 'handled');
   assert.equal(await newest('3', { ...due, retryAttempt: '0' }, true), 'SELECTOR_FAILED');
   assert.equal(await newest('4', due), 'SELECTOR_FAILED');
-  assert.equal(await newest('5', { delay: '1h' }), 'SELECTOR_FAILED');
-  assert.equal(await newest('6', CANCEL), 'cancelled');
+  assert.equal(await newest('5', CANCEL), 'cancelled');
+});
+
+test('a new delayed message needs its version only when it returns to latest', async () => {
+  const { newest, wrapped, lastTask } = consumers();
+  assert.equal(await newest('1', { delay: '1h' }), 'scheduled');
+  assert.equal(await newest('2', lastTask(), true), 'SELECTOR_FAILED');
+  assert.equal(await wrapped('3', { delay: '1h' }), 'scheduled');
+  assert.equal(await wrapped('4', lastTask(), true), 'handled');
+  assert.equal(await wrapped('5', RECURRING), 'scheduled');
+  assert.equal(await wrapped('6', { ...RECURRING, key: 'k', v: '1' }), 'INVALID_ATTRIBUTE');
+});
+
+test("latest runs an older occurrence only if it belongs to the consumer's own schedule", async () => {
+  const { later, upstream, newest, lastTask } = consumers();
+  await newest('1', { key: 'k', v: '2' });
+  for (const [scheduler, expected] of [
+    [later, 'handled'],
+    [upstream, 'stale'],
+  ] as const) {
+    await scheduler('2', { ...RECURRING, key: 'k', v: '1' });
+    assert.equal(await newest('3', { ...lastTask(), retryAttempt: '1' }, true), expected);
+  }
 });
