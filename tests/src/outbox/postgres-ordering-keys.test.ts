@@ -101,6 +101,13 @@ test('the SQL outbox numbers the messages of an ordering key at the commit', {
     assert.deepEqual(await publish(), ['a1', 'a2', 'a3']);
   });
 
+  await suite.test('a writer needs no access to pg_trigger', async () => {
+    await first.query('create role writer; revoke select on pg_catalog.pg_trigger from public');
+    await migrateOutbox(pool, { grants: ['writer'] });
+    await first.query(`set local role writer; ${send('a1', 'a2')}`);
+    assert.deepEqual(await publish(), ['a1', 'a2']);
+  });
+
   await suite.test('the migration repairs version 3 without changing the recorded version', async () => {
     await pool.query('drop function outbox.outbox_number, outbox.outbox_send cascade');
     await migrateOutbox(pool);
