@@ -1,7 +1,7 @@
 /**
  * Applies the `start` option to a stream that was created under another start and has not started. The sweep calls it
  * for timed-out gaps, so deliveries pay nothing for it. Each step is one conditional commit, and the next sweep
- * continues after a crash or a conflict.
+ * continues after a crash.
  */
 import { PermanentError } from '../core/errors.ts';
 import { deadLetterPublisher, isDeadLettered, loadHeldOrPlaceholder } from './failure.ts';
@@ -40,14 +40,16 @@ export async function advanceToStart(
   const { store, start, pageSize, payloads, newId, clock } = policy;
   const text = `The message was held in a stream that now starts at ${start}.`;
   const publishDeadLetter = deadLetterPublisher(policy, new PermanentError('LATE_ARRIVAL', text));
+  const deadLettered = new Set<number>();
   while (!context.signal.aborted && clock.monotonic() < context.deadline) {
     const { state, version, nowMs } = await store.read(ref);
     if (state === undefined || !isUnstarted(state) || state.last + 1 >= start) break;
     const passed = (await store.held(ref, state.last + 1, pageSize)).filter(({ number }) => number < start);
-    for (const held of passed) {
+    for (const held of passed.filter(({ number }) => !deadLettered.has(number))) {
       const message = await loadHeldOrPlaceholder(payloads, ref, held);
       if (!isDeadLettered(await publishDeadLetter(message, { ...context, source: held.source })))
         return false;
+      deadLettered.add(held.number);
     }
     const remove = passed.map(({ number }) => number);
     // A full page may be followed by more such messages, so the stream stays on the sweep's list of gaps.
@@ -57,7 +59,7 @@ export async function advanceToStart(
       held: state.held - remove.length,
       ...(isLastPage && { last: start - 1, ...NO_GAP, readyAt: nowMs }),
     };
-    if ((await store.commit(ref, { version, state }, { patch, remove })) === undefined) break;
+    if ((await store.commit(ref, { version, state }, { patch, remove })) === undefined) continue;
     await releasePayloads(payloads, context, passed);
     if (isLastPage) break;
   }
