@@ -18,18 +18,27 @@ function consumers() {
   const queue = memoryTasks({ clock });
   const ports = { clock, ledger: memoryLedger({ clock }), topic: 'projects/shop/topics/return' };
   const key = 'attribute:key';
+  const handled: Attributes[] = [];
   const consumer =
     (...stages: Parameters<typeof compose>[1]) =>
     async (id: string, attributes: Attributes, isReturn = false) => {
       const message = { ...aMessage(id, { attributes }), publishTime: new Date(clock.now()) };
-      const outcome = await compose(async () => ack(), stages)(message, {
-        ...aContext(clock),
-        ...(isReturn && { isReturn }),
-      });
+      const outcome = await compose(async (received) => (handled.push(received.attributes), ack()), stages)(
+        message,
+        {
+          ...aContext(clock),
+          ...(isReturn && { isReturn }),
+        },
+      );
       return outcome.kind === 'ack' ? outcome.reason : codeOf(outcome.error);
     };
   const newestWins = latest(memoryLatest({ clock }), { key, version: 'attribute:v', clock });
   return {
+    handled,
+    byTime: consumer(
+      delay(queue, ports),
+      latest(memoryLatest({ clock }), { key, version: 'attribute:originPublishTime', clock }),
+    ),
     lastTask: () => decodeDelayed(queue.created.at(-1)!.body).message.attributes,
     later: consumer(delay(queue, ports)),
     upstream: consumer(
@@ -73,11 +82,12 @@ test('latest runs a message without a version only if it was already waiting', a
 });
 
 test('a new delayed message needs its version only when it returns to latest', async () => {
-  const { newest, wrapped, lastTask } = consumers();
+  const { newest, wrapped, lastTask, handled } = consumers();
   assert.equal(await newest('1', { delay: '1h' }), 'scheduled');
   assert.equal(await newest('2', lastTask(), true), 'SELECTOR_FAILED');
   assert.equal(await wrapped('3', { delay: '1h' }), 'scheduled');
   assert.equal(await wrapped('4', lastTask(), true), 'handled');
+  assert.deepEqual([handled[0]?.['resentAs'], handled[0]?.['retryAttempt']], [undefined, undefined]);
   assert.equal(await wrapped('5', RECURRING), 'scheduled');
   assert.equal(await wrapped('6', { ...RECURRING, key: 'k', v: '1' }), 'INVALID_ATTRIBUTE');
 });
@@ -92,4 +102,11 @@ test("latest runs an older occurrence only if it belongs to the consumer's own s
     await scheduler('2', { ...RECURRING, key: 'k', v: '1' });
     assert.equal(await newest('3', { ...lastTask(), retryAttempt: '1' }, true), expected);
   }
+});
+
+test('latest compares the occurrences of a schedule whose time is the version', async () => {
+  const { later, byTime, lastTask } = consumers();
+  await later('1', { ...RECURRING, key: 'k' });
+  assert.equal(await byTime('2', { key: 'k', originPublishTime: '2040-01-01T00:00:00Z' }), 'handled');
+  assert.equal(await byTime('3', lastTask(), true), 'stale');
 });
