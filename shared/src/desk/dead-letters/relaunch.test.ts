@@ -313,3 +313,12 @@ test('a retry plan with nothing to send suggests new dedupIds if a dead letter h
     ['Give each a new dedupId', 'Edit them', 'Send them regardless'],
   );
 });
+
+test('numbers that were too far ahead are retried lowest first, so that a new start loses none', async () => {
+  const world = deskWorld({}, { ORDER_START: 'lowest' });
+  const reason = { deadLetterReason: 'SEQUENCE_TOO_FAR_AHEAD', deadLetterConsumer: 'shop' };
+  for (const number of [5_000_001, 999_999, 5_000_000])
+    await world.publish('dead', 'a', numbered(number, reason));
+  await world.run('dead-letters relaunch', ALL);
+  assert.equal(world.returned()[0]?.attributes['sequence'], '999999');
+});
