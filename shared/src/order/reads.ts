@@ -76,7 +76,7 @@ export async function initialStreamState(
   if (counterValue !== undefined) return newStreamStateAtCounter(counterValue, maxAhead);
   throw new TransientError(
     'COUNTER_MISSING',
-    `Cannot start the stream, because sequenceKey ${identifierHash(key)} has no counter. Check the counter collection and scope, or set the start to a number.`,
+    `Cannot start the stream, because sequenceKey ${identifierHash(key)} has no counter. Check the counter collection and scope. If the publisher numbers its own messages, set the start to lowest or to a number.`,
   );
 }
 
