@@ -2,7 +2,8 @@
  * A guard process that jobs-database.ts starts before Postgres. When the stack exits for any reason, the kernel closes
  * this process's standard input. The guard then stops the Postgres whose PID it has read, and deletes its files.
  */
-import { rmSync } from 'node:fs';
+import { existsSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -27,5 +28,6 @@ function signalServer(signal: NodeJS.Signals | 0): boolean {
 // https://www.postgresql.org/docs/current/server-shutdown.html
 signalServer('SIGQUIT');
 for (let polls = 0; polls < MAX_POLLS && signalServer(0); polls += 1) await sleep(POLL_INTERVAL_MS);
-// Retries, because `initdb` may still be writing.
-rmSync(directory, { recursive: true, force: true, maxRetries: 20 });
+// `initdb` may still be writing or deleting files, and then a removal can fail or end early without an error.
+for (let polls = 0; polls < MAX_POLLS && existsSync(directory); polls += 1)
+  await rm(directory, { recursive: true, force: true }).catch(() => sleep(POLL_INTERVAL_MS));
