@@ -53,11 +53,8 @@ describe('the outbox contract holds in Postgres', needsPostgres, () => {
     const add = (id: string, waits: boolean) =>
       inTransaction(pool, async (tx) => {
         const slot = await outbox(store).reserve(tx, { id });
-        // Forces a duplicate row ID, which the library never produces.
-        await tx.query(
-          `insert into outbox.outbox_row (id, topic, message, slot_count, shard, created_ms)
-            select encode(sha256('x'), 'hex'), 't', '', 1, 0, 0`,
-        );
+        // The rollback removes this constraint.
+        await tx.query(`alter table outbox.outbox_row add check (topic <> 't')`);
         store.writeSlot(tx, {
           rows: [
             {
