@@ -145,6 +145,6 @@ test('the warning about an ignored sequence does not advise inOrder, which a thr
   await app.publish('events', 1, { sequenceKey: 'a', sequence: 1 });
   await settled();
   assert.deepEqual(app.problems, [
-    'A message asks for "inOrder" but is handled without it. A throttle keeps no order.',
+    'A message asks for "inOrder" but is handled without it. A throttle keeps no order. If the attribute has a meaning of your own, change nothing.',
   ]);
 });

@@ -278,7 +278,7 @@ test('a replay sends only the missing messages and deletes its temporary subscri
   await Promise.all([
     publish('dedup-in', 'done'),
     publish('dedup-in', 'named', { dedupId: 'r1' }),
-    publish('dedup-in', 'dead', { delay: '?' }),
+    publish('dedup-in', 'dead', { cancel: '?' }),
   ]);
   await toolkit.clock.advance(1_000);
   // Switches the subscription to pull, so that the test can take its messages before the function does.
