@@ -8,9 +8,8 @@
 import { ATTRIBUTE, omitAttributes } from '../core/attributes.ts';
 import { codeOf, textOf } from '../core/errors.ts';
 import { type Attributes, byteLength, LIMITS } from '../core/message.ts';
-import { withoutRetryChain } from '../delay/retry-chain.ts';
 import { type Annotated, annotate } from '../publish/annotate.ts';
-import { withoutReservedAttributes } from '../publish/identity.ts';
+import { withoutReservedAttributes, withoutRetryChain } from '../publish/identity.ts';
 import { schemaAttributes } from '../publish/schema.ts';
 import { truncateText } from './truncate-text.ts';
 

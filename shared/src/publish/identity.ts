@@ -2,7 +2,7 @@
  * Gives a message an identity that survives forwarding. A forwarded message gets a new ID, so a message without a
  * `dedupId` gets one that consists of its source subscription and its original ID.
  */
-import { ATTRIBUTE } from '../core/attributes.ts';
+import { ATTRIBUTE, omitAttributes } from '../core/attributes.ts';
 import type { Context } from '../core/handler.ts';
 import { type Attributes, isReserved, type Message } from '../core/message.ts';
 import { annotate, outgoing } from './annotate.ts';
@@ -45,3 +45,12 @@ export const withoutReservedAttributes = (attributes: Attributes): Attributes =>
     Object.fromEntries(Object.entries(attributes).filter(([key]) => key !== '' && !isReserved(key))),
     attributes,
   );
+
+/** The form of `retryChain`, which delay/retry-chain.ts writes. */
+export const CHAIN_PATTERN = /^([\w-]{43})\/(\d{1,9})\/(\d{1,9})\/([\w-]+)$/;
+
+/** A value of any other form is the publisher's own, and stays. */
+export const withoutRetryChain = <Subject extends Pick<Message, 'attributes'>>(message: Subject): Subject =>
+  CHAIN_PATTERN.test(message.attributes[ATTRIBUTE.retryChain] ?? '')
+    ? { ...message, attributes: omitAttributes(message.attributes, [ATTRIBUTE.retryChain]) }
+    : message;
