@@ -19,7 +19,8 @@ export const openDatabase = (name: string): Promise<Database> =>
 
 async function openFirestore(): Promise<Database> {
   const { Firestore } = await import('@google-cloud/firestore');
-  const firestore = new Firestore();
+  // Desk looks for the inbox's records in the config file's database.
+  const firestore = new Firestore({ databaseId: 'pubsub-guarantees' });
   const table = firestore.collection('orders');
   const unsent = firestore
     .collection('pubsub-guarantees-outbox-rows')
