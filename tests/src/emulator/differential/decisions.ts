@@ -35,6 +35,14 @@ const deliversMore = ({ ours, google }: Difference<PubsubStep>): boolean =>
   ours.length > google.length &&
   google.every((theirs: { n: number }) => ours.some(({ n }: { n: number }) => n === theirs.n));
 
+const withoutAttempts = (messages: readonly object[]): object[] =>
+  messages.map((message) => ({ ...message, deliveryAttempt: 0 }));
+
+const differsOnlyInAttempts = ({ ours, google }: Difference<PubsubStep>): boolean =>
+  Array.isArray(ours) &&
+  Array.isArray(google) &&
+  isDeepStrictEqual(withoutAttempts(ours), withoutAttempts(google));
+
 export const PUBSUB_RULES: Rules<PubsubStep> = {
   isReadOnly: (step) => ['list', 'describe'].includes(step.do),
   decisions: [
@@ -75,6 +83,13 @@ export const PUBSUB_RULES: Rules<PubsubStep> = {
         follows(found, does(/^nack/)) &&
         (deliversMore(found) ||
           (follows(found, has('exactlyOnce')) && found.ours === 'INVALID_ARGUMENT' && found.google === 'OK')),
+    },
+    {
+      what: 'counts an attempt for a second nack of a key, because it left the later messages leased',
+      why: 'The first nack ends their leases too, so the second has outdated ack IDs: https://cloud.google.com/pubsub/docs/ordering',
+      covers: (found) =>
+        follows(found, has('ordered'), (step) => step.do === 'nack' && step.which !== 'all', does(/^nack/)) &&
+        differsOnlyInAttempts(found),
     },
     {
       what: 'wants acks in order also of messages without a key, under exactly-once delivery with ordering',
@@ -136,6 +151,8 @@ const namesIn = (answer: unknown): unknown => JSON.stringify(answer).match(/"nam
 const doubleIn = (answer: unknown): number =>
   Number(/"doubleValue":([^}]*)/.exec(JSON.stringify(answer))?.[1]);
 
+const REPEATED_ARRAY_FILTER = /(\{"fieldFilter":\{"field":\{[^}]*\},"op":"ARRAY_CONTAINS".*?\}\}\}),\1/;
+
 export const FIRESTORE_RULES: Rules<FirestoreStep> = {
   isReadOnly: (step) => ['query', 'aggregate', 'list'].includes(step.do),
   decisions: [
@@ -173,6 +190,14 @@ export const FIRESTORE_RULES: Rules<FirestoreStep> = {
         JSON.stringify(step).match(/ARRAY_CONTAINS/g)?.length === 2 &&
         ours === 'INVALID_ARGUMENT' &&
         google === 'FAILED_PRECONDITION',
+    },
+    {
+      what: 'accepts two identical filters on array elements',
+      why: 'A query may have one such filter per alternative: https://firebase.google.com/docs/firestore/query-data/queries',
+      covers: ({ step, ours, google }) =>
+        REPEATED_ARRAY_FILTER.test(JSON.stringify(step)) &&
+        ours === 'INVALID_ARGUMENT' &&
+        Array.isArray(google),
     },
     {
       what: 'says INVALID_ARGUMENT where a precondition contradicts an earlier write of its commit',
