@@ -79,6 +79,7 @@ test('Desk looks up, skips and relaunches the messages of a subscriber', async (
   assert.doesNotMatch(page, /No problems/);
   await shows('outbox/status?consumer=billing', /"retrying":\[\]/);
   await shows('windows', /"fit":true/);
+  assert.match(await read('windows?consumer=billing'), /"from":"default of once\.retention"/);
   await shows('schedules/list', /"consumer":"billing"/);
   await shows('sagas/list', /"consumer":"billing"/);
 

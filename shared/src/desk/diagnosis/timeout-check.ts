@@ -51,10 +51,17 @@ export type TimeoutReport = Readonly<{
 
 const RETENTION_OPTION_PATTERN = /\b[Tt]he (?:deduplication )?retention\b/g;
 
+const retentionSettingOf = ({ kind }: DescribedFunction): string =>
+  kind === 'subscriber' ? 'once.retention' : 'DEDUP_RETENTION';
+
 /** The library's text names its option, which an operator could take for the retention of the subscription. */
-function remedyOf({ code, left: [name], text }: Comparison): Pick<Inequality, 'text' | 'incident'> {
+function remedyOf(
+  consumerConfig: DescribedFunction,
+  { code, left: [name], text }: Comparison,
+): Pick<Inequality, 'text' | 'incident'> {
+  const setting = retentionSettingOf(consumerConfig);
   return {
-    text: name === 'record lifetime' ? text.replaceAll(RETENTION_OPTION_PATTERN, 'DEDUP_RETENTION') : text,
+    text: name === 'record lifetime' ? text.replaceAll(RETENTION_OPTION_PATTERN, setting) : text,
     ...(code === 'RETENTION_TOO_SHORT' && { incident: 'docs/incidents/short-records.md' }),
   };
 }
@@ -105,7 +112,7 @@ export async function checkConsumerTimeouts(
     ...comparisonFields,
     left: toSettingValue(left),
     right: toSettingValue(right),
-    ...(!comparisonFields.holds && remedyOf({ ...comparisonFields, left, right, text })),
+    ...(!comparisonFields.holds && remedyOf(consumerConfig, { ...comparisonFields, left, right, text })),
   }));
   const { unread = [] } = liveSettings;
   if (inequalities.length === 0 && !isLive && !isSubscriber)
@@ -190,14 +197,15 @@ function* compareLiveSettings(
 
 /** The origin of each value, by name. Values that are not listed are constants of the library or Pub/Sub. */
 function originsOf(
-  { environment, source, subscription: plannedSubscription }: DescribedFunction,
+  consumerConfig: DescribedFunction,
   liveSettings: LiveSettings,
 ): Readonly<Partial<Record<Quantity, string>>> {
-  const originOfVariable = (name: string): string =>
-    optional(environment, name) === undefined ? `default of ${name}` : name;
+  const { environment, source, subscription: plannedSubscription } = consumerConfig;
+  const originOfVariable = (name: string, setting = name): string =>
+    optional(environment, name) === undefined ? `default of ${setting}` : setting;
   const subscription = liveSettings.subscription ? `subscription ${idOf(source)}` : 'description';
   return {
-    'record lifetime': originOfVariable('DEDUP_RETENTION'),
+    'record lifetime': originOfVariable('DEDUP_RETENTION', retentionSettingOf(consumerConfig)),
     lease: originOfVariable('DEDUP_LEASE'),
     'handler timeout': originOfVariable('HANDLER_TIMEOUT'),
     'function timeout': originOfVariable('FUNCTION_TIMEOUT'),
