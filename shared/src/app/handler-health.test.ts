@@ -5,7 +5,8 @@ import { TransientError } from '../core/errors.ts';
 import { silent } from '../core/log.ts';
 import type { Message } from '../core/message.ts';
 import { ack, deadLetter, type Outcome, retry } from '../core/outcome.ts';
-import { virtualClock } from '../testing/index.ts';
+import { orderedDelivery } from '../public/order.ts';
+import { memoryStreams, virtualClock } from '../testing/index.ts';
 import { logHandlerHealth } from './handler-health.ts';
 
 const MESSAGE: Message = { id: '1', data: new Uint8Array(), attributes: {}, publishTime: new Date(0) };
@@ -19,7 +20,7 @@ function setUp(afterLine = (): void => {}) {
   });
   const run = (outcome: Outcome | Promise<Outcome>, signal = new AbortController().signal) =>
     middleware(async () => outcome)(MESSAGE, contextFor(clock, { consumer: 'hooks', signal }));
-  return { clock, events, run };
+  return { clock, events, middleware, run };
 }
 
 test('a subscriber logs one success and one failure a minute', async () => {
@@ -53,6 +54,16 @@ test('a hung handler is a failure at its timeout, but not at a shutdown', () => 
     controller.abort(new TransientError(code, 'aborted'));
     assert.deepEqual(events, expected);
   }
+});
+
+test('a handler that hangs in an ordered stream is a failure', async () => {
+  const { clock, events, middleware } = setUp();
+  const inOrder = orderedDelivery(memoryStreams({ clock }), { clock });
+  const handler = inOrder.middleware(middleware(() => new Promise(() => {})));
+  const message = { ...MESSAGE, attributes: { sequenceKey: 'a', sequence: '1' } };
+  void handler(message, contextFor(clock, { consumer: 'hooks' }));
+  await clock.advance(70_000);
+  assert.deepEqual(events, ['subscriber_failed']);
 });
 
 test('a log that throws does not fail the message', async () => {
