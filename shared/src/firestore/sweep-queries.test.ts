@@ -28,6 +28,11 @@ test('a client runs 32 sweep queries at a time', async () => {
   assert.deepEqual(await send(65, slowQuery), { failed: 0, ms: 300 });
 });
 
+test('no query fails because it waited for the others', async () => {
+  const { clock, send } = setUp();
+  assert.deepEqual(await send(800, () => sleep(clock, 900)), { failed: 0, ms: 10_900 });
+});
+
 test('an outage leaves no backlog of sweep queries, and loses no slot', async () => {
   const { clock, send, slowQuery } = setUp();
   assert.deepEqual(await send(800, () => new Promise(() => {})), { failed: 800, ms: 20_000 });
