@@ -9,14 +9,16 @@ import { guarded } from '../../guarded.ts';
 import { throttle } from '../../policies/throttle.ts';
 import { memoryThrottle } from '../../policies/throttle/memory.ts';
 import { decodeDelayed } from '../../tasks/task-body.ts';
-import { progressOf } from '../plans/plan.ts';
+import { isActive, progressOf } from '../plans/plan.ts';
 
 const THROTTLE = { key: 'attribute:account', limit: 1, per: '1m' } as const;
 
-/** Retries 13 dead letters at one a minute. The handler throws `error` for the last item of the second canary step. */
-async function retryAll(hasClaims: boolean, error?: Error): Promise<string> {
+const ALL = { from: '2000-01-01T00:00:00Z' };
+
+/** Stores 13 dead letters. The handler throws `error` for the last item of the second canary step. */
+async function setUp(hasClaims: boolean, error?: Error) {
   const world = deskWorld();
-  const { clock, desk, queue, claims, subscribers, run } = world;
+  const { clock, desk, queue, claims, subscribers } = world;
   const shop = desk.description.functions[0]!;
   const stores = { ...desk.storesOf(shop), throttle: memoryThrottle({ clock }) };
   Object.assign(shop, { throttle: THROTTLE }, hasClaims ? {} : { claims: undefined });
@@ -40,8 +42,26 @@ async function retryAll(hasClaims: boolean, error?: Error): Promise<string> {
   });
   for (let id = 1; id <= 13; id += 1)
     await world.publish('dead', `${id}`, { dedupId: `${id}`, account: 'a' });
-  return progressOf(await run('dead-letters relaunch', { from: '2000-01-01T00:00:00Z' }));
+  return world;
 }
+
+const retryAll = async (hasClaims: boolean, error?: Error): Promise<string> =>
+  progressOf(await (await setUp(hasClaims, error)).run('dead-letters relaunch', ALL));
+
+test('a stopped plan does not wait for the end of a long line', async () => {
+  const { ask, publish, sweep, clock } = await setUp(true);
+  for (let id = 1; id <= 60; id += 1)
+    await publish('shop-return', 'live', { dedupId: `live-${id}`, account: 'a' });
+  const { id } = await ask('dead-letters relaunch', ALL);
+  await ask('plans apply', { id, reason: 'Fixed.' });
+  await ask('plans stop', { id });
+  for (
+    const endMs = clock.now() + 10 * 60_000;
+    clock.now() < endMs && isActive(await ask('plans show', { id }));
+  )
+    await sweep();
+  assert.equal(progressOf(await ask('plans show', { id })), '12 pending, 1 unknown');
+});
 
 test('a retry plan waits for the slots of a throttle', async () => {
   assert.equal(await retryAll(true), '13 done');

@@ -137,6 +137,12 @@ const INTERRUPTED_RESULT: ItemResult = {
   note: 'the plan was stopped before this item had a result',
 };
 
+/** The message was sent and will run, so the item is not abandoned. */
+const HELD_BACK_RESULT: ItemResult = {
+  status: 'unknown',
+  note: 'the plan was stopped while this item waited for a throttle',
+};
+
 function createRoundRunner(desk: Desk, kind: PlanKind, plan: Plan, initialItems: readonly Item[]) {
   const { clock } = desk;
   const planRun = { desk, plan: plan.id, input: parseInput(kind.parameters, plan.input) };
@@ -195,7 +201,9 @@ function createRoundRunner(desk: Desk, kind: PlanKind, plan: Plan, initialItems:
     let retryNote: string | undefined;
     const processItem = async ([index, item]: readonly [number, Item]): Promise<void> => {
       try {
-        if (item.sent !== undefined) items[index] = await confirmItem(item, item.sent, watch);
+        if (state === 'stopped' && (item.sent?.waitFromMs ?? 0) > clock.now())
+          items[index] = withResult(item, HELD_BACK_RESULT);
+        else if (item.sent !== undefined) items[index] = await confirmItem(item, item.sent, watch);
         else if (state === 'running') items[index] = await executeItem(item);
         else if (state === 'stopped') items[index] = await abandonItem(item, INTERRUPTED_RESULT);
       } catch (error) {
