@@ -8,7 +8,7 @@ import * as parameter from '../core/parameters.ts';
 import { changedResult, definePlanKind, type PlanRun } from '../plans/kind.ts';
 import { predictResend, type ResendReceipt, resendMessage, confirmResend } from '../dead-letters/resend.ts';
 import { withIdentityAttributes } from '../dead-letters/resend-message.ts';
-import { findOutboxStream, inspectOutboxRange } from './stream-outbox.ts';
+import { inspectOutboxRange } from './stream-outbox.ts';
 import { openStream, STREAM_PLAN_DEFAULTS } from './stream-plans.ts';
 
 const FILL_PARAMETERS = {
@@ -33,14 +33,14 @@ async function buildFillMessage(
   const stream = await inspect();
   if (stream?.gap === undefined || number < stream.gap.from || number > stream.gap.to)
     return `the stream is not waiting for number ${number}`;
+  const range = { from: number, to: number };
   // A fill must also work without access to Postgres.
-  const outboxStream = await findOutboxStream(run.desk, receiver, stream).catch((error: unknown) => {
+  const rows = await inspectOutboxRange(run.desk, receiver, stream, range).catch((error: unknown) => {
     addRemark?.(`An outbox may have the original, but cannot be read: ${textOf(error)}`);
     return undefined;
   });
-  const rows = await inspectOutboxRange(outboxStream, { from: number, to: number });
   if (rows?.skipped.length === 0) {
-    if (!outboxStream?.isPostgres) return `the outbox has the original message ${number}: use streams repair`;
+    if (!rows.isPostgres) return `the outbox has the original message ${number}: use streams repair`;
     // Releases up to 0.2.0 accept this fill.
     addRemark?.(`The Postgres outbox has the original message ${number}. Prefer streams repair.`);
   }

@@ -32,7 +32,13 @@ export async function findOutboxStream(
 }
 
 /** Returns the rows' topics and the numbers that an operator has skipped, or undefined without the first number. */
-export async function inspectOutboxRange(stream: OutboxStream | undefined, { from, to }: NumberRange) {
+export async function inspectOutboxRange(
+  desk: Desk,
+  receiver: DescribedFunction,
+  details: StreamDetails,
+  { from, to }: NumberRange,
+) {
+  const stream = await findOutboxStream(desk, receiver, details);
   if (stream === undefined) return undefined;
   const skipped: number[] = [];
   const topics = new Set<string>();
@@ -45,7 +51,7 @@ export async function inspectOutboxRange(stream: OutboxStream | undefined, { fro
     }
     lastNumber = rows.at(-1)?.place.number ?? to;
   }
-  return { skipped, topics };
+  return { skipped, topics, isPostgres: stream.isPostgres };
 }
 
 /** A deployed Desk cannot publish to a subscriber's own topic. A row of another topic must not bypass that topic. */

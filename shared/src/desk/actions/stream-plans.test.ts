@@ -257,8 +257,11 @@ test('streams fill only warns if the Postgres outbox has the original', async ()
 test('an unreadable outbox is reported by streams repair, and does not prevent a fill', async () => {
   const world = await afterLoss(2);
   moveToSecondOutbox(world);
-  Object.assign(world.desk, { postgresOutbox: () => Promise.reject(new Error('no URL')) });
-  assert.equal((await world.ask('streams repair', { keys: 'k' })).items[0]?.class, 'outbox-unreadable');
-  const { remarks } = await world.ask('streams fill', { key: 'k', number: 1, data: btoa('x') });
-  assert.match(remarks.join(), /cannot be read: .*no URL/);
+  const deny = () => Promise.reject(new Error('denied'));
+  for (const postgresOutbox of [deny, async () => ({ ...world.outbox, after: deny })]) {
+    Object.assign(world.desk, { postgresOutbox });
+    assert.equal((await world.ask('streams repair', { keys: 'k' })).items[0]?.class, 'outbox-unreadable');
+    const { remarks } = await world.ask('streams fill', { key: 'k', number: 1, data: btoa('x') });
+    assert.match(remarks.join(), /cannot be read: .*denied/);
+  }
 });
