@@ -15,14 +15,14 @@ type PnpmLock = Readonly<{
 
 /** Returns the `engines` of the uploaded `package.json`. */
 export function chooseEngines({ folder, manager, manifests }: Project): Readonly<Record<string, string>> {
-  const { engines, packageManager = '' } = manifests.get('') ?? {};
+  const { engines, packageManager } = manifests.get('') ?? {};
   const node = engines?.['node'] ?? manifests.get(folder)?.engines?.['node'] ?? DEFAULT_NODE_VERSION;
   if (semver.validRange(node) !== null && !semver.intersects(node, '>=22'))
     throw new Error(
       `engines.node in package.json is "${node}", but the build needs Node 22 or later. Use "${DEFAULT_NODE_VERSION}".`,
     );
   // Google would install the newest version in the range, whatever `packageManager` names.
-  const [name, version = ''] = packageManager.split(/[@+]/);
+  const [name, version = ''] = (packageManager ?? '').split(/[@+]/);
   const range = name === manager ? engines?.[manager] : undefined;
   return {
     node,
