@@ -217,3 +217,15 @@ test('dev lets a require hook compile the entry file, as ts-node does', async (t
   const [, compiler] = await outputReader(shop.dev())(/compiled by (.*)/);
   assert.equal(compiler, 'the hook');
 });
+
+test('dev restarts a program that only imports another module after the save', async (t) => {
+  const shop = project(t, 'services:\n  api: { command: node main.mjs watch, alwaysOn: true }\n');
+  const program = (version: number) =>
+    `console.log('version ${version}'); let count = 0; setInterval(() => import('./lazy.mjs?' + count++), 200);`;
+  save(shop.path('lazy.mjs'), '');
+  save(shop.path('main.mjs'), program(1));
+  const next = outputReader(shop.dev());
+  await next(/version 1/);
+  save(shop.path('main.mjs'), program(2));
+  assert.equal((await next(/version (?!1)(\d)/))[1], '2');
+});
