@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import type { Plan } from './plan.ts';
 import { applyWithRetries, requireApproved } from './terraform-retry.ts';
 import { ApplyError } from './terraform-root.ts';
+import { isTransientError } from './transient-errors.ts';
 
 const RATE_LIMIT = 'Error: Error creating service account: googleapi: Error 429: A quota has been reached';
 
@@ -42,6 +43,13 @@ async function run(
 
 test('applyWithRetries continues for as long as each apply makes progress', async () => {
   assert.equal((await run((applies) => 15 - applies)).outcome, 'applied');
+});
+
+test("a rate limit is transient, but a resource's name that mentions one is not", () => {
+  for (const text of ['Error 403: Slow down, rateLimitExceeded', '"reason": "RATE_LIMIT_EXCEEDED"'])
+    assert.ok(isTransientError(text), text);
+  for (const name of ['rate-limit-exceeded', 'rate_limit_exceeded', 'RateLimitExceeded'])
+    assert.ok(!isTransientError(`NOT_FOUND: Resource not found (resource=${name}).`), name);
 });
 
 test('applyWithRetries stops after ten minutes without progress', async () => {
