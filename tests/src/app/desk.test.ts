@@ -69,6 +69,7 @@ test('Desk looks up, skips and relaunches the messages of a subscriber', async (
 
   await shows('lookup?dedupId=paid', /"consumer":"billing","state":"done"/);
   await shows('lookup?sequenceKey=c7&number=1&consumer=billing', /"state":"blocked"/);
+  assert.match(await read(`lookup?q=${identifierHash('c7').slice(1)}`), /"state":"blocked"/);
   await shows('overview', /"blockedStreams":1/);
   assert.deepEqual(JSON.parse(await read('overview')).problems, []);
   const page = await read('../../overview');
