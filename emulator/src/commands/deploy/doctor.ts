@@ -39,7 +39,7 @@ export async function runDoctor(
   );
   if (!isAdvisory) return exitCode;
   print(
-    'Without application default credentials, the doctor does not wait for new resources or change the exit code.',
+    'Without application default credentials, the doctor does not wait for new resources or change the exit code. Outside Google Cloud, the desk commands need them: run "gcloud auth application-default login".',
   );
   return 0;
 }
