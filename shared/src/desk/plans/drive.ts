@@ -174,6 +174,7 @@ function createRoundRunner(desk: Desk, kind: PlanKind, plan: Plan, initialItems:
     item: Item,
     { atMs, waitFromMs, receipt }: NonNullable<Item['sent']>,
     unconfirmedWait: string,
+    state: Plan['state'],
   ): Promise<Item> => {
     const ageMs = clock.now() - atMs;
     const waitedMs = clock.now() - (waitFromMs ?? atMs);
@@ -182,15 +183,17 @@ function createRoundRunner(desk: Desk, kind: PlanKind, plan: Plan, initialItems:
       const startMs = (await kind.readLatestStartMs?.(planRun, receipt)) ?? atMs;
       if (startMs > atMs) return { ...item, sent: { atMs, waitFromMs: startMs, receipt } };
     }
-    if (!isOverdue && clock.monotonic() < (nextCheckAt.get(item.id) ?? 0)) return item;
+    const isLastCheck = isOverdue || (state === 'stopped' && waitedMs < 0);
+    if (!isLastCheck && clock.monotonic() < (nextCheckAt.get(item.id) ?? 0)) return item;
     // Each check is a billed read, so the interval grows with the time waited.
     nextCheckAt.set(item.id, clock.monotonic() + ageMs / 2);
     const mayEndUnconfirmed = Math.max(0, waitedMs) >= toMilliseconds(configuredWait ?? unconfirmedWait);
     const confirmation = await kind.confirm?.(planRun, item, { receipt, isOverdue, mayEndUnconfirmed });
     if (confirmation !== undefined) return withResult(item, confirmation);
+    if (!isLastCheck) return item;
     return isOverdue
       ? abandonItem(item, failedResult(`no result within ${resultTimeout}; the item may still run`))
-      : item;
+      : withResult(item, HELD_BACK_RESULT);
   };
 
   return async (
@@ -201,9 +204,7 @@ function createRoundRunner(desk: Desk, kind: PlanKind, plan: Plan, initialItems:
     let retryNote: string | undefined;
     const processItem = async ([index, item]: readonly [number, Item]): Promise<void> => {
       try {
-        if (state === 'stopped' && (item.sent?.waitFromMs ?? 0) > clock.now())
-          items[index] = withResult(item, HELD_BACK_RESULT);
-        else if (item.sent !== undefined) items[index] = await confirmItem(item, item.sent, watch);
+        if (item.sent !== undefined) items[index] = await confirmItem(item, item.sent, watch, state);
         else if (state === 'running') items[index] = await executeItem(item);
         else if (state === 'stopped') items[index] = await abandonItem(item, INTERRUPTED_RESULT);
       } catch (error) {
