@@ -25,6 +25,7 @@ async function run(
 ) {
   let [applies, seconds] = [0, 0];
   const terraform = {
+    existingAccount: 'own@p.iam.gserviceaccount.com',
     async apply() {
       if (remaining(++applies) > 0) throw error;
     },
@@ -50,6 +51,16 @@ test("a rate limit is transient, but a resource's name that mentions one is not"
     assert.ok(isTransientError(text), text);
   for (const name of ['rate-limit-exceeded', 'rate_limit_exceeded', 'RateLimitExceeded'])
     assert.ok(!isTransientError(`NOT_FOUND: Resource not found (resource=${name}).`), name);
+});
+
+test("applyWithRetries waits for a new account, but not for the config file's own", async () => {
+  for (const [id, seconds] of [
+    ['new', 600],
+    ['own', 0],
+  ] as const) {
+    const text = `Error 400: Service account ${id}@p.iam.gserviceaccount.com does not exist., badRequest`;
+    assert.deepEqual(await run(() => 1, new ApplyError('failed', [text])), { outcome: 'failed', seconds });
+  }
 });
 
 test('applyWithRetries stops after ten minutes without progress', async () => {
