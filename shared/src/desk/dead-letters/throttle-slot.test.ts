@@ -49,9 +49,10 @@ const retryAll = async (hasClaims: boolean, error?: Error): Promise<string> =>
   progressOf(await (await setUp(hasClaims, error)).run('dead-letters relaunch', ALL));
 
 test('a stopped plan does not wait for the end of a long line', async () => {
-  const { ask, publish, sweep, clock } = await setUp(true);
+  const world = await setUp(true);
+  const { ask, sweep, clock } = world;
   for (let id = 1; id <= 60; id += 1)
-    await publish('shop-return', 'live', { dedupId: `live-${id}`, account: 'a' });
+    await world.publish('shop-return', 'live', { dedupId: `live-${id}`, account: 'a' });
   const { id } = await ask('dead-letters relaunch', ALL);
   await ask('plans apply', { id, reason: 'Fixed.' });
   await ask('plans stop', { id });
