@@ -5,7 +5,7 @@ import { TransientError } from '../core/errors.ts';
 import { silent } from '../core/log.ts';
 import type { Message } from '../core/message.ts';
 import { ack, deadLetter, type Outcome, retry } from '../core/outcome.ts';
-import { orderedDelivery } from '../public/order.ts';
+import { orderedDelivery } from '../order/in-order.ts';
 import { memoryStreams, virtualClock } from '../testing/index.ts';
 import { logHandlerHealth } from './handler-health.ts';
 
