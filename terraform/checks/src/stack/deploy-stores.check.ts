@@ -238,7 +238,7 @@ test('deploy --with gcloud connects existing instances, and stops if a store cha
 }, async (t) => {
   const { run, resources, folder } = await open(t, { with: 'gcloud' });
   const config = `${PLACE}stores: { ${SECRETS} }\n${FUNCTIONS}`;
-  assert.match(await run(0, config, YES), /DATABASE_URL=database-url:latest.*jobs migrate/s);
+  assert.match(await run(0, config, YES), /DATABASE_URL=database-url:latest.*pubsub-guarantees migrate/s);
   assertUsesSecrets(resources, []);
   assert.deepEqual(describedStores(folder), { postgres: {}, redis: {} });
 
