@@ -3,7 +3,7 @@ subscribers:
 services:
   api:
     command: node dist/main.js
-    dev: nest start --watch
+    dev: npm run start:dev
     subscribers: [billing]
     mount: /pubsub
     public: true
