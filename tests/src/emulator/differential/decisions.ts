@@ -132,6 +132,18 @@ export const PUBSUB_RULES: Rules<PubsubStep> = {
         deliversMore(found),
     },
     {
+      what: 'replays a message from a snapshot of an ordered subscription if it was acknowledged before an earlier one',
+      why: 'The service documents this for the messages of one key. The local server never redelivers acknowledged messages for ordering, which emulator/README.md lists as a difference',
+      covers: (found) =>
+        follows(
+          found,
+          has('ordered'),
+          (step) => step.do === 'ack' && step.which === 'last',
+          does(/^snapshot/),
+          does(/^seekSnapshot/),
+        ) && deliversMore({ ...found, ours: found.google, google: found.ours }),
+    },
+    {
       what: 'refuses a seek to a snapshot after its topic was deleted, or between ordered and unordered subscriptions',
       why: 'pubsub.proto, SeekRequest.snapshot, asks for the same topic and nothing else',
       covers: ({ before, step, ours, google }) =>
