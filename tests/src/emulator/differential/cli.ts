@@ -101,7 +101,10 @@ async function fuzz<Step>(
       };
     };
     for (const program of queue) {
-      const result = await compare(program, open, rules);
+      const first = await compare(program, open, rules);
+      // On rare occasions, Google's emulator fails with UNKNOWN in a program that it otherwise runs. Such a failure counts
+      // only if it repeats.
+      const result = first.undecided?.google === 'UNKNOWN' ? await compare(program, open, rules) : first;
       alike += result.alike;
       decided.push(...result.decided);
       if (result.undecided && ++undecided <= MOST_SHRUNK) report(await shrink(result.undecided, open, rules));
