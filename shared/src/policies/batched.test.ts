@@ -14,6 +14,7 @@ import { dedup } from '../dedup/dedup.ts';
 import { inbox } from '../dedup/inbox/inbox.ts';
 import { guarded } from '../guarded.ts';
 import { orderedDelivery } from '../order/in-order.ts';
+import { publishError } from '../publish/pubsub-errors.ts';
 import { deliver, type DeliverOptions, outcomeFields } from '../receive/deliver.ts';
 import { memoryClaims, memoryInbox, memoryPublisher, memoryStreams, virtualClock } from '../testing/index.ts';
 import { type BatchHandler, batched } from './batched.ts';
@@ -120,6 +121,35 @@ test('batched does not split a batch during an outage, and makes at most three e
   }
   const duringSplit = await runFifty((_ids, call) => [new Error('bad row'), undefined, refused][call - 1]);
   assert.deepEqual(duringSplit, { calls: 3, failed: FIFTY.slice(1) });
+});
+
+const grpcError = (code: number, details: string) =>
+  Object.assign(new Error(`${code}: ${details}`), { code, details, metadata: {} });
+const NO_TOKEN = 'Getting metadata from plugin failed with error: invalid_grant';
+
+test("batched splits a batch if one message's token or project is rejected", async () => {
+  const revoked = grpcError(400, NO_TOKEN);
+  for (const error of [
+    revoked,
+    grpcError(2, NO_TOKEN),
+    grpcError(3, 'API key expired. Please renew the API key.'),
+    new Error('The report failed.', { cause: revoked }),
+    publishError(revoked, 'reports'),
+    publishError(grpcError(3, 'Invalid resource field value in the request.'), 'reports'),
+  ]) {
+    const { failed } = await runFifty((ids) => (ids.includes('25') ? error : undefined));
+    assert.deepEqual(failed, ['25'], error.message);
+    assert.deepEqual(await runFifty(() => error), { calls: 4, failed: FIFTY }, error.message);
+  }
+});
+
+test('batched does not split a batch for a token error that has the status of an outage or a delay', async () => {
+  for (const error of [
+    ...[7, 14, 16, 401].map((code) => grpcError(code, NO_TOKEN)),
+    publishError(grpcError(16, NO_TOKEN), 'reports'),
+    new TransientError('BUSY', 'busy', { cause: grpcError(400, NO_TOKEN), retryAfterMs: 1_000 }),
+  ])
+    assert.deepEqual(await runFifty(() => error), { calls: 1, failed: FIFTY }, error.message);
 });
 
 test('a batch whose handler returns a retry is not split', async () => {
