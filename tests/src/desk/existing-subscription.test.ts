@@ -65,11 +65,26 @@ test('too few attempts only warn, but a retention above once.retention fails', a
 });
 
 test('onExpired: ack warns only without a dead-letter policy', async () => {
-  const live = { deadLetterPolicy: undefined };
+  const live = { deadLetterPolicy: undefined, retryPolicy: { maximumBackoff: '600s' } };
   const declared = { expire: { after: '1h', onExpired: 'ack' } };
   assert.match(await findingsOf('subscription.dead-letters', { live, declared }), /^warn .*onExpired: ack/);
   assert.match(await findingsOf('subscription.dead-letters', { live }), /^ok/);
   assert.match(await findingsOf('subscription.dead-letters', { declared }), /^skipped/);
+});
+
+test('a short backoff warns of crashes only without a dead-letter policy', async () => {
+  const check = 'subscription.dead-letters';
+  for (const retryPolicy of [undefined, { minimumBackoff: '10s', maximumBackoff: '60s' }]) {
+    const live = { deadLetterPolicy: undefined, retryPolicy };
+    assert.match(await findingsOf(check, { live }), /^warn .*crashes.*600 seconds.*$/);
+    assert.match(await findingsOf(check, { live: { retryPolicy } }), /^skipped .*$/);
+    assert.equal(await findingsOf(check, { live, declared: { existing: false } }), '');
+  }
+});
+
+test("a retry policy without a maximum has Pub/Sub's default, and causes no warning", async () => {
+  const live = { deadLetterPolicy: undefined, retryPolicy: { minimumBackoff: '10s' } };
+  assert.match(await findingsOf('subscription.dead-letters', { live }), /^ok .*$/);
 });
 
 test('no remedy expects a deployment to change the subscription', async () => {
