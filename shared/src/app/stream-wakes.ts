@@ -1,13 +1,11 @@
 /** Requests and runs the wake-ups of one ordered subscriber: as Cloud Tasks under push, and on timers under pull. */
 import { Slots } from '../async/slots.ts';
+import { WAKE_CONCURRENCY } from '../config/index.ts';
 import { type StreamWake, type WakeStream, wakeTasks } from '../order/wake.ts';
 import type { Task } from './background.ts';
 import { isBilledPerRequest } from './placement.ts';
 import type { Services } from './services.ts';
 import type { StreamTimes } from './time-limits.ts';
-
-/** The wake queue's limit on running tasks. */
-const QUEUE_CONCURRENCY = 100;
 
 type StreamWakes = Readonly<{
   /** The option `wake` of `orderedDelivery`. */
@@ -27,7 +25,7 @@ export function streamWakes(
   // There are more turns than slots, so that a stream is ready whenever a slot becomes free.
   const turnCount = 2 * concurrency;
   const turns = new Slots(turnCount);
-  const timerSlots = new Slots(Math.max(QUEUE_CONCURRENCY, turnCount));
+  const timerSlots = new Slots(Math.max(WAKE_CONCURRENCY.min, turnCount));
   const queuedStreams = new Set<string>();
   const taskName = { consumer, name: 'stream retry' };
 

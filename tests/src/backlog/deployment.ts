@@ -8,6 +8,7 @@ import {
   subscriberConsumer,
 } from '#shared/app/subscribe.ts';
 import { Slots } from '#shared/async/slots.ts';
+import { wakeConcurrency } from '#shared/config/index.ts';
 import { type Clock, sleep } from '#shared/core/clock.ts';
 import { type Log, silent } from '#shared/core/log.ts';
 import type { Attributes, Message } from '#shared/core/message.ts';
@@ -30,6 +31,7 @@ export type DeploymentOptions = Readonly<{
   handler(clock: Clock, subscriber: Subscriber): AppHandler | AppBatchHandler;
   /** Adds a subscriber of the topic `other` in its own process. The two share a delay queue of 500 tasks a second. */
   otherHandler?: AppHandler;
+  /** The number of running instances, which is also the service's `maxInstances`. */
   instances?: number;
   seed?: number;
   log?: Log;
@@ -40,8 +42,7 @@ export type DeploymentOptions = Readonly<{
 const STORE_CALL_MS = 20;
 const DISPATCH_INTERVAL_MS = 2;
 const SWEEP_INTERVAL_MS = 60_000;
-/** The settings of terraform/modules/wake-queue and terraform/modules/subscriber. */
-const MAX_CONCURRENT_WAKE_UPS = 100;
+/** The retry policy of terraform/modules/subscriber. */
 const redeliveryMs = (attempt: number): number => Math.min(10_000 * 2 ** (attempt - 1), 600_000);
 
 export function deploy(given: DeploymentOptions) {
@@ -131,7 +132,7 @@ export function deploy(given: DeploymentOptions) {
   }
   broker.subscribe(subscriber.deadLetterTopic, async () => ((seen.deadLetters += 1), 'ack'));
   wakeQueue.dispatchTo(
-    limited(MAX_CONCURRENT_WAKE_UPS, async ({ body }) => {
+    limited(wakeConcurrency([count]), async ({ body }) => {
       await request('wake', async ({ runtime, consumer }) => {
         if (consumer.retryStream) await runtime.background.run(consumer.retryStream(readWake(body)));
       });

@@ -123,6 +123,16 @@ test('a pulling process works on a bounded number of due streams at once', async
   assert.equal(runs.length, 250);
 });
 
+test('ten pushed instances run the held messages of 200 slow streams at once', async () => {
+  const { clock, publish, runs } = deployOrdered(
+    { isPushed: true, instances: 10, options: { handlerTimeout: '5m' } },
+    () => 40_000,
+  );
+  for (const { id, key, sequence } of streamsOf(200, 2, () => 0)) publish(id, numbered(key, sequence));
+  await clock.advance(60_000);
+  assert.equal(runs.length, 400);
+});
+
 test('the sweep drains every stream if the wake queue rejects all tasks', async () => {
   const { clock, publish, wakeQueue, runs } = deployOrdered({ isPushed: true }, () => 20_000);
   for (let call = 1; call < 1_000; call += 1) wakeQueue.failOn(call, 'refused');

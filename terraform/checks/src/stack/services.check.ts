@@ -139,6 +139,10 @@ describe('a project with services', { skip: needsProvider.skip }, () => {
     }
   });
 
+  test('the wake queue runs 40 tasks for each instance of the only service that it wakes', () => {
+    assert.equal(at(project.read('cloudtasks', 'queues/wake'), 'rateLimits', 'maxConcurrentDispatches'), 400);
+  });
+
   test('only a public service admits anyone, and only alwaysOn keeps CPU on', () => {
     const summarize = (name: string) => {
       const service = project.read('run', `services/${name}`);
@@ -342,6 +346,30 @@ services:
     assert.doesNotMatch(JSON.stringify(plan.resources), /one-run/);
   },
 );
+
+test('the wake queue has the limit that dev derives, for functions and at both bounds', {
+  skip: needsProvider.skip || fullOnly.skip,
+}, async () => {
+  const { there } = await newProject();
+  const worker = (limit: number) =>
+    `services: { worker: { command: a, subscribers: [billing], maxInstances: ${limit} } }\n`;
+  const ledger = (keys = '') => `functions: { ledger: { kind: fifo, from: aaa, to: bbb, ${keys} } }\n`;
+  for (const programs of [
+    worker(2),
+    worker(126),
+    worker(50) + ledger(),
+    worker(10) + ledger('maxInstances: 3'),
+    ledger(),
+  ]) {
+    const config = `${HEAD}subscribers: { billing: { topic: orders, inOrder: true } }\n${programs}`;
+    const { resources } = await planStack(there, config);
+    const queue = resources.find(({ type }) => type === 'google_cloud_tasks_queue');
+    const { wakeConcurrency } = deriveTopology(
+      loadConfig(join(there.folder, ROOT, 'pubsub-guarantees.yaml')),
+    );
+    assert.equal(at(queue?.values, 'rate_limits', 'max_concurrent_dispatches'), wakeConcurrency, programs);
+  }
+});
 
 test('a service with an image needs no build, and no subscriber', {
   skip: needsProvider.skip || fullOnly.skip,
