@@ -1,17 +1,16 @@
 /** Sizes the relay's reads of rows. A full page of large rows may never arrive within the store's timeout. */
+import { bytesOfPage, estimatePageLimit } from '../core/page-limit.ts';
 import type { Row } from './rows.ts';
 
 /** A page ends with the row that reaches this size. */
 export const MAX_PAGE_BYTES = 2_000_000;
 
 export const isLastPage = (rows: readonly Row[], limit: number): boolean =>
-  rows.length < limit && rows.reduce((sum, { message }) => sum + message.length, 0) < MAX_PAGE_BYTES;
+  rows.length < limit && bytesOfPage(rows) < MAX_PAGE_BYTES;
 
-/** How many rows to read after these. Firestore cannot limit a query in bytes, so the last page serves as an estimate. */
-export function nextPageLimit(rows: readonly Row[], pageSize: number): number {
-  const largestRowBytes = rows.reduce((max, { message }) => Math.max(max, message.length), 1);
-  return Math.min(pageSize, Math.ceil(MAX_PAGE_BYTES / largestRowBytes));
-}
+/** How many rows to read after these. A store may ignore `maxBytes`, so the last page serves as an estimate. */
+export const nextPageLimit = (rows: readonly Row[], pageSize: number): number =>
+  Math.min(pageSize, estimatePageLimit(rows, MAX_PAGE_BYTES));
 
 /** Yields the pages that follow each other. If a read fails, it is repeated once for a single row. */
 export async function* readPages<Found extends Row>(

@@ -125,6 +125,16 @@ for (const [name, open] of servers) {
       assert.equal(pending, 0);
     });
 
+    test('a page of large rows ends at its size in bytes, after one small query', async () => {
+      const { firestore, store, add } = setUp();
+      const key = randomUUID();
+      await add(Array<string>(12).fill('x'.repeat(10_000)), key);
+      const ref = await store.streamOf(key);
+      const operations = countOperations(firestore);
+      const rows = await store.after(ref!, 0, 25, 45_000);
+      assert.deepEqual([rows.map(({ place }) => place.number), operations().reads], [[1, 2, 3, 4, 5], 2]);
+    });
+
     test('only sent rows have an expiry time', async () => {
       const { add, relayed, firestore, rows } = setUp();
       await add(['a'], randomUUID());

@@ -4,10 +4,11 @@
  */
 import type { CollectionReference, Firestore } from '@google-cloud/firestore';
 import type { Calls } from '../../firestore/calls.ts';
+import { readRows } from './read-rows.ts';
 import { leasableAtMsOf, leaseFields, dueTimeFields, rowOfFields } from './rows.ts';
 import { versionPrecondition, createConditionalWriter, timestampAt } from '../../firestore/timestamps.ts';
 import { selectFields } from '../../firestore/select.ts';
-import { dataOf, getWithLimit } from '../../firestore/values.ts';
+import { dataOf } from '../../firestore/values.ts';
 import type { RelayStore } from '../outbox-store.ts';
 import { sdkOf } from '../../firestore/client-sdk.ts';
 
@@ -75,11 +76,12 @@ export function firestoreGroups(
         const isFailed = row.get('state') === 'failed';
         return { id: row.id, isFailed, freeMs: leasableAtMsOf(dataOf(row)), nowMs: readTime.toMillis() };
       }),
-    behind: (group, id, limit) =>
-      call('query of the rows of a delivery', async () => {
-        const docs = await getWithLimit(byDocumentId.startAfter(id).endAt(`${group}.~`), limit);
-        return docs.map((document) => rowOfFields(document.id, dataOf(document)));
-      }),
+    behind: (group, id, limit, maxBytes) =>
+      call('query of the rows of a delivery', () =>
+        readRows(byDocumentId.startAfter(id).endAt(`${group}.~`), { limit, maxBytes }, (document) =>
+          rowOfFields(document.id, dataOf(document)),
+        ),
+      ),
     async defer({ id, version }, untilMs) {
       await conditionalWrite('write of a row', () =>
         rows.doc(id).update(dueTimeFields(sdk, id, untilMs, shards), versionPrecondition(sdk, version)),

@@ -10,7 +10,7 @@ import {
   toVersion,
 } from '../../firestore/timestamps.ts';
 import { selectFields } from '../../firestore/select.ts';
-import { limitResults, countMatches, dataOf, getWithLimit } from '../../firestore/values.ts';
+import { limitResults, countMatches, dataOf } from '../../firestore/values.ts';
 import { counterOf } from '../../sequence/firestore.ts';
 import {
   createdMsOf,
@@ -36,6 +36,7 @@ import {
 } from './rows.ts';
 import { firestoreGroups } from './groups.ts';
 import { firestoreFailures } from './failures.ts';
+import { readRows } from './read-rows.ts';
 import { findRetryingStreams, findRetryingRows } from './retrying.ts';
 import type { RelayStore } from '../outbox-store.ts';
 import { type FirestoreSdk, sdkOf } from '../../firestore/client-sdk.ts';
@@ -98,13 +99,13 @@ export function firestoreRelay(
           batch.set(parkedEntry, parkedEntryFields(sdk, ref, state));
         return (await batch.commit())[0];
       }),
-    after: (ref, number, limit) =>
-      call('query of rows', async () => {
+    after: (ref, number, limit, maxBytes) =>
+      call('query of rows', () => {
         const query = rows
           .where('place', '>', positionKeyOf(ref, number))
           .where('place', '<', positionKeyUpperBound(ref))
           .orderBy('place');
-        return (await getWithLimit(query, limit)).map((document) => streamRowOf(document, ref));
+        return readRows(query, { limit, maxBytes }, (document) => streamRowOf(document, ref));
       }),
     streamOf: (key) =>
       call('read of a counter', async () => {
