@@ -12,7 +12,7 @@ import { cyclePlanner, type WorkerInputs, type Leftovers } from './cycle-planner
 import { StoredMessages, toFastHold, writeFastHold } from './fast-hold.ts';
 import type { StreamPolicy } from './options.ts';
 import { type CompletePlan, isCommit } from './plan.ts';
-import type { StreamReads } from './reads.ts';
+import { createDirectReads } from './reads.ts';
 import type { StreamChange, StreamRef } from './stream-store.ts';
 
 export type Cycle = Readonly<{
@@ -40,11 +40,7 @@ export function streamCycle(
   const { store, clock } = policy;
   const cache = new CycleCache(clock);
   const storedMessages = new StoredMessages();
-  const directReads: StreamReads = {
-    read: () => store.read(ref),
-    held: (...page) => store.held(ref, ...page),
-    assertOpen: () => undefined,
-  };
+  const directReads = createDirectReads(store, ref);
   const { decide, refresh, mayHoldFast } = cyclePlanner({
     policy,
     ref,

@@ -8,6 +8,7 @@
  * A longer-lived cache would save reads, but the worker could then acknowledge a copy of a message that the store has
  * lost.
  */
+import { estimatePageLimit, FIRST_PAGE_LIMIT } from '../core/page-limit.ts';
 import { provesNextIsMissing, type StreamState } from './stream-state.ts';
 import type { HeldMessage } from './stream-store.ts';
 
@@ -32,8 +33,11 @@ export type HeldMessageCache = Readonly<{
 
 export type Page = Readonly<{ from: number; limit: number }>;
 
-/** Pages start at this size and double, because most runs of held messages are short. */
-const FIRST_PAGE_SIZE = 2;
+/**
+ * A page or a batch ends with the held message that reaches this size. Held messages do not count as bytes in flight,
+ * and each request of an instance can resume a stream.
+ */
+export const MAX_LOADED_BYTES = 500_000;
 
 /** Creates an empty cache for this version of the document. */
 export function createHeldMessageCache(state: StreamState): HeldMessageCache {
@@ -44,7 +48,9 @@ export function createHeldMessageCache(state: StreamState): HeldMessageCache {
   let firstPossibleNumber = state.last + (provesNextIsMissing(state) ? 2 : 1);
   let expectedCount = state.held;
   let cachedBytes = 0;
-  let [nextFrom, nextLimit] = [firstPossibleNumber, FIRST_PAGE_SIZE];
+  let [nextFrom, nextLimit] = [firstPossibleNumber, FIRST_PAGE_LIMIT];
+  /** How many messages like those of the previous page fit in a page. */
+  let fittingCount = Infinity;
 
   const cacheMessage = (message: HeldMessage): void => {
     if (!messagesByNumber.has(message.number)) cachedBytes += message.message.length;
@@ -77,10 +83,10 @@ export function createHeldMessageCache(state: StreamState): HeldMessageCache {
       return firstUncoveredNumber === Infinity ? 'none' : 'unknown';
     },
     pageAt(number, pageSize) {
-      const page = { from: firstUncoveredFrom(number), limit: FIRST_PAGE_SIZE };
-      // This page continues the previous page.
+      const page = { from: firstUncoveredFrom(number), limit: FIRST_PAGE_LIMIT };
+      // Consecutive pages start small and double, because most runs of held messages are short.
       if (page.from === nextFrom) page.limit = nextLimit;
-      page.limit = Math.min(page.limit, pageSize);
+      page.limit = Math.min(page.limit, pageSize, fittingCount);
       nextLimit = page.limit * 2;
       return page;
     },
@@ -90,6 +96,7 @@ export function createHeldMessageCache(state: StreamState): HeldMessageCache {
         messages.length < page.limit ? Infinity : (messages.at(-1)?.number ?? Infinity);
       readRanges = [...readRanges, [page.from, lastCoveredNumber]];
       nextFrom = lastCoveredNumber + 1;
+      if (messages.length > 0) fittingCount = estimatePageLimit(messages, MAX_LOADED_BYTES);
     },
     changed(create, remove, last) {
       const wasComplete = isComplete();

@@ -3,18 +3,26 @@
  */
 import { TransientError } from '../core/errors.ts';
 import { identifierHash } from '../core/hash.ts';
+import { estimatePageLimit, FIRST_PAGE_LIMIT } from '../core/page-limit.ts';
 import type { PlanPrerequisite } from './draft.ts';
 import { leftoverNumbers } from './fast-hold.ts';
-import type { HeldMessageCache, Page } from './held-message-cache.ts';
+import { type HeldMessageCache, MAX_LOADED_BYTES, type Page } from './held-message-cache.ts';
 import type { StreamPolicy } from './options.ts';
 import { newStreamState, newStreamStateAtCounter, type StreamState } from './stream-state.ts';
-import type { HeldMessage, StreamRef, StreamTransaction } from './stream-store.ts';
+import type { HeldMessage, StreamRef, StreamStore, StreamTransaction } from './stream-store.ts';
 
 /** The reads of one attempt. `assertOpen` throws if the attempt has been abandoned. */
 export type StreamReads = Pick<StreamTransaction, 'read' | 'held'> & Readonly<{ assertOpen(): void }>;
 
-/** The lowest numbers: leftovers that the stream has passed come first. */
-export const LOWEST_NUMBERS_PAGE: Page = { from: 0, limit: 50 };
+/** The reads outside a transaction, which can race with other commits. */
+export const createDirectReads = (store: StreamStore, ref: StreamRef): StreamReads => ({
+  read: () => store.read(ref),
+  held: (...page) => store.held(ref, ...page),
+  assertOpen: () => undefined,
+});
+
+/** How many held messages one search for leftovers reads. */
+const MAX_SEARCHED_MESSAGES = 50;
 
 /** Returns the leftovers in these pages. If there are any, the view learns nothing. */
 export async function loadHeldPages(
@@ -47,18 +55,34 @@ export const findLeftovers = async (
   pages: readonly Page[],
 ): Promise<readonly number[]> => leftoverNumbers(state, (await readPages(reads, pages)).flat());
 
+/** Searches the lowest numbers, because leftovers that the stream has passed come first. Keeps only one page at a time. */
+export async function findLowestLeftovers(
+  reads: StreamReads,
+  state: StreamState,
+): Promise<readonly number[]> {
+  const leftovers: number[] = [];
+  let page: Page = { from: 0, limit: FIRST_PAGE_LIMIT };
+  for (let remaining = MAX_SEARCHED_MESSAGES; remaining > 0; ) {
+    const messages = (await readPages(reads, [page])).flat();
+    leftovers.push(...leftoverNumbers(state, messages));
+    const lastMessage = messages[page.limit - 1];
+    if (lastMessage === undefined) break;
+    remaining -= page.limit;
+    const limit = Math.min(remaining, estimatePageLimit(messages, MAX_LOADED_BYTES));
+    page = { from: lastMessage.number + 1, limit };
+  }
+  return leftovers;
+}
+
 /** Removes leftovers below the stream's position. Does nothing if the stream has changed since it was listed. */
 export async function removePassedLeftovers(
   { store, newId }: Pick<StreamPolicy, 'store' | 'newId'>,
   { ref, state, version }: Readonly<{ ref: StreamRef; state: StreamState; version: string }>,
 ): Promise<void> {
   // Leftovers are rare and messages can be large, so one message is read first.
-  const [lowestHeld] = await store.held(ref, LOWEST_NUMBERS_PAGE.from, 1);
+  const [lowestHeld] = await store.held(ref, 0, 1);
   if (lowestHeld === undefined || leftoverNumbers(state, [lowestHeld]).length === 0) return;
-  const numbersToRemove = leftoverNumbers(
-    state,
-    await store.held(ref, LOWEST_NUMBERS_PAGE.from, LOWEST_NUMBERS_PAGE.limit),
-  );
+  const numbersToRemove = await findLowestLeftovers(createDirectReads(store, ref), state);
   const patch = { commit: newId(), held: Math.max(0, state.held - numbersToRemove.length) };
   await store.commit(ref, { version, state }, { patch, remove: numbersToRemove });
 }

@@ -4,7 +4,9 @@
  * continues after a crash.
  */
 import { PermanentError } from '../core/errors.ts';
+import { estimatePageLimit, FIRST_PAGE_LIMIT } from '../core/page-limit.ts';
 import { deadLetterPublisher, isDeadLettered, loadHeldOrPlaceholder } from './failure.ts';
+import { MAX_LOADED_BYTES } from './held-message-cache.ts';
 import type { VisitContext } from './mailbox.ts';
 import type { CounterStart, StreamPolicy } from './options.ts';
 import { releasePayloads } from './stored-form.ts';
@@ -41,10 +43,11 @@ export async function advanceToStart(
   const text = `The message was held in a stream that now starts at ${start}.`;
   const publishDeadLetter = deadLetterPublisher(policy, new PermanentError('LATE_ARRIVAL', text));
   const deadLettered = new Set<number>();
+  let limit = Math.min(pageSize, FIRST_PAGE_LIMIT);
   while (!context.signal.aborted && clock.monotonic() < context.deadline) {
     const { state, version, nowMs } = await store.read(ref);
     if (state === undefined || !isUnstarted(state) || state.last + 1 >= start) break;
-    const passed = (await store.held(ref, state.last + 1, pageSize)).filter(({ number }) => number < start);
+    const passed = (await store.held(ref, state.last + 1, limit)).filter(({ number }) => number < start);
     for (const held of passed.filter(({ number }) => !deadLettered.has(number))) {
       const message = await loadHeldOrPlaceholder(payloads, ref, held);
       if (!isDeadLettered(await publishDeadLetter(message, { ...context, source: held.source })))
@@ -53,7 +56,7 @@ export async function advanceToStart(
     }
     const remove = passed.map(({ number }) => number);
     // A full page may be followed by more such messages, so the stream stays on the sweep's list of gaps.
-    const isLastPage = remove.length < pageSize;
+    const isLastPage = remove.length < limit;
     const patch = {
       commit: newId(),
       held: state.held - remove.length,
@@ -62,6 +65,7 @@ export async function advanceToStart(
     if ((await store.commit(ref, { version, state }, { patch, remove })) === undefined) continue;
     await releasePayloads(payloads, context, passed);
     if (isLastPage) break;
+    limit = Math.min(pageSize, estimatePageLimit(passed, MAX_LOADED_BYTES));
   }
   return true;
 }

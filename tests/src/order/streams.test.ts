@@ -8,8 +8,7 @@ import { orderedDelivery, streamWorkers } from '#shared/order/in-order.ts';
 import { streamPolicy } from '#shared/order/options.ts';
 import { bench, CONSUMER, kindOf, messageOf, SOURCE } from './bench.ts';
 import { contextFor } from './schedule.ts';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
+import { liveMemory } from '../support/garbage.ts';
 import { sleep } from '#shared/core/clock.ts';
 import { virtualClock } from '#shared/testing/virtual-clock.ts';
 import type { Duration } from '#shared/core/duration.ts';
@@ -96,14 +95,7 @@ test('streams stay in order when there are more of them than the process caches'
   }
 });
 
-/** Returns the used heap bytes after pending promises have settled and garbage has been collected. */
-async function heapUsed(): Promise<number> {
-  await new Promise(setImmediate);
-  setFlagsFromString('--expose-gc');
-  const collect = runInNewContext('gc') as () => void;
-  for (let round = 0; round < 3; round += 1) collect();
-  return process.memoryUsage().heapUsed;
-}
+const heapUsed = async (): Promise<number> => (await liveMemory()).heapUsed;
 
 test('the idle worker count and memory use stay bounded after 10,000 streams', async (context) => {
   const { store, clock } = bench();
