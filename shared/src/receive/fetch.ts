@@ -81,8 +81,8 @@ export function fetchHandler(
     if (verification?.allowed === false) return reject(verification);
     const rawBody = await readBody(request, { maxBytes: maxBodyBytes }, clock);
     if (!(rawBody instanceof Uint8Array)) return reject(rawBody);
-    return toResponse(
-      await endpoint({ method: request.method, headers: Object.fromEntries(request.headers), rawBody }),
-    );
+    const headers = Object.fromEntries(request.headers);
+    // `await` would keep the raw body in memory until the delivery ends.
+    return endpoint({ method: request.method, headers, rawBody }).then(toResponse);
   };
 }

@@ -73,6 +73,20 @@ export function decodeBase64(value: unknown, path: string): Buffer {
   // The payload itself is never in an error: errors are logged.
   if (typeof value !== 'string') throw invalidBodyError(path, `is of type ${typeof value}. Expected: base64`);
   const bytes = Buffer.from(value, 'base64');
-  if (bytes.toString('base64') !== value) throw invalidBodyError(path, 'is not base64 with padding');
+  if (!encodesTo(bytes, value)) throw invalidBodyError(path, 'is not base64 with padding');
   return bytes;
+}
+
+/** A multiple of three, so that only the last slice has padding. */
+const SLICE_BYTES = 3 * 16_384;
+
+/** Encodes one slice at a time, so that a large message needs no further copy. */
+function encodesTo(bytes: Buffer, base64: string): boolean {
+  let position = 0;
+  for (let offset = 0; offset < bytes.length; offset += SLICE_BYTES) {
+    const encodedSlice = bytes.toString('base64', offset, offset + SLICE_BYTES);
+    if (encodedSlice !== base64.slice(position, position + encodedSlice.length)) return false;
+    position += encodedSlice.length;
+  }
+  return position === base64.length;
 }

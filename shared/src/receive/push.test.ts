@@ -154,6 +154,17 @@ test('B25: attributes are decoded as UTF-8, in the body and in headers', () => {
   assert.deepEqual(read('hello', { ...unwrapped, name: 'caf\u00e9' }).attributes, { name: 'café' });
 });
 
+test('readPush checks every part of large base64 data', () => {
+  const data = Buffer.alloc(200_000, 'abcde').toString('base64');
+  assert.equal(read({ message: message({ data }) }).data.toString('base64'), data);
+  for (const damaged of [
+    `${data.slice(0, 150_000)}-${data.slice(150_001)}`,
+    `${data}AAAA`,
+    data.slice(0, -1),
+  ])
+    refuses({ message: message({ data: damaged }) }, {}, 'INVALID_BODY', /^message.data is not base64/);
+});
+
 test('readPush rejects data that is not standard padded base64', () => {
   for (const data of ['aGVsbG8', 'aGVsbG9=', 'aGVs bG8=', 'AP_-gMMo', '====', 'hello!', 'aGVsbG8=\n']) {
     refuses({ message: message({ data }) }, {}, 'INVALID_BODY', /^message.data is not base64/);
