@@ -28,7 +28,7 @@ export function toMessage(clientMessage: ClientMessage, subscription: string, no
   const hasSubMillisecond = publishTime.getMicroseconds() > 0 || publishTime.getNanoseconds() > 0;
   return {
     id,
-    data: Buffer.from(clientMessage.data),
+    data: clientMessage.data,
     attributes: { ...clientMessage.attributes },
     // The client reports a missing time as the epoch or as an invalid date.
     ...publishTimeOf([publishTime.getTime() + (hasSubMillisecond ? 1 : 0)], nowMs),
