@@ -54,8 +54,8 @@ function warnOfMemory(log: Log): void {
         `${consumer} (${toMegabytes(bytes)} MB, concurrency ${concurrency})`,
     );
   log.warn(
-    `Pulled messages hold ${toMegabytes(totalBytes)} MB and need about three times as much memory. ` +
-      `If the process runs out of memory, lower the option concurrency of these subscribers: ${subscribers.join(', ')}.`,
+    `Pulled messages may exhaust the memory. They hold ${toMegabytes(totalBytes)} MB and need about three times as much. ` +
+      `Lower the option concurrency of these subscribers: ${subscribers.join(', ')}.`,
     { event: 'config_warning', inFlightBytes: totalBytes },
   );
 }
