@@ -1,32 +1,33 @@
 /** Checks that every part of every released API still exists. Additions are allowed. cli.ts records a release. */
 import assert from 'node:assert/strict';
-import { join } from 'node:path';
 import { before, describe, it } from 'node:test';
-import { readLines, RELEASES, releasesWith, ROOT } from './checkout.ts';
+import { byDepth } from '#shared/fixtures/depth.ts';
+import { releasesWith, ROOT } from './checkout.ts';
 import { hasBash } from './commands.ts';
 import type { Breaks } from './compare-types.ts';
 import { EXCEPTIONS } from './exceptions.ts';
 import { exportBreaks } from './exports.ts';
 import { mentionedNames } from './source-names.ts';
-import { probeSurface } from './surface.ts';
+import { probeSurface, readSurface } from './surface.ts';
 import { isRequirement, newRequirements } from './terraform.ts';
 
 const releases = releasesWith('api');
+/** Compiling a release's types is slow. The gate omits these releases, because a later release has all their exports. */
+const TYPES_OMITTED = byDepth(['90aee4ef'], []);
 const skipsDeployScript = !hasBash();
 
 const recorded = (release: string): string[] =>
-  readLines(join(RELEASES, release, 'api/surface.txt')).filter(
-    (entry) => !(skipsDeployScript && entry.startsWith('run deploy/')),
-  );
+  readSurface(release).filter((entry) => !(skipsDeployScript && entry.startsWith('run deploy/')));
 
 async function findBreaks(): Promise<ReadonlyMap<string, Breaks>> {
   const { entries, errors } = await probeSurface(ROOT, releases.flatMap(recorded));
   const current = new Set([...entries, ...mentionedNames(ROOT)]);
+  const inExports = exportBreaks(releases.filter((release) => !TYPES_OMITTED.includes(release)));
   return new Map(
-    [...exportBreaks(releases)].map(([release, inExports]) => {
+    releases.map((release) => {
       const released = recorded(release);
       const lost = released.filter((entry) => !current.has(entry) && !isRequirement(entry));
-      const breaks = new Map(inExports);
+      const breaks = new Map(inExports.get(release));
       for (const entry of lost) breaks.set(entry, errors.get(entry) ?? 'removed');
       for (const entry of newRequirements(released, entries)) breaks.set(entry, 'was optional or absent');
       return [release, breaks];
@@ -40,8 +41,8 @@ describe('the current API stays compatible with every recorded release', () => {
     found = await findBreaks();
   });
 
-  it('at least five releases are recorded', () =>
-    assert.ok(releases.length >= 5, `tests/releases has only ${releases.join(', ')}`));
+  it('at least six releases are recorded', () =>
+    assert.ok(releases.length >= 6, `tests/releases has only ${releases.join(', ')}`));
 
   if (skipsDeployScript) it('the flags of deploy/gcloud.sh still exist', { skip: 'needs bash 4.4' });
 

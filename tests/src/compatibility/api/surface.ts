@@ -2,7 +2,8 @@
  * Lists the public API of a checkout apart from its exports: npm scripts, commands, routes, metrics and Terraform
  * variables. Each entry is a string that starts with its kind.
  */
-import { readManifest } from './checkout.ts';
+import { join } from 'node:path';
+import { readLines, readManifest, RELEASES } from './checkout.ts';
 import { probeCommands, type Probed } from './commands.ts';
 import { probeRoutes } from './routes.ts';
 import { probeMetrics } from './source-names.ts';
@@ -32,4 +33,28 @@ export async function probeSurface(root: string, candidates: readonly string[]):
     ...others.flat(),
   ];
   return { entries: [...new Set(entries)], errors: commands.errors };
+}
+
+const EXTENDS = 'extends ';
+const WITHOUT = 'without ';
+
+/** Returns a release's recorded entries, including the entries of the release that its surface.txt extends. */
+export function readSurface(release: string): string[] {
+  const lines = readLines(join(RELEASES, release, 'api/surface.txt'));
+  const [first = '', ...changes] = lines;
+  if (!first.startsWith(EXTENDS)) return lines;
+  return [
+    ...readSurface(first.slice(EXTENDS.length)).filter((entry) => !changes.includes(WITHOUT + entry)),
+    ...changes.filter((line) => !line.startsWith(WITHOUT)),
+  ];
+}
+
+/** Returns the lines of a surface.txt that records `entries` as changes to the release `previous`. */
+export function diffSurface(previous: string, entries: readonly string[]): string[] {
+  const inherited = readSurface(previous);
+  return [
+    EXTENDS + previous,
+    ...inherited.filter((entry) => !entries.includes(entry)).map((entry) => WITHOUT + entry),
+    ...entries.filter((entry) => !inherited.includes(entry)),
+  ];
 }

@@ -9,13 +9,18 @@ import { test } from 'node:test';
 import { RELEASES, releasesWith, ROOT } from '../api/checkout.ts';
 import { configFiles, meaningFile, meaningOf, readSchema, schemaErrors, unusedKeys } from './config.ts';
 
-for (const release of releasesWith('api/config')) {
-  const folder = join(RELEASES, release, 'api/config');
+const releases = releasesWith('api/config');
+const folderOf = (release: string): string => join(RELEASES, release, 'api/config');
+// A release needs files only for the keys that no other release's files use.
+const allFiles = releases.flatMap((release) => configFiles(folderOf(release)));
+
+for (const release of releases) {
+  const folder = folderOf(release);
   const files = configFiles(folder);
 
-  test(`the config files of ${release} use every key and enum value of its schema`, () => {
+  test(`the recorded config files use every key and enum value of the schema of ${release}`, () => {
     const schema = readSchema(join(folder, 'schema.json'));
-    assert.deepEqual(unusedKeys(schema, files), []);
+    assert.deepEqual(unusedKeys(schema, allFiles), []);
     assert.notDeepEqual(unusedKeys(schema, []), []);
   });
 

@@ -6,13 +6,13 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
-import { DESCRIPTION_SINCE_FORMAT } from './backends/description.ts';
+import { DEPLOYMENTS } from './backends/description.ts';
 import { fileOf, readRecording, RELEASES } from './recordings.ts';
 
 const PROGRAM = `import { readStoredDescription } from ${JSON.stringify(import.meta.resolve('#shared/cli/stored-description.ts'))};
 console.log(JSON.stringify(await readStoredDescription('pubsub-guarantees.yaml')));`;
 
-for (const release of RELEASES.filter(({ format }) => format >= DESCRIPTION_SINCE_FORMAT)) {
+for (const release of RELEASES.filter(({ format }) => format in DEPLOYMENTS)) {
   test(`the current code reads a deployment's description stored as format ${release.format}`, async (t) => {
     const documents: Record<string, object> = JSON.parse(
       readRecording(release, 'description/documents.json'),
@@ -33,12 +33,6 @@ for (const release of RELEASES.filter(({ format }) => format >= DESCRIPTION_SINC
       env,
       cwd: fileOf(release, 'description'),
     });
-    assert.partialDeepStrictEqual(JSON.parse(stdout), {
-      alerts: false,
-      functions: [
-        { consumer: 'mover', kind: 'delay' },
-        { consumer: 'billing', kind: 'subscriber' },
-      ],
-    });
+    assert.partialDeepStrictEqual(JSON.parse(stdout), DEPLOYMENTS[release.format]!.expected);
   });
 }

@@ -32,6 +32,8 @@ process.stdout.write(`Recording with ${import.meta.resolve('pubsub-guarantees')}
 const { RELEASES } = await import('./recordings.ts');
 const release = RELEASES.find((one) => one.commit === commit);
 if (release === undefined) throw new Error(`Add ${commit} to RELEASES in recordings.ts.`);
+if (release.onlyAdds && chosen.length === 0)
+  throw new Error(`Name the stores in which ${commit} adds records.`);
 
 const recorders: Readonly<Record<string, () => Promise<void>>> = {
   firestore: async () => (await import('./backends/firestore.ts')).recordFirestore(release),

@@ -1,11 +1,16 @@
 /** Writes and reads the files in `releases/COMMIT/stored`. */
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { type Backend, type Dump, type InTransit, type Scenario, startRun, textOf } from './scenario.ts';
 
 /**
  * A recorded release. `format` is the overall version of its stored data. Each kind of record also has its own version.
  */
-export type Release = Readonly<{ commit: string; format: number }>;
+export type Release = Readonly<{
+  commit: string;
+  format: number;
+  /** The release writes the earlier scenarios as its predecessor does, so only its new scenarios are recorded. */
+  onlyAdds?: true;
+}>;
 
 /** The releases that these scenarios cover. Format 1 is too different, so it has its own tests. */
 export const RELEASES: readonly Release[] = [
@@ -13,14 +18,24 @@ export const RELEASES: readonly Release[] = [
   { commit: 'cd87276a', format: 3 },
   { commit: '928998bc', format: 4 },
   { commit: '90aee4ef', format: 5 },
+  { commit: 'e66fb84e', format: 6, onlyAdds: true },
 ];
 
 export const fileOf = ({ commit }: Release, path: string): URL =>
   new URL(`../../../../releases/${commit}/stored/${path}`, import.meta.url);
 
-/** Returns the scenarios that the release can write. */
-export const scenariosOf = <Stores>(release: Release, backend: Backend<Stores>): Scenario<Stores>[] =>
-  backend.scenarios.filter(({ sinceFormat = 2 }) => sinceFormat <= release.format);
+/** Returns the scenarios that are recorded for the release. */
+export const scenariosOf = <Stores>(
+  { format, onlyAdds }: Release,
+  backend: Backend<Stores>,
+): Scenario<Stores>[] =>
+  backend.scenarios.filter(({ sinceFormat = 2 }) =>
+    onlyAdds ? sinceFormat === format : sinceFormat <= format,
+  );
+
+/** Returns the releases that have a recording of `store`. Only a release with `onlyAdds` may lack one. */
+export const releasesOf = (store: string): Release[] =>
+  RELEASES.filter((release) => !release.onlyAdds || existsSync(fileOf(release, store)));
 
 /** Each folder's `index.json` has one entry per scenario. Message data is UTF-8, and task bodies are base64. */
 type Entry = Readonly<{

@@ -8,27 +8,33 @@ import { mongodbBackend, withMongodb } from './backends/mongodb.ts';
 import { postgresBackend } from './backends/postgres.ts';
 import { redisBackend } from './backends/redis.ts';
 import { guardRecordings } from './guard.ts';
-import { RELEASES } from './recordings.ts';
+import { releasesOf } from './recordings.ts';
 
 const installed = postgresBinaries();
 
-for (const release of RELEASES) {
-  const format = `format ${release.format}`;
-
-  test(`the current code resumes unfinished work stored as ${format} in Firestore`, (t) =>
+for (const release of releasesOf('firestore')) {
+  test(`the current code resumes unfinished work stored as format ${release.format} in Firestore`, (t) =>
     guardRecordings(t, release, firestoreBackend()));
+}
 
+for (const release of releasesOf('redis')) {
   test(
-    `the current code resumes unfinished work stored as ${format} in Redis`,
+    `the current code resumes unfinished work stored as format ${release.format} in Redis`,
     { skip: !hasRedisServer() && 'no redis-server on the PATH' },
     (t) => guardRecordings(t, release, redisBackend()),
   );
+}
 
+for (const release of releasesOf('mongodb')) {
   test(
-    `the current code resumes unfinished work stored as ${format} in MongoDB`,
+    `the current code resumes unfinished work stored as format ${release.format} in MongoDB`,
     { skip: !hasMongod() && NO_MONGOD },
     (t) => withMongodb((client) => guardRecordings(t, release, mongodbBackend(release, client))),
   );
+}
+
+for (const release of releasesOf('postgres')) {
+  const format = `format ${release.format}`;
 
   suite(`${format} in Postgres`, needsPostgres, () => {
     for (const binaries of installed) {

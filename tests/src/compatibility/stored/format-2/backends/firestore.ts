@@ -24,7 +24,9 @@ import { delaysScenario, recurringScenario } from '../scenarios/delays.ts';
 import {
   deskScenario,
   editedDeadLettersScenario,
+  failingStreamsScenario,
   forwardedDeadLettersScenario,
+  listedErrorsScenario,
   throttledPlanScenario,
 } from '../scenarios/desk.ts';
 import {
@@ -135,6 +137,8 @@ export function firestoreBackend(): Backend<Stores> {
       uncheckedWaitsScenario,
       throttledBurstsScenario,
       throttledPlanScenario,
+      listedErrorsScenario,
+      failingStreamsScenario,
     ],
     open,
   };
