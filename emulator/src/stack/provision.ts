@@ -64,17 +64,14 @@ export async function provision(
   });
   await withClient(addresses.tasks, cloudTasksDefinition(), async (call) => {
     const parent = `projects/${project}/locations/${region}`;
-    const create = async (name: string | undefined, maxAttempts: number, rateLimits = {}): Promise<void> => {
+    const create = async (name: string | undefined, maxAttempts: number): Promise<void> => {
       const retryConfig = { maxAttempts, minBackoff: { nanos: 100_000_000 }, maxBackoff: { seconds: 5 } };
       if (name !== undefined)
-        await createIfMissing(call('CreateQueue', { parent, queue: { name, retryConfig, rateLimits } }));
+        await createIfMissing(call('CreateQueue', { parent, queue: { name, retryConfig } }));
     };
     // The delay queue has unlimited attempts (-1), because a delayed message must survive a republisher outage. The
     // wake-up queue stops after five attempts.
-    await Promise.all([
-      create(queues.delay, -1),
-      create(queues.wake, 5, { maxConcurrentDispatches: topology.wakeConcurrency }),
-    ]);
+    await Promise.all([create(queues.delay, -1), create(queues.wake, 5)]);
   });
 }
 

@@ -296,9 +296,3 @@ test('REST preserves attributes with names such as `seconds` or `ackId` and with
   );
   await plain.delete();
 });
-
-test("the wake queue of the functions has a deployment's limit of 100 running tasks", async () => {
-  const { control, project } = stack.addresses;
-  const response = await fetch(`${control}/v2/projects/${project}/locations/us-central1/queues/wake-queue`);
-  assert.partialDeepStrictEqual(await response.json(), { rateLimits: { maxConcurrentDispatches: 100 } });
-});

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
+import { wakeConcurrency } from 'pubsub-guarantees/internal/config';
 import { parseDescription } from 'pubsub-guarantees/desk';
 import { fullOnly } from 'pubsub-guarantees/src/fixtures/depth.ts';
 import { deriveTopology, loadConfig, serviceSettings } from '../../../../emulator/src/config-loader/index.ts';
@@ -347,27 +348,24 @@ services:
   },
 );
 
-test('the wake queue has the limit that dev derives, for functions and at both bounds', {
+test('the wake queue has the limit of the config model, for functions and at both bounds', {
   skip: needsProvider.skip || fullOnly.skip,
 }, async () => {
   const { there } = await newProject();
   const worker = (limit: number) =>
     `services: { worker: { command: a, subscribers: [billing], maxInstances: ${limit} } }\n`;
   const ledger = (keys = '') => `functions: { ledger: { kind: fifo, from: aaa, to: bbb, ${keys} } }\n`;
-  for (const programs of [
-    worker(2),
-    worker(126),
-    worker(50) + ledger(),
-    worker(10) + ledger('maxInstances: 3'),
-    ledger(),
-  ]) {
+  for (const [programs, expected] of [
+    [worker(2), wakeConcurrency([2])],
+    [worker(126), wakeConcurrency([126])],
+    [worker(50) + ledger(), wakeConcurrency([50], [20])],
+    [worker(10) + ledger('maxInstances: 3'), wakeConcurrency([10], [3])],
+    [ledger(), wakeConcurrency([], [20])],
+  ] as const) {
     const config = `${HEAD}subscribers: { billing: { topic: orders, inOrder: true } }\n${programs}`;
     const { resources } = await planStack(there, config);
     const queue = resources.find(({ type }) => type === 'google_cloud_tasks_queue');
-    const { wakeConcurrency } = deriveTopology(
-      loadConfig(join(there.folder, ROOT, 'pubsub-guarantees.yaml')),
-    );
-    assert.equal(at(queue?.values, 'rate_limits', 'max_concurrent_dispatches'), wakeConcurrency, programs);
+    assert.equal(at(queue?.values, 'rate_limits', 'max_concurrent_dispatches'), expected, programs);
   }
 });
 
