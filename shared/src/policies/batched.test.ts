@@ -135,6 +135,7 @@ test("batched splits a batch if one message's token or project is rejected", asy
     grpcError(3, 'API key expired. Please renew the API key.'),
     new Error('The report failed.', { cause: revoked }),
     publishError(revoked, 'reports'),
+    new TransientError('DEAD_LETTER_UNPUBLISHED', 'Not published.', { cause: publishError(revoked, 'dead') }),
     publishError(grpcError(3, 'Invalid resource field value in the request.'), 'reports'),
   ]) {
     const { failed } = await runFifty((ids) => (ids.includes('25') ? error : undefined));
