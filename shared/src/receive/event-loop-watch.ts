@@ -56,7 +56,7 @@ export class EventLoopWatch {
     if (blockedMs <= MAX_BLOCKED_MS) return;
     log.warn(
       'The event loop was blocked while handlers ran, so leases could not be renewed and messages may run twice. ' +
-        "Keep concurrency times a handler's synchronous time below ten seconds, or use a worker thread.",
+        'Keep concurrency times synchronous time, summed over all subscribers, below ten seconds, or use a worker thread.',
       { event: 'event_loop_blocked', milliseconds: Math.round(blockedMs), consumer, concurrency },
     );
   }

@@ -55,7 +55,7 @@ function warnOfMemory(log: Log): void {
     );
   log.warn(
     `Pulled messages may exhaust the memory. They hold ${toMegabytes(totalBytes)} MB and need about three times as much. ` +
-      `Lower the option concurrency of these subscribers: ${subscribers.join(', ')}.`,
+      `Unless the process has that much to spare, lower the option concurrency of these subscribers: ${subscribers.join(', ')}.`,
     { event: 'config_warning', inFlightBytes: totalBytes },
   );
 }
