@@ -1,29 +1,24 @@
-/** Builds the request bodies: pushes with `bytes` of data, and tasks for stored payloads or schedules. */
+/** Builds the request bodies: pushes, and tasks for delayed messages or schedules. */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Firestore } from '@google-cloud/firestore';
 import { ack, compose, type Context, silent, systemClock } from 'pubsub-guarantees';
 import { delay } from 'pubsub-guarantees/delay';
 import { firestorePayloads } from 'pubsub-guarantees/payload/firestore';
 import { firestoreLedger } from 'pubsub-guarantees/schedules/firestore';
+import type { LoadMessage } from './loads.ts';
 
 const clock = systemClock();
-/** Plain text is enough, because neither Firestore, gRPC nor anything in between compresses it. */
-const dataOf = (bytes: number): Buffer => Buffer.alloc(bytes, 'large message ');
 
-export function pushOf(id: string, bytes: number): Buffer {
-  const message = {
-    messageId: `m${id}`,
-    data: dataOf(bytes).toString('base64'),
-    attributes: { origin: id },
-    publishTime: new Date().toISOString(),
-  };
-  return Buffer.from(
-    JSON.stringify({ message, subscription: 'projects/demo-project/subscriptions/incoming-sub' }),
-  );
+/** Returns the body in parts, so that the messages of a load share the bytes of their data. */
+export function pushBody({ id, attributes, base64 }: LoadMessage, subscription: string): Buffer[] {
+  const message = { messageId: id, attributes, publishTime: new Date(), data: '' };
+  const envelope = JSON.stringify({ subscription, message });
+  const end = -'"}}'.length;
+  return [Buffer.from(envelope.slice(0, end)), base64, Buffer.from(envelope.slice(end))];
 }
 
-/** Uses the delay middleware to store a payload and build the body of a task that is already due. */
-export async function largeTask(store: Firestore, id: string, bytes: number): Promise<Buffer> {
+/** Uses the delay middleware to build the body of a task that is already due, and to store its payload. */
+export async function dueTask(store: Firestore, { id, data }: LoadMessage): Promise<Buffer> {
   let body: Uint8Array = Buffer.alloc(0);
   const queue = {
     overheadBytes: 0,
@@ -39,13 +34,13 @@ export async function largeTask(store: Firestore, id: string, bytes: number): Pr
   );
   const context = { consumer: 'delay', source: 'in', log: silent } as unknown as Context;
   const publishTime = new Date(clock.now() - 5_000);
-  const message = { id: `t${id}`, data: dataOf(bytes), attributes: { delay: '5', origin: id }, publishTime };
+  const message = { id, data, attributes: { delay: '5', dedupId: id }, publishTime };
   await stage(message, context);
   return Buffer.from(body);
 }
 
-/** Sets `count` recurring schedules, and returns the bodies of their first tasks when they are all due. */
-export async function recurringTasks(store: Firestore, count: number, bytes: number): Promise<Buffer[]> {
+/** Sets a recurring schedule for each message, and returns the bodies of their first tasks when they are all due. */
+export async function recurringTasks(store: Firestore, messages: readonly LoadMessage[]): Promise<Buffer[]> {
   const bodies: Buffer[] = [];
   let dueTimeMs = 0;
   const queue = {
@@ -62,10 +57,9 @@ export async function recurringTasks(store: Firestore, count: number, bytes: num
     [delay(queue, { clock, topic: 'projects/demo-project/topics/out', ledger })],
   );
   const context = { consumer: 'delay', source: 'in', log: silent } as unknown as Context;
-  for (let index = 0; index < count; index += 1) {
-    const id = `r${index}`;
+  for (const { id, data } of messages) {
     const attributes = { scheduleKey: id, scheduleCron: '* * * * *', origin: id };
-    await stage({ id, data: dataOf(bytes), attributes, publishTime: new Date() }, context);
+    await stage({ id, data, attributes, publishTime: new Date() }, context);
   }
   await wait(Math.max(0, dueTimeMs - clock.now()));
   return bodies;

@@ -1,53 +1,37 @@
-/** Sends requests concurrently and retries the rejected ones, as Pub/Sub and Cloud Tasks do. */
-import type { ChildProcess } from 'node:child_process';
+/** Sends a request until the program accepts it, as Pub/Sub and Cloud Tasks do. */
 import { Agent, request } from 'node:http';
-import { setTimeout as wait } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { DEPLOYED_CONCURRENCY } from '../pushes.ts';
 
-/** The number of responses per status. `none` counts connections that closed without a response. */
-type Statuses = Readonly<Record<string, number>>;
+/** Pub/Sub's backoff is at least ten times as long, so a real program receives fewer requests that it must reject. */
+const BACKOFF_MS = 1_000;
 
-const ROUNDS = 60;
-const PAUSE_MS = 250;
-const UP_MS = 30_000;
+/** Pushes and wake-ups share the request slots of an instance. */
+const agent = new Agent({ keepAlive: true, maxSockets: DEPLOYED_CONCURRENCY });
 
-export async function allAnswered(
+type Headers = Readonly<Record<string, string>>;
+
+/** Gives up without an error if `signal` aborts. */
+export async function sendUntilAccepted(
   url: string,
-  bodies: readonly Buffer[],
-  child: ChildProcess,
-  maxSockets: number,
-): Promise<Readonly<{ statuses: Statuses; rounds: number }>> {
-  const agent = new Agent({ keepAlive: false, maxSockets });
-  const statuses: Record<string, number> = {};
-  for (const limit = performance.now() + UP_MS; performance.now() < limit; await wait(50)) {
-    const isUp = await post(agent, url.replace(/\/\w*$/, '/health'), undefined);
-    if (isUp !== 'none' || child.exitCode !== null) break;
-  }
-  let left = bodies;
-  let rounds = 0;
-  while (left.length > 0 && rounds < ROUNDS && child.exitCode === null && child.signalCode === null) {
-    rounds += 1;
-    const answers = await Promise.all(
-      left.map(async (body) => ({ body, status: await post(agent, url, body) })),
-    );
-    for (const { status } of answers) statuses[status] = (statuses[status] ?? 0) + 1;
-    left = answers.filter(({ status }) => !status.startsWith('2')).map(({ body }) => body);
-    if (left.length > 0) await wait(PAUSE_MS);
-  }
-  return { statuses, rounds };
+  headers: Headers,
+  body: readonly Buffer[],
+  signal: AbortSignal,
+): Promise<void> {
+  while (!signal.aborted && !(await post(url, headers, body)))
+    await sleep(BACKOFF_MS * (0.5 + Math.random()));
 }
 
-async function post(agent: Agent, url: string, body: Buffer | undefined): Promise<string> {
+/** Returns whether the response has a success status. */
+function post(url: string, headers: Headers, body: readonly Buffer[]): Promise<boolean> {
+  const length = body.reduce((sum, part) => sum + part.length, 0);
+  const allHeaders = { ...headers, 'content-type': 'application/json', 'content-length': length };
   return new Promise((resolve) => {
-    const headers = {
-      'content-type': 'application/json',
-      'X-AppEngine-QueueName': 'delay-queue',
-      ...(body !== undefined && { 'content-length': body.length }),
-    };
-    const sent = request(url, { method: body === undefined ? 'GET' : 'POST', agent, headers }, (response) => {
-      response.resume();
-      response.once('close', () => resolve(String(response.statusCode)));
-    });
-    sent.once('error', () => resolve('none'));
-    sent.end(body);
+    const sent = request(url, { method: 'POST', agent, headers: allHeaders }, (response) =>
+      resolve((response.resume().statusCode ?? 500) < 300),
+    );
+    sent.on('error', () => resolve(false));
+    for (const part of body) sent.write(part);
+    sent.end();
   });
 }

@@ -10,6 +10,8 @@ OAuth2Client.prototype.getFederatedSignonCertsAsync = function (this: OAuth2Clie
 };
 
 const { listen } = Server.prototype;
-Server.prototype.listen = function (this: Server, port: unknown) {
-  return Reflect.apply(listen, this, [port, '127.0.0.1']) as Server;
+Server.prototype.listen = function (this: Server, target: unknown, ...rest: unknown[]) {
+  const options = typeof target === 'object' ? target : { port: Number(target) };
+  const callback = rest.find((each) => typeof each === 'function');
+  return Reflect.apply(listen, this, [{ ...options, host: '127.0.0.1' }, callback]) as Server;
 };

@@ -1,0 +1,110 @@
+/** Describes each packaged program with its deployed settings, which the config loader derives as Terraform does. */
+import { copyFile, mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { StartOptions } from 'pubsub-guarantees-packaging/started';
+import {
+  deriveTopology,
+  loadConfig,
+  serviceSettings,
+  type Topology,
+} from '../../../emulator/src/config-loader/index.ts';
+import { DEPLOYABLES, PROXY } from '../../../packaging/src/deployables.ts';
+import { deployedFiles, writePackage } from '../../../packaging/src/package.ts';
+import { AUDIENCE, CALLER } from '../app/environment.ts';
+import { buildPrograms, programPath } from '../build-programs.ts';
+import { DEPLOYED_CONCURRENCY } from '../pushes.ts';
+
+export type Program = StartOptions &
+  Readonly<{
+    memoryMib: number;
+    concurrency: number;
+    hasStreams: boolean;
+    input:
+      | Readonly<{ kind: 'push'; subscription: string; path: string; attributes?: Record<string, string> }>
+      | Readonly<{ kind: 'pull'; topic: string }>
+      | Readonly<{ kind: 'task' }>;
+  }>;
+
+const ROOT = join(import.meta.dirname, '../../..');
+const OUT = join(ROOT, 'build/bench');
+/**
+ * Node derives its heap limits from the machine's memory. These are the young generation of Node 24 in a container of
+ * 512 MiB, and the 80% that Google's buildpack gives to the old generation. A program's own options override them.
+ */
+const PLATFORM_HEAP = '--max-semi-space-size=1 --max-old-space-size=409';
+/** The republisher module's options for an App Engine F1 instance, which has 384 MB. */
+const F1_HEAP = '--max-semi-space-size=8 --max-old-space-size=256';
+/** The sizing rule for 512 MiB keeps `concurrency` times message size below 50 MB, and the largest message has 9 MB. */
+const PULL_CONCURRENCY = 5;
+
+export const TOPOLOGY: Topology = deriveTopology(loadConfig(join(import.meta.dirname, 'deployment.yaml')));
+
+const withPlatformHeap = (env: Program['env']): Program['env'] => ({
+  ...env,
+  NODE_OPTIONS: `${PLATFORM_HEAP} ${env['NODE_OPTIONS'] ?? ''}`,
+});
+
+const functions = TOPOLOGY.functions.map(({ name, kind, subscription, variables }): [string, Program] => {
+  const hasStreams = 'WAKE_QUEUE' in variables;
+  const wakeVariables = hasStreams && { WAKE_URL: AUDIENCE, WAKE_SERVICE_ACCOUNT: CALLER };
+  const program: Program = {
+    folder: join(OUT, 'functions'),
+    target: kind,
+    env: withPlatformHeap({ ...variables, ...wakeVariables }),
+    memoryMib: 512,
+    concurrency: DEPLOYED_CONCURRENCY,
+    hasStreams,
+    input: {
+      kind: 'push',
+      subscription,
+      path: '/',
+      ...(kind === 'delay' && { attributes: { delay: '3600' } }),
+    },
+  };
+  return [name, program];
+});
+
+const republisher: Program = {
+  folder: join(OUT, 'republisher'),
+  env: { ...TOPOLOGY.republisher?.variables, GAE_ENV: 'standard', NODE_OPTIONS: F1_HEAP },
+  memoryMib: 366,
+  concurrency: DEPLOYED_CONCURRENCY,
+  hasStreams: false,
+  input: { kind: 'task' },
+};
+
+const services = TOPOLOGY.services.map((service): [string, Program] => {
+  const { name, proxy, endpoint, variables, subscribers } = service;
+  const [subscriber = ''] = subscribers;
+  const settings = serviceSettings(TOPOLOGY.app, service, { origin: AUDIENCE, caller: CALLER });
+  const program: Program = {
+    folder: join(OUT, proxy ? 'proxy' : 'service'),
+    env: withPlatformHeap({
+      ...variables,
+      PUBSUB_GUARANTEES: JSON.stringify(settings),
+      SUBSCRIBER: subscriber,
+      ...(!endpoint && { CONCURRENCY: String(PULL_CONCURRENCY) }),
+    }),
+    memoryMib: 512,
+    concurrency: endpoint ? DEPLOYED_CONCURRENCY : PULL_CONCURRENCY,
+    hasStreams: true,
+    input: endpoint
+      ? { kind: 'push', subscription: subscriber, path: `${endpoint.path}?subscription=${subscriber}` }
+      : { kind: 'pull', topic: `${subscriber}-in` },
+  };
+  return [name, program];
+});
+
+export const PROGRAMS: ReadonlyMap<string, Program> = new Map([
+  ...functions,
+  ['republisher', republisher],
+  ...services,
+]);
+
+export async function packagePrograms(): Promise<void> {
+  await buildPrograms();
+  await mkdir(join(OUT, 'service'), { recursive: true });
+  await copyFile(programPath('app-reporter'), join(OUT, 'service/index.js'));
+  for (const deployable of [...DEPLOYABLES, PROXY])
+    await writePackage(await deployedFiles(ROOT, deployable), deployable.name, OUT);
+}

@@ -1,0 +1,17 @@
+/** The subscriber that `init` writes. Instead of logging a message's text, it waits for a call to PUSH_URL. */
+import { once } from 'node:events';
+import { type IncomingMessage, request } from 'node:http';
+import { guarantees } from 'pubsub-guarantees/app';
+
+const { SUBSCRIBER = '', PUSH_URL = '', CONCURRENCY } = process.env;
+
+guarantees().subscribe(
+  SUBSCRIBER,
+  async (message) => {
+    const body = JSON.stringify({ attributes: message.attributes, length: message.text().length });
+    const call = request(PUSH_URL, { method: 'POST' }).end(body);
+    const [response] = (await once(call, 'response')) as [IncomingMessage];
+    response.resume();
+  },
+  CONCURRENCY === undefined ? {} : { concurrency: Number(CONCURRENCY) },
+);
