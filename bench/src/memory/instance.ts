@@ -29,6 +29,7 @@ export type LoadResult = Readonly<{
 
 const LOAD_TIMEOUT_MS = 600_000;
 const POLL_INTERVAL_MS = 100;
+const SWEEP_INTERVAL_MS = 60_000;
 
 /** Yields the result of each load. If the process exits or a load times out, it ends and prints the program's last output. */
 export async function* runLoads(
@@ -68,6 +69,12 @@ export async function* runLoads(
     (client) => client.close(),
   );
   resources.defer(() => stop.abort());
+  const { sweepPath } = program;
+  if (sweepPath !== undefined)
+    resources.adopt(
+      setInterval(() => void post(sweepPath, []), SWEEP_INTERVAL_MS),
+      clearInterval,
+    );
 
   async function send(message: LoadMessage): Promise<void> {
     const { input } = program;

@@ -19,6 +19,8 @@ export type Program = StartOptions &
     memoryMib: number;
     concurrency: number;
     hasStreams: boolean;
+    /** The path that Cloud Scheduler calls every minute, if any. */
+    sweepPath?: string;
     input:
       | Readonly<{ kind: 'push'; subscription: string; path: string; attributes?: Record<string, string> }>
       | Readonly<{ kind: 'pull'; topic: string }>
@@ -44,25 +46,28 @@ const withPlatformHeap = (env: Program['env']): Program['env'] => ({
   NODE_OPTIONS: `${PLATFORM_HEAP} ${env['NODE_OPTIONS'] ?? ''}`,
 });
 
-const functions = TOPOLOGY.functions.map(({ name, kind, subscription, variables }): [string, Program] => {
-  const hasStreams = 'WAKE_QUEUE' in variables;
-  const wakeVariables = hasStreams && { WAKE_URL: AUDIENCE, WAKE_SERVICE_ACCOUNT: CALLER };
-  const program: Program = {
-    folder: join(OUT, 'functions'),
-    target: kind,
-    env: withPlatformHeap({ ...variables, ...wakeVariables }),
-    memoryMib: 512,
-    concurrency: DEPLOYED_CONCURRENCY,
-    hasStreams,
-    input: {
-      kind: 'push',
-      subscription,
-      path: '/',
-      ...(kind === 'delay' && { attributes: { delay: '3600' } }),
-    },
-  };
-  return [name, program];
-});
+const functions = TOPOLOGY.functions.map(
+  ({ name, kind, subscription, variables, swept }): [string, Program] => {
+    const hasStreams = 'WAKE_QUEUE' in variables;
+    const wakeVariables = hasStreams && { WAKE_URL: AUDIENCE, WAKE_SERVICE_ACCOUNT: CALLER };
+    const program: Program = {
+      folder: join(OUT, 'functions'),
+      target: kind,
+      env: withPlatformHeap({ ...variables, ...wakeVariables }),
+      memoryMib: 512,
+      concurrency: DEPLOYED_CONCURRENCY,
+      hasStreams,
+      ...(swept && { sweepPath: '/sweep' }),
+      input: {
+        kind: 'push',
+        subscription,
+        path: '/',
+        ...(kind === 'delay' && { attributes: { delay: '3600' } }),
+      },
+    };
+    return [name, program];
+  },
+);
 
 const republisher: Program = {
   folder: join(OUT, 'republisher'),
@@ -88,6 +93,7 @@ const services = TOPOLOGY.services.map((service): [string, Program] => {
     memoryMib: 512,
     concurrency: endpoint ? DEPLOYED_CONCURRENCY : PULL_CONCURRENCY,
     hasStreams: true,
+    ...(endpoint && { sweepPath: `${endpoint.path}?sweep` }),
     input: endpoint
       ? { kind: 'push', subscription: subscriber, path: `${endpoint.path}?subscription=${subscriber}` }
       : { kind: 'pull', topic: `${subscriber}-in` },

@@ -1,9 +1,9 @@
 /** The subscriber that `init` writes. Instead of logging a message's text, it waits for a call to PUSH_URL. */
 import { once } from 'node:events';
-import { type IncomingMessage, request } from 'node:http';
+import { createServer, type IncomingMessage, request } from 'node:http';
 import { guarantees } from 'pubsub-guarantees/app';
 
-const { SUBSCRIBER = '', PUSH_URL = '', CONCURRENCY } = process.env;
+const { SUBSCRIBER = '', PUSH_URL = '', CONCURRENCY, PORT } = process.env;
 
 guarantees().subscribe(
   SUBSCRIBER,
@@ -15,3 +15,7 @@ guarantees().subscribe(
   },
   CONCURRENCY === undefined ? {} : { concurrency: Number(CONCURRENCY) },
 );
+
+// Only a pulling subscriber gets CONCURRENCY. It has no server, and the benchmark waits until the port is open.
+if (CONCURRENCY !== undefined)
+  createServer((_, response) => response.end()).listen(Number(PORT), '127.0.0.1');
