@@ -9,7 +9,7 @@ import { programPath } from '../build-programs.ts';
 export type Environment = Readonly<Record<string, string>>;
 
 export const PROJECT = 'demo-project';
-export const LOCATION = `projects/${PROJECT}/locations/us-central1`;
+const LOCATION = `projects/${PROJECT}/locations/us-central1`;
 export const QUEUE = `${LOCATION}/queues/delay-queue`;
 export const WAKE_QUEUE = `${LOCATION}/queues/wake`;
 export const AUDIENCE = 'https://service.example';

@@ -85,7 +85,10 @@ export async function* runLoads(
       const topic = `projects/${PROJECT}/topics/${input.topic}`;
       return void (await publisher.call('Publish', { topic, messages: [{ data, attributes }] }));
     }
-    const pushed = { ...message, attributes: { ...attributes, ...input.attributes } };
+    // A numbered message cannot have a delay.
+    const pushed = input.delay
+      ? { ...message, attributes: { dedupId: message.id, delay: input.delay } }
+      : message;
     return post(input.path, pushBody(pushed, `projects/${PROJECT}/subscriptions/${input.subscription}`));
   }
 

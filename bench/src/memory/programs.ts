@@ -22,7 +22,7 @@ export type Program = StartOptions &
     /** The path that Cloud Scheduler calls every minute, if any. */
     sweepPath?: string;
     input:
-      | Readonly<{ kind: 'push'; subscription: string; path: string; attributes?: Record<string, string> }>
+      | Readonly<{ kind: 'push'; subscription: string; path: string; delay?: string }>
       | Readonly<{ kind: 'pull'; topic: string }>
       | Readonly<{ kind: 'task' }>;
   }>;
@@ -62,7 +62,7 @@ const functions = TOPOLOGY.functions.map(
         kind: 'push',
         subscription,
         path: '/',
-        ...(kind === 'delay' && { attributes: { delay: '3600' } }),
+        ...(kind === 'delay' && { delay: '3600' }),
       },
     };
     return [name, program];
