@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { seedFrom, type Stack, startStack } from 'pubsub-guarantees-emulator';
 import { createGrpcClient } from '../../../emulator/src/edge/grpc-call.ts';
 import { cloudTasksDefinition } from '../../../emulator/src/edge/protos.ts';
+import { AUDIENCE } from '../app/environment.ts';
 import { MESSAGE_ID, SLOW_MS } from './loads.ts';
 import { TOPOLOGY } from './programs.ts';
 
@@ -35,8 +36,14 @@ async function waitIfSlow(ids: readonly string[]): Promise<void> {
   if (ids.some((id) => id.startsWith('slow'))) await sleep(SLOW_MS);
 }
 
-/** The queues are paused, because their tasks have the deployed URLs. `onWakeUp` receives each wake-up when it is due. */
-export async function startDestinations(onWakeUp: (wakeUp: WakeUp) => void): Promise<Destinations> {
+/**
+ * The queues are paused, because their tasks have the deployed URLs. `dispatch` sends a task's request when it is due.
+ * A delayed message has arrived when its task exists, unless the program is the republisher, which must publish it.
+ */
+export async function startDestinations(
+  dispatch: (path: string, body: Buffer) => void,
+  isRepublisher: boolean,
+): Promise<Destinations> {
   const seed = seedFrom({
     topics: TOPOLOGY.topics.map(({ name }) => name),
     subscriptions: TOPOLOGY.subscriptions.map(({ name, topic, ackDeadlineSeconds }) => ({
@@ -57,10 +64,20 @@ export async function startDestinations(onWakeUp: (wakeUp: WakeUp) => void): Pro
     async onCall({ resource, request }) {
       const { messages = [], task } = request as CallRequest;
       const dueMs = 1_000 * (Number(task?.scheduleTime?.seconds ?? 0) + 1);
-      if (task?.httpRequest) setTimeout(onWakeUp, Math.max(0, dueMs - Date.now()), task.httpRequest).unref();
+      const whenDue = (send: () => void): void =>
+        void setTimeout(send, Math.max(0, dueMs - Date.now())).unref();
+      const { httpRequest: wakeUp, appEngineHttpRequest: delayed } = task ?? {};
+      if (wakeUp) whenDue(() => dispatch(wakeUp.url.slice(AUDIENCE.length), wakeUp.body));
+      if (delayed && isRepublisher) {
+        // The next occurrence of a recurring message is not part of the load.
+        whenDue(
+          () => idsIn(delayed.body).some((id) => arrived.has(id)) || dispatch('/republish', delayed.body),
+        );
+        return { applied: () => undefined };
+      }
       const ids = resource.endsWith('/topics/out')
         ? messages.flatMap(({ attributes }) => idsIn(Buffer.from(JSON.stringify(attributes))))
-        : idsIn(task?.appEngineHttpRequest?.body);
+        : idsIn(delayed?.body);
       await waitIfSlow(ids);
       return { applied: (status) => record(status === 'OK' ? ids : []) };
     },

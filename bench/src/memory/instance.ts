@@ -47,7 +47,7 @@ export async function* runLoads(
   const post = (path: string, body: readonly Buffer[]): Promise<void> =>
     sendUntilAccepted(running.url + path, headers, body, stop.signal);
   const { stack, endpointUrl, arrived } = resources.use(
-    await startDestinations(({ url, body }) => void post(url.slice(AUDIENCE.length), [body])),
+    await startDestinations((path, body) => void post(path, [body]), program.input.kind === 'task'),
   );
   const keys = resources.adopt(await serveKeys(signer.jwks()), (server) => server.close());
   const env = {
