@@ -157,6 +157,8 @@ export class CycleCache {
       kind: version === undefined ? 'stale' : 'current',
       snapshot: { ...snapshot, state, version },
     };
+    // The count includes leftovers, and only a cycle that reads the held messages again removes them.
+    if (snapshot.view.contradictsCount()) this.clear();
     this.#recordOwnCommit(id);
   }
 
