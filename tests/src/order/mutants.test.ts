@@ -101,7 +101,7 @@ const searched: Readonly<Record<string, readonly [Mutation, Partial<Schedule>]>>
 };
 
 const mutants = Object.entries(searched).map(([name, [mutation, plan]]) => ({ name, mutation, plan }));
-const runs = { numRuns: 400, caughtBy: [1, 1, 1, 1, 1, 1, 2, 1, 1, 1, 1, 4, 2, 1, 1, 88, 7, 7, 1, 1, 1, 1] };
+const runs = { numRuns: 400, caughtBy: [1, 1, 1, 1, 1, 1, 2, 1, 1, 1, 1, 4, 2, 1, 66, 88, 7, 7, 1, 1, 1, 1] };
 const found = await findCatches(mutants, runs, ({ mutation, plan }, seed) =>
   breaksInvariant(mutation, { ...PLAN, ...plan, seed }),
 );
