@@ -143,6 +143,7 @@ const OPTIONS: Readonly<Record<string, Case>> = {
   checkWindows: { before: [], valid: {}, near: ['handlerTimout', 'handlerTimeout'] },
   deadLettering: { before: [publisher, 'dead'], valid: {}, near: ['maxbytes', 'maxBytes'] },
   dedup: { before: [memoryClaims({ clock })], valid: {}, near: ['leese', 'lease'] },
+  runOnce: { before: [memoryClaims({ clock })], valid: { consumer: 'c' }, near: ['runTimout', 'runTimeout'] },
   expire: { before: [], valid: { after: '10m' }, near: ['onExpird', 'onExpired'] },
   select: { before: [{ dedupId: 'body:/id' }], valid: {}, near: ['onMising', 'onMissing'] },
   batched: {
