@@ -1,3 +1,4 @@
 export * from './orders';
 export * from './ledger';
 export * from './prices';
+export * from './mail';
