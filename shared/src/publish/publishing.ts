@@ -2,6 +2,7 @@
  * The innermost middleware, which publishes the messages that a handler returns. After a crash they are all published
  * again, each with the same `dedupId` as before.
  */
+import { requireOutcome } from '../core/compose.ts';
 import { ATTRIBUTE } from '../core/attributes.ts';
 import { TransientError } from '../core/errors.ts';
 import type { Context, Middleware } from '../core/handler.ts';
@@ -34,7 +35,7 @@ export function publishing(publisher: Publisher, options: PublishingOptions = {}
   checkOptions<PublishingOptions>(options, { maxBytes: integer(1) });
   const { maxBytes = LIMITS.messageBytes } = options;
   return (next) => async (message, context) => {
-    const outcome = await next(message, context);
+    const outcome = requireOutcome(await next(message, context), context);
     if (outcome.kind !== 'ack' || outcome.publish === undefined) return outcome;
     const copiedIds = outcome.publish.length > 1 ? new CopiedIds(message, context) : undefined;
     try {

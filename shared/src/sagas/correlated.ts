@@ -5,6 +5,7 @@
  *
  * The handler's writes, its messages and its trace record commit together.
  */
+import { requireOutcome } from '../core/compose.ts';
 import { ATTRIBUTE } from '../core/attributes.ts';
 import type { InboxContext, InboxHandler } from '../dedup/inbox/run.ts';
 import { hashOf } from '../core/hash.ts';
@@ -119,7 +120,7 @@ export function correlated<Tx>(
           end = ending;
         },
       };
-      const outcome = await handler(message, { ...context, correlation });
+      const outcome = requireOutcome(await handler(message, { ...context, correlation }), context);
       if (outcome.kind !== 'ack') return outcome;
 
       const { publish = [], reason } = outcome;

@@ -8,7 +8,7 @@ import { faultOf } from '../core/errors.ts';
 import type { Handler } from '../core/handler.ts';
 import { type Log, withFields } from '../core/log.ts';
 import type { Message, OutgoingMessage } from '../core/message.ts';
-import { type Outcome, outcomeOf } from '../core/outcome.ts';
+import { isOutcome, type Outcome, outcomeOf } from '../core/outcome.ts';
 import { ATTR, type Capability, count, isMeasured, record } from './instruments.ts';
 import { errorType, inSpan, isTracing, outcomeAttributes, setOutcome, type SpanParts } from './spans.ts';
 import { withTraceContext, remoteContext } from './trace-context.ts';
@@ -70,7 +70,8 @@ export function observeStage(
       async (span) => {
         try {
           const outcome = await handler(message, context);
-          recordOutcome(span, capability, context.consumer, outcome);
+          // A middleware may pass on a missing outcome, which the receiver reports.
+          if (isOutcome(outcome)) recordOutcome(span, capability, context.consumer, outcome);
           return outcome;
         } catch (error) {
           recordOutcome(span, capability, context.consumer, outcomeOf(error));
