@@ -1,7 +1,8 @@
-/** Tests how the pull receiver treats the memory and the event loop of its process. */
+/** Tests how the pull receiver treats the memory, the event loop and the async contexts of its process. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
-import { type Clock, sleep } from '#shared/core/clock.ts';
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { after, test } from 'node:test';
+import { type Clock, sleep, systemClock } from '#shared/core/clock.ts';
 import type { Handler } from '#shared/core/handler.ts';
 import { ack } from '#shared/core/outcome.ts';
 import { pubsubDispatcher } from '#shared/receive/pubsub-dispatcher.ts';
@@ -12,14 +13,17 @@ import { liveMemory } from '../support/garbage.ts';
 // The memory warning is logged once per process, and this line gives the file a process of its own.
 process.constrainedMemory = () => 512 * 2 ** 20;
 
+const stop = new AbortController();
+after(() => stop.abort());
+
 function subscribe(consumer: string, concurrency: number, clock: Clock, handler: Handler) {
   const warnings: Record<string, unknown>[] = [];
   const log = { info() {}, error() {}, warn: (text, fields) => void warnings.push({ text, ...fields }) };
-  const { dispatch } = pubsubDispatcher(
+  const { dispatch, nackQueued } = pubsubDispatcher(
     { name: `projects/shop/subscriptions/${consumer}`, pubsub: {} },
     handler,
     resolveSettings(handler, { consumer, concurrency, clock, log, handlerTimeout: '10m' }),
-    { isClosing: () => false, stop: new AbortController().signal, close() {} },
+    { isClosing: () => false, stop: AbortSignal.any([stop.signal]), close() {} },
   );
   const send = (count: number, data = Buffer.alloc(1)): void => {
     for (let index = 0; index < count; index += 1) {
@@ -27,7 +31,7 @@ function subscribe(consumer: string, concurrency: number, clock: Clock, handler:
       dispatch({ id: `${index}`, data, attributes: {}, publishTime, async ackWithResponse() {} });
     }
   };
-  return { send, warnings };
+  return { send, warnings, nackQueued };
 }
 
 const takingOneMinute =
@@ -118,4 +122,29 @@ test('a process that is frozen between two messages logs nothing', async () => {
   send(1);
   await clock.advance(2_000);
   assert.deepEqual(warnings, []);
+});
+
+test('a message that waits for a slot starts in the async context of its arrival, and then releases it', async (t) => {
+  const traces = new AsyncLocalStorage<{ id: number }>();
+  const seen: unknown[] = [];
+  const finished = Promise.withResolvers<void>();
+  // Only real timers keep an async context.
+  const { send, nackQueued } = subscribe('traced', 2, systemClock(), async () => {
+    await new Promise(setImmediate);
+    if (seen.push(traces.getStore()?.id) === 6) finished.resolve();
+    return ack();
+  });
+  t.after(nackQueued);
+  const spans = [0, 1, 2, 3, 4, 5].map((id) => {
+    const span = { id };
+    traces.run(span, () => send(1));
+    return new WeakRef(span);
+  });
+  await finished.promise;
+  assert.deepEqual(seen, [0, 1, 2, 3, 4, 5]);
+  await liveMemory();
+  assert.deepEqual(
+    spans.flatMap((span) => span.deref() ?? []),
+    [],
+  );
 });
