@@ -1,13 +1,13 @@
 /** Drains an app on SIGTERM, and on SIGINT while it has something to drain. */
 import { setImmediate } from 'node:timers/promises';
-import { type DrainRegistration, drainWhileBusy } from '../async/drain-on-sigterm.ts';
+import { type DrainRegistration, drainWhileBusy, type RunningHandlers } from '../async/drain-on-sigterm.ts';
 
 export class AppSignals {
   readonly #registration: DrainRegistration;
   #workCount = 0;
 
-  constructor(drain: () => Promise<void>) {
-    this.#registration = drainWhileBusy(drain);
+  constructor(drain: () => Promise<void>, handlers?: RunningHandlers) {
+    this.#registration = drainWhileBusy(drain, handlers);
   }
 
   /** Handles SIGINT from now on, for work that runs until the shutdown. */

@@ -11,11 +11,15 @@
  * after SIGTERM, or 130 after SIGINT.
  */
 import { propertyOf } from '../core/format-value.ts';
+import type { Log } from '../core/log.ts';
 
 type Signal = 'SIGTERM' | 'SIGINT';
+/** Lets the drain warn if the process exits while handlers run. */
+export type RunningHandlers = Readonly<{ count: () => number; log: Log }>;
 type Drainable = {
   readonly close: () => Promise<void>;
   readonly hurry?: (() => void) | undefined;
+  readonly handlers?: RunningHandlers | undefined;
   isBusy: boolean;
 };
 
@@ -39,13 +43,17 @@ let listeners: Readonly<Record<Signal, () => void>> | undefined;
  * Registers `close`, which must not reject and must have a deadline. A SIGTERM during the drain calls `hurry`. Returns
  * a function that unregisters both.
  */
-export function drainOnSigterm(close: () => Promise<void>, hurry?: () => void): () => void {
-  return register({ close, hurry, isBusy: true }).unregister;
+export function drainOnSigterm(
+  close: () => Promise<void>,
+  hurry?: () => void,
+  handlers?: RunningHandlers,
+): () => void {
+  return register({ close, hurry, handlers, isBusy: true }).unregister;
 }
 
 /** Like `drainOnSigterm`, but SIGINT keeps its default action unless the caller has set itself busy. */
-export const drainWhileBusy = (close: () => Promise<void>): DrainRegistration =>
-  register({ close, isBusy: false });
+export const drainWhileBusy = (close: () => Promise<void>, handlers?: RunningHandlers): DrainRegistration =>
+  register({ close, handlers, isBusy: false });
 
 function register(drainable: Drainable): DrainRegistration {
   drainables.add(drainable);
@@ -121,11 +129,24 @@ async function drainAll(exitSignal: Signal | undefined): Promise<void> {
   const drainState = { endBy: exitSignal };
   activeDrain = drainState;
   const drainablesToClose = [...drainables];
+  const onExit = (): void => drainablesToClose.forEach(warnOfCutHandlers);
+  process.on('exit', onExit);
   await Promise.all(drainablesToClose.map(({ close }) => close()));
+  process.off('exit', onExit);
   for (const closedDrainable of drainablesToClose) drainables.delete(closedDrainable);
   activeDrain = undefined;
   if (drainState.endBy !== undefined) exitWithSignal(drainState.endBy);
   else updateListeners();
+}
+
+function warnOfCutHandlers({ handlers }: Drainable): void {
+  const inFlight = handlers?.count() ?? 0;
+  if (inFlight === 0) return;
+  handlers?.log.warn(
+    'The process exited while handlers were still running, so their messages will run again. ' +
+      'A signal listener, such as one for telemetry, must await close() before it calls process.exit().',
+    { event: 'config_warning', inFlight },
+  );
 }
 
 /** Raises the signal again, so that the parent process sees it and the hooks of signal-exit run. */

@@ -1,6 +1,7 @@
 /**
  * Runs ordered, batched and delayed work with `closeTimeout: '3s'`, and prints each body that it starts and finishes.
  * The handler of a body that ends in `stuck` never returns. SIGUSR2 calls `close()` and then exits.
+ * The argument `telemetry` adds a SIGTERM listener that exits without waiting.
  */
 import { setTimeout } from 'node:timers/promises';
 import { guarantees } from 'pubsub-guarantees/app';
@@ -22,6 +23,9 @@ app.subscribe('batched', (messages) => Promise.all(messages.map(handle)), {
   handlerTimeout,
   batch: { maxMessages: 2, maxWait: '10m' },
 });
+// Many telemetry files end the process as soon as they have flushed.
+if (process.argv.includes('telemetry'))
+  process.on('SIGTERM', () => void setTimeout(50).then(() => process.exit(0)));
 process.once('SIGUSR2', () => {
   void app.close().then(async () => {
     print('closed');

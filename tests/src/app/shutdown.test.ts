@@ -125,3 +125,13 @@ const skip =
 test('SIGTERM ends a process that runs as PID 1 in a container', { skip }, (t) =>
   shutDown(t, 'first-process', { signal: 'SIGTERM', isFirstProcess: true, end: 143 }),
 );
+
+test('a listener that exits during the drain causes a warning about the running handlers', async (t) => {
+  const worker = startProgram([...WORKER, 'telemetry']);
+  t.after(() => worker.child.kill('SIGKILL'));
+  await open(t).publish('delayed', 'traced stuck');
+  await until(() => worker.lines().includes('start traced stuck'), worker.stderr);
+  worker.child.kill('SIGTERM');
+  assert.equal(await worker.ended, 0);
+  assert.match(worker.lines().join('\n') + worker.stderr(), /exited while handlers were still running/);
+});
