@@ -14,7 +14,7 @@ const ROOT = join(import.meta.dirname, '../..');
 const GUIDES = [
   'README.md',
   'docs/{first-project,shop,local,deduplication,delayed-delivery,ordering,policies,flow-control,app,library}.md',
-  'docs/{transactions,sagas,jobs,testing,guarantees,config-file,services,existing-project}.md',
+  'docs/{transactions,sagas,jobs,testing,guarantees,config-file,services,existing-project,run-once}.md',
   'docs/{recipes,low-level}/*.md',
 ];
 /** Block languages that hold output or diagrams, which need no check. */

@@ -1,0 +1,13 @@
+import { Redis } from 'ioredis';
+import { runOnce } from 'pubsub-guarantees/dedup';
+import { redisClaims } from 'pubsub-guarantees/dedup/redis';
+import { sendMail } from './send-mail.ts';
+
+const once = runOnce(redisClaims(new Redis(process.env['REDIS_URL']!)), { consumer: 'send-mail' });
+
+export async function POST(request: Request): Promise<Response> {
+  const { message } = (await request.json()) as { message: { data: string } };
+  const order = JSON.parse(Buffer.from(message.data, 'base64').toString());
+  await once(order.id, () => sendMail(order)); // An error becomes status 500.
+  return new Response(null, { status: 204 });
+}
