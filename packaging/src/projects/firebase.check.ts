@@ -1,51 +1,18 @@
 /** The Firebase recipe inside the TypeScript template of `firebase init`, run by firebase-tools' emulators. */
 import assert from 'node:assert/strict';
-import { cpSync, globSync, readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type TestContext, test } from 'node:test';
+import { test } from 'node:test';
 import { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
 import { freePorts, until } from 'pubsub-guarantees-emulator';
 import { findOfficial } from 'pubsub-guarantees-emulator/official';
 import { fullOnly } from '../../../shared/src/fixtures/depth.ts';
 import { startFirebase } from '../../../emulator/src/official/firebase-fixture.ts';
-import { installOrSkip, ROOT, run, tarballs, temporaryFolder } from './project.ts';
+import { createFirebaseProject } from './firebase-project.ts';
+import { ROOT, run } from './project.ts';
 
-/**
- * The firebase-tools version that supplies the template. The emulators use the version in emulator/firebase, which
- * accepts Java 17.
- */
-const TEMPLATE_VERSION = '15.38.1';
 const projectId = 'demo-project';
-
-const tools = temporaryFolder('firebase-tools');
-let installed: Promise<boolean> | undefined;
-
-async function downloadTemplate(t: TestContext): Promise<boolean> {
-  if (!(await installOrSkip(t, tools, [['pack', `firebase-tools@${TEMPLATE_VERSION}`]]))) return false;
-  await run(tools, 'tar', ['xzf', `firebase-tools-${TEMPLATE_VERSION}.tgz`, 'package/templates']);
-  return true;
-}
-
-async function createProject(admin: number): Promise<string> {
-  const folder = temporaryFolder('firebase');
-  const template = join(tools, 'package/templates/init/functions/typescript');
-  const manifest = JSON.parse(readFileSync(join(template, 'package.nolint.json'), 'utf8'));
-  manifest.engines.node = process.versions.node.split('.')[0];
-  if (admin === 14) {
-    manifest.dependencies['firebase-admin'] = '^14.0.0';
-    // Remove the template's `firebase-functions-test`, which does not support firebase-admin 14. The conflict is
-    // unrelated to this library.
-    delete manifest.devDependencies['firebase-functions-test'];
-  }
-  writeFileSync(join(folder, 'package.json'), JSON.stringify(manifest));
-  cpSync(join(template, 'tsconfig.json'), join(folder, 'tsconfig.json'));
-  cpSync(join(ROOT, 'examples/projects/firebase'), folder, { recursive: true });
-  await run(folder, 'npm', ['install']);
-  await run(folder, 'npm', ['install', (await tarballs()).library]);
-  await run(folder, 'npm', ['run', 'build']);
-  return folder;
-}
 
 async function configureEmulators(folder: string): Promise<Readonly<{ pubsub: string; firestore: string }>> {
   const names = ['pubsub', 'firestore', 'functions', 'eventarc', 'tasks', 'hub', 'logging'];
@@ -63,16 +30,8 @@ for (const admin of [13, 14]) {
     `the Firebase example builds and runs on the Firebase emulators with firebase-admin ${admin}`,
     admin === 13 ? {} : fullOnly,
     async (t) => {
-      if (!(await (installed ??= downloadTemplate(t)))) return t.skip('no package registry');
-      const folder = await createProject(admin);
-
-      await t.test('the template installs and builds with a single copy of the Firestore client', () => {
-        const { version } = JSON.parse(
-          readFileSync(join(folder, 'node_modules/firebase-admin/package.json'), 'utf8'),
-        );
-        assert.equal(Number.parseInt(version), admin);
-        assert.equal(globSync('**/@google-cloud/firestore/package.json', { cwd: folder }).length, 1);
-      });
+      const folder = await createFirebaseProject(t, admin);
+      if (folder === undefined) return;
 
       const official = findOfficial();
       if (!official.ok) return t.skip(official.missing);
