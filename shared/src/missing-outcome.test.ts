@@ -1,6 +1,7 @@
 /** Tests middleware that wraps a handler without `compose`, if that handler returns nothing. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { compose } from './core/compose.ts';
 import { contextFor } from './core/context.ts';
 import { codeOf } from './core/errors.ts';
 import { outcomeOf } from './core/outcome.ts';
@@ -8,6 +9,7 @@ import { deadLettering } from './dead-letter/index.ts';
 import { dedup } from './dedup/dedup.ts';
 import { expire } from './policies/expire.ts';
 import { publishing } from './publish/publishing.ts';
+import { createNackBackoff } from './receive/nack-backoff.ts';
 import { memoryClaims, memoryPublisher, virtualClock } from './testing/index.ts';
 
 const clock = virtualClock();
@@ -29,4 +31,11 @@ for (const [name, middleware] of Object.entries({
 
 test('a middleware that does not read the outcome passes the missing outcome on', async () => {
   assert.equal(await run(expire({ after: '1h' })), undefined);
+});
+
+test('a missing outcome inside a directly applied middleware does not count toward stopping a receiver', async () => {
+  const backoff = createNackBackoff({}, 60_000);
+  backoff.failed('direct', await run(dedup(memoryClaims({ clock }), { clock })), 60_000);
+  backoff.failed('composed', await run((next) => compose(next, [])), 60_000);
+  assert.deepEqual([backoff.noOutcomes('direct'), backoff.noOutcomes('composed')], [0, 1]);
 });

@@ -35,7 +35,7 @@ export function publishing(publisher: Publisher, options: PublishingOptions = {}
   checkOptions<PublishingOptions>(options, { maxBytes: integer(1) });
   const { maxBytes = LIMITS.messageBytes } = options;
   return (next) => async (message, context) => {
-    const outcome = requireOutcome(await next(message, context), context);
+    const outcome = requireOutcome(await next(message, context));
     if (outcome.kind !== 'ack' || outcome.publish === undefined) return outcome;
     const copiedIds = outcome.publish.length > 1 ? new CopiedIds(message, context) : undefined;
     try {

@@ -5,6 +5,7 @@
  * Failure counts are kept in memory per message, and reset on success. If too many messages fail, the oldest count is
  * dropped.
  */
+import { isUnwrappedNoOutcome } from '../core/compose.ts';
 import { exponentialBackoffMs } from '../async/backoff.ts';
 import { codeOf, optionError } from '../core/errors.ts';
 import { requestedDelayMs, type Outcome } from '../core/outcome.ts';
@@ -51,7 +52,7 @@ export function createNackBackoff(retry: RetryPauses, maxHoldMs: number): NackBa
       } = countsById.get(messageId) ?? {};
       countsById.delete(messageId);
       if (failures === 0) newFailuresInARow += 1;
-      const isNoOutcome = codeOf(outcome.error) === 'NO_OUTCOME';
+      const isNoOutcome = codeOf(outcome.error) === 'NO_OUTCOME' && !isUnwrappedNoOutcome(outcome.error);
       countsById.set(messageId, {
         failures: failures + 1,
         noOutcomes: isNoOutcome ? noOutcomes + 1 : 0,

@@ -120,7 +120,7 @@ export function correlated<Tx>(
           end = ending;
         },
       };
-      const outcome = requireOutcome(await handler(message, { ...context, correlation }), context);
+      const outcome = requireOutcome(await handler(message, { ...context, correlation }));
       if (outcome.kind !== 'ack') return outcome;
 
       const { publish = [], reason } = outcome;
