@@ -143,7 +143,7 @@ function warnOfCutHandlers({ handlers }: Drainable): void {
   const inFlight = handlers?.count() ?? 0;
   if (inFlight === 0) return;
   handlers?.log.warn(
-    'The process exited while handlers were still running, so their messages will run again. ' +
+    'The process exited before its running messages were acknowledged, so they may run again. ' +
       'A signal listener, such as one for telemetry, must await close() before it calls process.exit().',
     { event: 'config_warning', inFlight },
   );

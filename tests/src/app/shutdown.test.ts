@@ -133,5 +133,8 @@ test('a listener that exits during the drain causes a warning about the running 
   await until(() => worker.lines().includes('start traced stuck'), worker.stderr);
   worker.child.kill('SIGTERM');
   assert.equal(await worker.ended, 0);
-  assert.match(worker.lines().join('\n') + worker.stderr(), /exited while handlers were still running/);
+  assert.match(
+    worker.lines().join('\n') + worker.stderr(),
+    /exited before its running messages were acknowledged/,
+  );
 });
