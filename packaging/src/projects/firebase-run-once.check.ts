@@ -56,7 +56,8 @@ for (const admin of [13, 14]) {
       const runOnEmptyFirestore = async (args: readonly string[]): Promise<string> => {
         const server = await startFirestore();
         const variables = { FIRESTORE_EMULATOR_HOST: server.address, GCLOUD_PROJECT: 'demo-project' };
-        return run(folder, process.execPath, args, variables).finally(() => server.close());
+        t.after(() => server.close());
+        return run(folder, process.execPath, args, variables);
       };
 
       await t.test('the project has a single copy of the Firestore client', () => {

@@ -23,7 +23,12 @@ export type Worker = Readonly<{
   kill(): Promise<void>;
 }>;
 
-type Call = { readonly key: string; readonly work: Work; resolve(settled: Settled): void; run?: Run };
+type Call = {
+  readonly key: string;
+  readonly work: Work;
+  readonly resolve: (settled: Settled) => void;
+  run?: Run;
+};
 
 /** Appends each run to `runs` when it begins. */
 export async function startWorker(task: RunOnceTask, runs: Run[]): Promise<Worker> {

@@ -1,3 +1,4 @@
+// oxlint-disable no-console
 import express from 'express';
 import { Pool } from 'pg';
 import { runOnce } from 'pubsub-guarantees/dedup';

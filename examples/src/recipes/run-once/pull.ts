@@ -1,3 +1,4 @@
+// oxlint-disable no-console, typescript/no-misused-promises
 import { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
 import { runOnce } from 'pubsub-guarantees/dedup';

@@ -1,3 +1,4 @@
+// oxlint-disable typescript/no-non-null-assertion
 import { Redis } from 'ioredis';
 import { runOnce } from 'pubsub-guarantees/dedup';
 import { redisClaims } from 'pubsub-guarantees/dedup/redis';

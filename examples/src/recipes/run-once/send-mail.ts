@@ -1,3 +1,4 @@
+// oxlint-disable no-console
 export type Order = Readonly<{ id: string; email?: string }>;
 
 /** Replace this with a call to your mail service. It must reject if the mail was not sent. */
