@@ -2,8 +2,9 @@ import { getRequestListener } from '@hono/node-server';
 import { guarantees } from 'pubsub-guarantees/app';
 import { charge } from './charge.js';
 
+export const app = guarantees(); // Import it in the routes that publish.
+
 export default async function pubsub(fastify) {
-  const app = guarantees();
   app.subscribe('billing', (message) => charge(message.json()));
   const listener = getRequestListener(app.fetch);
 

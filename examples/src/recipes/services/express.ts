@@ -10,4 +10,6 @@ const server = express();
 server.post('/pubsub', getRequestListener(app.fetch)); // Before every parser and catch-all route
 server.use(express.json());
 
-server.listen(Number(process.env['PORT']), process.env['K_SERVICE'] ? '0.0.0.0' : '127.0.0.1');
+const hostname = process.env['K_SERVICE'] ? '0.0.0.0' : '127.0.0.1';
+const http = server.listen(Number(process.env['PORT']), hostname);
+process.once('SIGTERM', () => http.close(() => void app.close().finally(() => process.exit())));

@@ -9,4 +9,5 @@ app.subscribe('billing', (message) => console.log('charging', message.json()));
 const server = new Hono().post('/pubsub', (c) => app.fetch(c.req.raw));
 
 const hostname = process.env['K_SERVICE'] ? '0.0.0.0' : '127.0.0.1';
-serve({ fetch: server.fetch, hostname, port: Number(process.env['PORT']) });
+const http = serve({ fetch: server.fetch, hostname, port: Number(process.env['PORT']) });
+process.once('SIGTERM', () => http.close(() => void app.close().finally(() => process.exit())));

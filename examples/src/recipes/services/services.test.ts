@@ -43,10 +43,27 @@ function startDev(t: TestContext, source: string) {
   };
 }
 
-for (const name of ['hono', 'express']) {
+/** Adds a route that sends SIGTERM to its own process, and publishes after the app has drained. */
+const withPublishingRoute = (source: string, route: string): string => `
+async function publishAfterSigterm() {
+  process.kill(process.pid, 'SIGTERM');
+  await new Promise((resolve) => setTimeout(resolve, 1_000));
+  return await app.publish('orders', 'late');
+}
+process.on('exit', (code) => console.log('exit code', code));
+${source.replace(/^const server = .*$/m, `$&\nserver.post('/orders', ${route});`)}`;
+
+const PUBLISHING_ROUTES = {
+  hono: 'async (c) => c.text(await publishAfterSigterm())',
+  express: 'async (_request, response) => response.send(await publishAfterSigterm())',
+};
+
+const API_LISTENING = /api +Listening on \S*?(127\.0\.0\.1:\d+)/;
+
+for (const [name, route] of Object.entries(PUBLISHING_ROUTES)) {
   test(`the ${name} recipe receives pushes from dev, and handles a duplicate once`, async (t) => {
-    const dev = startDev(t, sourceOf(name));
-    await dev.waitFor(/api +Listening on/);
+    const dev = startDev(t, withPublishingRoute(sourceOf(name), route));
+    await dev.waitFor(API_LISTENING);
     await dev.waitFor(/worker +Listening on/);
     const { LOCAL_STACK_CONTROL: control, GOOGLE_CLOUD_PROJECT: project } = dev.variables();
     const publish = async (id: string): Promise<void> => {
@@ -69,6 +86,14 @@ for (const name of ['hono', 'express']) {
     assert.deepEqual(dev.output().match(/charging \w/g), ['charging a', 'charging b']);
     const subscription = await read<object>(`v1/projects/${project}/subscriptions/billing`);
     assert.match(JSON.stringify(subscription), /\/pubsub\?subscription=billing"/);
+
+    await t.test('finishes a publishing request after SIGTERM, and then exits', async () => {
+      const url = `http://${API_LISTENING.exec(dev.output())?.[1]}/orders`;
+      const response = await fetch(url, { method: 'POST', headers: { connection: 'close' } });
+      assert.equal(response.status, 200, dev.output());
+      await dev.waitFor(/api +exit code 0/);
+      await dev.waitFor(/worker +charging late/);
+    });
   });
 }
 
