@@ -1,16 +1,16 @@
 import { setTimeout } from 'node:timers/promises';
-import { Injectable, type OnApplicationShutdown } from '@nestjs/common';
+import { Injectable } from '@nestjs/common';
 
 /** Simulates a slow payment provider whose connection closes at shutdown. */
 @Injectable()
-export class Payments implements OnApplicationShutdown {
+export class Payments {
   async charge({ id, cents }: { id: string; cents: number }): Promise<void> {
     console.log(`charging ${id}`);
     await setTimeout(1_000);
     console.log(`charged ${id}: ${cents}`);
   }
 
-  onApplicationShutdown(): void {
+  async close(): Promise<void> {
     console.log('payments closed');
   }
 }
