@@ -10,7 +10,7 @@ import { installProject, run } from './project.ts';
 
 const parseLines = (text: string) => (text.match(/^\{.*/gm) ?? []).map((line) => JSON.parse(line));
 
-test('pino gets the fields, and Sentry gets each failure with its frames and without the password', async (t) => {
+test('pino logs the fields and a severity, and Sentry gets each failure with its frames and without the password', async (t) => {
   const folder = await installProject(t, 'logging', { emulator: true });
   if (folder === undefined) return;
   await run(folder, 'npx', ['tsc']);
@@ -29,6 +29,10 @@ test('pino gets the fields, and Sentry gets each failure with its frames and wit
   });
 
   assert.equal(parseLines(output).find(({ msg }) => msg === 'charging').order, 17);
+  assert.deepEqual(
+    new Set(parseLines(output).flatMap(({ level, severity }) => (level ? [`${level} ${severity}`] : []))),
+    new Set(['30 INFO', '40 WARNING', '50 ERROR']),
+  );
   const exceptions = parseLines(envelopes).flatMap(({ exception }) => exception?.values ?? []);
   assert.deepEqual(new Set(exceptions.map(({ type }) => type)), new Set(['Error', 'RETRIES_EXHAUSTED']));
   for (const { value, stacktrace } of exceptions) {

@@ -4,7 +4,10 @@ import type { LogFields } from 'pubsub-guarantees';
 import { guarantees } from 'pubsub-guarantees/app';
 
 Sentry.init(); // Reads SENTRY_DSN.
-const logger = pino();
+const SEVERITIES: Record<string, string> = { trace: 'DEBUG', warn: 'WARNING', fatal: 'CRITICAL' };
+const logger = pino({
+  formatters: { level: (label, level) => ({ level, severity: SEVERITIES[label] ?? label.toUpperCase() }) },
+});
 
 const write =
   (level: 'info' | 'warn' | 'error') =>

@@ -7,6 +7,7 @@ const project = await startProject({ config: 'pubsub-guarantees.yaml' });
 const { app } = await import('../src/app.ts');
 app.subscribe('billing', function chargeCard(message, { log }) {
   log.info('charging', { order: 17 });
+  log.error('The bank declined the card.');
   return retry(new Error('declined', { cause: new Error(message.json<string>()) }), '1m');
 });
 await app.publish('orders', process.env['BANK_URL']);
