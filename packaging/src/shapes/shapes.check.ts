@@ -8,6 +8,7 @@ import { startDevStack } from '../../../emulator/src/commands/dev-stack.ts';
 import { CONFIG_FILE, loadConfig } from '../../../emulator/src/config-loader/index.ts';
 import { isPortListening } from '../../../emulator/src/stack/child.ts';
 import { fullOnly } from '../../../shared/src/fixtures/depth.ts';
+import { postDuringShutdown } from '../in-flight.ts';
 import { type Program, startProgram } from '../npm/program.ts';
 import { devEnvironment, outputOf, whileRunning } from '../projects/dev.ts';
 import { copyProject, env, run, tarballs, temporaryFolder } from '../projects/project.ts';
@@ -107,18 +108,32 @@ async function checkDev(t: TestContext, { root, folder, cli, PATH, topic, handle
   }
 }
 
-async function checkImage(
-  t: TestContext,
-  { folder, service, topic, handler }: Project,
-  image: Image,
-): Promise<void> {
+async function startImage(t: TestContext, { folder, service }: Project, image: Image) {
   const port = await freePort();
   const stack = await startDevStack(loadConfig(join(folder, CONFIG_FILE)), {
     portBase: 0,
     services: { ports: { [service]: port } },
   });
   t.after(() => stack.close());
-  const program = image.start(t, service, stack.serviceEnvironment(service));
+  return { port, stack, program: image.start(t, service, stack.serviceEnvironment(service)) };
+}
+
+async function checkPublishDuringShutdown(t: TestContext, project: Project, image: Image): Promise<void> {
+  const { port, program } = await startImage(t, project, image);
+  let stopped: Promise<unknown> | undefined;
+  try {
+    await whileRunning(program, () => isPortListening(port), 100);
+    const url = `http://127.0.0.1:${port}${project.publishPath}`;
+    const { status } = await postDuringShutdown(url, { id: 'late' }, () => (stopped = program.stop()));
+    assert.equal(status, 200, outputOf(program));
+  } finally {
+    await (stopped ?? program.stop());
+  }
+}
+
+async function checkImage(t: TestContext, project: Project, image: Image): Promise<void> {
+  const { topic, handler } = project;
+  const { port, stack, program } = await startImage(t, project, image);
   try {
     await whileRunning(program, () => isPortListening(port), 100);
     await publish(stack.environment, topic, { id: 'large', padding: PADDING });
@@ -160,6 +175,10 @@ suite('the toolkit works in an existing project', { concurrency: 2 }, () => {
       });
       await t.test("the Procfile's command handles a push, and drains on SIGTERM", (each) =>
         checkImage(each, project, image ?? assert.fail('The build failed.')),
+      );
+      if (shape.publishPath === undefined) return;
+      await t.test('a running request can publish after SIGTERM', (each) =>
+        checkPublishDuringShutdown(each, project, image ?? assert.fail('The build failed.')),
       );
     });
   }
