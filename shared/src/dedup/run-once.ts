@@ -108,6 +108,8 @@ const runWork: Handler = async (_message, context) => {
 };
 
 function checkKey(key: string): void {
+  if (typeof key === 'number')
+    throw describedOptionError('key', 'a number', 'a string, so convert a numeric ID');
   name('key', key);
   const bytes = Buffer.byteLength(key);
   if (bytes > MAX_KEY_BYTES)
