@@ -4,11 +4,12 @@ import { cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { freePort } from 'pubsub-guarantees-emulator';
+import { postDuringShutdown } from '../in-flight.ts';
 import { type Program, startProgram } from '../npm/program.ts';
 import { CLI, whileRunning } from './dev.ts';
 import { env, installProject, run, temporaryFolder } from './project.ts';
 
-/** Sends a reminder twice and a delayed reminder once, and then stops `dev`. */
+/** Sends a reminder twice and a delayed reminder once, and then stops `dev` during a request that publishes. */
 async function expectReminders(dev: Program, origin: string): Promise<void> {
   const waitFor = (text: string): Promise<unknown> =>
     whileRunning(dev, () => dev.lines.some((line) => line.includes(text)));
@@ -16,6 +17,7 @@ async function expectReminders(dev: Program, origin: string): Promise<void> {
     const request = { method: 'POST', headers: { connection: 'close' }, body: JSON.stringify(reminder) };
     assert.equal((await fetch(`${origin}/reminders`, request)).status, 202, dev.errors());
   };
+  let stopped: Promise<unknown> | undefined;
   try {
     await waitFor('Ready in');
     await remind({ id: 'a' });
@@ -23,13 +25,19 @@ async function expectReminders(dev: Program, origin: string): Promise<void> {
     await remind({ id: 'a' });
     await remind({ id: 'b', delay: '5s' });
     await waitFor('reminded b');
+    const { status } = await postDuringShutdown(
+      `${origin}/reminders`,
+      { id: 'c' },
+      () => (stopped = dev.stop()),
+    );
+    assert.equal(status, 202, dev.errors());
   } finally {
-    await dev.stop();
+    await (stopped ?? dev.stop());
   }
   assert.deepEqual(dev.lines.join('\n').match(/reminded .*/g), ['reminded a now', 'reminded b later']);
 }
 
-test('a standalone Next.js build handles a duplicate once and a delayed message later', async (t) => {
+test('a standalone Next.js build deduplicates, delays, and finishes a publishing request after SIGTERM', async (t) => {
   const folder = await installProject(t, 'nextjs', { emulator: true });
   if (folder === undefined) return;
   writeFileSync(join(folder, 'next.config.js'), "export default { output: 'standalone' };");
