@@ -13,7 +13,7 @@ import { lazyLedger } from 'pubsub-guarantees/schedules';
 import { severalQueues } from 'pubsub-guarantees/tasks';
 import { cloudTasksQueue, taskCreator } from 'pubsub-guarantees/internal/cloud-tasks';
 import { GRPC_KEEPALIVE } from 'pubsub-guarantees/internal/grpc-keepalive';
-import { pubsubClient, zeroCopyPublisher } from 'pubsub-guarantees/internal/publish/pubsub';
+import { pubsubClient, pubsubPublisher, withoutCopies } from 'pubsub-guarantees/internal/publish/pubsub';
 import { authentication } from './auth.ts';
 import type { Config } from './config.ts';
 import { googleKeys, type KeyReader } from 'pubsub-guarantees/internal/google-token';
@@ -29,7 +29,7 @@ export async function start(
   const stopController = new AbortController();
   const publishAbortController = new AbortController();
   const pubsub = pubsubClient({ projectId: config.project, emulatorHost: config.emulators.pubsub });
-  const rawPublisher = zeroCopyPublisher(pubsub, { log });
+  const rawPublisher = pubsubPublisher(pubsub, withoutCopies({ log }));
   const publisher = untilStopped(rawPublisher, publishAbortController.signal);
   const tasksClient = taskCreator({ projectId: config.project, emulatorHost: config.emulators.tasks });
   const { collectionPrefix } = config.firestore;

@@ -11,7 +11,7 @@ import type { LatestStore } from 'pubsub-guarantees/policies';
 import { lazyLedger, type Ledger } from 'pubsub-guarantees/schedules';
 import type { TaskQueue } from 'pubsub-guarantees/tasks';
 import { GRPC_KEEPALIVE } from 'pubsub-guarantees/internal/grpc-keepalive';
-import { pubsubClient, zeroCopyPublisher } from 'pubsub-guarantees/internal/publish/pubsub';
+import { pubsubClient, pubsubPublisher, withoutCopies } from 'pubsub-guarantees/internal/publish/pubsub';
 import { createClaimStore } from './claim-clients.ts';
 import type { Config, DedupConfig } from './config.ts';
 import { claimCallTimeout, orderCallTimeout, orderTransactionTimeout } from './limits.ts';
@@ -46,7 +46,7 @@ export async function connectClients(config: Config, clock: Clock, log: Log): Pr
   const firestore = lazyFirestore(config);
   const needsOrder = config.name === 'fifo' || config.name === 'pipeline';
   const pubsub = pubsubClient({ projectId: config.project, emulatorHost: config.emulators.pubsub });
-  const publisher = zeroCopyPublisher(pubsub, { log });
+  const publisher = pubsubPublisher(pubsub, withoutCopies({ log }));
   const needsCounters = needsOrder && config.order.start === 'counter';
   const [claimPorts, tasks, streamStore, wakeTasks, counterStart, outboxPorts, sagaPorts, versionStore] =
     await Promise.all([

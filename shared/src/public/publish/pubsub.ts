@@ -1,3 +1,3 @@
 /** `pubsub-guarantees/publish/pubsub`: the current API and its deprecated aliases. */
-export { pubsubClient, type PubsubPublisher } from '../../publish/pubsub.ts';
+export * from '../../publish/pubsub.ts';
 export { pubsubPublisher, type PubsubPublisherOptions } from '../../legacy/pubsub-publish.ts';

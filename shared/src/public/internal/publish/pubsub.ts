@@ -1,1 +1,2 @@
 export * from '../../../publish/pubsub.ts';
+export { withoutCopies } from '../../../publish/without-copies.ts';
