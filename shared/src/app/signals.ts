@@ -1,13 +1,14 @@
 /** Drains an app on SIGTERM, and on SIGINT while it has something to drain. */
 import { setImmediate } from 'node:timers/promises';
-import { type DrainRegistration, drainWhileBusy, type RunningHandlers } from '../async/drain-on-sigterm.ts';
+import { type DrainRegistration, drainWhileBusy } from '../async/drain-on-sigterm.ts';
+import type { Log } from '../core/log.ts';
 
 export class AppSignals {
   readonly #registration: DrainRegistration;
   #workCount = 0;
 
-  constructor(drain: () => Promise<void>, handlers?: RunningHandlers) {
-    this.#registration = drainWhileBusy(drain, handlers);
+  constructor(drain: () => Promise<void>, runningHandlers: ReadonlySet<unknown>, log: Log) {
+    this.#registration = drainWhileBusy(drain, { count: () => runningHandlers.size, log });
   }
 
   /** Handles SIGINT from now on, for work that runs until the shutdown. */

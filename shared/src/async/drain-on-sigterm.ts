@@ -15,7 +15,7 @@ import type { Log } from '../core/log.ts';
 
 type Signal = 'SIGTERM' | 'SIGINT';
 /** Lets the drain warn if the process exits while handlers run. */
-export type RunningHandlers = Readonly<{ count: () => number; log: Log }>;
+type RunningHandlers = Readonly<{ count: () => number; log: Log }>;
 type Drainable = {
   readonly close: () => Promise<void>;
   readonly hurry?: (() => void) | undefined;
