@@ -26,6 +26,10 @@ test('a secret url becomes the secret variable PUSH_URL', () => {
   assert.deepEqual(derive({ url: { secret: 'api-url' } }).secrets, { PUSH_URL: 'api-url' });
 });
 
+test('TOKEN_AUDIENCE can be a secret', () => {
+  assert.deepEqual(derive({ env: { TOKEN_AUDIENCE: { secret: 'aud' } } }).secrets, { TOKEN_AUDIENCE: 'aud' });
+});
+
 test("a proxy's heap follows its memory, and the user's options come last", () => {
   const { variables } = derive({ memory: '2Gi', env: { NODE_OPTIONS: '--trace-gc' } });
   assert.equal(variables['NODE_OPTIONS'], '--max-semi-space-size=8 --max-old-space-size=1024 --trace-gc');
@@ -68,6 +72,7 @@ test('each mistake of a service with url is reported without the token', async (
     [/or 59m/, { alwaysOn: true, env: { HANDLER_TIMEOUT: '1h' } }],
     [/Use a duration/, { env: { HANDLER_TIMEOUT: '0s' } }],
     [/counter or lowest/, { env: { ORDER_START: { secret: 'a' } } }],
+    [/without spaces, or none/, { env: { TOKEN_AUDIENCE: 'hunter2 b' } }],
     [/block or skip/, { env: { ORDER_ON_POISON: 'drop' } }],
     [/integer from 1/, { env: { CONCURRENCY: 0 } }],
     [/Use CONCURRENCY$/, { env: { CONCURENCY: 1 } }],

@@ -48,6 +48,8 @@ function explainVariable(variable: string, { env, alwaysOn }: ServiceConfig): st
   ];
   if (format === undefined)
     return `is not a variable of the proxy. Use ${nearest(variable, names) ?? `one of ${names.join(', ')}`}`;
+  // Like the URL, an audience can hold a token.
+  if (variable === 'TOKEN_AUDIENCE' && typeof value !== 'string') return undefined;
   if (typeof value !== 'string' || !value.match(format.pattern))
     return `is not valid. ${format.errorMessage}`;
   const maxMs = PROXY_RULES.maxTimeoutSeconds[alwaysOn ? 'alwaysOn' : 'pushed'] * 1_000;

@@ -14,6 +14,7 @@ export const PROXY_RULES = {
   maxTimeoutSeconds: { pushed: 560, alwaysOn: 59 * 60 },
   variables: {
     HANDLER_TIMEOUT: { pattern: FORMATS.duration.pattern, errorMessage: 'Use a duration such as 30s or 5m' },
+    TOKEN_AUDIENCE: { pattern: '^[!-~]+$', errorMessage: 'Use an audience without spaces, or none' },
     ORDER_START: ENV_KEYS.ORDER_START.format,
     ORDER_ON_POISON: { pattern: '^(block|skip)$', errorMessage: 'Use block or skip' },
     CONCURRENCY: { pattern: '^[1-9][0-9]{0,5}$', errorMessage: 'Use an integer from 1 to 999999' },

@@ -6,7 +6,7 @@ import type { ProxySettings } from './settings.ts';
 
 const MAX_EXCERPT_CHARACTERS = 300;
 const GRANT_ADVICE =
-  " The proxy's account needs roles/run.invoker. If the endpoint checks the token itself, it must accept that account, with the URL as the audience.";
+  " The proxy's account needs roles/run.invoker. If the endpoint checks the token itself, it must accept that account. Set TOKEN_AUDIENCE to the audience that it expects, or to none to send no token.";
 const CLOUD_ADVICE: Readonly<Record<number, string>> = {
   401: GRANT_ADVICE,
   403: GRANT_ADVICE,

@@ -10,16 +10,26 @@ import type { Handler } from '../core/handler.ts';
 import { ack } from '../core/outcome.ts';
 import { attemptOf } from '../delay/reschedule.ts';
 import { retriesExhaustedError } from '../delay/retry-later.ts';
+import { fractionOf } from '../delay/retry-plan.ts';
 import { positionOf } from '../publish/position.ts';
 import { describeReply } from './describe-reply.ts';
 import { FailurePacer } from './failure-pacer.ts';
-import { isAcknowledged, planInStream, planOutsideStream } from './plan-failure.ts';
-import type { Post } from './http-post.ts';
+import type { Post, Reply } from './http-post.ts';
+import { limitCalls } from './limit-calls.ts';
+import {
+  isAcknowledged,
+  mayFailForFree,
+  planInStream,
+  planOutsideStream,
+  waitForRoomMs,
+} from './plan-failure.ts';
 import { buildRequest } from './request.ts';
 import type { ProxySettings } from './settings.ts';
 
 /** The part of a delivery's time that is kept for rescheduling its message. */
 const RESCHEDULE_MS = 5_000;
+const NO_ROOM_TEXT =
+  'The proxy did not call the endpoint, because it limits its calls after several have timed out. Fit CONCURRENCY times maxInstances to the calls that the endpoint can run at once.';
 
 /** Returns a function that creates the handler of each subscriber. Call it once per process. */
 export function proxyHandlers(
@@ -27,7 +37,7 @@ export function proxyHandlers(
   clock: Clock,
   post: Post,
 ): (subscriber: Subscriber) => Handler {
-  const { timeoutMs, options } = settings;
+  const { timeoutMs, isConcurrencyFixed, options } = settings;
   const pacer = new FailurePacer(clock);
   const maxPacedMs = toMilliseconds(options.handlerTimeout) - RESCHEDULE_MS;
   return (subscriber) => {
@@ -37,22 +47,32 @@ export function proxyHandlers(
     const scheduleMs = retry?.after.map((delay) => toMilliseconds(delay)) ?? PUSH_BACKOFF_MS;
     // A message must return while `latest` still has the record of a newer version.
     const maxWaitMs = latest?.retention ? toMilliseconds(latest.retention) / 2 : Infinity;
+    const sendWithinLimit = limitCalls(clock);
     return async (message, context) => {
       const startedAt = clock.monotonic();
-      const reply = await post(buildRequest(subscriber, message, context));
-      if (isAcknowledged(reply)) {
+      const isInStream = subscriber.inOrder && hasSequence(message);
+      const { atMs } = positionOf(message);
+      const send = (): Promise<Reply> => post(buildRequest(subscriber, message, context));
+      const isLimited =
+        !isConcurrencyFixed && (isInStream || mayFailForFree(context.now() - atMs, retentionMs));
+      const reply = await (isLimited ? sendWithinLimit(send, context) : send());
+      if (reply && isAcknowledged(reply)) {
         pacer.recordSuccess();
         return ack();
       }
-      const text = describeReply(reply, settings);
+      const text = reply ? describeReply(reply, settings) : NO_ROOM_TEXT;
       const nowMs = context.now();
-      const call = { reply, nowMs, ageMs: nowMs - positionOf(message).atMs, timeoutMs };
+      const call = { nowMs, ageMs: nowMs - atMs, timeoutMs, fraction: fractionOf(message, nowMs - atMs) };
       // A stream retries without the delay queue, so it needs no pacing.
-      if (subscriber.inOrder && hasSequence(message))
-        throw new EndpointError(text, planInStream(call, options.onPoison));
+      if (isInStream) {
+        const plan = reply ? planInStream({ ...call, reply }, options.onPoison) : { isFree: true, waitMs: 0 };
+        throw new EndpointError(text, plan);
+      }
 
       const failures = context.isReturn ? attemptOf(message) : 0;
-      const plan = planOutsideStream(call, retentionMs, scheduleMs[failures]);
+      const plan = reply
+        ? planOutsideStream({ ...call, reply }, retentionMs, scheduleMs[failures])
+        : { isFree: true, waitMs: waitForRoomMs(call) };
       await pacer.waitAfterFailure(startedAt + maxPacedMs, context.signal);
       if (plan === 'exhausted') throw retriesExhaustedError(failures + 1, text);
       if (plan === 'tooOld')

@@ -20,7 +20,7 @@ async function connect(t, server, scheme = 'http', authorize = async () => 'Bear
     PUSH_URL: `${scheme}://127.0.0.1:${server.address().port}${TARGET}\n`,
   });
   const clock = virtualClock();
-  const post = httpPost(settings, clock, authorize);
+  const post = httpPost(settings, clock, () => authorize);
   return { server, clock, settings, call: (body = ['{}']) => post({ headers: {}, body }) };
 }
 const serve = (t, respond) => connect(t, createServer(respond));
@@ -124,6 +124,51 @@ test('makes no call without a token, and does not quote the error', async (t) =>
       reason: 'the metadata server returned no ID token',
     });
   }
+});
+
+test('TOKEN_AUDIENCE replaces the audiences of the URL', () => {
+  const audiencesOf = (path, TOKEN_AUDIENCE) =>
+    readProxySettings({ PUSH_URL: `https://a.example${path}`, TOKEN_AUDIENCE }).audiences;
+  assert.deepEqual(
+    [audiencesOf('/b'), audiencesOf('/b?c'), audiencesOf('/b?c', 'billing\n'), audiencesOf('/b?c', 'none')],
+    [['https://a.example/b'], ['https://a.example/b?c', 'https://a.example/b'], ['billing'], []],
+  );
+});
+
+async function serveWithTwoAudiences(t, respond) {
+  const { settings, clock, server } = await serve(t, respond);
+  const post = httpPost({ ...settings, audiences: ['whole', 'bare'] }, clock, (name) => async () => name);
+  return { clock, server, call: () => post({ headers: {}, body: ['{}'] }) };
+}
+
+test('tries the other audience once after a 401, and then starts with the last that succeeded', async (t) => {
+  let [accepted, tokens] = ['', []];
+  const { call } = await serveWithTwoAudiences(t, ({ headers: { authorization } }, response) => {
+    tokens.push(authorization);
+    response.writeHead(accepted === 'forbidden' ? 403 : authorization === accepted ? 204 : 401).end();
+  });
+  for (const [audience, expected] of [
+    ['whole', [204, 'whole']],
+    ['neither', [401, 'whole', 'bare']],
+    ['forbidden', [403, 'whole']],
+    ['bare', [204, 'whole', 'bare']],
+    ['bare', [204, 'bare']],
+    ['whole', [204, 'bare', 'whole']],
+  ]) {
+    [accepted, tokens] = [audience, []];
+    assert.deepEqual([(await call()).status, ...tokens], expected);
+  }
+});
+
+test('gives both audiences one timeout', async (t) => {
+  const { call, clock, server } = await serveWithTwoAudiences(t);
+  const reply = call();
+  const [, response] = await once(server, 'request');
+  await clock.advance(300_000);
+  response.writeHead(401).end();
+  await once(server, 'request');
+  await clock.advance(10_000);
+  assert.deepEqual([await reply, clock.pending()], [{ kind: 'timeout' }, 0]);
 });
 
 test("quotes only a local response, without the URL's tokens", async (t) => {

@@ -3,6 +3,7 @@ import { type ClientRequest, request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { timeoutError, withTimeLimit } from '../async/time-limit.ts';
 import type { Clock } from '../core/clock.ts';
+import { isAcknowledged } from './plan-failure.ts';
 import type { PushRequest } from './request.ts';
 import type { ProxySettings } from './settings.ts';
 
@@ -21,21 +22,42 @@ const TOKEN_TIMEOUT_MS = 4_000;
 const CONNECT_TIMEOUT_MS = 10_000;
 const BODY_TIMEOUT_MS = 5_000;
 const MAX_BODY_BYTES = 65_536;
+const NO_TOKEN: Reply = { kind: 'unreachable', reason: 'the metadata server returned no ID token' };
 
-export function httpPost(settings: ProxySettings, clock: Clock, authorize: Authorize): Post {
+export function httpPost(
+  settings: ProxySettings,
+  clock: Clock,
+  authorizerFor: (audience: string) => Authorize,
+): Post {
   const url = new URL(settings.url);
-  const readToken = (): Promise<string> =>
-    withTimeLimit(clock, TOKEN_TIMEOUT_MS, authorize, () => timeoutError('Google', TOKEN_TIMEOUT_MS));
-  return async ({ headers, body }) => {
-    // The error is dropped, because it can quote the audience, which is the URL.
-    const authorization = settings.isLocal ? '' : await readToken().catch(() => undefined);
-    if (authorization === undefined)
-      return { kind: 'unreachable', reason: 'the metadata server returned no ID token' };
-    const request = settings.isLocal
-      ? requestHttp(url, { method: 'POST', headers })
-      : requestHttps(url, { method: 'POST', headers: { ...headers, authorization } });
+  let authorizers = settings.audiences.map((audience) => authorizerFor(audience));
+
+  /** Resolves with undefined after an error, whose text can quote the audience. */
+  const readToken = (authorize: Authorize): Promise<string | undefined> =>
+    withTimeLimit(clock, TOKEN_TIMEOUT_MS, authorize, () => timeoutError('Google', TOKEN_TIMEOUT_MS)).catch(
+      () => undefined,
+    );
+  function send({ headers, body }: PushRequest, authorization: string, timeoutMs: number): Promise<Reply> {
+    const options = { method: 'POST', headers: { ...headers, ...(authorization && { authorization }) } };
+    const request = (settings.isLocal ? requestHttp : requestHttps)(url, options);
     void writeBody(request, body);
-    return awaitReply(request, settings, clock);
+    return awaitReply(request, { ...settings, timeoutMs }, clock);
+  }
+
+  return async (request) => {
+    const [preferred, other] = authorizers;
+    const token = preferred ? await readToken(preferred) : '';
+    if (token === undefined) return NO_TOKEN;
+    const deadline = clock.monotonic() + settings.timeoutMs;
+    const reply = await send(request, token, settings.timeoutMs);
+    if (!preferred || !other || reply.kind !== 'response' || reply.status !== 401) return reply;
+
+    const otherToken = await readToken(other);
+    const remainingMs = deadline - clock.monotonic();
+    if (otherToken === undefined || remainingMs <= 0) return reply;
+    const otherReply = await send(request, otherToken, remainingMs);
+    if (isAcknowledged(otherReply)) authorizers = [other, preferred];
+    return otherReply;
   };
 }
 

@@ -2,7 +2,14 @@
 import { MAX_JITTER } from '../delay/retry-plan.ts';
 import type { Reply } from './http-post.ts';
 
-export type Call = Readonly<{ reply: Reply; nowMs: number; ageMs: number; timeoutMs: number }>;
+/** `fraction` is a random number from 0 to 1, which spreads the messages that fail together. */
+export type Call = Readonly<{
+  reply: Reply;
+  nowMs: number;
+  ageMs: number;
+  timeoutMs: number;
+  fraction: number;
+}>;
 
 /** With a `waitMs` of 0, the subscriber's own schedule applies. */
 export type FailurePlan = Readonly<{ isFree: boolean; waitMs: number }>;
@@ -13,13 +20,17 @@ const OUTAGE_STATUSES: ReadonlySet<number> = new Set([
 ]);
 const MIN_BACKOFF_MS = 10_000;
 const MAX_BACKOFF_MS = 3_600_000;
+const BACKOFF_JITTER = 0.25;
 const DAY_MS = 86_400_000;
 
 const statusOf = (reply: Reply): number => (reply.kind === 'response' ? reply.status : 0);
 export const isAcknowledged = (reply: Reply): boolean => ACK_STATUSES.has(statusOf(reply));
 const isDown = (reply: Reply): boolean =>
   reply.kind === 'unreachable' || OUTAGE_STATUSES.has(statusOf(reply));
-const mayStillRun = (reply: Reply): boolean => reply.kind === 'timeout' || statusOf(reply) === 504;
+export const mayStillRun = (reply: Reply): boolean => reply.kind === 'timeout' || statusOf(reply) === 504;
+/** Outside a stream, failures are free until the last day of the retention. */
+export const mayFailForFree = (ageMs: number, retentionMs: number): boolean => retentionMs - ageMs > DAY_MS;
+const clampBackoff = (waitMs: number): number => Math.min(Math.max(waitMs, MIN_BACKOFF_MS), MAX_BACKOFF_MS);
 
 /** An endpoint whose database is down returns 500. Counting that would block every active stream in four minutes. */
 export function planInStream(call: Call, onPoison: 'block' | 'skip'): FailurePlan {
@@ -38,10 +49,10 @@ export function planOutsideStream(
   retentionMs: number,
   scheduledMs: number | undefined,
 ): FailurePlan | 'exhausted' | 'tooOld' {
-  const { reply, ageMs, timeoutMs } = call;
+  const { reply, ageMs, timeoutMs, fraction } = call;
   const remainingMs = retentionMs - ageMs;
-  if (isDown(reply) && remainingMs > DAY_MS) {
-    const backoffMs = Math.min(Math.max(ageMs / 4, MIN_BACKOFF_MS), MAX_BACKOFF_MS);
+  if (isDown(reply) && mayFailForFree(ageMs, retentionMs)) {
+    const backoffMs = clampBackoff(clampBackoff(ageMs / 4) * (1 + BACKOFF_JITTER * (2 * fraction - 1)));
     return { isFree: true, waitMs: Math.max(requestedMs(call), backoffMs) };
   }
   if (scheduledMs === undefined) return 'exhausted';
@@ -50,6 +61,10 @@ export function planOutsideStream(
     : requestedMs(call);
   return (waitMs || scheduledMs * (1 + MAX_JITTER)) > remainingMs ? 'tooOld' : { isFree: false, waitMs };
 }
+
+/** The wait outside a stream if the limit had no room. Messages that returned together would leave idle gaps. */
+export const waitForRoomMs = ({ ageMs, timeoutMs, fraction }: Omit<Call, 'reply'>): number =>
+  Math.max(clampBackoff(ageMs / 4), timeoutMs / 2) * (1 - fraction);
 
 /** `Retry-After` is a number of seconds or an HTTP date. Any other value counts as 0. */
 function requestedMs({ reply, nowMs }: Call): number {

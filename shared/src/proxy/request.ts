@@ -10,6 +10,7 @@ import { positionOf } from '../publish/position.ts';
 import { withPubSubSchemaNames } from '../publish/schema.ts';
 import { formatTraceparent, remoteContext } from '../telemetry/trace-context.ts';
 
+/** `body` can be read more than once. */
 export type PushRequest = Readonly<{ headers: Readonly<Record<string, string>>; body: Iterable<string> }>;
 
 /** A handler may copy its attributes to a new message, which these would then describe wrongly. */
@@ -51,6 +52,8 @@ export function buildRequest(subscriber: Subscriber, message: Message, context: 
   const headers = {
     'content-type': 'application/json',
     'content-length': String(Buffer.byteLength(envelope) + 4 * Math.ceil(data.length / 3)),
+    // Some firewalls reject a request without this header.
+    'user-agent': 'pubsub-guarantees-proxy',
     'ce-specversion': '1.0',
     'ce-type': 'google.cloud.pubsub.topic.v1.messagePublished',
     'ce-source': `//pubsub.googleapis.com/${subscriber.topic}`,
@@ -59,7 +62,7 @@ export function buildRequest(subscriber: Subscriber, message: Message, context: 
     'idempotency-key': idempotencyKey(subscriber, message, context),
     ...(trace && { traceparent: formatTraceparent(trace) }),
   };
-  return { headers, body: insertData(envelope, data) };
+  return { headers, body: { [Symbol.iterator]: () => insertData(envelope, data) } };
 }
 
 /** Fills the envelope's last string in chunks, so that a large message needs no further copy. */

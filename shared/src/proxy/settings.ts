@@ -9,7 +9,11 @@ export type ProxySettings = Readonly<{
   url: string;
   /** The endpoint runs on this machine, and gets no ID token. */
   isLocal: boolean;
+  /** The audiences of the ID token, in the order in which they are tried. Without any, no token is sent. */
+  audiences: readonly string[];
   timeoutMs: number;
+  /** The user has set `CONCURRENCY`, which turns the adaptive limit off. */
+  isConcurrencyFixed: boolean;
   /** The options of `app.subscribe`. */
   options: Readonly<{
     handlerTimeout: Duration;
@@ -38,7 +42,15 @@ export function readProxySettings(environment: Environment): ProxySettings {
     start: start === 'counter' || start === 'lowest' ? start : readInteger(environment, 'ORDER_START', 1),
     concurrency: readInteger(environment, 'CONCURRENCY', DEFAULT_CONCURRENCY),
   } as const;
-  return { url, isLocal, timeoutMs, options };
+  const audiences = isLocal ? [] : listAudiences(url, optional(environment, 'TOKEN_AUDIENCE'));
+  const isConcurrencyFixed = optional(environment, 'CONCURRENCY') !== undefined;
+  return { url, isLocal, audiences, timeoutMs, isConcurrencyFixed, options };
+}
+
+/** Google's front end is reported to reject an audience with a query, but other endpoints check the whole URL. */
+function listAudiences(url: string, audience: string | undefined): readonly string[] {
+  if (audience === undefined) return [...new Set([url, url.replace(/\?.*/, '')])];
+  return audience === 'none' ? [] : [audience];
 }
 
 function readInteger(environment: Environment, variable: string, fallback: number): number {

@@ -10,7 +10,7 @@ export function startProxy(authorizerFor: (audience: string) => Authorize): void
   const settings = readProxySettings(process.env);
   const { service, subscribers, runBy } = readSettings(process.env, {});
   const clock = systemClock();
-  const handlerFor = proxyHandlers(settings, clock, httpPost(settings, clock, authorizerFor(settings.url)));
+  const handlerFor = proxyHandlers(settings, clock, httpPost(settings, clock, authorizerFor));
   const app = guarantees();
   for (const [name, subscriber] of subscribers)
     if (runBy.get(name) === service?.name) app.subscribe(name, handlerFor(subscriber), settings.options);

@@ -23,7 +23,7 @@ locals {
     [
       for variable, value in service.env :
       "${variable} of ${name} is not valid. ${try(local.proxy_rules.variables[variable].errorMessage, "Use one of ${join(", ", keys(local.proxy_rules.variables))}")}."
-      if !can(regex(local.proxy_rules.otherVariables, variable)) && !can(regex(local.proxy_rules.variables[variable].pattern, value))
+      if !can(regex(local.proxy_rules.otherVariables, variable)) && !can(regex(local.proxy_rules.variables[variable].pattern, value)) && !(variable == "TOKEN_AUDIENCE" && can(value.secret))
     ],
     [
       for timeout in [local.proxies[name].handlerTimeout] : "HANDLER_TIMEOUT of ${name} must be at most 560s, or 59m with alwaysOn: true."

@@ -65,14 +65,19 @@ test('the proxy process', { skip }, async (t) => {
   const nextOutput = outputReader(run);
   const pid = Number((await nextOutput(/pid (\d+)/))[1]);
 
-  await t.test('sends a token whose audience is the whole URL', async () => {
+  await t.test('sends a token for the whole URL, and after a 401 for the URL without its query', async () => {
     await publish('orders', '', { kind: 'empty' });
-    const { request, response } = await nextCall();
-    response.end();
-    const { aud } = JSON.parse(
-      atob(/^Bearer header\.(.*)\.signature$/.exec(request.headers.authorization)[1]),
-    );
-    assert.deepEqual([request.url, aud], [TARGET, variables.PUSH_URL]);
+    for (const [audience, status] of [
+      [variables.PUSH_URL, 401],
+      [variables.PUSH_URL.split('?')[0], 204],
+    ]) {
+      const { request, response } = await nextCall();
+      response.writeHead(status).end();
+      const { aud } = JSON.parse(
+        atob(/^Bearer header\.(.*)\.signature$/.exec(request.headers.authorization)[1]),
+      );
+      assert.deepEqual([request.url, aud], [TARGET, audience]);
+    }
   });
 
   await t.test('passes on 10 MB messages and hangs up on endless responses, within 512 MiB', async () => {

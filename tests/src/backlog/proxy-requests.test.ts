@@ -34,6 +34,10 @@ for (const [name, [published, received, seconds, entry]] of Object.entries({
     assert.match(second.subscription, /\/subscriptions\/reader$/);
   });
 
+test('a request names the toolkit in its User-Agent', async () => {
+  assert.equal((await callsFor({}))[0].headers['user-agent'], 'pubsub-guarantees-proxy');
+});
+
 test('each recurrence has its own ID and key', async () => {
   const calls = await callsFor({ scheduleKey: 'tick', scheduleCron: '* * * * *' });
   for (const header of ['ce-id', 'ce-time', 'idempotency-key']) {

@@ -37,10 +37,14 @@ describe('outside a stream', () => {
   for (const result of OUTAGES)
     test(`${result} uses no attempt, and waits a quarter of the age`, async () => {
       const { attempts, gaps, deadLetters } = await run(result, {}, 90_000, twoRetries);
-      assert.deepEqual(
-        [new Set(attempts), gaps, deadLetters],
-        [new Set([1]), [10, 10, 10, 10, 10, 13, 16], 0],
-      );
+      assert.deepEqual([new Set(attempts), deadLetters], [new Set([1]), 0]);
+      let age = 0;
+      for (const gap of gaps) {
+        const [min, max] = [Math.max((0.75 * age) / 4, 10), 1.25 * Math.max(age / 4, 10)];
+        assert.ok(gap >= Math.floor(min) && gap <= max + 1, gaps.join());
+        age += gap;
+      }
+      assert.ok(age > 60);
     });
 
   for (const status of [500, 501, 507, 203, 304, 400, 409, 410, 422])
@@ -97,7 +101,8 @@ describe('outside a stream', () => {
     ])
       for (const status of [429, 500]) {
         const { gaps } = await run(withRetryAfter(status, header), {}, (seconds + 5) * 1_000);
-        assert.ok(Math.abs(gaps[0] - seconds) <= 1, `${header}: ${gaps[0]}`);
+        // Only the default wait has jitter.
+        assert.ok(Math.abs(gaps[0] - seconds) <= (seconds === 10 ? 2 : 1), `${header}: ${gaps[0]}`);
       }
   });
 

@@ -16,7 +16,12 @@ type Call = Envelope & Readonly<{ text: string; atMs: number; headers: Readonly<
 type Result = number | 'refused' | 'timeout' | Reply;
 
 type Options = Partial<DeploymentOptions> &
-  Readonly<{ env?: Readonly<Record<string, string>>; respond(call: Call): Result | Promise<Result> }>;
+  Readonly<{
+    env?: Readonly<Record<string, string>>;
+    /** The requests that Cloud Run gives one instance at once. Unlike `CONCURRENCY`, it leaves the adaptive limit on. */
+    slots?: number;
+    respond(call: Call): Result | Promise<Result>;
+  }>;
 
 export const PROXIED = { once: true, inOrder: true, later: true };
 
@@ -42,7 +47,7 @@ export function deployProxy(given: Options) {
   const deployment = deploy({
     entry: PROXIED,
     isPushed: true,
-    options: settings.options,
+    options: { ...settings.options, ...(given.slots && { concurrency: given.slots }) },
     handler: (processClock, subscriber) => proxyHandlers(settings, processClock, post)(subscriber),
     ...given,
   });

@@ -134,6 +134,7 @@ export function proxyFiles(): string[] {
       ...[
         { HANDLER_TIMEOUT: '561s' },
         { CONCURRENCY: 0 },
+        ...['none', 'a b', { secret: 'a' }].map((TOKEN_AUDIENCE) => ({ TOKEN_AUDIENCE })),
         { ORDER_START: { secret: 'a' } },
         { PUSH_URL: 'a' },
       ].map((env) => ({ env })),

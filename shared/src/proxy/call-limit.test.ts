@@ -1,0 +1,72 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { CallLimit } from './call-limit.ts';
+
+const start = (limit, count, now = 0) => Array.from({ length: count }, () => limit.tryStart(true, now));
+
+/** Returns how many more retries fit, up to 100. */
+function roomIn(limit) {
+  const calls = Array.from({ length: 100 }, () => limit.tryStart(false, 0)).filter(Boolean);
+  for (const call of calls) limit.finish(call, 'other', 0);
+  return calls.length;
+}
+
+/** Returns a limit whose first calls succeeded, after which `timeouts` calls ended together. */
+function afterFlood({ successes = 0, timeouts = 4, result = 'timeout', tookMs = 100_000 } = {}) {
+  const limit = new CallLimit();
+  for (const [index, call] of start(limit, successes + timeouts).entries())
+    if (index < successes) limit.finish(call, 'success', 1_000);
+    else limit.finish(call, result, tookMs);
+  return limit;
+}
+
+test('a flood shrinks the limit to half the successes, and at least to one', () => {
+  assert.deepEqual(
+    [0, 3, 13].map((successes) => roomIn(afterFlood({ successes }))),
+    [1, 1, 6],
+  );
+});
+
+test('three timeouts, quick timeouts and other failures set no limit', () => {
+  for (const flood of [{ timeouts: 3 }, { tookMs: 4_999 }, { result: 'other' }])
+    assert.equal(roomIn(afterFlood(flood)), 100);
+});
+
+test('a timeout shrinks a full limit of fewer than four calls', () => {
+  const limit = afterFlood({ successes: 4 });
+  for (const call of start(limit, 2)) limit.finish(call, 'timeout', 100_000);
+  assert.equal(roomIn(limit), 1);
+});
+
+test('an overtaken call takes no room, and its timeout is ignored', () => {
+  const limit = afterFlood({ successes: 12 });
+  const calls = start(limit, 6);
+  limit.finish(calls.pop(), 'success', 1_000);
+  assert.equal(roomIn(limit), 7);
+  start(limit, 4);
+  for (const call of calls) limit.finish(call, 'timeout', 100_000);
+  assert.equal(roomIn(limit), 3);
+});
+
+test('only a quick success raises the limit, and the fastest time expires after an hour', () => {
+  const limit = afterFlood();
+  function roomAfter(now, tookMs) {
+    limit.finish(limit.tryStart(true, now), 'success', now + tookMs);
+    return roomIn(limit);
+  }
+  assert.deepEqual(
+    [
+      roomAfter(200_000, 20_000),
+      roomAfter(300_000, 40_000),
+      roomAfter(400_000, 40_001),
+      roomAfter(4e6, 90_000),
+    ],
+    [2, 3, 3, 4],
+  );
+});
+
+test('a full limit admits one first try', () => {
+  const limit = afterFlood();
+  assert.ok(limit.tryStart(false, 0));
+  assert.deepEqual(start(limit, 2).map(Boolean), [true, false]);
+});

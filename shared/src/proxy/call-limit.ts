@@ -1,0 +1,57 @@
+/**
+ * Decides how many calls one subscriber may have in its endpoint's queue. It has no clock and does no I/O, and all
+ * times are monotonic. docs/decisions/functions.md gives the reason for each rule.
+ */
+
+/** Fewer calls are no flood, and a quicker 504 is the endpoint's own response. */
+const MIN_FLOOD = { calls: 4, ms: 5_000 };
+/** One unusually quick call must not keep a slow endpoint limited forever. */
+const FASTEST_RETENTION_MS = 3_600_000;
+
+export type OpenCall = Readonly<{ startedAt: number; successesBefore: number; isFirstTry: boolean }>;
+
+export class CallLimit {
+  /** The open calls that may be queued, oldest first. A queue responds in order, so an overtaken call is not in it. */
+  readonly #counted = new Set<OpenCall>();
+  #limit = Infinity;
+  #successes = 0;
+  /** The duration of the last call that shrank the limit. A gateway can time out earlier than the proxy. */
+  #timeoutMs = 0;
+  #fastest = { ms: 0, expiresAt: 0 };
+
+  /** Returns undefined if there is no room. One first try always fits, or hanging retries could block new messages. */
+  tryStart(isFirstTry: boolean, now: number): OpenCall | undefined {
+    const isOnlyFirstTry = (): boolean =>
+      isFirstTry && !this.#counted.values().some((call) => call.isFirstTry);
+    if (this.#counted.size >= this.#limit && !isOnlyFirstTry()) return undefined;
+    const call = { startedAt: now, successesBefore: this.#successes, isFirstTry };
+    this.#counted.add(call);
+    return call;
+  }
+
+  finish(call: OpenCall, result: 'success' | 'timeout' | 'other', now: number): void {
+    if (result === 'success') this.#recordSuccess(call, now);
+    if (result === 'timeout') this.#recordTimeout(call, now - call.startedAt);
+    this.#counted.delete(call);
+  }
+
+  #recordSuccess(call: OpenCall, now: number): void {
+    this.#successes += 1;
+    for (const older of this.#counted) if (this.#counted.has(call)) this.#counted.delete(older);
+    const tookMs = now - call.startedAt;
+    if (tookMs < this.#fastest.ms || now >= this.#fastest.expiresAt)
+      this.#fastest = { ms: tookMs, expiresAt: now + FASTEST_RETENTION_MS };
+    // The limit can double before a call shows the effect, so the queue may use only a quarter of the spare time.
+    const spareMs = Math.max(this.#timeoutMs - this.#fastest.ms, 0);
+    if (tookMs - this.#fastest.ms <= spareMs / 4) this.#limit += 1;
+  }
+
+  #recordTimeout(call: OpenCall, tookMs: number): void {
+    const isFlood = this.#counted.size >= Math.min(MIN_FLOOD.calls, this.#limit) && tookMs >= MIN_FLOOD.ms;
+    if (!isFlood || !this.#counted.has(call)) return;
+    // The endpoint can finish this many calls in half of the timeout.
+    this.#limit = Math.max(1, Math.floor((this.#successes - call.successesBefore) / 2));
+    this.#timeoutMs = tookMs;
+    this.#fastest.expiresAt = 0;
+  }
+}

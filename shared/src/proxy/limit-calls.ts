@@ -1,0 +1,42 @@
+/** Applies one subscriber's `CallLimit` to its calls. */
+import { Slots } from '../async/slots.ts';
+import type { Clock } from '../core/clock.ts';
+import type { Context } from '../core/handler.ts';
+import { CallLimit } from './call-limit.ts';
+import type { Reply } from './http-post.ts';
+import { isAcknowledged, mayStillRun } from './plan-failure.ts';
+
+/** It fits in the handler's margin, so the call keeps its whole timeout. */
+const MAX_WAIT_MS = 4_000;
+
+/** Resolves with undefined, and does not call `send`, if the limit had no room in time. */
+type LimitedSend = (send: () => Promise<Reply>, context: Context) => Promise<Reply | undefined>;
+
+export function limitCalls(clock: Clock): LimitedSend {
+  const limit = new CallLimit();
+  // The end of a call can make room for any number of calls, so it closes these slots to wake every waiter.
+  let waiters = new Slots(0);
+  return async (send, { attempt, signal }) => {
+    const deadline = clock.monotonic() + MAX_WAIT_MS;
+    let call = limit.tryStart(attempt === 1, clock.monotonic());
+    while (call === undefined) {
+      await waiters.waitUpTo(clock, deadline - clock.monotonic(), signal);
+      if (signal.aborted || clock.monotonic() >= deadline) return undefined;
+      call = limit.tryStart(attempt === 1, clock.monotonic());
+    }
+    let reply: Reply | undefined;
+    try {
+      reply = await send();
+      return reply;
+    } finally {
+      limit.finish(call, resultOf(reply), clock.monotonic());
+      waiters.close();
+      waiters = new Slots(0);
+    }
+  };
+}
+
+function resultOf(reply: Reply | undefined): Parameters<CallLimit['finish']>[1] {
+  if (reply && isAcknowledged(reply)) return 'success';
+  return reply && mayStillRun(reply) ? 'timeout' : 'other';
+}
