@@ -3,7 +3,11 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { prepareAdoption, reviewAdoption } from '../../../../emulator/src/commands/deploy/adoption.ts';
+import {
+  findObstacles,
+  prepareAdoption,
+  reviewAdoption,
+} from '../../../../emulator/src/commands/deploy/adoption.ts';
 import { GoogleProject } from '../../../../emulator/src/commands/deploy/google-project.ts';
 import { reviewEndpoints } from '../../../../emulator/src/commands/deploy/proxy-endpoints.ts';
 import { loadConfig } from '../../../../emulator/src/config-loader/index.ts';
@@ -90,24 +94,46 @@ test('a proxy adopts ordered streams only with ORDER_START', async () => {
   await prepareAdoption(google, configWith(), ['billing'], []);
 });
 
-test('the plan warns about another URL, caller and audience, and shows only origins', () => {
+test('a proxy cannot adopt a subscription with message ordering, and is not told to set orderingKeys', () => {
+  const live = { name: 'billing', topic: `${P}/topics/orders`, enableMessageOrdering: true };
+  const obstacles = [...findObstacles(configWith(), 'billing', live)].join();
+  assert.match(obstacles, /A proxy cannot keep the order.*new subscription.*`inOrder`/);
+  assert.doesNotMatch(obstacles, /orderingKeys/);
+});
+
+function noteFor(endpoint: string, token: object | undefined, env = {}): string {
   const address = 'module.guarantees.module.subscribers["billing"].google_pubsub_subscription.pull["main"]';
-  const noteFor = (endpoint: string, token: object): string => {
-    const change = {
-      actions: ['update'],
-      before: { push_config: [{ push_endpoint: endpoint, oidc_token: [token] }] },
-    };
-    return reviewAdoption(configWith(), ['billing'], {
-      resource_changes: [{ address, type: '', change }],
-    }).join();
+  const change = {
+    actions: ['update'],
+    before: { push_config: [{ push_endpoint: endpoint, oidc_token: token ? [token] : [] }] },
   };
+  return reviewAdoption(configWith({ env }), ['billing'], {
+    resource_changes: [{ address, type: '', change }],
+  }).join();
+}
+
+test('the plan warns about another URL, caller and audience, and shows only origins', () => {
   const note = noteFor('https://me:hush@example.com/hush', {
     service_account_email: 'old@example.com',
     audience: 'example.com/hush',
   });
-  assert.match(note, /https:..example.com -> .*differs.*caller changes from old@.*custom audience/s);
+  assert.match(note, /https:..example.com -> .*differs.*caller changes from old@.*TOKEN_AUDIENCE/s);
   assert.doesNotMatch(note, /hush/);
   assert.doesNotMatch(noteFor(url, { service_account_email: ACCOUNT, audience: url }), /Warning|hush/);
+});
+
+test('the plan advises TOKEN_AUDIENCE until it is set, and prints only none or a bare origin', () => {
+  for (const [audience, shown] of [
+    ['none', 'none'],
+    ['https://billing.example', 'https://billing.example'],
+    ['https://billing.example/hush', 'that audience'],
+    ['hush', 'that audience'],
+  ] as const) {
+    const token = audience === 'none' ? undefined : { service_account_email: ACCOUNT, audience };
+    assert.ok(noteFor(url, token).includes(`set TOKEN_AUDIENCE under services.billing-in.env to ${shown}.`));
+    assert.doesNotMatch(noteFor(url, token), /hush/);
+    assert.doesNotMatch(noteFor(url, token, { TOKEN_AUDIENCE: audience }), /Warning|hush/);
+  }
 });
 
 test('a missing grant stops an adoption and fails the doctor, under each URL of the service', async () => {
