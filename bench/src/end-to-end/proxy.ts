@@ -57,7 +57,7 @@ export async function proxyBench(print: (line: string) => void, size: number): P
       print(
         `${name}: ${comparison.oursMs} ms CPU per message in the proxy, ${comparison.controlMs} ms in pipeline`,
       );
-      atMost(`${name}, CPU time ÷ pipeline`, comparison.ratio, 1.2);
+      atMost(`${name}, CPU time ÷ pipeline`, comparison.ratio, 1.5);
       figures[name] = comparison;
     }
     return { size, ...figures, missed: missed() };

@@ -32,7 +32,7 @@ async function judge(
   return `${status}: ${details}`;
 }
 
-test("the proxy check passes only if a private endpoint got the account's token for the whole URL", async (t) => {
+test("the proxy check passes only if a private endpoint got the account's token for its URL", async (t) => {
   let status = 403;
   const server = createServer((_, response) => response.writeHead(status, { connection: 'close' }).end());
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -40,7 +40,8 @@ test("the proxy check passes only if a private endpoint got the account's token 
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`;
   const judgeCall = async (change: object) =>
     judge(/proxy/, { path, audience: url, account: 'own', ...change }, {}, url);
-  assert.match(await judgeCall({}), /^passed/);
+  assert.match(await judgeCall({}), /^passed: .* with its query/);
+  assert.match(await judgeCall({ audience: url.split('?')[0] }), /^passed: .* without its query/);
   assert.match(await judgeCall({ audience: url.split('&')[0] }), /^FAILED: The token's audience/);
   assert.match(await judgeCall({ account: 'other' }), /^FAILED: The token's account/);
   assert.match(await judgeCall({ path: '/endpoint' }), /^FAILED: The proxy called/);

@@ -40,19 +40,20 @@ async function checkRepublisher(clients: Clients): Promise<string> {
   return measured;
 }
 
-async function checkToken(clients: Clients): Promise<void> {
+async function checkToken(clients: Clients): Promise<string | undefined> {
   const { services, serviceAccount } = secondOf(clients).config;
   const url = services['refunds-in']?.url;
   assert.ok(typeof url === 'string');
-  const { pathname, search } = new URL(url);
+  const { origin, pathname, search } = new URL(url);
   const { path, audience, account } = await deliver(clients, 'returns', { check: 'token' });
   assert.equal(path, pathname + search, `The proxy called ${path}.`);
   // A local proxy sends no token, and nothing serves the stand-in's run.app URL.
-  if (clients.stack) return;
-  assert.equal(audience, url, `The token's audience was "${audience}".`);
+  if (clients.stack) return undefined;
+  assert.ok([url, origin + pathname].includes(audience), `The token's audience was "${audience}".`);
   assert.equal(account, serviceAccount, `The token's account was "${account}".`);
   const { status } = await fetch(url, { method: 'HEAD', signal: AbortSignal.timeout(MINUTE_MS) });
   assert.ok(status === 401 || status === 403, `A request without a token got status ${status}.`);
+  return `Google accepted the URL ${audience === url ? 'with' : 'without'} its query as the audience.`;
 }
 
 export const OWN_INFRASTRUCTURE: readonly Assumption[] = [
