@@ -52,3 +52,15 @@ test('dev prints the warning when it starts and when the file changes', async (t
   save(path('.env'), 'SHOP_KEY=a#b');
   await waitFor(/SHOP_KEY ends early, at a #/);
 });
+
+test("a proxy's secret audience needs no local value", () => {
+  const env = { TOKEN_AUDIENCE: { secret: 'audience' } };
+  const config = {
+    path: 'missing/shop.yaml',
+    services: { proxy: { url: 'https://a.example', env }, web: { env } },
+  };
+  assert.deepEqual(
+    [readSecrets(config, 'proxy'), Object.keys(readSecrets(config, 'web'))],
+    [{}, ['TOKEN_AUDIENCE']],
+  );
+});

@@ -27,10 +27,12 @@ function readEnvFile(config: Config): EnvFile {
   }
 }
 
+/** A local proxy sends no token, so it needs no audience. */
 const secretNamesOf = (config: Config, service: string): string[] =>
   Object.entries(config.services[service]?.env ?? {})
     .filter(([, value]) => typeof value !== 'string')
-    .map(([variable]) => variable);
+    .map(([variable]) => variable)
+    .filter((variable) => variable !== 'TOKEN_AUDIENCE' || config.services[service]?.url === undefined);
 
 const secretsNotInShell = (
   config: Config,
