@@ -13,7 +13,7 @@ function roomIn(limit) {
 
 /** Returns a limit whose first calls succeeded, after which `timeouts` calls ended together. */
 function afterFlood({ successes = 0, timeouts = 4, result = 'timeout', tookMs = 100_000 } = {}) {
-  const limit = new CallLimit();
+  const limit = new CallLimit(100_000);
   for (const [index, call] of start(limit, successes + timeouts).entries())
     if (index < successes) limit.finish(call, 'success', 1_000);
     else limit.finish(call, result, tookMs);
@@ -63,6 +63,13 @@ test('only a quick success raises the limit, and the fastest time expires after 
     ],
     [2, 3, 3, 4],
   );
+});
+
+test('a success that outlasts an early 504 restores the whole timeout', () => {
+  const limit = afterFlood({ tookMs: 6_000 });
+  for (const tookMs of [10_000, 30_000])
+    limit.finish(limit.tryStart(true, 200_000), 'success', 200_000 + tookMs);
+  assert.equal(roomIn(limit), 3);
 });
 
 test('a full limit admits one first try', () => {

@@ -15,9 +15,14 @@ export class CallLimit {
   readonly #counted = new Set<OpenCall>();
   #limit = Infinity;
   #successes = 0;
-  /** The duration of the last call that shrank the limit. A gateway can time out earlier than the proxy. */
+  readonly #ownTimeoutMs: number;
+  /** A gateway can time out earlier than the proxy. */
   #timeoutMs = 0;
   #fastest = { ms: 0, expiresAt: 0 };
+
+  constructor(timeoutMs: number) {
+    this.#ownTimeoutMs = timeoutMs;
+  }
 
   /** Returns undefined if there is no room. One first try always fits, or hanging retries could block new messages. */
   tryStart(isFirstTry: boolean, now: number): OpenCall | undefined {
@@ -39,6 +44,8 @@ export class CallLimit {
     this.#successes += 1;
     for (const older of this.#counted) if (this.#counted.has(call)) this.#counted.delete(older);
     const tookMs = now - call.startedAt;
+    // This success shows that no gateway has the shorter timeout.
+    if (tookMs > this.#timeoutMs) this.#timeoutMs = this.#ownTimeoutMs;
     if (tookMs < this.#fastest.ms || now >= this.#fastest.expiresAt)
       this.#fastest = { ms: tookMs, expiresAt: now + FASTEST_RETENTION_MS };
     // The limit can double before a call shows the effect, so the queue may use only a quarter of the spare time.

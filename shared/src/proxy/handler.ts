@@ -28,6 +28,8 @@ import type { ProxySettings } from './settings.ts';
 
 /** The part of a delivery's time that is kept for rescheduling its message. */
 const RESCHEDULE_MS = 5_000;
+/** Covers a stream's longest retry delay, or a late task. */
+const EXPIRY_MARGIN_MS = 60_000;
 const NO_ROOM_TEXT =
   'The proxy did not call the endpoint, because it limits its calls after several have timed out. Fit CONCURRENCY times maxInstances to the calls that the endpoint can run at once.';
 
@@ -41,20 +43,27 @@ export function proxyHandlers(
   const pacer = new FailurePacer(clock);
   const maxPacedMs = toMilliseconds(options.handlerTimeout) - RESCHEDULE_MS;
   return (subscriber) => {
-    const { once, retry, latest } = subscriber.policies;
+    const { once, retry, latest, expire } = subscriber.policies;
     const retention = typeof once === 'object' ? once.retention : undefined;
     const retentionMs = toMilliseconds(retention ?? ENV_KEYS.DEDUP_RETENTION.default);
     const scheduleMs = retry?.after.map((delay) => toMilliseconds(delay)) ?? PUSH_BACKOFF_MS;
     // A message must return while `latest` still has the record of a newer version.
     const maxWaitMs = latest?.retention ? toMilliseconds(latest.retention) / 2 : Infinity;
-    const sendWithinLimit = limitCalls(clock);
+    const expiryMs = expire ? toMilliseconds(expire.after) : Infinity;
+    const sendWithinLimit = limitCalls(clock, timeoutMs);
+
+    /** A message skips the limit if a wait for room could make it a dead letter. */
+    function mayWaitForRoom(ageMs: number, isInStream: boolean): boolean {
+      const longestWaitMs = maxPacedMs + waitForRoomMs({ ageMs, timeoutMs, fraction: 0 }) + EXPIRY_MARGIN_MS;
+      return ageMs + longestWaitMs < expiryMs && (isInStream || mayFailForFree(ageMs, retentionMs));
+    }
+
     return async (message, context) => {
       const startedAt = clock.monotonic();
       const isInStream = subscriber.inOrder && hasSequence(message);
       const { atMs } = positionOf(message);
       const send = (): Promise<Reply> => post(buildRequest(subscriber, message, context));
-      const isLimited =
-        !isConcurrencyFixed && (isInStream || mayFailForFree(context.now() - atMs, retentionMs));
+      const isLimited = !isConcurrencyFixed && mayWaitForRoom(context.now() - atMs, isInStream);
       const reply = await (isLimited ? sendWithinLimit(send, context) : send());
       if (reply && isAcknowledged(reply)) {
         pacer.recordSuccess();

@@ -12,8 +12,8 @@ const MAX_WAIT_MS = 4_000;
 /** Resolves with undefined, and does not call `send`, if the limit had no room in time. */
 type LimitedSend = (send: () => Promise<Reply>, context: Context) => Promise<Reply | undefined>;
 
-export function limitCalls(clock: Clock): LimitedSend {
-  const limit = new CallLimit();
+export function limitCalls(clock: Clock, timeoutMs: number): LimitedSend {
+  const limit = new CallLimit(timeoutMs);
   // The end of a call can make room for any number of calls, so it closes these slots to wake every waiter.
   let waiters = new Slots(0);
   return async (send, { attempt, signal }) => {

@@ -63,7 +63,7 @@ export function planOutsideStream(
 }
 
 /** The wait outside a stream if the limit had no room. Messages that returned together would leave idle gaps. */
-export const waitForRoomMs = ({ ageMs, timeoutMs, fraction }: Omit<Call, 'reply'>): number =>
+export const waitForRoomMs = ({ ageMs, timeoutMs, fraction }: Omit<Call, 'reply' | 'nowMs'>): number =>
   Math.max(clampBackoff(ageMs / 4), timeoutMs / 2) * (1 - fraction);
 
 /** `Retry-After` is a number of seconds or an HTTP date. Any other value counts as 0. */

@@ -82,6 +82,11 @@ test('a message without room waits four seconds, and fails for free without a ca
 for (const [name, options, ageDays] of [
   ['CONCURRENCY turns the limit off', FIXED, 0],
   ['a message that is too old for free failures skips the limit', {}, 7.5],
+  [
+    'a message that would expire while it waits skips the limit',
+    { entry: { later: true, expire: { after: '1h' } } },
+    0.04,
+  ],
 ])
   test(name, async () => {
     const { publish, clock, accepted } = await deployFullProxy(options);
