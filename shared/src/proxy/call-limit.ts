@@ -26,8 +26,7 @@ export class CallLimit {
 
   /** Returns undefined if there is no room. One first try always fits, or hanging retries could block new messages. */
   tryStart(isFirstTry: boolean, now: number): OpenCall | undefined {
-    const isOnlyFirstTry = (): boolean =>
-      isFirstTry && !this.#counted.values().some((call) => call.isFirstTry);
+    const isOnlyFirstTry = (): boolean => isFirstTry && ![...this.#counted].some((call) => call.isFirstTry);
     if (this.#counted.size >= this.#limit && !isOnlyFirstTry()) return undefined;
     const call = { startedAt: now, successesBefore: this.#successes, isFirstTry };
     this.#counted.add(call);

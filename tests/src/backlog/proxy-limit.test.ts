@@ -42,10 +42,10 @@ test('a random backlog reaches a small endpoint, and is slowed only after a time
   assert.ok(counts.flooded > 0 && counts.healthy > 0);
 });
 
-for (const [name, maxRuns, options] of [
-  ['one instance', 420, {}],
-  ['ten instances with three retries', 650, { instances: 10, entry: THREE_RETRIES }],
-  ['ten instances with streams', 450, { instances: 10, streams: 100 }],
+for (const { name, maxRuns, ...options } of [
+  { name: 'one instance', maxRuns: 420 },
+  { name: 'ten instances with three retries', maxRuns: 650, instances: 10, entry: THREE_RETRIES },
+  { name: 'ten instances with streams', maxRuns: 450, instances: 10, streams: 100 },
 ].slice(0, byDepth(1, 3)))
   test(`one worker runs 300 messages at most ${maxRuns} times for ${name}`, async (t) => {
     const { faults, runs, minutes } = await drainToSmallEndpoint({ ...ONE_WORKER, ...options });
