@@ -65,6 +65,14 @@ test('only a quick success raises the limit, and the fastest time expires after 
   );
 });
 
+test('a quick success from the front half of a full limit does not raise it', () => {
+  const limit = afterFlood({ successes: 4 });
+  const [first, second] = start(limit, 2, 200_000);
+  limit.finish(first, 'success', 201_000);
+  limit.finish(second, 'success', 290_000);
+  assert.equal(roomIn(limit), 2);
+});
+
 test('a success that outlasts an early 504 restores the whole timeout', () => {
   const limit = afterFlood({ tookMs: 6_000 });
   for (const tookMs of [10_000, 30_000])

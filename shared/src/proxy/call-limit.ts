@@ -8,7 +8,13 @@ const MIN_FLOOD = { calls: 4, ms: 5_000 };
 /** One unusually quick call must not keep a slow endpoint limited forever. */
 const FASTEST_RETENTION_MS = 3_600_000;
 
-export type OpenCall = Readonly<{ startedAt: number; successesBefore: number; isFirstTry: boolean }>;
+/** `position` is the number of counted calls at its start, including itself. */
+export type OpenCall = Readonly<{
+  startedAt: number;
+  position: number;
+  successesBefore: number;
+  isFirstTry: boolean;
+}>;
 
 export class CallLimit {
   /** The open calls that may be queued, oldest first. A queue responds in order, so an overtaken call is not in it. */
@@ -28,7 +34,12 @@ export class CallLimit {
   tryStart(isFirstTry: boolean, now: number): OpenCall | undefined {
     const isOnlyFirstTry = (): boolean => isFirstTry && ![...this.#counted].some((call) => call.isFirstTry);
     if (this.#counted.size >= this.#limit && !isOnlyFirstTry()) return undefined;
-    const call = { startedAt: now, successesBefore: this.#successes, isFirstTry };
+    const call = {
+      startedAt: now,
+      position: this.#counted.size + 1,
+      successesBefore: this.#successes,
+      isFirstTry,
+    };
     this.#counted.add(call);
     return call;
   }
@@ -41,6 +52,8 @@ export class CallLimit {
 
   #recordSuccess(call: OpenCall, now: number): void {
     this.#successes += 1;
+    // A call from the front half of a full limit shows nothing about the calls that wait after it.
+    const isEvidence = this.#counted.size < this.#limit || call.position > this.#limit / 2;
     for (const older of this.#counted) if (this.#counted.has(call)) this.#counted.delete(older);
     const tookMs = now - call.startedAt;
     // This success shows that no gateway has the shorter timeout.
@@ -49,7 +62,7 @@ export class CallLimit {
       this.#fastest = { ms: tookMs, expiresAt: now + FASTEST_RETENTION_MS };
     // The limit can double before a call shows the effect, so the queue may use only a quarter of the spare time.
     const spareMs = Math.max(this.#timeoutMs - this.#fastest.ms, 0);
-    if (tookMs - this.#fastest.ms <= spareMs / 4) this.#limit += 1;
+    if (isEvidence && tookMs - this.#fastest.ms <= spareMs / 4) this.#limit += 1;
   }
 
   #recordTimeout(call: OpenCall, tookMs: number): void {

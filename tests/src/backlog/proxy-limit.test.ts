@@ -16,16 +16,18 @@ function drawBacklog(seed) {
   const [workers, instances] = [random.pick([1, 2, 4, 8, 32]), random.pick([1, 2, 3, 10])];
   const timeoutS = random.pick([10, 30, 60, 310]);
   const maxWorkMs = (timeoutS * 1_000) / Math.max(Math.ceil((2 * instances) / workers), 2);
+  const workMs = Math.floor(maxWorkMs * random.pick([0.02, 0.1, 0.3, 0.6, 1]));
+  const count = 20 + random.upTo(byDepth(100, 380));
   return {
     seed,
     workers,
     instances,
     timeoutS,
-    workMs: Math.floor(maxWorkMs * random.pick([0.02, 0.1, 0.3, 0.6, 1])),
-    count: 20 + random.upTo(byDepth(100, 380)),
+    workMs,
+    count,
     streams: random.pick([0, 0, 5, 100]),
     isPushed: random.chance(0.7),
-    maxMinutes: 72 * 60,
+    maxMinutes: 240 + (5 * count * workMs) / 60_000,
   };
 }
 
