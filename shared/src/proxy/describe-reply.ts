@@ -1,7 +1,7 @@
 /** The text of a failed call, for logs, dead letters and Desk. It never has the URL's path or query. */
 import { unescape } from 'node:querystring';
 import { formatDuration } from '../core/duration.ts';
-import type { Reply } from './http-post.ts';
+import type { Reply } from './reply.ts';
 import type { ProxySettings } from './settings.ts';
 
 const MAX_EXCERPT_CHARACTERS = 300;

@@ -14,15 +14,10 @@ import { fractionOf } from '../delay/retry-plan.ts';
 import { positionOf } from '../publish/position.ts';
 import { describeReply } from './describe-reply.ts';
 import { FailurePacer } from './failure-pacer.ts';
-import type { Post, Reply } from './http-post.ts';
+import type { Post } from './http-post.ts';
 import { limitCalls } from './limit-calls.ts';
-import {
-  isAcknowledged,
-  mayFailForFree,
-  planInStream,
-  planOutsideStream,
-  waitForRoomMs,
-} from './plan-failure.ts';
+import { mayFailForFree, planInStream, planOutsideStream, waitForRoomMs } from './plan-failure.ts';
+import { isAcknowledged, type Reply } from './reply.ts';
 import { buildRequest } from './request.ts';
 import type { ProxySettings } from './settings.ts';
 

@@ -3,14 +3,9 @@ import { type ClientRequest, request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { timeoutError, withTimeLimit } from '../async/time-limit.ts';
 import type { Clock } from '../core/clock.ts';
-import { isAcknowledged } from './plan-failure.ts';
+import { isAcknowledged, type Reply, statusOf } from './reply.ts';
 import type { PushRequest } from './request.ts';
 import type { ProxySettings } from './settings.ts';
-
-export type Reply =
-  | Readonly<{ kind: 'response'; status: number; retryAfter?: string | undefined; text?: string }>
-  | Readonly<{ kind: 'timeout' }>
-  | Readonly<{ kind: 'unreachable'; reason: string }>;
 
 /** It takes no signal, because hanging up stops no endpoint. */
 export type Post = (request: PushRequest) => Promise<Reply>;
@@ -50,7 +45,7 @@ export function httpPost(
     if (token === undefined) return NO_TOKEN;
     const deadline = clock.monotonic() + settings.timeoutMs;
     const reply = await send(request, token, settings.timeoutMs);
-    if (!preferred || !other || reply.kind !== 'response' || reply.status !== 401) return reply;
+    if (!preferred || !other || statusOf(reply) !== 401) return reply;
 
     const otherToken = await readToken(other);
     const remainingMs = deadline - clock.monotonic();

@@ -3,8 +3,7 @@ import { Slots } from '../async/slots.ts';
 import type { Clock } from '../core/clock.ts';
 import type { Context } from '../core/handler.ts';
 import { CallLimit } from './call-limit.ts';
-import type { Reply } from './http-post.ts';
-import { isAcknowledged, mayStillRun } from './plan-failure.ts';
+import { isAcknowledged, mayStillRun, type Reply } from './reply.ts';
 
 /** It fits in the handler's margin, so the call keeps its whole timeout. */
 const MAX_WAIT_MS = 4_000;

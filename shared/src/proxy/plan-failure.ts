@@ -1,6 +1,6 @@
 /** The response table of docs/proxy-reference.md: whether a failed call uses an attempt, and how long its message waits. */
 import { MAX_JITTER } from '../delay/retry-plan.ts';
-import type { Reply } from './http-post.ts';
+import { mayStillRun, type Reply, statusOf } from './reply.ts';
 
 /** `fraction` is a random number from 0 to 1, which spreads the messages that fail together. */
 export type Call = Readonly<{
@@ -14,7 +14,6 @@ export type Call = Readonly<{
 /** With a `waitMs` of 0, the subscriber's own schedule applies. */
 export type FailurePlan = Readonly<{ isFree: boolean; waitMs: number }>;
 
-const ACK_STATUSES: ReadonlySet<number> = new Set([200, 201, 202, 204]);
 const OUTAGE_STATUSES: ReadonlySet<number> = new Set([
   301, 302, 303, 307, 308, 401, 403, 404, 405, 429, 502, 503,
 ]);
@@ -23,11 +22,8 @@ const MAX_BACKOFF_MS = 3_600_000;
 const BACKOFF_JITTER = 0.25;
 const DAY_MS = 86_400_000;
 
-const statusOf = (reply: Reply): number => (reply.kind === 'response' ? reply.status : 0);
-export const isAcknowledged = (reply: Reply): boolean => ACK_STATUSES.has(statusOf(reply));
 const isDown = (reply: Reply): boolean =>
   reply.kind === 'unreachable' || OUTAGE_STATUSES.has(statusOf(reply));
-export const mayStillRun = (reply: Reply): boolean => reply.kind === 'timeout' || statusOf(reply) === 504;
 /** Outside a stream, failures are free until the last day of the retention. */
 export const mayFailForFree = (ageMs: number, retentionMs: number): boolean => retentionMs - ageMs > DAY_MS;
 const clampBackoff = (waitMs: number): number => Math.min(Math.max(waitMs, MIN_BACKOFF_MS), MAX_BACKOFF_MS);

@@ -1,7 +1,8 @@
 /** The proxy's handler inside its real stages, on virtual time. A function replaces the socket to the endpoint. */
 import { sleep } from '#shared/core/clock.ts';
 import { proxyHandlers } from '#shared/proxy/handler.ts';
-import type { Post, Reply } from '#shared/proxy/http-post.ts';
+import type { Post } from '#shared/proxy/http-post.ts';
+import type { Reply } from '#shared/proxy/reply.ts';
 import { readProxySettings } from '#shared/proxy/settings.ts';
 import { deploy, type DeploymentOptions } from './deployment.ts';
 
