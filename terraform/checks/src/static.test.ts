@@ -46,6 +46,15 @@ function allChecks(modules: ReadonlyMap<string, Module>): readonly string[] {
   ];
 }
 
+test("every topic of the modules keeps an operator's message retention", () => {
+  const topics = [...committed]
+    .flatMap(([name, { resources }]) => (name.startsWith('modules/') ? resources : []))
+    .filter(({ type }) => type === 'google_pubsub_topic');
+  assert.ok(topics.length > 0);
+  for (const { body } of topics)
+    assert.match(JSON.stringify(body['lifecycle']), /message_retention_duration/);
+});
+
 test('the static checks find no problem in the modules and examples', () => {
   assert.deepEqual(allChecks(committed), []);
 });

@@ -17,6 +17,11 @@ resource "google_pubsub_topic" "return" {
       allowed_persistence_regions = message_storage_policy.value
     }
   }
+
+  # An operator's retention stays.
+  lifecycle {
+    ignore_changes = [message_retention_duration]
+  }
 }
 
 resource "google_pubsub_subscription" "return" {

@@ -38,7 +38,7 @@ variable "delete_protection" {
 }
 
 variable "point_in_time_recovery" {
-  description = "Whether to enable point-in-time recovery for a new database. It keeps seven days of history and costs extra."
+  description = "Whether to enable point-in-time recovery for the created database. It keeps seven days of history and costs extra."
   type        = bool
   default     = false
 }

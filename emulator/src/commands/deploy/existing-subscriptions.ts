@@ -8,7 +8,7 @@ import { nameOf, type Plan, riskyRemovals, type StateModule } from './plan.ts';
 
 type StateEntry = NonNullable<StateModule['resources']>[number];
 
-const listResources = (module: StateModule = {}): readonly StateEntry[] =>
+export const listResources = (module: StateModule = {}): readonly StateEntry[] =>
   (module.resources ?? []).concat(...(module.child_modules ?? []).map(listResources));
 
 export const existingSubscriptions = (subscribers: Config['subscribers'] = {}): readonly string[] =>
@@ -54,7 +54,8 @@ export async function checkDeadLetterTopics(google: GoogleProject, plan: Plan): 
   const managedIds = new Set(plan.resource_changes?.map(({ change }) => change.before?.['id']));
   try {
     const path = `projects/${google.id}/subscriptions`;
-    const subscriptions = (await google.list<Subscription>('pubsub', path, 'subscriptions')) ?? [];
+    const subscriptions =
+      (await google.forOptionalCalls().list<Subscription>('pubsub', path, 'subscriptions')) ?? [];
     return subscriptions.flatMap(({ name, deadLetterPolicy }) => {
       const topic = topics.find(({ change }) => change.before?.['id'] === deadLetterPolicy?.deadLetterTopic);
       if (topic === undefined || managedIds.has(name)) return [];

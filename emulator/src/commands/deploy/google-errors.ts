@@ -19,6 +19,7 @@ export class GoogleError extends Error {
   /** Set if the API is disabled. */
   readonly disabled: Detail | undefined;
   isTransient: boolean;
+  isTimeout = false;
 
   constructor(message: string, api: string, status: number, body: ErrorBody = {}) {
     super(message);

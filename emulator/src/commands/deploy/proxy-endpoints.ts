@@ -40,7 +40,8 @@ export async function reviewEndpoints(
     const isAdopting = subscribers.some((each) => adopters.includes(each));
     const account = config.serviceAccount ?? `${name}-run@${config.project}.iam.gserviceaccount.com`;
     const origin = typeof url === 'string' ? new URL(url).origin : undefined;
-    const endpoint = await readEndpoint(google, origin, { ...config, projectNumber }).catch(
+    const client = isAdopting ? google : google.forOptionalCalls();
+    const endpoint = await readEndpoint(client, origin, { ...config, projectNumber }).catch(
       (error: unknown) => {
         if (isAdopting && isUnavailable(error)) throw error;
         return (error as Error).message.replaceAll('\n', ' ');

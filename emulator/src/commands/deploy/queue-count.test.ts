@@ -63,9 +63,9 @@ test('the number of queues is an integer from 1 to 99', async () => {
     await assertProblems(`republisher: { queues: ${count} }`, /from 1 to 99/);
 });
 
-test('deploy --with gcloud rejects added queues and a queue depth', () => {
+test('deploy --with gcloud rejects added queues, their instance limit and a queue depth', () => {
   const config = load(`functions: { wait: { kind: delay, from: sales, to: due } }
-republisher: { queues: 2 }
+republisher: { queues: 2, maxInstances: 5 }
 alerts: { queueDepth: 5 }`);
-  assert.throws(() => checkGcloudSupport(config), /:2: .*`queues`.*\n.*:3: .*`queueDepth`/);
+  assert.throws(() => checkGcloudSupport(config), /:2: .*`queues`.*\n.*`maxInstances`.*\n.*:3: .*`queueDepth`/);
 });

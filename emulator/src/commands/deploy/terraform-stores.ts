@@ -55,12 +55,16 @@ export async function deleteInstances(
 async function deleteCloudSqlInstance(google: GoogleProject, name: string): Promise<void> {
   // Lists the instances, because Cloud SQL may return 403 for one that does not exist.
   const collection = `projects/${google.id}/instances`;
-  const instances = await google.list<Readonly<{ name: string }>>('sqladmin', collection, 'items');
-  if (instances?.some((each) => each.name === name) !== true) return;
+  const isGone = async (): Promise<boolean> => {
+    const instances = await google.list<Readonly<{ name: string }>>('sqladmin', collection, 'items');
+    return instances?.some((each) => each.name === name) !== true;
+  };
+  if (await isGone()) return;
   const unprotected = { settings: { deletionProtectionEnabled: false } };
   await google.change('PATCH', 'sqladmin', `${collection}/${name}`, unprotected);
   await google.retry(
-    async () => google.change('DELETE', 'sqladmin', `${collection}/${name}`),
+    // Cloud SQL can forget the operation together with its instance.
+    async () => google.change('DELETE', 'sqladmin', `${collection}/${name}`, undefined, isGone),
     ({ message }) => (message.includes('"INTERNAL_ERROR"') ? MAX_RETRIES : 0),
   );
 }

@@ -156,6 +156,7 @@ export function sharingFiles(): string[] {
     { deployment: 'a'.repeat(19) },
     { deployment, database: { existing: true } },
     { deployment, database: { existing: true, prefix: 'billing' }, republisher: { platform: 'cloud-run' } },
+    ...[0, 20].map((maxInstances) => ({ republisher: { queues: 3, maxInstances } })),
     { deployment, services: { 'republisher-billing': { command: 'a' } } },
     { topics: { aaa: { project: 'shop-core', existing: false } } },
     ...[

@@ -178,3 +178,33 @@ test('an optional check becomes a warning after 15 seconds of an outage', async 
   assert.match((await runPreflight(google, config)).join(), /warning: cannot check .*Outage/);
   assert.equal(now(), 15_000);
 });
+
+test("a secret's version becomes a warning after 15 seconds of an outage", async (t) => {
+  const { google, now } = await open(t, ({ api }) => (api === 'secretmanager' ? OUTAGE : undefined));
+  const config = load(
+    'services: { api: { command: node api.mjs, public: true, env: { KEY: { secret: key } } } }',
+  );
+  const rollout = new Rollout(google, { ...config, ...PLACE });
+  await rollout.readVariable();
+  assert.match([...rollout.notes].join(), /rotated secret of api would go unnoticed/);
+  assert.equal(now(), 15_000);
+});
+
+test('a deletion whose operation is missing succeeds only if the instance is gone', async (t) => {
+  const key = `sqladmin/${P}/instances/main`;
+  let isDeleting = false;
+  const { google, resources, now } = await open(t, ({ method, path }) => {
+    if (path.endsWith('/operations/forgotten')) return failure(404, 'NOT_FOUND', 'No such operation.');
+    if (method !== 'DELETE') return undefined;
+    if (isDeleting) resources.delete(key);
+    return [200, { name: 'forgotten', status: 'PENDING' }];
+  });
+  resources.set(key, { name: 'main' });
+  const root = { forget: async () => {} } as unknown as TerraformRoot;
+  const instances = [{ type: 'google_sql_database_instance', attributes: { name: 'main' } }];
+  await assert.rejects(deleteInstances(google, root, instances), /No such operation/);
+  isDeleting = true;
+  const startMs = now();
+  await deleteInstances(google, root, instances);
+  assert.ok(now() - startMs < 60_000);
+});
