@@ -23,6 +23,13 @@ test('names a manual setting that was changed, added or removed', () => {
   );
 });
 
+test('names a removed block whose only value Google computes', () => {
+  assert.equal(
+    reverted({ ttl: [{ state: 'ACTIVE' }] }, { ttl: [] }, { ttl: [{}] }, { ttl: [{ state: true }] }),
+    'ttl.state',
+  );
+});
+
 test("names a container's variable without its value", () => {
   const own = { name: 'OWN', value: 'a' };
   const live = withEnv({ name: 'API_KEY', value: 'hunter2' }, own);
@@ -31,7 +38,7 @@ test("names a container's variable without its value", () => {
 
 test('names no setting that stays, that the release changes, or that Google computes', () => {
   const stored = { kept: 1, image: 'a', etag: 'a', labels: null };
-  const live = { kept: 2, image: 'a', etag: 'b', labels: {} };
+  const live = { kept: 2, image: 'a', etag: 'b', labels: {}, client: 'gcloud' };
   assert.equal(reverted(stored, live, { kept: 2, image: 'b' }, { etag: true }), undefined);
 });
 

@@ -16,11 +16,12 @@ export function describeRevertedSettings(plan: Plan): readonly string[] {
   const driftByAddress = new Map(plan.resource_drift?.map(({ address, change }) => [address, change]));
   const lines = (plan.resource_changes ?? []).flatMap((resource) => {
     const names = listReverted(resource.change, driftByAddress.get(resource.address));
-    return names.length === 0 ? [] : `  ${describeResource(resource).text}: ${names.join(', ')}`;
+    const { text, isNamed } = describeResource(resource);
+    return names.length === 0 ? [] : `  ${isNamed ? text : resource.address}: ${names.join(', ')}`;
   });
   if (lines.length === 0) return [];
   const heading = 'Warning: these settings were changed outside Terraform, and this plan sets them back:';
-  return [[heading, ...new Set(lines)].join('\n')];
+  return [[heading, ...lines].join('\n')];
 }
 
 function listReverted(change: ResourceChange['change'], drift?: ResourceChange['change']): readonly string[] {
@@ -30,13 +31,14 @@ function listReverted(change: ResourceChange['change'], drift?: ResourceChange['
     valuesByPath(drift.after),
     valuesByPath(change.after),
   ];
-  // Google computes these values, such as a revision's name, so they change without an operator.
+  // Google computes these values, such as a revision's name. Only a removal, as of a TTL policy, shows an operator.
   const unknownPaths = flatten(change.after_unknown).map(([path]) => `${path}.`);
-  const isComputed = (path: string): boolean =>
-    live.has(path) && unknownPaths.some((unknown) => `${path}.`.startsWith(unknown));
+  const isUnknown = (path: string): boolean => unknownPaths.some((unknown) => `${path}.`.startsWith(unknown));
   const paths = [...stored.keys(), ...live.keys()]
-    .filter((path) => live.get(path) !== stored.get(path) && live.get(path) !== planned.get(path))
-    .filter((path) => !isComputed(path))
+    .filter((path) => live.get(path) !== stored.get(path))
+    .filter((path) => (isUnknown(path) ? !live.has(path) : live.get(path) !== planned.get(path)))
+    // gcloud and the console sign each change to Cloud Run in these two fields.
+    .filter((path) => path !== 'client' && path !== 'client_version')
     // The provider keeps up to three copies of each label and annotation.
     .map((path) => path.replace(/^(effective|terraform)_/, ''));
   return [...new Set(paths)].toSorted();

@@ -21,7 +21,9 @@ export function warnAboutAccounts(
 
 /** Returns advice if Cloud Run rejected an instance limit. Terraform reports errors only as text. */
 export const explainInstanceQuota = (errors: string): readonly string[] =>
-  /max instances must be set to|quota violated/i.test(errors.replaceAll(/\s+/g, ' '))
+  /max instances must be set to|quota violated: (cpualloc|memalloc|maxinstances)/i.test(
+    errors.replaceAll(/\s+/g, ' '),
+  )
     ? [
         "An instance limit exceeds your Cloud Run quota. For the republisher, set `republisher.maxInstances` to a number that Google's error allows. For a function or service, lower its `maxInstances`. You can also ask Google for a higher quota.",
       ]

@@ -55,11 +55,12 @@ export async function deleteInstances(
 async function deleteCloudSqlInstance(google: GoogleProject, name: string): Promise<void> {
   // Lists the instances, because Cloud SQL may return 403 for one that does not exist.
   const collection = `projects/${google.id}/instances`;
-  const isGone = async (): Promise<boolean> => {
-    const instances = await google.list<Readonly<{ name: string }>>('sqladmin', collection, 'items');
-    return instances?.some((each) => each.name === name) !== true;
-  };
-  if (await isGone()) return;
+  const exists = async (): Promise<boolean | undefined> =>
+    (await google.list<Readonly<{ name: string }>>('sqladmin', collection, 'items'))?.some(
+      (each) => each.name === name,
+    );
+  if (!(await exists())) return;
+  const isGone = async (): Promise<boolean> => (await exists()) === false;
   const unprotected = { settings: { deletionProtectionEnabled: false } };
   await google.change('PATCH', 'sqladmin', `${collection}/${name}`, unprotected);
   await google.retry(

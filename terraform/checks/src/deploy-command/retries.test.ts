@@ -12,7 +12,7 @@ import { buildImage, runMigration } from '../../../../emulator/src/commands/depl
 import { deleteInstances } from '../../../../emulator/src/commands/deploy/terraform-stores.ts';
 import { isTransientError } from '../../../../emulator/src/commands/deploy/transient-errors.ts';
 import { load } from '../../../../emulator/src/config-loader/config-fixture.ts';
-import { failedPrecondition, failure } from '../google/call.ts';
+import { failedPrecondition, failure, type Reply } from '../google/call.ts';
 import { PROJECT_NUMBER } from '../google/projects.ts';
 import { googleApis } from '../google/server.ts';
 
@@ -179,13 +179,16 @@ test('an optional check becomes a warning after 15 seconds of an outage', async 
   assert.equal(now(), 15_000);
 });
 
-test("a secret's version becomes a warning after 15 seconds of an outage", async (t) => {
-  const { google, now } = await open(t, ({ api }) => (api === 'secretmanager' ? OUTAGE : undefined));
+test("a secret's version becomes a warning after 15 seconds of an outage, and keeps its last value", async (t) => {
+  let reply: Reply = [200, { name: `${P}/secrets/key/versions/2` }];
+  const { google, now } = await open(t, ({ api }) => (api === 'secretmanager' ? reply : undefined));
   const config = load(
     'services: { api: { command: node api.mjs, public: true, env: { KEY: { secret: key } } } }',
   );
   const rollout = new Rollout(google, { ...config, ...PLACE });
   await rollout.readVariable();
+  reply = OUTAGE;
+  assert.match(JSON.stringify(await rollout.readVariable()), /key:2/);
   assert.match([...rollout.notes].join(), /rotated secret of api would go unnoticed/);
   assert.equal(now(), 15_000);
 });
