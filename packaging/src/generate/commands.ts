@@ -19,44 +19,58 @@ const rowsOf = (command: Command): readonly string[] =>
 const tableOf = (heading: string, rows: readonly string[]): string =>
   rows.length === 0 ? '' : [`| ${heading} | Description |`, '| --- | --- |', ...rows].join('\n');
 
-/** Links to the `earlier` command of the group that describes an option, instead of repeating its row. */
+/** An option that fewer commands take is repeated under each command, which saves the reader a jump. */
+const MIN_COMMANDS_PER_SHARED_OPTION = 4;
+
+/** The rows in a group's introduction. `common` rows apply without mention, and a command names its `shared` rows. */
+type GroupRows = Readonly<{ common: readonly string[]; shared: readonly string[] }>;
+
+const flagOf = (row: string): string | undefined => /^\| `(--[\w-]+)/.exec(row)?.[1];
+
 function commandSection(
   command: Command,
-  sharedRows: readonly string[] = [],
-  earlier: readonly Command[] = [],
+  { common, shared }: GroupRows = { common: [], shared: [] },
 ): readonly string[] {
   const { name, summary, details = '', example, operands = [] } = command;
-  const ownRows = rowsOf(command).filter((row) => !sharedRows.includes(row));
-  const rowsBySource = Map.groupBy(ownRows, (row) =>
-    row.startsWith('| `--') ? earlier.find((other) => rowsOf(other).includes(row))?.name : undefined,
-  );
-  const links = [...rowsBySource].flatMap(([source, rows]) => {
-    const flags = rows.map((row) => `\`${/--[\w-]+/.exec(row)?.[0]}\``).join(', ');
-    return source === undefined ? [] : `- ${flags}: see [${source}](#${source.replaceAll(' ', '-')}).`;
-  });
+  const rows = rowsOf(command).filter((row) => !common.includes(row));
+  const ownRows = rows.filter((row) => !shared.includes(row));
+  const sharedFlags = rows.filter((row) => shared.includes(row)).map((row) => `\`${flagOf(row)}\``);
   return [
     `${name.includes(' ') ? '###' : '##'} ${name}`,
     toMarkdown(`${summary} ${details}`.trim()) +
       (operands.length > 0 ? ` Usage: \`${usageOf(command)}\`.` : ''),
     `\`\`\`sh\n${`npx pubsub-guarantees ${name} ${example}`.trim()}\n\`\`\``,
-    tableOf('Argument', rowsBySource.get(undefined) ?? []),
-    links.join('\n'),
+    tableOf('Argument', ownRows),
+    sharedFlags.length > 0 ? `[Shared options](#${name.split(' ')[0]}): ${sharedFlags.join(', ')}.` : '',
   ];
+}
+
+/** Returns at most one row for each flag, its most frequent description, so that a flag's name identifies its row. */
+function findSharedRows(commands: readonly Command[], common: readonly string[]): readonly string[] {
+  const options = commands.flatMap(rowsOf).filter((row) => flagOf(row) !== undefined);
+  const countOf = (row: string): number => options.filter((other) => other === row).length;
+  return [...Map.groupBy(options, flagOf).values()]
+    .flatMap((rows) => rows.toSorted((left, right) => countOf(right) - countOf(left)).slice(0, 1))
+    .filter((row) => countOf(row) >= MIN_COMMANDS_PER_SHARED_OPTION && !common.includes(row))
+    .toSorted();
 }
 
 function groupSections(commands: readonly Command[]): readonly string[] {
   // Commands without a target, such as `outbox relay`, can have other options than the rest of their group.
   const [first = [], ...rest] = commands.filter(({ target }) => target).map(rowsOf);
-  const shared = first.filter((row) => rest.every((rows) => rows.includes(row)));
-  const exceptions = commands.filter((command) => !shared.every((row) => rowsOf(command).includes(row)));
+  const common = first.filter((row) => rest.every((rows) => rows.includes(row)));
+  const shared = findSharedRows(commands, common);
+  const exceptions = commands.filter((command) => !common.every((row) => rowsOf(command).includes(row)));
   const names = exceptions.map(({ name }) => `\`${name}\``).join(' and ');
   return [
-    shared.length > 0
+    common.length > 0
       ? `These options apply to every command of this group${names && ` except ${names}`}.`
       : '',
-    tableOf('Option', shared),
-    ...commands.flatMap((command, index) =>
-      commandSection(command, exceptions.includes(command) ? [] : shared, commands.slice(0, index)),
+    tableOf('Option', common),
+    shared.length > 0 ? 'Each of these shared options applies only to the commands that list it.' : '',
+    tableOf('Shared option', shared),
+    ...commands.flatMap((command) =>
+      commandSection(command, { common: exceptions.includes(command) ? [] : common, shared }),
     ),
   ];
 }
