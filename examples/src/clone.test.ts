@@ -15,9 +15,8 @@ const [installAndDemo = '', installAndTest] = blocksRunBy('README.md', import.me
 const [install, demo] = installAndDemo.split(' && ');
 
 test("CI runs the README's test command", () => {
-  assert.deepEqual([install, installAndTest], ['npm ci', 'npm cit']);
-  // `npm cit` is short for `npm ci` followed by `npm test`.
-  assert.match(readFileSync(new URL('.ci/run', ROOT), 'utf8'), /^npm cit$/m);
+  assert.deepEqual([install, installAndTest], ['npm ci', 'npm ci && npm test']);
+  assert.match(readFileSync(new URL('.ci/run', ROOT), 'utf8'), /^npm ci && npm test \|\| exit$/m);
 });
 
 test('the demo command succeeds', async () => {

@@ -38,7 +38,7 @@ export function importReader(): (file: string) => Reached {
       for (const name of imports) {
         if (!isAbsolute(name)) modules.add(name);
         // A missing file is skipped here, because loading the test reports it.
-        else if (existsSync(name)) sources.add(name);
+        else if (seen.has(name) || existsSync(name)) sources.add(name);
       }
     }
     return { sources: [...sources], modules };
