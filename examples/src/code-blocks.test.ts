@@ -13,7 +13,7 @@ import { codeBlocks } from './code-blocks.ts';
 const ROOT = join(import.meta.dirname, '../..');
 const GUIDES = [
   'README.md',
-  'docs/{first-project,shop,local,deduplication,delayed-delivery,ordering,policies,flow-control,app,library}.md',
+  'docs/{first-project,install,shop,local,deduplication,delayed-delivery,ordering,policies,flow-control,app,library}.md',
   'docs/{transactions,sagas,jobs,testing,guarantees,config-file,services,existing-project,run-once}.md',
   'docs/{recipes,low-level}/*.md',
 ];

@@ -45,7 +45,7 @@ test('the changelog’s newest version matches both packages', async () => {
   }
 });
 
-test('the README’s install commands name the tested client versions', async () => {
+test('the manual’s install commands name the tested client versions', async () => {
   const lock = JSON.parse(await read('package-lock.json')) as {
     packages: Record<string, { version: string }>;
   };
@@ -53,7 +53,7 @@ test('the README’s install commands name the tested client versions', async ()
     (name) => `${name}@${lock.packages[`node_modules/${name}`]?.version}`,
   );
   const { version } = newestRelease(await read('CHANGELOG.md'));
-  assert.deepEqual(installLines(await read('README.md')), [
+  assert.deepEqual(installLines(await read('docs/install.md')), [
     `npm install ./pubsub-guarantees-${version}.tgz ${clients.join(' ')}`,
     `npm install --save-dev ./pubsub-guarantees-emulator-${version}.tgz`,
   ]);

@@ -35,9 +35,9 @@ export function publishedManifest(manifest: Manifest): Manifest {
 }
 
 /** Returns the README's commands that install the tarballs in a project. Throws if it has none. */
-export function installLines(readme: string): readonly string[] {
-  const lines = readme.match(/^npm install (?:--save-dev )?\.\/pubsub-guarantees-.*$/gm);
-  if (lines === null) throw new Error('The README has no line that installs the tarballs.');
+export function installLines(page: string): readonly string[] {
+  const lines = page.match(/^npm install (?:--save-dev )?\.\/pubsub-guarantees-.*$/gm);
+  if (lines === null) throw new Error('The page has no line that installs the tarballs.');
   return lines;
 }
 
