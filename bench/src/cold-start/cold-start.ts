@@ -33,7 +33,14 @@ const SEED = {
   queues: [QUEUE],
 };
 
-export async function coldStart(print: (line: string) => void, size: number): Promise<object> {
+/** The targets that the command line can select. */
+export const COLD_START_PARTS = [...new Set(cases(undefined, {}).map(({ target }) => target))];
+
+export async function coldStart(
+  print: (line: string) => void,
+  size: number,
+  parts: readonly string[],
+): Promise<object> {
   const rounds = Math.ceil(ROUNDS * size);
   await promisify(execFile)(process.execPath, ['--conditions=source', join(ROOT, 'packaging/src/cli.ts')]);
   await buildPrograms();
@@ -50,7 +57,7 @@ export async function coldStart(print: (line: string) => void, size: number): Pr
   const { atMost, missed } = limits(print);
   const figures: Record<string, object> = {};
   try {
-    for (const each of cases(redis?.port, keys.environment)) {
+    for (const each of cases(redis?.port, keys.environment).filter(({ target }) => parts.includes(target))) {
       const wallTimesMs = { ours: [] as number[], control: [] as number[] };
       const start = (side: 'ours' | 'control', path: string) => async (): Promise<number> => {
         const env = { ...common, ...each.env };

@@ -1,6 +1,4 @@
-/** A push endpoint that loads the clients of `guarantees()`, and verifies each token as Google's sample does. */
-// oxlint-disable-next-line import/no-unassigned-import -- only its loading is measured
-import '@google-cloud/pubsub';
+/** A push endpoint that verifies each token as Google's sample does. It never publishes, so it needs no Pub/Sub client. */
 import { createServer, type IncomingMessage } from 'node:http';
 import { OAuth2Client } from 'google-auth-library';
 import type { Push } from './parts/forwarder.ts';
