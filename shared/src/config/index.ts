@@ -11,6 +11,7 @@ export * from './key.ts';
 export * from './names.ts';
 export * from './policies.ts';
 export * from './proxy.ts';
+export * from './republisher.ts';
 export * from './rules.ts';
 export * from './service.ts';
 export * from './stores.ts';
