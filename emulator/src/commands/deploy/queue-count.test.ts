@@ -67,5 +67,8 @@ test('deploy --with gcloud rejects added queues, their instance limit and a queu
   const config = load(`functions: { wait: { kind: delay, from: sales, to: due } }
 republisher: { queues: 2, maxInstances: 5 }
 alerts: { queueDepth: 5 }`);
-  assert.throws(() => checkGcloudSupport(config), /:2: .*`queues`.*\n.*`maxInstances`.*\n.*:3: .*`queueDepth`/);
+  assert.throws(
+    () => checkGcloudSupport(config),
+    /:2: .*`queues`.*\n.*`maxInstances`.*\n.*:3: .*`queueDepth`/,
+  );
 });
