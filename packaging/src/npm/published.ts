@@ -34,7 +34,7 @@ export function publishedManifest(manifest: Manifest): Manifest {
   return { ...Object.fromEntries(kept), exports: Object.fromEntries(exports) } as unknown as Manifest;
 }
 
-/** Returns the README's commands that install the tarballs in a project. Throws if it has none. */
+/** Returns the manual's commands that install the tarballs in a project. Throws if it has none. */
 export function installLines(page: string): readonly string[] {
   const lines = page.match(/^npm install (?:--save-dev )?\.\/pubsub-guarantees-.*$/gm);
   if (lines === null) throw new Error('The page has no line that installs the tarballs.');
