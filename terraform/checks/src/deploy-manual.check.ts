@@ -122,10 +122,7 @@ describe('deploy and an operator', { skip: fullOnly.skip || needsProvider.skip }
     const output = await exitsWith(0, configOf({ release: 3 }), YES);
     t.diagnostic(/^Plan for .*?(?=^Expect)/ms.exec(output)?.[0] ?? output);
     assert.ok(keys.length > 0);
-    assert.equal(
-      revertedIn(output).filter((line) => line.endsWith(': ttl_config.state')).length,
-      keys.length,
-    );
+    assert.equal(revertedIn(output).filter((line) => line.endsWith(': ttl_config')).length, keys.length);
     assert.deepEqual(ttlKeys(), keys);
     assert.equal(read(DATABASE)['deleteProtectionState'], 'DELETE_PROTECTION_ENABLED');
     assert.notEqual(read(DATABASE)['pointInTimeRecoveryEnablement'], RECOVERY_ON);

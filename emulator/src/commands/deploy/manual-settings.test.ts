@@ -17,17 +17,11 @@ function reverted(stored, live, planned, unknown = {}) {
 const withEnv = (...env) => ({ template: [{ containers: [{ env }] }] });
 
 test('names a manual setting that was changed, added or removed', () => {
-  assert.equal(
-    reverted({ a: 1, b: [{ c: true }] }, { a: 2, d: 'x' }, { a: 1, b: [{ c: true }] }),
-    'a, b.c, d',
-  );
+  assert.equal(reverted({ a: 1, b: [{ c: true }] }, { a: 2, d: 'x' }, { a: 1, b: [{ c: true }] }), 'a, b, d');
 });
 
 test('names a removed block whose only value Google computes', () => {
-  assert.equal(
-    reverted({ ttl: [{ state: 'ACTIVE' }] }, { ttl: [] }, { ttl: [{}] }, { ttl: [{ state: true }] }),
-    'ttl.state',
-  );
+  assert.equal(reverted({ ttl: [{ state: 'ACTIVE' }] }, { ttl: [] }, { ttl: [{}] }), 'ttl');
 });
 
 test("names a container's variable without its value", () => {

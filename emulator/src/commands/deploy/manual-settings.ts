@@ -31,18 +31,25 @@ function listReverted(change: ResourceChange['change'], drift?: ResourceChange['
     valuesByPath(drift.after),
     valuesByPath(change.after),
   ];
-  // Google computes these values, such as a revision's name. Only a removal, as of a TTL policy, shows an operator.
+  // Google computes these values, such as a revision's name, so they change without an operator.
   const unknownPaths = flatten(change.after_unknown).map(([path]) => `${path}.`);
   const isUnknown = (path: string): boolean => unknownPaths.some((unknown) => `${path}.`.startsWith(unknown));
   const paths = [...stored.keys(), ...live.keys()]
     .filter((path) => live.get(path) !== stored.get(path))
-    .filter((path) => (isUnknown(path) ? !live.has(path) : live.get(path) !== planned.get(path)))
+    .filter((path) => live.get(path) !== planned.get(path) && !isUnknown(path))
     // gcloud and the console sign each change to Cloud Run in these two fields.
     .filter((path) => path !== 'client' && path !== 'client_version')
     // The provider keeps up to three copies of each label and annotation.
     .map((path) => path.replace(/^(effective|terraform)_/, ''));
-  return [...new Set(paths)].toSorted();
+  // A block can have no value of its own, as a TTL policy shows.
+  const removedBlocks = Object.keys(change.after).filter(
+    (key) => hasItems(drift.before?.[key]) && !hasItems(drift.after?.[key]) && hasItems(change.after?.[key]),
+  );
+  const otherPaths = paths.filter((path) => !removedBlocks.some((key) => path.startsWith(`${key}.`)));
+  return [...new Set([...removedBlocks, ...otherPaths])].toSorted();
 }
+
+const hasItems = (value: unknown): boolean => Array.isArray(value) && value.length > 0;
 
 const valuesByPath = (attributes: unknown): ReadonlyMap<string, string> =>
   new Map(
