@@ -60,11 +60,7 @@ export async function runTasks(tasks: readonly Task[], running: Running): Promis
   };
   try {
     await Promise.all(
-      Array.from({ length: running.cores }).flatMap((_, core) => [
-        work(system, background),
-        // System tests often wait, so they alone would leave the cores idle at the end.
-        core === 0 ? work(background, system) : work(background),
-      ]),
+      Array.from({ length: running.cores }).flatMap(() => [work(system, background), work(background)]),
     );
     await work(queueOf('exclusive'));
   } finally {
