@@ -8,7 +8,7 @@
  */
 import { cp, mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { blocksOf, type JsonObject, type Module, readModule, textOf } from '../module.ts';
+import { blocksOf, type Json, type JsonObject, type Module, readModule, textOf } from '../module.ts';
 import { outputOf } from '../plans.ts';
 import type { Terraform } from '../terraform.ts';
 import type { Verdict } from './verdict.ts';
@@ -72,20 +72,32 @@ async function copyChecks(from: string, to: string, name: string): Promise<void>
       type: unwrap(type),
     })),
     ...(calls.length > 0 && { module: mapValues(calls, withoutDependencies) }),
-    output: {
-      ...(module.resources.length === 0 && mapValues(module.outputs, ({ value = null }) => ({ value }))),
-      verdict: {
-        value: {
-          ...verdictOf(module, calls),
-          ...(name === 'stack' && { version: '${local.config.version}' }),
-        },
-      },
-    },
   };
-  const withFakeNeighbors = (value: object): string =>
-    JSON.stringify(value).replaceAll(NEIGHBOR, 'local.neighbors.');
-  const locals = usedLocals(withFakeNeighbors(blocks), new Map([...module.locals, ['neighbors', NEIGHBORS]]));
-  await writeFile(join(to, name, 'main.tf.json'), withFakeNeighbors({ ...blocks, locals }));
+  const outputs = {
+    ...(module.resources.length === 0 && mapValues(module.outputs, ({ value = null }) => value)),
+    verdict: { ...verdictOf(module, calls), ...(name === 'stack' && { version: '${local.config.version}' }) },
+  };
+  const withFakeNeighbors = (text: string): string => text.replaceAll(NEIGHBOR, 'local.neighbors.');
+  const locals = usedLocals(
+    withFakeNeighbors(JSON.stringify([blocks, outputs])),
+    new Map([...module.locals, ['neighbors', NEIGHBORS]]),
+  );
+  // Terraform parses an expression in a JSON file again for each module instance, so the long expressions are in HCL.
+  const expressions = [
+    ...Object.entries(locals).map(([key, value]) => `locals {\n${key} = ${toHcl(value)}\n}\n`),
+    ...Object.entries(outputs).map(([key, value]) => `output "${key}" {\nvalue = ${toHcl(value)}\n}\n`),
+  ];
+  await writeFile(join(to, name, 'main.tf.json'), withFakeNeighbors(JSON.stringify(blocks)));
+  await writeFile(join(to, name, 'expressions.tf'), withFakeNeighbors(expressions.join('')));
+}
+
+/** Converts a parsed value back to HCL. A string with interpolations must have no quote or newline outside them. */
+function toHcl(value: Json): string {
+  if (typeof value === 'string' && value.includes('${')) return `"${value}"`;
+  if (typeof value !== 'object' || value === null) return JSON.stringify(value);
+  if (Array.isArray(value)) return `[${value.map(toHcl).join(', ')}]`;
+  const entries = Object.entries(value).map(([key, each]) => `${toHcl(key)} = ${toHcl(each)}`);
+  return `{ ${entries.join(', ')} }`;
 }
 
 /**
