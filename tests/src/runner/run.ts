@@ -48,6 +48,7 @@ export type Running = Readonly<{
 const TOGETHER = fileURLToPath(new URL('./together.ts', import.meta.url));
 const COMMAND = fileURLToPath(new URL('./command.ts', import.meta.url));
 const USAGE_FILE = new URL('./usage.ts', import.meta.url).href;
+const TRACKING_FILE = new URL('./promise-tracking.ts', import.meta.url).href;
 
 export async function runTasks(tasks: readonly Task[], running: Running): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), 'suite-'));
@@ -85,8 +86,15 @@ async function runTask(task: Task, running: Running, folder: string): Promise<Ra
   const stream = run({
     cwd: running.root,
     ...programOf(unit, running.root),
-    execArgv: [`--test-timeout=${timeoutMs}`, '--import', USAGE_FILE],
-    env: { ...process.env, ...env, [USAGE]: usage, [MARK]: `${running.mark}${unit.files.join(' ')}` },
+    execArgv: [`--test-timeout=${timeoutMs}`, '--import', USAGE_FILE, '--import', TRACKING_FILE],
+    env: {
+      ...process.env,
+      ...env,
+      // Test processes can share files in this folder, which is deleted after the run.
+      TEST_RUN_FOLDER: folder,
+      [USAGE]: usage,
+      [MARK]: `${running.mark}${unit.files.join(' ')}`,
+    },
     signal: deadline.signal,
   });
   const events: TestEvent[] = [];
