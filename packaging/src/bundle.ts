@@ -5,7 +5,7 @@
  *
  * The output is reproducible, because it contains only paths relative to the repository.
  */
-import { dirname, relative } from 'node:path';
+import { basename, dirname, relative } from 'node:path';
 import { build, type Plugin } from 'esbuild';
 import { packageOf, sourceOf, type Workspaces } from './workspaces.ts';
 
@@ -73,7 +73,8 @@ function leavingOut(root: string, without: readonly LeftOut[]): Plugin {
         const text = `This function was packaged without that database's client. Package it again with ${option}.`;
         const contents = `import { ConfigError } from 'pubsub-guarantees/internal';
 throw new ConfigError('CLIENT_MISSING', ${JSON.stringify(text)});`;
-        esbuild.onLoad({ filter: /./ }, (asked) =>
+        // The filter is narrow, because each match is a round trip from esbuild's process.
+        esbuild.onLoad({ filter: new RegExp(`${basename(file)}$`) }, (asked) =>
           asked.path === path ? { contents, loader: 'js', resolveDir: dirname(path) } : undefined,
         );
       }

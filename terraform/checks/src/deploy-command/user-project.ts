@@ -12,6 +12,12 @@ import { text } from 'node:stream/consumers';
  */
 export const WITH_DOCTOR = { GOOGLE_APPLICATION_CREDENTIALS: 'unused.json' };
 
+const SHARED_VARIABLES = {
+  METADATA_SERVER_DETECTION: 'none',
+  NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
+  TEST_DEPLOYABLES: process.env['TEST_RUN_FOLDER'],
+};
+
 const DEPLOY = new URL('../../../../emulator/src/commands/deploy/index.ts', import.meta.url).href;
 
 /** Runs `deploy` with a fake doctor that only prints the project. The real doctor would call Google. */
@@ -72,7 +78,7 @@ export async function userProject(
         ['--conditions=source', '--input-type=module', '-e', PROGRAM, all],
         {
           cwd: folder,
-          env: { PATH, HOME: folder, METADATA_SERVER_DETECTION: 'none', ...environment, ...variables },
+          env: { PATH, HOME: folder, ...SHARED_VARIABLES, ...environment, ...variables },
         },
       );
       // The command may exit without reading its input.
