@@ -97,6 +97,9 @@ async function forTerraform(address: string, home: string): Promise<Environment>
     CHECKPOINT_DISABLE: '1',
     // Terraform runs are short, so making Go collect garbage less often saves CPU time and costs little memory.
     GOGC: '800',
-    GOMEMLIMIT: '600MiB',
+    GOMEMLIMIT: '2GiB',
+    // By default, the provider writes trace logs that Terraform discards, and each start creates a TLS key for its socket.
+    ...all('TF_LOG_SDK TF_LOG_SDK_PROTO TF_LOG_SDK_MUX TF_LOG_SDK_HELPER_SCHEMA TF_LOG_SDK_FRAMEWORK', 'off'),
+    TF_DISABLE_PLUGIN_TLS: '1',
   };
 }

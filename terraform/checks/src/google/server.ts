@@ -22,8 +22,7 @@ import { parseUpload } from './storage.ts';
 const USER_INFO_HOST = 'openidconnect.googleapis.com:443';
 const DEFAULT_PROJECT_PATH = '/computeMetadata/v1/project/project-id';
 
-const isOnPath = (program: string): boolean =>
-  spawnSync('bash', ['-c', `command -v ${program}`]).status === 0;
+const isOnPath = (program: string): boolean => spawnSync('sh', ['-c', `command -v ${program}`]).status === 0;
 
 /** Test options that skip a test if gcloud is not installed. */
 export const needsGcloud = { skip: !isOnPath('gcloud') && 'gcloud is not on the path' };
