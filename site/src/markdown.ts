@@ -7,6 +7,9 @@ import type { MarkdownOptions } from 'vitepress';
 
 const NOT_A_KNOWN_TAG = /<(?!!--|a |\/a>|\/?(?:br|details|img|kbd|summary)[ />])/g;
 
+/** The HTML of each code block. Highlighting is slow, and the search index renders every page again. */
+const highlighted = new Map<string, string>();
+
 export const markdown: MarkdownOptions = {
   anchor: { slugify: slug },
   attrs: { disable: true },
@@ -16,10 +19,14 @@ export const markdown: MarkdownOptions = {
       rules[kind] = (tokens, index) => tokens[index]?.content.replaceAll(NOT_A_KNOWN_TAG, '&lt;') ?? '';
     }
     const { fence } = rules;
-    rules.fence = (tokens, index, ...rest) =>
-      tokens[index]?.info.trim() === 'mermaid'
-        ? `<Diagram source="${encodeURIComponent(tokens[index].content)}" />`
-        : (fence?.(tokens, index, ...rest) ?? '');
+    rules.fence = (tokens, index, ...rest) => {
+      const { info = '', content = '' } = tokens[index] ?? {};
+      if (info.trim() === 'mermaid') return `<Diagram source="${encodeURIComponent(content)}" />`;
+      const key = `${info}\n${content}`;
+      const html = highlighted.get(key) ?? fence?.(tokens, index, ...rest) ?? '';
+      highlighted.set(key, html);
+      return html;
+    };
     const render = renderer.render.bind(renderer);
     renderer.render = (...given) => render(...given).replaceAll('{{', '&#123;&#123;');
   },
