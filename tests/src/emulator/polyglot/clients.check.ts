@@ -31,8 +31,9 @@ void test('Google’s Python clients work against the local stack', { timeout: L
 void test('Google’s Go clients work against the local stack', { timeout: LIMIT_MS }, async (t) => {
   if (!answers('go', 'version')) return t.skip('go is not installed');
   const program = join(CACHE, 'polyglot-go');
-  // Google's clients compile faster without optimization.
-  await run(t, 'go', ['build', '-gcflags=all=-N -l', '-o', program, '.'], join(PROGRAMS, 'go'));
+  // Google's clients compile faster without optimization and debug information.
+  const flags = ['-gcflags=all=-N -l -dwarf=false', '-ldflags=-w'];
+  await run(t, 'go', ['build', ...flags, '-o', program, '.'], join(PROGRAMS, 'go'));
   await run(t, program, []);
 });
 
@@ -49,6 +50,8 @@ async function run(t: TestContext, command: string, args: readonly string[], cwd
     stdio: ['ignore', 'pipe', 'pipe'],
     env: {
       ...process.env,
+      // The Go compiler is faster if it collects garbage less often.
+      GOGC: '800',
       PUBSUB_EMULATOR_HOST: pubsub,
       FIRESTORE_EMULATOR_HOST: firestore,
       CLOUD_TASKS_EMULATOR_HOST: tasks,
