@@ -48,7 +48,7 @@ export type Running = Readonly<{
 const TOGETHER = fileURLToPath(new URL('./together.ts', import.meta.url));
 const COMMAND = fileURLToPath(new URL('./command.ts', import.meta.url));
 const USAGE_FILE = new URL('./usage.ts', import.meta.url).href;
-const TRACKING_FILE = new URL('./promise-tracking.ts', import.meta.url).href;
+const CONTEXT_FILE = new URL('./test-context.ts', import.meta.url).href;
 
 export async function runTasks(tasks: readonly Task[], running: Running): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), 'suite-'));
@@ -86,7 +86,7 @@ async function runTask(task: Task, running: Running, folder: string): Promise<Ra
   const stream = run({
     cwd: running.root,
     ...programOf(unit, running.root),
-    execArgv: [`--test-timeout=${timeoutMs}`, '--import', USAGE_FILE, '--import', TRACKING_FILE],
+    execArgv: [`--test-timeout=${timeoutMs}`, '--import', USAGE_FILE, '--import', CONTEXT_FILE],
     env: {
       ...process.env,
       ...env,

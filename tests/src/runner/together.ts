@@ -9,7 +9,6 @@ import assert from 'node:assert/strict';
 import { after, before, describe } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { trackPromises } from './promise-tracking.ts';
 
 const OPEN = ' open: ';
 const TURN_MS = 10;
@@ -39,12 +38,9 @@ const open = (): readonly string[] =>
 
 for (const file of files) {
   void describe(file, async () => {
-    trackPromises(true);
     const found = new Set<string>();
     const left = (): readonly string[] => traces().filter((trace) => !found.has(trace));
     before(() => {
-      // All files have loaded before the first hook runs.
-      trackPromises(false);
       for (const name of Object.keys(process.env)) delete process.env[name];
       Object.assign(process.env, VARIABLES);
       for (const trace of traces()) found.add(trace);
