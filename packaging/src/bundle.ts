@@ -74,7 +74,7 @@ function leavingOut(root: string, without: readonly LeftOut[]): Plugin {
         const contents = `import { ConfigError } from 'pubsub-guarantees/internal';
 throw new ConfigError('CLIENT_MISSING', ${JSON.stringify(text)});`;
         // The filter is narrow, because each match is a round trip from esbuild's process.
-        esbuild.onLoad({ filter: new RegExp(`${basename(file)}$`) }, (asked) =>
+        esbuild.onLoad({ filter: new RegExp(basename(file).replaceAll(/\W/g, '.')) }, (asked) =>
           asked.path === path ? { contents, loader: 'js', resolveDir: dirname(path) } : undefined,
         );
       }

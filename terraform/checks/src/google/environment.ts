@@ -95,7 +95,7 @@ async function forTerraform(address: string, home: string): Promise<Environment>
     GOOGLE_OAUTH_ACCESS_TOKEN: 'made-up-token',
     TF_CLI_CONFIG_FILE: settings,
     CHECKPOINT_DISABLE: '1',
-    // Terraform runs are short, so making Go collect garbage less often saves CPU time and costs little memory.
+    // Terraform runs are short, so Go can collect garbage less often, which saves CPU time.
     GOGC: '800',
     GOMEMLIMIT: '2GiB',
     // By default, the provider writes trace logs that Terraform discards, and each start creates a TLS key for its socket.
