@@ -9,13 +9,13 @@ import asyncHooks, { AsyncLocalStorage, AsyncResource, type HookCallbacks } from
 
 /** The async ID of the test, suite or hook that started the current work. */
 const current = new AsyncLocalStorage<number>();
-let register: HookCallbacks['init'];
+let hooks: HookCallbacks = {};
 
 /** node:test's tests, suites and hooks extend this class. */
 class TestResource extends AsyncResource {
   constructor(type: string) {
     super(type);
-    register?.(this.asyncId(), type, this.triggerAsyncId(), this);
+    hooks.init?.(this.asyncId(), type, this.triggerAsyncId(), this);
   }
 
   override runInAsyncScope<This, Result>(
@@ -31,7 +31,7 @@ const { executionAsyncId, createHook } = asyncHooks;
 Object.assign(asyncHooks, {
   AsyncResource: TestResource,
   executionAsyncId: () => current.getStore(),
-  createHook: ({ init }: HookCallbacks) => ({ enable: () => (register = init), disable() {} }),
+  createHook: (callbacks: HookCallbacks) => ({ enable: () => (hooks = callbacks), disable() {} }),
 });
 process.getBuiltinModule('node:test');
 Object.assign(asyncHooks, { AsyncResource, executionAsyncId, createHook });
