@@ -12,8 +12,8 @@ import { probeSurface, readSurface } from './surface.ts';
 import { isRequirement, newRequirements } from './terraform.ts';
 
 const releases = releasesWith('api');
-/** Compiling a release's types is slow. The gate omits these releases, because a later release has all their exports. */
-const TYPES_OMITTED = byDepth(['90aee4ef'], []);
+/** Compiling a release's types is slow. The default depth omits these releases, whose exports a later release has. */
+const TYPES_OMITTED = byDepth(['90aee4ef', 'e66fb84e'], []);
 const skipsDeployScript = !hasBash();
 
 const recorded = (release: string): string[] =>
@@ -41,8 +41,8 @@ describe('the current API stays compatible with every recorded release', () => {
     found = await findBreaks();
   });
 
-  it('at least six releases are recorded', () =>
-    assert.ok(releases.length >= 6, `tests/releases has only ${releases.join(', ')}`));
+  it('at least seven releases are recorded', () =>
+    assert.ok(releases.length >= 7, `tests/releases has only ${releases.join(', ')}`));
 
   if (skipsDeployScript) it('the flags of deploy/gcloud.sh still exist', { skip: 'needs bash 4.4' });
 

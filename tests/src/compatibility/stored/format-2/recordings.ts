@@ -10,6 +10,8 @@ export type Release = Readonly<{
   format: number;
   /** The release writes the earlier scenarios as its predecessor does, so only its new scenarios are recorded. */
   onlyAdds?: true;
+  /** The commit of an earlier release that has the same Postgres schema, whose `schema.sql` is reused. */
+  schemaFrom?: string;
 }>;
 
 /** The releases that these scenarios cover. Format 1 is too different, so it has its own tests. */
@@ -19,6 +21,7 @@ export const RELEASES: readonly Release[] = [
   { commit: '928998bc', format: 4 },
   { commit: '90aee4ef', format: 5 },
   { commit: 'e66fb84e', format: 6, onlyAdds: true },
+  { commit: 'bf2af440', format: 7, onlyAdds: true, schemaFrom: '90aee4ef' },
 ];
 
 export const fileOf = ({ commit }: Release, path: string): URL =>

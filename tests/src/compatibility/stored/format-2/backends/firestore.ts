@@ -43,6 +43,7 @@ import {
   throttledBurstsScenario,
   uncheckedWaitsScenario,
 } from '../scenarios/returns.ts';
+import { runOnceScenario } from '../scenarios/run-once.ts';
 import { sagasScenario, tracesScenario } from '../scenarios/sagas.ts';
 import {
   countersScenario,
@@ -107,6 +108,7 @@ export function firestoreBackend(): Backend<Stores> {
     extension: 'json',
     scenarios: [
       claimsScenario,
+      runOnceScenario,
       inboxScenario<Transaction>(),
       outboxScenario<Transaction>(),
       countersScenario,

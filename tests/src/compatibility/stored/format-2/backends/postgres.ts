@@ -34,6 +34,7 @@ import { appJobsScenario, transactionsScenario } from '../scenarios/app.ts';
 import { claimsScenario, inboxScenario } from '../scenarios/claims.ts';
 import { jobsScenario } from '../scenarios/jobs.ts';
 import { outboxScenario } from '../scenarios/outbox.ts';
+import { runOnceScenario } from '../scenarios/run-once.ts';
 import { sagasScenario, tracesScenario } from '../scenarios/sagas.ts';
 import { sqlJobsScenario, sqlOutboxScenario } from '../scenarios/sql.ts';
 import { shiftTimes } from './shift-times.ts';
@@ -107,13 +108,18 @@ export async function postgresBackend(
   binaries: PostgresBinaries,
   { config }: RunningPostgres,
 ): Promise<Backend<Stores>> {
-  await execute({ ...config, database: 'template1' }, readRecording(release, 'postgres/schema.sql'));
+  const schema = readRecording(
+    { ...release, commit: release.schemaFrom ?? release.commit },
+    'postgres/schema.sql',
+  );
+  await execute({ ...config, database: 'template1' }, schema);
   let databases = 0;
   return {
     name: 'postgres',
     extension: 'sql',
     scenarios: [
       claimsScenario,
+      runOnceScenario,
       inboxScenario<PostgresTransaction>(),
       outboxScenario<PostgresTransaction>(),
       sagasScenario<PostgresTransaction>(),
@@ -156,10 +162,12 @@ export async function recordPostgres(release: Release): Promise<void> {
   if (binaries === undefined) throw new Error('Install Postgres and pg_dump to record Postgres.');
   const server = await startPostgres(binaries);
   try {
-    const pool = new Pool(server.config);
-    await migrateAll(pool);
-    await pool.end();
-    writeRecording(release, 'postgres/schema.sql', pgDump(binaries, server.config));
+    if (release.schemaFrom === undefined) {
+      const pool = new Pool(server.config);
+      await migrateAll(pool);
+      await pool.end();
+      writeRecording(release, 'postgres/schema.sql', pgDump(binaries, server.config));
+    }
     await recordScenarios(release, await postgresBackend(release, binaries, server));
   } finally {
     await server.close();

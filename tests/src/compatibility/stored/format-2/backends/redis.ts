@@ -11,6 +11,7 @@ import { type Release, recordScenarios } from '../recordings.ts';
 import { type Backend, DOWNTIME_MS } from '../scenario.ts';
 import { claimsScenario } from '../scenarios/claims.ts';
 import { openRedisThrottle, throttleScenario } from '../scenarios/flow-control.ts';
+import { runOnceScenario } from '../scenarios/run-once.ts';
 import { shiftTimes } from './shift-times.ts';
 
 type Entry = Readonly<{ key: string; value: string; ttlMs: number }>;
@@ -44,7 +45,7 @@ export function redisBackend(): Backend<{ claims: ClaimStore; redis: Redis }> {
   return {
     name: 'redis',
     extension: 'json',
-    scenarios: [claimsScenario, throttleScenario(openRedisThrottle)],
+    scenarios: [claimsScenario, runOnceScenario, throttleScenario(openRedisThrottle)],
     async open(dump) {
       const server = await startRedis();
       const redis = new Redis(server.port, '127.0.0.1');
