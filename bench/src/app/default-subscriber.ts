@@ -26,7 +26,7 @@ import {
 } from './environment.ts';
 import { startProgram, usageDuring } from './program.ts';
 
-const RELEASE = 'e66fb84e';
+const RELEASE = 'bf2af440';
 const PROGRAM = 'app-in-order';
 const SUBSCRIBER = 'billing';
 const ROUNDS = 7;
