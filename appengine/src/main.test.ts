@@ -4,11 +4,13 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { Firestore } from '@google-cloud/firestore';
 import { PubSub, type Subscription } from '@google-cloud/pubsub';
 import { ack, compose, type Context, silent, systemClock } from 'pubsub-guarantees';
 import { delay } from 'pubsub-guarantees/delay';
+import { firestoreLedger } from 'pubsub-guarantees/schedules/firestore';
 import { cloudTasksClient, cloudTasksQueue } from 'pubsub-guarantees/tasks/cloud-tasks';
-import { startCloudTasks, startPubsub, until } from 'pubsub-guarantees-emulator';
+import { startCloudTasks, startFirestore, startPubsub, until } from 'pubsub-guarantees-emulator';
 
 const MAIN = fileURLToPath(new URL('./main.ts', import.meta.url));
 const LOCATION = 'projects/demo-project/locations/us-central1';
@@ -100,12 +102,21 @@ test('the republisher process publishes a delayed message and dead-letters an un
   const broker = await startPubsub({ clock });
   const client = cloudTasksClient({ projectId: 'demo-project', emulatorHost: tasks.address });
   const pubsub = new PubSub({ projectId: 'demo-project', apiEndpoint: broker.address });
+  const store = await startFirestore({ clock });
+  const firestore = new Firestore({
+    projectId: 'demo-project',
+    databaseId: 'records',
+    host: store.address,
+    ssl: false,
+  });
   const subscriptions: Subscription[] = [];
   t.after(async () => {
     // Close the clients first, because they keep reconnecting for a long time after their server stops.
     await Promise.all(subscriptions.map((subscription) => subscription.close()));
     await client.close();
     await pubsub.close();
+    await firestore.terminate();
+    await store.close();
     await tasks.close();
     await broker.close();
   });
@@ -123,11 +134,15 @@ test('the republisher process publishes a delayed message and dead-letters an un
   const started = run(t, {
     CLOUD_TASKS_EMULATOR_HOST: tasks.address,
     PUBSUB_EMULATOR_HOST: broker.address,
+    FIRESTORE_EMULATOR_HOST: store.address,
+    FIRESTORE_DATABASE: 'records',
+    COLLECTION_PREFIX: 'shop',
   });
   url = `http://127.0.0.1:${await portOf(started)}`;
 
   const queue = cloudTasksQueue(client, { queue: QUEUE, target: { appEngine: {} } });
-  const stage = compose(async () => ack(), [delay(queue, { clock, topic: TOPIC })]);
+  const ledger = firestoreLedger(firestore, { collection: 'shop-schedules', clock });
+  const stage = compose(async () => ack(), [delay(queue, { clock, topic: TOPIC, ledger })]);
   const context = { consumer: 'delay', source: 'in', log: silent } as unknown as Context;
   const publishTime = new Date();
   const message = { id: '7', data: Buffer.from('hello'), attributes: { delay: '1' }, publishTime };
@@ -142,6 +157,12 @@ test('the republisher process publishes a delayed message and dead-letters an un
   const dead = await until(() => received[1]);
   assert.equal(dead.data, '{');
   assert.equal(dead.attributes['deadLetterReason'], 'UNREADABLE_TASK');
+
+  // This message is published only if the republisher reads the ledger in the configured database and collection.
+  const keyed = { ...message, id: '8', attributes: { delay: '1', scheduleKey: 'reminder' } };
+  assert.deepEqual(await stage(keyed, context), ack('scheduled'));
+  await until(() => received[2] ?? started.text.out.includes('Dropped a task'));
+  assert.equal(received[2]?.attributes['dedupId'], 'in/8', started.text.out);
   started.child.kill('SIGTERM');
   assert.equal(await started.ended, 0);
 });
