@@ -105,8 +105,8 @@ for (const [zone, offset] of Object.entries(ZONES)) {
     assert.deepEqual(await deliver({ delay: '60000' }), [ack('scheduled'), PUBLISHED + 60_000_000]);
     for (const [text, instant] of [
       ['2026-01-02T02:30:00+01:00', Date.UTC(2026, 0, 2, 1, 30)],
-      ['2026-01-25T02:30:00Z', Date.UTC(2026, 0, 25, 2, 30)],
-      ['2026-01-25T02:30:00.0000001Z', Date.UTC(2026, 0, 25, 2, 30) + 1],
+      ['2026-01-18T02:30:00Z', Date.UTC(2026, 0, 18, 2, 30)],
+      ['2026-01-18T02:30:00.0000001Z', Date.UTC(2026, 0, 18, 2, 30) + 1],
       ['2026-01-01T12:00:29.5Z', PUBLISHED + 29_500],
     ] as const) {
       assert.deepEqual(await deliver({ deliverAt: text }), [ack('scheduled'), instant], text);
@@ -117,7 +117,7 @@ for (const [zone, offset] of Object.entries(ZONES)) {
     }
   });
 
-  test(`B22: for a delay of 30 days or more, the first task is scheduled 29.5 days ahead, with TZ=${zone}`, async () => {
+  test(`B22: for a delay of 30 days or more, the first task is scheduled 23 days ahead, with TZ=${zone}`, async () => {
     inZone();
     // The queue enforces its 30-day limit with its own clock, regardless of the middleware's clock.
     for (const skewMs of [0, 5_000, 20 * 3_600_000]) {
@@ -126,8 +126,8 @@ for (const [zone, offset] of Object.entries(ZONES)) {
         assert.deepEqual(outcome, ack('scheduled'));
         assert.equal(scheduled, PUBLISHED + MAX_HOP_MS);
       }
-      const [, scheduled] = await deliver({ delay: String(29.5 * 86_400) }, skewMs);
-      assert.equal(scheduled, PUBLISHED + 29.5 * 86_400_000);
+      const [, scheduled] = await deliver({ delay: String(23 * 86_400) }, skewMs);
+      assert.equal(scheduled, PUBLISHED + 23 * 86_400_000);
     }
   });
 }

@@ -12,7 +12,7 @@ import { republish } from './republish.ts';
 
 const DAY_S = 86_400;
 const TOPIC = 'projects/p/topics/out';
-const HOP_S = 29.5 * DAY_S;
+const HOP_S = 23 * DAY_S;
 
 type Skew = Readonly<{ stageMs?: number; republisherMs?: number }>;
 
@@ -97,7 +97,7 @@ test('L9: no message arrives early if one clock is ahead by an hour, a day or a 
   }
 });
 
-test('L9: a message delayed by about the 29.5-day task limit never arrives early despite clock skew', async () => {
+test('L9: a message delayed by about the 23-day task limit never arrives early despite clock skew', async () => {
   for (const beyond of [-31, -30, -22, -10, -5, -2, -1, 0, 1, 2, 5, 10, 22, 30, 31]) {
     for (const republisherMs of [-20_000, 0, 20_000]) {
       const seconds = HOP_S + beyond;

@@ -137,14 +137,14 @@ test('L9 (b): an intermediate task of a long delay never publishes, even if it r
   }
 });
 
-test('B22: a task 90 days before its due time creates one follow-up task 29.5 days ahead, even if run twice', async () => {
+test('B22: a task 90 days before its due time creates one follow-up task 23 days ahead, even if run twice', async () => {
   const { answer, clock, delayed, queue } = republisher();
   const task = delayed({ dueTimeMs: START + 90 * 86_400_000, scheduleTimeMs: START });
   await answer(task);
   await clock.advance(2_000);
   assert.deepEqual(await answer(task, { retryCount: 1 }), { status: 204 });
   assert.equal(queue.created.length, 1);
-  assert.equal(queue.created[0]?.scheduleTimeMs, START + 29.5 * 86_400_000);
+  assert.equal(queue.created[0]?.scheduleTimeMs, START + 23 * 86_400_000);
 });
 
 test('B39: republish dead-letters a task that can never succeed and returns 200', async () => {

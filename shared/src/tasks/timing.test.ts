@@ -89,9 +89,9 @@ test('the last task of a delay publishes if its schedule time header is truncate
   assert.deepEqual(nextStep({ dueTimeMs: odd, scheduleTimeMs: odd, nowMs: odd }), { kind: 'publish' });
 });
 
-test('B22: a task is scheduled at most 29.5 days ahead, half a day less than the Cloud Tasks limit', () => {
-  assert.equal(MAX_HOP_MS, 29.5 * DAY_MS);
-  assert.equal(scheduleTimeFor(dueTimeMs, dueTimeMs - 29.5 * DAY_MS), dueTimeMs);
-  assert.equal(scheduleTimeFor(dueTimeMs, dueTimeMs - 29.5 * DAY_MS - 1), dueTimeMs - 1);
-  assert.equal(scheduleTimeFor(dueTimeMs, dueTimeMs - 90 * DAY_MS), dueTimeMs - 60.5 * DAY_MS);
+test('B22: a task is scheduled at most 23 days ahead, eight days before Cloud Tasks deletes it', () => {
+  assert.equal(MAX_HOP_MS, 23 * DAY_MS);
+  assert.equal(scheduleTimeFor(dueTimeMs, dueTimeMs - 23 * DAY_MS), dueTimeMs);
+  assert.equal(scheduleTimeFor(dueTimeMs, dueTimeMs - 23 * DAY_MS - 1), dueTimeMs - 1);
+  assert.equal(scheduleTimeFor(dueTimeMs, dueTimeMs - 90 * DAY_MS), dueTimeMs - 67 * DAY_MS);
 });

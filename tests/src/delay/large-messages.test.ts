@@ -250,12 +250,12 @@ test('a ten-year delay reads the payload only in its last task, and delivers it 
   const years = clock.now() + 315_360_000_000;
   while (clock.now() < years - 1) {
     assert.equal(target.published.length, 0);
-    await clock.advance(Math.min(29.5 * DONE_CONTENT_RETENTION_MS, years - 1 - clock.now()));
+    await clock.advance(Math.min(23 * DONE_CONTENT_RETENTION_MS, years - 1 - clock.now()));
     await memory.sweep({ signal });
   }
   assert.equal(memory.calls(), 1);
   await clock.advance(1);
-  assert.equal(queue.created.length, 124);
+  assert.equal(queue.created.length, 159);
   assert.ok(message.data.equals(target.published[0]?.data ?? Buffer.alloc(0)));
 });
 
