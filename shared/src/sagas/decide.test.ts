@@ -175,6 +175,37 @@ test('S8: a saga ignores a reply unless its step is waiting for a reply to that 
   assert.equal(play.reply('credit', 'done', 'do', '{"limit":1}').answer, 'stale', 'it is being compensated');
 });
 
+test("a reply that overtakes the deadline's timer compensates the saga instead of starting the pivot", () => {
+  const play = driver(placeOrder);
+  play.start();
+  play.advance(600_000);
+  assert.deepEqual(sent(play.reply('credit', 'done', 'do', '{"limit":9}')), ['undo credit #1 known']);
+  assert.deepEqual([play.instance().state, play.instance().reason], ['compensating', 'DEADLINE']);
+});
+
+test("the pivot's success starts the next step even after the deadline", () => {
+  const play = charging();
+  play.advance(600_000);
+  assert.deepEqual(sent(play.reply('charge', 'done')), ['do ship #1']);
+});
+
+test('after the deadline, a reply completes the saga only if every remaining step is skipped', () => {
+  for (const isNeeded of [false, true]) {
+    const play = driver(
+      defineSaga<Order>('s', { version: 1, deadline: '10m' })
+        .compensable('a', own('a'))
+        .compensableGroup({
+          b: { ...own('b'), when: () => isNeeded },
+          c: { ...own('c'), when: () => isNeeded },
+        }),
+    );
+    play.start();
+    play.advance(600_000);
+    assert.deepEqual(sent(play.reply('a', 'done')), isNeeded ? ['undo a #1 known'] : []);
+    assert.equal(play.instance().state, isNeeded ? 'compensating' : 'completed');
+  }
+});
+
 test('S9: after the saga deadline, a pivot step that has not replied is sent withdraw until it replies', () => {
   const play = charging();
   play.advance(600_000);
