@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { type Clock, sleep } from '#shared/core/clock.ts';
+import { TransientError } from '#shared/core/errors.ts';
 import type { Handler } from '#shared/core/handler.ts';
 import { identifierHash } from '#shared/core/hash.ts';
 import { type LogFields, silent } from '#shared/core/log.ts';
@@ -47,11 +48,14 @@ const plans: fc.Arbitrary<Schedule> = fc
     large: false,
   }));
 
+const DEPLOYMENT_FAULT = 'publishes to a missing topic';
 const FAULTS: Readonly<Record<string, (clock: Clock, signal: AbortSignal) => Promise<never>>> = {
   async 'fails as fetch does'() {
     const cause = Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' });
     throw new TypeError('fetch failed', { cause });
   },
+  'finds the memory full': () => Promise.reject(new TransientError('MEMORY_FULL', 'full')),
+  [DEPLOYMENT_FAULT]: () => Promise.reject(new TransientError('TOPIC_NOT_FOUND', 'missing')),
   async 'times out'(clock, signal) {
     await sleep(clock, 3_600_000, signal);
     throw new Error('The target did not respond.');
@@ -75,6 +79,8 @@ for (const [name, fail] of Object.entries(FAULTS)) {
       const run = await simulate(plan, { handler, log });
       checkPromises(plan, run);
       assert.deepEqual([failures, run.store.stateOf(refOf('key1'))?.last], [FAILURES, NUMBERS]);
+      const faults = errors.filter(({ event }) => event === 'deployment_fault');
+      assert.equal(faults.length, name === DEPLOYMENT_FAULT ? FAILURES - 2 : 0);
       const stalls = errors.filter(({ event }) => event === 'work_stalled');
       const stall = { work: 'stream', sequenceKey: identifierHash('key1'), sequence: number, attempts: 0 };
       assert.equal(stalls.length, 2);
