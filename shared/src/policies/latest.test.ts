@@ -37,6 +37,41 @@ test("latest renews a running handler's lease, and starts the waiting version as
   assert.deepEqual(starts, [0, 10_100]);
 });
 
+/** Delivers the versions 1 to 5 together to a handler that takes a second. Returns when and how each delivery ended. */
+async function deliverFive(abortNewestAtMs = 60_000) {
+  const clock = virtualClock();
+  const work: Handler = () => sleep(clock, 1_000).then(() => ack());
+  const handler = compose(work, [latest(memoryLatest({ clock }), { ...SELECTORS, clock })]);
+  const newest = new AbortController();
+  clock.after(abortNewestAtMs, () => newest.abort());
+  const ends = [1, 2, 3, 4, 5].map(async (version) => {
+    const context = { ...aContext(clock), ...(version === 5 && { signal: newest.signal }) };
+    const outcome = await handler(update(version), context);
+    return `${outcome.kind === 'ack' ? outcome.reason : outcome.kind} ${clock.monotonic()}`;
+  });
+  return clock.until(Promise.all(ends));
+}
+
+test('latest runs only the newest waiting version, and the others end as soon as it starts', async () => {
+  assert.deepEqual(await deliverFive(), [
+    'handled 1000',
+    'stale 1000',
+    'stale 1000',
+    'stale 1000',
+    'handled 2000',
+  ]);
+});
+
+test('latest runs the next newest version if the newest stops waiting', async () => {
+  assert.deepEqual(await deliverFive(900), [
+    'handled 1000',
+    'stale 1000',
+    'stale 1000',
+    'handled 2000',
+    'retry 900',
+  ]);
+});
+
 test("latest replaces a forwarded message's ordering key with the entity key", async () => {
   const clock = virtualClock();
   const publisher = memoryPublisher();
