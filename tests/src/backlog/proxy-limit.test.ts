@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { sleep } from '#shared/core/clock.ts';
 import { byDepth, SEED } from '#shared/fixtures/depth.ts';
 import { randomFrom } from '#shared/testing/engine/random.ts';
 import { deployProxy } from './proxy.ts';
@@ -55,6 +56,18 @@ for (const { name, maxRuns, ...options } of [
     assert.deepEqual(faults, NO_FAULTS);
     assert.ok(runs <= maxRuns, `${runs} runs`);
   });
+
+test('the limit recovers after an outage of a slow endpoint that skips some messages at once', async () => {
+  const { publish, clock, accepted } = deployProxy({
+    slots: 80,
+    respond: ({ text, atMs }) =>
+      atMs < 360_000 ? 'timeout' : sleep(clock, text % 10 === 0 ? 50 : 120_000).then(() => 204),
+  });
+  for (let index = 0; index < 200; index += 1) clock.after(index * 7_000, () => publish(`${index}`));
+  await clock.advance(1_600_000);
+  const prompt = accepted.filter(({ text, atMs }) => text >= 180 && atMs - text * 7_000 < 60_000);
+  assert.equal(prompt.length, 20);
+});
 
 /** Resolves with a proxy whose limit is one call, which a hanging first try has taken. */
 async function deployFullProxy(options) {
