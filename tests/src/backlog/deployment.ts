@@ -11,8 +11,10 @@ import { Slots } from '#shared/async/slots.ts';
 import { wakeConcurrency } from '#shared/config/index.ts';
 import { type Clock, sleep } from '#shared/core/clock.ts';
 import { type Log, silent } from '#shared/core/log.ts';
+import { bytesFor } from '#shared/core/memory-limit.ts';
 import type { Attributes, Message } from '#shared/core/message.ts';
 import { readWake } from '#shared/order/wake.ts';
+import { bytesInFlight, payloadsThatFit } from '#shared/receive/bytes-in-flight.ts';
 import { startProcess } from '#shared/testing/engine/process.ts';
 import { memoryTasks } from '#shared/testing/index.ts';
 import { Broker } from '../combinations/broker.ts';
@@ -33,12 +35,17 @@ export type DeploymentOptions = Readonly<{
   otherHandler?: AppHandler;
   /** The number of running instances, which is also the service's `maxInstances`. */
   instances?: number;
+  /** Divides the byte limits, so that a small message acts as a large message without its CPU time. */
+  byteScale?: number;
   seed?: number;
   log?: Log;
   /** Plants a fault in the subscriber. */
   mutate?: (consumer: Consumer, clock: Clock) => Consumer;
 }>;
 
+const MAX_BYTES_IN_FLIGHT = bytesFor(512 * 1_048_576);
+/** A larger held message does not fit a Firestore document, and goes to the payload store. */
+const MAX_HELD_BYTES = 1_040_000;
 const STORE_CALL_MS = 20;
 const DISPATCH_INTERVAL_MS = 2;
 const SWEEP_INTERVAL_MS = 60_000;
@@ -47,7 +54,7 @@ const redeliveryMs = (attempt: number): number => Math.min(10_000 * 2 ** (attemp
 
 export function deploy(given: DeploymentOptions) {
   const { entry, isPushed, options = {}, instances: count = 1, seed = 1, mutate = (same) => same } = given;
-  const { otherHandler } = given;
+  const { otherHandler, byteScale = 1 } = given;
   const others = otherHandler && { other: { topic: 'other', later: true } };
   const topology = topologyOf({ subscribers: { reader: { topic: 'source', ...entry }, ...others } });
   const service = isPushed ? { name: 'worker' } : undefined;
@@ -61,10 +68,18 @@ export function deploy(given: DeploymentOptions) {
   const seen = {
     replies: [] as Reply[],
     errors: [] as string[],
+    /** The stream's count of attempts, each time that a held message did not fit the byte limit. */
+    attemptsAtFullMemory: [] as unknown[],
     deadLetters: 0,
     longestMs: { delivery: 0, wake: 0, sweep: 0 },
   };
-  const log: Log = given.log ?? { ...silent, error: (text) => void seen.errors.push(text) };
+  const log: Log = given.log ?? {
+    ...silent,
+    error(text, fields) {
+      if (fields?.['code'] === 'MEMORY_FULL') seen.attemptsAtFullMemory.push(fields['attempts']);
+      else seen.errors.push(text);
+    },
+  };
 
   function startClients() {
     const { promise: died, resolve } = Promise.withResolvers<'nack'>();
@@ -73,12 +88,18 @@ export function deploy(given: DeploymentOptions) {
       died: () => resolve('nack'),
       lost: () => new Error('No request fails.'),
     });
+    const clients = connect(world, broker, 'worker', process);
+    const limit = Math.floor(MAX_BYTES_IN_FLIGHT / byteScale);
+    const byteBudget = bytesInFlight({ limit, clock, log, capability: 'delivery' });
     return {
       name: 'worker',
       clock: process.clock,
       process,
       died,
-      ...connect(world, broker, 'worker', process),
+      byteBudget,
+      ...clients,
+      payloads: { ...clients.payloads, ...payloadsThatFit(clients.payloads, byteBudget) },
+      streams: { ...clients.streams, maxHeldBytes: MAX_HELD_BYTES / byteScale },
     };
   }
   function startInstance() {
@@ -93,7 +114,7 @@ export function deploy(given: DeploymentOptions) {
       ...clients,
       runtime,
       consumer,
-      receive: (isPushed ? pushTo : pullBy)(runtime, consumer),
+      receive: isPushed ? pushTo(runtime, consumer, clients.byteBudget) : pullBy(runtime, consumer),
       open: 0,
     };
   }
@@ -125,17 +146,20 @@ export function deploy(given: DeploymentOptions) {
   }
   if (otherHandler) {
     const other = findSubscriber(settings, 'other');
-    const runtime = simulatedRuntime(settings, startClients(), log, wakeQueue);
-    const receive = pushTo(runtime, subscriberConsumer(runtime, other, otherHandler, {}));
+    const clients = startClients();
+    const runtime = simulatedRuntime(settings, clients, log, wakeQueue);
+    const receive = pushTo(runtime, subscriberConsumer(runtime, other, otherHandler, {}), clients.byteBudget);
     for (const name of [other.subscription, other.returnSubscription ?? []].flat())
       broker.subscribe(name, async (message) => ((await receive(message)) === 'ack' ? 'ack' : 'nack'));
   }
   broker.subscribe(subscriber.deadLetterTopic, async () => ((seen.deadLetters += 1), 'ack'));
   wakeQueue.dispatchTo(
     limited(wakeConcurrency([count]), async ({ body }) => {
-      await request('wake', async ({ runtime, consumer }) => {
-        if (consumer.retryStream) await runtime.background.run(consumer.retryStream(readWake(body)));
-      });
+      await request('wake', ({ runtime, consumer, byteBudget }) =>
+        byteBudget.during(async () => {
+          if (consumer.retryStream) await runtime.background.run(consumer.retryStream(readWake(body)));
+        }),
+      );
       return { status: 204 };
     }),
   );

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { withTimeoutSignal } from '#shared/async/time-limit.ts';
 import { byDepth, SEED } from '#shared/fixtures/depth.ts';
 import { drain } from './drain.ts';
-import { drawBacklog, firstComeMs } from './workload.ts';
+import { drawBacklog, drawLargeBacklog, firstComeMs } from './workload.ts';
 
 const seeds = (count) => Array.from({ length: count }, (_, index) => SEED + index);
 /** The broker's latency, and the second for which a delivery waits before it is held. */
@@ -32,6 +32,16 @@ test('a random backlog drains at the speed of its handlers, and waiting harms no
       `${name}, median ${median}, p95 ${p95}, max ${max}, above 1.25: ${slow} of ${values.length}`,
     );
   }
+});
+
+test('a random backlog of large messages drains within the deployed byte limit, and uses no attempt', async () => {
+  let filledCount = 0;
+  for (const seed of seeds(byDepth(10, 200))) {
+    const { violations, hasFilledMemory } = await drain(drawLargeBacklog(seed));
+    assert.deepEqual(violations, [], `seed ${seed}: ${violations.join(', ')}`);
+    if (hasFilledMemory) filledCount += 1;
+  }
+  assert.ok(filledCount > 0, 'No held message had to wait for memory.');
 });
 
 test("the property detects a timeout that counts from a delivery's arrival", async () => {

@@ -28,6 +28,8 @@ export type Backlog = Readonly<{
   timeoutMs: number;
   /** In publishing order. The broker shuffles messages that are less than 200 ms apart. */
   messages: readonly Work[];
+  /** The size of each message (default: a few bytes). */
+  megabytes?: number;
   publishIntervalMs?: number;
   seed?: number;
 }>;
@@ -70,6 +72,27 @@ export function drawBacklog(seed: number): Backlog {
     instances: random.pick([1, 1, 3]),
     publishIntervalMs: random.pick([0, 2, 20]),
     messages: isPushed ? messages.slice(0, concurrency * maxPushesPerSlot(timeoutMs, maxMs)) : messages,
+  };
+}
+
+/** Draws a pushed backlog whose messages together exceed an instance's byte limit several times. */
+export function drawLargeBacklog(seed: number): Backlog {
+  const random = randomFrom(seed);
+  const guarantee = random.pick(random.chance(0.3) ? ALL : ORDERED);
+  const ms = (): number => 15_000 + random.upTo(30_000);
+  const megabytes = random.pick([3, 6, 9]);
+  // Pub/Sub counts each rejected push, so a much larger backlog would use up its 20 deliveries.
+  const keys = Math.min(random.pick([15, 30]), 180 / megabytes);
+  return {
+    seed,
+    guarantee,
+    isPushed: true,
+    timeoutMs: 60_000,
+    concurrency: 100,
+    instances: random.pick([1, 1, 3]),
+    publishIntervalMs: random.pick([100, 500]),
+    megabytes,
+    messages: ORDERED.includes(guarantee) ? streamsOf(keys, 4, ms) : unnumbered(50, ms),
   };
 }
 
