@@ -131,6 +131,25 @@ export function operationsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: Job
     assert.ok(longestWaitMs - before.longestWaitMs > 7_000_000, `${longestWaitMs} ms`);
   });
 
+  test('every kind of JSON payload survives a retry, a crash, the list of dead jobs and a relaunch', async () => {
+    for (const payload of [null, false, 0, 1.5, '', 'null', '{"a":1}', [], [null], {}, { a: null }]) {
+      const run = await running({ payload });
+      await settle(run, fail(0));
+      await opened().age(1_000);
+      await kit.rescueAll();
+      const [retried] = await claim(run.role);
+      await kit.expire();
+      const [rescued] = await claim(run.role);
+      await settle(rescued!, { kind: 'dead', error: ERROR });
+      const [dead] = (await opened().store.dead({ role: run.role, limit: 1 })).items;
+      assert.equal(await opened().store.relaunch([run.id]), 1);
+      const [relaunched] = await claim(run.role);
+      for (const job of [run, retried, rescued, dead, relaunched]) assert.deepEqual(job?.payload, payload);
+      await settle(relaunched!, { kind: 'dead', error: ERROR });
+      assert.equal(await opened().store.discard([run.id]), 1);
+    }
+  });
+
   test("a job's payload is stored as JSON, and changing a returned payload does not affect later reads", async () => {
     const spoil = (payload: unknown): void => {
       assert.deepEqual(payload, ['1970-01-01T00:00:00.000Z', null, {}]);
