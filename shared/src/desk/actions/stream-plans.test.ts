@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { PermanentError, TransientError } from '../../core/errors.ts';
 import { silent } from '../../core/log.ts';
 import type { OutgoingMessage } from '../../core/message.ts';
+import { retry } from '../../core/outcome.ts';
 import { memoryOutbox } from '../../outbox/memory/index.ts';
 import { outbox } from '../../outbox/outbox.ts';
 import { relay } from '../../outbox/relay.ts';
@@ -21,6 +22,34 @@ test('streams resume stops if its first stream fails again, and resumes all once
   world.state.refuse = () => undefined;
   assert.equal(progressOf(await world.run('streams resume', selection)), '250 done');
   assert.equal(new Set(world.effects).size, 250);
+});
+
+async function afterPause(delay: '9m' | '7d') {
+  const world = deskWorld();
+  world.state.refuse = () => retry(new Error('The quota is used up.'), delay);
+  await world.publish('shop', '1', { sequenceKey: 'k', sequence: '1' });
+  return world;
+}
+
+test('streams resume ends the long wait of a named stream', async () => {
+  const world = await afterPause('7d');
+  for (const state of ['blocked', 'waiting'])
+    assert.equal(progressOf(await world.ask('streams resume', { state })), 'nothing to do');
+  world.state.refuse = () => undefined;
+  assert.equal(progressOf(await world.run('streams resume', { keys: 'k' })), '1 done');
+  assert.deepEqual(world.effects, ['1']);
+});
+
+test('streams resume excludes a stream that is retried within ten minutes', async () => {
+  const world = await afterPause('9m');
+  assert.equal(progressOf(await world.ask('streams resume', { keys: 'k' })), 'nothing to do');
+});
+
+test('streams resume ends only the wait that its dry run showed', async () => {
+  const world = await afterPause('7d');
+  const draft = await world.ask('streams resume', { keys: 'k' });
+  assert.equal(progressOf(await world.run('streams resume', { keys: 'k' })), '1 failed');
+  assert.equal(progressOf(await world.apply(draft)), '1 changed');
 });
 
 test('streams skip skips only the gap that the dry run showed', async () => {
