@@ -26,7 +26,7 @@ const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', im
 const PROJECT = 'demo-project';
 const SOURCE = `projects/${PROJECT}/subscriptions/orders-once-push`;
 
-suite('the erase command deletes exactly one Firestore record, unless a handler may still hold it', () => {
+suite('the erase command deletes the records of one identity, unless a handler may still hold them', () => {
   let server: Awaited<ReturnType<typeof startFirestore>>;
   let firestore: Firestore;
   before(async () => {
@@ -93,6 +93,14 @@ suite('the erase command deletes exactly one Firestore record, unless a handler 
       assert.equal(await deliver(attributes, id), first + 1);
     });
   }
+
+  test('erase --message-id deletes the records under the message ID and the generated dedupId', async () => {
+    const deliverBoth = () => deliver({}, '88').then(() => deliver({ dedupId: `${SOURCE}/88` }, '89'));
+    const first = await deliverBoth();
+    const { record, erased } = JSON.parse((await run('--message-id', '88', '--json')).out);
+    assert.deepEqual([typeof record, erased], ['string', true]);
+    assert.equal(await deliverBoth(), first + 2);
+  });
 
   test('the latest middleware accepts an older version after erase --latest-key', async () => {
     const stage = latest(firestoreLatest(firestore), { key: () => 'anna', version: 'body:' });
