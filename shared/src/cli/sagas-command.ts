@@ -110,6 +110,8 @@ export const SAGAS_COMMANDS: readonly Command[] = [
   sagasSubcommand({
     name: 'sagas settle',
     summary: 'Set the outcome of a step in a parked instance.',
+    details:
+      'Commands that were already sent can still run. If a step succeeds after you settle it as refused, you must undo it by hand.',
     example: 'trip trip-42 hotel done --reason "booked by phone" --consumer trips --topic trips',
     parameters: {
       ...INSTANCE_PARAMETERS,

@@ -124,6 +124,7 @@ export const JOB_PLAN_KINDS: readonly PlanKind[] = [
     name: 'jobs relaunch',
     title: 'Relaunch dead jobs',
     summary: 'Runs dead jobs again with the same ID and key.',
+    ignoresLiveTraffic: true,
     classes: { dead: 'The job runs again, starting from its first attempt.', ...NOT_DEAD_PREDICTION },
     act: async ({ desk }, item) =>
       (await applyIfUnchanged(desk, item, 'relaunch'))

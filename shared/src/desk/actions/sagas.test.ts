@@ -80,6 +80,11 @@ test('a parked saga continues after it is settled or retried', async () => {
   );
 });
 
+test('the dry run of sagas settle warns that sent commands can still run', async () => {
+  const { ask } = await afterRefusals(trip, { a: 'ticket' });
+  assert.match((await ask('sagas settle', { saga: 'trip', ...TICKET_DONE })).warning ?? '', /can still run/);
+});
+
 test('sagas settle excludes instances whose step is not waiting for that outcome', async () => {
   const longer = trip.retriable('mail', { topic: 'mail', do: () => ({}) });
   const { ask, run } = await afterRefusals(longer, { a: 'mail', b: 'ticket', c: 'mail' });

@@ -68,6 +68,7 @@ export const fillPlanKind = definePlanKind<typeof FILL_PARAMETERS, ResendReceipt
   role: 'editor',
   operand: 'key',
   parameters: FILL_PARAMETERS,
+  ignoresLiveTraffic: true,
   classes: {
     filled:
       'Only this consumer receives your message. If the original arrives later and differs, it becomes a dead letter.',

@@ -17,6 +17,8 @@ export type Parameter<Value = unknown> = Readonly<{
   isRequired?: true;
   /** A form hides the field under "Advanced options" while it has its default value. */
   isAdvanced?: true;
+  /** Accepted, but left out of the help and of forms. */
+  isHidden?: true;
   /** Shown in printed commands for an optional parameter that is usually needed. */
   placeholder?: string;
   /** `rawValue` is undefined if the caller omitted the parameter. Throws ConfigError `INVALID_OPTION`. */
