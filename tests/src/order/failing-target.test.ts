@@ -56,6 +56,7 @@ const FAULTS: Readonly<Record<string, (clock: Clock, signal: AbortSignal) => Pro
   },
   'finds the memory full': () => Promise.reject(new TransientError('MEMORY_FULL', 'full')),
   [DEPLOYMENT_FAULT]: () => Promise.reject(new TransientError('TOPIC_NOT_FOUND', 'missing')),
+  'gets a 403 from its own client': () => Promise.reject(Object.assign(new Error('denied'), { status: 403 })),
   async 'times out'(clock, signal) {
     await sleep(clock, 3_600_000, signal);
     throw new Error('The target did not respond.');
