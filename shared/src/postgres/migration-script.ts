@@ -28,7 +28,7 @@ function planBlockSql(plan: MigrationPlan): string {
     'do $migration$ begin',
     `perform pg_advisory_xact_lock(hashtextextended('${migrationLockName(schema)}', 0));`,
     `if not exists (select from pg_namespace where nspname = '${schema}') then create schema ${quote(schema)}; end if;`,
-    `${createVersionTableSql(plan)};`,
+    `if to_regclass('${versionTable}') is null then ${createVersionTableSql(plan)}; end if;`,
     ...migrations.flatMap(({ version, statements }) => [
       `\nif not exists (select from ${versionTable} where v = ${version}) then`,
       ...toExecuteStatements(statements),
