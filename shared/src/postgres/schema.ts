@@ -72,6 +72,7 @@ export function openSchema(
 
   return {
     query: withVersionCheck(connections.query),
+    urgent: withVersionCheck(connections.urgent),
     kept: withVersionCheck(connections.kept),
     keepUntil: connections.keepUntil,
     async begin(limits) {
