@@ -2,6 +2,7 @@
 /* oxlint-disable no-restricted-imports -- this file is the command's HTTP adapter */
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
+import { createRequire } from 'node:module';
 import type { AddressInfo } from 'node:net';
 import { metrics } from '@opentelemetry/api';
 import { codeOf, ConfigError, textOf } from '../core/errors.ts';
@@ -49,7 +50,14 @@ async function createMetricsListener(): Promise<RequestListener> {
     });
   });
   const exporter = new PrometheusExporter({ preventServerStart: true });
-  if (!metrics.setGlobalMeterProvider(new MeterProvider({ readers: [exporter] })))
+  const provider = new MeterProvider({ readers: [exporter] });
+  if (!metrics.setGlobalMeterProvider(provider)) {
+    // All providers must register through one version of the API, and a preloaded tracer uses the SDK's version.
+    const requireFromSdk = createRequire(import.meta.resolve('@opentelemetry/sdk-metrics'));
+    const sdkApi = requireFromSdk('@opentelemetry/api') as Readonly<{ metrics: typeof metrics }>;
+    sdkApi.metrics.setGlobalMeterProvider(provider);
+  }
+  if (metrics.getMeterProvider() !== provider)
     throw new CommandError('A preloaded OpenTelemetry SDK already exports the metrics. Leave out --metrics.');
   return (request, response) => exporter.getMetricsRequestHandler(request, response);
 }
