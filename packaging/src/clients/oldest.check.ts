@@ -36,7 +36,10 @@ type Case = Readonly<{
 const CASES: Readonly<Record<string, Case>> = {
   oldest: {
     versions: OLDEST,
-    files: [...GOOGLE, ...suites('dedup/redis', 'dedup/redis-connection', 'jobs/mongodb')],
+    files: [
+      ...GOOGLE,
+      ...suites('dedup/redis', 'dedup/redis-connection', 'dedup/minified-redis-postgres', 'jobs/mongodb'),
+    ],
   },
   middle: { versions: MIDDLE, files: GOOGLE },
   'two-copies': { versions: { [FIRESTORE]: OLDEST[FIRESTORE]! }, files: STORES, workspace: 'tests' },
