@@ -35,7 +35,8 @@ export function captureWrite(method: unknown, args: readonly unknown[]): () => r
     path: readonly string[],
     parents: readonly unknown[],
   ): Restore | undefined => {
-    if (value instanceof FieldValue || paths.has(path.join('.'))) return () => value;
+    const isTransform = value instanceof FieldValue && !value.isEqual(FieldValue.delete());
+    if (isTransform || paths.has(path.join('.'))) return () => value;
     if (!isPlain(value) || parents.includes(value)) return undefined;
     const fields = Object.entries(value).flatMap(([name, field]) => {
       const restore = capture(field, [...path, name], [...parents, value]);
