@@ -4,6 +4,10 @@ import { type Accounts, hasNamedDeployment, type Inventory } from './gcloud-inve
 
 export const BUILD_ACCOUNT = 'guarantees-build';
 
+/** A domain-scoped project, example.com:shop, is written shop.example.com in addresses. */
+export const accountEmail = (project: string, id: string): string =>
+  `${id}@${project.split(':').toReversed().join('.')}.iam.gserviceaccount.com`;
+
 /** The names that the deployment's resources have, whether or not they exist. */
 export type ResourceNames = Readonly<{
   /** Includes retired functions and Desk's worker. */

@@ -37,7 +37,13 @@ export type Projects = Readonly<{
    */
   run(
     args: readonly string[],
-    options?: Readonly<{ state?: string; failAt?: number; faults?: Faults; environment?: NodeJS.ProcessEnv }>,
+    options?: Readonly<{
+      state?: string;
+      failAt?: number;
+      faults?: Faults;
+      environment?: NodeJS.ProcessEnv;
+      script?: string;
+    }>,
   ): Promise<Ran>;
   /** Creates a project with these resource files, and returns its folder. */
   project(files: readonly string[]): Promise<string>;
@@ -72,14 +78,14 @@ export async function projects(): Promise<Projects> {
   return {
     project,
     packages,
-    async run(args, { state: before, failAt, faults, environment } = {}) {
+    async run(args, { state: before, failAt, faults, environment, script = SCRIPT } = {}) {
       const state = await project([]);
       if (before !== undefined) cpSync(before, state, { recursive: true });
       const changed = `${state} changes`;
       const called = `${state} calls`;
       for (const file of [changed, called]) await writeFile(file, '');
       const given = ['--project=demo-project', '--region=europe-west1', '--packages', packages];
-      const ran = await bash([SCRIPT, ...given, ...args], {
+      const ran = await bash([script, ...given, ...args], {
         PATH: `${programs}:${process.env['PATH']}`,
         BASH_ENV: STAND_IN,
         STATE: state,

@@ -1,0 +1,39 @@
+/** Runs `deploy --with gcloud` against the fake gcloud. */
+import { readdirSync } from 'node:fs';
+import type { TestContext } from 'node:test';
+import { addSecret } from '../deploy-command/own-resources.ts';
+import { type UserProject, userProject } from '../deploy-command/user-project.ts';
+import { googleApis } from '../google/server.ts';
+import { WITH_APP } from './failure-points.ts';
+import { projects, STAND_IN } from './project.ts';
+import { sha256sum } from './sha256sum.ts';
+
+/**
+ * Creates a project folder that deploys with the fake gcloud. The fake stores each resource as a file in the folder
+ * `state`, and `list` returns the names of those files.
+ */
+export async function withFakeGcloud(
+  t: TestContext,
+): Promise<readonly [UserProject, list: () => string, state: string]> {
+  const all = await projects();
+  const state = await all.project(WITH_APP);
+  // The preflight calls the REST APIs itself.
+  const apis = await googleApis();
+  addSecret(apis.resources, 'database-url');
+  apis.resources.set('pubsub/projects/demo-project/topics/orders', {});
+  for (const name of ['pubsub-guarantees', 'shop'])
+    apis.resources.set(`firestore/projects/demo-project/databases/${name}`, {});
+  const project = await userProject(
+    {
+      ...apis.environment,
+      BASH_ENV: STAND_IN,
+      STATE: state,
+      CHANGED: `${state} changes`,
+      CALLED: `${state} calls`,
+    },
+    // This script calls the fake gcloud, a shell function that Bash loads from `BASH_ENV` at startup.
+    { ...sha256sum(), gcloud: '#!/usr/bin/env bash\ngcloud "$@"\n' },
+  );
+  t.after(async () => Promise.all([project.close(), all.close(), apis.close()]));
+  return [project, () => readdirSync(state).join('\n'), state];
+}
