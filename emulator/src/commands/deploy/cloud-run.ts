@@ -1,6 +1,15 @@
 /** Reads the state of a Cloud Run service or worker pool, and formats the gcloud commands for it. */
 import { basename } from 'node:path';
-import type { Config } from '../../config-loader/index.ts';
+import type { Config, Topology } from '../../config-loader/index.ts';
+import { parseCompressible } from '../../input/index.js';
+
+export type Container = Readonly<{
+  image?: string;
+  command?: readonly string[];
+  args?: readonly string[] | null;
+  env?: readonly Readonly<{ name: string; value?: string }>[];
+}>;
+export type Revision = Readonly<{ containers?: readonly Container[] }>;
 
 /** A target without `revision` is the latest revision. */
 export type TrafficTarget = Readonly<{ type?: string; revision?: string; percent?: number; tag?: string }>;
@@ -36,6 +45,11 @@ export function servingRevision(resource: RunResource): string | undefined {
   const statuses = resource.trafficStatuses ?? resource.instanceSplitStatuses ?? [];
   const [largest] = statuses.toSorted((a, b) => (b.percent ?? 0) - (a.percent ?? 0));
   return basename(largest?.revision ?? resource.latestReadyRevision ?? '') || undefined;
+}
+
+export function settingsOf(revision: Revision | undefined, name: string): Partial<Topology['app']> {
+  const variable = revision?.containers?.[0]?.env?.find((each) => each.name === 'PUBSUB_GUARANTEES');
+  return parseCompressible(variable?.value ?? '{}', name, JSON.parse) as Partial<Topology['app']>;
 }
 
 const isPool = ({ services }: Config, name: string): boolean =>

@@ -5,18 +5,21 @@ import { logCommand, trafficCommand } from './cloud-run.ts';
 import type { DeployResult } from './deployer.ts';
 import { describeConnections } from './stores.ts';
 
-export function describeDeployment(config: Config, result: DeployResult): readonly string[] {
+/** `rollbackGrants` has, by service, the commands that its previous revision needs before it can start. */
+export type ReleaseResult = DeployResult &
+  Readonly<{ rollbackGrants?: ReadonlyMap<string, readonly string[]> }>;
+
+export function describeDeployment(config: Config, result: ReleaseResult): readonly string[] {
   const { services = {}, deskUrl, previousRevisions = {} } = result;
   const serviceLines = Object.entries(services).flatMap(([name, { url, service_account: account }]) => {
     const access = config.services[name]?.public === true ? 'public' : 'private';
     const previous = new Map(Object.entries(previousRevisions)).get(name);
+    const rollback = [...(result.rollbackGrants?.get(name) ?? []), trafficCommand(config, name, previous)];
     return [
       `  ${name}: ${url === null ? 'always on, without a URL' : `${url} (${access})`}`,
       `    runs as ${account}`,
       `    read its log: ${logCommand(config, name)}`,
-      ...(previous === undefined
-        ? []
-        : [`    roll back to ${previous}: ${trafficCommand(config, name, previous)}`]),
+      ...(previous === undefined ? [] : [`    roll back to ${previous}: ${rollback.join(' && ')}`]),
     ];
   });
   return [
