@@ -1,6 +1,7 @@
 /** Checks who owns the resources that a deployment would overwrite. deploy/ownership.bash has the same rules. */
 import { basename } from 'node:path';
-import { type Config, deriveTopology } from '../../config-loader/index.ts';
+import { deriveTopology } from '../../config-loader/index.ts';
+import type { DeployTarget } from './deployer.ts';
 import { assertNotManagedByTerraform, type Inventory, regionOf } from './gcloud-inventory.ts';
 import { accountEmail, BUILD_ACCOUNT } from './gcloud-names.ts';
 
@@ -8,7 +9,7 @@ const NAME_REMEDY = 'Choose another function name, or deploy without --with gclo
 const TERRAFORM_REMEDY = 'Deploy without --with gcloud, and set `deployment` if this is a second file.';
 
 /** Throws if a resource belongs to another program. Returns a warning for each resource whose owner is unclear. */
-export function checkOwnership(config: Config, inventory: Inventory): readonly string[] {
+export function checkOwnership(config: DeployTarget['config'], inventory: Inventory): readonly string[] {
   const { functions, republisher } = deriveTopology(config);
   const { subscriptions, topics } = inventory;
   const warnings: string[] = [];
