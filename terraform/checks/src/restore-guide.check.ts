@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { stringOf } from './google/call.ts';
 import { googleApis, needsGcloud } from './google/server.ts';
 
 const GUIDE = readFileSync(new URL('../../../docs/incidents/firestore-restored.md', import.meta.url), 'utf8');
@@ -25,7 +26,7 @@ for (const [backup, expected] of [
       const apis = await googleApis(({ path, body }) => {
         if (!path.endsWith(':restore')) return undefined;
         if (backup === 'unusable') return [400, { error: { code: 400, status: 'FAILED_PRECONDITION' } }];
-        const name = `${DATABASES}/${String(body['databaseId'])}`;
+        const name = `${DATABASES}/${stringOf(body['databaseId'])}`;
         if (apis.resources.has(`firestore/${name}`))
           return [409, { error: { code: 409, status: 'ALREADY_EXISTS' } }];
         apis.resources.set(`firestore/${name}`, { name, uid: 'restored' });
