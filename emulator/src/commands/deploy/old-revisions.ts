@@ -16,7 +16,7 @@ type Template = Revision & Readonly<{ service_account?: string; service_account_
 const PROGRAM_TYPES =
   /^google_(cloud_run_v2_(service|worker_pool|job)|cloudfunctions2_function|app_engine_standard_app_version)$/;
 /** With `create_before_destroy`, these grants stay until the new revisions are ready. */
-const LATE_REVOCATION = /_(secret_iam_member\.services|project_iam_member\.cloud_sql)\[/;
+const LATE_REVOCATION = /_(secret_iam_member\.(services|app)|project_iam_member\.cloud_sql)\[/;
 
 const isProgram = ({ type }: ResourceChange): boolean => PROGRAM_TYPES.test(type);
 const isService = (each: ResourceChange): boolean => isProgram(each) && each.address.includes('.services[');
