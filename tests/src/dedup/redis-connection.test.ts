@@ -7,6 +7,7 @@ import { after, before, suite, type TestContext, test } from 'node:test';
 import { Redis } from 'ioredis';
 import { startToolkit, until } from 'pubsub-guarantees-emulator';
 import { laterFixture } from '../../../emulator/src/stack/later-fixture.ts';
+import { freePort } from '../../../emulator/src/free-ports.ts';
 import { systemClock } from '#shared/core/clock.ts';
 import type { ClaimStore } from '#shared/dedup/claim-store.ts';
 import { claimed, request } from '#shared/contracts/dedup/store.ts';
@@ -65,6 +66,28 @@ suite('an unresponsive Redis connection is replaced, or reported if the caller o
       message: /Set socketTimeout/,
     });
   });
+});
+
+test('a connection to a demoted Redis is replaced, at most once per socket timeout', { skip }, async (t) => {
+  const server = await startRedis();
+  t.after(server.close);
+  let [nowMs, connections] = [0, 0];
+  const connection = connectRedis(server.url, {
+    callTimeout: '30s',
+    clock: { ...systemClock(), monotonic: () => nowMs },
+    onError: () => {},
+    onReady: () => void (connections += 1),
+  });
+  t.after(connection.close);
+  const store = connection.claims('test:');
+  await (await connection.client()).replicaof('127.0.0.1', await freePort());
+  for (const expected of [2, 3]) {
+    assert.equal(await canClaim(store), false);
+    await until(() => connections === expected, 'the client reconnects');
+    for (let attempt = 0; attempt < 5; attempt += 1) assert.equal(await canClaim(store), false);
+    assert.equal(connections, expected);
+    nowMs += 5_000;
+  }
 });
 
 suite('a Redis URL that names one node of a three-node cluster gives access to all nodes', { skip }, () => {
