@@ -186,8 +186,8 @@ function hasWarnings(chain: readonly Choice[]): boolean {
   const [first, second] = chain.map(({ kind, options }) => ({ kind, ...entryOf(options) }));
   const own = [first, second].flatMap((consumer) => (consumer ? consumerWarnings('', consumer) : []));
   const warnings = [...own, ...(first && second ? chainWarnings('', second, { first }) : [])];
-  // Behind an ordering function, these two lose only the order, which no invariant expects of them.
-  return warnings.some(({ key }) => key !== 'retry' && key !== 'throttle');
+  // Behind an ordering function, some consumers lose only the order, which no invariant expects of them.
+  return warnings.some(({ text }) => !text.includes('loses the order'));
 }
 
 /** Loads the content of a config file. Throws the loader's error. */
