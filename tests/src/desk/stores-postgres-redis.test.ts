@@ -188,6 +188,17 @@ describe('a project with Postgres and Redis', { skip }, () => {
     );
   });
 
+  test("the doctor's summary names each store that it did not check", async () => {
+    const { stdout } = await run('desk doctor', {
+      ...process.env,
+      REDIS_URL: '',
+      POSTGRES_URL: '',
+      DATABASE_URL: '',
+    });
+    assert.match(stdout, /Checks: .* Postgres was not checked.* Redis was not checked. Set REDIS_URL/);
+    assert.doesNotMatch(await page('doctor'), /not checked/);
+  });
+
   test('lookup finds a stream by the sequenceKey that a transaction was given', async () => {
     const { answers } = await ask('lookup?q=account');
     assert.deepEqual(
