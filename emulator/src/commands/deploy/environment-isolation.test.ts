@@ -31,6 +31,7 @@ for (const [key, template, value] of [
     'stores: { postgres: { secret: url, instance: VALUE } }',
     'shop:us-east1:main',
   ],
+  ['stores.hostProject', 'stores: { network: shared, hostProject: VALUE }', 'my-networks'],
   ['serviceAccount', 'serviceAccount: VALUE', 'app@shop-production.iam.gserviceaccount.com'],
   ['alerts.channels', 'alerts: { channels: VALUE }', '[projects/shop-production/notificationChannels/1]'],
 ] as const) {

@@ -11,8 +11,9 @@ export type ReleaseResult = DeployResult &
 
 export function describeDeployment(config: Config, result: ReleaseResult): readonly string[] {
   const { services = {}, deskUrl, previousRevisions = {} } = result;
+  const publicAccess = config.ingress === undefined ? 'public' : `public, with ingress ${config.ingress}`;
   const serviceLines = Object.entries(services).flatMap(([name, { url, service_account: account }]) => {
-    const access = config.services[name]?.public === true ? 'public' : 'private';
+    const access = config.services[name]?.public === true ? publicAccess : 'private';
     const previous = new Map(Object.entries(previousRevisions)).get(name);
     const rollback = [...(result.rollbackGrants?.get(name) ?? []), trafficCommand(config, name, previous)];
     return [

@@ -84,6 +84,12 @@ test('the report prints the variables only if a subscriber has no service', (t) 
   assert.doesNotMatch(report, /Run your own code|Mount these secrets/);
 });
 
+test('the report names the ingress that limits a public service', (t) => {
+  const config = configOf(t, 'ingress: internal\nservices: { api: { command: node a.mjs, public: true } }');
+  const report = describeDeployment(config, { services: { api: { url: 'https://api.example' } } });
+  assert.match(report.join(), /api\.example \(public, with ingress internal\)/);
+});
+
 test("--with gcloud rejects services and Desk's pages, and points to Terraform", (t) => {
   const config = configOf(
     t,

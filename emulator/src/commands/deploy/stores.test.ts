@@ -11,6 +11,7 @@ import { load } from '../../config-loader/config-fixture.ts';
 import { deployedLayout } from './gcloud-inventory.ts';
 import { runDeploy } from './index.ts';
 import { compareLayouts, type DeploymentLayout, requireNoLoss } from './losses.ts';
+import { resourceChecks } from './preflight-resources.ts';
 import { describeConnections, describeStores, storePrerequisites } from './stores.ts';
 
 const EMPTY: DeploymentLayout = {
@@ -106,6 +107,15 @@ for (const [route, stores, problem] of [
     /Remove create, or remove secret if you deploy with Terraform/,
   ],
   ['gcloud', 'redis: { create: true }, network: shop', /:2: --with gcloud cannot create a redis instance/],
+  ['gcloud', 'redis: { create: { memoryGb: 2 } }, network: shop', /cannot create a redis instance/],
+  ['terraform', 'redis: { create: { memoryGb: 0.5 } }, network: shop', /memoryGb .* integer from 1 to 300/],
+  ['gcloud', 'redis: { secret: url }, network: shop, hostProject: my-networks', /cannot join a Shared VPC/],
+  ['terraform', 'redis: { secret: url }, hostProject: my-networks', /no effect without stores\.network/],
+  [
+    'terraform',
+    'redis: { create: {} }, network: shop, hostProject: my-networks',
+    /combined with hostProject/,
+  ],
 ] as const) {
   test(`deploy --with ${route} rejects { ${stores} } before it writes anything`, async (t) => {
     const folder = mkdtempSync(join(tmpdir(), 'deploy-stores-'));
@@ -151,4 +161,29 @@ test("the plan names a created instance's size, and the parts that get no Cloud 
     ),
     /:1: warning: the function unique and Desk cannot connect/,
   );
+});
+
+test('the plan states the message rate that a created Redis can hold', () => {
+  const notes = (redis: string) =>
+    describeStores(load(`stores: { network: shop, redis: { ${redis} } }`)).join();
+  assert.match(notes('create: true'), /1 GB, enough for about 7 messages a second.*memoryGb/);
+  assert.match(notes('create: { memoryGb: 5 }'), /5 GB, enough for about 35 messages a second/);
+  assert.equal(notes('secret: url'), '');
+});
+
+const SHARED_VPC =
+  'project: my-shop\nregion: us-east1\nstores: { network: shared, hostProject: my-networks }';
+
+test("the closing advice names a Shared VPC's host project", () => {
+  assert.match(
+    describeConnections(load(SHARED_VPC), { REDIS_URL: 'url' }).join(),
+    /network shared of the project my-networks,/,
+  );
+});
+
+test('the preflight looks for a Shared VPC and its subnetwork in the host project', async () => {
+  const checks = resourceChecks(load(SHARED_VPC));
+  assert.equal(checks.length, 2);
+  for (const check of checks)
+    assert.match((await check.run({ find: async () => 'missing' })).text, /does not exist in my-networks\./);
 });
