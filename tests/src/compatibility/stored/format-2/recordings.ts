@@ -22,6 +22,7 @@ export const RELEASES: readonly Release[] = [
   { commit: '90aee4ef', format: 5 },
   { commit: 'e66fb84e', format: 6, onlyAdds: true },
   { commit: 'bf2af440', format: 7, onlyAdds: true, schemaFrom: '90aee4ef' },
+  { commit: 'c4936485', format: 8, onlyAdds: true },
 ];
 
 export const fileOf = ({ commit }: Release, path: string): URL =>

@@ -18,7 +18,7 @@ import {
   type Dump,
   type TransactionalStores,
 } from '../scenario.ts';
-import { appScenario, transactionsScenario } from '../scenarios/app.ts';
+import { appScenario, provisionalTimesScenario, transactionsScenario } from '../scenarios/app.ts';
 import { claimsScenario, inboxScenario } from '../scenarios/claims.ts';
 import { delaysScenario, recurringScenario } from '../scenarios/delays.ts';
 import {
@@ -46,6 +46,7 @@ import {
 import { runOnceScenario } from '../scenarios/run-once.ts';
 import { sagasScenario, tracesScenario } from '../scenarios/sagas.ts';
 import {
+  busyCountersScenario,
   countersScenario,
   failedFetchesScenario,
   fastHoldScenario,
@@ -141,6 +142,8 @@ export function firestoreBackend(): Backend<Stores> {
       throttledPlanScenario,
       listedErrorsScenario,
       failingStreamsScenario,
+      provisionalTimesScenario,
+      busyCountersScenario,
     ],
     open,
   };

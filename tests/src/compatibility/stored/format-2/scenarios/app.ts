@@ -8,8 +8,10 @@ import { PubSub } from '@google-cloud/pubsub';
 import type { Pool } from 'pg';
 import { silent } from 'pubsub-guarantees';
 import type { App, GuaranteesOptions } from 'pubsub-guarantees/app';
+import { relay } from 'pubsub-guarantees/outbox';
+import { firestoreOutbox } from 'pubsub-guarantees/outbox/firestore';
 import { seedFrom, startStack, until } from 'pubsub-guarantees-emulator';
-import { PROJECT, type Scenario } from '../scenario.ts';
+import { DOWNTIME_MS, PROJECT, type Scenario, textOf } from '../scenario.ts';
 
 type Stores = Readonly<{ firestore: Firestore }>;
 type PostgresStores = Readonly<{ pool: Pool }>;
@@ -156,6 +158,31 @@ export const transactionsScenario: Scenario<AnyStores> = {
 };
 
 const NO_SUBSCRIBERS: AppSetup = { topics: {}, subscribers: {} };
+
+export const provisionalTimesScenario: Scenario<Stores> = {
+  name: 'provisional-times',
+  outcome: "a transaction's last change of a key gets the commit's time, and its earlier change precedes it",
+  sinceFormat: 8,
+
+  // The topic does not exist yet, so the messages stay in the outbox. The app's clock differs from Firestore's.
+  write: (stores) =>
+    withApp(stores, NO_SUBSCRIBERS, (app) =>
+      app.transaction(async (transaction) => {
+        for (const text of ['earlier', 'last'])
+          await app.publish('reminders', text, { transaction, scheduleKey: 'cart', delay: '1h' });
+      }),
+    ),
+
+  async resume({ firestore }, { clock, publisher, context }) {
+    await relay(firestoreOutbox(firestore, { clock }), publisher, { clock, log: silent }).sweep(context());
+    const commitMs = clock.now() - DOWNTIME_MS;
+    const offsets = publisher.published.map((sent) => [
+      JSON.parse(textOf(sent)),
+      Date.parse(sent.attributes['originPublishTime'] ?? '') - commitMs,
+    ]);
+    assert.deepEqual(Object.fromEntries(offsets), { earlier: -1, last: 0 });
+  },
+};
 
 export const appJobsScenario: Scenario<PostgresStores> = {
   name: 'app-jobs',

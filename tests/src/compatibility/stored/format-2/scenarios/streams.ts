@@ -100,6 +100,35 @@ export const countersScenario: Scenario<Stores> = {
   },
 };
 
+export const busyCountersScenario: Scenario<Stores> = {
+  name: 'busy-counters',
+  outcome: "a sequencer's last request keeps its number after 100 requests of other sequencers",
+  sinceFormat: 8,
+
+  async write({ firestore }, { clock, publisher }) {
+    const counters = firestoreCounters(firestore, { clock });
+    const slow = sequencer({
+      async take(key, request) {
+        // The message carries the random ID to `resume`.
+        await publisher.publish(event(request.id));
+        return counters.take(key, request);
+      },
+    });
+    await slow.next('account');
+    const busy = sequencer(counters);
+    for (let count = 0; count < 50; count += 1) await busy.next('account');
+  },
+
+  async resume({ firestore }, { clock }, { messages: [requestId] }) {
+    const counters = firestoreCounters(firestore, { clock });
+    const numbers = sequencer(counters);
+    for (let number = 52; number <= 101; number += 1)
+      assert.equal((await numbers.next('account')).number, number);
+    const repeated = await counters.take('account', { id: textOf(requestId!), count: 1, epoch: 'unused' });
+    assert.equal(repeated.first, 1);
+  },
+};
+
 export const fastHoldScenario: Scenario<Stores> = {
   name: 'fast-hold',
   outcome: 'an unchecked message runs in its turn, and a leftover does not run again',
