@@ -49,7 +49,8 @@ export function servingRevision(resource: RunResource): string | undefined {
 
 export function settingsOf(revision: Revision | undefined, name: string): Partial<Topology['app']> {
   const variable = revision?.containers?.[0]?.env?.find((each) => each.name === 'PUBSUB_GUARANTEES');
-  return parseCompressible(variable?.value ?? '{}', name, JSON.parse) as Partial<Topology['app']>;
+  // In a plan, a variable that comes from a secret has an empty value.
+  return parseCompressible(variable?.value || '{}', name, JSON.parse) as Partial<Topology['app']>;
 }
 
 const isPool = ({ services }: Config, name: string): boolean =>

@@ -37,7 +37,9 @@ function revokedGrants(plan: Plan, program: ResourceChange): readonly ResourceCh
   const runner = `serviceAccount:${template.service_account ?? template.service_account_email}`;
   return deletions(plan).filter((each) => {
     const { member, role } = oldValues(each);
-    return role && (member === runner || member?.startsWith(`serviceAccount:${nameOf(program)}-push@`));
+    return (
+      role && (member === runner || String(member).startsWith(`serviceAccount:${nameOf(program)}-push@`))
+    );
   });
 }
 
