@@ -3,6 +3,7 @@ import { type Config, deriveTopology } from '../../config-loader/index.ts';
 import { type Accounts, hasNamedDeployment, type Inventory } from './gcloud-inventory.ts';
 
 export const BUILD_ACCOUNT = 'guarantees-build';
+export const REPUBLISHER_TASKS_ROLE = 'republisher_tasks';
 
 /** A domain-scoped project, example.com:shop, is written shop.example.com in addresses. */
 export const accountEmail = (project: string, id: string): string =>
