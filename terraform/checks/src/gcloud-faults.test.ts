@@ -4,12 +4,13 @@
  * between retries.
  */
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { isTransientError } from '../../../emulator/src/commands/deploy/transient-errors.ts';
 import { WITH_APIS } from './gcloud-project/failure-points.ts';
-import { contents, type Faults, projects, type Ran } from './gcloud-project/project.ts';
+import { contents, type Faults, projects, type Ran, SCRIPT } from './gcloud-project/project.ts';
 
 const ARGS = '--function pay:pipeline:payments:ready --outbox pay:payments --outbox-trigger pay'.split(' ');
 
@@ -79,6 +80,13 @@ test('the script stops retrying after ten minutes and prints the command and its
   assert.match(err, /gcloud\.sh: gcloud eventarc triggers create .*Eventarc Service Agent\.\n$/);
 });
 
+test('the script retries a command whose first attempt took more than ten minutes', () => {
+  const program = `source "$0"; backoff_seconds=(0 0); is_transient() { true; }
+    attempt() { echo attempt; SECONDS=$((SECONDS + 3600)); false; }; retry`;
+  const { stdout } = spawnSync('bash', ['-c', program, join(SCRIPT, '../commands.bash')]);
+  assert.equal(String(stdout), 'attempt\nattempt\n');
+});
+
 const ERRORS: readonly (readonly [error: string, isTransient: boolean])[] = [
   ['ResponseError: status=[429], code=[Too Many Requests]', true],
   ['Error 409: Could not create bucket gcf-v2-sources-123-europe-west1.', true],
@@ -88,6 +96,12 @@ const ERRORS: readonly (readonly [error: string, isTransient: boolean])[] = [
   ['Failed to create topic orders: If the project is new, wait and then retry this operation.', true],
   ['(gcloud.app.deploy) Error Response: [13] An internal error occurred.', true],
   ['Error waiting for Creating StandardAppVersion: Error code 13, message: Error writing file to GCS.', true],
+  ["Role (projects/demo-project/roles/republisher_tasks) does not exist in the resource's hierarchy.", true],
+  ['ABORTED: sync mutate calls cannot be queued', true],
+  ['The build ended with EXPIRED.', true],
+  ['Build failed with status: EXPIRED.', true],
+  ['(gcloud.app.deploy) Error Response: [9] Cloud build 0a-1b status: EXPIRED', true],
+  ['Build failed with status: FAILURE and message: npm error Access token expired', false],
   ['(gcloud.app.deploy) Error Response: [9] Application startup error.', false],
   ['Build failed: npm error Missing script', false],
   ["Error 403: Permission 'cloudfunctions.functions.create' denied", false],

@@ -46,6 +46,15 @@ test('applyWithRetries continues for as long as each apply makes progress', asyn
   assert.equal((await run((applies) => 15 - applies)).outcome, 'applied');
 });
 
+test('a new custom role, a busy Scheduler job and an expired build are transient', () => {
+  for (const text of [
+    "Error 400: Role (projects/p/roles/republisher_tasks) does not\nexist in the resource's hierarchy.",
+    'Error 409: sync mutate calls cannot be queued',
+    'The build ended with EXPIRED.',
+  ])
+    assert.ok(isTransientError(text), text);
+});
+
 test("a rate limit is transient, but a resource's name that mentions one is not", () => {
   for (const text of ['Error 403: Slow down, rateLimitExceeded', '"reason": "RATE_LIMIT_EXCEEDED"'])
     assert.ok(isTransientError(text), text);
