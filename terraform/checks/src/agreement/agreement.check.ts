@@ -12,6 +12,8 @@ import { IS_FULL } from 'pubsub-guarantees/src/fixtures/depth.ts';
 import { needsProvider } from '../google/server.ts';
 import { terraform } from '../terraform.ts';
 import {
+  chainFiles,
+  functionFiles,
   proxyFiles,
   serviceFiles,
   sharingFiles,
@@ -78,6 +80,8 @@ test(
     const files = [
       ...generated,
       ...structuredValueFiles(),
+      ...functionFiles(),
+      ...chainFiles(),
       ...storeFiles(),
       ...serviceFiles(),
       ...proxyFiles(),

@@ -43,10 +43,60 @@ export const storeFiles = (): string[] => [
     { postgres: { create: {}, instance: 'my-shop:europe-west1:main' }, network: 'shop' },
     { postgres: { secret: 'url', instance: 'main' } },
     { postgres: { secret: 'url', migrate: 'node a.ts && node b.ts' } },
+    ...['my-networks', 'My Networks'].map((hostProject) => ({
+      postgres: { secret: 'url' },
+      network: 'shop',
+      hostProject,
+    })),
+    { postgres: { secret: 'url' }, hostProject: 'my-networks' },
+    { postgres: { create: true }, network: 'shop', hostProject: 'my-networks' },
   ].map((stores) => toFile([{ kind: 'dedup', settings: { store: 'postgres' } }], stores)),
+  ...[
+    ...[undefined, 0, 1.5, '2', 300, 301].map((memoryGb) => ({ redis: { create: { memoryGb } } })),
+    { redis: { create: {} }, hostProject: 'my-networks' },
+  ].map((stores) =>
+    toFile([{ kind: 'dedup', settings: { store: 'redis' } }], { ...stores, network: 'shop' }),
+  ),
   ...[{ inbox: true }, { inbox: false, store: 'firestore' }, { once: true, store: 'redis' }].map((settings) =>
     toFile([{ kind: 'subscriber', settings }]),
   ),
+];
+
+/** Returns files with valid and invalid values for a function's memory, retention and ingress. */
+export const functionFiles = (): string[] => [
+  ...[
+    ...['512Mi', '4Gi', '3Gi', '1024'].map((memory) => ({ memory })),
+    ...['6d', '7d'].map((retention) => ({ 'env.DEDUP_RETENTION': retention })),
+  ].map((settings) => toFile([{ kind: 'dedup', settings }])),
+  ...['internal', 'internal-and-cloud-load-balancing', 'all', true].map((ingress) =>
+    JSON.stringify({ ...JSON.parse(toFile([{ kind: 'delay', settings: {} }])), ingress }),
+  ),
+];
+
+/** Returns files in which a consumer keeps a function's order, loses it, or waits for a skipped number. */
+export const chainFiles = (): string[] => [
+  ...[{}, { 'env.ORDER_ON_GAP': 'skip' }, { 'env.ORDER_ON_POISON': 'skip' }].map((settings) =>
+    toFile([
+      { kind: 'fifo', settings },
+      { kind: 'subscriber', settings: { inOrder: true } },
+    ]),
+  ),
+  ...[{}, { latest: { key: 'body:/id', version: 'body:/version' } }].map((settings) =>
+    toFile([
+      { kind: 'fifo', settings: {} },
+      { kind: 'dedup', settings },
+    ]),
+  ),
+  ...[{}, { 'env.ORDER_ON_GAP': 'skip' }].map((settings) =>
+    toFile([
+      { kind: 'fifo', settings: { 'env.ORDER_ON_POISON': 'skip' } },
+      { kind: 'fifo', settings },
+    ]),
+  ),
+  toFile([
+    { kind: 'pipeline', settings: {} },
+    { kind: 'delay', settings: {} },
+  ]),
 ];
 
 const SUBSCRIBERS = { one: { topic: 'topic-0', later: true }, two: { topic: 'topic-0' } };
