@@ -4,16 +4,22 @@ import { median } from './median.ts';
 type Figures<Name extends string> = Readonly<Record<Name, number>>;
 type Medians<Name extends string> = Readonly<Record<'ours' | 'control' | 'ratio', Figures<Name>>>;
 
-/** Runs a warm-up round first. Returns the other rounds' medians of each figure and of its ratio. */
+export const evenRounds = (rounds: number): number => 2 * Math.ceil(rounds / 2);
+
+/**
+ * Runs a warm-up round first. Returns the other rounds' medians of each figure and of its ratio. The order within a
+ * round can affect the result, so each program runs first in half of the rounds, and `rounds` is rounded up to be even.
+ */
 export async function alternate<Name extends string>(
   rounds: number,
   measureOurs: () => Promise<Figures<Name>>,
   measureControl: () => Promise<Figures<Name>>,
 ): Promise<Medians<Name>> {
   const runRound = async () => ({ ours: await measureOurs(), control: await measureControl() });
+  const runSwapped = async () => ({ control: await measureControl(), ours: await measureOurs() });
   const warmUp = await runRound();
   const results: (typeof warmUp)[] = [];
-  while (results.length < rounds) results.push(await runRound());
+  while (results.length < evenRounds(rounds)) results.push(await runSwapped(), await runRound());
 
   const medians = (combine: (ours: number, control: number) => number): Figures<Name> => {
     const entries = (Object.keys(warmUp.ours) as Name[]).map((name) => {

@@ -19,8 +19,8 @@ import { compare, type Comparison, type Program, startProgram, usageDuring } fro
 import { compareStartup } from './startup.ts';
 import { type Servers, type Setup, startSubscriber, type Subscriber } from './subscribers.ts';
 
-const ROUNDS = 5;
-const STARTUP_ROUNDS = 11;
+const ROUNDS = 6;
+const STARTUP_ROUNDS = 12;
 const TRICKLE_PER_SECOND = 18;
 const LARGE_MESSAGE_BYTES = 10_000;
 const DELIVERIES = ['pull', 'push'] as const;

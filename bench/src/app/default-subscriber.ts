@@ -29,7 +29,7 @@ import { startProgram, usageDuring } from './program.ts';
 const RELEASE = 'bf2af440';
 const PROGRAM = 'app-in-order';
 const SUBSCRIBER = 'billing';
-const ROUNDS = 7;
+const ROUNDS = 8;
 const SEED = {
   topics: {
     orders: { subscriptions: [SUBSCRIBER] },

@@ -14,6 +14,7 @@ import { seedFrom, startStack, systemClock } from 'pubsub-guarantees-emulator';
 import { createTokenSigner } from '../../../emulator/src/identity.ts';
 import { AUDIENCE, CALLER, QUEUE, serveKeys, stackEnvironment } from '../app/environment.ts';
 import { compare } from '../app/program.ts';
+import { evenRounds } from '../alternate.ts';
 import { buildPrograms, programPath } from '../build-programs.ts';
 import { limits } from '../limits.ts';
 import { median } from '../median.ts';
@@ -21,7 +22,7 @@ import { startRedisIfInstalled } from '../servers/redis.ts';
 import { type Case, cases, pushBody, SUBSCRIPTION, taskBody } from './cases.ts';
 import { firstAnswer, type Server } from './first-response.ts';
 
-const ROUNDS = 11;
+const ROUNDS = 12;
 const MAX_CPU_RATIO = 1.25;
 const ROOT = join(import.meta.dirname, '../../..');
 const FRAMEWORK = join(
@@ -41,7 +42,7 @@ export async function coldStart(
   size: number,
   parts: readonly string[],
 ): Promise<object> {
-  const rounds = Math.ceil(ROUNDS * size);
+  const rounds = evenRounds(ROUNDS * size);
   await promisify(execFile)(process.execPath, ['--conditions=source', join(ROOT, 'packaging/src/cli.ts')]);
   await buildPrograms();
   const stack = await startStack({ seed: seedFrom(SEED), appEngine: 'http://127.0.0.1:9' });

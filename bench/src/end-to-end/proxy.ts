@@ -21,7 +21,7 @@ import { DELAY_VARIABLES, packageAndStartStack, startSubject } from './functions
 
 const ROOT = join(import.meta.dirname, '../../..');
 const SUBSCRIBER = 'incoming-sub';
-const ROUNDS = 5;
+const ROUNDS = 6;
 const MESSAGES = 2_000;
 const LOADS: Readonly<Record<string, Attributes>> = {
   '50 keys': numbered(50),

@@ -8,7 +8,7 @@ import { meterFirestore, type MeteredFirestore, STORE_DELAY_MS } from '../metere
 import { DEPLOYED_CONCURRENCY } from '../pushes.ts';
 import { MANY_KEYS, onPublish, packageAndStartStack, startSubject, type Subject } from './functions.ts';
 
-const ROUNDS = 5;
+const ROUNDS = 6;
 const MESSAGES = 2_000;
 /** The counts vary with timing, because a stream's messages that wait together share writes and requests. */
 const WORK_TOLERANCE = 0.1;

@@ -9,7 +9,7 @@ import { limits } from '../limits.ts';
 import { aContext, inLanes } from '../messages.ts';
 import { startRedisIfInstalled } from '../servers/redis.ts';
 
-const ROUNDS = 21;
+const ROUNDS = 22;
 const MAX_CPU_RATIO = 1.1;
 /** Concurrent calls share Redis commands, so the library's own share of the CPU time is larger with 80. */
 const LOADS = [
