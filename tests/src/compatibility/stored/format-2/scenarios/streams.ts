@@ -124,7 +124,8 @@ export const busyCountersScenario: Scenario<Stores> = {
     const numbers = sequencer(counters);
     for (let number = 52; number <= 101; number += 1)
       assert.equal((await numbers.next('account')).number, number);
-    const repeated = await counters.take('account', { id: textOf(requestId!), count: 1, epoch: 'unused' });
+    assert.ok(requestId);
+    const repeated = await counters.take('account', { id: textOf(requestId), count: 1, epoch: 'unused' });
     assert.equal(repeated.first, 1);
   },
 };
