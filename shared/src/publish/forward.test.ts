@@ -213,3 +213,8 @@ test('forward omits originMessageId if the message ID is too long for an attribu
   assert.equal(await originIdOf('1'.repeat(1_024)), '1'.repeat(1_024));
   assert.equal(await originIdOf('1'.repeat(1_025)), undefined);
 });
+
+test('forward keeps the first ID of an ordered message, which breaks ties under lastPublished', async () => {
+  const ordered = message({ dedupId: 'change-7', sequence: '7', sequenceKey: 's1' });
+  assert.equal((await forwarded(ordered, { fencingToken: '99' })).attributes['originMessageId'], '42');
+});

@@ -1,0 +1,80 @@
+/** Tests retries of messages from one Publish request. Their dead letters' IDs say nothing about their order. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { policyVariables } from '../../config/index.ts';
+import { type DeskWorld, deskWorld, topicOf } from '../../fixtures/desk-world.ts';
+import { breakTie, tieOf } from '../../policies/latest/tie.ts';
+import { positionOf } from '../../publish/position.ts';
+import { startBurst, startedBurstRef } from '../../schedules/burst.ts';
+import { compareVersions, entryId } from '../../schedules/entry.ts';
+
+const FIRST = { atMs: Date.UTC(2030, 0, 1), id: '18000000000000000' };
+const GIVEN_UP = {
+  CloudPubSubDeadLetterSourceSubscription: 'shop',
+  CloudPubSubDeadLetterSourceTopicPublishTime: new Date(FIRST.atMs).toISOString(),
+};
+const retry = (world: DeskWorld) => world.run('dead-letters relaunch', { consumer: 'shop', force: true });
+
+for (const [name, attributesOf] of Object.entries({
+  originMessageId: (place: string) => ({ dedupId: `change-${place}`, originMessageId: place }),
+  'generated dedupId': (place: string) => ({ dedupId: `projects/p/subscriptions/shop/${place}` }),
+  sequence: (place: string) => ({ sequence: place }),
+})) {
+  test(`a retry sends tied messages of one key in the order of their ${name}`, async () => {
+    const world = deskWorld();
+    for (const place of ['11', '10', '9']) {
+      const attributes = { ...GIVEN_UP, ...attributesOf(place) };
+      await world.desk.publisher.publish({
+        topic: topicOf('dead'),
+        data: Buffer.from(place),
+        attributes,
+        orderingKey: 'k',
+      });
+    }
+    await world.clock.advance(50);
+    await retry(world);
+    assert.deepEqual(
+      world.returned().map(({ data }) => String(data)),
+      ['9', '10', '11'],
+    );
+  });
+}
+
+test('a reminder without a first ID is retried before its cancellation that has one', async () => {
+  const world = deskWorld();
+  const schedule = { ...GIVEN_UP, scheduleKey: 'cart' };
+  await world.publish('dead', 'x', { ...schedule, dedupId: 'cart-17', deliverAt: '2030-01-02T00:00:00Z' });
+  await world.publish('dead', 'x', {
+    ...schedule,
+    dedupId: 'projects/p/subscriptions/shop/0',
+    cancel: 'true',
+  });
+  // A plan sends only one of two tied messages.
+  await retry(world);
+  await retry(world);
+  const { entry } = await world.ledger.read(entryId({ ...world.contextOf('shop'), key: 'cart' }));
+  assert.deepEqual([world.returned().length, entry?.state], [2, 'cancelled']);
+});
+
+test('a retry without a first ID wins a tie with a started burst that has a higher ID', async () => {
+  const world = deskWorld(
+    {},
+    policyVariables({ debounce: { key: 'attribute:key', wait: '1s', maxWait: '1s' } }),
+  );
+  const ref = startedBurstRef(world.contextOf('shop'), 'k');
+  await world.ledger.change(
+    entryId(ref),
+    startBurst(ref, { earliest: FIRST, latest: FIRST }, { token: 'first', leaseMs: 1 }),
+  );
+  await world.publish('dead', 'last', { ...GIVEN_UP, key: 'k' });
+  await retry(world);
+  assert.deepEqual(world.effects, ['last']);
+  assert.ok(compareVersions(positionOf(world.returned()[0]!), FIRST) > 0);
+});
+
+test('under lastPublished, a retry without a first ID wins a tie with a higher ID', async () => {
+  const world = deskWorld({}, { LATEST_ON_TIE: 'lastPublished' });
+  await world.publish('dead', 'last', GIVEN_UP);
+  await retry(world);
+  assert.equal(breakTie({ ...FIRST, winner: [], losers: [] }, tieOf(world.returned()[0]!)).place, 'wins');
+});
