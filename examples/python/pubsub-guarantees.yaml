@@ -5,3 +5,4 @@ services:
     url: https://billing-123.europe-west1.run.app/push
     dev: http://localhost:8080/push
     subscribers: [billing]
+    env: { CONCURRENCY: 4 }
