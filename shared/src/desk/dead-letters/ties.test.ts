@@ -7,6 +7,7 @@ import { breakTie, tieOf } from '../../policies/latest/tie.ts';
 import { positionOf } from '../../publish/position.ts';
 import { startBurst, startedBurstRef } from '../../schedules/burst.ts';
 import { compareVersions, entryId } from '../../schedules/entry.ts';
+import { asReplayed } from './resend-message.ts';
 
 const FIRST = { atMs: Date.UTC(2030, 0, 1), id: '18000000000000000' };
 const GIVEN_UP = {
@@ -77,4 +78,21 @@ test('under lastPublished, a retry without a first ID wins a tie with a higher I
   await world.publish('dead', 'last', GIVEN_UP);
   await retry(world);
   assert.equal(breakTie({ ...FIRST, winner: [], losers: [] }, tieOf(world.returned()[0]!)).place, 'wins');
+});
+
+test('tied messages keep the order of their dead letters if only some have a first ID', async () => {
+  const world = deskWorld();
+  await world.publish('dead', 'first', GIVEN_UP);
+  await world.publish('dead', 'second', { ...GIVEN_UP, originMessageId: '0' });
+  await retry(world);
+  assert.deepEqual(
+    world.returned().map(({ data }) => String(data)),
+    ['first', 'second'],
+  );
+});
+
+test('a replayed message with a sequence number keeps its first ID', () => {
+  const attributes = { dedupId: 'a', sequenceKey: 'k', sequence: '1' };
+  const retained = { id: FIRST.id, data: Buffer.from('x'), attributes, publishTime: new Date(FIRST.atMs) };
+  assert.deepEqual(positionOf({ ...asReplayed(retained, 'a'), id: '7' }), FIRST);
 });
