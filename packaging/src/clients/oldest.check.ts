@@ -35,13 +35,15 @@ type Case = Readonly<{
 
 const CASES: Readonly<Record<string, Case>> = {
   oldest: {
-    versions: OLDEST,
+    // node-redis is no peer dependency, because npm would then reject a project that has version 3.
+    versions: { ...OLDEST, redis: '4.0.0' },
     files: [
       ...GOOGLE,
       ...suites('dedup/redis', 'dedup/redis-connection', 'dedup/minified-redis-postgres', 'jobs/mongodb'),
+      ...suites('dedup/node-redis'),
     ],
   },
-  middle: { versions: MIDDLE, files: GOOGLE },
+  middle: { versions: { ...MIDDLE, redis: '5.0.0' }, files: [...GOOGLE, ...suites('dedup/node-redis')] },
   'two-copies': { versions: { [FIRESTORE]: OLDEST[FIRESTORE]! }, files: STORES, workspace: 'tests' },
 };
 

@@ -1,4 +1,4 @@
-/** A minifier renames classes, as `next build` does. The job `oldest` repeats this file with ioredis 5. */
+/** A minifier renames classes, as `next build` does. The job `oldest` repeats this file with older clients. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -44,6 +44,17 @@ test('a minified bundle drops a duplicate on a Redis that has no scripts yet', n
   await assertDropsDuplicate(
     t,
     `const redis = new (require('ioredis').Redis)(${server.port}, '127.0.0.1');
+    const claims = require('pubsub-guarantees/dedup/redis').redisClaims(redis, { callTimeout: '1m' });`,
+  );
+});
+
+test('a minified bundle drops a duplicate with node-redis', needsRedis, async (t) => {
+  const server = await startRedis();
+  t.after(() => server.close());
+  await assertDropsDuplicate(
+    t,
+    `const redis = require('redis').createClient({ url: '${server.url}' });
+    await redis.connect();
     const claims = require('pubsub-guarantees/dedup/redis').redisClaims(redis, { callTimeout: '1m' });`,
   );
 });

@@ -1,0 +1,77 @@
+/** Tests the manual's Redis examples in projects that have the packed library and only one Redis client. */
+import assert from 'node:assert/strict';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { startRedis } from '../../../emulator/src/stack/redis-server.ts';
+import { blocksRunBy } from '../../../examples/src/code-blocks.ts';
+import { type Lock, lockedVersion } from '../pruned-lock.ts';
+import { installOrSkip, ROOT, run, tarballs, temporaryFolder } from './project.ts';
+
+const TSC = join(ROOT, 'node_modules/typescript/bin/tsc');
+const lock = JSON.parse(readFileSync(join(ROOT, 'package-lock.json'), 'utf8')) as Lock;
+const compilerOptions = {
+  strict: true,
+  skipLibCheck: false,
+  module: 'nodenext',
+  types: ['node'],
+  noEmit: true,
+  allowImportingTsExtensions: true,
+};
+
+const readRecipe = (file: string): string =>
+  readFileSync(join(ROOT, 'examples/src/recipes/run-once', file), 'utf8');
+
+const PASS_CLIENTS = `
+  import { guarantees } from 'pubsub-guarantees/app';
+  import { evictionPolicy, evictionWarning, redisClaims } from 'pubsub-guarantees/dedup/redis';
+  import { redisThrottle } from 'pubsub-guarantees/policies/redis';
+  for (const redis of clients)
+    [guarantees({ redis }), redisClaims(redis), redisThrottle(redis), evictionPolicy(redis), evictionWarning(redis)];`;
+
+const PROJECTS = [
+  {
+    client: 'redis',
+    absent: 'ioredis',
+    output: 'sending the receipt\n',
+    sources: {
+      'main.ts': `${blocksRunBy('docs/start/run-once.md', import.meta.url).join('')} await redis.close();`,
+      'types.ts': `import { createClient, createCluster } from 'redis';
+        const clients = [createClient(), createCluster({ rootNodes: [] })] as const; ${PASS_CLIENTS}`,
+    },
+  },
+  {
+    client: 'ioredis',
+    absent: 'redis',
+    output: 'Sent the receipt for order 17\n',
+    sources: {
+      'send-mail.ts': readRecipe('send-mail.ts'),
+      'main.ts': `${readRecipe('route.ts')}
+        const body = JSON.stringify({ message: { data: btoa('{"id":"17","email":"a@example.com"}') } });
+        await POST(new Request('http://localhost', { method: 'POST', body }));
+        await redis.quit();`,
+      'types.ts': `import { Cluster, Redis } from 'ioredis';
+        const clients = [new Redis(), new Cluster([])]; ${PASS_CLIENTS}
+        type Functions = typeof redisClaims | typeof redisThrottle | typeof evictionPolicy | typeof evictionWarning;
+        export const keepsType = (redis: Parameters<Functions>[0]): Redis | Cluster => redis;`,
+    },
+  },
+];
+
+for (const { client, absent, output, sources } of PROJECTS) {
+  test(`a project with only ${client} compiles without skipLibCheck, and runs the manual's example once`, async (t) => {
+    const folder = temporaryFolder(client);
+    writeFileSync(join(folder, 'package.json'), '{ "type": "module" }');
+    writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
+    for (const [file, source] of Object.entries(sources)) writeFileSync(join(folder, file), source);
+    const packages = [client, '@types/node'].map((name) => `${name}@${lockedVersion(lock, name)}`);
+    if (!(await installOrSkip(t, folder, [['install', ...packages, (await tarballs()).library]]))) return;
+    assert.equal(existsSync(join(folder, 'node_modules', absent)), false);
+    await run(folder, process.execPath, [TSC]);
+
+    const server = await startRedis();
+    t.after(server.close);
+    const runExample = () => run(folder, process.execPath, ['main.ts'], { REDIS_URL: server.url });
+    assert.deepEqual([await runExample(), await runExample()], [output, '']);
+  });
+}
