@@ -6,6 +6,7 @@
  *   is above 0, when it is down.
  * - `GET /log` returns the injected faults. It accepts `service`, `method`, `after` and `limit` (default 1,000).
  */
+import { bodyToUtf8 } from '../edge/json-body.ts';
 import type { RestResponse } from '../edge/rest-error.ts';
 import { decodeText, parseJsonDocument } from '../input/index.js';
 import { expectOneOf, rejectUnknownFields, PlanError, expectInteger } from './validators.ts';
@@ -108,7 +109,7 @@ function integerParameter(
  */
 export function parsePlanBody(body: Buffer): unknown {
   try {
-    return parseJsonDocument(decodeText(body, 'the body'), 'the body').value;
+    return parseJsonDocument(decodeText(bodyToUtf8(body), 'the body'), 'the body').value;
   } catch (error) {
     throw new PlanError((error as Error).message);
   }

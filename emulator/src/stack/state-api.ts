@@ -3,7 +3,7 @@ import { Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { RestResponse } from '../edge/rest-error.ts';
 import type { RestHandler } from '../edge/rest.ts';
-import { toUtf8 } from '../input/index.js';
+import { bodyToUtf8 } from '../edge/json-body.ts';
 import { parseLargeJson } from '../large-json.ts';
 import { runInTurns } from '../steps.ts';
 import { UnsupportedError } from './services.ts';
@@ -69,7 +69,7 @@ async function* yieldBetweenChunks(chunks: Iterable<string>): AsyncGenerator<str
 }
 
 async function parseBody(body: Buffer): Promise<unknown> {
-  const utf8Body = toUtf8(body, 'the body');
+  const utf8Body = bodyToUtf8(body);
   try {
     return await runInTurns(parseLargeJson(utf8Body));
   } catch (error) {
