@@ -5,8 +5,8 @@ import { once } from 'node:events';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { environmentOf, freePort, PROGRAM_PRELOAD, startStack, until } from 'pubsub-guarantees-emulator';
-import { orderConfig } from './order-config.ts';
-import { withDeprecatedFields } from './sweeping.ts';
+import { orderConfig } from './config/order.ts';
+import { withDeprecatedFields } from './http/sweeping.ts';
 
 const policies = (environment: Readonly<Record<string, string>>): readonly string[] => {
   const { onPoison, onGap } = orderConfig(environment);

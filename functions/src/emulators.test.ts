@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readConfig } from './config.ts';
+import { readConfig } from './config/index.ts';
 
 const BASE = {
   GOOGLE_CLOUD_PROJECT: 'p',

@@ -3,8 +3,8 @@ import { test } from 'node:test';
 import { silent } from 'pubsub-guarantees';
 import { memoryClaims, memoryStreams, memoryPayloads, memoryTasks } from 'pubsub-guarantees/testing';
 import { virtualClock } from 'pubsub-guarantees/testing';
-import { readConfig } from './config.ts';
-import type { OutboxPorts } from './outbox-clients.ts';
+import { readConfig } from './config/index.ts';
+import type { OutboxPorts } from './clients/outbox.ts';
 import { createPipeline } from './pipelines.ts';
 
 const ENVIRONMENT = {

@@ -8,10 +8,10 @@ import { ack, contextFor, type OutgoingMessage, silent, TransientError } from 'p
 import type { InboxStore } from 'pubsub-guarantees/dedup';
 import { defineSaga, type SagaStore } from 'pubsub-guarantees/sagas';
 import { memoryInbox, memorySagas, memoryTasks, virtualClock } from 'pubsub-guarantees/testing';
-import type { Ports } from './clients.ts';
-import { readConfig } from './config.ts';
+import type { Ports } from './clients/index.ts';
+import { readConfig } from './config/index.ts';
 import { createPipeline } from './pipelines.ts';
-import { sagaPorts } from './saga-clients.ts';
+import { sagaPorts } from './clients/saga.ts';
 
 const ENVIRONMENT = {
   GOOGLE_CLOUD_PROJECT: 'p',

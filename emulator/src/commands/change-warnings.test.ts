@@ -4,7 +4,7 @@ import { load } from '../config-loader/config-fixture.ts';
 import { type Config, configWarnings, deriveTopology } from '../config-loader/index.ts';
 import { functionChangeWarnings } from './deploy/gcloud-inventory.ts';
 import { findChangeWarnings } from './deploy/plan.ts';
-import { reloadWarnings } from './dev-reload.ts';
+import { reloadWarnings } from './dev/reload.ts';
 
 const subscriber = (keys = '', name = 'copy'): Config =>
   load(`subscribers: { ${name}: { topic: products, ${keys} } }`);

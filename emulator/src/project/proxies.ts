@@ -1,4 +1,4 @@
-import { withOnlyProxies } from '../commands/dev-services.ts';
+import { withOnlyProxies } from '../commands/dev/services.ts';
 import type { Config } from '../config-loader/index.ts';
 import { millisecondsOf, PROXY_RULES } from '../model/index.js';
 

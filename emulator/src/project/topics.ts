@@ -1,5 +1,5 @@
 /** A test's direct access to the project's topics. */
-import type { DevStack } from '../commands/dev-stack.ts';
+import type { DevStack } from '../commands/dev/stack.ts';
 import { subscriptionName } from '../stack/topology.ts';
 
 export type DeadLetter = Readonly<{

@@ -4,8 +4,8 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { freePort, until } from 'pubsub-guarantees-emulator';
-import { clientOf, project } from '../../../emulator/src/commands/dev-fixture.ts';
-import { startProcessGroup } from '../../../emulator/src/commands/dev-process-group.ts';
+import { clientOf, project } from '../../../emulator/src/commands/dev/fixture.ts';
+import { startProcessGroup } from '../../../emulator/src/commands/dev/process-group.ts';
 import { isPortListening } from '../../../emulator/src/stack/child.ts';
 
 type TestOptions = Readonly<{ skip: string | false }>;

@@ -7,7 +7,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { freePort, until } from 'pubsub-guarantees-emulator';
-import { startDevStack } from '../../../emulator/src/commands/dev-stack.ts';
+import { startDevStack } from '../../../emulator/src/commands/dev/stack.ts';
 import { loadConfig } from '../../../emulator/src/config-loader/index.ts';
 import { objectOf, stringOf } from '../../../terraform/checks/src/google/call.ts';
 import { type GoogleApis, googleApis } from '../../../terraform/checks/src/google/server.ts';

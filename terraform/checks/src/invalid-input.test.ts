@@ -169,7 +169,7 @@ describe('terraform plan accepts valid module settings and rejects invalid setti
       const { resources } = await plan(there!, 'minimal');
       const [own] = resources.filter(({ type }) => type === 'google_cloudfunctions2_function');
       const environment = at(own?.values, 'service_config', 'environment_variables');
-      const functions = new URL('../../../functions/src/config.ts', import.meta.url).href;
+      const functions = new URL('../../../functions/src/config/index.ts', import.meta.url).href;
       const { readConfig } = (await import(functions)) as {
         readConfig: (environment: unknown, target: string) => Record<string, unknown>;
       };

@@ -10,7 +10,7 @@ import { json } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { until } from 'pubsub-guarantees-emulator';
 import { byDepth } from '#shared/fixtures/depth.ts';
-import { clientOf, outputReader, project, save } from '../../../emulator/src/commands/dev-fixture.ts';
+import { clientOf, outputReader, project, save } from '../../../emulator/src/commands/dev/fixture.ts';
 
 const skip = spawnSync('openssl', ['version']).status !== 0 && 'needs openssl';
 const TARGET = '/path-hunter2?token=hunter2&b=%2B';

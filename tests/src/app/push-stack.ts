@@ -2,7 +2,7 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type DevStack, startDevStack } from '../../../emulator/src/commands/dev-stack.ts';
+import { type DevStack, startDevStack } from '../../../emulator/src/commands/dev/stack.ts';
 import { loadConfig } from '../../../emulator/src/config-loader/index.ts';
 
 export type PushStack = Readonly<{

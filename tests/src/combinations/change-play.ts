@@ -1,5 +1,5 @@
 /** Simulates a config edit and its rollback on the same stores. Each phase begins with random faults. */
-import { reloadWarnings, withLeftovers } from '../../../emulator/src/commands/dev-reload.ts';
+import { reloadWarnings, withLeftovers } from '../../../emulator/src/commands/dev/reload.ts';
 import { type Config, deriveTopology } from '../../../emulator/src/config-loader/index.ts';
 import type { Message } from '#shared/core/message.ts';
 import { settle } from '#shared/receive/settle.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { crc32 } from 'node:zlib';
-import { reloadWarnings } from '../../../emulator/src/commands/dev-reload.ts';
+import { reloadWarnings } from '../../../emulator/src/commands/dev/reload.ts';
 import { CONSUMER_CHANGES, type Effects } from '#shared/config/index.ts';
 import { byDepth, SEED } from '#shared/fixtures/depth.ts';
 import { type ConfigEdit, generateEdits } from './change-cases.ts';

@@ -8,7 +8,7 @@ import { guarantees, retry } from 'pubsub-guarantees/app';
 import { freePort, until } from 'pubsub-guarantees-emulator';
 import type { Attributes } from '#shared/core/message.ts';
 import { memoryLog } from '#shared/fixtures/deliveries.ts';
-import { startDevStack } from '../../../emulator/src/commands/dev-stack.ts';
+import { startDevStack } from '../../../emulator/src/commands/dev/stack.ts';
 import { loadConfig } from '../../../emulator/src/config-loader/index.ts';
 
 const CONFIG = `

@@ -11,7 +11,7 @@ import { type Message, PubSub } from '@google-cloud/pubsub';
 import fc from 'fast-check';
 import { until } from 'pubsub-guarantees-emulator';
 import { loadConfig } from '../../../emulator/src/config-loader/index.ts';
-import { type DevStack, startDevStack } from '../../../emulator/src/commands/dev-stack.ts';
+import { type DevStack, startDevStack } from '../../../emulator/src/commands/dev/stack.ts';
 
 const CONFIG = `
 functions:

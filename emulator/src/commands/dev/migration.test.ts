@@ -1,0 +1,43 @@
+/** Tests `stores.postgres.migrate` under `dev` and `startProject`, with a real Postgres. */
+import assert from 'node:assert/strict';
+import { createRequire } from 'node:module';
+import { test } from 'node:test';
+import { libraryCommand } from '../../assets.ts';
+import { postgresBinaries } from '../../postgres/postgres-server.ts';
+import { startProject } from '../../project/start-project.ts';
+import { outputReader, project, save } from './fixture.ts';
+
+const skip = postgresBinaries().length === 0 && 'needs Postgres on this machine';
+const CONFIG = `stores: { postgres: { migrate: node migrate.mjs } }
+services: { worker: { command: node worker.mjs, alwaysOn: true } }
+`;
+
+const program = (sql: string): string => `
+import pg from ${JSON.stringify(createRequire(libraryCommand()).resolve('pg'))};
+const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL });
+console.log('rows:', (await pool.query(${JSON.stringify(sql)})).rowCount);
+await pool.end();`;
+
+test("dev migrates after the toolkit's tables and before the services, also on a reload", {
+  skip,
+}, async (t) => {
+  const shop = project(t, CONFIG, {
+    'migrate.mjs': program('create table orders as select v from claims.claim_version limit 1'),
+    'worker.mjs': program('select from orders'),
+  });
+  const next = outputReader(shop.dev());
+  await next(/worker +rows: 1/);
+  save(shop.path('pubsub-guarantees.yaml'), `${CONFIG}\n`);
+  await next(/migrate +error: relation "orders" already exists[^]*The reload did not finish/);
+  save(shop.path('migrate.mjs'), program('insert into orders values (2)'));
+  save(shop.path('pubsub-guarantees.yaml'), CONFIG);
+  await next(/worker +rows: 2/);
+});
+
+test('startProject rejects with the output of a failed migration', { skip }, async (t) => {
+  const shop = project(t, CONFIG, { 'migrate.mjs': program('select from absent') });
+  await assert.rejects(
+    startProject({ config: shop.path('pubsub-guarantees.yaml') }),
+    /yaml:1: the migration "node migrate.mjs" exited with code 1\.[^]*relation "absent" does not exist/,
+  );
+});
