@@ -186,7 +186,7 @@ describe('a node-redis cluster', needsRedis, async () => {
   const servers = await startRedisCluster();
   const rootNodes = servers.ports.map((port) => ({ url: `redis://127.0.0.1:${port}` }));
   const cluster = nodeRedis.createCluster({ rootNodes });
-  after(() => cluster.close().finally(servers.close));
+  after(() => cluster.close().then(servers.close, servers.close));
   await cluster.connect();
   const store = redisClaims(cluster, OPTIONS);
 
