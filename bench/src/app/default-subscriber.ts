@@ -1,6 +1,9 @@
 /**
  * Measures the README's subscriber, which has `once`, `inOrder` and `later`, as `deploy` runs it: in a service that
  * receives pushes and verifies their tokens. The control is the same program on a release. It needs Linux.
+ *
+ * The writes on one key depend on the machine. A stream runs up to 50 messages as one batch, and holds the waiting
+ * pushes if that takes more than about a second. On a fast machine, almost no message is held.
  */
 import { freePort, seedFrom, startStack, systemClock, until } from 'pubsub-guarantees-emulator';
 import { createTokenSigner } from '../../../emulator/src/identity.ts';

@@ -4,6 +4,10 @@
  *
  * The packages come from `npm run package`. They load third-party packages from the repository's node_modules, which
  * has the same versions as their lock files.
+ *
+ * The service's control loads only the Firestore and authentication clients. The service also loads the toolkit, the
+ * cron parser and the Pub/Sub client with its OpenTelemetry packages. Noise moves its ratio by about 0.1, so the manual
+ * has the median of three runs of 11 rounds.
  */
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';

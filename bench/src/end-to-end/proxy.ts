@@ -1,6 +1,8 @@
 /**
  * Compares the CPU time of the packaged proxy and `pipeline` function on the same messages. As in a deployment, only the
  * proxy verifies the token of each push. Neither side uses TLS or sends a token.
+ *
+ * The proxy needs more CPU time, because it receives through the Fetch API's objects and cannot batch its requests.
  */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
