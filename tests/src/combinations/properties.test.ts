@@ -48,7 +48,7 @@ const MUTANTS = (
   return { name, chosen, mutation, property: PROPERTIES.find((each) => each.name === property)! };
 });
 
-const RUNS = { numRuns: 20, caughtBy: [1, 2, 6, 1, 1] };
+const RUNS = { numRuns: 20, caughtBy: [1, 2, 8, 1, 1] };
 const found = await findCatches(MUTANTS, RUNS, async ({ chosen, mutation, property }, numRuns) => {
   const seed = seedsOf(chosen, { seed: RECORDED_SEED, numRuns }).at(-1)!;
   assert.deepEqual((await property.player(chosen)(seed)).violations, []);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { explainPolicyViolation } from './organization-policies.ts';
-import { findChangeWarnings } from './plan.ts';
+import { listPlanWarnings } from './plan-warnings.ts';
 
 test('only a violated ingress policy gets the advice to set ingress', () => {
   const adviceFor = (name: string) => explainPolicyViolation(`Error 400: constraints/${name}`).join();
@@ -16,7 +16,7 @@ function warningFor(ingress: string, module = 'module.guarantees.module.services
   const after = { ingress: `INGRESS_TRAFFIC_${ingress}`, invoker_iam_disabled: true };
   const change = { actions: ['create'], before: null, after };
   const address = `${module}.${type}.service[0]`;
-  return findChangeWarnings({ resource_changes: [{ address, type, change }] }).join();
+  return listPlanWarnings({ resource_changes: [{ address, type, change }] }).join();
 }
 
 test('the warning about a closed public service names the ingress that admits a load balancer', () => {

@@ -2,6 +2,7 @@
 import { warnAboutReplacements } from './early-subscriptions.ts';
 import { describeRevertedSettings } from './manual-settings.ts';
 import { warnAboutOldRevisions } from './old-revisions.ts';
+import { warnAboutClosedServices } from './organization-policies.ts';
 import { warnAboutPausedQueues } from './paused-queues.ts';
 import { describeDeliveryChanges, findChangeWarnings, type Plan } from './plan.ts';
 import { describeRevokedRoles } from './shared-grants.ts';
@@ -10,6 +11,7 @@ import { describeRevokedRoles } from './shared-grants.ts';
 export const listPlanWarnings = (plan: Plan): readonly string[] => [
   ...describeRevertedSettings(plan),
   ...findChangeWarnings(plan),
+  ...warnAboutClosedServices(plan.resource_changes ?? []),
   ...describeRevokedRoles(plan),
   ...describeDeliveryChanges(plan),
   ...warnAboutOldRevisions(plan),

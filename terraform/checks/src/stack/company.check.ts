@@ -1,7 +1,8 @@
 /** Plans the config keys that fit a deployment to a company's network, policies and load. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { findChangeWarnings, type Plan } from '../../../../emulator/src/commands/deploy/plan.ts';
+import { listPlanWarnings } from '../../../../emulator/src/commands/deploy/plan-warnings.ts';
+import type { Plan } from '../../../../emulator/src/commands/deploy/plan.ts';
 import { at, text } from '../facts/values.ts';
 import { needsProvider } from '../google/server.ts';
 import { outputOf } from '../plans.ts';
@@ -71,7 +72,7 @@ describe("the plan for a company's project", needsProvider, () => {
 
   test('only the public service gets a warning about its ingress', async () => {
     const plan = JSON.parse(outputOf(await there.run(ROOT, 'show', '-json', 'plan.out'))) as Plan;
-    assert.match(findChangeWarnings(plan).join('\n'), /^Warning: the service shop is public.*$/);
+    assert.match(listPlanWarnings(plan).join('\n'), /^Warning: the service shop is public.*$/);
   });
 
   test("each program that uses the store joins the host project's subnetwork", () => {
