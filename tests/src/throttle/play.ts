@@ -134,7 +134,13 @@ export async function play(way: Way, schedule: Schedule, died?: (place: string) 
   );
   for (const { key, dedupId, copies, atMs } of messages)
     for (let copy = 0; copy < copies; copy += 1) clock.after(atMs, () => publish('source', { key, dedupId }));
-  await clock.runToIdle(HORIZON_MS);
+  const intervalMs = 60_000 / limit;
+  const copies = messages.reduce((sum, message) => sum + message.copies, 0);
+  // While the queue is down, each redelivery wastes a slot, which lengthens the line.
+  const wastedPerCopy = (trouble?.outages ?? [])
+    .filter(({ part }) => part === 'queue')
+    .reduce((sum, { forMs }) => sum + Math.ceil(forMs / REDELIVERY_MS), 0);
+  await clock.runToIdle(HORIZON_MS + Math.ceil(copies * wastedPerCopy * intervalMs));
 
   const expired = deadLetters.published.filter(
     ({ attributes }) => attributes['deadLetterReason'] === 'EXPIRED',
@@ -143,7 +149,6 @@ export async function play(way: Way, schedule: Schedule, died?: (place: string) 
     const hasExpired = expired.some(({ attributes }) => attributes['dedupId'] === dedupId);
     check('every message runs or expires', succeeded.has(dedupId) || hasExpired, dedupId);
   }
-  const intervalMs = 60_000 / limit;
   // Timers and due times are whole milliseconds.
   const marginMs = 2 + (trouble === undefined ? 0 : SLOW_REPLY_MS);
   for (const [key, keyStarts] of Map.groupBy(starts, (start) => start.key)) {
@@ -156,7 +161,6 @@ export async function play(way: Way, schedule: Schedule, died?: (place: string) 
   }
   if (trouble !== undefined) return violations;
 
-  const copies = messages.reduce((sum, message) => sum + message.copies, 0);
   const costs = `${tasks.created.length} tasks and ${counts.nacks} nacks for ${copies} messages`;
   // A wait of more than an hour takes a second task.
   const maxTasks = copies * Math.ceil((copies * intervalMs) / 3_600_000);
