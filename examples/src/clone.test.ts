@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { until } from 'pubsub-guarantees-emulator';
+import { DEAD_PROXY } from '../../emulator/src/stack/cli-fixture.ts';
 import { blocksRunBy } from './code-blocks.ts';
 import { ROOT } from './quotes.ts';
 
@@ -19,8 +20,9 @@ test("CI runs the README's test command", () => {
   assert.match(readFileSync(new URL('.ci/run', ROOT), 'utf8'), /^npm ci && npm test \|\| exit$/m);
 });
 
-test('the demo command succeeds', async () => {
-  await assert.doesNotReject(promisify(execFile)('sh', ['-c', demo!], { cwd: ROOT, timeout: 280_000 }));
+test('the demo command succeeds behind an HTTP proxy', async () => {
+  const env = { ...process.env, ...DEAD_PROXY };
+  await assert.doesNotReject(promisify(execFile)('sh', ['-c', demo!], { cwd: ROOT, env, timeout: 280_000 }));
 });
 
 test('the start command serves Desk', async (t) => {

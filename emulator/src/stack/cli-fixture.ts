@@ -14,6 +14,9 @@ import { isPortListening } from './child.ts';
 
 export const CLI = fileURLToPath(new URL('../cli.ts', import.meta.url));
 
+/** A shell whose HTTP proxy is a closed port, so that every call through the proxy fails. */
+export const DEAD_PROXY = { https_proxy: 'http://127.0.0.1:1', no_proxy: 'localhost' } as const;
+
 export type Run = Readonly<{
   process: ChildProcess;
   out: () => string;

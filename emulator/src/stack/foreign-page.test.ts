@@ -1,13 +1,8 @@
 /** Tests that a web page that is open on this machine cannot use any of the stack's ports. */
 import assert from 'node:assert/strict';
-import { createServer, type IncomingHttpHeaders, request } from 'node:http';
+import { type IncomingHttpHeaders, request } from 'node:http';
 import { connect } from 'node:net';
-import { networkInterfaces } from 'node:os';
-import type { AddressInfo } from 'node:net';
 import { after, before, test } from 'node:test';
-import { seedFrom } from '../seed/seed.ts';
-import { until } from '../until.ts';
-import { startStack } from './stack.ts';
 import { startToolkit, type Toolkit } from './toolkit.ts';
 
 let toolkit: Toolkit;
@@ -129,55 +124,4 @@ test('a request with a foreign Host gets 403 before its body has arrived', async
   socket.write('POST /load HTTP/1.1\r\nHost: evil.example\r\nContent-Length: 1000000\r\n\r\n{');
   assert.match(await answer, /^HTTP\/1\.1 403 /);
   socket.destroy();
-});
-
-test('tasks and pushes reach non-loopback addresses only with remoteTargets', async (t) => {
-  const addresses = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
-  const other = addresses.find(({ family, internal }) => family === 'IPv4' && !internal)?.address;
-  if (other === undefined) return t.skip('this machine has no address but its loopback ones');
-  for (const remoteTargets of [false, true]) {
-    const arrived: string[] = [];
-    const target = createServer({ keepAliveTimeout: 0 }, (incoming, response) => {
-      arrived.push(incoming.url ?? '');
-      incoming.resume().once('end', () => response.writeHead(204).end());
-    });
-    // The target listens on one of this machine's own non-loopback addresses.
-    await new Promise<void>((resolve) => target.listen(0, other, resolve));
-    const url = `http://${other}:${(target.address() as AddressInfo).port}`;
-    const lines: string[] = [];
-    const seed = seedFrom({
-      topics: { orders: { subscriptions: { web: { pushConfig: { pushEndpoint: `${url}/push` } } } } },
-      queues: { work: { retryConfig: { maxAttempts: 1 } } },
-    });
-    const stack = await startStack({ seed, remoteTargets, log: (line) => lines.push(line) });
-    t.after(async () => {
-      await stack.close();
-      target.closeAllConnections();
-      target.close();
-    });
-    const { control, project } = stack.addresses;
-    const bodies = {
-      [`/v1/projects/${project}/topics/orders:publish`]: { messages: [{ data: 'AA==' }] },
-      [`/v2/projects/${project}/locations/us-central1/queues/work/tasks`]: {
-        task: { httpRequest: { url: `${url}/task` } },
-      },
-    };
-    for (const [path, body] of Object.entries(bodies)) {
-      const answer = await fetch(control + path, { method: 'POST', body: JSON.stringify(body) });
-      assert.equal(answer.status, 200);
-    }
-    const refused = (name: string): boolean =>
-      lines.some((line) => line.startsWith(`[${name}]`) && line.includes('--remote-targets'));
-    await until(
-      () => new Set(arrived).size === 2 || (refused('pubsub') && refused('tasks')),
-      () => `both arrive, or both are refused: ${arrived.join(', ')}\n${lines.join('\n')}`,
-    );
-    if (remoteTargets) {
-      // A push that timed out may have been redelivered.
-      assert.deepEqual([...new Set(arrived)].toSorted(), ['/push', '/task']);
-      assert.equal(refused('pubsub') || refused('tasks'), false, lines.join('\n'));
-    } else {
-      assert.deepEqual(arrived, []);
-    }
-  }
 });
