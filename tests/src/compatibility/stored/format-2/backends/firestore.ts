@@ -20,7 +20,7 @@ import {
 } from '../scenario.ts';
 import { appScenario, provisionalTimesScenario, transactionsScenario } from '../scenarios/app.ts';
 import { claimsScenario, inboxScenario } from '../scenarios/claims.ts';
-import { delaysScenario, recurringScenario } from '../scenarios/delays.ts';
+import { delaysScenario, recurringScenario, scheduleTiesScenario } from '../scenarios/delays.ts';
 import {
   deskScenario,
   editedDeadLettersScenario,
@@ -36,7 +36,12 @@ import {
   throttleScenario,
 } from '../scenarios/flow-control.ts';
 import { outboxScenario } from '../scenarios/outbox.ts';
-import { debounceScenario, latestScenario, tiesScenario } from '../scenarios/policies.ts';
+import {
+  debounceScenario,
+  forwardedTiesScenario,
+  latestScenario,
+  tiesScenario,
+} from '../scenarios/policies.ts';
 import {
   derivedIdsScenario,
   retryChainsScenario,
@@ -144,6 +149,8 @@ export function firestoreBackend(): Backend<Stores> {
       failingStreamsScenario,
       provisionalTimesScenario,
       busyCountersScenario,
+      scheduleTiesScenario,
+      forwardedTiesScenario,
     ],
     open,
   };

@@ -33,6 +33,7 @@ function connect(
   );
   return {
     ledger,
+    stage,
     request: async (text: string, attributes: Record<string, string>) =>
       assert.equal((await stage(message(run, text, attributes), run.context())).kind, 'ack'),
     api: schedules(ledger, queue, { clock, consumer: CONSUMER, source: SOURCE, topic: TOPIC }),
@@ -163,5 +164,49 @@ export const recurringScenario: Scenario<Stores> = {
       'a repeated occurrence keeps its dedupId',
     );
     assert.equal(new Set(dedupIds).size, dedupIds.length);
+  },
+};
+
+const FIRST_PUBLISH = '2026-01-01T00:00:00.000Z';
+
+/** Delivers a change that was published again `afterMs` after the first publish, which all changes share. */
+function sendTie(stores: Stores, run: Run, id: string, afterMs: number, attributes: Record<string, string>) {
+  const change = message(run, id, { originPublishTime: FIRST_PUBLISH, ...attributes });
+  const publishTime = new Date(Date.parse(FIRST_PUBLISH) + afterMs);
+  return connect(stores, run).stage({ ...change, publishTime }, run.context());
+}
+
+export const scheduleTiesScenario: Scenario<Stores> = {
+  name: 'schedule-ties',
+  outcome: 'the later publish wins a tie with a schedule or a late cancellation, even with a lower ID',
+  sinceFormat: 9,
+
+  async write(stores, run) {
+    await sendTie(stores, run, '1', 0, { scheduleKey: 'firing', delay: '1s' });
+    stores.advance(2_000);
+    const [firing] = run.queue.created;
+    assert(firing);
+    await run.interrupt((hang) => connect(stores, run, { publish: hang }).dispatch(firing));
+    // This cancellation is too late, so its version is stored as `floor`.
+    await sendTie(stores, run, '5', 2_000, { scheduleKey: 'firing', cancel: 'true' });
+    await sendTie(stores, run, '6', 2_000, { scheduleKey: 'waiting', delay: '1h' });
+  },
+
+  async resume(stores, run, { tasks }) {
+    const { dispatch } = connect(stores, run);
+    const [firing] = tasks;
+    assert(firing);
+    await dispatch(firing);
+    for (const [scheduleKey, higherId, lowerId] of [
+      ['firing', '7', '3'],
+      ['waiting', '8', '4'],
+    ] as const) {
+      const change = { scheduleKey, delay: '1h' };
+      assert.deepEqual(await sendTie(stores, run, higherId, 1_000, change), ack('stale'));
+      assert.deepEqual(await sendTie(stores, run, lowerId, 3_000, change), ack('scheduled'));
+    }
+    stores.advance(DAY_MS);
+    for (const task of [...tasks, ...run.queue.created]) await dispatch(task);
+    assert.deepEqual(run.publisher.published.map(textOf), ['1', '3', '4']);
   },
 };

@@ -3,7 +3,10 @@ import type { Firestore } from '@google-cloud/firestore';
 import { ack, guarded, type Handler, type Publisher, retry, silent, TransientError } from 'pubsub-guarantees';
 import { deadLettering } from 'pubsub-guarantees/dead-letters';
 import { republish } from 'pubsub-guarantees/delay';
+import { orderedDelivery } from 'pubsub-guarantees/order';
+import { firestoreStreams } from 'pubsub-guarantees/order/firestore';
 import { firestorePayloads } from 'pubsub-guarantees/payload/firestore';
+import { forward } from 'pubsub-guarantees/publish';
 import { sweepSchedules } from 'pubsub-guarantees/schedules';
 import { firestoreLedger } from 'pubsub-guarantees/schedules/firestore';
 import type { Task } from 'pubsub-guarantees/tasks';
@@ -181,5 +184,51 @@ export const tiesScenario: Scenario<Stores> = {
     assert.deepEqual(await deliver(handler, 'decimal', '1767225600.125'), ack('stale'));
     await deliver(handler, 'decimal', '1767225600.3');
     assert.deepEqual(handled, ['later', 'unfinished winner', 'decimal 1767225600.3']);
+  },
+};
+
+export const forwardedTiesScenario: Scenario<Stores> = {
+  name: 'forwarded-ties',
+  outcome: 'the first IDs of forwarded ordered messages break their tie',
+  sinceFormat: 9,
+
+  async write({ firestore }, run) {
+    const { clock, publisher } = run;
+    const streams = orderedDelivery(firestoreStreams(firestore, { clock }), { clock });
+    const handle = guarded(forward(topic('sorted')), {
+      publisher,
+      deadLetterTopic: topic('dead'),
+      inOrder: streams.middleware,
+    });
+    // A generated `dedupId` would contain the first ID, and make `originMessageId` unnecessary.
+    for (const [index, id] of ['11', '13', '12'].entries()) {
+      const attributes = {
+        dedupId: `price-${id}`,
+        sequenceKey: 'tea',
+        sequence: `${index + 1}`,
+        version: '5',
+      };
+      await handle(message(run, id, attributes), run.context());
+    }
+    await streams.stop();
+  },
+
+  async resume({ firestore }, run, { messages }) {
+    const { latest } = await import('pubsub-guarantees/policies');
+    const { firestoreLatest } = await import('pubsub-guarantees/policies/firestore');
+    const { clock } = run;
+    const handled: string[] = [];
+    const handle = latest(firestoreLatest(firestore, { clock, callTimeout: '60s' }), {
+      clock,
+      key: 'attribute:sequenceKey',
+      version: 'attribute:version',
+      onTie: 'lastPublished',
+    })(collectInto(handled));
+    for (const [index, { data, attributes }] of messages.entries())
+      await handle(
+        { ...message(run, `2${index}`, attributes), data: Buffer.from(data) },
+        run.context('prices'),
+      );
+    assert.deepEqual(handled, ['11', '13']);
   },
 };
