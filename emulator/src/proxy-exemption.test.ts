@@ -16,11 +16,11 @@ test('sets nothing if no_proxy covers 127.0.0.1', () => {
 });
 
 test('extends a list in which gRPC does not find 127.0.0.1', () => {
-  for (const list of ['localhost', '*', 'a, 127.0.0.1', '127.0.0.0/32', '10.0.0.0/8', '127.0.0.0/99'])
+  for (const list of ['.corp.example', '*', 'a, 127.0.0.1', '127.0.0.0/32', '10.0.0.0/8', '127.0.0.0/99'])
     for (const proxy of ['grpc_proxy', 'https_proxy', 'http_proxy'])
       for (const name of ['no_proxy', 'no_grpc_proxy'])
         assert.deepEqual(proxyExemption({ [proxy]: https_proxy, [name]: list }), {
-          no_grpc_proxy: `${list},127.0.0.1`,
+          no_grpc_proxy: `${list},localhost,127.0.0.1`,
         });
 });
 

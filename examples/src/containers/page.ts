@@ -13,7 +13,7 @@ export const DOCKERFILE: string = readFileSync(new URL('emulator/Dockerfile', RO
 
 /** The variables that the Compose file gives the app. */
 export const APP_ENVIRONMENT: Readonly<Record<string, string>> = Object.fromEntries(
-  [...compose.matchAll(/^ +([A-Z_]+): (\S+)/gm)].map(([, name = '', value = '']) => [name, value]),
+  [...COMPOSE.matchAll(/^ +([A-Z_]+): (\S+)/gm)].map(([, name = '', value = '']) => [name, value]),
 );
 
 /** Returns the arguments of the Dockerfile's entry point, or of its health check, without the program's name. */
