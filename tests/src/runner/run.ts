@@ -19,8 +19,6 @@ export type TestEvent = Readonly<{
   data: Readonly<{
     name?: string;
     nesting?: number;
-    testId?: number;
-    parentId?: number;
     file?: string;
     message?: string;
     skip?: string | boolean;

@@ -55,14 +55,12 @@ export function rowsOf({ unit, events, seconds, cpuSeconds }: Ran, root: string)
   if (!unit.isShared) {
     return [{ file: only, seconds, cpuSeconds, tests: ended.filter(isTest).length }];
   }
-  const owners = new Map(ended.map(({ data }) => [data.testId, data.parentId]));
-  const ownerOf = (id: number | undefined): number | undefined => {
-    const parent = owners.get(id);
-    return owners.has(parent) ? ownerOf(parent) : id;
-  };
   return unit.files.map((file) => {
-    const suite = ended.find(({ data }) => data.nesting === 0 && data.name === join(root, file))?.data;
-    const tests = ended.filter((event) => isTest(event) && ownerOf(event.data.testId) === suite?.testId);
+    const end = ended.findIndex(({ data }) => data.nesting === 0 && data.name === join(root, file));
+    const suite = ended[end]?.data;
+    // node:test reports a suite's tests directly before the suite itself.
+    const start = ended.findLastIndex(({ data }, index) => index < end && data.nesting === 0) + 1;
+    const tests = ended.slice(start, end + 1).filter(isTest);
     const own = (suite?.details?.duration_ms ?? 0) / 1_000;
     return { file, seconds: own, cpuSeconds: (cpuSeconds * own) / seconds, tests: tests.length };
   });
