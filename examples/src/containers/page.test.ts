@@ -13,7 +13,7 @@ test('the Compose file gives the app its project and every address of the stack'
     control: 'http://pubsub:8703',
     project: /^project: (.*)/.exec(CONFIG)![1]!,
   });
-  const needed = Object.entries(variables).filter(([name]) => /_HOST$|^LOCAL_|^GOOGLE_/.test(name));
+  const needed = Object.entries(variables).filter(([name]) => /^(?!CLOUDSDK_)[A-Z]/.test(name));
   assert.deepEqual(APP_ENVIRONMENT, Object.fromEntries(needed));
 });
 
