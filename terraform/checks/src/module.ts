@@ -69,11 +69,17 @@ export async function readModule(folder: string, name: string): Promise<Module> 
   };
 }
 
+/** Skips files, such as Finder's `.DS_Store`. */
+export async function listFolders(parent: string): Promise<string[]> {
+  const entries = await readdir(parent, { withFileTypes: true });
+  return entries.flatMap((entry) => (entry.isDirectory() ? entry.name : [])).toSorted();
+}
+
 /** All modules and examples under the `terraform` folder, by `modules/NAME` and `examples/NAME`. */
 export async function readModules(terraform: string): Promise<ReadonlyMap<string, Module>> {
   const modules = new Map<string, Module>();
   for (const part of ['modules', 'examples']) {
-    for (const name of (await readdir(join(terraform, part))).toSorted()) {
+    for (const name of await listFolders(join(terraform, part))) {
       modules.set(`${part}/${name}`, await readModule(join(terraform, part, name), `${part}/${name}`));
     }
   }

@@ -3,9 +3,10 @@
  * outputs. To test the oldest supported provider, set TERRAFORM_OLDEST_PLUGINS to its folder.
  */
 import assert from 'node:assert/strict';
-import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { after, test } from 'node:test';
+import { listFolders } from './module.ts';
 import { needsProvider } from './google/server.ts';
 import { CASES, folderOf, outputOf, runPlan } from './plans.ts';
 import { terraform } from './terraform.ts';
@@ -20,7 +21,7 @@ after(async () => there?.close());
 test('every example and every module passes terraform validate', { skip }, async () => {
   assert.ok(there);
   const validated = new Set<string>();
-  for (const name of await readdir(join(there.folder, 'examples'))) {
+  for (const name of await listFolders(join(there.folder, 'examples'))) {
     const example = `examples/${name}`;
     outputOf(await there.run(example, 'init', '-backend=false', '-no-color'));
     outputOf(await there.run(example, 'validate', '-no-color'));
@@ -28,7 +29,7 @@ test('every example and every module passes terraform validate', { skip }, async
     const { Modules: called } = JSON.parse(manifest) as { Modules: readonly { Dir: string }[] };
     for (const { Dir } of called) validated.add(basename(Dir));
   }
-  const uncalled = (await readdir(join(there.folder, 'modules'))).filter((name) => !validated.has(name));
+  const uncalled = (await listFolders(join(there.folder, 'modules'))).filter((name) => !validated.has(name));
   assert.deepEqual(uncalled, [], 'No example calls these modules, so they were not validated.');
 });
 
