@@ -38,6 +38,7 @@ type Options = Readonly<{
   yes?: true;
   retire?: readonly string[];
   adopt?: readonly string[];
+  rebuild?: true;
   destroy?: true;
   checkPlan?: string;
   /** The text on standard input. */
