@@ -2,9 +2,9 @@
  * Finds gcloud's SDK folder by resolving the real path of the `gcloud` on the PATH. If that is a wrapper script, it
  * runs `gcloud info` instead, which takes over a second.
  */
-import { spawnSync } from 'node:child_process';
 import { existsSync, realpathSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
+import { sync as spawnSync } from 'cross-spawn';
 
 /** Returns undefined if gcloud is not installed. */
 export function sdkRoot(env: NodeJS.ProcessEnv): string | undefined {
@@ -25,8 +25,6 @@ function queryGcloudSdkRoot(gcloudPath: string, env: NodeJS.ProcessEnv): string 
     encoding: 'utf8',
     stdio: ['ignore', 'pipe', 'ignore'],
     timeout: 30_000,
-    // Windows can only run a .cmd file through a shell.
-    shell: process.platform === 'win32',
   });
   return status === 0 && stdout.trim() !== '' ? stdout.trim() : undefined;
 }
