@@ -259,11 +259,12 @@ suite(
       assert.deepEqual((await run('tidy')).lines, ['Deleted keys: 1. Deleted log rows: 0.']);
     });
 
-    test("jobs work runs a module's handlers, and exits with 0 on SIGTERM", async (t) => {
-      const module = join(folder, 'handlers.mjs');
-      await writeFile(
-        module,
-        `import { ack } from '${SOURCE}core/outcome.ts';
+    for (const signal of ['SIGTERM', 'SIGINT'] as const)
+      test(`jobs work runs a module's handlers, and exits with 0 on ${signal}`, async (t) => {
+        const module = join(folder, 'handlers.mjs');
+        await writeFile(
+          module,
+          `import { ack } from '${SOURCE}core/outcome.ts';
          export const options = { poll: '50ms' };
          export const roles = {
            works: {
@@ -276,40 +277,40 @@ suite(
              },
            },
          };`,
-      );
-      await pool.query('create table public.sum (value integer)');
-      await enqueued({ role: 'works', kind: 'sum', payload: { left: 40, right: 2 } });
-      const env = { ...COMPILE_CACHE, PATH: process.env['PATH'], ...environment };
-      const args = [
-        BIN,
-        'jobs',
-        'work',
-        module,
-        '--concurrency',
-        '2',
-        '--direct-url',
-        environment['DATABASE_URL'] ?? '',
-      ];
-      const child: ChildProcess = spawn(process.execPath, args, { env, stdio: ['ignore', 'pipe', 'pipe'] });
-      t.after(() => end(child));
-      let [out, err] = ['', ''];
-      child.stdout?.on('data', (data: Buffer) => (out += data.toString()));
-      child.stderr?.on('data', (data: Buffer) => (err += data.toString()));
-      const closed = once(child, 'close');
-      for (;;) {
-        const { rows } = await pool.query<{ value: number }>('select value from public.sum');
-        if (rows.length > 0) {
-          assert.deepEqual(rows, [{ value: 42 }]);
-          break;
+        );
+        await pool.query('drop table if exists public.sum; create table public.sum (value integer)');
+        await enqueued({ role: 'works', kind: 'sum', payload: { left: 40, right: 2 } });
+        const env = { ...COMPILE_CACHE, PATH: process.env['PATH'], ...environment };
+        const args = [
+          BIN,
+          'jobs',
+          'work',
+          module,
+          '--concurrency',
+          '2',
+          '--direct-url',
+          environment['DATABASE_URL'] ?? '',
+        ];
+        const child: ChildProcess = spawn(process.execPath, args, { env, stdio: ['ignore', 'pipe', 'pipe'] });
+        t.after(() => end(child));
+        let [out, err] = ['', ''];
+        child.stdout?.on('data', (data: Buffer) => (out += data.toString()));
+        child.stderr?.on('data', (data: Buffer) => (err += data.toString()));
+        const closed = once(child, 'close');
+        for (;;) {
+          const { rows } = await pool.query<{ value: number }>('select value from public.sum');
+          if (rows.length > 0) {
+            assert.deepEqual(rows, [{ value: 42 }]);
+            break;
+          }
+          assert.equal(child.exitCode, null, err);
+          await new Promise((resolve) => setTimeout(resolve, 50));
         }
-        assert.equal(child.exitCode, null, err);
-        await new Promise((resolve) => setTimeout(resolve, 50));
-      }
-      child.kill('SIGTERM');
-      assert.deepEqual(await closed, [0, null], err);
-      assert.equal(err, 'Running works with concurrency 2. Stop with Ctrl-C or SIGTERM.\n');
-      assert.equal(out, 'The worker has stopped. Its jobs have finished or were returned to the queue.\n');
-    });
+        child.kill(signal);
+        assert.deepEqual(await closed, [0, null], err);
+        assert.equal(err, 'Running works with concurrency 2. Stop with Ctrl-C or SIGTERM.\n');
+        assert.equal(out, 'The worker has stopped. Its jobs have finished or were returned to the queue.\n');
+      });
 
     test('a jobs command tells the user to install pg if the package is missing', async () => {
       const hook = `import { registerHooks } from 'node:module';
