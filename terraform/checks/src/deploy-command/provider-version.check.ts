@@ -23,7 +23,7 @@ test('deploy and --destroy select provider 7 if version 8 is also available', ne
     writeFileSync(file, '');
   }
   writeFileSync(
-    apis.environment['TF_CLI_CONFIG_FILE'],
+    apis.environment['TF_CLI_CONFIG_FILE']!,
     `provider_installation {\n  filesystem_mirror { path = ${JSON.stringify(mirror)} }\n}\n`,
   );
   for (const [root, options] of [
