@@ -7,7 +7,7 @@ import { defineSaga } from '../../sagas/definition.ts';
 import { isParked, problemsOf } from '../../sagas/instance.ts';
 import { orchestrator } from '../../sagas/orchestrator.ts';
 import { outsideParticipant } from '../../sagas/outside-participant.ts';
-import { done } from '../../sagas/participant.ts';
+import { done, participant, type StepFields, undone } from '../../sagas/participant.ts';
 import { publishing } from '../../publish/publishing.ts';
 import type { Ground } from '../../fixtures/saga-stores.ts';
 import { stage } from '../../fixtures/saga-harness.ts';
@@ -60,6 +60,28 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
         [await other.state(), await effects(other.play, other.id)],
         ['compensated', [0, 0, 0, 0]],
       );
+    });
+
+    test("undo and refund get their step's reply if a parallel step is rejected before the reply arrives", async () => {
+      const id = randomUUID();
+      const play = stage(ground, [groups]);
+      const replies: Record<string, unknown> = {};
+      const book = async (_body: unknown, { saga }: StepFields) => done({ booking: saga.step });
+      const cancel = async (_body: unknown, { saga, reply }: StepFields) => {
+        replies[saga.step] = reply;
+        return undone();
+      };
+      const replyTo = ['saga'];
+      const a = participant(ground.records, { replyTo, steps: { a: { do: book, undo: cancel } } });
+      const b = outsideParticipant(ground.records, { replyTo, steps: { b: { call: book, refund: cancel } } });
+      play.handlers.set('a', play.inInbox(a)).set('b', compose(b, [publishing(play.publisher)]));
+      play.refusing.add('c');
+      play.start(groups, id);
+      for (const next of ['start', 'do first #1', 'first done', 'do a #1', 'do b #1', 'do c #1', 'c refused'])
+        await play.deliver(next);
+      await play.flow();
+      assert.deepEqual(replies, { a: { booking: 'a' }, b: { booking: 'b' } });
+      assert.equal((await play.instance('groups', id)).state, 'compensated');
     });
 
     test('S1: an orchestrator that fails before its commit publishes nothing and changes nothing', async () => {

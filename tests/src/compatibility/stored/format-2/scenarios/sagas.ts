@@ -40,8 +40,8 @@ function connect<Tx>(
           effects.push(`reserve ${saga.id}`);
           return done({ shelf: 7 });
         },
-        async undo(body, { saga }) {
-          effects.push(`release ${saga.id} ${JSON.stringify(body)}`);
+        async undo(body, { saga, reply }) {
+          effects.push(`release ${saga.id} ${JSON.stringify(body)} after ${JSON.stringify(reply)}`);
           return undone();
         },
       },
@@ -122,7 +122,7 @@ export function sagasScenario<Tx>(): Scenario<TransactionalStores<Tx>> {
       assert.deepEqual(effects, [
         'charge declined {"total":5}',
         'charge charging {"total":5}',
-        'release declined {"shelf":7}',
+        'release declined {"shelf":7} after {"shelf":7}',
         'charge reply-lost {"total":5}',
       ]);
       const listed = await sagas(stores.sagas, { consumer: 'sagas', topic: SAGAS, publisher, clock }).list();
