@@ -45,6 +45,14 @@ test("packDefinitions builds a self-contained bundle that does not depend on the
   );
 });
 
+test('definitions that import defineSaga from pubsub-guarantees/app load in a folder without packages', async (t) => {
+  const file = await project(t, `${SAGAS.replace('/sagas', '/app')}export default [trip];\n`);
+  const bundle = pathToFileURL(`${file}.mjs`);
+  await writeFile(bundle, await packDefinitions(file));
+  const { default: list } = (await import(bundle.href)) as { default: unknown };
+  assert.partialDeepStrictEqual(list, [{ name: 'trip' }]);
+});
+
 test('packDefinitions rejects a missing file and a file without a default export', async (t) => {
   const file = await project(t, SAGAS);
   await assert.rejects(
