@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { startRedis } from '../../../emulator/src/stack/redis-server.ts';
 import { blocksRunBy } from '../../../examples/src/code-blocks.ts';
+import { OLDEST } from '../clients/versions.ts';
 import { type Lock, lockedVersion } from '../pruned-lock.ts';
 import { installOrSkip, ROOT, run, tarballs, temporaryFolder } from './project.ts';
 
@@ -12,6 +13,7 @@ const TSC = join(ROOT, 'node_modules/typescript/bin/tsc');
 const lock = JSON.parse(readFileSync(join(ROOT, 'package-lock.json'), 'utf8')) as Lock;
 const compilerOptions = {
   strict: true,
+  exactOptionalPropertyTypes: true,
   skipLibCheck: false,
   module: 'nodenext',
   types: ['node'],
@@ -24,14 +26,19 @@ const readRecipe = (file: string): string =>
 
 const PASS_CLIENTS = `
   import { guarantees } from 'pubsub-guarantees/app';
-  import { evictionPolicy, evictionWarning, redisClaims } from 'pubsub-guarantees/dedup/redis';
+  import { evictionPolicy, evictionWarning, redisClaims, redisTls } from 'pubsub-guarantees/dedup/redis';
   import { redisThrottle } from 'pubsub-guarantees/policies/redis';
   for (const redis of clients)
-    [guarantees({ redis }), redisClaims(redis), redisThrottle(redis), evictionPolicy(redis), evictionWarning(redis)];`;
+    [guarantees({ redis }), redisClaims(redis), redisThrottle(redis), evictionPolicy(redis), evictionWarning(redis)];
+  const url = 'rediss://localhost';
+  export const noTls: ReturnType<typeof redisTls> = {};
+  export const withDefault = { tls: false, ...redisTls(url) };
+  export const wrapper: typeof redisClaims = (redis) => redisClaims(redis, { prefix: 'shop:' });`;
 
 const PROJECTS = [
   {
     client: 'redis',
+    version: lockedVersion(lock, 'redis'),
     absent: 'ioredis',
     output: 'sending the receipt\n',
     sources: {
@@ -40,8 +47,9 @@ const PROJECTS = [
         const clients = [createClient(), createCluster({ rootNodes: [] })] as const; ${PASS_CLIENTS}`,
     },
   },
-  {
+  ...[OLDEST['ioredis'], lockedVersion(lock, 'ioredis')].map((version) => ({
     client: 'ioredis',
+    version,
     absent: 'redis',
     output: 'Sent the receipt for order 17\n',
     sources: {
@@ -53,18 +61,25 @@ const PROJECTS = [
       'types.ts': `import { Cluster, Redis } from 'ioredis';
         const clients = [new Redis(), new Cluster([])]; ${PASS_CLIENTS}
         type Functions = typeof redisClaims | typeof redisThrottle | typeof evictionPolicy | typeof evictionWarning;
-        export const keepsType = (redis: Parameters<Functions>[0]): Redis | Cluster => redis;`,
+        export const keepsType = (redis: Parameters<Functions>[0]): Redis | Cluster => redis;
+        redisClaims(new Redis(url, { ...redisTls(url), socketTimeout: 5_000 }));
+        export const claims: typeof redisClaims = (redis: Redis | Cluster) => redisClaims(redis.duplicate());
+        export const throttle: typeof redisThrottle = (redis: Redis | Cluster) => redisThrottle(redis);
+        export const policy: typeof evictionPolicy = (redis: Redis | Cluster) => evictionPolicy(redis);
+        export const warning: typeof evictionWarning = (redis: Redis | Cluster) => evictionWarning(redis);
+        // @ts-expect-error A URL is not a client.
+        redisClaims(url);`,
     },
-  },
+  })),
 ];
 
-for (const { client, absent, output, sources } of PROJECTS) {
-  test(`a project with only ${client} compiles without skipLibCheck, and runs the manual's example once`, async (t) => {
+for (const { client, version, absent, output, sources } of PROJECTS) {
+  test(`a project with only ${client} ${version} compiles without skipLibCheck, and runs the manual's example once`, async (t) => {
     const folder = temporaryFolder(client);
     writeFileSync(join(folder, 'package.json'), '{ "type": "module" }');
     writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
     for (const [file, source] of Object.entries(sources)) writeFileSync(join(folder, file), source);
-    const packages = [client, '@types/node'].map((name) => `${name}@${lockedVersion(lock, name)}`);
+    const packages = [`${client}@${version}`, `@types/node@${lockedVersion(lock, '@types/node')}`];
     if (!(await installOrSkip(t, folder, [['install', ...packages, (await tarballs()).library]]))) return;
     assert.equal(existsSync(join(folder, 'node_modules', absent)), false);
     await run(folder, process.execPath, [TSC]);
