@@ -7,7 +7,7 @@ import { inLanes } from './messages.ts';
 /** The number of requests that a deployed service or function receives at once. */
 export const DEPLOYED_CONCURRENCY = 80;
 
-const DATA = Buffer.alloc(200, 'x').toString('base64');
+export const DATA = Buffer.alloc(200, 'x').toString('base64');
 const MAX_ATTEMPTS = 5;
 
 /** Returns a message's attributes. `run` is unique to each call of a pusher. */

@@ -5,7 +5,7 @@
 import { percentile } from '../median.ts';
 import { STORE_DELAY_MS } from '../metered-firestore.ts';
 import { DEPLOYED_CONCURRENCY } from '../pushes.ts';
-import { type Run, subjects } from './functions.ts';
+import { measureOrderingKey, type Run, subjects } from './functions.ts';
 
 /** Maps the number of concurrent pushes to the number of messages in the run. */
 const LOADS = new Map([
@@ -44,14 +44,16 @@ export async function endToEnd(print: (line: string) => void, size: number): Pro
 
 /**
  * Measures the time from push to ack, one message at a time. Firestore and Cloud Tasks calls are delayed by 15 ms, but
- * Pub/Sub and Redis calls are not.
+ * Pub/Sub and Redis calls are not. That time limits an ordering key, so the last row has one key's rate through `dedup`.
  */
 export async function latency(print: (line: string) => void, size: number): Promise<object> {
   const action = { type: 'delay', ms: STORE_DELAY_MS };
   const rows: object[] = [];
   let bare: Readonly<{ p50: number; p99: number }> | undefined;
+  let orderingKeyPerSecond = 0;
   print(line('ms', ['p50', 'p99', 'p50 added', 'p99 added']));
-  for await (const { name, stack, push } of subjects(print)) {
+  for await (const subject of subjects(print)) {
+    const { name, stack, push } = subject;
     await push(Math.ceil(LATENCY_SAMPLES * size), 20);
     stack.faults.set({ rules: ['firestore', 'tasks'].map((service) => ({ service, method: '*', action })) });
     const { latenciesMs } = await push(Math.ceil(LATENCY_SAMPLES * size), 1);
@@ -60,8 +62,11 @@ export async function latency(print: (line: string) => void, size: number): Prom
     const figures = { p50, p99, addedP50: rounded(p50 - bare.p50), addedP99: rounded(p99 - bare.p99) };
     print(line(name, Object.values(figures)));
     rows.push({ name, ...figures });
+    if (name === 'dedup, Firestore')
+      orderingKeyPerSecond = rounded(await measureOrderingKey(subject, Math.ceil(LATENCY_SAMPLES * size)));
   }
-  return { storeDelayMs: STORE_DELAY_MS, rows };
+  print(`dedup, Firestore, one ordering key: ${orderingKeyPerSecond} messages/s`);
+  return { storeDelayMs: STORE_DELAY_MS, rows, orderingKeyPerSecond };
 }
 
 const rounded = (value: number): number => Number(value.toFixed(2));

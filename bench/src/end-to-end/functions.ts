@@ -9,7 +9,7 @@ import { seedFrom, type Stack, startStack, until } from 'pubsub-guarantees-emula
 import { type Started, started } from 'pubsub-guarantees-packaging/started';
 import { type Environment, QUEUE, WAKE_QUEUE } from '../app/environment.ts';
 import { cpuMs } from '../cold-start/first-response.ts';
-import { type Attributes, createPusher, numbered } from '../pushes.ts';
+import { type Attributes, createPusher, DATA, numbered } from '../pushes.ts';
 import { startRedisIfInstalled } from '../servers/redis.ts';
 
 export type Run = Readonly<{
@@ -23,6 +23,7 @@ export type Run = Readonly<{
 export type Subject = Readonly<{
   name: string;
   stack: Stack;
+  url: string;
   /** Pushes new messages. Rejects unless the function forwards exactly `count` messages. */
   push: (count: number, outstanding: number) => Promise<Run>;
 }>;
@@ -100,6 +101,7 @@ export async function startSubject(each: Case, stack: Stack): Promise<Subject & 
   return {
     name: each.name,
     stack,
+    url: running.url,
     push: pusher(each, running, stack),
     [Symbol.asyncDispose]: () => running.close(),
   };
@@ -131,6 +133,37 @@ function pusher({ name, attributes }: Case, running: Started, stack: Stack): Sub
     const perSecond = (1_000 * count) / (performance.now() - begun);
     return { cpuMs: ((await cpuMs(running)) - cpuBefore) / count, perSecond, latenciesMs };
   };
+}
+
+/**
+ * Publishes a backlog with one ordering key, and resolves to the messages that the function forwards per second. The
+ * pushes come from an ordered subscription, as they do with `orderingKeys`.
+ */
+export async function measureOrderingKey({ name, stack, url }: Subject, count: number): Promise<number> {
+  const project = `projects/${stack.addresses.project}`;
+  const topic = `${project}/topics/ordered`;
+  const call = async (method: string, resource: string, body: object): Promise<void> => {
+    const response = await fetch(`${stack.addresses.control}/v1/${resource}`, {
+      method,
+      body: JSON.stringify(body),
+    });
+    const text = await response.text();
+    if (!response.ok) throw new Error(`${method} ${resource} failed: ${text}`);
+  };
+  await call('PUT', topic, {});
+  await call('PUT', `${project}/subscriptions/ordered`, {
+    topic,
+    enableMessageOrdering: true,
+    pushConfig: { pushEndpoint: url },
+  });
+  const messages = Array.from({ length: count }, () => ({ data: DATA, orderingKey: 'account' }));
+  // A key has one message in flight, so the function makes one request for each. The backlog takes one more.
+  let publishes = 0;
+  const stopCounting = onPublish(stack, () => publishes++);
+  const begun = performance.now();
+  await call('POST', `${topic}:publish`, { messages });
+  await until(() => publishes > count, `${name} has forwarded the key's messages`).finally(stopCounting);
+  return (1_000 * count) / (performance.now() - begun);
 }
 
 /** Counts the messages on the target topic plus the tasks in the queue. */
