@@ -40,7 +40,7 @@ const configText = (
 ): string => `project: ${project}
 region: ${region}
 functions:
-  dedup: { kind: dedup, from: dedup-in, to: dedup-out, maxInstances: 3 }
+  dedup: { kind: dedup, from: dedup-in, to: dedup-out, orderingKeys: true, maxInstances: 3 }
   delay: { kind: delay, from: delay-in, to: delay-out, maxInstances: 3 }
   fifo: { kind: fifo, from: fifo-in, to: fifo-out, maxInstances: 3 }
   pipeline: { kind: pipeline, from: pipeline-in, to: pipeline-out, maxInstances: 3, env: { LOG_LEVEL: ${logLevel} } }
