@@ -14,6 +14,7 @@ import { terraform } from '../terraform.ts';
 import {
   chainFiles,
   functionFiles,
+  orderingKeyFiles,
   proxyFiles,
   serviceFiles,
   sharingFiles,
@@ -82,6 +83,7 @@ test(
       ...structuredValueFiles(),
       ...functionFiles(),
       ...chainFiles(),
+      ...orderingKeyFiles(),
       ...storeFiles(),
       ...serviceFiles(),
       ...proxyFiles(),

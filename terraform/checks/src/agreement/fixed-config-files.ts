@@ -99,6 +99,22 @@ export const chainFiles = (): string[] => [
   ]),
 ];
 
+/** Returns files on both sides of each rule for a function's `orderingKeys`. */
+export function orderingKeyFiles(): string[] {
+  const settings = { orderingKeys: true };
+  const ordered = { kind: 'dedup', settings } as const;
+  const plain = { kind: 'dedup', settings: {} } as const;
+  return [
+    toFile([{ kind: 'delay', settings }]),
+    toFile([{ kind: 'dedup', settings: { ...settings, latest: { key: 'body:/id', version: 'body:/v' } } }]),
+    toFile([ordered, plain]),
+    toFile([plain, ordered]),
+    toFile([{ kind: 'fifo', settings: {} }, ordered]),
+    toFile([ordered, { kind: 'subscriber', settings }]),
+    toFile([ordered, { kind: 'subscriber', settings: {} }]),
+  ];
+}
+
 const SUBSCRIBERS = { one: { topic: 'topic-0', later: true }, two: { topic: 'topic-0' } };
 
 /** Returns files with each key of `services`, `build` and `desk`, and with each way to break a rule across their keys. */

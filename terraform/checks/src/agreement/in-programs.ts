@@ -82,7 +82,9 @@ export async function inScript(text: string, env: NodeJS.ProcessEnv): Promise<Ve
     options.some((each) =>
       each.startsWith(variable === 'OUTBOX' ? `--outbox=${name}:` : `--env=${name}:${variable}=`),
     );
-  for (const [name, { kind, env: variables }] of Object.entries(config.functions)) {
+  for (const [name, { kind, env: variables, orderingKeys = false }] of Object.entries(config.functions)) {
+    // --ordering-keys takes only a function's name, so an invalid value cannot reach the script.
+    if (typeof orderingKeys !== 'boolean') return undefined;
     if (Object.keys(variables).some((variable) => !isPassed(name, variable))) return undefined;
     // Skip a saga with an outbox. The script's --outbox option also adds topics to a saga, which a config file cannot
     // express.

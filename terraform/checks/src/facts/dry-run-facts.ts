@@ -39,7 +39,7 @@ const known = (output: string): string => {
     );
 };
 
-/** Parses a command line that was quoted with `printf %q`. */
+/** Parses a command line that was quoted with `printf %q`. A flag without a value gets the value `true`. */
 function commandOf(line: string): Command {
   const all = [...line.matchAll(/(?:\\.|'[^']*'|[^\s\\'])+/g)].map(([word]) =>
     word.replaceAll(
@@ -51,7 +51,7 @@ function commandOf(line: string): Command {
     .filter((word) => word.startsWith('--'))
     .map((word) => {
       const [name = '', ...value] = word.slice(2).split('=');
-      return [name, value.join('=')] as const;
+      return [name, value.length === 0 ? 'true' : value.join('=')] as const;
     });
   // The values of a repeated flag are joined with a space.
   const joined: Record<string, string> = {};

@@ -39,7 +39,7 @@ export const redisOf = (name: string, flag: Flag): readonly Fact[] => [
       version: flag('redis-version'),
       network: flag('network'),
       connects: flag('connect-mode'),
-      asksPassword: String(flag('enable-auth') === ''),
+      asksPassword: flag('enable-auth') || 'false',
       encrypts: flag('transit-encryption-mode'),
       evicts: flag('redis-config').replace(/^maxmemory-policy=/, ''),
     },
