@@ -13,7 +13,6 @@ const TSC = join(ROOT, 'node_modules/typescript/bin/tsc');
 const lock = JSON.parse(readFileSync(join(ROOT, 'package-lock.json'), 'utf8')) as Lock;
 const compilerOptions = {
   strict: true,
-  exactOptionalPropertyTypes: true,
   skipLibCheck: false,
   module: 'nodenext',
   types: ['node'],
@@ -63,7 +62,7 @@ const PROJECTS = [
         type Functions = typeof redisClaims | typeof redisThrottle | typeof evictionPolicy | typeof evictionWarning;
         export const keepsType = (redis: Parameters<Functions>[0]): Redis | Cluster => redis;
         redisClaims(new Redis(url, { ...redisTls(url), socketTimeout: 5_000 }));
-        export const claims: typeof redisClaims = (redis: Redis | Cluster) => redisClaims(redis.duplicate());
+        export const claims: typeof redisClaims = (redis: Redis | Cluster) => redisClaims(redis);
         export const throttle: typeof redisThrottle = (redis: Redis | Cluster) => redisThrottle(redis);
         export const policy: typeof evictionPolicy = (redis: Redis | Cluster) => evictionPolicy(redis);
         export const warning: typeof evictionWarning = (redis: Redis | Cluster) => evictionWarning(redis);
@@ -83,6 +82,8 @@ for (const { client, version, absent, output, sources } of PROJECTS) {
     if (!(await installOrSkip(t, folder, [['install', ...packages, (await tarballs()).library]]))) return;
     assert.equal(existsSync(join(folder, 'node_modules', absent)), false);
     await run(folder, process.execPath, [TSC]);
+    // Google's declarations do not compile with this option, so it needs skipLibCheck.
+    await run(folder, process.execPath, [TSC, '--exactOptionalPropertyTypes', '--skipLibCheck']);
 
     const server = await startRedis();
     t.after(server.close);
