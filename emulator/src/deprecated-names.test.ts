@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
-import { manualClock } from './manual-clock.ts';
+import { manualClock } from './time/manual-clock.ts';
 import { testServer, until } from './pubsub/test-server.ts';
 
 test('the deprecated underWay() counts pushes that have no response yet', async (t) => {

@@ -4,7 +4,7 @@
  * /oidc/jwks` on its control address), not from Google.
  */
 import { generateKeyPairSync, type JsonWebKey, type KeyObject, randomUUID, sign } from 'node:crypto';
-import type { Clock } from './clock.ts';
+import type { Clock } from './time/clock.ts';
 
 export type Identity = Readonly<{
   /** Returns a bearer token for the service account `email`, valid for one hour. */

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { startCloudTasks } from './cloud-tasks/index.ts';
 import { startFirestore } from './firestore/index.ts';
-import { manualClock } from './manual-clock.ts';
+import { manualClock } from './time/manual-clock.ts';
 import { startPubsub } from './pubsub/index.ts';
 import { cpuMillisecondsDuring } from './cpu-time.ts';
-import { runAtOnce } from './steps.ts';
+import { runAtOnce } from './collections/steps.ts';
 
 const COUNT = 1_000;
 const TIME = '2029-12-31T00:00:00.123456Z';

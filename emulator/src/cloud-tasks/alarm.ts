@@ -1,5 +1,5 @@
 /** A timer that can be rescheduled. A queue needs only one, however many tasks it holds. */
-import type { Cancel, Clock } from '../clock.ts';
+import type { Cancel, Clock } from '../time/clock.ts';
 
 export type Alarm = Readonly<{
   /** The firing time in milliseconds since the epoch, or undefined if the alarm is not set. */

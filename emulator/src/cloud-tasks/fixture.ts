@@ -7,7 +7,7 @@ import { createServer, type IncomingHttpHeaders, type ServerResponse } from 'nod
 import { CloudTasksClient } from '@google-cloud/tasks';
 import { credentials } from '@grpc/grpc-js';
 import { startCloudTasks, type CloudTasksOptions, type RunningCloudTasks } from './index.ts';
-import { manualClock, type ManualClock } from '../manual-clock.ts';
+import { manualClock, type ManualClock } from '../time/manual-clock.ts';
 
 export { until } from '../until.ts';
 

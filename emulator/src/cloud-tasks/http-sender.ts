@@ -5,9 +5,9 @@
  */
 import { request as httpRequest, type ClientRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
-import type { Clock } from '../clock.ts';
-import { checkRemoteTarget } from '../loopback.ts';
-import { sendingAgents } from '../sending-agents.ts';
+import type { Clock } from '../time/clock.ts';
+import { checkRemoteTarget } from '../edge/loopback.ts';
+import { sendingAgents } from '../edge/sending-agents.ts';
 import type { Headers } from './headers.ts';
 import type { AttemptOutcome } from './outcome.ts';
 

@@ -1,5 +1,5 @@
 /** A read-only view of the queues and tasks for Desk. Reading it does not count as a client call. */
-import { takeFirstSorted } from '../first-sorted.ts';
+import { takeFirstSorted } from '../collections/first-sorted.ts';
 import type { Queue } from './queue.ts';
 import type { QueueStats } from './queue-stats.ts';
 import type { Task } from './task.ts';

@@ -3,7 +3,7 @@
  * and message recorded from the real service.
  */
 import { status } from '@grpc/grpc-js';
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../time/clock.ts';
 import { invalidArgument, notFound, StatusError } from '../edge/status.ts';
 import type { NameRequest, CreateQueueRequest, ListQueuesRequest, UpdateQueueRequest } from './messages.ts';
 import { checkLocationName, checkQueueName } from './names.ts';

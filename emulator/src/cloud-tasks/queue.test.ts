@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../time/clock.ts';
 import { START_MS } from './fixture.ts';
 import type { HttpSender } from './http-sender.ts';
-import { manualClock, type ManualClock } from '../manual-clock.ts';
+import { manualClock, type ManualClock } from '../time/manual-clock.ts';
 import { parseQueueConfig } from './queue-config.ts';
 import { createRememberedNames } from './remembered-names.ts';
 import { createQueue, type Queue } from './queue.ts';

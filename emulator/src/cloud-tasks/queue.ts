@@ -5,11 +5,11 @@
  *
  * A lost response causes another attempt, so a target may receive a task twice. A process crash loses all tasks.
  */
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../time/clock.ts';
 import { createAlarm } from './alarm.ts';
 import { recordOutcome, startAttempt, type AttemptPorts } from './attempt.ts';
-import { createHeap } from '../heap.ts';
-import { type LargeMap, largeMap } from '../large-map.ts';
+import { createHeap } from '../collections/heap.ts';
+import { type LargeMap, largeMap } from '../collections/large-map.ts';
 import { describeOutcome, isSuccess, retryAfterMs, type AttemptOutcome } from './outcome.ts';
 import { queueToMessage, type QueueConfig } from './queue-config.ts';
 import type { QueueStats } from './queue-stats.ts';

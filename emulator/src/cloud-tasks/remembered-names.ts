@@ -2,7 +2,7 @@
  * Tombstones for names that cannot be reused for a while after their resource is deleted. Expired names are dropped as
  * new ones are added, which bounds the memory.
  */
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../time/clock.ts';
 
 export type RememberedNames = Readonly<{
   add(name: string): void;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { manualClock } from '../manual-clock.ts';
+import { manualClock } from '../time/manual-clock.ts';
 import { startCloudTasks } from './index.ts';
 
 const PARENT = 'projects/p/locations/l/queues';

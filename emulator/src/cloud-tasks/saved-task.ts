@@ -23,7 +23,7 @@ import {
   writeDuration,
   formatEpochMicros,
   formatEpochMs,
-} from '../saved-json.ts';
+} from '../json/saved-json.ts';
 import { APP_ENGINE_USER_AGENT, type Headers } from './headers.ts';
 import { durationOfMs, type Routing } from './messages.ts';
 import type { Target, TargetRules } from './target.ts';

@@ -10,7 +10,7 @@
  * dispatched without a response. If it was the last attempt, the task gets one more. Rate limit tokens and the
  * `stats()` counters are not saved, so a loaded queue starts with a full bucket.
  */
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../time/clock.ts';
 import type { ServerState } from '../faults/restart.ts';
 import type { Policies } from '../iam/policies.ts';
 import { POLICY_SCHEMA, readPolicy, savePolicy } from '../iam/saved-policy.ts';
@@ -33,8 +33,8 @@ import {
   integerBetween,
   writeDuration,
   formatEpochMs,
-} from '../saved-json.ts';
-import { forEach, mapSteps, sort, type Steps } from '../steps.ts';
+} from '../json/saved-json.ts';
+import { forEach, mapSteps, sort, type Steps } from '../collections/steps.ts';
 import { durationOfMs } from './messages.ts';
 import { checkQueueName, parseTaskName } from './names.ts';
 import { parseQueueConfig, type QueueConfig } from './queue-config.ts';

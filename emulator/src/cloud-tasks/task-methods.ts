@@ -5,7 +5,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { status } from '@grpc/grpc-js';
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../time/clock.ts';
 import { invalidArgument, notFound, StatusError } from '../edge/status.ts';
 import type {
   NameRequest,

@@ -3,7 +3,7 @@
  * and the caller supplies the ID.
  */
 
-import type { HeapItem } from '../heap.ts';
+import type { HeapItem } from '../collections/heap.ts';
 import {
   parseDurationMs,
   parseTimestamp,

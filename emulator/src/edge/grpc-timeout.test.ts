@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect } from 'node:http2';
 import { test } from 'node:test';
 import { setTimeout as wait } from 'node:timers/promises';
-import { systemClock } from '../clock.ts';
+import { systemClock } from '../time/clock.ts';
 import { startFirestore } from '../firestore/index.ts';
 import { boundedTimeout } from './grpc-timeout.ts';
 

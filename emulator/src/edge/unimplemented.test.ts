@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Client, credentials } from '@grpc/grpc-js';
 import { startFixture } from '../cloud-tasks/fixture.ts';
-import { systemClock } from '../clock.ts';
+import { systemClock } from '../time/clock.ts';
 import { testBed } from '../firestore/testing.ts';
 import { testServer, topicName } from '../pubsub/test-server.ts';
 import { countUnimplemented } from './unimplemented.ts';

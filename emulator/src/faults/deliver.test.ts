@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { manualClock } from '../manual-clock.ts';
+import { manualClock } from '../time/manual-clock.ts';
 import { subscriptionName, testServer, text, texts } from '../pubsub/test-server.ts';
 import { createFaults } from './index.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Client, credentials } from '@grpc/grpc-js';
-import { systemClock } from '../clock.ts';
+import { systemClock } from '../time/clock.ts';
 import { firestoreDefinition } from '../edge/protos.ts';
 import { testBed } from '../firestore/testing.ts';
 import { createFaults } from './index.ts';

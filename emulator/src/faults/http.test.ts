@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { manualClock } from '../manual-clock.ts';
+import { manualClock } from '../time/manual-clock.ts';
 import { handleFaultRequest, createFaults, type Faults } from './index.ts';
 
 const ask = async (faults: Faults, method: string, path: string, body = '', query = '') => {

@@ -5,7 +5,7 @@
  * advance while requests are in flight. A duplicate request is in flight until its response arrives, and that response
  * is ignored.
  */
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../time/clock.ts';
 import type { Faults } from './faults.ts';
 import type { Service } from './plan.ts';
 

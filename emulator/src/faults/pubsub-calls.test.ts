@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { systemClock } from '../clock.ts';
-import { manualClock } from '../manual-clock.ts';
+import { systemClock } from '../time/clock.ts';
+import { manualClock } from '../time/manual-clock.ts';
 import { subscriptionName, testServer, texts, topicName, until } from '../pubsub/test-server.ts';
 import { createFaults } from './index.ts';
 

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { connect } from 'node:net';
 import { type TestContext, test } from 'node:test';
-import { systemClock } from '../clock.ts';
+import { systemClock } from '../time/clock.ts';
 import { startFixture } from '../cloud-tasks/fixture.ts';
 import { testBed } from '../firestore/testing.ts';
-import { manualClock } from '../manual-clock.ts';
+import { manualClock } from '../time/manual-clock.ts';
 import { testServer, texts, until } from '../pubsub/test-server.ts';
 import { createFaults } from './index.ts';
 

@@ -5,10 +5,10 @@
  * A service that is down does no work. A save during the outage returns the state that it will restart with, and a load
  * replaces that state.
  */
-import type { Cancel, Clock } from '../clock.ts';
+import type { Cancel, Clock } from '../time/clock.ts';
 import type { GrpcServer } from '../edge/grpc-server.ts';
-import { toPlain } from '../large-json.ts';
-import { runAtOnce, type Steps } from '../steps.ts';
+import { toPlain } from '../json/large-json.ts';
+import { runAtOnce, type Steps } from '../collections/steps.ts';
 import { PlanError } from './validators.ts';
 import type { FaultTarget, Faults } from './faults.ts';
 import type { RestartSpec, Service } from './plan.ts';

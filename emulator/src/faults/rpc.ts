@@ -12,7 +12,7 @@ import type {
   UntypedHandleCall,
 } from '@grpc/grpc-js';
 import { status } from '@grpc/grpc-js';
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../time/clock.ts';
 import type { Intercept } from '../edge/grpc-server.ts';
 import type { CallVerdict } from './caller.ts';
 import type { Fault, Faults } from './faults.ts';

@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { type TestContext, test } from 'node:test';
 import { Client, credentials, type MethodDefinition, type ServiceError } from '@grpc/grpc-js';
-import { systemClock } from '../clock.ts';
+import { systemClock } from '../time/clock.ts';
 import { startPubsub } from '../pubsub/index.ts';
 import { pubsubServiceDefinitions } from '../edge/protos.ts';
 import { createFaults, type Faults } from './index.ts';

@@ -3,7 +3,7 @@
  * inactivity, which is too long when developers kill processes on purpose. The emulator ends a transaction one second
  * after its last connection closes. That second lets a running client continue on a new connection.
  */
-import type { Cancel, Clock } from '../clock.ts';
+import type { Cancel, Clock } from '../time/clock.ts';
 
 export type AbandonedTransactionTracker = Readonly<{
   /** Tracks which transaction a call uses, begins or ends, and on which connection. */

@@ -8,7 +8,7 @@
  */
 import type { ServiceDefinition } from '@grpc/grpc-js';
 import protobuf from 'protobufjs';
-import { formatEpochMicros } from '../saved-json.ts';
+import { formatEpochMicros } from '../json/saved-json.ts';
 import type { Doc } from './doc.ts';
 import { pathOf } from './names.ts';
 import { toWireDocument } from './requests.ts';

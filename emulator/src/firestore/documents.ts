@@ -2,7 +2,7 @@
  * Stores one database's documents by collection, and provides the current view and snapshots. Taking a snapshot copies
  * nothing (see versions.ts). The store is in memory, so it is empty after a restart.
  */
-import { type LargeMap, largeMap } from '../large-map.ts';
+import { type LargeMap, largeMap } from '../collections/large-map.ts';
 import type { Change, Doc } from './doc.ts';
 import { compareEntries, indexEntriesOf, type Order } from './entries.ts';
 import { type Index, type Indexes, indexes } from './indexes.ts';

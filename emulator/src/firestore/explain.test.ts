@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { FieldPath, Filter, type Query } from '@google-cloud/firestore';
-import { systemClock } from '../clock.ts';
+import { systemClock } from '../time/clock.ts';
 import { type TestBed, testBed } from './testing.ts';
 
 const field = (fieldPath: string, order = 'ASCENDING'): object => ({ fieldPath, order });

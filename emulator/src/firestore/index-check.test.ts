@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { AggregateField, FieldPath, Filter, Firestore, type Query } from '@google-cloud/firestore';
 import { status } from '@grpc/grpc-js';
-import { manualClock } from '../manual-clock.ts';
+import { manualClock } from '../time/manual-clock.ts';
 import { startFirestore } from './index.ts';
 import type { IndexOptions } from './index-check.ts';
 import { type TestBed, testBed } from './testing.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { FieldValue } from '@google-cloud/firestore';
 import { status } from '@grpc/grpc-js';
-import { manualClock } from '../manual-clock.ts';
+import { manualClock } from '../time/manual-clock.ts';
 import { type TestBed, testBed } from './testing.ts';
 import type { TtlPolicy } from './ttl.ts';
 

@@ -3,7 +3,7 @@
  * index is built on first use. Every change updates it, even during the build. If there are too many indexes, the least
  * recently used is evicted.
  */
-import { forEach, sort, type Steps } from '../steps.ts';
+import { forEach, sort, type Steps } from '../collections/steps.ts';
 import type { Change, Doc } from './doc.ts';
 import { compareEntries, type Entry, indexEntriesOf, type Order } from './entries.ts';
 import { formatFieldPath } from './field-path.ts';

@@ -2,7 +2,7 @@
  * Read-only access to the committed documents of all databases, for inspection by a person. It takes no locks,
  * allocates no read timestamp, and does not count as a call for fault injection.
  */
-import { takeFirstSorted } from '../first-sorted.ts';
+import { takeFirstSorted } from '../collections/first-sorted.ts';
 import type { Database } from './database.ts';
 import type { Doc } from './doc.ts';
 import { idOf } from './names.ts';

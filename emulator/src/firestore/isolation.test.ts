@@ -6,7 +6,7 @@ import { type Database, database } from './database.ts';
 import { parseDocument } from './names.ts';
 import { parseQuery, type WireQuery } from './query.ts';
 import { rangeOf, runQuery } from './query-run.ts';
-import { manualClock } from '../manual-clock.ts';
+import { manualClock } from '../time/manual-clock.ts';
 import type { WireWrite } from './writes.ts';
 import type { ReadOperation, ConsistencySelector } from './reading.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { LOCK_WAIT_MS, lockTable } from './locks.ts';
-import { manualClock } from '../manual-clock.ts';
+import { manualClock } from '../time/manual-clock.ts';
 
 /** In these tests, a range is a set of letters and a change is one letter. */
 const table = (clock = manualClock()) =>

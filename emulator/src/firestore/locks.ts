@@ -11,7 +11,7 @@
  * owner in the cycle is aborted immediately.
  */
 import { status } from '@grpc/grpc-js';
-import type { Cancel, Clock } from '../clock.ts';
+import type { Cancel, Clock } from '../time/clock.ts';
 import { StatusError } from '../edge/status.ts';
 import { documentQueues } from './lock-queues.ts';
 import { rangeLocks } from './lock-ranges.ts';

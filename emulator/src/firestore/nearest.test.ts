@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { FieldValue, Filter, type Firestore, type Query } from '@google-cloud/firestore';
 import { status } from '@grpc/grpc-js';
-import { manualClock } from '../manual-clock.ts';
+import { manualClock } from '../time/manual-clock.ts';
 import { type TestBed, testBed } from './testing.ts';
 
 type Options = Parameters<Query['findNearest']>[0];

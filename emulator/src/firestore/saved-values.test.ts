@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { manualClock } from '../manual-clock.ts';
+import { manualClock } from '../time/manual-clock.ts';
 import { startFirestore } from './index.ts';
 import { areFieldsIdentical } from './identical.ts';
 import { fields as readFields, saveFields } from './saved-values.ts';

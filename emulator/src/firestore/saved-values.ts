@@ -16,7 +16,7 @@ import {
   text,
   time,
   writeTimestamp,
-} from '../saved-json.ts';
+} from '../json/saved-json.ts';
 import { arrayOf, checkFieldName, checkValue, type Fields, fieldsOf, type Value } from './values.ts';
 
 /** Limits the recursion when reading. It is higher than the nesting depth that the store accepts. */

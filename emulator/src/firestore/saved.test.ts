@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { FieldValue, GeoPoint, Timestamp } from '@google-cloud/firestore';
-import { systemClock } from '../clock.ts';
-import { manualClock } from '../manual-clock.ts';
+import { systemClock } from '../time/clock.ts';
+import { manualClock } from '../time/manual-clock.ts';
 import { until } from '../until.ts';
 import { testBed } from './testing.ts';
 

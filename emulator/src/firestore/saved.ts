@@ -25,8 +25,8 @@ import {
   text,
   time,
   formatEpochMicros,
-} from '../saved-json.ts';
-import { mapSteps, type Steps } from '../steps.ts';
+} from '../json/saved-json.ts';
+import { mapSteps, type Steps } from '../collections/steps.ts';
 import type { Database } from './database.ts';
 import type { Doc } from './doc.ts';
 import { parseDatabase, parseDocument } from './names.ts';

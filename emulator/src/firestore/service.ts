@@ -14,7 +14,7 @@ import {
 } from '@grpc/grpc-js';
 import { StatusError, toStatus, unimplemented } from '../edge/status.ts';
 import { unary } from '../edge/unary.ts';
-import type { CallAdmission } from '../steps.ts';
+import type { CallAdmission } from '../collections/steps.ts';
 import type { AbandonedTransactionTracker, TrackedCall } from './abandoned-transactions.ts';
 import { batchWrite, beginTransaction, commit, rollback } from './commits.ts';
 import type { Database } from './database.ts';

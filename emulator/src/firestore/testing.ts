@@ -5,7 +5,7 @@
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { Firestore } from '@google-cloud/firestore';
 import { Client, credentials, Metadata, type MethodDefinition, type ServiceError } from '@grpc/grpc-js';
-import { type Clock, systemClock } from '../clock.ts';
+import { type Clock, systemClock } from '../time/clock.ts';
 import { type FirestoreOptions, type RunningFirestore, startFirestore } from './index.ts';
 import { firestoreDefinition } from '../edge/protos.ts';
 

@@ -2,7 +2,7 @@
  * Firestore timestamps as microseconds since the epoch, stored in a number (exact until the year 2255). A database's
  * commit times always increase, even if the underlying clock stops or goes back.
  */
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../time/clock.ts';
 import { invalidArgument } from '../edge/status.ts';
 
 export type WireTimestamp = Readonly<{ seconds: string; nanos: number }>;

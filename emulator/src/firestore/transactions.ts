@@ -4,7 +4,7 @@
  * client is gone (https://firebase.google.com/docs/firestore/quotas).
  */
 import { randomBytes } from 'node:crypto';
-import type { Cancel, Clock } from '../clock.ts';
+import type { Cancel, Clock } from '../time/clock.ts';
 import { status } from '@grpc/grpc-js';
 import { invalidArgument, StatusError } from '../edge/status.ts';
 import type { Change } from './doc.ts';

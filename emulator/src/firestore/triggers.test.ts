@@ -6,7 +6,7 @@ import { test, type TestContext } from 'node:test';
 import { FieldValue, Firestore, Timestamp } from '@google-cloud/firestore';
 import protobuf from 'protobufjs';
 import { createFaults } from '../faults/index.ts';
-import { manualClock } from '../manual-clock.ts';
+import { manualClock } from '../time/manual-clock.ts';
 import { until } from '../until.ts';
 import { startFirestore } from './index.ts';
 import { checkTriggers, type Trigger } from './triggers.ts';

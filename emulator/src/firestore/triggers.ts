@@ -8,7 +8,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import type { ServiceDefinition } from '@grpc/grpc-js';
-import { type Cancel, type Clock, systemClock } from '../clock.ts';
+import { type Cancel, type Clock, systemClock } from '../time/clock.ts';
 import { createHttpSender } from '../cloud-tasks/http-sender.ts';
 import type { AttemptOutcome } from '../cloud-tasks/outcome.ts';
 import type { Faults } from '../faults/faults.ts';

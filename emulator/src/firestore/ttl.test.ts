@@ -4,7 +4,7 @@ import { type Firestore, Timestamp } from '@google-cloud/firestore';
 import { until } from '../until.ts';
 import { startFirestore } from './index.ts';
 import { LOCK_WAIT_MS } from './locks.ts';
-import { type ManualClock, manualClock } from '../manual-clock.ts';
+import { type ManualClock, manualClock } from '../time/manual-clock.ts';
 import { type TestBed, testBed } from './testing.ts';
 
 const MINUTE_MS = 60_000;

@@ -4,10 +4,10 @@
  * that was written in the meantime. A failed deletion is retried an hour later.
  */
 import { status } from '@grpc/grpc-js';
-import type { Cancel, Clock } from '../clock.ts';
+import type { Cancel, Clock } from '../time/clock.ts';
 import { StatusError } from '../edge/status.ts';
-import { forEach } from '../steps.ts';
-import { largeMap } from '../large-map.ts';
+import { forEach } from '../collections/steps.ts';
+import { largeMap } from '../collections/large-map.ts';
 import { type Database, database } from './database.ts';
 import type { DatabaseOptions } from './database-options.ts';
 import type { Change, Doc } from './doc.ts';

@@ -8,7 +8,7 @@ import {
   record,
   text,
   integerBetween,
-} from '../saved-json.ts';
+} from '../json/saved-json.ts';
 import { validateBindings, versionOf, type Policy } from './policy.ts';
 
 /** Returns undefined if no policy was set. */

@@ -2,7 +2,7 @@
  * The runtime state of one subscription: its message delivery and, for a push subscription, its push consumer. When the
  * subscription is removed, its open calls fail and its outstanding messages can no longer be acked or nacked.
  */
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../time/clock.ts';
 import type { Faults } from '../faults/faults.ts';
 import type { Identity } from '../identity.ts';
 import { forwardToDeadLetterTopic } from './dead-letter.ts';

@@ -4,7 +4,7 @@
  * Setting, moving or removing an alarm costs O(log n). A removed alarm is fully deleted, so memory does not grow with
  * the number of messages that are acknowledged in time.
  */
-import type { Cancel, Clock } from '../clock.ts';
+import type { Cancel, Clock } from '../time/clock.ts';
 
 export type Alarm = {
   /** The due time in milliseconds since the epoch. Only valid while the alarm is set. */

@@ -1,5 +1,5 @@
 /** The interface for delivering one subscription's messages, implemented in delivery.ts. */
-import type { Steps } from '../steps.ts';
+import type { Steps } from '../collections/steps.ts';
 import type { Entry, UnackedMessage } from './backlog.ts';
 import type { Consumer, Lease } from './lease.ts';
 import type { Waiting } from './waiting-message.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { manualClock } from '../manual-clock.ts';
+import { manualClock } from '../time/manual-clock.ts';
 import { createBacklog, type ConsumerCapacity } from './backlog.ts';
 import { createDelivery } from './delivery.ts';
 import type { Consumer, Lease } from './lease.ts';

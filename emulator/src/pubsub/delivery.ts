@@ -6,9 +6,9 @@
  * the dead-letter topic, or stays if that topic does not exist. Finished messages are discarded unless the subscription
  * retains them for a seek.
  */
-import type { Clock } from '../clock.ts';
-import { forEach } from '../steps.ts';
-import { largeMap } from '../large-map.ts';
+import type { Clock } from '../time/clock.ts';
+import { forEach } from '../collections/steps.ts';
+import { largeMap } from '../collections/large-map.ts';
 import { createRecentAcks } from './ack-ids.ts';
 import { backoffMs } from './backoff.ts';
 import type { Backlog, Entry, RedeliveryTime } from './backlog.ts';

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test, type TestContext } from 'node:test';
-import { manualClock, type ManualClock } from '../manual-clock.ts';
-import { movableClock } from '../movable-clock.ts';
+import { manualClock, type ManualClock } from '../time/manual-clock.ts';
+import { movableClock } from '../time/movable-clock.ts';
 import { subscriptionName, testServer, texts, topicName, until, type TestServer } from './test-server.ts';
 
 const [MINUTE_MS, DAY_MS] = [60_000, 86_400_000];

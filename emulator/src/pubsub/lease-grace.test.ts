@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import type { Clock } from '../clock.ts';
-import { manualClock, type ManualClock } from '../manual-clock.ts';
-import { movableClock, type MovableClock } from '../movable-clock.ts';
+import type { Clock } from '../time/clock.ts';
+import { manualClock, type ManualClock } from '../time/manual-clock.ts';
+import { movableClock, type MovableClock } from '../time/movable-clock.ts';
 import { waitUntilIdle } from '../wait-until-idle.ts';
 import { subscriptionName, testServer, topicName, until, type TestServer } from './test-server.ts';
 import type { ReceivedMessage } from './wire.ts';

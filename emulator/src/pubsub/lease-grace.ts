@@ -13,7 +13,7 @@
  * deadline after the advance ends. Pushes need no grace period, because the clock already waits for pending push
  * requests.
  */
-import type { Cancel, Clock, Move } from '../clock.ts';
+import type { Cancel, Clock, Move } from '../time/clock.ts';
 import type { Entry } from './backlog.ts';
 import type { Consumer, Lease } from './lease.ts';
 

@@ -1,5 +1,5 @@
 /** Types for a lease, which is a delivery that awaits an ack or a nack, and for the consumer that holds it. */
-import type { Move } from '../clock.ts';
+import type { Move } from '../time/clock.ts';
 import type { Entry, ConsumerCapacity } from './backlog.ts';
 import type { Alarm } from './deadlines.ts';
 import type { ReceivedMessage } from './wire.ts';

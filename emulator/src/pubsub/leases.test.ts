@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { manualClock } from '../manual-clock.ts';
+import { manualClock } from '../time/manual-clock.ts';
 import { cpuMillisecondsDuring } from '../cpu-time.ts';
 import { subscriptionName, testServer, text, texts, until } from './test-server.ts';
 

@@ -1,7 +1,7 @@
 /** Tests requests with several ack IDs of one ordering key. The result must not depend on the order of the IDs. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { manualClock } from '../manual-clock.ts';
+import { manualClock } from '../time/manual-clock.ts';
 import { subscriptionName, testServer, texts, topicName, until } from './test-server.ts';
 import type { StreamingPullResponse } from './wire.ts';
 

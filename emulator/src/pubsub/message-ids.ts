@@ -6,7 +6,7 @@
  * clock has the same time in every run.
  */
 import { randomInt } from 'node:crypto';
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../time/clock.ts';
 
 export type MessageIds = Readonly<{
   next(): string;

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test, type TestContext } from 'node:test';
-import { manualClock } from '../manual-clock.ts';
-import { movableClock } from '../movable-clock.ts';
+import { manualClock } from '../time/manual-clock.ts';
+import { movableClock } from '../time/movable-clock.ts';
 import { subscriptionName, testServer, texts, until, type Stream, type TestServer } from './test-server.ts';
 import type { ReceivedMessage } from './wire.ts';
 

@@ -3,7 +3,7 @@
  * cancelled call consumes no messages: it stops waiting, and any message assigned to it is returned as if never
  * delivered.
  */
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../time/clock.ts';
 import { invalidArgument } from '../edge/status.ts';
 import { toReceivedMessage, type Consumer } from './lease.ts';
 import type { Registry } from './registry.ts';

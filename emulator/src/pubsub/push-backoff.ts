@@ -5,7 +5,7 @@
  * per second, a message is delivered about every 500 ms. With five nacks per second, a message is delivered every 30 to
  * 60 s. This model matches both examples: each further nack within a second triples the pause.
  */
-import type { Cancel, Clock } from '../clock.ts';
+import type { Cancel, Clock } from '../time/clock.ts';
 
 const NACK_WINDOW_MS = 1_000;
 const FIRST_PAUSE_MS = 500;

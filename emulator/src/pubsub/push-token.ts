@@ -3,7 +3,7 @@
  * signature per push. A token is used for at most half of its one-hour lifetime, so it never arrives close to expiry.
  * https://cloud.google.com/pubsub/docs/authenticate-push-subscriptions
  */
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../time/clock.ts';
 import type { Identity } from '../identity.ts';
 import type { PushConfig } from './wire.ts';
 

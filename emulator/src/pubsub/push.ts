@@ -8,12 +8,12 @@
  */
 import { type Agent, request as httpRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
-import type { Cancel, Clock } from '../clock.ts';
+import type { Cancel, Clock } from '../time/clock.ts';
 import type { Faults } from '../faults/faults.ts';
 import { type Abort, createOutgoingFaults } from '../faults/outgoing.ts';
 import type { Identity } from '../identity.ts';
-import { checkRemoteTarget } from '../loopback.ts';
-import { sendingAgents } from '../sending-agents.ts';
+import { checkRemoteTarget } from '../edge/loopback.ts';
+import { sendingAgents } from '../edge/sending-agents.ts';
 import type { Delivery } from './delivery-operations.ts';
 import type { Consumer, Lease } from './lease.ts';
 import { createPushBackoff } from './push-backoff.ts';

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { manualClock } from '../manual-clock.ts';
+import { manualClock } from '../time/manual-clock.ts';
 import { createRegistry } from './registry.ts';
-import { toPlain } from '../large-json.ts';
-import { runAtOnce } from '../steps.ts';
+import { toPlain } from '../json/large-json.ts';
+import { runAtOnce } from '../collections/steps.ts';
 import { preparePubsub, capturePubsub } from './saved.ts';
 import { newSubscription } from './subscription-config.ts';
 import { newTopic } from './topic-config.ts';

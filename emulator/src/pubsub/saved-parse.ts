@@ -11,9 +11,9 @@ import {
   invalidValueError,
   SavedError,
   writeDuration,
-} from '../saved-json.ts';
-import { mapSteps, type Steps } from '../steps.ts';
-import { largeMap } from '../large-map.ts';
+} from '../json/saved-json.ts';
+import { mapSteps, type Steps } from '../collections/steps.ts';
+import { largeMap } from '../collections/large-map.ts';
 import type { UnackedMessage } from './backlog.ts';
 import { assertLabels } from './labels.ts';
 import { assertName, DELETED_TOPIC } from './names.ts';

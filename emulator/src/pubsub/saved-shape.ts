@@ -19,7 +19,7 @@ import {
   text,
   time,
   integerBetween,
-} from '../saved-json.ts';
+} from '../json/saved-json.ts';
 import type { Subscription, Topic } from './wire.ts';
 
 const readMessageId: Reader<string> = (value, location) => {

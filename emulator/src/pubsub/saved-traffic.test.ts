@@ -6,11 +6,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { type ManualClock, manualClock } from '../manual-clock.ts';
+import { type ManualClock, manualClock } from '../time/manual-clock.ts';
 import { pull } from './pull.ts';
 import { createRegistry, type Registry } from './registry.ts';
-import { toPlain } from '../large-json.ts';
-import { runAtOnce } from '../steps.ts';
+import { toPlain } from '../json/large-json.ts';
+import { runAtOnce } from '../collections/steps.ts';
 import { preparePubsub, capturePubsub } from './saved.ts';
 import { seek } from './seek.ts';
 import { newSubscription } from './subscription-config.ts';

@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test, type TestContext } from 'node:test';
 import { createFaults } from '../faults/index.ts';
-import { manualClock } from '../manual-clock.ts';
+import { manualClock } from '../time/manual-clock.ts';
 import { subscriptionName, testServer, texts, topicName, until, type TestServer } from './test-server.ts';
 
 const HOUR = 3_600_000;

@@ -26,10 +26,16 @@ import { status } from '@grpc/grpc-js';
 import { toJson } from '../edge/proto-json.ts';
 import { pubsubType } from '../edge/protos.ts';
 import { StatusError } from '../edge/status.ts';
-import { mapLazily, omitEmptyFields, writeDuration, formatEpochMs, writeTimestamp } from '../saved-json.ts';
+import {
+  mapLazily,
+  omitEmptyFields,
+  writeDuration,
+  formatEpochMs,
+  writeTimestamp,
+} from '../json/saved-json.ts';
 import { savePolicy } from '../iam/saved-policy.ts';
-import { mapSteps, type Steps } from '../steps.ts';
-import { largeMap } from '../large-map.ts';
+import { mapSteps, type Steps } from '../collections/steps.ts';
+import { largeMap } from '../collections/large-map.ts';
 import type { Entry } from './backlog.ts';
 import type { Registry } from './registry.ts';
 import { type ParsedPubsub, parsePubsub } from './saved-parse.ts';

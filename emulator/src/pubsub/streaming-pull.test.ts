@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import { manualClock } from '../manual-clock.ts';
+import { manualClock } from '../time/manual-clock.ts';
 import { cpuMillisecondsDuring, turnsDuring } from '../cpu-time.ts';
 import {
   subscriptionName,

@@ -1,6 +1,6 @@
 /** The supported methods of google.pubsub.v1.Subscriber. */
 import type { ServerUnaryCall, UntypedServiceImplementation } from '@grpc/grpc-js';
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../time/clock.ts';
 import { invalidArgument } from '../edge/status.ts';
 import { assertAckIds } from './ack-ids.ts';
 import { assertDeadline } from './ack-deadline.ts';

@@ -147,7 +147,7 @@ test('every unary Pub/Sub method is implemented, and unimplemented() counts unsu
 test('startPubsub reports a port that is in use, and close() frees the port', async (t) => {
   const { server } = await testServer(t);
   const { startPubsub } = await import('./index.ts');
-  const { systemClock } = await import('../clock.ts');
+  const { systemClock } = await import('../time/clock.ts');
   await assert.rejects(
     startPubsub({ port: server.port, clock: systemClock() }),
     new RegExp(`port ${server.port} `),

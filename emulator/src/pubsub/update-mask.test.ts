@@ -3,7 +3,7 @@ import { test, type TestContext } from 'node:test';
 import { camelCase, fromJson } from '../edge/proto-json.ts';
 import { pubsubType } from '../edge/protos.ts';
 import { createTokenSigner } from '../identity.ts';
-import { manualClock } from '../manual-clock.ts';
+import { manualClock } from '../time/manual-clock.ts';
 import { subscriptionName, testServer, topicName } from './test-server.ts';
 
 const NAMES = {

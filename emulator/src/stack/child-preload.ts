@@ -11,7 +11,7 @@ import { subscribe } from 'node:diagnostics_channel';
 import { type IncomingMessage, Server as HttpServer, type ServerResponse } from 'node:http';
 import { enableCompileCache, flushCompileCache, registerHooks } from 'node:module';
 import { Server } from 'node:net';
-import { rejectIfCrossSite } from '../web-guard.ts';
+import { rejectIfCrossSite } from '../edge/web-guard.ts';
 import { createDateConstructor, programClock, readStackTime } from './program-clock.ts';
 
 /**

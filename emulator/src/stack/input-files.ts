@@ -16,10 +16,10 @@ import {
   readText,
   toUtf8,
 } from '../input/index.js';
-import { parseLargeJson } from '../large-json.ts';
+import { parseLargeJson } from '../json/large-json.ts';
 import type { Seed } from '../seed/seed.ts';
 import { parseSeed } from '../seed/seed-file.ts';
-import { runAtOnce } from '../steps.ts';
+import { runAtOnce } from '../collections/steps.ts';
 import { OptionError } from './option.ts';
 
 export const readSeed = (file: string): Seed => withOptionError(() => parseSeed(readFileText(file), file));

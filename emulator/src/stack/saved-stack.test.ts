@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { movableClock } from '../movable-clock.ts';
+import { movableClock } from '../time/movable-clock.ts';
 import { type StatefulServer, parseSavedStack, prepareServers, captureServers } from './saved-stack.ts';
 
 /** A fake server that accepts any state without a `bad` field. */

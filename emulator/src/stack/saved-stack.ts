@@ -1,7 +1,7 @@
 /** The saved state of a stack as plain JSON: each server's data and the time. A load is all or nothing. */
 import type { ServerState } from '../faults/restart.ts';
-import type { MovableClock } from '../movable-clock.ts';
-import { mapSteps, runInTurns } from '../steps.ts';
+import type { MovableClock } from '../time/movable-clock.ts';
+import { mapSteps, runInTurns } from '../collections/steps.ts';
 import { SERVICES, type Service, SERVICE_TITLES } from './services.ts';
 
 export type SavedStack = Readonly<{

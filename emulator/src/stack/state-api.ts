@@ -4,8 +4,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { RestResponse } from '../edge/rest-error.ts';
 import type { RestHandler } from '../edge/rest.ts';
 import { bodyToUtf8 } from '../edge/json-body.ts';
-import { parseLargeJson } from '../large-json.ts';
-import { runInTurns } from '../steps.ts';
+import { parseLargeJson } from '../json/large-json.ts';
+import { runInTurns } from '../collections/steps.ts';
 import { UnsupportedError } from './services.ts';
 import type { Stack } from './stack-types.ts';
 

@@ -4,8 +4,8 @@
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Faults } from '../faults/index.ts';
-import { jsonPieces, toPlain } from '../large-json.ts';
-import type { MovableClock } from '../movable-clock.ts';
+import { jsonPieces, toPlain } from '../json/large-json.ts';
+import type { MovableClock } from '../time/movable-clock.ts';
 import type { Extension } from './extension.ts';
 import {
   captureServers,

@@ -1,6 +1,6 @@
 /** Builds the response of `GET /state`. */
 import type { Faults } from '../faults/index.ts';
-import type { MovableClock } from '../movable-clock.ts';
+import type { MovableClock } from '../time/movable-clock.ts';
 import type { UnservedPaths } from './unserved-paths.ts';
 import type { Servers } from './servers.ts';
 import { SERVICES } from './services.ts';

@@ -10,7 +10,7 @@ import { ack, retry } from '#shared/core/outcome.ts';
 import { createNackBackoff } from '#shared/receive/nack-backoff.ts';
 import { receive } from '#shared/receive/pubsub.ts';
 import { virtualClock } from '#shared/testing/index.ts';
-import { manualClock } from '../../../emulator/src/manual-clock.ts';
+import { manualClock } from '../../../emulator/src/time/manual-clock.ts';
 import { testServer, topicName } from '../../../emulator/src/pubsub/test-server.ts';
 
 const retryPolicy = { minimumBackoff: { seconds: 1 }, maximumBackoff: { seconds: 1 } };

@@ -7,7 +7,7 @@ import { createFaults, until } from 'pubsub-guarantees-emulator';
 import { type Log, silent } from '#shared/core/log.ts';
 import { ack } from '#shared/core/outcome.ts';
 import { receive, type Receiver } from '#shared/receive/pubsub.ts';
-import { manualClock } from '../../../emulator/src/manual-clock.ts';
+import { manualClock } from '../../../emulator/src/time/manual-clock.ts';
 import { testServer } from '../../../emulator/src/pubsub/test-server.ts';
 
 const STREAM_LIMIT = { method: 'connect', action: { type: 'limit-streams' } };

@@ -2,7 +2,7 @@
  * Parses schemas and topic schema settings from a saved state (see ../saved.ts for the format). For invalid data,
  * throws a one-line error that gives the location.
  */
-import { checkAtLocation, assertUnique, invalidValueError } from '../../saved-json.ts';
+import { checkAtLocation, assertUnique, invalidValueError } from '../../json/saved-json.ts';
 import { assertName } from '../names.ts';
 import type { SchemaSettings } from '../wire.ts';
 import { MAX_REVISIONS, revisionOf, toSortableTime, type Revision, type Schema } from './schemas.ts';

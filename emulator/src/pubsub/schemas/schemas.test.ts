@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { Encodings, SchemaTypes, type Message, type PubSub, type Schema } from '@google-cloud/pubsub';
 import { GoogleError } from 'google-gax';
 import { createFaults } from '../../faults/index.ts';
-import { manualClock } from '../../manual-clock.ts';
+import { manualClock } from '../../time/manual-clock.ts';
 import { subscriptionName, testServer, topicName, type TestServer } from '../test-server.ts';
 
 const AVRO = '{"type":"record","name":"R","fields":[{"name":"a","type":"string"}]}';

@@ -11,7 +11,7 @@ import fc from 'fast-check';
 import { type GrpcClient, createGrpcClient } from '../../../../emulator/src/edge/grpc-call.ts';
 import { definitionOf } from '../../../../emulator/src/edge/protos.ts';
 import { startFirestore } from '../../../../emulator/src/firestore/index.ts';
-import { manualClock } from '../../../../emulator/src/manual-clock.ts';
+import { manualClock } from '../../../../emulator/src/time/manual-clock.ts';
 import {
   findOfficial,
   startOfficialFirestore,

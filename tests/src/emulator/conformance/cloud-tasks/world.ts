@@ -9,7 +9,7 @@ import { googleAuthLibrary } from 'google-gax';
 import { startCloudTasks, type CloudTasksOptions } from '../../../../../emulator/src/cloud-tasks/index.ts';
 import { cloudTasksDefinition } from '../../../../../emulator/src/edge/protos.ts';
 import { createTokenSigner, type Identity } from '../../../../../emulator/src/identity.ts';
-import { movableClock } from '../../../../../emulator/src/movable-clock.ts';
+import { movableClock } from '../../../../../emulator/src/time/movable-clock.ts';
 import { waitUntilIdle } from '../../../../../emulator/src/wait-until-idle.ts';
 import type { World } from '../case.ts';
 import { startTarget, type Target } from './target.ts';

@@ -5,7 +5,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { Firestore, type Settings } from '@google-cloud/firestore';
 import { startFirestore } from '../../../../../emulator/src/firestore/index.ts';
-import { manualClock } from '../../../../../emulator/src/manual-clock.ts';
+import { manualClock } from '../../../../../emulator/src/time/manual-clock.ts';
 import type { World } from '../case.ts';
 import { connect, type Calls } from './calls.ts';
 

@@ -7,7 +7,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { PubSub } from '@google-cloud/pubsub';
 import { createTokenSigner } from '../../../../../emulator/src/identity.ts';
-import { manualClock } from '../../../../../emulator/src/manual-clock.ts';
+import { manualClock } from '../../../../../emulator/src/time/manual-clock.ts';
 import { startPubsub } from '../../../../../emulator/src/pubsub/index.ts';
 import type { ReceivedMessage } from '../../../../../emulator/src/pubsub/wire.ts';
 import type { World } from '../case.ts';

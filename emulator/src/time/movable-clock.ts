@@ -5,7 +5,7 @@
  * `waitUntilSettled` between timers, so chains of effects happen as they would in real time. Real time is paused during
  * a move. Loading a saved state jumps to that state's time without firing timers, and ends any move in progress.
  */
-import { createHeap, type HeapItem } from './heap.ts';
+import { createHeap, type HeapItem } from '../collections/heap.ts';
 import { type Cancel, type Clock, type Move, type Moves, systemClock } from './clock.ts';
 
 export type MovableClock = Clock &

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { proxyExemption } from './proxy-exemption.ts';
-import { DEAD_PROXY, folder, run } from './stack/cli-fixture.ts';
+import { DEAD_PROXY, folder, run } from '../stack/cli-fixture.ts';
 
 const { https_proxy } = DEAD_PROXY;
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { jsonPieces, parseLargeJson } from './large-json.ts';
-import { runAtOnce } from './steps.ts';
+import { runAtOnce } from '../collections/steps.ts';
 
 test('the chunks from jsonPieces concatenate to the output of JSON.stringify', () => {
   fc.assert(

@@ -3,9 +3,9 @@
  * messages. It is written in chunks and parsed from bytes. When writing, an iterator represents a lazily produced list.
  * The iterator yields undefined for a skipped item, which lets a chunk end at that point.
  */
-import { isObject } from './edge/proto-json.ts';
-import { checkJsonDepth, MAX_DOCUMENT_DEPTH } from './input/index.js';
-import type { Steps } from './steps.ts';
+import { isObject } from '../edge/proto-json.ts';
+import { checkJsonDepth, MAX_DOCUMENT_DEPTH } from '../input/index.js';
+import type { Steps } from '../collections/steps.ts';
 
 /**
  * The target length of an output chunk. Building a chunk takes about a millisecond, or much longer while the garbage

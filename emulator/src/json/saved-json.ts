@@ -4,8 +4,8 @@
  * one-line error that gives the location and the value. Unknown fields are rejected.
  */
 import protobuf from 'protobufjs';
-import { kindOf } from './edge/proto-json.ts';
-import { StatusError } from './edge/status.ts';
+import { kindOf } from '../edge/proto-json.ts';
+import { StatusError } from '../edge/status.ts';
 import {
   type Duration,
   readDuration,
@@ -13,9 +13,9 @@ import {
   type Timestamp,
   writeDuration,
   writeTimestamp,
-} from './edge/json-times.ts';
-import { largeMap } from './large-map.ts';
-import type { Steps } from './steps.ts';
+} from '../edge/json-times.ts';
+import { largeMap } from '../collections/large-map.ts';
+import type { Steps } from '../collections/steps.ts';
 
 /** Validates and converts one value of a saved state. `value` is undefined if the field is absent. */
 export type Reader<T> = (value: unknown, location: string) => T;
