@@ -9,9 +9,9 @@
 import type { ServiceDefinition } from '@grpc/grpc-js';
 import protobuf from 'protobufjs';
 import { formatEpochMicros } from '../json/saved-json.ts';
-import type { Doc } from './doc.ts';
-import { pathOf } from './names.ts';
-import { toWireDocument } from './requests.ts';
+import type { Doc } from './values/doc.ts';
+import { pathOf } from './values/names.ts';
+import { toWireDocument } from './api/requests.ts';
 
 const CREATED_EVENT_TYPE = 'google.cloud.firestore.document.v1.created';
 

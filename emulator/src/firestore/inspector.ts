@@ -3,10 +3,10 @@
  * allocates no read timestamp, and does not count as a call for fault injection.
  */
 import { takeFirstSorted } from '../collections/first-sorted.ts';
-import type { Database } from './database.ts';
-import type { Doc } from './doc.ts';
-import { idOf } from './names.ts';
-import type { Fields, Value } from './values.ts';
+import type { Database } from './database/database.ts';
+import type { Doc } from './values/doc.ts';
+import { idOf } from './values/names.ts';
+import type { Fields, Value } from './values/values.ts';
 
 export type CollectionLook = Readonly<{
   /** `projects/P/databases/D`. */

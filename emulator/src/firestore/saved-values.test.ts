@@ -3,9 +3,9 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { manualClock } from '../time/manual-clock.ts';
 import { startFirestore } from './index.ts';
-import { areFieldsIdentical } from './identical.ts';
+import { areFieldsIdentical } from './values/identical.ts';
 import { fields as readFields, saveFields } from './saved-values.ts';
-import { checkFields, type Value, type WireValue } from './values.ts';
+import { checkFields, type Value, type WireValue } from './values/values.ts';
 
 const double = fc.oneof(fc.double(), fc.constantFrom(-0, Number.NaN, Infinity, -Infinity));
 const micros = fc.nat(999_999).map((count) => count * 1_000);

@@ -17,7 +17,7 @@ import {
   time,
   writeTimestamp,
 } from '../json/saved-json.ts';
-import { arrayOf, checkFieldName, checkValue, type Fields, fieldsOf, type Value } from './values.ts';
+import { arrayOf, checkFieldName, checkValue, type Fields, fieldsOf, type Value } from './values/values.ts';
 
 /** Limits the recursion when reading. It is higher than the nesting depth that the store accepts. */
 const MAX_DEPTH = 500;

@@ -27,12 +27,12 @@ import {
   formatEpochMicros,
 } from '../json/saved-json.ts';
 import { mapSteps, type Steps } from '../collections/steps.ts';
-import type { Database } from './database.ts';
-import type { Doc } from './doc.ts';
-import { parseDatabase, parseDocument } from './names.ts';
+import type { Database } from './database/database.ts';
+import type { Doc } from './values/doc.ts';
+import { parseDatabase, parseDocument } from './values/names.ts';
 import { fields, saveFields } from './saved-values.ts';
-import { checkDocumentSize } from './size.ts';
-import { fromWire, type Microseconds } from './time.ts';
+import { checkDocumentSize } from './values/size.ts';
+import { fromWire, type Microseconds } from './values/time.ts';
 
 type ParsedDatabase = Readonly<{ name: string; docs: readonly Doc[]; latestTime: Microseconds }>;
 

@@ -13,9 +13,9 @@ import { createHttpSender } from '../cloud-tasks/http-sender.ts';
 import type { AttemptOutcome } from '../cloud-tasks/outcome.ts';
 import type { Faults } from '../faults/faults.ts';
 import { createOutgoingFaults } from '../faults/outgoing.ts';
-import type { Change } from './doc.ts';
+import type { Change } from './values/doc.ts';
 import { createdEvent, type HttpEvent } from './document-event.ts';
-import { checkCollectionId } from './names.ts';
+import { checkCollectionId } from './values/names.ts';
 
 export type Trigger = Readonly<{
   /**

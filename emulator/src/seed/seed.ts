@@ -8,9 +8,9 @@
  */
 import type protobuf from 'protobufjs';
 import { pubsubType, tasksType } from '../edge/protos.ts';
-import { parseDefinitions } from '../firestore/index-definitions.ts';
+import { parseDefinitions } from '../firestore/indexing/index-definitions.ts';
 import { checkTriggers, type Trigger } from '../firestore/triggers.ts';
-import type { TtlPolicy } from '../firestore/ttl.ts';
+import type { TtlPolicy } from '../firestore/database/ttl.ts';
 import { fromJson } from '../edge/proto-json.ts';
 import { DEFAULT_PROJECT, validateProjectId, type Service } from '../stack/services.ts';
 import { toCommitRequest } from './documents.ts';

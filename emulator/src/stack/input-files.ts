@@ -5,7 +5,7 @@
 import { resolve } from 'node:path';
 import { getHeapStatistics } from 'node:v8';
 import { createFaults } from '../faults/index.ts';
-import { parseDefinitions } from '../firestore/index-definitions.ts';
+import { parseDefinitions } from '../firestore/indexing/index-definitions.ts';
 import {
   type Document,
   InputError,
