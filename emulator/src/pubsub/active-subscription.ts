@@ -5,14 +5,14 @@
 import type { Clock } from '../time/clock.ts';
 import type { Faults } from '../faults/faults.ts';
 import type { Identity } from '../identity.ts';
-import { forwardToDeadLetterTopic } from './dead-letter.ts';
-import { createDelivery } from './delivery.ts';
-import { createBacklogFactory } from './fault-injecting-backlog.ts';
-import { parseFilter } from './filter.ts';
-import { startPush, type Push } from './push.ts';
-import type { PushHolds } from './push-holds.ts';
+import { forwardToDeadLetterTopic } from './delivery/dead-letter.ts';
+import { createDelivery } from './delivery/delivery.ts';
+import { createBacklogFactory } from './delivery/fault-injecting-backlog.ts';
+import { parseFilter } from './settings/filter.ts';
+import { startPush, type Push } from './push/push.ts';
+import type { PushHolds } from './push/push-holds.ts';
 import { expiration } from './expiration.ts';
-import type { RecentDeliveries } from './recent-deliveries.ts';
+import type { RecentDeliveries } from './delivery/recent-deliveries.ts';
 import { endCalls, type SubscriptionState } from './subscription-state.ts';
 import { durationMs, type PubsubMessage, type Subscription } from './wire.ts';
 

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { manualClock } from '../time/manual-clock.ts';
-import { createDelivery } from './delivery.ts';
-import type { Consumer, Lease } from './lease.ts';
-import { createBacklogFactory } from './fault-injecting-backlog.ts';
-import { type Ended, createRecentDeliveries } from './recent-deliveries.ts';
+import { createDelivery } from './delivery/delivery.ts';
+import type { Consumer, Lease } from './delivery/lease.ts';
+import { createBacklogFactory } from './delivery/fault-injecting-backlog.ts';
+import { type Ended, createRecentDeliveries } from './delivery/recent-deliveries.ts';
 import type { Subscription } from './wire.ts';
 
 const config = {

@@ -2,9 +2,9 @@
  * Read-only access to the server's state, for inspection by a person. It consumes no message, lease or delivery attempt
  * and sets no timer. It does not count as a client call, so it affects neither fault injection nor subscription expiry.
  */
-import type { Ended, DeliveryTotals } from './recent-deliveries.ts';
+import type { Ended, DeliveryTotals } from './delivery/recent-deliveries.ts';
 import type { Registry } from './registry.ts';
-import type { Waiting } from './waiting-message.ts';
+import type { Waiting } from './delivery/waiting-message.ts';
 import type { Subscription, Topic } from './wire.ts';
 
 export type TopicLook = Readonly<{ config: Topic; subscriptions: readonly string[] }>;

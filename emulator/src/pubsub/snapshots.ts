@@ -5,7 +5,7 @@
 import { status } from '@grpc/grpc-js';
 import { StatusError } from '../edge/status.ts';
 import { alreadyExists, DELETED_TOPIC, throwMissingResource } from './names.ts';
-import type { StoredMessage } from './stored-messages.ts';
+import type { StoredMessage } from './delivery/stored-messages.ts';
 import { timestamp, timestampMs, type Snapshot } from './wire.ts';
 
 /** A snapshot lives for at most seven days (see Snapshot.expire_time in google/pubsub/v1/pubsub.proto). */

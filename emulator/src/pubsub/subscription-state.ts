@@ -1,10 +1,10 @@
 /** The server's runtime state for one subscription. */
 import { status } from '@grpc/grpc-js';
 import { StatusError } from '../edge/status.ts';
-import type { Delivery } from './delivery-operations.ts';
+import type { Delivery } from './delivery/delivery-operations.ts';
 import type { Expiration } from './expiration.ts';
-import type { Filter } from './filter.ts';
-import type { Consumer } from './lease.ts';
+import type { Filter } from './settings/filter.ts';
+import type { Consumer } from './delivery/lease.ts';
 import type { Subscription } from './wire.ts';
 
 export type SubscriptionState = Readonly<{

@@ -2,7 +2,7 @@
  * Runs everything that a topology needs in addition to the servers: its resources, functions, republisher and sweeps.
  */
 import type { RestHandler } from '../edge/rest.ts';
-import type { PushHolds } from '../pubsub/push-holds.ts';
+import type { PushHolds } from '../pubsub/push/push-holds.ts';
 import type { SubscriptionLook } from '../pubsub/inspector.ts';
 import type { Child } from './child.ts';
 import { type ChildSettings, functionChild, createFunctionHostChild, republisherChild } from './children.ts';

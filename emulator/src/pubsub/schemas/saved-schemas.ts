@@ -1,5 +1,5 @@
 /**
- * Parses schemas and topic schema settings from a saved state (see ../saved.ts for the format). For invalid data,
+ * Parses schemas and topic schema settings from a saved state (see ../saved/saved.ts for the format). For invalid data,
  * throws a one-line error that gives the location.
  */
 import { checkAtLocation, assertUnique, invalidValueError } from '../../json/saved-json.ts';
