@@ -38,7 +38,10 @@ const START_SERVICE = `const group = subject.startProcessGroup(['npm', 'start'],
 
 test('on Windows, the command after -- starts through cmd.exe', async (t) => {
   const code = `subject.runUserCommand(['npm', 'test'], {}, () => {});`;
-  assert.match(await runAsWindows(t, './stack/user-command.ts', code, CMD), /^cmd\.exe .*npm.*test/);
+  assert.match(
+    await runAsWindows(t, './stack/command-line/user-command.ts', code, CMD),
+    /^cmd\.exe .*npm.*test/,
+  );
 });
 
 test('on Windows, a service starts through cmd.exe', async (t) => {

@@ -62,7 +62,7 @@ async function toolkit(print: (line: string) => void, rounds: number): Promise<o
  * `pubsub-guarantees dev` on it, so that both measurements include npm's startup.
  */
 function devArguments(folder: string): readonly string[] {
-  const original = new URL('../../../emulator/src/stack/toolkit.yaml', import.meta.url);
+  const original = new URL('../../../emulator/src/stack/toolkit/toolkit.yaml', import.meta.url);
   const absolute = (_: string, module: string): string =>
     `module: ${JSON.stringify(fileURLToPath(new URL(module, original)))}`;
   const config = join(folder, 'pubsub-guarantees.yaml');

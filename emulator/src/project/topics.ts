@@ -1,6 +1,6 @@
 /** A test's direct access to the project's topics. */
 import type { DevStack } from '../commands/dev/stack.ts';
-import { subscriptionName } from '../stack/topology.ts';
+import { subscriptionName } from '../stack/toolkit/topology.ts';
 
 export type DeadLetter = Readonly<{
   /** The data, decoded as UTF-8. */

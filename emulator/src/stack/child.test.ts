@@ -150,7 +150,7 @@ test('Ctrl-C reaches the program that starts the toolkit but does not kill its c
   const base = await freeBase();
   // Like `npm run demo`, this program handles SIGINT itself. It exits after the test has sent all signals.
   const source = `
-    const { startToolkit } = await import(${JSON.stringify(new URL('./toolkit.ts', import.meta.url).href)});
+    const { startToolkit } = await import(${JSON.stringify(new URL('./toolkit/toolkit.ts', import.meta.url).href)});
     process.on('SIGINT', () => console.log('interrupted'));
     try {
       const toolkit = await startToolkit({ portBase: ${base} });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { type Toolkit, startToolkit } from './toolkit.ts';
+import { type Toolkit, startToolkit } from './toolkit/toolkit.ts';
 
 const [SECOND_MS, MINUTE_MS, DAY_MS] = [1_000, 60_000, 86_400_000];
 

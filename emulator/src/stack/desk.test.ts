@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { request as httpRequest } from 'node:http';
 import { test } from 'node:test';
-import { startControl } from './control.ts';
+import { startControl } from './control/control.ts';
 import { type DeskPorts, deskPages } from './desk.ts';
 
 const PORTS = {} as DeskPorts;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isPortListening } from './child.ts';
-import { startToolkit } from './toolkit.ts';
+import { startToolkit } from './toolkit/toolkit.ts';
 
 test('with isolate, killing one function leaves the other functions running', async (t) => {
   const toolkit = await startToolkit({ isolate: true });

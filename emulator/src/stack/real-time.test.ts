@@ -11,7 +11,7 @@ import { CloudTasksClient } from '@google-cloud/tasks';
 import { credentials } from '@grpc/grpc-js';
 import { startStack } from './stack.ts';
 import type { Stack } from './stack-types.ts';
-import { startToolkit, type Toolkit } from './toolkit.ts';
+import { startToolkit, type Toolkit } from './toolkit/toolkit.ts';
 
 const SECOND_MS = 1_000;
 const DAY_MS = 86_400_000;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Redis } from 'ioredis';
 import { startToolkit, until } from 'pubsub-guarantees-emulator';
-import { laterFixture } from '../../../emulator/src/stack/later-fixture.ts';
+import { laterFixture } from '../../../emulator/src/stack/toolkit/later-fixture.ts';
 import { claimed, request } from '#shared/contracts/dedup/store.ts';
 import { redisClaims } from '#shared/dedup/redis/index.ts';
 import { needsRedis, startRedis } from '../support/redis-server.ts';

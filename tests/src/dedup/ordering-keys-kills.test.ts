@@ -8,7 +8,7 @@ import { describe, test, type TestContext } from 'node:test';
 import { freePort, until } from 'pubsub-guarantees-emulator';
 import { byDepth, SEED } from '#shared/fixtures/depth.ts';
 import type { DevStack } from '../../../emulator/src/commands/dev/stack.ts';
-import { createFunctionHostChild } from '../../../emulator/src/stack/children.ts';
+import { createFunctionHostChild } from '../../../emulator/src/stack/toolkit/children.ts';
 import { startProxy } from '../support/proxy.ts';
 import { hasRedisServer, startRedis } from '../support/redis-server.ts';
 import { startOrderedDedup, textsOf } from './ordering-keys.ts';

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { after, before, suite, type TestContext, test } from 'node:test';
 import { Redis } from 'ioredis';
 import { startToolkit, until } from 'pubsub-guarantees-emulator';
-import { laterFixture } from '../../../emulator/src/stack/later-fixture.ts';
+import { laterFixture } from '../../../emulator/src/stack/toolkit/later-fixture.ts';
 import { freePort } from '../../../emulator/src/free-ports.ts';
 import { systemClock } from '#shared/core/clock.ts';
 import type { ClaimStore } from '#shared/dedup/claim-store.ts';

@@ -14,7 +14,7 @@ import { parseArgs } from 'node:util';
 import { parse } from 'yaml';
 import { findOfficial } from '../../../../emulator/src/official/index.ts';
 import { environmentOf } from '../../../../emulator/src/stack/environment.ts';
-import { resolveUserPath } from '../../../../emulator/src/stack/input-files.ts';
+import { resolveUserPath } from '../../../../emulator/src/stack/command-line/input-files.ts';
 import { startStack } from '../../../../emulator/src/stack/stack.ts';
 import { CACHE, type Command, FOLDER, type Suite, SUITES } from './fetch.ts';
 import { type Outcome, outcomesIn } from './outcomes.ts';
