@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { load } from '../config-loader/config-fixture.ts';
 import { type Config, configWarnings, deriveTopology } from '../config-loader/index.ts';
-import { functionChangeWarnings } from './deploy/gcloud-inventory.ts';
-import { findChangeWarnings } from './deploy/plan.ts';
+import { functionChangeWarnings } from './deploy/gcloud/gcloud-inventory.ts';
+import { findChangeWarnings } from './deploy/plan/plan.ts';
 import { reloadWarnings } from './dev/reload.ts';
 
 const subscriber = (keys = '', name = 'copy'): Config =>

@@ -8,7 +8,7 @@ import { spawnSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { isTransientError } from '../../../emulator/src/commands/deploy/transient-errors.ts';
+import { isTransientError } from '../../../emulator/src/commands/deploy/google/transient-errors.ts';
 import { WITH_APIS } from './gcloud-project/failure-points.ts';
 import { contents, type Faults, projects, type Ran, SCRIPT } from './gcloud-project/project.ts';
 

@@ -8,7 +8,7 @@ export type ShownPlan = Readonly<{ resource_changes?: readonly Change[] }>;
 
 // Imported by path, because the emulator package does not export it.
 const { findLosses } = (await import(
-  new URL('../../../emulator/src/commands/deploy/plan.ts', import.meta.url).href
+  new URL('../../../emulator/src/commands/deploy/plan/plan.ts', import.meta.url).href
 )) as Readonly<{ findLosses: (plan: ShownPlan) => readonly Readonly<{ problem: string }>[] }>;
 
 /** Returns one line for each change that could lose messages. */

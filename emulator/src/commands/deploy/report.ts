@@ -1,7 +1,7 @@
 /** The lines that `deploy` prints after a deployment. */
 import type { Config } from '../../config-loader/index.ts';
 import { shellWord } from '../../input/index.js';
-import { logCommand, trafficCommand } from './cloud-run.ts';
+import { logCommand, trafficCommand } from './google/cloud-run.ts';
 import type { DeployResult } from './deployer.ts';
 import { describeConnections } from './stores.ts';
 

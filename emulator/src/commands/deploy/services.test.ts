@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { loadConfig } from '../../config-loader/index.ts';
-import { checkGcloudSupport } from './gcloud-arguments.ts';
-import { describeDeliveryChanges, findLosses, type ResourceChange, summarize } from './plan.ts';
+import { checkGcloudSupport } from './gcloud/gcloud-arguments.ts';
+import { describeDeliveryChanges, findLosses, type ResourceChange, summarize } from './plan/plan.ts';
 import { checkRegion } from './regions.ts';
 import { describeDeployment } from './report.ts';
 

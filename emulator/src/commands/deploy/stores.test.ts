@@ -8,10 +8,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { load } from '../../config-loader/config-fixture.ts';
-import { deployedLayout } from './gcloud-inventory.ts';
+import { deployedLayout } from './gcloud/gcloud-inventory.ts';
 import { runDeploy } from './index.ts';
 import { compareLayouts, type DeploymentLayout, requireNoLoss } from './losses.ts';
-import { resourceChecks } from './preflight-resources.ts';
+import { resourceChecks } from './preflight/preflight-resources.ts';
 import { describeConnections, describeStores, storePrerequisites } from './stores.ts';
 
 const EMPTY: DeploymentLayout = {

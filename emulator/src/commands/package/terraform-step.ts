@@ -1,6 +1,6 @@
 /** Bundles the script that the Terraform modules run, so that `terraform apply` needs Node but no `node_modules`. */
 import { dirname } from 'node:path';
-import { runStep, STEP_MODULE } from '../deploy/terraform-step.ts';
+import { runStep, STEP_MODULE } from '../deploy/terraform/terraform-step.ts';
 
 export const TERRAFORM_STEP_FILE = 'terraform-step.cjs';
 

@@ -17,7 +17,7 @@ import {
   deriveTopology,
   loadConfig,
 } from '../../../../emulator/src/config-loader/index.ts';
-import { gcloudArguments } from '../../../../emulator/src/commands/deploy/gcloud-arguments.ts';
+import { gcloudArguments } from '../../../../emulator/src/commands/deploy/gcloud/gcloud-arguments.ts';
 import { checkStores } from '../../../../emulator/src/commands/deploy/stores.ts';
 import { serve } from '../../../../functions/src/serve.ts';
 import { SCRIPT } from '../gcloud-project/project.ts';

@@ -13,7 +13,7 @@ import { googleApis } from '../google/server.ts';
 const source = (path: string): string => JSON.stringify(new URL(`../../../../${path}`, import.meta.url));
 
 async function run(program: string, env: NodeJS.ProcessEnv): Promise<string> {
-  const setup = `import { GoogleProject } from ${source('emulator/src/commands/deploy/google-project.ts')};
+  const setup = `import { GoogleProject } from ${source('emulator/src/commands/deploy/google/google-project.ts')};
     const google = new GoogleProject('demo-project');`;
   const args = ['--conditions=source', '--input-type=module', '-e', setup + program];
   return (await promisify(execFile)(process.execPath, args, { env, cwd: env['HOME'] })).stdout;

@@ -3,18 +3,18 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { findAdopter, prepareAdoption } from '../../../../emulator/src/commands/deploy/adoption.ts';
-import { checkDeadLetterTopics } from '../../../../emulator/src/commands/deploy/existing-subscriptions.ts';
-import { checkGcloudSupport } from '../../../../emulator/src/commands/deploy/gcloud-arguments.ts';
-import { GoogleProject } from '../../../../emulator/src/commands/deploy/google-project.ts';
+import { findAdopter, prepareAdoption } from '../../../../emulator/src/commands/deploy/plan/adoption.ts';
+import { checkDeadLetterTopics } from '../../../../emulator/src/commands/deploy/plan/existing-subscriptions.ts';
+import { checkGcloudSupport } from '../../../../emulator/src/commands/deploy/gcloud/gcloud-arguments.ts';
+import { GoogleProject } from '../../../../emulator/src/commands/deploy/google/google-project.ts';
 import { runDeploy } from '../../../../emulator/src/commands/deploy/index.ts';
-import { DEPLOYMENT_LABEL, type ResourceChange } from '../../../../emulator/src/commands/deploy/plan.ts';
-import { runPreflight } from '../../../../emulator/src/commands/deploy/preflight.ts';
+import { DEPLOYMENT_LABEL, type ResourceChange } from '../../../../emulator/src/commands/deploy/plan/plan.ts';
+import { runPreflight } from '../../../../emulator/src/commands/deploy/preflight/preflight.ts';
 import {
   describeKeptGrant,
   describeRevokedRoles,
   findKeptGrants,
-} from '../../../../emulator/src/commands/deploy/shared-grants.ts';
+} from '../../../../emulator/src/commands/deploy/plan/shared-grants.ts';
 import { load } from '../../../../emulator/src/config-loader/config-fixture.ts';
 import { googleApis } from '../google/server.ts';
 import type { JsonObject } from '../module.ts';

@@ -1,11 +1,11 @@
 /** Tests the checks against other deployments, with the fake Google APIs. deploy-teams.check.ts uses real plans. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { findLeftovers } from '../../../../emulator/src/commands/deploy/existing-resources.ts';
-import { namesOf } from '../../../../emulator/src/commands/deploy/gcloud-names.ts';
-import { EMPTY_INVENTORY } from '../../../../emulator/src/commands/deploy/gcloud-inventory.ts';
-import { GoogleProject } from '../../../../emulator/src/commands/deploy/google-project.ts';
-import { checkSharing } from '../../../../emulator/src/commands/deploy/other-deployments.ts';
+import { findLeftovers } from '../../../../emulator/src/commands/deploy/plan/existing-resources.ts';
+import { namesOf } from '../../../../emulator/src/commands/deploy/gcloud/gcloud-names.ts';
+import { EMPTY_INVENTORY } from '../../../../emulator/src/commands/deploy/gcloud/gcloud-inventory.ts';
+import { GoogleProject } from '../../../../emulator/src/commands/deploy/google/google-project.ts';
+import { checkSharing } from '../../../../emulator/src/commands/deploy/terraform/other-deployments.ts';
 import { load } from '../../../../emulator/src/config-loader/config-fixture.ts';
 import { googleApis } from '../google/server.ts';
 

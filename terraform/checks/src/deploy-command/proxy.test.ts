@@ -7,9 +7,9 @@ import {
   findObstacles,
   prepareAdoption,
   reviewAdoption,
-} from '../../../../emulator/src/commands/deploy/adoption.ts';
-import { GoogleProject } from '../../../../emulator/src/commands/deploy/google-project.ts';
-import { reviewEndpoints } from '../../../../emulator/src/commands/deploy/proxy-endpoints.ts';
+} from '../../../../emulator/src/commands/deploy/plan/adoption.ts';
+import { GoogleProject } from '../../../../emulator/src/commands/deploy/google/google-project.ts';
+import { reviewEndpoints } from '../../../../emulator/src/commands/deploy/plan/proxy-endpoints.ts';
 import { loadConfig } from '../../../../emulator/src/config-loader/index.ts';
 import { failure } from '../google/call.ts';
 import { googleApis } from '../google/server.ts';

@@ -1,16 +1,19 @@
 /** Tests the retries of the calls that `deploy` makes itself. Waits are recorded and take no real time. */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import { deleteService } from '../../../../emulator/src/commands/deploy/app-engine.ts';
-import { subscribeEarly } from '../../../../emulator/src/commands/deploy/early-subscriptions.ts';
-import { GoogleProject } from '../../../../emulator/src/commands/deploy/google-project.ts';
-import { PENDING_LABEL } from '../../../../emulator/src/commands/deploy/plan.ts';
-import { runPreflight } from '../../../../emulator/src/commands/deploy/preflight.ts';
-import { Rollout } from '../../../../emulator/src/commands/deploy/rollout.ts';
-import type { TerraformRoot } from '../../../../emulator/src/commands/deploy/terraform-root.ts';
-import { buildImage, runMigration } from '../../../../emulator/src/commands/deploy/terraform-step.ts';
-import { deleteInstances } from '../../../../emulator/src/commands/deploy/terraform-stores.ts';
-import { isTransientError } from '../../../../emulator/src/commands/deploy/transient-errors.ts';
+import { deleteService } from '../../../../emulator/src/commands/deploy/plan/app-engine.ts';
+import { subscribeEarly } from '../../../../emulator/src/commands/deploy/plan/early-subscriptions.ts';
+import { GoogleProject } from '../../../../emulator/src/commands/deploy/google/google-project.ts';
+import { PENDING_LABEL } from '../../../../emulator/src/commands/deploy/plan/plan.ts';
+import { runPreflight } from '../../../../emulator/src/commands/deploy/preflight/preflight.ts';
+import { Rollout } from '../../../../emulator/src/commands/deploy/terraform/rollout.ts';
+import type { TerraformRoot } from '../../../../emulator/src/commands/deploy/terraform/terraform-root.ts';
+import {
+  buildImage,
+  runMigration,
+} from '../../../../emulator/src/commands/deploy/terraform/terraform-step.ts';
+import { deleteInstances } from '../../../../emulator/src/commands/deploy/terraform/terraform-stores.ts';
+import { isTransientError } from '../../../../emulator/src/commands/deploy/google/transient-errors.ts';
 import { load } from '../../../../emulator/src/config-loader/config-fixture.ts';
 import { failedPrecondition, failure, type Reply } from '../google/call.ts';
 import { PROJECT_NUMBER } from '../google/projects.ts';

@@ -1,8 +1,8 @@
 /** Plans the config keys that fit a deployment to a company's network, policies and load. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { listPlanWarnings } from '../../../../emulator/src/commands/deploy/plan-warnings.ts';
-import type { Plan } from '../../../../emulator/src/commands/deploy/plan.ts';
+import { listPlanWarnings } from '../../../../emulator/src/commands/deploy/plan/plan-warnings.ts';
+import type { Plan } from '../../../../emulator/src/commands/deploy/plan/plan.ts';
 import { at, text } from '../facts/values.ts';
 import { needsProvider } from '../google/server.ts';
 import { outputOf } from '../plans.ts';
