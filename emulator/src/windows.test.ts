@@ -71,7 +71,7 @@ test('on Windows, a program stops if its parent exits, but not if the parent was
       subject.onOrphaned(() => (console.log(name), clearInterval(keepAlive)));
     }
     parent.kill();`;
-  assert.equal(await runAsWindows(t, './stack/orphan.ts', code), 'parent\n');
+  assert.equal(await runAsWindows(t, './lifecycle/orphan.ts', code), 'parent\n');
 });
 
 for (const [tool, advice] of Object.entries({ bash: 'WSL', gcloud: 'WSL', terraform: 'Install Terraform' })) {

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { after, before, test } from 'node:test';
 import { startPubsub } from '../pubsub/index.ts';
-import { SERVICES } from '../stack/services.ts';
+import { SERVICES } from '../services.ts';
 import { startStack } from '../stack/stack.ts';
 import type { Stack } from '../stack/stack-types.ts';
 import { definitionOf } from './protos.ts';

@@ -7,7 +7,7 @@ import { delimiter } from 'node:path';
 import type { TestContext } from 'node:test';
 import { zipSync } from 'fflate';
 import { folder } from '../stack/cli-fixture.ts';
-import { DEFAULT_PROJECT } from '../stack/services.ts';
+import { DEFAULT_PROJECT } from '../services.ts';
 import { until } from '../until.ts';
 import type { FoundOfficial } from './find.ts';
 

@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { Firestore } from '@google-cloud/firestore';
 import { PubSub } from '@google-cloud/pubsub';
 import { ready, run } from '../stack/cli-fixture.ts';
-import { DEFAULT_PROJECT } from '../stack/services.ts';
+import { DEFAULT_PROJECT } from '../services.ts';
 import { until } from '../until.ts';
 import { findOfficial } from './find.ts';
 import { startFirebase } from './firebase-fixture.ts';

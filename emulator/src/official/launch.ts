@@ -7,7 +7,7 @@
  */
 import { createInterface } from 'node:readline';
 import { setTimeout as wait } from 'node:timers/promises';
-import { spawnTied } from './spawn-tied.ts';
+import { spawnTied } from '../lifecycle/spawn-tied.ts';
 
 export type LaunchOptions = Readonly<{
   title: string;

@@ -7,10 +7,10 @@
  * is disabled.
  */
 import { freePort } from '../free-ports.ts';
-import { onOrphaned } from '../stack/orphan.ts';
+import { onOrphaned } from '../lifecycle/orphan.ts';
 import { launch } from './launch.ts';
 import { startOfficialPubsub } from './start.ts';
-import { supportsParentDeathSignal } from './spawn-tied.ts';
+import { supportsParentDeathSignal } from '../lifecycle/spawn-tied.ts';
 import { LISTENS, standIn } from './testing.ts';
 
 const [how, what, ties] = process.argv.slice(2);

@@ -6,7 +6,7 @@ import { test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { findOfficial } from './find.ts';
 import { isRunning, untilGone } from './testing.ts';
-import { supportsParentDeathSignal } from './spawn-tied.ts';
+import { supportsParentDeathSignal } from '../lifecycle/spawn-tied.ts';
 
 const FIXTURE = fileURLToPath(new URL('./stopping-fixture.ts', import.meta.url));
 const NODE = [process.execPath, '--conditions=source', FIXTURE];

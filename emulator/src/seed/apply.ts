@@ -5,7 +5,7 @@
 import type { ServiceError } from '@grpc/grpc-js';
 import { definitionOf } from '../edge/protos.ts';
 import { createGrpcClient } from '../edge/grpc-call.ts';
-import { type Service, SERVICE_TITLES } from '../stack/services.ts';
+import { type Service, SERVICE_TITLES } from '../services.ts';
 import { SeedError } from './seed-parts.ts';
 import type { Seed } from './seed.ts';
 

@@ -12,7 +12,7 @@ import { parseDefinitions } from '../firestore/indexing/index-definitions.ts';
 import { checkTriggers, type Trigger } from '../firestore/triggers.ts';
 import type { TtlPolicy } from '../firestore/database/ttl.ts';
 import { fromJson } from '../edge/proto-json.ts';
-import { DEFAULT_PROJECT, validateProjectId, type Service } from '../stack/services.ts';
+import { DEFAULT_PROJECT, validateProjectId, type Service } from '../services.ts';
 import { toCommitRequest } from './documents.ts';
 import { withExpirationPolicy } from './expiration-period.ts';
 import {

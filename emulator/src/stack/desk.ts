@@ -4,7 +4,7 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { RestResponse } from '../edge/rest-error.ts';
-import { closers } from './closers.ts';
+import { closers } from '../lifecycle/closers.ts';
 import type { LoggedLine } from './log-buffer.ts';
 import type { Looks } from './inspectors.ts';
 import type { Stack } from './stack-types.ts';

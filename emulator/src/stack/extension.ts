@@ -1,7 +1,7 @@
 /** The interface through which the toolkit adds its own programs to a stack. */
 import type { RestHandler } from '../edge/rest.ts';
 import type { PushHolds } from '../pubsub/push/push-holds.ts';
-import type { Closers } from './closers.ts';
+import type { Closers } from '../lifecycle/closers.ts';
 import type { OpenDesk } from './desk.ts';
 import type { Looks } from './inspectors.ts';
 import type { SavedStack } from './saved-stack.ts';

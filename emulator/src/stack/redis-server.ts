@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { tmpdir } from 'node:os';
 import { freePort } from '../free-ports.ts';
-import { spawnTied } from '../official/spawn-tied.ts';
+import { spawnTied } from '../lifecycle/spawn-tied.ts';
 
 export type RunningRedis = Readonly<{ port: number; url: string; close(): Promise<void> }>;
 

@@ -2,7 +2,7 @@
 import type { ServerState } from '../faults/restart.ts';
 import type { MovableClock } from '../time/movable-clock.ts';
 import { mapSteps, runInTurns } from '../collections/steps.ts';
-import { SERVICES, type Service, SERVICE_TITLES } from './services.ts';
+import { SERVICES, type Service, SERVICE_TITLES } from '../services.ts';
 
 export type SavedStack = Readonly<{
   version: 1;

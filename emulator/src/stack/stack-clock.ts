@@ -1,7 +1,7 @@
 /** The clock that all of a stack's services share. It follows real time until you freeze or move it. */
 import type { MovableClock } from '../time/movable-clock.ts';
 import { MAX_CLOCK_MS } from './saved-stack.ts';
-import { UnsupportedError } from './services.ts';
+import { UnsupportedError } from '../services.ts';
 
 export type StackClock = Readonly<{
   /** Milliseconds since the epoch. */

@@ -3,7 +3,7 @@ import type { Faults } from '../faults/index.ts';
 import { PlanError } from '../faults/validators.ts';
 import { parsePlan } from '../faults/parse-plan.ts';
 import type { Servers } from './servers.ts';
-import { SERVICE_TITLES, UnsupportedError } from './services.ts';
+import { SERVICE_TITLES, UnsupportedError } from '../services.ts';
 
 export type StackFaults = Pick<
   Faults,

@@ -1,6 +1,6 @@
 /** The public types of a running stack. */
 import type { SavedStack } from './saved-stack.ts';
-import type { Service } from './services.ts';
+import type { Service } from '../services.ts';
 import type { StackClock } from './stack-clock.ts';
 import type { StackFaults } from './stack-faults.ts';
 

@@ -3,7 +3,7 @@
  * injection and a control API. If startup fails, nothing is left running.
  */
 import { openStack } from './open-stack.ts';
-import type { Service } from './services.ts';
+import type { Service } from '../services.ts';
 import type { StackOptions } from './stack-options.ts';
 import type { Stack } from './stack-types.ts';
 

@@ -15,7 +15,7 @@ import {
   type SavedStack,
 } from './saved-stack.ts';
 import type { Servers } from './servers.ts';
-import { SERVICES, SERVICE_TITLES, UnsupportedError } from './services.ts';
+import { SERVICES, SERVICE_TITLES, UnsupportedError } from '../services.ts';
 import type { Stack } from './stack-types.ts';
 
 export type StateManager = Pick<Stack, 'save' | 'saveAsText' | 'load' | 'reset'> &

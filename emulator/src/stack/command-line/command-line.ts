@@ -12,7 +12,7 @@ import {
   validateProjectId,
   SERVICES,
   type Service,
-} from '../services.ts';
+} from '../../services.ts';
 import { assertCaller, parseHost, type StackOptions } from '../stack-options.ts';
 import { TOOLKIT_PORT_COUNT, type ToolkitOptions } from '../toolkit/toolkit.ts';
 

@@ -3,7 +3,7 @@
  * this process does, so even an immediate exit leaves none running.
  */
 import { type UserCommand, runUserCommand } from './user-command.ts';
-import { onOrphaned } from '../orphan.ts';
+import { onOrphaned } from '../../lifecycle/orphan.ts';
 
 export type StartedStack = Readonly<{
   /** Environment variables to add when running the user's command. */

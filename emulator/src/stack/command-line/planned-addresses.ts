@@ -2,7 +2,7 @@
 import type { CommandLine } from './command-line.ts';
 import type { EnvironmentSource } from '../environment.ts';
 import { OptionError } from './option.ts';
-import { DEFAULT_PROJECT, resolvePorts, SERVICES } from '../services.ts';
+import { DEFAULT_PROJECT, resolvePorts, SERVICES } from '../../services.ts';
 
 /** Throws an OptionError if an address cannot be known before startup. */
 export function plannedAddresses({ start }: CommandLine): EnvironmentSource {

@@ -5,7 +5,7 @@
  */
 import { constants } from 'node:os';
 import { spawn } from 'cross-spawn';
-import { signalCommand } from '../signal-command.ts';
+import { signalCommand } from '../../lifecycle/signal-command.ts';
 
 export type UserCommand = Readonly<{
   /**

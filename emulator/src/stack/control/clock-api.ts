@@ -1,7 +1,7 @@
 /** The control API's clock routes, which the package's README lists. Every response contains the resulting time. */
 import { parseJsonBody } from '../../edge/json-body.ts';
 import type { RestResponse } from '../../edge/rest-error.ts';
-import { UnsupportedError } from '../services.ts';
+import { UnsupportedError } from '../../services.ts';
 import type { StackClock } from '../stack-clock.ts';
 
 const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;

@@ -6,7 +6,7 @@ import type { RestHandler } from '../../edge/rest.ts';
 import { bodyToUtf8 } from '../../edge/json-body.ts';
 import { parseLargeJson } from '../../json/large-json.ts';
 import { runInTurns } from '../../collections/steps.ts';
-import { UnsupportedError } from '../services.ts';
+import { UnsupportedError } from '../../services.ts';
 import type { Stack } from '../stack-types.ts';
 
 export type StatePorts = Pick<Stack, 'state' | 'saveAsText' | 'load' | 'reset'>;

@@ -3,7 +3,7 @@ import type { Faults } from '../../faults/index.ts';
 import type { MovableClock } from '../../time/movable-clock.ts';
 import type { UnservedPaths } from './unserved-paths.ts';
 import type { Servers } from '../servers.ts';
-import { SERVICES } from '../services.ts';
+import { SERVICES } from '../../services.ts';
 import type { StackState } from '../stack-types.ts';
 
 export type StatePorts = Readonly<{

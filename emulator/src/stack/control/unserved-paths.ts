@@ -6,7 +6,7 @@ import { unimplemented } from '../../edge/status.ts';
 import { type RestResponse, restError } from '../../edge/rest-error.ts';
 import { countUnimplemented, type UnimplementedCounter } from '../../edge/unimplemented.ts';
 import type { Servers } from '../servers.ts';
-import { type Service, SERVICES, SERVICE_TITLES } from '../services.ts';
+import { type Service, SERVICES, SERVICE_TITLES } from '../../services.ts';
 
 export type UnservedPaths = Readonly<{
   /** Returns undefined if the path belongs to none of the services. */

@@ -1,7 +1,7 @@
 /** Gives each program of a stack a URL, which it keeps for as long as the stack runs. */
 import { assertFree } from '../../edge/grpc-server.ts';
 import { freePort } from '../../free-ports.ts';
-import { LISTENERS } from '../services.ts';
+import { LISTENERS } from '../../services.ts';
 import type { LocalTopology, ProgramUrls } from './topology.ts';
 
 /**

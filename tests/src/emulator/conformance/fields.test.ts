@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { createGrpcClient } from '../../../../emulator/src/edge/grpc-call.ts';
 import { definitionOf } from '../../../../emulator/src/edge/protos.ts';
 import { seedFrom } from '../../../../emulator/src/seed/seed.ts';
-import { SERVICES, SERVICE_TITLES } from '../../../../emulator/src/stack/services.ts';
+import { SERVICES, SERVICE_TITLES } from '../../../../emulator/src/services.ts';
 import { startStack } from '../../../../emulator/src/stack/stack.ts';
 import { FIELDS_PAGE, regenerateFields, verdictsIn } from './fields.ts';
 

@@ -6,7 +6,7 @@
 import protobuf from 'protobufjs';
 import { kindOf } from '../../../../emulator/src/edge/proto-json.ts';
 import { definitionOf } from '../../../../emulator/src/edge/protos.ts';
-import { type Service, SERVICES, SERVICE_TITLES } from '../../../../emulator/src/stack/services.ts';
+import { type Service, SERVICES, SERVICE_TITLES } from '../../../../emulator/src/services.ts';
 
 export const FIELDS_PAGE = new URL('../../../../emulator/fields.md', import.meta.url);
 
