@@ -15,7 +15,7 @@ import type { RestartSpec, Service } from './plan.ts';
 
 /**
  * Saves and restores a server's state. `capture` returns a snapshot in which long lists are iterators (see
- * large-json.ts). The iterators yield the data as of the snapshot, however late they are read.
+ * json/large-json.ts). The iterators yield the data as of the snapshot, however late they are read.
  *
  * `prepare` rebuilds a saved state without changing the current state, and throws a one-line error for invalid input.
  * It returns a function that installs the new state. That function cannot fail and does no work per message, document

@@ -3,7 +3,7 @@
  * needed: if another process has the port, that process responds while the Pub/Sub emulator keeps running.
  *
  * The emulator's output is always read, because a full pipe would block it. No process remains after a failed start
- * (see spawn-tied.ts).
+ * (see lifecycle/spawn-tied.ts).
  */
 import { createInterface } from 'node:readline';
 import { setTimeout as wait } from 'node:timers/promises';
