@@ -8,7 +8,7 @@ import { memoryGround } from '../fixtures/saga-stores.ts';
 import { publishing } from '../publish/publishing.ts';
 import { defineSaga } from './definition.ts';
 import { outsideParticipant } from './outside-participant.ts';
-import { type Done, done, participant, type StepFields, undone } from './participant.ts';
+import { type Done, done, participant, type RecordedReply, undone } from './participant.ts';
 
 const step = (topic: string) => ({ topic, do: () => ({}), undo: () => ({}) });
 const trip = defineSaga('trip', { version: 1 }).compensableGroup({ hotel: step('hotel'), car: step('car') });
@@ -18,12 +18,12 @@ async function compensate(
   kind: 'undo' | 'refund',
   result: Done,
   ownFields: object = {},
-): Promise<StepFields> {
+): Promise<RecordedReply> {
   const ground = memoryGround();
   const play = stage(ground, [trip]);
-  const contexts: StepFields[] = [];
+  const contexts: RecordedReply[] = [];
   const book = async () => result;
-  const cancel = async (_body: unknown, context: StepFields) => {
+  const cancel = async (_body: unknown, context: RecordedReply) => {
     contexts.push(context);
     return undone();
   };

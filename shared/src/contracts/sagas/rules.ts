@@ -7,7 +7,7 @@ import { defineSaga } from '../../sagas/definition.ts';
 import { isParked, problemsOf } from '../../sagas/instance.ts';
 import { orchestrator } from '../../sagas/orchestrator.ts';
 import { outsideParticipant } from '../../sagas/outside-participant.ts';
-import { done, participant, type StepFields, undone } from '../../sagas/participant.ts';
+import { done, participant, type RecordedReply, type SagaStep, undone } from '../../sagas/participant.ts';
 import { publishing } from '../../publish/publishing.ts';
 import type { Ground } from '../../fixtures/saga-stores.ts';
 import { stage } from '../../fixtures/saga-harness.ts';
@@ -66,8 +66,8 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       const id = randomUUID();
       const play = stage(ground, [groups]);
       const replies: Record<string, unknown> = {};
-      const book = async (_body: unknown, { saga }: StepFields) => done({ booking: saga.step });
-      const cancel = async (_body: unknown, { saga, reply }: StepFields) => {
+      const book = async (_body: unknown, { saga }: { saga: SagaStep }) => done({ booking: saga.step });
+      const cancel = async (_body: unknown, { saga, reply }: { saga: SagaStep } & RecordedReply) => {
         replies[saga.step] = reply;
         return undone();
       };
