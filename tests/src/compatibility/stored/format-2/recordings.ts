@@ -24,6 +24,7 @@ export const RELEASES: readonly Release[] = [
   { commit: 'bf2af440', format: 7, onlyAdds: true, schemaFrom: '90aee4ef' },
   { commit: 'c4936485', format: 8, onlyAdds: true },
   { commit: '8f45962b', format: 9, onlyAdds: true },
+  { commit: '54c394c8', format: 10, onlyAdds: true },
 ];
 
 export const fileOf = ({ commit }: Release, path: string): URL =>

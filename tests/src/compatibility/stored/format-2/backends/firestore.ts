@@ -40,6 +40,7 @@ import {
   debounceScenario,
   forwardedTiesScenario,
   latestScenario,
+  splitTiesScenario,
   tiesScenario,
 } from '../scenarios/policies.ts';
 import {
@@ -151,6 +152,7 @@ export function firestoreBackend(): Backend<Stores> {
       busyCountersScenario,
       scheduleTiesScenario,
       forwardedTiesScenario,
+      splitTiesScenario,
     ],
     open,
   };

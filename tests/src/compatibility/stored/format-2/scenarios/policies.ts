@@ -232,3 +232,47 @@ export const forwardedTiesScenario: Scenario<Stores> = {
     assert.deepEqual(handled, ['11', '13']);
   },
 };
+
+/** Delivers parts of one split message, each published `afterMs` after it. Returns the IDs of the handled parts. */
+async function deliverParts(
+  { firestore }: Stores,
+  run: Run,
+  parts: readonly Readonly<{ id: string; afterMs: number }>[],
+): Promise<readonly string[]> {
+  const { latest } = await import('pubsub-guarantees/policies');
+  const { firestoreLatest } = await import('pubsub-guarantees/policies/firestore');
+  const { clock } = run;
+  const handled: string[] = [];
+  const handle = latest(firestoreLatest(firestore, { clock, callTimeout: '60s' }), {
+    clock,
+    key: 'attribute:key',
+    version: 'attribute:version',
+    onTie: 'lastPublished',
+  })(collectInto(handled));
+  const originPublishTime = '2025-12-31T23:59:00.000Z';
+  const attributes = { key: 'tea', version: '5', originMessageId: '7', originPublishTime };
+  for (const { id, afterMs } of parts) {
+    const publishTime = new Date(Date.parse(originPublishTime) + afterMs);
+    await handle({ ...message(run, id, attributes), publishTime }, run.context());
+  }
+  return handled;
+}
+
+export const splitTiesScenario: Scenario<Stores> = {
+  name: 'split-ties',
+  outcome: 'only a later part of a split message wins a tie with the stored part',
+  sinceFormat: 10,
+
+  async write(stores, run) {
+    assert.deepEqual(await deliverParts(stores, run, [{ id: '22', afterMs: 2_000 }]), ['22']);
+  },
+
+  async resume(stores, run) {
+    const handled = await deliverParts(stores, run, [
+      { id: '23', afterMs: 1_000 },
+      { id: '21', afterMs: 2_000 },
+      { id: '20', afterMs: 3_000 },
+    ]);
+    assert.deepEqual(handled, ['20']);
+  },
+};
