@@ -2,11 +2,12 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { text } from 'node:stream/consumers';
+import { test, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import { googleApis } from '../google/server.ts';
 
@@ -68,4 +69,78 @@ test('REST calls use one token of the account in GOOGLE_IMPERSONATE_SERVICE_ACCO
     '/v2/build Bearer of-ci',
   ]);
   assert.deepEqual(apis.strays, []);
+});
+
+/**
+ * Starts a token service that returns each refresh token as the access token, except for `expired` and `blocked`.
+ * `logIn` writes a workforce login, because that type names its token service.
+ */
+async function startTokenService(t: TestContext) {
+  const server = createServer((request, response) => {
+    void text(request).then((body) => {
+      const token = new URLSearchParams(body).get('refresh_token');
+      response.setHeader('content-type', 'application/json');
+      if (token === 'expired') return response.writeHead(400).end('{"error":"invalid_grant"}');
+      if (token === 'blocked') return response.writeHead(403).end('{}');
+      return response.end(JSON.stringify({ access_token: token, expires_in: 3600 }));
+    });
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const apis = await googleApis();
+  t.after(async () => (server.close(), apis.close()));
+  const home = apis.environment['HOME']!;
+  const logIn = (refresh_token: string, place = refresh_token) => {
+    const token_url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const type = 'external_account_authorized_user';
+    const key = JSON.stringify({ type, client_id: 'a', client_secret: 'b', refresh_token, token_url });
+    const folder = join(home, place);
+    const file = join(folder, 'application_default_credentials.json');
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(file, key);
+    return { folder, file, key };
+  };
+  return { logIn, home, environment: { ...apis.environment, CLOUDSDK_CONFIG: '', NO_PROXY: '127.0.0.1' } };
+}
+
+const forEachEnvironment = (rows: readonly NodeJS.ProcessEnv[], statement: string): string =>
+  `const original = process.env;
+  for (const row of ${JSON.stringify(rows)}) { process.env = { ...original, ...row }; ${statement} }`;
+
+test('the doctor does not change the exit code if its login has expired or cannot be found', async (t) => {
+  const { logIn, home, environment } = await startTokenService(t);
+  const expired = logIn('expired', '.config/gcloud');
+  const rows = [
+    {},
+    { GOOGLE_APPLICATION_CREDENTIALS: expired.file },
+    { CLOUDSDK_CONFIG: home },
+    { CLOUDSDK_CONFIG: logIn('valid').folder },
+    { CLOUDSDK_CONFIG: logIn('blocked').folder },
+    { GOOGLE_APPLICATION_CREDENTIALS: 'missing.json' },
+  ];
+  const output = await run(
+    `import { runDoctor } from ${source('emulator/src/commands/deploy/doctor.ts')};
+    ${forEachEnvironment(rows, "console.log(await runDoctor(async () => 1, 'guarantees.json', google, false));")}`,
+    environment,
+  );
+  assert.deepEqual(output.match(/^\d$/gm), ['0', '0', '0', '1', '1', '1']);
+});
+
+test("REST calls use Terraform's identity without a warning", async (t) => {
+  const { logIn, environment } = await startTokenService(t);
+  logIn('home', '.config/gcloud');
+  const { folder, file, key } = logIn('other');
+  const rows = [
+    {},
+    { CLOUDSDK_CONFIG: folder },
+    { GOOGLE_APPLICATION_CREDENTIALS: file },
+    { GOOGLE_CREDENTIALS: file },
+    { GOOGLE_CREDENTIALS: key },
+  ];
+  const output = await run(
+    `import { findTerraformCredentials } from ${source('emulator/src/commands/deploy/google/credentials.ts')};
+    console.warn = console.log;
+    ${forEachEnvironment(rows, 'console.log(await findTerraformCredentials()());')}`,
+    { ...environment, GOOGLE_OAUTH_ACCESS_TOKEN: '' },
+  );
+  assert.equal(output, 'home\nhome\nother\nother\nother\n');
 });

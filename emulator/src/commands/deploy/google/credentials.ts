@@ -1,8 +1,8 @@
-/** Finds the credentials that Terraform's Google provider and gcloud will use, without any network call. */
-import { existsSync } from 'node:fs';
+/** Finds the credentials that Terraform's Google provider and gcloud will use. */
+import { existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { type AuthClient, GoogleAuth, Impersonated, OAuth2Client } from 'google-auth-library';
+import { type AuthClient, type gaxios, GoogleAuth, Impersonated, OAuth2Client } from 'google-auth-library';
 
 const firstEnvValue = (...names: readonly string[]): string | undefined =>
   names.map((name) => process.env[name]).find((value) => value !== undefined && value !== '');
@@ -36,6 +36,28 @@ export const findImpersonatedAccount = (): string | undefined =>
 const SCOPES = ['https://www.googleapis.com/auth/cloud-platform'];
 const CLIENT_OPTIONS = { transporterOptions: { timeout: 30_000 } };
 
+/** Without a project ID, the library would search for one with gcloud and on the metadata server. */
+const createAuth = (): GoogleAuth =>
+  new GoogleAuth({ projectId: 'unused', scopes: SCOPES, clientOptions: { ...CLIENT_OPTIONS } });
+
+/** An expired login counts as none, because its file remains while the user deploys with gcloud's login or a token. */
+export async function hasDefaultCredentials(): Promise<boolean> {
+  if (findDefaultCredentials() === undefined) return false;
+  const client = await createAuth()
+    .getClient()
+    .catch(() => undefined);
+  // CLOUDSDK_CONFIG can hide the login from Google's clients. The doctor must still report a wrong file name.
+  if (client === undefined) return firstEnvValue('GOOGLE_APPLICATION_CREDENTIALS') !== undefined;
+  try {
+    await client.getAccessToken();
+    return true;
+  } catch (error) {
+    // An outage of the token service must not hide failed checks.
+    const { response } = error as gaxios.GaxiosError<{ error?: unknown } | undefined>;
+    return response?.data?.error !== 'invalid_grant';
+  }
+}
+
 /** Returns a function that gets a fresh access token, or undefined if Terraform has no credentials. */
 export function findTerraformCredentials(): (() => Promise<string>) | undefined {
   const createClient = findSourceCredentials();
@@ -63,12 +85,23 @@ function findSourceCredentials(): (() => Promise<AuthClient>) | undefined {
     firstEnvValue('GOOGLE_CREDENTIALS', 'GOOGLE_CLOUD_KEYFILE_JSON', 'GCLOUD_KEYFILE_JSON') ??
     findDefaultCredentials();
   if (key === undefined) return undefined;
-  return async () =>
-    new GoogleAuth({
-      ...(key.trimStart().startsWith('{') ? { credentials: parseKey(key) } : { keyFile: key }),
-      scopes: SCOPES,
-      clientOptions: CLIENT_OPTIONS,
-    }).getClient();
+  return async () => {
+    const isInline = key.trimStart().startsWith('{');
+    const content = parseKey(isInline ? key : readFileSync(key, 'utf8'));
+    const auth = createAuth();
+    // The options `keyFile` and `credentials` print a deprecation warning. Federated and impersonated credentials
+    // print another warning, unless the library finds them itself.
+    if (isInline || key !== findLibraryDefaultFile()) auth.jsonContent = { ...content };
+    return auth.getClient();
+  };
+}
+
+/** The file that Google's library is sure to read. Unlike Terraform, it prefers CLOUDSDK_CONFIG and needs HOME. */
+function findLibraryDefaultFile(): string | undefined {
+  const mayReadOtherLogin =
+    firstEnvValue('CLOUDSDK_CONFIG', 'google_application_credentials') !== undefined ||
+    firstEnvValue(process.platform === 'win32' ? 'APPDATA' : 'HOME') === undefined;
+  return mayReadOtherLogin ? firstEnvValue('GOOGLE_APPLICATION_CREDENTIALS') : findDefaultCredentials();
 }
 
 function impersonateIfAsked(sourceClient: AuthClient): AuthClient {
