@@ -5,7 +5,7 @@
 import { connect } from 'node:net';
 import type { PubSub } from '@google-cloud/pubsub';
 import { describedOptionError, textOf } from '../core/errors.ts';
-import { statusOf } from '../core/faults.ts';
+import { LOGIN_ADVICE, statusOf } from '../core/faults.ts';
 import type { Log } from '../core/log.ts';
 
 const MIN_NODE_VERSION = 22;
@@ -53,8 +53,10 @@ export function textWithAdvice(error: unknown, client: PubSub): string {
     return `${text}. Create it, or correct its name or the project (GOOGLE_CLOUD_PROJECT).`;
   }
   // The client keeps this placeholder while it finds no project, which it would read from the credentials.
-  if (!client.isEmulator && (status === UNAUTHENTICATED || client.projectId === '{{projectId}}')) {
-    return `${text}. For the local stack, export PUBSUB_EMULATOR_HOST and the other variables that it prints.`;
+  const lacksProject = client.projectId === '{{projectId}}';
+  if (!client.isEmulator && (status === UNAUTHENTICATED || lacksProject)) {
+    const advice = lacksProject ? `${LOGIN_ADVICE} and set GOOGLE_CLOUD_PROJECT` : LOGIN_ADVICE;
+    return `${text}. To use Google Cloud ${advice}. For the local stack, export PUBSUB_EMULATOR_HOST and the other variables that it prints.`;
   }
   return textOf(error);
 }

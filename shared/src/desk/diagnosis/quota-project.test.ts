@@ -50,3 +50,18 @@ test('if Google rejects both quota projects, Desk reports the error that the use
   const desk = await read(undefined, { none: 'IAM_PERMISSION_DENIED', shop: 'USER_PROJECT_DENIED' });
   assert.match(desk.report, /^No permission .* IAM_PERMISSION_DENIED/);
 });
+
+test('a read advises a login only if the token service rejects the credentials', async () => {
+  for (const status of [400, 503]) {
+    const error = Object.assign(new Error('no token'), { status });
+    const send = sendWithQuotaProject(
+      'shop',
+      () => Promise.reject(error),
+      () => assert.fail('sent'),
+    );
+    await assert.rejects(
+      googleCloud(send).read('policy', 'projects/shop'),
+      status === 400 ? /no token.*gcloud auth application-default login/ : error,
+    );
+  }
+});

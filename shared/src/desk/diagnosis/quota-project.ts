@@ -3,10 +3,18 @@
  * project was active in gcloud: https://cloud.google.com/docs/quotas/quota-project
  */
 import { unlessAborted } from '../../async/time-limit.ts';
+import { storeUnavailable } from '../../core/errors.ts';
+import { LOGIN_ADVICE } from '../../core/faults.ts';
 import { propertyOf } from '../../core/format-value.ts';
 import { reasonsOf, type SendRequest } from './rest-cloud.ts';
 
 const QUOTA_PROJECT_HEADER = 'x-goog-user-project';
+
+/** The token service rejects an expired login with status 400. Its error holds the request, so it is not the cause. */
+function adviseLogin(error: unknown): never {
+  if (propertyOf(error, 'status') !== 400) throw error;
+  throw storeUnavailable(`Google rejected the credentials (${(error as Error).message}); ${LOGIN_ADVICE}.`);
+}
 
 /**
  * Sends a request with the caller's credentials, and with `project` in place of their quota project. Naming a project
@@ -16,10 +24,12 @@ const QUOTA_PROJECT_HEADER = 'x-goog-user-project';
 export function sendWithQuotaProject(
   project: string,
   getHeaders: (url: string) => Promise<Headers>,
-  fetchUrl: (url: string, request: RequestInit) => Promise<Response> = fetch,
+  fetchUrl: (url: string, request: RequestInit) => Promise<Response>,
 ): SendRequest {
   return async (url, request) => {
-    const credentialHeaders = new Headers(await unlessAborted(request.signal, () => getHeaders(url)));
+    const credentialHeaders = new Headers(
+      await unlessAborted(request.signal, () => getHeaders(url).catch(adviseLogin)),
+    );
     if (request.body !== undefined) credentialHeaders.set('content-type', 'application/json');
     const projectHeaders = new Headers(credentialHeaders);
     projectHeaders.set(QUOTA_PROJECT_HEADER, project);
