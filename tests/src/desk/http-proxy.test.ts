@@ -7,7 +7,7 @@ import { test, type TestContext } from 'node:test';
 import { inspect } from 'node:util';
 import { mapProxyName } from '@grpc/grpc-js/build/src/http_proxy.js';
 import { parseDescription } from '#shared/desk/core/description.ts';
-import { findGrpcProxy, readThroughProxy } from '#shared/desk/diagnosis/http-proxy.ts';
+import { findGrpcProxy, readThroughProxy } from '#shared/google/http-proxy.ts';
 import { openDesk } from '#shared/desk/firestore.ts';
 
 const HOST = 'pubsub.googleapis.com';

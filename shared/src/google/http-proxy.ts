@@ -1,8 +1,8 @@
 /** Sends Desk's REST reads through the HTTP proxy that its gRPC clients use. `fetch` ignores the proxy variables. */
-import { gaxios } from 'google-auth-library';
-import { storeUnavailable, textOf } from '../../core/errors.ts';
-import { propertyOf } from '../../core/format-value.ts';
-import type { Environment } from '../../environment/index.ts';
+import { googleAuthLibrary } from 'google-gax';
+import { storeUnavailable, textOf } from '../core/errors.ts';
+import { propertyOf } from '../core/format-value.ts';
+import type { Environment } from '../environment/index.ts';
 
 /** The rules of http_proxy.ts in grpc-js, which ignores upper-case variables and supports no wildcards. */
 export function findGrpcProxy(hostname: string, environment: Environment): URL | undefined {
@@ -25,7 +25,7 @@ export async function readThroughProxy(url: string, request: RequestInit): Promi
   if (proxy === undefined) return fetch(url, request);
   let problem: string;
   try {
-    const { data, ok, status } = await gaxios.request<unknown>({
+    const { data, ok, status } = await googleAuthLibrary.gaxios.request<unknown>({
       ...request,
       url,
       proxy: proxy.href,
