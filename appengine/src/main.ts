@@ -4,6 +4,7 @@
  */
 import { ConfigError, jsonLog, systemClock } from 'pubsub-guarantees/internal';
 import { describeError } from 'pubsub-guarantees/internal/error-text';
+import { tolerateMetadataOutages } from 'pubsub-guarantees/internal/metadata-server';
 import { readConfig } from './config.ts';
 import { shutdownLimits } from './shutdown.ts';
 import { start } from './start.ts';
@@ -36,6 +37,7 @@ async function main(): Promise<void> {
   process.on('SIGINT', stopServer);
 }
 
+tolerateMetadataOutages();
 try {
   await main();
 } catch (error) {

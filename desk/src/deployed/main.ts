@@ -5,9 +5,11 @@
 import { serve } from '@hono/node-server';
 import { ConfigError, jsonLog } from 'pubsub-guarantees/internal';
 import { openDesk } from 'pubsub-guarantees/desk/firestore';
+import { tolerateMetadataOutages } from 'pubsub-guarantees/internal/metadata-server';
 import { readConfig } from './config.ts';
 import { iapKeys } from './identity.ts';
 
+tolerateMetadataOutages();
 try {
   const config = readConfig(process.env);
   const log = jsonLog(console.log, { projectId: config.description.project, labels: { consumer: 'desk' } });
