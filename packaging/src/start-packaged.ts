@@ -17,6 +17,7 @@ export type Started = Readonly<{
   ): Promise<Readonly<{ status: number; text: string }>>;
   /** Sends the signal, and resolves with the process's exit code and output. */
   signal(name: NodeJS.Signals): Promise<Readonly<{ code: number | null; written: string }>>;
+  output(): string;
   pid: number;
   close(): Promise<void>;
 }>;
@@ -38,8 +39,10 @@ export async function started({ folder, env, target, nodeOptions = [] }: StartOp
     target === undefined
       ? [join(folder, 'index.js')]
       : [frameworkOf(folder), `--target=${target}`, `--source=${folder}`, '--signature-type=http'];
+  // A process may look only for a test's own metadata server.
+  const detection = env['GCE_METADATA_HOST'] ? {} : { METADATA_SERVER_DETECTION: 'none' };
   const child = spawn(process.execPath, [...nodeOptions, ...program], {
-    env: { METADATA_SERVER_DETECTION: 'none', ...env, PORT: String(port) },
+    env: { ...detection, ...env, PORT: String(port) },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   let written = '';
@@ -74,6 +77,7 @@ export async function started({ folder, env, target, nodeOptions = [] }: StartOp
       const [code] = await exited;
       return { code, written };
     },
+    output: () => written,
     pid: child.pid ?? 0,
     close,
   };

@@ -18,7 +18,8 @@ import { postgresBinaries, startPostgres, unprivileged } from 'pubsub-guarantees
 import { at, text } from './facts/values.ts';
 import { environmentOf, functions } from './planned-functions.ts';
 import { CASES, readPlan } from './plans.ts';
-import { authority, certificate, claimWith } from './tls-claims.ts';
+import { authority, certificate } from '../../../tests/src/deployed/certificates.ts';
+import { claimWith } from './tls-claims.ts';
 
 const TOKEN = 'a-token';
 const PASSWORDS = {

@@ -14,7 +14,8 @@ import { after, before, describe, test } from 'node:test';
 import { freePort } from 'pubsub-guarantees-emulator';
 import { at } from './facts/values.ts';
 import { readPlan } from './plans.ts';
-import { authority, certificate, claimWith } from './tls-claims.ts';
+import { authority, certificate } from '../../../tests/src/deployed/certificates.ts';
+import { claimWith } from './tls-claims.ts';
 
 const PASSWORD = 'a-password';
 const lacks = ['redis-server', 'openssl'].filter(

@@ -54,6 +54,7 @@ const TOOLS = {
       TEST_NODE: join(process.env['TEST_TOOLS'] ?? '', 'node-22.18.0/node_modules/node/bin/node'),
     }),
   },
+  openssl: { probe: 'openssl version' },
   pgbouncer: { probe: 'PATH=$PATH:/usr/sbin pgbouncer --version' },
   postgres: { probe: 'psql --version; "$(ls /usr/lib/postgresql/*/bin/postgres | tail -n 1)" --version' },
   'postgres-18': { setUp: 'postgres --version | grep " 18"', env: firstOnPath('postgresql-18.6') },

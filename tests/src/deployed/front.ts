@@ -1,0 +1,115 @@
+/**
+ * Serves a local stack under Google's host names, over TLS. A program without emulator variables then takes the branch
+ * of Google's clients that runs in a deployment: it checks certificates, and gets tokens from a metadata server.
+ */
+import { createPublicKey, type JsonWebKey } from 'node:crypto';
+import { mkdtempDisposable, readFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createServer as createTlsServer } from 'node:tls';
+import { pathToFileURL } from 'node:url';
+import { build } from 'esbuild';
+import { type StackAddresses, systemClock } from 'pubsub-guarantees-emulator';
+import { createTokenSigner, type Identity } from '../../../emulator/src/identity.ts';
+import { AccessTokens } from './access-tokens.ts';
+import { checkCall, type IsAllowed } from './call-rules.ts';
+import { authority, certificate } from './certificates.ts';
+import { createGrpcRelay } from './grpc-relay.ts';
+import { forward, KEEP_ALIVE, listenOnLoopback } from './loopback-server.ts';
+import { createMetadataServer, type Instance } from './metadata-server.ts';
+
+export const ENDPOINT_ORIGIN = 'https://endpoint.example';
+const KEYS_URL = 'https://www.googleapis.com/oauth2/v1/certs';
+
+export type FrontOptions = Readonly<{
+  isAllowed?: IsAllowed;
+  tokens?: AccessTokens;
+  /** Maps a task's URL to a URL that the stack can call. */
+  toLocalUrl?: (url: string) => string;
+  /** The local server that receives the requests for ENDPOINT_ORIGIN. */
+  endpointUrl?: string;
+}>;
+
+export type Front = AsyncDisposable &
+  Readonly<{
+    /** One line for each request that Google would have rejected. */
+    rejections: readonly string[];
+    /** Signs identity tokens that the programs accept as Google's. They also accept the stack's. */
+    signer: Identity;
+    /** Starts a metadata server, and returns the settings of the process that uses it. */
+    addInstance(
+      instance: Instance,
+    ): Promise<Readonly<{ env: Record<string, string>; nodeOptions: string[] }>>;
+  }>;
+
+export async function startFront(addresses: StackAddresses, options: FrontOptions = {}): Promise<Front> {
+  const { isAllowed = () => true, tokens = new AccessTokens(), toLocalUrl, endpointUrl } = options;
+  await using starting = new AsyncDisposableStack();
+  const { path: folder } = starting.use(await mkdtempDisposable(join(tmpdir(), 'front-')));
+  await authority(folder, 'authority');
+  await certificate(folder, 'authority', 'front', 'front', 'DNS:*.googleapis.com,DNS:endpoint.example');
+  // Node's TypeScript support would add to the memory of a measured program.
+  const preload = join(folder, 'preload.mjs');
+  await build({ entryPoints: [join(import.meta.dirname, 'loopback-preload.ts')], outfile: preload });
+
+  const rejections: string[] = [];
+  const grpc = createGrpcRelay(addresses, (call) => {
+    const rejection = checkCall(call, tokens.find(call.headers.authorization), isAllowed);
+    // A function asks for the snapshots only to word a warning, so its roles do not allow that.
+    if (rejection && call.method !== 'ListSnapshots') rejections.push(`${call.method}: ${rejection.reason}`);
+    const target = call.request.task?.httpRequest;
+    if (target?.oidcToken) target.oidcToken.audience ||= target.url;
+    if (target && toLocalUrl) target.url = toLocalUrl(target.url);
+    return rejection;
+  });
+
+  const signer = createTokenSigner(systemClock());
+  const stackKeys = (await (await fetch(`${addresses.control}/oidc/jwks`)).json()) as { keys: JsonWebKey[] };
+  const keys = formatGoogleKeys([...stackKeys.keys, ...signer.jwks().keys]);
+  const http = createServer(KEEP_ALIVE, (request, response) => {
+    const { href, origin } = new URL(`https://${request.headers.host}${request.url}`);
+    if (href === KEYS_URL) return void response.writeHead(200, keys.headers).end(keys.body);
+    if (origin === ENDPOINT_ORIGIN && endpointUrl)
+      return forward(request, response, endpointUrl + request.url);
+    rejections.push(`${href}: the URL is unknown`);
+    response.writeHead(404).end();
+  });
+
+  const [key, cert] = await Promise.all(
+    ['key', 'pem'].map((type) => readFile(join(folder, `front.${type}`))),
+  );
+  const tls = createTlsServer({ key, cert, noDelay: true, ALPNProtocols: ['http/1.1', 'h2'] }, (socket) =>
+    (socket.alpnProtocol === 'h2' ? grpc : http).emit('connection', socket),
+  );
+  const port = await listenOnLoopback(tls, starting);
+  const resources = starting.move();
+  return {
+    rejections,
+    signer,
+    async addInstance(instance) {
+      const metadataPort = await listenOnLoopback(createMetadataServer(instance, tokens, signer), resources);
+      return {
+        nodeOptions: [`--import=${pathToFileURL(preload).href}`],
+        env: {
+          FRONT_PORT: String(port),
+          GCE_METADATA_HOST: `127.0.0.1:${metadataPort}`,
+          NODE_EXTRA_CA_CERTS: join(folder, 'authority.pem'),
+        },
+      };
+    },
+    [Symbol.asyncDispose]: () => resources.disposeAsync(),
+  };
+}
+
+/** Returns the response with which Google publishes its signing keys. */
+export function formatGoogleKeys(
+  keys: readonly JsonWebKey[],
+): Readonly<{ headers: Record<string, string>; body: string }> {
+  const toPem = (key: JsonWebKey) =>
+    createPublicKey({ key, format: 'jwk' }).export({ type: 'spki', format: 'pem' });
+  return {
+    headers: { 'content-type': 'application/json', 'cache-control': 'max-age=3600' },
+    body: JSON.stringify(Object.fromEntries(keys.map((key) => [key['kid'], toPem(key)]))),
+  };
+}
