@@ -6,6 +6,7 @@
 #     DELAY_QUEUE: …
 #     TASKS_LOCATION: …
 #     NODE_OPTIONS: --max-semi-space-size=8 --max-old-space-size=256
+#     MALLOC_MMAP_THRESHOLD_: "131072"
 runtime: nodejs24
 service: republisher
 entrypoint: node index.js

@@ -35,6 +35,16 @@ test("a proxy's heap follows its memory, and the user's options come last", () =
   assert.equal(variables['NODE_OPTIONS'], '--max-semi-space-size=8 --max-old-space-size=1024 --trace-gc');
 });
 
+test("a proxy gets an mmap threshold, and the user's own service has one only if it sets it", () => {
+  const own = { url: undefined, command: 'node main.js' };
+  assert.deepEqual(
+    [{}, own, { ...own, env: { MALLOC_MMAP_THRESHOLD_: '65536' } }].map(
+      (service) => derive(service).variables['MALLOC_MMAP_THRESHOLD_'],
+    ),
+    ['131072', undefined, '65536'],
+  );
+});
+
 test('the limits of HANDLER_TIMEOUT are accepted', () => {
   for (const [HANDLER_TIMEOUT, alwaysOn] of [
     ['1s', false],

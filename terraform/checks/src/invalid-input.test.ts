@@ -163,12 +163,14 @@ describe('terraform plan accepts valid module settings and rejects invalid setti
       counter_scope = "shop"
       wake_queue = "projects/demo-project/locations/europe-west1/queues/wake"
       log_level = "debug"
+      environment = { MALLOC_MMAP_THRESHOLD_ = "1048576" }
       check_windows = false`;
     try {
       await writeFile(file, text.replace('function              = "dedup"', settings));
       const { resources } = await plan(there!, 'minimal');
       const [own] = resources.filter(({ type }) => type === 'google_cloudfunctions2_function');
       const environment = at(own?.values, 'service_config', 'environment_variables');
+      assert.equal(at(environment, 'MALLOC_MMAP_THRESHOLD_'), '1048576');
       const functions = new URL('../../../functions/src/config/index.ts', import.meta.url).href;
       const { readConfig } = (await import(functions)) as {
         readConfig: (environment: unknown, target: string) => Record<string, unknown>;

@@ -15,6 +15,9 @@ locals {
     DESK_DESCRIPTION   = local.description_fits ? var.description : jsonencode({ version = 3, gzip = base64gzip(var.description) })
     FIRESTORE_DATABASE = var.firestore.database
     COLLECTION_PREFIX  = var.firestore.collection_prefix
+
+    # modules/guarantee has the reason.
+    MALLOC_MMAP_THRESHOLD_ = "131072"
   }, { for name in var.deployment[*] : "GUARANTEES_DEPLOYMENT" => name })
 
   stores = merge(var.stores, { for claims in var.claims[*] : claims.store => claims })

@@ -2,7 +2,7 @@
 
 locals {
   creates_app = var.app_engine == null ? false : var.app_engine.create_application
-  version     = local.is_app_engine ? "v${substr(sha256(jsonencode([filemd5(var.app_engine.zip), local.environment, local.of_version])), 0, 12)}" : null
+  version     = local.is_app_engine ? "v${substr(sha256(jsonencode([filemd5(var.app_engine.zip), local.allocator, local.environment, local.of_version])), 0, 12)}" : null
   # Whether this module creates the app must not affect the version, because users may remove that setting later.
   of_version = var.app_engine == null ? null : {
     for key, value in var.app_engine : key => value if !contains(["create_application", "location", "internal_only", "uniform_bucket"], key)
@@ -184,7 +184,7 @@ resource "google_app_engine_standard_app_version" "version" {
   runtime         = var.app_engine.runtime
   instance_class  = var.app_engine.instance_class
   service_account = google_service_account.runtime.email
-  env_variables   = local.environment
+  env_variables   = merge(local.allocator, local.environment)
   # Old versions are kept for rollback. They cost nothing without traffic.
   noop_on_destroy = true
 

@@ -58,6 +58,11 @@ test('the plan of services with url', needsProvider, async (t) => {
     assert.match(grantsOf(plan, 'hidden-run').join(), /reports-url/);
   });
 
+  await t.test("the user's own service gets no mmap threshold", () => {
+    assert.match(JSON.stringify(templateOf('plain')), /MALLOC_/);
+    assert.doesNotMatch(JSON.stringify(templateOf('api')), /MALLOC_/);
+  });
+
   await t.test('a proxy has no access to the other stores or to an unlisted subscriber', () => {
     const accessOf = (name: string): string =>
       JSON.stringify([templateOf(name), grantsOf(plan, `${name}-run`)]);

@@ -26,7 +26,7 @@ const LARGER_REPUBLISHER = `module "larger" {
   queues         = { own = "projects/demo-project/locations/europe-west1/queues/own" }
   allowed_topics = ["due"]
   app_engine     = { bucket = "sources", zip = "../republisher.zip", instance_class = "F4" }
-  environment    = { NODE_OPTIONS = "--max-semi-space-size=16" }
+  environment    = { NODE_OPTIONS = "--max-semi-space-size=16", MALLOC_MMAP_THRESHOLD_ = "1048576" }
 }`;
 const IDS = Array.from({ length: 24 }, (_, index) => (index === 0 ? 'delay' : `delay${index + 1}`));
 
@@ -93,6 +93,11 @@ describe('a plan with 24 queues', needsProvider, () => {
         '--max-semi-space-size=8 --max-old-space-size=1024 --max-semi-space-size=16',
       ],
     );
+  });
+
+  test("the user's mmap threshold replaces the republisher's default", () => {
+    const [version] = valuesAt(/_app_version\./, 'larger');
+    assert.equal(at(version, 'env_variables', 'MALLOC_MMAP_THRESHOLD_'), '1048576');
   });
 
   test('the republisher may use 100 instances', () => {
