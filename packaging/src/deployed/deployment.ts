@@ -1,7 +1,7 @@
 /** Runs a Terraform plan on loopback: its resources in a local stack, and its programs behind the TLS front. */
 import { createServer, type RequestListener } from 'node:http';
 import { basename } from 'node:path';
-import { startStack, until } from 'pubsub-guarantees-emulator';
+import { type StackFaults, startStack, until } from 'pubsub-guarantees-emulator';
 import { createGrpcClient } from '../../../emulator/src/edge/grpc-call.ts';
 import { definitionOf } from '../../../emulator/src/edge/protos.ts';
 import type { Planned } from '../../../terraform/checks/src/plans.ts';
@@ -20,6 +20,7 @@ type StartOptions = Pick<Instance, 'isUnanswered'> & Readonly<{ program?: Planne
 export type Deployment = AsyncDisposable &
   Readonly<{
     tokens: AccessTokens;
+    faults: StackFaults;
     /** Every message that Pub/Sub has accepted, in order. */
     published: readonly Published[];
     /** Starts the package in `folder` as the plan's program `name`. */
@@ -89,6 +90,7 @@ export async function startDeployment(
   const resources = starting.move();
   return {
     tokens,
+    faults: stack.faults,
     published,
     async start(name, folder, { program = readProgram(plan, name), ...faults } = {}) {
       const { env, nodeOptions } = await front.addInstance({ ...faults, account: program.account });

@@ -48,6 +48,39 @@ async function checkGuarantees(deployment: Deployment, round: string) {
     assert.ok(timeMs >= sentMs + DELAY_MS, `a message reached ${topic} early`);
 }
 
+/** Uses the roles that a function needs only rarely: for wake-ups, dead letters and a message that is already due. */
+async function checkRareCalls(deployment: Deployment) {
+  const { faults, publish, published } = deployment;
+  const countMessages = (wanted: string, topics: RegExp) =>
+    published.filter(({ text, topic }) => text === wanted && topics.test(topic)).length;
+  const failOnce = {
+    service: 'pubsub',
+    method: 'Publish',
+    times: 1,
+    action: { type: 'fail', code: 'NOT_FOUND' },
+  };
+  faults.set({
+    rules: ['*/ledger-ordered', '*/payments-ready'].map((resource) => ({ ...failOnce, resource })),
+  });
+  for (const sequence of '21') {
+    for (const topic of ['ledger', 'payments'])
+      await publish(topic, 'woken', { sequenceKey: 'woken', sequence });
+    await deployment.until(deployment.isDrained);
+  }
+  for (const topic of ['orders', 'reminders', 'ledger', 'payments'])
+    await publish(topic, 'invalid', {
+      dedupId: '',
+      delay: 'never',
+      sequenceKey: 'invalid',
+      sequence: 'first',
+    });
+  await publish('reminders', 'due', { delay: '0s' });
+  await deployment.until(() => countMessages('due', /-due$/) === 1);
+  await deployment.until(() => countMessages('invalid', /-dead-letters$/) === 4);
+  await deployment.until(() => countMessages('woken', /-(ordered|ready)$/) === 4);
+  assert.equal(faults.log().length, 2);
+}
+
 /** Leaves the requests of an instance's first second without a response. Each client sends its own. */
 function createOutage() {
   let startMs: number | undefined;
@@ -73,6 +106,7 @@ describe('over TLS and with tokens', { ...needsOpenssl, concurrency: true }, () 
     for (const program of swept)
       assert.equal((await program.post('/sweep', '')).status, 200, program.output());
     await checkGuarantees(deployment, 'second');
+    await checkRareCalls(deployment);
   });
 
   test('the republisher recovers if the metadata server is silent at its start', async () => {
