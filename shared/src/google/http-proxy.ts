@@ -1,5 +1,4 @@
 /** Sends Desk's REST reads through the HTTP proxy that its gRPC clients use. `fetch` ignores the proxy variables. */
-import { googleAuthLibrary } from 'google-gax';
 import { storeUnavailable, textOf } from '../core/errors.ts';
 import { propertyOf } from '../core/format-value.ts';
 import type { Environment } from '../environment/index.ts';
@@ -23,6 +22,8 @@ export async function readThroughProxy(url: string, request: RequestInit): Promi
   // gRPC reads the variables of the process, whichever environment Desk was given.
   const proxy = findGrpcProxy(hostname, process.env);
   if (proxy === undefined) return fetch(url, request);
+  // With an older Pub/Sub client, this is a second copy of the package.
+  const { googleAuthLibrary } = await import('google-gax');
   let problem: string;
   try {
     const { data, ok, status } = await googleAuthLibrary.gaxios.request<unknown>({
@@ -32,8 +33,11 @@ export async function readThroughProxy(url: string, request: RequestInit): Promi
       responseType: 'json',
       validateStatus: () => true,
     });
-    // Google's errors have this object. A proxy's own 403 or 404 must not pass for a missing permission or resource.
-    if (ok || typeof propertyOf(data, 'error') === 'object') return Response.json(data, { status });
+    // A proxy's own response must not pass for a result, a missing permission or a missing resource.
+    const isFromGoogle = ok
+      ? typeof data === 'object'
+      : propertyOf(propertyOf(data, 'error'), 'code') === status;
+    if (isFromGoogle) return Response.json(data, { status });
     problem = `HTTP ${status}`;
   } catch (error) {
     // Keeps only the message, because the error holds the request's headers and the proxy's password.

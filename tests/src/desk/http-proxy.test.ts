@@ -87,6 +87,22 @@ test('a read is sent directly if the proxy rejects it or disconnects', async (t)
     assert.equal((await read(address, await startProxy(t, (socket) => socket.end(reply)))).status, 200);
 });
 
+test("a read is sent directly if the proxy's response is not Google's", async (t) => {
+  const address = await listen(t, createApi(200, { name: 'a' }));
+  for (const [status, body] of [
+    [200, '<p>Blocked</p>'],
+    [200, ''],
+    [403, '{"error":{}}'],
+    [404, '{"error":null}'],
+  ] as const) {
+    const proxy = await startProxy(t, (socket) => {
+      socket.write('HTTP/1.1 200 OK\r\n\r\n');
+      createServer((_, response) => response.writeHead(status).end(body)).emit('connection', socket);
+    });
+    assert.deepEqual(await (await read(address, proxy)).json(), { name: 'a' });
+  }
+});
+
 test('a read that times out at the proxy advises no_proxy and reveals no secret', async (t) => {
   const timeout = new AbortController();
   const proxy = await startProxy(t, () => timeout.abort());
