@@ -1,5 +1,5 @@
 /** Finds the credentials that Terraform's Google provider and gcloud will use. */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { type AuthClient, type gaxios, GoogleAuth, Impersonated, OAuth2Client } from 'google-auth-library';
@@ -91,17 +91,21 @@ function findSourceCredentials(): (() => Promise<AuthClient>) | undefined {
     const auth = createAuth();
     // The options `keyFile` and `credentials` print a deprecation warning. Federated and impersonated credentials
     // print another warning, unless the library finds them itself.
-    if (isInline || key !== findLibraryDefaultFile()) auth.jsonContent = { ...content };
+    if (isInline || !isLibraryDefault(key)) auth.jsonContent = { ...content };
     return auth.getClient();
   };
 }
 
-/** The file that Google's library is sure to read. Unlike Terraform, it prefers CLOUDSDK_CONFIG and needs HOME. */
-function findLibraryDefaultFile(): string | undefined {
+/** Whether Google's library is sure to use this file unchanged. Unlike Terraform, it prefers CLOUDSDK_CONFIG and needs HOME. */
+function isLibraryDefault(file: string): boolean {
+  // The library would add that quota project, and a pipe can be read only once.
+  if (firstEnvValue('GOOGLE_CLOUD_QUOTA_PROJECT') !== undefined || !statSync(file).isFile()) return false;
   const mayReadOtherLogin =
     firstEnvValue('CLOUDSDK_CONFIG', 'google_application_credentials') !== undefined ||
     firstEnvValue(process.platform === 'win32' ? 'APPDATA' : 'HOME') === undefined;
-  return mayReadOtherLogin ? firstEnvValue('GOOGLE_APPLICATION_CREDENTIALS') : findDefaultCredentials();
+  return (
+    file === (mayReadOtherLogin ? firstEnvValue('GOOGLE_APPLICATION_CREDENTIALS') : findDefaultCredentials())
+  );
 }
 
 function impersonateIfAsked(sourceClient: AuthClient): AuthClient {
