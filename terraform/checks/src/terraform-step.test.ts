@@ -71,8 +71,8 @@ test('the step creates a service agent', async (t) => {
   const { calls, run } = await setUp(t);
   await run({ kind: 'service-agent', project: 'demo-project', service: 'iap.googleapis.com' });
   assert.deepEqual(
-    calls.map(({ path, status }) => [path, status]),
-    [['projects/demo-project/services/iap.googleapis.com:generateServiceIdentity', 200]],
+    calls.map(({ version, path, status }) => [version, path, status]),
+    [['v1beta1', 'projects/demo-project/services/iap.googleapis.com:generateServiceIdentity', 200]],
   );
 });
 

@@ -56,6 +56,15 @@ test("a new project's first subscription is created and readable before Terrafor
   assert.deepEqual(waits, [5, 10, 5, 5, 5, 5, 5]);
 });
 
+test('APIs are enabled and polled through v1, because the beta method is deprecated', async (t) => {
+  const { google, calls } = await open(t, undefined, { newProject: true, operationMs: 1 });
+  await subscribeEarly(google, PLAN);
+  const used = calls.flatMap(({ api, method, version }) =>
+    api === 'serviceusage' ? `${method} ${version}` : [],
+  );
+  assert.deepEqual([...new Set(used)], ['POST v1', 'GET v1']);
+});
+
 test('an existing topic counts as created only if it has the pending label', async (t) => {
   const { google, resources } = await open(t);
   resources.set(`pubsub/${P}/topics/orders`, {});
