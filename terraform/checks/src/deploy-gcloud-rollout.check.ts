@@ -40,7 +40,7 @@ async function newProject(
     assert.equal(code, expectedCode, output.slice(-3_000));
     return output;
   };
-  return { apis, deploy };
+  return { apis, project, deploy };
 }
 
 function assertRolledOut({ calls, resources }: GoogleApis, kinds: readonly string[]): void {
@@ -73,6 +73,32 @@ const inventory = ({ resources }: GoogleApis): readonly string[] =>
 
 describe('deploy --with gcloud in a new project', { concurrency: true }, () => {
   const options = { skip: fullOnly.skip || needsGcloud.skip };
+
+  test("the dry run's steps are enough, and gcloud's active project gets no request", options, async (t) => {
+    const { apis, project } = await newProject(t);
+    const active = { CLOUDSDK_CORE_PROJECT: 'other-project' };
+    const kinds = ['delay'];
+    const config = chainOf(kinds).replace(/^republisher: .*\n/m, '');
+    const plan = await project.deploy(config, { with: 'gcloud', dryRun: true }, active);
+    assert.equal(plan.code, 0, plan.output);
+    const env = { ...apis.environment, ...active, PATH: process.env['PATH'] };
+    for (const command of plan.output.match(/(?<="gcloud )[^"]+/g) ?? [])
+      await promisify(execFile)('gcloud', command.split(' '), { env });
+    const lines = plan.output.match(/(?<=add ")[^"]+/g) ?? [];
+    const { code, output } = await project.deploy(
+      config + lines.join('\n'),
+      { with: 'gcloud', yes: true },
+      active,
+    );
+    assert.equal(code, 0, output.slice(-3_000));
+    assertRolledOut(apis, kinds);
+    assert.deepEqual(
+      apis.calls.filter(({ path, query, body }) =>
+        JSON.stringify([path, [...query], body]).includes('other-project'),
+      ),
+      [],
+    );
+  });
 
   test('one run deploys six chained functions, and a second run creates nothing', options, async (t) => {
     const { apis, deploy } = await newProject(t);
