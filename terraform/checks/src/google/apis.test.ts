@@ -149,3 +149,12 @@ test("a region's first function fails to build, and a concurrent one loses the r
     ['FAILED', 'ACTIVE'],
   );
 });
+
+test('an alert policy is enabled unless the request disables it', () => {
+  const { reply } = standIn();
+  const create = (fields: JsonObject) =>
+    objectOf(
+      reply(`POST monitoring ${P}/alertPolicies`, { conditions: [{ displayName: 'c' }], ...fields })[1],
+    )['enabled'];
+  assert.deepEqual([create({}), create({ enabled: false })], [true, false]);
+});

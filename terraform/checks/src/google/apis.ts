@@ -49,10 +49,12 @@ const monitoring: Api = {
       .some(({ filter }) => stringOf(filter).length > MAX_FILTER_LENGTH)
       ? invalid(`A filter must not exceed ${MAX_FILTER_LENGTH} characters.`)
       : undefined,
-  complete: (_, resource) =>
+  complete: (cloud, resource, { body, key }) =>
     'conditions' in resource
       ? {
           ...resource,
+          // The default is true, and a response includes even false (`AlertPolicy.enabled` in `monitoring.v3.json`).
+          enabled: body['enabled'] ?? cloud.resources.get(key)?.['enabled'] ?? true,
           conditions: listOf(resource['conditions']).map((condition, index) => ({
             ...condition,
             name: `${stringOf(resource['name'])}/conditions/${index + 1}`,
