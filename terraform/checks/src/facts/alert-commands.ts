@@ -46,12 +46,16 @@ function policyOf({
 
 export function alertOf(flag: (name: string) => string): readonly Fact[] {
   if (flag('policy') !== '') return policyOf(JSON.parse(flag('policy')) as Policy);
+  const aggregation = JSON.parse(flag('aggregation')) as Readonly<Record<string, string | readonly string[]>>;
   const said = {
     condition: flag('condition-display-name'),
     filter: flag('condition-filter'),
     above: flag('if').replace(/^> /, ''),
     duration: flag('duration'),
-    aligner: /"perSeriesAligner":"(\w+)"/.exec(flag('aggregation'))?.[1] ?? '',
+    aligner: String(aggregation['perSeriesAligner']),
+    window: String(aggregation['alignmentPeriod']),
+    reducer: String(aggregation['crossSeriesReducer'] ?? ''),
+    groups: String(aggregation['groupByFields'] ?? ''),
   };
   return [[`alert ${flag('display-name')}`, said]];
 }

@@ -133,6 +133,9 @@ export const SERVICES: Readonly<Record<string, Reader>> = {
           above: absent === undefined ? text(condition['threshold_value']) : 'absent',
           duration: text(condition['duration']),
           aligner: text(at(condition, 'aggregations', 'per_series_aligner')),
+          window: text(at(condition, 'aggregations', 'alignment_period')),
+          reducer: text(at(condition, 'aggregations', 'cross_series_reducer')),
+          groups: text(at(condition, 'aggregations', 'group_by_fields')),
         },
       ],
     ];

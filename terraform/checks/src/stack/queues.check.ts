@@ -62,9 +62,9 @@ describe('a plan with 24 queues', needsProvider, () => {
     );
   });
 
-  test("three policies watch every queue, but not another deployment's queue", () => {
-    const policies = valuesAt(/alert_policy\.(lateness|attempts|depth)\[/);
-    assert.equal(policies.length, 3);
+  test("five policies watch every queue, but not another deployment's queue", () => {
+    const policies = valuesAt(/alert_policy\.(lateness|attempts|stuck|depth)\[/);
+    assert.equal(policies.length, 5);
     const countAlerts = (id: string, value: number): number => {
       const series = ['depth', 'task_attempt_delays', 'task_attempt_count'].map((metric) => ({
         metric: `cloudtasks.googleapis.com/queue/${metric}`,
@@ -74,12 +74,12 @@ describe('a plan with 24 queues', needsProvider, () => {
           'resource.labels.location': 'europe-west1',
           'metric.labels.response_code': 'unavailable',
         },
-        points: Array<number>(5).fill(value),
+        points: Array<number>(720).fill(value),
       }));
       return policies.filter((policy) => opens(policy, series)).length;
     };
     for (const id of IDS)
-      assert.deepEqual([countAlerts(id, 5_000_001), countAlerts(id, 5_000_000)], [3, 2], id);
+      assert.deepEqual([countAlerts(id, 5_000_001), countAlerts(id, 5_000_000)], [5, 4], id);
     assert.equal(countAlerts('delay2-other', 5_000_001), 0);
   });
 
