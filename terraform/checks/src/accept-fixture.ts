@@ -25,6 +25,8 @@ type Setup = Readonly<{
   answer?: string;
   /** A script that replaces Terraform. */
   terraform?: string;
+  /** A script that replaces gcloud. */
+  gcloud?: string;
   variables?: NodeJS.ProcessEnv;
   /** A module that Node loads before the command. */
   preload?: string;
@@ -57,15 +59,16 @@ export type Acceptance = Readonly<{
 }>;
 
 export async function startAcceptance(t: TestContext, setup: Setup = {}): Promise<Acceptance> {
-  const { args = [], answer = 'y', terraform, preload } = setup;
+  const { args = [], answer = 'y', terraform, gcloud, preload } = setup;
   const apis: GoogleApis = await googleApis(
     (call) => setup.intercept?.(call) ?? imitateRunningProject(call, apis.resources),
     { startRevision, ...setup.options },
   );
   const folder = await mkdtemp(join(tmpdir(), 'accept '));
-  // Stubs `sleep`, which the Terraform modules use to wait for IAM grants.
+  // Stubs `sleep`, which the Terraform modules and deploy/gcloud.sh use to wait for IAM grants.
   await writeFile(join(folder, 'sleep'), '#!/bin/sh\n', { mode: 0o755 });
-  if (terraform !== undefined) await writeFile(join(folder, 'terraform'), terraform, { mode: 0o755 });
+  for (const [name, script] of Object.entries({ terraform, gcloud }))
+    if (script !== undefined) await writeFile(join(folder, name), script, { mode: 0o755 });
   execFileSync('tar', ['-czf', `pubsub-guarantees-${version}.tgz`, 'sleep'], { cwd: folder });
   const node = ['--conditions=source', ...(preload === undefined ? [] : ['--import', preload])];
   const child = spawn(process.execPath, [...node, CLI, '--billing-account', ACCOUNT, ...args], {
@@ -116,6 +119,14 @@ const startRevision: NonNullable<Options['startRevision']> = ({ containers }) =>
   listOf(listOf(containers)[0]?.['env']).some(({ name, value }) => name === 'STARTUP' && value === 'fail')
     ? 'The user-provided container failed to start.'
     : undefined;
+
+export function hasEnded(pid: number): boolean {
+  try {
+    return !process.kill(pid, 0);
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'ESRCH';
+  }
+}
 
 export const isCreation = ({ method, path }: Call): boolean => method === 'POST' && path === 'projects';
 

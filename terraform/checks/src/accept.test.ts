@@ -7,20 +7,12 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { until } from 'pubsub-guarantees-emulator';
-import { isCreation, startAcceptance } from './accept-fixture.ts';
+import { hasEnded, isCreation, startAcceptance } from './accept-fixture.ts';
 import { alreadyExists, type Call, failure, type Reply, stringOf } from './google/call.ts';
 
 const terraformThat = (acts: string): string =>
   `#!/bin/sh\nif [ "$1" = version ]; then echo 'Terraform v1.11.4'; exit; fi\n${acts}\n`;
 const terraform = terraformThat('echo "planted failure" >&2; exit 1');
-
-function hasEnded(pid: number): boolean {
-  try {
-    return !process.kill(pid, 0);
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'ESRCH';
-  }
-}
 
 /** Fails the billing request, which stops the run right after it has created its project. */
 const rejectBilling = ({ path }: Call): Reply | undefined =>

@@ -1,7 +1,7 @@
 /** Writes the run's config file, and runs the real `deploy` command on it. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { type Config, CONFIG_FILE, loadConfig } from '../../../emulator/src/config-loader/index.ts';
@@ -22,7 +22,7 @@ const STOP_MS = 15_000;
 const OVERRIDES =
   /^(GOOGLE_(OAUTH_ACCESS_TOKEN|CREDENTIALS|IMPERSONATE_SERVICE_ACCOUNT|\w*PROJECT)|GCLOUD_PROJECT|\w+_KEYFILE_JSON|USER_PROJECT_OVERRIDE|TF_CLI_ARGS\w*)$/;
 
-type Place = Readonly<{ project: string; region: string; folder: string }>;
+type Place = Readonly<{ project: string; region: string; folder: string; route: 'terraform' | 'gcloud' }>;
 type Ended = Readonly<{ code: number | null; output: string }>;
 
 /** The subfolder of the second config file. */
@@ -64,12 +64,23 @@ republisher: { createApp: true, service: republisher }
 desk: true
 `;
 
+/** The README's three functions, on the demo's topics. */
+const gcloudConfigText = ({ project, region }: Place): string => `project: ${project}
+region: ${region}
+functions:
+  orders-once: { kind: dedup, from: dedup-in, to: dedup-out, maxInstances: 3 }
+  reminders: { kind: delay, from: delay-in, to: delay-out, maxInstances: 3 }
+  parcels: { kind: fifo, from: fifo-in, to: fifo-out, maxInstances: 3 }
+`;
+
 export class Deployment {
-  readonly config: Config & Omit<Place, 'folder'>;
+  readonly config: Config & Pick<Place, 'project' | 'region'>;
+  readonly route: Place['route'];
+  /** The environment of `deploy` and gcloud. */
+  readonly environment: NodeJS.ProcessEnv;
   /** The line that `deploy` printed for each of its own retries. */
   readonly retries: string[];
   readonly #place: Place;
-  readonly #environment: NodeJS.ProcessEnv;
   readonly #signal: AbortSignal;
   readonly #isLocal: boolean;
   readonly #text: string | undefined;
@@ -84,12 +95,20 @@ export class Deployment {
     second?: Readonly<{ text: string; retries: string[] }>,
   ) {
     this.retries = second?.retries ?? [];
-    this.#text = second?.text;
+    this.route = place.route;
+    this.#text = place.route === 'gcloud' ? gcloudConfigText(place) : second?.text;
     this.#isLocal = isLocal;
     this.#place = place;
     this.#signal = signal;
     const variables = Object.entries(process.env).filter(([name]) => isLocal || !OVERRIDES.test(name));
-    this.#environment = Object.fromEntries(variables);
+    this.environment = Object.fromEntries(variables);
+    if (place.route === 'gcloud') {
+      this.environment['CLOUDSDK_CORE_DISABLE_PROMPTS'] = '1';
+      // The doctor would otherwise charge the login's quota project, which is usually gcloud's active project.
+      this.environment['GOOGLE_CLOUD_QUOTA_PROJECT'] = place.project;
+      // A token would expire during the run.
+      if (!isLocal) delete this.environment['CLOUDSDK_AUTH_ACCESS_TOKEN'];
+    }
     mkdirSync(place.folder, { recursive: true });
     this.config = { ...loadConfig(this.#writeConfig()), project: place.project, region: place.region };
   }
@@ -110,7 +129,7 @@ export class Deployment {
     return { description, error: firstError ?? doctorError };
   }
 
-  /** Runs `deploy`. Resolves if Terraform applied the plan, even if the doctor check that follows it failed. */
+  /** Runs `deploy`. Resolves if the plan was applied, even if the doctor check that follows it failed. */
   async apply(): Promise<Readonly<{ description: Description; doctorError?: Error }>> {
     const file = join(this.#place.folder, '.pubsub-guarantees/deploy/pubsub-guarantees/guarantees.json');
     rmSync(file, { force: true });
@@ -149,7 +168,18 @@ export class Deployment {
     if (code !== 0 || !/^\s*No changes\.$/m.test(output)) throw failure('The plan is not empty', output);
   }
 
-  /** Stops a running `deploy`, including Terraform and its provider. */
+  /** Resolves to the output of a dry run. */
+  async plan(): Promise<string> {
+    const { code, output } = await this.#deploy('--dry-run');
+    if (code !== 0) throw failure('deploy --dry-run failed', output);
+    return output;
+  }
+
+  addConfigLine(line: string): void {
+    appendFileSync(this.config.path, `${line}\n`);
+  }
+
+  /** Stops the running command, including Terraform, gcloud and their children. */
   async stop(): Promise<void> {
     const child = this.#child;
     if (child === undefined) return;
@@ -165,11 +195,17 @@ export class Deployment {
   }
 
   async #deploy(flag: string, input = ''): Promise<Ended> {
+    const args = ['--conditions=source', COMMAND, 'deploy', '--with', this.route, flag];
+    return this.run(process.execPath, args, input);
+  }
+
+  /** Runs a program without a shell, and adds its output to deploy.log. */
+  async run(program: string, args: readonly string[], input = ''): Promise<Ended> {
     this.#signal.throwIfAborted();
     // The child gets its own process group, so it receives exactly one signal and `stop` reaches all its descendants.
-    const child = spawn(process.execPath, ['--conditions=source', COMMAND, 'deploy', flag], {
+    const child = spawn(program, args, {
       cwd: this.#place.folder,
-      env: this.#environment,
+      env: this.environment,
       detached: true,
     });
     this.#child = child;

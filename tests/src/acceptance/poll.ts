@@ -3,6 +3,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 export const MINUTE_MS = 60_000;
 
+/** The long waits of a run. The test of a lost message shortens them. */
+export const WAITS = {
+  doctorMs: 20 * MINUTE_MS,
+  /** The wait for all messages. It is longer than a lease plus the subscriptions' longest backoff. */
+  deliveryMs: 15 * MINUTE_MS,
+  /** The wait for duplicates after the last message. */
+  settleMs: 30_000,
+};
+
 type Limits = Readonly<{ limitMs?: number; intervalMs?: number; signal?: AbortSignal }>;
 
 /** Resolves to the first result of `read` that is neither undefined nor false. Rejects if `read` does. */

@@ -11,14 +11,14 @@ import { ApiError, type Google } from './google.ts';
 
 export async function checkPrerequisites(
   google: Google,
-  { config }: Deployment,
+  { config, route, environment }: Deployment,
   billingAccount: string,
 ): Promise<void> {
   await checkRegion(config).catch((error: Error) => {
     // Keeps only the first line, because the rest is advice for an existing project.
     throw new Error(`--region: ${error.message.split('\n')[0]?.replace(/^.*?this file/, 'the run')}`);
   });
-  await checkTerraform();
+  await (route === 'gcloud' ? checkGcloud(environment) : checkTerraform());
   await checkConfig(config);
   await checkBillingAccount(google, billingAccount);
 }
@@ -31,6 +31,37 @@ async function checkTerraform(): Promise<void> {
   const [, major = 0, minor = 0] = /v(\d+)\.(\d+)/.exec(stdout)?.map(Number) ?? [];
   if (major > 1 || (major === 1 && minor >= 9)) return;
   throw new Error('Install Terraform 1.9 or later: https://developer.hashicorp.com/terraform/install');
+}
+
+/** deploy/gcloud.sh checks its tools too, but only after the project exists. */
+async function checkGcloud(env: NodeJS.ProcessEnv): Promise<void> {
+  const read = async (advice: string, program: string, ...args: readonly string[]): Promise<string> =>
+    promisify(execFile)(program, args, { env, timeout: 120_000 }).then(
+      ({ stdout }) => stdout.trim(),
+      ({ stderr = '' }: Readonly<{ stderr?: string }>) =>
+        Promise.reject(new Error(`${advice}\n${stderr}`.trim())),
+    );
+  const hasTools = '((BASH_VERSINFO[0] * 100 + BASH_VERSINFO[1] >= 404)) && type curl sha256sum';
+  await read('Install bash 4.4 or later, curl and sha256sum.', 'bash', '-c', hasTools);
+  const version = await read(
+    'Install gcloud: https://cloud.google.com/sdk/docs/install',
+    'gcloud',
+    'version',
+  );
+  if (!/^alpha /m.test(version) || !/^beta /m.test(version))
+    throw new Error('gcloud lacks a component. Run: gcloud components install alpha beta');
+  for (const name of [
+    'billing/quota_project',
+    'auth/impersonate_service_account',
+    'auth/access_token_file',
+  ]) {
+    const format = `--format=value(${name.replace('/', '.')})`;
+    if (await read("Cannot read gcloud's settings.", 'gcloud', 'config', 'list', format))
+      throw new Error(
+        `gcloud must use only your login and the new project. Run: gcloud config unset ${name}`,
+      );
+  }
+  await read('gcloud has no valid login. Run: gcloud auth login', 'gcloud', 'auth', 'print-access-token');
 }
 
 async function checkBillingAccount(google: Google, id: string): Promise<void> {

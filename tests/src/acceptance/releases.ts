@@ -71,14 +71,17 @@ export async function checkFailedRevision(clients: Clients, deployment: Deployme
   return `deploy failed twice while ${basename(serving)} kept serving, and then deployed the fix.`;
 }
 
-export async function checkDestroy({ google, config }: Clients, deployment: Deployment): Promise<string> {
+async function listNames({ google, config }: Clients, address: string): Promise<readonly string[]> {
+  type Page = Readonly<Record<string, readonly { name: string }[]>>;
+  const page = await google.call<Page>('GET', `${address}?pageSize=500`, undefined, config.project);
+  return (page[basename(address)] ?? []).map(({ name }) => name);
+}
+
+export async function checkRemoval(clients: Clients, deployment: Deployment): Promise<string> {
+  const { config } = clients;
   const project = `projects/${config.project}`;
   const location = `${project}/locations/${config.region}`;
-  const list = async (address: string): Promise<readonly string[]> => {
-    type Page = Readonly<Record<string, readonly { name: string }[]>>;
-    const page = await google.call<Page>('GET', `${address}?pageSize=500`, undefined, config.project);
-    return (page[basename(address)] ?? []).map(({ name }) => name);
-  };
+  const list = async (address: string): Promise<readonly string[]> => listNames(clients, address);
   const listDeployed = async (): Promise<readonly string[]> => [
     ...(await list(`run/v2/${location}/services`)).filter((name) => basename(name) !== OWN.endpoint),
     ...(await list(`run/v2/${location}/workerPools`)),
@@ -95,10 +98,15 @@ export async function checkDestroy({ google, config }: Clients, deployment: Depl
   assert.ok(length > 0, 'No deployed resource was found.');
   await deployment.destroy();
   assert.deepEqual(await listDeployed(), []);
-  const secrets = await list(`secretmanager/v1/${project}/secrets`);
+  return `All ${length} services, functions, scheduler jobs and subscriptions are gone.`;
+}
+
+export async function checkDestroy(clients: Clients, deployment: Deployment): Promise<string> {
+  const summary = await checkRemoval(clients, deployment);
+  const secrets = await listNames(clients, `secretmanager/v1/projects/${clients.config.project}/secrets`);
   assert.ok(
     secrets.some((name) => basename(name) === SECRET.id),
     "--destroy deleted the user's secret.",
   );
-  return `All ${length} services, functions, scheduler jobs and subscriptions are gone. The secret is kept.`;
+  return `${summary} The secret is kept.`;
 }

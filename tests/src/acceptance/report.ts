@@ -42,8 +42,7 @@ export function renderReport(results: Results, google: Google, facts: Facts): st
     resultTable('Step', steps),
     `## Retries by deploy: ${retries.length}`,
     ...retries.map((line) => `    ${line}`),
-    '## Assumptions',
-    resultTable('Assumption', assumptions),
+    ...(assumptions.length === 0 ? [] : ['## Assumptions', resultTable('Assumption', assumptions)]),
     ...(traffic === undefined ? [] : trafficSection(traffic)),
     ...withOutput.flatMap(({ title, details }) => [
       `## Output of "${title}"`,
@@ -53,7 +52,8 @@ export function renderReport(results: Results, google: Google, facts: Facts): st
 }
 
 function trafficSection({ report, arrivals }: Traffic): string[] {
-  const rows = report.rows.map((row) => {
+  const usedRows = report.rows.filter(({ published }) => published > 0);
+  const rows = usedRows.map((row) => {
     const latencies = latenciesOf(
       arrivals.filter(({ topic, effect }) => topic === row.lane.target && effect),
     );
@@ -74,7 +74,7 @@ function trafficSection({ report, arrivals }: Traffic): string[] {
   return [
     '## Messages and latencies',
     table([...header, 'p50 ms', 'p95 ms', 'Max ms'], rows),
-    'A latency is the time until a message is in the target topic, from when it was published, due and next in its stream. It includes cold starts and the redeployment.',
+    'A latency is the time until a message is in the target topic, from when it was published, due and next in its stream. It includes cold starts and any redeployment.',
   ];
 }
 

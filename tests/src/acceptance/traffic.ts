@@ -1,6 +1,4 @@
-/**
- * Publishes the demo's events while one function is redeployed, and verifies the deliveries with the demo's checker.
- */
+/** Publishes events, and verifies the deliveries with the demo's checker. */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { systemClock } from 'pubsub-guarantees';
@@ -14,7 +12,7 @@ import type { Arrival, Published } from '../../../examples/src/demo/observed.ts'
 import { publishAll } from '../../../examples/src/demo/publishing.ts';
 import { subscribe } from '../../../examples/src/demo/subscribing.ts';
 import type { Clients } from './clients.ts';
-import { MINUTE_MS, poll } from './poll.ts';
+import { poll, WAITS } from './poll.ts';
 
 export type Traffic = Readonly<{ report: Report; arrivals: readonly Arrival[] }>;
 
@@ -24,15 +22,15 @@ const EVENTS = join(import.meta.dirname, '../../../examples/events.ndjson');
  * minutes and the events would take only seconds.
  */
 const SLOW_INTERVAL_MS = 3_000;
-/** How long to wait for all messages. It is longer than a lease plus the subscriptions' longest backoff. */
-const MAX_DELIVERY_MS = 15 * MINUTE_MS;
-/** The wait for duplicates after the last message. */
-const SETTLE_MS = 30_000;
 
+export const readDemoEvents = async (): Promise<readonly DemoEvent[]> => readEvents(EVENTS, Date.now());
+
+/** If `redeploy` is given, it runs while the second half of the events is published. */
 export async function runTraffic(
   { pubsub, firestore }: Clients,
-  redeploy: () => Promise<void>,
+  events: readonly DemoEvent[],
   signal: AbortSignal,
+  redeploy?: () => Promise<void>,
 ): Promise<Traffic> {
   await pubsub.createTopic(DEAD_LETTERS.topic);
   await pubsub.createSubscription(DEAD_LETTERS.topic, DEAD_LETTERS.subscription);
@@ -46,9 +44,9 @@ export async function runTraffic(
   // were behind, messages would seem early.
   const subscribers = subscribe(ports, 'acceptance', ({ publishTime }) => publishTime.getTime());
   const published: Published[] = [];
-  const publish = async (events: readonly DemoEvent[]): Promise<void> =>
+  const publish = async (batch: readonly DemoEvent[]): Promise<void> =>
     publishAll(
-      events,
+      batch,
       () => pubsub,
       clock,
       (each) => published.push(each),
@@ -57,11 +55,10 @@ export async function runTraffic(
   const judge = (): Report =>
     check({ published, arrivals: subscribers.arrivals, deadLetters: subscribers.deadLetters });
   try {
-    const events = await readEvents(EVENTS, clock.now());
-    const half = Math.floor(events.length / 2);
-    await publish(events.slice(0, half));
-    const rest = events.slice(half).map((event) => ({ ...event, afterMs: 0 }));
-    const redeployed = redeploy().then(() => true);
+    const split = redeploy ? Math.floor(events.length / 2) : events.length;
+    await publish(events.slice(0, split));
+    const rest = events.slice(split).map((event) => ({ ...event, afterMs: 0 }));
+    const redeployed = redeploy?.().then(() => true);
     // Holds back the last 20 events, so that they always go to the new instances.
     while (rest.length > 20 && !(await Promise.race([redeployed, sleep(SLOW_INTERVAL_MS, false)]))) {
       await publish(rest.splice(0, 1));
@@ -69,12 +66,27 @@ export async function runTraffic(
     await redeployed;
     await publish(rest);
     // Ignores a timeout, because the final report lists the missing messages.
-    await poll('the messages.', () => judge().total.lost === 0, { limitMs: MAX_DELIVERY_MS, signal }).catch(
+    await poll('the messages.', () => judge().total.lost === 0, { limitMs: WAITS.deliveryMs, signal }).catch(
       () => {},
     );
-    await sleep(SETTLE_MS, undefined, { signal });
+    await sleep(WAITS.settleMs, undefined, { signal });
     return { report: judge(), arrivals: subscribers.arrivals };
   } finally {
     await subscribers.close();
   }
+}
+
+/** Deletes the resources that `runTraffic` created, so that it can run again. */
+export async function deleteTrafficResources({ pubsub }: Clients): Promise<void> {
+  for (const { subscription } of [DEAD_LETTERS, ...LANES]) await pubsub.subscription(subscription).delete();
+  await pubsub.topic(DEAD_LETTERS.topic).delete();
+}
+
+/** Returns a summary. Throws if a guarantee was violated. */
+export function requireGuarantees({ report }: Traffic): string {
+  const { violations, deadLetters, total } = report;
+  // All of the demo's events are valid, so a dead letter is a fault too.
+  const problems = [...violations.map(({ kind, text }) => `${kind}: ${text}`), ...deadLetters];
+  if (problems.length > 0) throw new Error([`Violations: ${problems.length}`, ...problems].join('\n'));
+  return `Each of ${total.distinct} messages was handled once. None was early, out of order or lost.`;
 }

@@ -1,0 +1,102 @@
+/**
+ * The steps of an acceptance run with gcloud. The project is deleted afterwards, even if a step fails.
+ *
+ * The second deployment starts at once and uses the same names, because `deploy` must handle the names that Google
+ * reserves. It must reuse the kept queues and role, wait for the deleted database's ID, and repeat every grant, because
+ * a service account with a deleted account's name is a new identity.
+ */
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { type DemoEvent, parseEvent } from '../../../examples/src/demo/event.ts';
+import { type Clients, connect } from './clients.ts';
+import { waitForDoctor } from './doctor.ts';
+import { followPrintedSteps } from './printed-steps.ts';
+import { checkRemoval } from './releases.ts';
+import type { Results } from './report.ts';
+import { createStepRunner, notRun, removeProject, type Run } from './steps.ts';
+import { deleteTrafficResources, readDemoEvents, requireGuarantees, runTraffic } from './traffic.ts';
+
+const STEPS = {
+  create: 'Create the project',
+  prepare: "Follow the dry run's steps",
+  deploy: 'Deploy with gcloud',
+  doctor: 'Wait for the doctor',
+  traffic: "Publish the demo's events",
+  destroy: 'Remove the deployment with --destroy',
+  deployAgain: 'Deploy again',
+  doctorAgain: 'Wait for the doctor again',
+  reminder: 'Publish a delayed message',
+  remove: 'Delete the project',
+} as const;
+
+/**
+ * On Google Cloud, the delay outlasts the seven minutes that new grants can take, so that the message still has to wait
+ * in the queue. Each ID is new, because the kept queue reserves the names of earlier tasks.
+ */
+function createReminder({ google }: Clients): DemoEvent {
+  const attributes = { dedupId: randomUUID(), delay: google.standIn ? '5' : '480' };
+  return parseEvent({ topic: 'delay-in', data: 'hello', attributes }, 0, Date.now());
+}
+
+export async function runWithGcloud(run: Run): Promise<Results> {
+  const { google, project, deployment, signal } = run;
+  const results: Results = {
+    steps: Object.values(STEPS).map(notRun),
+    retries: deployment.retries,
+    assumptions: [],
+  };
+  const step = createStepRunner(run, STEPS, results);
+
+  let clients: Clients | undefined;
+  let appliedCount = 0;
+  const deploy = async (): Promise<string> => {
+    const { description, error } = await deployment.applyFirst();
+    appliedCount += 1;
+    clients ??= await connect(deployment.config, description, google);
+    if (error) throw error;
+    return 'The first attempt succeeded.';
+  };
+  const isCreated = await step('create', async () => {
+    await project.create(run.billingAccount, signal);
+    return `Created ${project.id} and linked the billing account.`;
+  });
+  if (isCreated && (await step('prepare', async () => followPrintedSteps(deployment, signal))))
+    await step('deploy', deploy);
+  if (clients !== undefined) {
+    const connected = clients;
+    await step('doctor', async () => waitForDoctor(connected, run));
+    await step('traffic', async () => checkGuarantees(connected, run, results));
+    const keepsEvidence = run.keep && results.steps.some(({ status }) => status === 'FAILED');
+    if (!keepsEvidence && (await step('destroy', async () => checkRemoval(connected, deployment))))
+      await step('deployAgain', deploy);
+    if (appliedCount === 2) {
+      await step('doctorAgain', async () => waitForDoctor(connected, run));
+      await step('reminder', async () => {
+        requireGuarantees(await runTraffic(connected, [createReminder(connected)], signal));
+        return 'The message was handled once, and was not early.';
+      });
+    }
+  }
+  await step('remove', async () => {
+    await Promise.allSettled([deployment.stop(), clients?.stack?.close()]);
+    return removeProject(run);
+  });
+  return results;
+}
+
+async function checkGuarantees(clients: Clients, { signal }: Run, results: Results): Promise<string> {
+  // The demo also subscribes to the output of its fourth function.
+  await clients.pubsub.createTopic('pipeline-out');
+  const events = (await readDemoEvents()).filter(({ topic }) => topic !== 'pipeline-in');
+  results.traffic = await runTraffic(clients, [...events, createReminder(clients)], signal);
+  // --destroy deletes the output topics, and Pub/Sub does not attach their subscriptions to the new topics.
+  await deleteTrafficResources(clients);
+  const summary = requireGuarantees(results.traffic);
+  // The demo's subscribers drop copies too, which would hide a function that drops none. A retry may cause a few.
+  const dedup = results.traffic.report.rows.find(({ lane }) => lane.source === 'dedup-in');
+  assert.ok(
+    dedup && dedup.repeats < dedup.duplicatesPublished / 2,
+    `The dedup function forwarded ${dedup?.repeats} duplicates.`,
+  );
+  return summary;
+}
