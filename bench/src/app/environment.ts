@@ -1,9 +1,10 @@
 /** The environment variables that configure a measured program in the same way on both sides of a comparison. */
-import { createPublicKey, type JsonWebKey } from 'node:crypto';
+import type { JsonWebKey } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { StackAddresses } from 'pubsub-guarantees-emulator';
+import { formatGoogleKeys } from '../../../tests/src/deployed/front.ts';
 import { programPath } from '../build-programs.ts';
 
 export type Environment = Readonly<Record<string, string>>;
@@ -67,10 +68,7 @@ export type KeyServer = Readonly<{ environment: Environment; close(): void }>;
 
 /** Serves signing keys in Google's format. A program with `environment` reads them instead of Google's. */
 export async function serveKeys({ keys }: Readonly<{ keys: readonly JsonWebKey[] }>): Promise<KeyServer> {
-  const toPem = (key: JsonWebKey) =>
-    createPublicKey({ key, format: 'jwk' }).export({ type: 'spki', format: 'pem' });
-  const body = JSON.stringify(Object.fromEntries(keys.map((key) => [key['kid'], toPem(key)])));
-  const headers = { 'content-type': 'application/json', 'cache-control': 'max-age=3600' };
+  const { headers, body } = formatGoogleKeys(keys);
   const server = createServer((_, response) => response.writeHead(200, headers).end(body)).listen(
     0,
     '127.0.0.1',

@@ -3,15 +3,15 @@ import { readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Firestore } from '@google-cloud/firestore';
-import { systemClock } from 'pubsub-guarantees-emulator';
 import { started } from 'pubsub-guarantees-packaging/started';
 import { createGrpcClient } from '../../../emulator/src/edge/grpc-call.ts';
 import { pubsubServiceDefinitions } from '../../../emulator/src/edge/protos.ts';
-import { createTokenSigner } from '../../../emulator/src/identity.ts';
-import { AUDIENCE, CALLER, PROJECT, serveKeys, stackEnvironment } from '../app/environment.ts';
+import { AUDIENCE, CALLER, PROJECT } from '../app/environment.ts';
+import { cpuMs } from '../cold-start/first-response.ts';
 import { inLanes } from '../messages.ts';
 import { DEPLOYED_CONCURRENCY } from '../pushes.ts';
 import { dueTask, pushBody, recurringTasks } from './bodies.ts';
+import { type Connect, withEmulatorVariables } from './connections.ts';
 import { startDestinations } from './destinations.ts';
 import { type Load, type LoadMessage, requestsInFlight } from './loads.ts';
 import { type Program, TOPOLOGY } from './programs.ts';
@@ -23,6 +23,7 @@ export type LoadResult = Readonly<{
   peakMib: number;
   missing: number;
   seconds: number;
+  cpuMs: number;
   /** The process has exited, or the load has timed out. */
   hasEnded: boolean;
 }>;
@@ -36,29 +37,22 @@ export async function* runLoads(
   program: Program,
   loads: readonly Load[],
   print: (line: string) => void,
+  connect: Connect = withEmulatorVariables,
 ): AsyncGenerator<LoadResult> {
   await using resources = new AsyncDisposableStack();
   const stop = new AbortController();
-  const signer = createTokenSigner(systemClock());
-  const headers = {
-    authorization: `Bearer ${signer.token({ audience: AUDIENCE, email: CALLER })}`,
-    'x-appengine-queuename': basename(TOPOLOGY.queues.delay ?? ''),
-  };
   const post = (path: string, body: readonly Buffer[]): Promise<void> =>
     sendUntilAccepted(running.url + path, headers, body, stop.signal);
   const { stack, endpointUrl, arrived } = resources.use(
     await startDestinations((path, body) => void post(path, [body]), program.input.kind === 'task'),
   );
-  const keys = resources.adopt(await serveKeys(signer.jwks()), (server) => server.close());
-  const env = {
-    ...stackEnvironment(stack.addresses),
-    ...keys.environment,
-    ...program.env,
-    NODE_ENV: 'production',
-    NODE_OPTIONS: `${program.env['NODE_OPTIONS']} ${keys.environment['NODE_OPTIONS']}`,
-    PUSH_URL: endpointUrl,
+  const { signer, options } = await connect(program, { stack, endpointUrl }, resources);
+  const headers = {
+    authorization: `Bearer ${signer.token({ audience: AUDIENCE, email: CALLER })}`,
+    'x-appengine-queuename': basename(TOPOLOGY.queues.delay ?? ''),
   };
-  const running = resources.adopt(await started({ ...program, env }), (each) => each.close());
+  const env = { ...options.env, NODE_ENV: 'production' };
+  const running = resources.adopt(await started({ ...options, env }), (each) => each.close());
   process.env['FIRESTORE_EMULATOR_HOST'] = stack.addresses.firestore;
   const store = resources.adopt(
     new Firestore({ projectId: PROJECT, databaseId: program.env['FIRESTORE_DATABASE'] ?? '(default)' }),
@@ -121,6 +115,7 @@ export async function* runLoads(
 
   for (const load of loads) {
     const begun = performance.now();
+    const startCpuMs = await cpuMs(running);
     const timeout = setTimeout(() => stop.abort(), LOAD_TIMEOUT_MS).unref();
     const messages = load.batches.flat();
     const countMissing = (): number => messages.filter(({ id }) => !arrived.has(id)).length;
@@ -129,7 +124,14 @@ export async function* runLoads(
     clearTimeout(timeout);
     await readPeak();
     const seconds = Math.round((performance.now() - begun) / 1_000);
-    yield { load: load.name, peakMib, missing: countMissing(), seconds, hasEnded: stop.signal.aborted };
+    yield {
+      load: load.name,
+      peakMib,
+      missing: countMissing(),
+      seconds,
+      cpuMs: (await cpuMs(running)) - startCpuMs,
+      hasEnded: stop.signal.aborted,
+    };
     if (stop.signal.aborted) return print((await running.signal('SIGKILL')).written.slice(-2_000));
     // The platform would have ended the process.
     if (peakMib > program.memoryMib) return;

@@ -1,18 +1,23 @@
 /**
  * Sends large messages to each packaged program, and compares its peak resident memory with the memory that it is
  * deployed with. One process receives all loads, because memory that an earlier load leaves behind adds to the next.
- * No limit is enforced, so a program that does not fit reports the peak of its last load. It needs Linux.
+ * No limit is enforced, so a program that does not fit reports the peak of its last load. It needs Linux and openssl.
  */
 import { type Limits, limits } from '../limits.ts';
+import { overTls } from './connections.ts';
 import { type LoadResult, runLoads } from './instance.ts';
 import { commonLoads, createLoad, type Load, recurringKeys, resumingStreams } from './loads.ts';
 import { packagePrograms, type Program, PROGRAMS } from './programs.ts';
 
 type Print = (line: string) => void;
 
+/** A function needs the larger margin, because its peak rises if it lacks CPU. */
+const MAX_FUNCTION_MIB = 430;
+const MIN_MARGIN = 0.1;
+
 export const MEMORY_PARTS: readonly string[] = [...PROGRAMS.keys(), 'growth'];
 
-/** Sets the exit code to 1 if a program exceeds its memory, grows too much or does not pass on a message. */
+/** Sets the exit code to 1 if a program uses up its margin, grows too much or does not pass on a message. */
 export async function memory(print: Print, parts: readonly string[]): Promise<object> {
   process.env['METADATA_SERVER_DETECTION'] = 'none';
   await packagePrograms();
@@ -36,7 +41,8 @@ async function measurePeak(name: string, program: Program, checks: Limits, print
   const results = await runAndReport(name, program, loads, checks, print);
   const peakMib = results.at(-1)?.peakMib ?? Number.NaN;
   const marginPercent = Math.floor(100 * (1 - peakMib / program.memoryMib));
-  checks.atMost(`${name}, peak MiB (margin ${marginPercent}%)`, peakMib, program.memoryMib);
+  const maxMib = program.target ? MAX_FUNCTION_MIB : Math.floor(program.memoryMib * (1 - MIN_MARGIN));
+  checks.atMost(`${name}, peak MiB (margin ${marginPercent}%)`, peakMib, maxMib);
   return { peakMib, memoryMib: program.memoryMib, marginPercent, results };
 }
 
@@ -60,7 +66,7 @@ async function runAndReport(
   print: Print,
 ): Promise<LoadResult[]> {
   const results: LoadResult[] = [];
-  for await (const result of runLoads(program, loads, print)) {
+  for await (const result of runLoads(program, loads, print, overTls)) {
     print(`${name}, ${result.load}: peak ${result.peakMib} MiB, ${result.seconds} s`);
     results.push(result);
   }

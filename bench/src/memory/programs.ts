@@ -9,7 +9,9 @@ import {
   type Topology,
 } from '../../../emulator/src/config-loader/index.ts';
 import { DEPLOYABLES, PROXY } from '../../../packaging/src/deployables.ts';
+import { PLATFORM_HEAP } from '../../../packaging/src/deployed/planned-programs.ts';
 import { deployedFiles, writePackage } from '../../../packaging/src/package.ts';
+import { ENDPOINT_ORIGIN } from '../../../tests/src/deployed/front.ts';
 import { AUDIENCE, CALLER } from '../app/environment.ts';
 import { buildPrograms, programPath } from '../build-programs.ts';
 import { DEPLOYED_CONCURRENCY } from '../pushes.ts';
@@ -17,6 +19,8 @@ import { DEPLOYED_CONCURRENCY } from '../pushes.ts';
 export type Program = StartOptions &
   Readonly<{
     memoryMib: number;
+    /** The variables by which a process recognizes its platform. */
+    platform: Readonly<Record<string, string>>;
     concurrency: number;
     hasStreams: boolean;
     /** The path that Cloud Scheduler calls every minute, if any. */
@@ -29,13 +33,10 @@ export type Program = StartOptions &
 
 const ROOT = join(import.meta.dirname, '../../..');
 const OUT = join(ROOT, 'build/bench');
-/**
- * Node derives its heap limits from the machine's memory. These are the young generation of Node 24 in a container of
- * 512 MiB, and the 80% that Google's buildpack gives to the old generation. A program's own options override them.
- */
-const PLATFORM_HEAP = '--max-semi-space-size=1 --max-old-space-size=409';
 /** The republisher module's options for an App Engine F1 instance, which has 384 MB. */
 const F1_HEAP = '--max-semi-space-size=8 --max-old-space-size=256';
+/** Both routes add this to the variables of the functions and the republisher. */
+const ALLOCATOR = { MALLOC_MMAP_THRESHOLD_: '131072' };
 /** The sizing rule for 512 MiB keeps `concurrency` times message size below 50 MB, and the largest message has 9 MB. */
 const PULL_CONCURRENCY = 5;
 
@@ -53,8 +54,9 @@ const functions = TOPOLOGY.functions.map(
     const program: Program = {
       folder: join(OUT, 'functions'),
       target: kind,
-      env: withPlatformHeap({ ...variables, ...wakeVariables }),
+      env: withPlatformHeap({ ...variables, ...wakeVariables, ...ALLOCATOR }),
       memoryMib: 512,
+      platform: { K_SERVICE: name },
       concurrency: DEPLOYED_CONCURRENCY,
       hasStreams,
       ...(swept && { sweepPath: '/sweep' }),
@@ -71,8 +73,9 @@ const functions = TOPOLOGY.functions.map(
 
 const republisher: Program = {
   folder: join(OUT, 'republisher'),
-  env: { ...TOPOLOGY.republisher?.variables, GAE_ENV: 'standard', NODE_OPTIONS: F1_HEAP },
+  env: { ...TOPOLOGY.republisher?.variables, ...ALLOCATOR, GAE_ENV: 'standard', NODE_OPTIONS: F1_HEAP },
   memoryMib: 366,
+  platform: { GAE_INSTANCE: 'instance-1' },
   concurrency: DEPLOYED_CONCURRENCY,
   hasStreams: false,
   input: { kind: 'task' },
@@ -88,9 +91,11 @@ const services = TOPOLOGY.services.map((service): [string, Program] => {
       ...variables,
       PUBSUB_GUARANTEES: JSON.stringify(settings),
       SUBSCRIBER: subscriber,
+      ...(proxy && { PUSH_URL: ENDPOINT_ORIGIN }),
       ...(!endpoint && { CONCURRENCY: String(PULL_CONCURRENCY) }),
     }),
     memoryMib: 512,
+    platform: endpoint ? { K_SERVICE: name } : { CLOUD_RUN_WORKER_POOL: name },
     concurrency: endpoint ? DEPLOYED_CONCURRENCY : PULL_CONCURRENCY,
     hasStreams: true,
     ...(endpoint && { sweepPath: `${endpoint.path}?sweep` }),
