@@ -9,7 +9,7 @@ export type Rejection = Readonly<{ code: status; reason: string }>;
 
 const RESOURCE_FIELDS = ['name', 'database', 'parent', 'topic', 'subscription', 'project'] as const;
 
-export type CallRequest = Partial<Record<(typeof RESOURCE_FIELDS)[number], string>> & {
+type CallRequest = Partial<Record<(typeof RESOURCE_FIELDS)[number], string>> & {
   task?: {
     httpRequest?: { url: string; oidcToken?: { serviceAccountEmail: string; audience: string } };
     appEngineHttpRequest?: object;
