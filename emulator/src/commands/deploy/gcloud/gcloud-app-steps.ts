@@ -15,11 +15,12 @@ export const describeAppCreation = (config: Config): string =>
 /** A step for a missing resource states its condition, because a disabled API or a failed read can hide the resource. */
 export async function listAppSteps(google: GoogleProject, config: Config): Promise<readonly string[]> {
   if (deriveTopology(config).republisher === undefined) return [];
-  const read = async (path: string) => google.get('appengine', path).catch(() => undefined);
+  // Advice does not justify the wait for a retry.
+  const read = async (path: string) => google.send('GET', 'appengine', path).catch(() => undefined);
   const app = await read(`apps/${google.id}`);
   if (app === undefined)
     return [
-      `If the project has no App Engine app, ${describeAppCreation(config)} before you deploy. The app and its region are permanent.`,
+      `An App Engine app and its region are permanent. If the project has no app, ${describeAppCreation(config)} before you deploy.`,
     ];
   const steps: string[] = [];
   const region = regionOfLocation(String(app['locationId']));
