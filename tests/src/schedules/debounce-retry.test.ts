@@ -1,0 +1,54 @@
+/** An operator publishes a dead letter to its topic again. Its original had the copied attributes of `fifo`'s output. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { decodeBurst, encodeBurst } from '#shared/schedules/firestore/burst-field.ts';
+import { play, reasonOf, SOURCE, START } from './play.ts';
+
+const COPIED = { key: 'k', originMessageId: '7', originPublishTime: new Date(START).toISOString() };
+
+async function afterBurst() {
+  const stage = play({ debounce: { wait: '10s', maxWait: '30s' } });
+  const parts = [stage.message(COPIED, 'early'), stage.message(COPIED, 'late')];
+  for (const part of parts) await stage.deliver(part);
+  await stage.clock.advance(60_000);
+  const { attributes } = stage.target.published[0];
+  assert.equal(attributes.dedupId, `${SOURCE}/${parts[1].id}`);
+  return { stage, parts, retry: stage.message(attributes, 'retry') };
+}
+
+test('the retry of a forwarded message runs once, although it ties with its original', async () => {
+  const { stage, retry } = await afterBurst();
+  for (const reason of ['scheduled', 'duplicate']) {
+    assert.equal(reasonOf(await stage.deliver(retry)), reason);
+    await stage.clock.advance(60_000);
+  }
+  assert.deepEqual(stage.published(), ['late', 'retry']);
+});
+
+test('no redelivered part replaces or follows the retry of the last part', async () => {
+  const { stage, parts, retry } = await afterBurst();
+  await stage.deliver(retry);
+  for (const moment of ['during the burst', 'after it']) {
+    for (const part of parts) assert.equal(reasonOf(await stage.deliver(part)), 'stale', moment);
+    await stage.clock.advance(60_000);
+  }
+  assert.deepEqual(stage.published(), ['late', 'retry']);
+});
+
+test('a second retry runs, and makes a redelivery of the first one stale', async () => {
+  const { stage, retry } = await afterBurst();
+  for (const message of [retry, stage.message(retry.attributes, 'again'), retry]) {
+    await stage.deliver(message);
+    await stage.clock.advance(60_000);
+  }
+  assert.deepEqual(stage.published(), ['late', 'retry', 'again']);
+});
+
+test("the stored burst keeps the original's version until a newer message arrives", async () => {
+  const { stage, retry } = await afterBurst();
+  const { version } = stage.entry('k');
+  await stage.deliver(retry);
+  assert.deepEqual(decodeBurst(encodeBurst(stage.entry('k').burst)).original, version);
+  await stage.deliver(stage.message({ key: 'k' }));
+  assert.equal('original' in encodeBurst(stage.entry('k').burst), false);
+});
