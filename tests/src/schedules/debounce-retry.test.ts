@@ -6,13 +6,13 @@ import { play, reasonOf, SOURCE, START } from './play.ts';
 
 const COPIED = { key: 'k', originMessageId: '7', originPublishTime: new Date(START).toISOString() };
 
-async function afterBurst() {
+async function afterBurst(source = SOURCE) {
   const stage = play({ debounce: { wait: '10s', maxWait: '30s' } });
   const parts = [stage.message(COPIED, 'early'), stage.message(COPIED, 'late')];
-  for (const part of parts) await stage.deliver(part);
+  for (const part of parts) await stage.clock.until(stage.handle(part, { source }));
   await stage.clock.advance(60_000);
   const { attributes } = stage.target.published[0];
-  assert.equal(attributes.dedupId, `${SOURCE}/${parts[1].id}`);
+  assert.equal(attributes.dedupId, `${source}/${parts[1].id}`);
   return { stage, parts, retry: stage.message(attributes, 'retry') };
 }
 
@@ -25,11 +25,23 @@ test('the retry of a forwarded message runs once, although it ties with its orig
   assert.deepEqual(stage.published(), ['late', 'retry']);
 });
 
+test("a retry runs if the consumer's source is not a subscription's path", async () => {
+  const { stage, retry } = await afterBurst('orders');
+  assert.equal(reasonOf(await stage.clock.until(stage.handle(retry, { source: 'orders' }))), 'scheduled');
+});
+
+test('the retry of an earlier part stays stale', async () => {
+  const { stage, parts, retry } = await afterBurst();
+  const early = stage.message({ ...retry.attributes, dedupId: `${SOURCE}/${parts[0].id}` });
+  assert.equal(reasonOf(await stage.deliver(early)), 'stale');
+});
+
 test('no redelivered part replaces or follows the retry of the last part', async () => {
   const { stage, parts, retry } = await afterBurst();
   await stage.deliver(retry);
-  for (const moment of ['during the burst', 'after it']) {
-    for (const part of parts) assert.equal(reasonOf(await stage.deliver(part)), 'stale', moment);
+  for (const reason of ['scheduled', 'duplicate']) {
+    assert.equal(reasonOf(await stage.deliver(parts[0])), 'stale');
+    assert.equal(reasonOf(await stage.deliver(parts[1])), reason);
     await stage.clock.advance(60_000);
   }
   assert.deepEqual(stage.published(), ['late', 'retry']);
@@ -44,11 +56,12 @@ test('a second retry runs, and makes a redelivery of the first one stale', async
   assert.deepEqual(stage.published(), ['late', 'retry', 'again']);
 });
 
-test("the stored burst keeps the original's version until a newer message arrives", async () => {
+test("a retry is stored beside its original's version, which older releases compare", async () => {
   const { stage, retry } = await afterBurst();
   const { version } = stage.entry('k');
   await stage.deliver(retry);
-  assert.deepEqual(decodeBurst(encodeBurst(stage.entry('k').burst)).original, version);
+  assert.deepEqual(stage.entry('k').version, version);
+  assert.equal(decodeBurst(encodeBurst(stage.entry('k').burst)).retry.id, retry.id);
   await stage.deliver(stage.message({ key: 'k' }));
-  assert.equal('original' in encodeBurst(stage.entry('k').burst), false);
+  assert.equal('retry' in encodeBurst(stage.entry('k').burst), false);
 });
