@@ -5,6 +5,7 @@ import {
   newStreamState,
   isSkipped,
   MAX_SKIPPED_RANGES,
+  mayBeInMergedRange,
   applyPatch,
   type Range,
   skipToFields,
@@ -31,6 +32,15 @@ test('addRange keeps at most MAX_RANGES ranges and never forgets a skipped numbe
       String(number),
     );
   }
+});
+
+test('mayBeInMergedRange is true only for a number that ran between two merged ranges', () => {
+  let skipped: readonly Range[] = [];
+  for (let number = 2; number <= 2 * (MAX_SKIPPED_RANGES + 1); number += 2)
+    skipped = addRange(skipped, { from: number, to: number });
+  const state = { ...newStreamState(1), skipped };
+  const uncertain = [1, 2, 3, 4, 5, 6].filter((number) => mayBeInMergedRange(state, number));
+  assert.deepEqual(uncertain, [3]);
 });
 
 test('skipToFields marks sequence numbers as skipped and keeps at most 100 recent content hashes', () => {

@@ -70,3 +70,20 @@ test("a stream's last delivery returns only after the lease is released, even af
   // returned.
   assert.deepEqual([kinds, state().last, state().lease], [['ack handled', 'ack held'], 1, null]);
 });
+
+test('the next message waits for the running handler after a checkpoint has failed', async () => {
+  const { clock, worker, runs } = bench();
+  let commits = 0;
+  const wrap = (store: Store): Store => ({
+    ...store,
+    commit: (...args) => ((commits += 1) === 2 ? Promise.reject(new Error('denied')) : store.commit(...args)),
+  });
+  const { deliver } = worker({ wrap, handler: () => sleep(clock, 3_000).then(() => ack()) });
+  const outcomes = [deliver(1)];
+  await clock.advance(100);
+  outcomes.push(deliver(2));
+  await clock.advance(2_800);
+  assert.deepEqual([commits, runs], [2, ['1:a']]);
+  assert.deepEqual(await clock.until(Promise.all(outcomes)), [ack(), ack()]);
+  assert.deepEqual(runs, ['1:a', '2:a']);
+});

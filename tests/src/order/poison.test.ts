@@ -235,3 +235,14 @@ test('orderedDelivery rejects onPoison "skip" without deadLetters, and invalid p
   assert.throws(() => orderedDelivery(store, { onGap: 'x' as never }), /onGap/);
   assert.throws(() => orderedDelivery(store, { gap: { timeout: '10ms' } }), /gap.timeout/);
 });
+
+test('a poison message is not dead-lettered by a process whose lease has expired', async () => {
+  const { deadLettered, deadLetters } = recordedDeadLetters();
+  const { clock, worker, state, heldNumbers } = bench({ onPoison: 'skip', deadLetters });
+  const handler: Handler = async () => {
+    clock.suspend(LEASE_MS);
+    return bad();
+  };
+  await clock.until(worker({ handler }).deliver(1));
+  assert.deepEqual([deadLettered, state().last, heldNumbers()], [[], 0, [1]]);
+});

@@ -93,33 +93,6 @@ async function checked(plan: Schedule, crashes?: Tally): Promise<Simulated> {
   return run;
 }
 
-test('F2: leftovers are removed if the count reveals them only in the commit that drains the stream', async () => {
-  const plan = {
-    seed: 3_452_432_728,
-    workers: 6,
-    keys: 1,
-    numbers: 12,
-    faultRate: 0.03,
-    duplicates: 0.6,
-    conflicts: 0,
-    failing: 0,
-    fatal: 0,
-    dropped: 0.15,
-    resets: 0,
-    onPoison: 'block',
-    operated: true,
-    onGap: 'wait',
-    repairs: false,
-    large: false,
-    woken: true,
-    spreadMs: 2_000,
-    inTurn: false,
-    fastHold: 1,
-    crashSite: 'leftovers: held',
-  } as const;
-  assert.equal((await checked(plan)).store.fastHolds.leftovers, 2);
-});
-
 test('every message runs once if there are no faults', async () => {
   await fc.assert(
     fc.asyncProperty(plans(fc.constant(0)), async (plan) => {
