@@ -211,6 +211,10 @@ test('1,000 shuffled updates to 20 documents end with the newest versions, despi
     numRuns: 1,
     seed: 36,
   });
+  assert.ok(
+    shuffled.slice(0, 400).some(({ version }) => version === 50),
+    'a newest version arrives early',
+  );
   const unrelated = backlog();
   for (const part of [shuffled.slice(0, 400), shuffled.slice(400)]) {
     const count = states.length;
