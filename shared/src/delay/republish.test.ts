@@ -312,3 +312,10 @@ test('republish throws for empty or invalid allowedTopics and for a maxAttempts 
   assert.throws(() => republish(ports, { allowedTopics: [TOPIC, 'out'] }), refusal('allowedTopics[1]'));
   assert.throws(() => republish(ports, { allowedTopics: [TOPIC], maxAttempts: 0 }), refusal('maxAttempts'));
 });
+
+test('republish retries a task and publishes nothing if the wall clock stands still before the due time', async () => {
+  const clock = virtualClock(START);
+  const { run, delayed, published, dead } = republisher({ clock: { ...clock, now: () => START } });
+  const { status } = await clock.until(run({ body: encodeDelayed(delayed({ dueTimeMs: START + 1_000 })) }));
+  assert.deepEqual([status, published, dead.published], [409, [], []]);
+});

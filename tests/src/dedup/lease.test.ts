@@ -239,3 +239,29 @@ describe('deadlineSignal aborts at a deadline that can be moved until it has pas
     assert.equal(AbortSignal.any([signal]).aborted, true);
   });
 });
+
+test('a renewal does not extend the lease if the store confirms a nonce that was never sent', async () => {
+  const { clock, isLost, stop } = await lease(() => async (held) => ({ kind: 'renewed', held, nonce: 999 }));
+  await clock.advance(LEASE_MS);
+  assert.equal(isLost(), true);
+  await stop();
+});
+
+test('resuming a lease that is not paused starts no second heartbeat', async () => {
+  const { clock, sentAt, resume, stop } = await lease();
+  resume();
+  await clock.advance(25_000);
+  assert.deepEqual(sentAt, [10_000, 20_000]);
+  await stop();
+});
+
+test('no handler runs under a lease whose owner is empty, too long or contains a space', async (t) => {
+  const clock = virtualClock();
+  const handler = t.mock.fn(async () => ack());
+  for (const owner of ['', 'x'.repeat(65), 'a b']) {
+    const deliver = compose(handler, [dedup(memoryClaims({ clock }), { clock, newId: () => owner })]);
+    const outcome = await deliver(aMessage('a'), aContext(clock));
+    assert.equal(outcome.kind === 'retry' && codeOf(outcome.error), 'INVALID_OPTION');
+  }
+  assert.equal(handler.mock.callCount(), 0);
+});

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { sleep } from '#shared/core/clock.ts';
 import { virtualClock } from '#shared/testing/index.ts';
 import { claimed, claimStoreContract, request } from '#shared/contracts/dedup/store.ts';
-import { documentClaims } from '#shared/dedup/document-claims.ts';
+import { type ClaimDocuments, documentClaims } from '#shared/dedup/document-claims.ts';
 import { faultyDocuments } from './fixture.ts';
 import { memoryClaims, memoryDocuments } from '#shared/dedup/memory.ts';
 
@@ -39,4 +39,27 @@ test('the memory store deletes expired records and keeps unexpired records', asy
   assert.ok(documents.size() <= 2_048, `${documents.size()} records are kept`);
   const again = await store.claim(request({ key: kept.key, retentionMs: 600_000 }));
   assert.equal(again.kind, 'duplicate');
+});
+
+test("the memory store's cleanup keeps a claim until its lease ends, even if the retention is shorter", async () => {
+  const clock = virtualClock();
+  const store = memoryClaims({ clock });
+  const running = request({ leaseMs: 60_000, retentionMs: 1_000 });
+  await claimed(store, running);
+  await clock.advance(59_999);
+  for (let i = 0; i < 1_024; i += 1) await claimed(store, request());
+  assert.equal((await store.claim(request({ key: running.key }))).kind, 'inProgress');
+});
+
+test('a completion or release fails if each of its writes conflicts', async () => {
+  const clock = virtualClock();
+  const conflicting: ClaimDocuments = {
+    ...memoryDocuments({ clock }),
+    update: async () => ({ kind: 'refused' }),
+    remove: async () => 'refused',
+  };
+  const store = documentClaims(conflicting, clock, 5_000);
+  const { held } = await claimed(store, request());
+  await assert.rejects(store.complete(held), { code: 'STORE_UNAVAILABLE' });
+  await assert.rejects(store.release(held), { code: 'STORE_UNAVAILABLE' });
 });

@@ -155,3 +155,18 @@ suite('a Redis URL that names one node of a three-node cluster gives access to a
     await until(() => canClaim(store), 'claims succeed again');
   });
 });
+
+test('a Redis user who may not run INFO can claim a key, release it and claim it again', {
+  skip,
+}, async (t) => {
+  const server = await startRedis();
+  t.after(server.close);
+  const admin = new Redis(server.url);
+  await admin.acl('SETUSER', 'default', '-info').finally(() => admin.disconnect());
+  const connection = connectRedis(server.url, { callTimeout: '10s', onError: () => {} });
+  t.after(connection.close);
+  const store = connection.claims('test:');
+  const { held } = await claimed(store, request());
+  await store.release(held);
+  assert.equal((await store.claim(request({ key: held.request.key }))).kind, 'claimed');
+});

@@ -62,3 +62,12 @@ test('a cancellation with the higher first ID wins, whichever message is forward
 test('an assumed publish time does not break a tie', async () => {
   assert.equal(await countDeliveries([CANCELLATION, REMINDER], [0, 1], { assumedPublishTime: 'not set' }), 0);
 });
+
+test('a retry through the return topic wins a tie against a forwarded message with a higher first ID', async () => {
+  const { clock, deliver, handle, message, published } = play();
+  await deliver(message({ ...CANCELLATION, originMessageId: '101' }));
+  await clock.advance(1_000);
+  await handle(message({ ...REMINDER, originMessageId: '100' }, 'retry'), { isReturn: true });
+  await clock.advance(700_000);
+  assert.deepEqual(published(), ['retry']);
+});
