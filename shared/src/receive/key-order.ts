@@ -19,7 +19,7 @@ export type KeyOrder = Readonly<{
   canStart(message: KeyedMessage): boolean;
   started(message: KeyedMessage): void;
   settled(message: KeyedMessage): void;
-  /** Closes the message's key. */
+  /** Closes the message's key. The message must be ordered. */
   nacked(message: KeyedMessage): void;
 }>;
 
@@ -48,7 +48,6 @@ export function keyOrder(clock: Clock, isEnabled: boolean): KeyOrder {
     settled: (message) => void busyKeys.delete(keyOf(message)),
     nacked(message) {
       const key = keyOf(message);
-      if (key === undefined) return;
       const nackedIds = (closedKeys.get(key)?.nackedIds ?? new Set<string>()).add(message.id);
       closedKeys.delete(key);
       closedKeys.set(key, { nackedIds, untilMs: clock.now() + MAX_CLOSED_MS });
