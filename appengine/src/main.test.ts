@@ -10,6 +10,7 @@ import { ack, compose, type Context, silent, systemClock } from 'pubsub-guarante
 import { delay } from 'pubsub-guarantees/delay';
 import { firestoreLedger } from 'pubsub-guarantees/schedules/firestore';
 import { cloudTasksClient, cloudTasksQueue } from 'pubsub-guarantees/tasks/cloud-tasks';
+import { memoryTasks } from 'pubsub-guarantees/testing';
 import { startCloudTasks, startFirestore, startPubsub, until } from 'pubsub-guarantees-emulator';
 
 const MAIN = fileURLToPath(new URL('./main.ts', import.meta.url));
@@ -137,6 +138,7 @@ test('the republisher process publishes a delayed message and dead-letters an un
     FIRESTORE_EMULATOR_HOST: store.address,
     FIRESTORE_DATABASE: 'records',
     COLLECTION_PREFIX: 'shop',
+    QUEUE_MAX_ATTEMPTS: '100',
   });
   url = `http://127.0.0.1:${await portOf(started)}`;
 
@@ -163,6 +165,20 @@ test('the republisher process publishes a delayed message and dead-letters an un
   assert.deepEqual(await stage(keyed, context), ack('scheduled'));
   await until(() => received[2] ?? started.text.out.includes('Dropped a task'));
   assert.equal(received[2]?.attributes['dedupId'], 'in/8', started.text.out);
+
+  // The queue deletes a task after QUEUE_MAX_ATTEMPTS, so the republisher replaces a failing task before then.
+  const captured = memoryTasks({ clock });
+  const forbidden = compose(async () => ack(), [delay(captured, { clock, topic: `${TOPIC}-forbidden` })]);
+  await forbidden({ ...message, attributes: { delay: '3600' } }, context);
+  const statusAfter = async (retries: string) => {
+    const request = {
+      method: 'POST',
+      body: captured.created[0]!.body,
+      headers: { ...headers, 'X-AppEngine-TaskRetryCount': retries },
+    };
+    return (await fetch(`${url}/republish`, request)).status;
+  };
+  assert.deepEqual([await statusAfter('97'), await statusAfter('98')], [403, 204]);
   started.child.kill('SIGTERM');
   assert.equal(await started.ended, 0);
 });

@@ -229,6 +229,12 @@ test('the saga function acks an event and leaves its command to the outbox relay
   assert.deepEqual(await withRelay.deliver(start, 'm1'), ack());
 });
 
+test('the saga function with an outbox relay does not ack an event that was not committed', async () => {
+  const transact = () => Promise.reject(new TransientError('STORE_UNAVAILABLE', 'down'));
+  const { deliver } = await running((inbox) => ({ ...inbox, transact }), { outbox: {} as Ports['outbox'] });
+  assert.equal((await deliver(trip.start('t1', { city: 'Ulm' }, { topic: 'saga' }), 'm1')).kind, 'retry');
+});
+
 test('an event for an unreadable saga instance is rescheduled for up to a day, and then nacked', async () => {
   const { tasks, deliver, clock } = await running((inbox) => ({
     ...inbox,

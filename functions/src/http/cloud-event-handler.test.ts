@@ -145,6 +145,18 @@ test('a repeated CloudEvent is deduplicated even if its Firestore snapshot has a
   assert.equal(seen.length, 1);
 });
 
+test('an event without a subject or time keeps its data, even a string or an object without a prototype', async () => {
+  const { seen, handler } = recorder();
+  const run = cloudEventHandler(handler, { consumer: 'audit', log: silent });
+  await run({ id: '1', source: 'shop', type: 'note', data: 'Łódź' });
+  await run({ id: '2', source: 'shop', type: 'note', data: { __proto__: null, total: 7 } });
+  assert.deepEqual(
+    seen.map(({ data }) => data.toString()),
+    ['Łódź', '{"total":7}'],
+  );
+  assert.deepEqual(seen[0]?.attributes, { 'ce-id': '1', 'ce-source': 'shop', 'ce-type': 'note' });
+});
+
 test('the Firebase recipe keeps a document deleted when older changes arrive late', async (t) => {
   const server = await startFirestore({ clock: systemClock() });
   const firestore = new Firestore({ projectId: 'demo', host: server.address, ssl: false });

@@ -1,6 +1,6 @@
 /**
  * Tests delayed messages in the `pipeline` function. It stores each one in a task, and receives it again on its source
- * topic when it is due.
+ * topic when it is due. A `delay` function with a policy does the same through its return topic.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -18,7 +18,7 @@ const SOURCE = 'projects/p/topics/source';
 const TARGET = 'projects/p/topics/out';
 const HOUR_MS = 3_600_000;
 
-async function play(environment: Record<string, string> = {}) {
+async function play(environment: Record<string, string> = {}, target = 'pipeline') {
   const clock = virtualClock();
   const publisher = memoryPublisher();
   const ledger = memoryLedger({ clock });
@@ -41,7 +41,7 @@ async function play(environment: Record<string, string> = {}) {
       TASKS_LOCATION: 'us-central1',
       ...environment,
     },
-    'pipeline',
+    target,
   );
   const { handler } = await createPipeline(config, {
     clock,
@@ -78,7 +78,9 @@ async function play(environment: Record<string, string> = {}) {
     }
     const back = publisher.published.slice(before).filter(({ topic }) => topic === SOURCE);
     const reasons: string[] = [];
-    for (const { attributes, data } of back) reasons.push(await receive(message(attributes, data)));
+    const subscription = environment['RETURN_SUBSCRIPTION'] ?? 'in';
+    for (const { attributes, data } of back)
+      reasons.push(await receive({ ...message(attributes, data), subscription }));
     return reasons;
   };
   const forwarded = () => publisher.published.filter(({ topic }) => topic === TARGET);
@@ -137,4 +139,27 @@ test('a message with 100 attributes and 1,024-byte IDs survives a delay in the p
   const { attributes } = forwarded()[0]!;
   assert.deepEqual([Object.keys(attributes).length, attributes['dedupId']], [100, dedupId]);
   for (const name of Object.keys(theirs)) assert.equal(attributes[name], 'x');
+});
+
+test("the delay function with debounce forwards only a key's last message, after the wait", async () => {
+  const environment = {
+    DEBOUNCE_KEY: 'attribute:id',
+    DEBOUNCE_WAIT: '30s',
+    DEBOUNCE_MAX_WAIT: '5m',
+    SOURCE_SUBSCRIPTION: 'source',
+    RETURN_TOPIC: SOURCE,
+    RETURN_SUBSCRIPTION: 'projects/p/subscriptions/returns',
+  };
+  const { clock, message, receive, due, forwarded } = await play(environment, 'delay');
+  for (const edit of ['first', 'last']) {
+    await receive(message({ id: 'a', edit }));
+    await clock.advance(29_000);
+    assert.deepEqual([await due(), forwarded()], [[], []]);
+  }
+  await clock.advance(1_000);
+  await due();
+  assert.deepEqual(
+    forwarded().map(({ attributes }) => attributes['edit']),
+    ['last'],
+  );
 });

@@ -1,8 +1,9 @@
-/** Tests the functions' options for a dedupId conflict and for an unavailable claim store. */
+/** Tests the functions' options for a dedupId conflict, an outdated version and an unavailable claim store. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { type Message, type OutgoingMessage, silent, TransientError } from 'pubsub-guarantees';
 import type { ClaimStore } from 'pubsub-guarantees/dedup';
+import { memoryLatest } from 'pubsub-guarantees/policies';
 import { deliver, settle } from 'pubsub-guarantees/receive';
 import { memoryClaims, memoryStreams } from 'pubsub-guarantees/testing';
 import { virtualClock } from 'pubsub-guarantees/testing';
@@ -43,16 +44,17 @@ async function setUp(
     claims: claims ?? memoryClaims({ clock }),
     tasks: { overheadBytes: 0, create: () => Promise.reject(new Error('no task is expected')) },
     streams: memoryStreams({ clock }),
+    versions: memoryLatest({ clock }),
     ledger: undefined,
     payloads: undefined,
     subscriptionWindows: async () => undefined,
     evictionPolicy: Promise.resolve(undefined),
   });
-  const send = async (id: string, text: string): Promise<'ack' | 'nack'> => {
+  const send = async (id: string, text: string, dedupId = 'order-7'): Promise<'ack' | 'nack'> => {
     const message: Message = {
       id,
       data: Buffer.from(text),
-      attributes: { dedupId: 'order-7' },
+      attributes: { dedupId },
       publishTime: new Date(clock.now()),
       subscription: 'projects/p/subscriptions/in',
     };
@@ -101,4 +103,20 @@ test('a message with a conflicting dedupId is nacked if its dead letter cannot b
   assert.equal(await first.send('17', 'A'), 'ack');
   const { send } = await setUp('dedup', {}, claims, false);
   assert.equal(await send('18', 'B'), 'nack');
+});
+
+test('with LATEST_KEY, the dedup function drops a version that arrives after a newer version', async () => {
+  const { send, published } = await setUp('dedup', {
+    LATEST_KEY: 'body:/id',
+    LATEST_VERSION: 'body:/version',
+  });
+  for (const version of '213')
+    assert.equal(await send(version, `{"id":"a","version":${version}}`, version), 'ack');
+  assert.deepEqual(
+    published.map(({ topic, attributes }) => [topic, attributes['dedupId']]),
+    [
+      [OUT, '2'],
+      [OUT, '3'],
+    ],
+  );
 });

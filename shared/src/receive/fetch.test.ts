@@ -1,4 +1,4 @@
-/** Tests the request body limits of `fetchHandler`. The tests of the Hono recipe cover tokens and real sockets. */
+/** Tests the request body limits of `fetchHandler`. The tests of the Hono recipe cover signed tokens and real sockets. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
@@ -53,4 +53,19 @@ test('fetchHandler explains the mistake if the body was already read or the argu
   await request.text();
   assert.match(await (await push(request)).text(), /already read/);
   await assert.rejects(push({ raw: request } as never), { code: 'INVALID_OPTION', message: /c\.req\.raw/ });
+});
+
+test('fetchHandler with the token option returns 401 for a request without an Authorization header', async () => {
+  const token = {
+    audience: 'https://shop.example',
+    serviceAccount: 'push@shop.example',
+    keysUrl: 'data:,{}',
+  };
+  const protectedPush = fetchHandler(async () => ack(), {
+    consumer: 'c',
+    handlerTimeout: '1s',
+    log: silent,
+    token,
+  });
+  assert.equal((await protectedPush(post(BODY))).status, 401);
 });

@@ -63,3 +63,8 @@ test('rejects a token that it has accepted, after Google has replaced the key', 
   Object.assign(state, { key: secondKey, elapsedMs: 2 * MINUTE_MS });
   assert.equal(await statusOf(token), 401);
 });
+
+test('rejects a token whose header is JSON but not an object', async () => {
+  const { statusOf } = setUp(MINUTE_MS);
+  assert.equal(await statusOf(`Bearer ${btoa('null')}.${encode({})}.signature`), 401);
+});

@@ -265,6 +265,7 @@ test('a malformed push is rejected with INVALID_BODY, and the error names the fi
     [{ message: message({ attributes: ['a'] }) }, /^message.attributes is /],
     [{ message: message({ attributes: { n: '\ud800' } }) }, /^message.attributes\["n"\] contains half/],
     [{ message: message({ publishTime: 'yesterday' }) }, /^message.publishTime is "yesterday"/],
+    [{ message: message({ orderingKey: '\ud800' }) }, /^message.orderingKey contains half/],
     [{ message: message({ orderingKey: 7 }) }, /^message.orderingKey is 7/],
     [{ message: message(), subscription: 7 }, /^subscription is 7/],
   ];

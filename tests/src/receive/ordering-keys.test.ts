@@ -9,6 +9,7 @@ import type { Subscription } from '@google-cloud/pubsub';
 import { sleep } from '#shared/core/clock.ts';
 import { silent } from '#shared/core/log.ts';
 import { ack, retry } from '#shared/core/outcome.ts';
+import { keyOrder } from '#shared/receive/key-order.ts';
 import { receive, type ReceiveOptions } from '#shared/receive/pubsub.ts';
 import { virtualClock } from '#shared/testing/index.ts';
 
@@ -34,6 +35,7 @@ function startReceiver(options: Partial<ReceiveOptions> = {}, failing: readonly 
   );
   return {
     receiver,
+    subscription,
     send: (...ids: readonly string[]): void => {
       for (const id of ids) {
         subscription.emit('message', {
@@ -99,6 +101,23 @@ test('a new message runs at once if its key last failed ten minutes ago', async 
   await after(602_000);
   send('a2');
   assert.equal(await after(0), 'start a2');
+});
+
+test('if more than 10,000 keys are closed, only the key with the oldest nack opens', () => {
+  const keys = keyOrder(virtualClock(), true);
+  for (let key = 0; key < 10_000; key += 1) keys.nacked({ id: 'failed', orderingKey: String(key) });
+  for (const orderingKey of ['0', 'new']) keys.nacked({ id: 'failed', orderingKey });
+  const openKeys = ['0', '1', '2', 'new'].filter((orderingKey) => keys.admit({ id: 'next', orderingKey }));
+  assert.deepEqual(openKeys, ['1']);
+});
+
+test('a message that cannot be read is nacked, and the next message of its key does not overtake it', async () => {
+  const { subscription, send, after } = startReceiver();
+  subscription.prependOnceListener('message', (message: object) =>
+    Object.assign(message, { publishTime: undefined }),
+  );
+  send('a1', 'a2');
+  assert.equal(await after(1_000), 'nack a1, nack a2');
 });
 
 test('a message that is nacked after waiting for maxExtension takes the later messages of its key along', async () => {

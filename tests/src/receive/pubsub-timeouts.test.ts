@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { test, type TestContext } from 'node:test';
 import { PubSub } from '@google-cloud/pubsub';
 import { startPubsub, systemClock, turnsDuring } from 'pubsub-guarantees-emulator';
+import { subscriptionTimeoutsOf } from '#shared/receive/pubsub-timeouts.ts';
 import { subscriptionWindows } from '#shared/receive/pubsub.ts';
 
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
@@ -74,4 +75,12 @@ test('subscriptionWindows returns undefined if the server does not respond withi
     assert.equal(await subscriptionWindows(client, 's', { callTimeout: '300ms' }), undefined),
   );
   assert.ok(turns < 3_000);
+});
+
+test('a dead-letter policy without a limit has five attempts, and an empty backoff counts as none', () => {
+  const timeouts = subscriptionTimeoutsOf({
+    deadLetterPolicy: { deadLetterTopic: 'dead-letters', maxDeliveryAttempts: 0 },
+    retryPolicy: { minimumBackoff: {}, maximumBackoff: { seconds: 2 } },
+  });
+  assert.deepEqual(timeouts, { maxDeliveryAttempts: 5, maximumBackoffMs: 2_000 });
 });
