@@ -1,6 +1,8 @@
 /** An operator publishes a dead letter to its topic again. Its original had the copied attributes of `fifo`'s output. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { move } from '#shared/schedules/decide.ts';
+import { entryId } from '#shared/schedules/entry.ts';
 import { decodeBurst, encodeBurst } from '#shared/schedules/firestore/burst-field.ts';
 import { play, reasonOf, SOURCE, START } from './play.ts';
 
@@ -61,7 +63,37 @@ test("a retry is stored beside its original's version, which older releases comp
   const { version } = stage.entry('k');
   await stage.deliver(retry);
   assert.deepEqual(stage.entry('k').version, version);
-  assert.equal(decodeBurst(encodeBurst(stage.entry('k').burst)).retry.id, retry.id);
+  const { burst } = stage.entry('k');
+  assert.equal(burst.retry.version.id, retry.id);
+  assert.deepEqual(decodeBurst(encodeBurst(burst)), burst);
   await stage.deliver(stage.message({ key: 'k' }));
   assert.equal('retry' in encodeBurst(stage.entry('k').burst), false);
 });
+
+test('a later part replaces a retry that an operator has moved', async () => {
+  const { stage, retry } = await afterBurst();
+  await stage.deliver(retry);
+  const { ref, generation: from, delayed } = stage.entry('k');
+  const rule = move({ from, generation: 'moved', delayed }, stage.memory.times);
+  assert.equal((await stage.clock.until(stage.memory.change(entryId(ref), rule))).answer, 'moved');
+  assert.equal(reasonOf(await stage.deliver(stage.message(COPIED))), 'scheduled');
+});
+
+for (const [title, sequence, publishedAfterMs, reason] of [
+  ['a higher number that was published earlier replaces', '6', -1_000, 'scheduled'],
+  ['a lower number that was published later does not replace', '4', 1_000, 'stale'],
+  ['a stream that restarted before the retry replaces', '1', 30_000, 'scheduled'],
+] as const) {
+  test(`${title} the retry of a numbered message`, async () => {
+    const stage = play({ debounce: { wait: '10s', maxWait: '30s' } });
+    const stream = { ...COPIED, sequenceKey: 's', fencingToken: '1' };
+    const original = stage.message({ ...stream, sequence: '5' });
+    await stage.deliver(original);
+    await stage.clock.advance(60_000);
+    const retry = stage.message({ ...COPIED, dedupId: `${SOURCE}/${original.id}` });
+    assert.equal(reasonOf(await stage.deliver(retry)), 'scheduled');
+    const originPublishTime = new Date(START + publishedAfterMs).toISOString();
+    const other = stage.message({ ...stream, sequence, originPublishTime, originMessageId: '8' });
+    assert.equal(reasonOf(await stage.deliver(other)), reason);
+  });
+}
