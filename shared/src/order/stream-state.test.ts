@@ -41,6 +41,7 @@ test('mayBeInMergedRange is true only for a number that ran between two merged r
   const state = { ...newStreamState(1), skipped };
   const uncertain = [1, 2, 3, 4, 5, 6].filter((number) => mayBeInMergedRange(state, number));
   assert.deepEqual(uncertain, [3]);
+  assert.ok(!mayBeInMergedRange({ ...state, skipped: addRange(skipped, { from: 500, to: 502 }) }, 501));
 });
 
 test('skipToFields marks sequence numbers as skipped and keeps at most 100 recent content hashes', () => {

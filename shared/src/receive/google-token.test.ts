@@ -68,3 +68,9 @@ test('rejects a token whose header is JSON but not an object', async () => {
   const { statusOf } = setUp(MINUTE_MS);
   assert.equal(await statusOf(`Bearer ${btoa('null')}.${encode({})}.signature`), 401);
 });
+
+test('accepts a token that becomes valid within the clock skew, and rejects a later one', async () => {
+  const { statusOf } = setUp(MINUTE_MS);
+  const statusIn = (seconds: number) => statusOf(bearer({ nbf: Date.now() / 1_000 + seconds }));
+  assert.deepEqual([await statusIn(10), await statusIn(1_800)], [200, 401]);
+});

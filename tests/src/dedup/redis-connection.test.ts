@@ -156,7 +156,7 @@ suite('a Redis URL that names one node of a three-node cluster gives access to a
   });
 });
 
-test('a Redis user who may not run INFO can claim a key, release it and claim it again', {
+test('a Redis user who may not run INFO can claim, renew and release a key', {
   skip,
 }, async (t) => {
   const server = await startRedis();
@@ -167,6 +167,7 @@ test('a Redis user who may not run INFO can claim a key, release it and claim it
   t.after(connection.close);
   const store = connection.claims('test:');
   const { held } = await claimed(store, request());
+  assert.equal((await store.renew(held, 1)).kind, 'renewed');
   await store.release(held);
   assert.equal((await store.claim(request({ key: held.request.key }))).kind, 'claimed');
 });

@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '#shared/core/clock.ts';
+import { storeUnavailable } from '#shared/core/errors.ts';
 import { ack, retry } from '#shared/core/outcome.ts';
 import { bench, kindOf, REF } from './bench.ts';
 import type { Store } from './faulty-store.ts';
@@ -86,4 +87,18 @@ test('the next message waits for the running handler after a checkpoint has fail
   assert.deepEqual([commits, runs], [2, ['1:a']]);
   assert.deepEqual(await clock.until(Promise.all(outcomes)), [ack(), ack()]);
   assert.deepEqual(runs, ['1:a', '2:a']);
+});
+
+test('a delivery that only hosts held messages waits until their commit is retried', async () => {
+  const { clock, worker, runs, state } = bench();
+  await worker().deliver(2);
+  await worker().streams.skip(REF, 1);
+  let commits = 0;
+  const wrap = (store: Store): Store => ({
+    ...store,
+    commit: (...args) =>
+      (commits += 1) === 2 ? Promise.reject(storeUnavailable('down')) : store.commit(...args),
+  });
+  assert.equal(kindOf(await clock.until(worker({ wrap }).deliver(4))), 'ack held');
+  assert.deepEqual([runs, state().last, state().lease], [['2:a'], 2, null]);
 });
