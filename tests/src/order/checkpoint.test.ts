@@ -89,16 +89,16 @@ test('the next message waits for the running handler after a checkpoint has fail
   assert.deepEqual(runs, ['1:a', '2:a']);
 });
 
-test('a delivery that only hosts held messages waits until their commit is retried', async () => {
+test('a stale delivery that hosts held messages waits until their commit is retried', async () => {
   const { clock, worker, runs, state } = bench();
-  await worker().deliver(2);
-  await worker().streams.skip(REF, 1);
+  for (const number of [1, 3]) await worker().deliver(number);
+  await worker().streams.skip(REF, 2);
   let commits = 0;
   const wrap = (store: Store): Store => ({
     ...store,
     commit: (...args) =>
       (commits += 1) === 2 ? Promise.reject(storeUnavailable('down')) : store.commit(...args),
   });
-  assert.equal(kindOf(await clock.until(worker({ wrap }).deliver(4))), 'ack held');
-  assert.deepEqual([runs, state().last, state().lease], [['2:a'], 2, null]);
+  assert.equal(kindOf(await clock.until(worker({ wrap }).deliver(1))), 'ack stale');
+  assert.deepEqual([runs, state().last, state().lease], [['1:a', '3:a'], 3, null]);
 });
