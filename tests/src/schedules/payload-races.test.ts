@@ -38,7 +38,7 @@ function setUp(attributes: Record<string, string> = { scheduleKey: 'k' }) {
     afterPut,
     schedule: () => stage.handle(message),
     /** Deletes the released payloads first, so that a wrong release loses the message. */
-    async runTask() {
+    runTask: async () => {
       await deleteReleased();
       await stage.clock.advance(600_000);
       return (await stage.dispatch(stage.tasks.created[0]!)).status;
