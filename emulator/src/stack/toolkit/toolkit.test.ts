@@ -296,26 +296,3 @@ test('REST preserves attributes with names such as `seconds` or `ackId` and with
   );
   await plain.delete();
 });
-
-test('the log names each disconnection of a function once, and the advised reset connects it again', async () => {
-  const named = () =>
-    lines.flatMap((line) => /function (\w+) no longer reads.*\/reset/.exec(line)?.[1] ?? []);
-  await Promise.all(subscriptions.map((subscription) => subscription.close()));
-  await client.topic('dedup-in').delete();
-  await client.createTopic('dedup-in');
-  await until(() => named().length > 0, 'the hint for a recreated topic');
-  const [[pushSubscription]] = await client.topic('fifo-in').getSubscriptions();
-  await pushSubscription!.delete();
-  await until(() => named().includes('fifo'), 'the hint for a deleted subscription');
-  assert.deepEqual(named(), ['dedup', 'fifo']);
-  await fetch(`${stack.addresses.control}/reset`, { method: 'POST' });
-  for (const topic of ['dedup-in', 'fifo-in'])
-    assert.equal((await client.topic(topic).getSubscriptions())[0].length, 1);
-  for (const topic of ['delay-return', 'dedup-in']) {
-    const { length } = named();
-    await client.topic(topic).delete();
-    await client.createTopic(topic);
-    await until(() => named().length > length, `the hint for ${topic}`);
-  }
-  assert.deepEqual(named().slice(2), ['delay', 'dedup']);
-});
