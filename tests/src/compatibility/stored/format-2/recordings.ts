@@ -25,6 +25,7 @@ export const RELEASES: readonly Release[] = [
   { commit: 'c4936485', format: 8, onlyAdds: true },
   { commit: '8f45962b', format: 9, onlyAdds: true },
   { commit: '54c394c8', format: 10, onlyAdds: true },
+  { commit: '97b6f873', format: 11, onlyAdds: true },
 ];
 
 export const fileOf = ({ commit }: Release, path: string): URL =>

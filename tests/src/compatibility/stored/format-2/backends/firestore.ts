@@ -37,6 +37,7 @@ import {
 } from '../scenarios/flow-control.ts';
 import { outboxScenario } from '../scenarios/outbox.ts';
 import {
+  debounceRetriesScenario,
   debounceScenario,
   forwardedTiesScenario,
   latestScenario,
@@ -153,6 +154,7 @@ export function firestoreBackend(): Backend<Stores> {
       scheduleTiesScenario,
       forwardedTiesScenario,
       splitTiesScenario,
+      debounceRetriesScenario,
     ],
     open,
   };

@@ -10,7 +10,17 @@ import { forward } from 'pubsub-guarantees/publish';
 import { sweepSchedules } from 'pubsub-guarantees/schedules';
 import { firestoreLedger } from 'pubsub-guarantees/schedules/firestore';
 import type { Task } from 'pubsub-guarantees/tasks';
-import { collectInto, message, PROJECT, type Run, type Scenario, topic } from '../scenario.ts';
+import {
+  collectInto,
+  DOWNTIME_MS,
+  message,
+  PROJECT,
+  type Run,
+  type Scenario,
+  SOURCE,
+  textOf,
+  topic,
+} from '../scenario.ts';
 
 type Stores = Readonly<{ firestore: Firestore; advance(milliseconds: number): void }>;
 
@@ -274,5 +284,41 @@ export const splitTiesScenario: Scenario<Stores> = {
       { id: '20', afterMs: 3_000 },
     ]);
     assert.deepEqual(handled, ['20']);
+  },
+};
+
+/** The copied attributes of a forwarded message that has no `dedupId`. */
+const FORWARDED = { product: 'tea', originMessageId: '7', originPublishTime: '2025-12-31T23:59:00.000Z' };
+/** The dead letter of message 22 has the `dedupId` that its consumer generated. */
+const RETRIED = { ...FORWARDED, dedupId: `${SOURCE}/22` };
+
+export const debounceRetriesScenario: Scenario<Stores> = {
+  name: 'debounce-retries',
+  outcome: 'the waiting retry of a dead letter is delivered once, and only a later retry follows it',
+  sinceFormat: 11,
+
+  async write(stores, run) {
+    const { handle, dispatch } = await connectDebounce(stores, run, async () => ack());
+    await handle(message(run, '22', FORWARDED), run.context());
+    stores.advance(10 * MINUTE_MS);
+    for (const task of run.queue.created) await dispatch(task);
+    await handle(message(run, '31', RETRIED), run.context());
+    assert.equal(run.queue.created.length, 2);
+  },
+
+  async resume(stores, run, { tasks }) {
+    const { handle, dispatch } = await connectDebounce(stores, run, async () => ack());
+    const publishTime = new Date(run.clock.now() - DOWNTIME_MS);
+    stores.advance(10 * MINUTE_MS);
+    for (const task of tasks) await dispatch(task);
+    assert.deepEqual(run.publisher.published.map(textOf), ['31']);
+
+    // An earlier retry, a redelivery of the stored retry, and a later retry.
+    for (const id of ['30', '31', '32']) {
+      await handle({ ...message(run, id, RETRIED), publishTime }, run.context());
+      stores.advance(10 * MINUTE_MS);
+      for (const task of run.queue.created) await dispatch(task);
+    }
+    assert.deepEqual(run.publisher.published.map(textOf), ['31', '32']);
   },
 };
