@@ -31,6 +31,18 @@ export function countOperations(firestore: Firestore): () => { reads: number; wr
   };
 }
 
+/** Leaves the next `count` commits without a reply. The result gains one function for each, which rejects it. */
+export function stallCommits(firestore: Firestore, count: number): readonly ((error: Error) => void)[] {
+  const client = firestore as unknown as Client;
+  const { request } = client;
+  const stalled: ((error: Error) => void)[] = [];
+  client.request = (method, ...rest) =>
+    method === 'commit' && stalled.length < count
+      ? new Promise((_, reject) => void stalled.push(reject))
+      : request.call(firestore, method, ...rest);
+  return stalled;
+}
+
 /** Records every read and query from now on. Each promise settles when the client stops retrying the request. */
 export function followReads(firestore: Firestore): readonly Promise<unknown>[] {
   const client = firestore as unknown as Client;
