@@ -37,3 +37,21 @@ test('a warning names a message whose finished work could not be recorded', asyn
 test('nothing is logged if a repeated completion succeeds', async () => {
   assert.deepEqual(await deliver(2), { kind: 'ack', warnings: [] });
 });
+
+test('a completion without a reply is sent again if a shutdown aborts its delivery', async () => {
+  const clock = virtualClock();
+  const store = memoryClaims({ clock });
+  let completions = 0;
+  const complete = (held) => (++completions === 1 ? new Promise(() => {}) : store.complete(held));
+  const handler = dedup({ ...store, complete }, { clock })(async () => ack());
+  const message = { id: '17', data: Buffer.from('paid'), attributes: {}, publishTime: new Date(clock.now()) };
+  const shutdown = new AbortController();
+  const outcome = handler(
+    message,
+    contextFor(clock, { consumer: 'billing', source: 's', signal: shutdown.signal }),
+  );
+  await clock.advance(8_000);
+  assert.equal(completions, 1);
+  shutdown.abort();
+  assert.equal((await clock.until(outcome)).kind, 'ack');
+});
