@@ -1,0 +1,38 @@
+/** Models Firestore's capacity. It performs calls in order of arrival, even if the caller has stopped waiting. */
+import { type Clock, sleep } from '../../../shared/src/core/clock.ts';
+import { storeUnavailable } from '../../../shared/src/core/errors.ts';
+import type { Random } from '../../../shared/src/testing/engine/random.ts';
+import { scaled } from './scale.ts';
+
+export type StoreLimit = Readonly<{ callsPerSecond: number; whenBusy: 'queues' | 'rejects' }>;
+
+/** Runs `apply` when the store reaches the call. A write of several documents counts once for each of them. */
+export type StoreCall = <Value>(apply: () => Value | Promise<Value>, documents?: number) => Promise<Value>;
+
+/** The latency of an idle Google service. */
+export const LATENCY_MS = 15;
+/** A store that rejects calls still has a short queue. */
+const MAX_QUEUE_MS = 500;
+/** Google's client retries a rejected call with jitter, until its own deadline. */
+const CLIENT = { deadlineMs: 60_000, firstBackoffMs: 100, backoffFactor: 1.3 };
+
+export function limitedStore(clock: Clock, random: Random, limit: StoreLimit): StoreCall {
+  let idleAtMs = 0;
+  const queueMs = (): number => Math.max(0, idleAtMs - clock.monotonic());
+
+  return async (apply, documents = 1) => {
+    const deadlineMs = clock.monotonic() + CLIENT.deadlineMs;
+    for (let retries = 0; limit.whenBusy === 'rejects' && queueMs() > MAX_QUEUE_MS; retries += 1) {
+      await sleep(clock, LATENCY_MS + random.upTo(CLIENT.firstBackoffMs * CLIENT.backoffFactor ** retries));
+      if (clock.monotonic() >= deadlineMs) throw storeUnavailable('The store rejected every attempt.');
+    }
+    if (idleAtMs > deadlineMs) {
+      await sleep(clock, deadlineMs - clock.monotonic());
+      throw storeUnavailable("The client's deadline passed while the call was queued.");
+    }
+    const waitMs = queueMs();
+    idleAtMs = clock.monotonic() + waitMs + (documents * 1_000) / scaled(limit.callsPerSecond);
+    await sleep(clock, waitMs + LATENCY_MS);
+    return apply();
+  };
+}
