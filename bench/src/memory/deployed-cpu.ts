@@ -13,8 +13,7 @@ import { packagePrograms, type Program, PROGRAMS } from './programs.ts';
 type Print = (line: string) => void;
 type Size = Readonly<{ count: number; bytes: number }>;
 
-/** The last release that is deployed with glibc's default allocator settings. */
-const RELEASE = '54c394c8';
+const RELEASE = '97b6f873';
 const ROUNDS = 8;
 const SMALL: Size = { count: 1_000, bytes: 1_000 };
 const SIZES: readonly Size[] = [SMALL, { count: 200, bytes: 200_000 }, { count: 4, bytes: 9_000_000 }];
@@ -62,8 +61,7 @@ async function packageRelease(program: Program): Promise<Program> {
     RELEASE,
     dirname(program.folder),
   );
-  const { MALLOC_MMAP_THRESHOLD_: _, ...env } = program.env;
-  return { ...program, folder, env };
+  return { ...program, folder };
 }
 
 /** Each call of `measure` sends another load to the same process. */
