@@ -3,6 +3,7 @@
  * number that the file never publishes, the demo stops waiting and reports that number.
  */
 import { type Position, positionOf } from './logical.ts';
+import { supersededOf } from './superseded.ts';
 import { nameOf, type Trace } from './trace.ts';
 
 export type Missing = Readonly<{
@@ -16,7 +17,9 @@ type Stream = { available: Set<number>; delivered: Set<number> };
 
 export function missingOf(traces: readonly Trace[]): readonly Missing[] {
   const streams = streamsOf(traces);
-  return traces.filter(isOpen).map((trace) => {
+  const superseded = supersededOf(traces);
+  const awaited = traces.filter((trace) => isOpen(trace) && !superseded.has(trace));
+  return awaited.map((trace) => {
     const { lane } = trace.logical;
     const position = firstPosition(trace);
     const stream = position && streams.get(streamName(lane.source, position.key));

@@ -38,13 +38,15 @@ async function publish(topic: Topic, event: DemoEvent, clock: Clock): Promise<Pu
     if (!answered.signal.aborted) throw new Error(`no answer within ${ANSWER_MS / 1_000} s`);
     return '';
   });
+  const startMs = clock.monotonic();
   try {
     const answer = topic.publishMessage({
       data,
       attributes: { ...attributes },
       ...(orderingKey !== undefined && { orderingKey }),
     });
-    return { event, messageId: await Promise.race([answer, late]) };
+    const messageId = await Promise.race([answer, late]);
+    return { event, messageId, startMs, endMs: clock.monotonic() };
   } catch (error) {
     // After a failure, the client rejects the ordering key until `resumePublishing` is called.
     if (orderingKey !== undefined) topic.resumePublishing(orderingKey);
