@@ -56,7 +56,7 @@ test('the plans plant every fault in a single function and in pipeline', () => {
   assert.deepEqual(new Set(PLANS.flatMap(({ pipeline = [] }) => pipeline)), faults);
 });
 
-// The first two runs are idle for two minutes while they wait for lost messages.
+// Three of the runs are idle for two minutes while they wait for lost messages.
 describe('the demo', { concurrency: 3 }, () => {
   for (const plan of PLANS) {
     test(`reports each fault of ${JSON.stringify(plan)}`, async () => {
