@@ -77,7 +77,7 @@ async function runPlan(desk: object, kind: typeof MOVE, input: Parameters<typeof
     typeof kind.act
   >[0];
   for await (const item of kind.candidates(run, () => undefined)) {
-    if (item.isIncluded) await kind.act(run, item);
+    if (item.isIncluded) await kind.act(run, { ...item, status: 'started' });
     return item;
   }
   return assert.fail('The plan has no item.');

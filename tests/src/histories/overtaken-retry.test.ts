@@ -63,3 +63,10 @@ test("the retry of a publisher's late copy does not replace a change that was mo
   resend('aC');
   assert.deepEqual(await finish(), ['a', 'b']);
 });
+
+test('the retry of a copy does not replace a tied change that arrives for the first time', async () => {
+  const { publish, play, finish } = start('debounce+lastPublished');
+  for (const name of 'ab') publish(name, '5');
+  await play('arrive a', 'copy a', 'move', 'arrive aC', 'timer', 'giveUp a>', 'redrive a>');
+  assert.deepEqual(await finish(), ['b']);
+});
