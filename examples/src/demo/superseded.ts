@@ -2,8 +2,12 @@
  * Finds the events that need not arrive: cancellations, and messages that were canceled or replaced. A change can come
  * too late, so such a message may also arrive, and is then checked like any other message.
  */
+import { dueTimeOf } from './event.ts';
 import type { Published } from './observed.ts';
 import type { Trace } from './trace.ts';
+
+/** A change does not excuse a message that had been due for this long, because that message was already lost. */
+const MAX_OVERDUE_MS = 120_000;
 
 export function supersededOf(traces: readonly Trace[]): ReadonlySet<Trace> {
   const schedules = Map.groupBy(traces.filter(changesSchedule), (trace) =>
@@ -19,7 +23,17 @@ function supersededInSchedule(changes: readonly Trace[]): Trace[] {
   const isDecided = changes.some(
     (change) => couldWin(change) && (isCancellation(change) || hasArrived(change)),
   );
-  return changes.filter((change) => !hasArrived(change) && (isDecided || !couldWin(change)));
+  const wasChangedInTime = (change: Trace): boolean =>
+    isCancellation(change) ||
+    changes.some(
+      (other) =>
+        other !== change &&
+        endOf(other) >= startOf(change) &&
+        startOf(other) < dueMsOf(change) + MAX_OVERDUE_MS,
+    );
+  return changes.filter(
+    (change) => !hasArrived(change) && (isDecided || !couldWin(change)) && wasChangedInTime(change),
+  );
 }
 
 const changesSchedule = (trace: Trace): boolean =>
@@ -34,6 +48,10 @@ const startOf = (trace: Trace): number =>
   Math.min(...confirmedCalls(trace).map(({ startMs = -Infinity }) => startMs));
 const endOf = (trace: Trace): number =>
   Math.max(...confirmedCalls(trace).map(({ endMs = Infinity }) => endMs));
+
+/** Only a `delay` is on the publish calls' clock, so a message with `deliverAt` never counts as overdue. */
+const dueMsOf = (trace: Trace): number =>
+  endOf(trace) + Math.max(...confirmedCalls(trace).map(({ event }) => dueTimeOf(event, 0) ?? Infinity));
 
 const attributeOf = ({ logical }: Trace, name: string): string =>
   logical.calls[0]?.event.attributes[name] ?? '';
