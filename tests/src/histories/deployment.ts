@@ -1,7 +1,7 @@
 /** Wires the real middleware, republisher and Desk to stores and topics that keep their data in a `State`. */
 import { contextFor } from '#shared/core/context.ts';
 import { PermanentError, TransientError } from '#shared/core/errors.ts';
-import { silent as log } from '#shared/core/log.ts';
+import { type Log, silent } from '#shared/core/log.ts';
 import { deadLettering } from '#shared/dead-letter/dead-lettering.ts';
 import { type ClaimStore, dedup } from '#shared/dedup/index.ts';
 import { delay, republish, retryLater } from '#shared/delay/index.ts';
@@ -21,7 +21,7 @@ export type Deployment = ReturnType<typeof deploy>;
 /** The event in progress. `sender` is undefined for the republisher, and `fault` fails the first publish or task. */
 type Step = { state: State; sender?: string | undefined; fault?: string | undefined };
 
-export function deploy(consumer: Consumer) {
+export function deploy(consumer: Consumer, log: Log = silent) {
   const isSchedule = consumer === 'delay' || consumer === 'pipeline';
   const [hasDebounce, hasTies] = [consumer.startsWith('debounce'), consumer.endsWith('lastPublished')];
   const hasLatest = hasTies || consumer.endsWith('latest');
