@@ -11,7 +11,11 @@ export const hasRedisServer = (): boolean =>
   spawnSync('redis-server', ['--version'], { stdio: 'ignore' }).status === 0;
 
 /** `flags` override the default settings. Rejects with the server's last log line if it exits during startup. */
-export async function startRedis(fixedPort?: number, flags: readonly string[] = []): Promise<RunningRedis> {
+export async function startRedis(
+  fixedPort?: number,
+  flags: readonly string[] = [],
+  program = 'redis-server',
+): Promise<RunningRedis> {
   const port = fixedPort ?? (await freePort());
   const settings = {
     port: String(port),
@@ -21,7 +25,7 @@ export async function startRedis(fixedPort?: number, flags: readonly string[] = 
     dir: tmpdir(),
     dbfilename: `${randomUUID()}.rdb`,
   };
-  const { child } = spawnTied('redis-server', [
+  const { child } = spawnTied(program, [
     ...Object.entries(settings).flatMap(([name, value]) => [`--${name}`, value]),
     ...flags,
   ]);

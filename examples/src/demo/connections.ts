@@ -7,7 +7,7 @@ import type { Publisher } from 'pubsub-guarantees';
 import type { ClaimStore } from 'pubsub-guarantees/dedup';
 import { firestoreClaims } from 'pubsub-guarantees/dedup/firestore';
 import { migrateClaims, postgresClaims } from 'pubsub-guarantees/dedup/postgres';
-import { redisClaims } from 'pubsub-guarantees/dedup/redis';
+import { redisClaims, redisTls } from 'pubsub-guarantees/dedup/redis';
 import { pubsubPublisher } from 'pubsub-guarantees/publish/pubsub';
 
 type Addresses = Readonly<{ pubsub: string; firestore: string; project: string }>;
@@ -68,7 +68,7 @@ export async function connect(
   }
 
   function inRedis(url: string): ClaimStore {
-    const client = new Redis(url, { maxRetriesPerRequest: 1 });
+    const client = new Redis(url, { ...redisTls(url), maxRetriesPerRequest: 1 });
     // Each store call reports its own error. Without a listener, the client would print every lost connection.
     client.on('error', () => {});
     closers.push(async () => client.disconnect());

@@ -237,7 +237,7 @@ const REFUSED: readonly (readonly [
     'a malformed Redis URL',
     'dedup',
     { DEDUP_STORE: 'redis', REDIS_URL: 'redis:// bad host' },
-    /REDIS_URL is not a Redis URL/,
+    /REDIS_URL is not a Redis URL.*percent-encoded/,
   ],
   ['a collection prefix with a slash', 'fifo', { COLLECTION_PREFIX: 'a/b' }, /COLLECTION_PREFIX is "a\/b"/],
 ];

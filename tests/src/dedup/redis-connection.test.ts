@@ -156,6 +156,35 @@ suite('a Redis URL that names one node of a three-node cluster gives access to a
   });
 });
 
+test('the dedup function forwards every message while a cluster of one node gains a shard', {
+  skip,
+}, async (t) => {
+  const cluster = await startRedisCluster(1);
+  t.after(cluster.close);
+  const stack = await startToolkit({ store: 'redis', redisUrl: `redis://127.0.0.1:${cluster.ports[0]}` });
+  t.after(() => stack.close());
+  const { publish, pulled } = laterFixture(() => stack);
+  const missing = new Set<string | undefined>();
+  const send = (): Promise<void> => {
+    const dedupId = `order-${missing.size}`;
+    missing.add(dedupId);
+    return publish('dedup-in', { attributes: { dedupId } }, 10);
+  };
+  await send();
+  let hasGrown = false;
+  await Promise.all([
+    cluster.addShard().finally(() => (hasGrown = true)),
+    until(() => send().then(() => hasGrown), 'the shard has its slots'),
+  ]);
+  for (let index = 0; index < 30; index += 1) await send();
+  await until(async () => {
+    await stack.clock.advance(60_000);
+    for (const { attributes } of await pulled('dedup-out-sub')) missing.delete(attributes['dedupId']);
+    assert.deepEqual(await pulled('dead-letters-sub'), []);
+    return missing.size === 0;
+  }, 'every message is forwarded');
+});
+
 test('a Redis user who may not run INFO can claim, renew and release a key', {
   skip,
 }, async (t) => {

@@ -78,6 +78,7 @@ const TOOLS = {
   terraform: {
     probe: 'CHECKPOINT_DISABLE=1 terraform version; ls "$TERRAFORM_PLUGINS" "$TERRAFORM_OLDEST_PLUGINS"',
   },
+  valkey: { probe: 'valkey-server --version', env: firstOnPath('valkey-server-9.1.0') },
 } satisfies Record<string, Tool>;
 
 export type ToolName = keyof typeof TOOLS;

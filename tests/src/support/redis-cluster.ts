@@ -13,6 +13,8 @@ import { startRedis } from './redis-server.ts';
 export type RunningCluster = Readonly<{
   ports: readonly number[];
   connect(): Cluster;
+  /** Joins the second master to a cluster of one node, and moves half of the slots to it with their keys. */
+  addShard(): Promise<void>;
   close(): Promise<void>;
 }>;
 
@@ -20,7 +22,8 @@ const MASTERS = 3;
 const SLOTS = 16_384;
 const TURNS = 2_400;
 
-export async function startRedisCluster(): Promise<RunningCluster> {
+/** Only the first `shards` masters join the cluster. */
+export async function startRedisCluster(shards = MASTERS): Promise<RunningCluster> {
   const free = await freePorts(2 * MASTERS);
   const ports = free.slice(0, MASTERS);
   const busPorts = free.slice(MASTERS);
@@ -41,9 +44,9 @@ export async function startRedisCluster(): Promise<RunningCluster> {
     await Promise.all(servers.map((server) => server.close()));
     await rm(directory, { recursive: true, force: true });
   };
-  const clients = ports.map((port) => new Redis(port, '127.0.0.1'));
+  const clients = ports.slice(0, shards).map((port) => new Redis(port, '127.0.0.1'));
   try {
-    await Promise.all(clients.map((client, index) => giveSlots(client, index)));
+    await Promise.all(clients.map((client, index) => giveSlots(client, index, shards)));
     const [first, ...others] = clients;
     for (const index of others.keys()) {
       await first?.call(
@@ -64,15 +67,37 @@ export async function startRedisCluster(): Promise<RunningCluster> {
   return {
     ports,
     connect: () => new Cluster(ports.map((port) => ({ port, host: '127.0.0.1' }))).on('error', () => {}),
+    addShard: () => addShard(ports[0]!, ports[1]!, busPorts[1]!),
     close,
   };
 }
 
-async function giveSlots(client: Redis, index: number): Promise<void> {
+async function addShard(sourcePort: number, port: number, busPort: number): Promise<void> {
+  const [source, target] = [new Redis(sourcePort, '127.0.0.1'), new Redis(port, '127.0.0.1')];
+  const setSlots = (node: Redis, state: string, id: string) =>
+    Promise.all(
+      Array.from({ length: SLOTS / 2 }, (_, slot) => node.call('CLUSTER', 'SETSLOT', slot, state, id)),
+    );
+  try {
+    await source.call('CLUSTER', 'MEET', '127.0.0.1', port, busPort);
+    await agreed(target);
+    const [sourceId, targetId] = [await source.cluster('MYID'), await target.cluster('MYID')];
+    await setSlots(target, 'IMPORTING', sourceId);
+    await setSlots(source, 'MIGRATING', targetId);
+    for (const key of await source.keys('*'))
+      if ((await source.cluster('KEYSLOT', key)) < SLOTS / 2)
+        await source.migrate('127.0.0.1', port, key, 0, 60_000);
+    for (const node of [target, source]) await setSlots(node, 'NODE', targetId);
+  } finally {
+    for (const node of [source, target]) node.disconnect();
+  }
+}
+
+async function giveSlots(client: Redis, index: number, shards: number): Promise<void> {
   // Gives each master a different epoch, so that they have no epoch collision to resolve.
   await client.call('CLUSTER', 'SET-CONFIG-EPOCH', String(index + 1));
-  const first = Math.ceil((index * SLOTS) / MASTERS);
-  const last = Math.ceil(((index + 1) * SLOTS) / MASTERS) - 1;
+  const first = Math.ceil((index * SLOTS) / shards);
+  const last = Math.ceil(((index + 1) * SLOTS) / shards) - 1;
   await client.call('CLUSTER', 'ADDSLOTSRANGE', String(first), String(last));
 }
 

@@ -9,11 +9,16 @@ export async function assertRedisReachable(redisUrl: string | undefined): Promis
   if (url === undefined || !/^rediss?:$/.test(url.protocol) || url.hostname === '') {
     // A value with an @ may contain a password.
     const value = redisUrl.includes('@') ? 'not a Redis URL' : JSON.stringify(redisUrl);
-    throw new Error(`--redis-url is ${value}. Expected: redis://host:port or rediss://host:port.`);
+    throw new Error(
+      `--redis-url is ${value}. Expected: redis://host:port or rediss://host:port, with any password percent-encoded.`,
+    );
   }
   const port = Number(url.port || 6379);
   if (!(await isPortListening(port, url.hostname.replaceAll(/[[\]]/g, ''))))
     throw new Error(
-      `Could not connect to Redis at ${url.hostname}:${port}. Start it, or correct --redis-url.`,
+      // In `user:12/34@host`, the start of the password is parsed as the port.
+      url.pathname.includes('@')
+        ? 'Could not connect to Redis. The password in --redis-url must be percent-encoded.'
+        : `Could not connect to Redis at ${url.hostname}:${port}. Start it, or correct --redis-url.`,
     );
 }
