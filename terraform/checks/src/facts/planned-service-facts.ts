@@ -136,6 +136,7 @@ export const SERVICES: Readonly<Record<string, Reader>> = {
           window: text(at(condition, 'aggregations', 'alignment_period')),
           reducer: text(at(condition, 'aggregations', 'cross_series_reducer')),
           groups: text(at(condition, 'aggregations', 'group_by_fields')),
+          closes: text(at(values, 'alert_strategy', 'auto_close')),
         },
       ],
     ];

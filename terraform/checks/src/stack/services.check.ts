@@ -239,6 +239,7 @@ describe('a project with services', { skip: needsProvider.skip }, () => {
 
   test('alerts open for failing pushes, failing sweeps, a full memory and a blocked stream in a worker pool', () => {
     const pushes = alertOf(first.plan, 'failing pushes to api');
+    assert.equal(at(pushes, 'alert_strategy', 'auto_close'), '1800s');
     const opensFor = (id: string, response: string): boolean =>
       opens(pushes, [
         {
