@@ -1,6 +1,7 @@
 /** Tests that Desk's link to the log finds each message's fate above DEBUG level, with a program's own logger. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { identifierHash } from '#shared/core/hash.ts';
 import { search } from '#shared/desk/diagnosis/search.ts';
 import { memoryLog } from '#shared/fixtures/deliveries.ts';
 import { memoryRecords } from '#shared/fixtures/desk-records.ts';
@@ -37,7 +38,8 @@ async function play(consumer, via, feed, history = [], hasIds = true) {
 
 test("a schedule's key finds its cancellation, its replacement and its delivery", async () => {
   const { find } = await play('delay', 'direct', 'a -b c');
-  assert.deepEqual(await find('k'), ['scheduled', 'cancelled', 'scheduled', 'Dropped', 'published']);
+  for (const q of ['k', identifierHash('k'), identifierHash('k').slice(1)])
+    assert.deepEqual(await find(q), ['scheduled', 'cancelled', 'scheduled', 'Dropped', 'published']);
 });
 
 test("a delayed message's dedupId or message ID finds only its own lines", async () => {
