@@ -168,21 +168,21 @@ test('the dedup function forwards every message while a cluster of one node gain
   const send = (): Promise<void> => {
     const dedupId = `order-${missing.size}`;
     missing.add(dedupId);
-    return publish('dedup-in', { attributes: { dedupId } }, 10);
+    return publish('dedup-in', { attributes: { dedupId } }, 0);
   };
   await send();
+  await stack.clock.advance(1_000);
   let hasGrown = false;
   await Promise.all([
     cluster.addShard().finally(() => (hasGrown = true)),
-    until(() => send().then(() => hasGrown), 'the shard has its slots'),
+    until(() => send().then(() => hasGrown), 'the shard has its slots', 50),
   ]);
-  for (let index = 0; index < 30; index += 1) await send();
-  await until(async () => {
-    await stack.clock.advance(60_000);
+  for (let index = 0; index < 100; index += 1) await send();
+  await stack.clock.advance(600_000);
+  for (let pages = Math.ceil(missing.size / 100); pages >= 0; pages -= 1)
     for (const { attributes } of await pulled('dedup-out-sub')) missing.delete(attributes['dedupId']);
-    assert.deepEqual(await pulled('dead-letters-sub'), []);
-    return missing.size === 0;
-  }, 'every message is forwarded');
+  assert.deepEqual([...missing], []);
+  assert.deepEqual(await pulled('dead-letters-sub'), []);
 });
 
 test('a Redis user who may not run INFO can claim, renew and release a key', {

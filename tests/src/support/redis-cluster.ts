@@ -13,13 +13,15 @@ import { startRedis } from './redis-server.ts';
 export type RunningCluster = Readonly<{
   ports: readonly number[];
   connect(): Cluster;
-  /** Joins the second master to a cluster of one node, and moves half of the slots to it with their keys. */
+  /** Joins the second master to a cluster of one node, and moves some slots to it with their keys. */
   addShard(): Promise<void>;
   close(): Promise<void>;
 }>;
 
 const MASTERS = 3;
 const SLOTS = 16_384;
+/** Moving thousands of slots at once can stall a server until its clients reconnect, which would hide a fault. */
+const MOVED_SLOTS = 1_024;
 const TURNS = 2_400;
 
 /** Only the first `shards` masters join the cluster. */
@@ -76,7 +78,7 @@ async function addShard(sourcePort: number, port: number, busPort: number): Prom
   const [source, target] = [new Redis(sourcePort, '127.0.0.1'), new Redis(port, '127.0.0.1')];
   const setSlots = (node: Redis, state: string, id: string) =>
     Promise.all(
-      Array.from({ length: SLOTS / 2 }, (_, slot) => node.call('CLUSTER', 'SETSLOT', slot, state, id)),
+      Array.from({ length: MOVED_SLOTS }, (_, slot) => node.call('CLUSTER', 'SETSLOT', slot, state, id)),
     );
   try {
     await source.call('CLUSTER', 'MEET', '127.0.0.1', port, busPort);
@@ -85,7 +87,7 @@ async function addShard(sourcePort: number, port: number, busPort: number): Prom
     await setSlots(target, 'IMPORTING', sourceId);
     await setSlots(source, 'MIGRATING', targetId);
     for (const key of await source.keys('*'))
-      if ((await source.cluster('KEYSLOT', key)) < SLOTS / 2)
+      if ((await source.cluster('KEYSLOT', key)) < MOVED_SLOTS)
         await source.migrate('127.0.0.1', port, key, 0, 60_000);
     for (const node of [target, source]) await setSlots(node, 'NODE', targetId);
   } finally {
