@@ -55,3 +55,8 @@ test("an app's default log has no line for a drop", async () => {
   const { deliver, lines } = start({ ...handlerLog(), ...memoryLog() });
   assert.deepEqual([await deliver('default log'), lines], ['expired', []]);
 });
+
+test('a logger that throws does not change the outcome of a drop', async () => {
+  const { deliver } = start({ ...memoryLog(), info: () => assert.fail('The log is closed.') });
+  assert.equal(await deliver('closed log'), 'expired');
+});

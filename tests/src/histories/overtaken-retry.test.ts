@@ -16,14 +16,14 @@ function start(consumer) {
     publish: (name, v) =>
       state.publish(name, { data: Buffer.from(name), attributes: { k: 'k', v, dedupId: name } }),
     /** Desk's retry with a fresh age adds these attributes. */
-    resend(name) {
+    resend: (name) => {
       const { data, attributes, publishTime } = state.messages[name];
       const time = publishTime.toISOString();
       const added = { originPublishTime: time, debounceTime: time, resentAs: 'arrival' };
       state.acknowledge(name);
       state.publish(`${name}D`, { data, attributes: { ...attributes, ...added } }, 'return');
     },
-    async finish() {
+    finish: async () => {
       for (let events = 0; events < 20 && dueEvent(state); events += 1) await play(dueEvent(state));
       return state.runs;
     },
