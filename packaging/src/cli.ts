@@ -1,9 +1,6 @@
 /**
  * `npm run package` writes the three deployables to `build/`, each as a folder, a zip and a bill of materials. The same
  * sources give the same hash, so an unchanged deployable is not redeployed.
- *
- * `--sagas FILE` adds saga definitions to the functions as `sagas.js`. `--postgres` adds the Postgres client, for
- * `DEDUP_STORE=postgres` and Desk's `DATABASE_URL`. `--mongodb` adds the MongoDB client for Desk.
  */
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -13,8 +10,20 @@ import { DEFINITIONS_FILE, packDefinitions } from '../../emulator/src/commands/p
 import { DEPLOYABLES, DESK } from './deployables.ts';
 import { deployedFiles, writePackage } from './package.ts';
 
+const HELP = `Usage: npm run package -- [--sagas FILE] [--postgres] [--mongodb]
+
+Writes the functions, the republisher and Desk to build/.
+
+  --sagas FILE   Add the file's saga definitions to the functions, as sagas.js.
+  --postgres     Add the Postgres client, for DEDUP_STORE=postgres and Desk's DATABASE_URL.
+  --mongodb      Add the MongoDB client for Desk.`;
+
 const root = fileURLToPath(new URL('../..', import.meta.url)).replace(/\/$/, '');
 const all = process.argv.slice(2);
+if (all.includes('--help') || all.includes('-h')) {
+  console.log(HELP);
+  process.exit(0);
+}
 const chosen = all.filter((word) => ['--postgres', '--mongodb'].includes(word));
 const given = all.filter((word) => !chosen.includes(word));
 const [option, file, ...rest] = given.flatMap((word) => word.split(/(?<=^--sagas)=/));

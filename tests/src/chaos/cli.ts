@@ -1,18 +1,30 @@
-/** `npm run chaos -- --minutes 10 --seed 1 [--verbose]`. Needs Postgres and mongod. Exits with 1 if a check fails. */
+/** The command line of `npm run chaos`. */
 import { parseArgs } from 'node:util';
+import { orUsageError } from '../support/usage-error.ts';
 import { judge } from './checks.ts';
 import { runChaos } from './run.ts';
 
+const HELP = `Usage: npm run chaos -- [--minutes N] [--seed N] [--verbose]
+
+Runs jobs, ordered messages and sagas under random faults, by default for 10 minutes with seed 1.
+It needs Postgres and mongod, and exits with 1 if a check fails.`;
 const LEASE_MS = 10_000;
 const RECOVERY_MS = 120_000;
 
-const { values } = parseArgs({
-  options: {
-    minutes: { type: 'string', default: '10' },
-    seed: { type: 'string', default: '1' },
-    verbose: { type: 'boolean', default: false },
-  },
-});
+const { values } = orUsageError('chaos', () =>
+  parseArgs({
+    options: {
+      minutes: { type: 'string', default: '10' },
+      seed: { type: 'string', default: '1' },
+      verbose: { type: 'boolean', default: false },
+      help: { type: 'boolean', short: 'h' },
+    },
+  }),
+);
+if (values.help) {
+  console.log(HELP);
+  process.exit(0);
+}
 const [minutes, seed] = [Number(values.minutes), Number(values.seed)];
 if (!(minutes > 0 && minutes <= 1_440) || !Number.isSafeInteger(seed)) {
   console.error('--minutes must be above 0 and at most 1440, and --seed must be an integer.');
