@@ -28,7 +28,7 @@ test('claims tidy and claims migrate parse their options', () => {
 
 test('an invalid claims command line gets a specific error that omits the password', () => {
   const cases: readonly (readonly [readonly string[], RegExp])[] = [
-    [[], /^Missing command\. Commands: migrate, tidy\.$/],
+    [[], /^Missing command\. Add --help for the usage\. Commands: migrate, tidy\.$/],
     [['work'], /^Unknown command "claims work"/],
     [['tidy', 'all'], /^Too many arguments\. Expected: claims tidy\. See/],
     [['tidy', '--grant', 'desk'], /^Unknown option "--grant"/],

@@ -134,10 +134,7 @@ test('publish and tail explain how to fix an unknown topic, or a local stack tha
   assert.match((await tail.ended).err, /\nerror: The local stack has stopped\.\n$/);
   await fails('publish orders x', /has stopped and left .*dev\.env behind\. Start it with/);
   rmSync(project.devEnv);
-  await fails(
-    'publish orders x',
-    /^error: No local stack is running .* pass --project.* clone.* "npm start"/,
-  );
+  await fails('publish orders x', /^error: No local stack was found .* pass --project.* clone.* "npm start"/);
 });
 
 test('publish warns if its first line only opens a JSON document', async (t) => {
