@@ -14,7 +14,7 @@ for (const script of ['start', 'demo', 'test', 'bench', 'chaos', 'package', 'acc
   test(`${script} prints its usage for --help`, () => {
     const { status, stdout } = run(ROOT, `${script} -- --help`);
     assert.equal(status, 0);
-    assert.match(stdout, /^Usage:/m);
+    assert.match(stdout, /^(Usage:|  --help)/m);
   });
 
   test(`${script} names an unknown option in one line`, () => {

@@ -69,7 +69,7 @@ export async function startRedisCluster(shards = MASTERS): Promise<RunningCluste
   return {
     ports,
     connect: () => new Cluster(ports.map((port) => ({ port, host: '127.0.0.1' }))).on('error', () => {}),
-    addShard: () => addShard(ports[0]!, ports[1]!, busPorts[1]!),
+    addShard: () => addShard(Number(ports[0]), Number(ports[1]), Number(busPorts[1])),
     close,
   };
 }
