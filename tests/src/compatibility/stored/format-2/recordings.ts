@@ -26,6 +26,7 @@ export const RELEASES: readonly Release[] = [
   { commit: '8f45962b', format: 9, onlyAdds: true },
   { commit: '54c394c8', format: 10, onlyAdds: true },
   { commit: '97b6f873', format: 11, onlyAdds: true },
+  { commit: 'f0d93346', format: 12, onlyAdds: true },
 ];
 
 export const fileOf = ({ commit }: Release, path: string): URL =>
