@@ -70,3 +70,16 @@ test('the retry of a copy does not replace a tied change that arrives for the fi
   await play('arrive a', 'copy a', 'move', 'arrive aC', 'timer', 'giveUp a>', 'redrive a>');
   assert.deepEqual(await finish(), ['b']);
 });
+
+test("the retry of a publisher's late copy does not replace a redriven change that was moved past another message", async () => {
+  const { publish, play, resend, finish } = start('debounce+lastPublished');
+  publish('a', '5');
+  await finish();
+  publish('b', '5');
+  await play('copy a');
+  publish('old', '4');
+  // Only the position shows that `b` was moved past `old`, and not past the copy.
+  await play('arrive old', 'arrive b', 'timer', 'arrive b> dead', 'redrive b>', 'arrive b>R');
+  resend('aC');
+  assert.deepEqual(await finish(), ['a', 'b']);
+});
