@@ -30,7 +30,10 @@ async function deliver(failedCompletions: number) {
 test('a warning names a message whose finished work could not be recorded', async () => {
   assert.deepEqual(await deliver(Infinity), {
     kind: 'retry',
-    warnings: [['dedup_unrecorded', 'billing', '17']],
+    warnings: [
+      ['record_waiting', 'billing', '17'],
+      ['dedup_unrecorded', 'billing', '17'],
+    ],
   });
 });
 
@@ -54,4 +57,8 @@ test('a completion without a reply is sent again if a shutdown aborts its delive
   assert.equal(completions, 1);
   shutdown.abort();
   assert.equal((await clock.until(outcome)).kind, 'ack');
+});
+
+test('finished work is recorded after an outage of 30 seconds, with one warning', async () => {
+  assert.deepEqual(await deliver(30), { kind: 'ack', warnings: [['record_waiting', 'billing', '17']] });
 });

@@ -201,7 +201,7 @@ test('a DEDUP_CONFLICT from the handler blocks the stream immediately', async ()
 test('a poison message is acked only if the commit that blocks its stream was applied', async () => {
   const refused = { kind: 'refused' } as const;
   const faults = Object.fromEntries(
-    Array.from({ length: 40 }, (_, index) => [`commit ${index + 2}`, refused]),
+    Array.from({ length: 99 }, (_, index) => [`commit ${index + 2}`, refused]),
   );
   const first = bench();
   const answer = first.worker({ handler: failing(1, 9, bad), faults }).deliver(1);
