@@ -1,34 +1,51 @@
-/** Prints each function's goodput after a burst on a store with a limited capacity, and the effect of fewer instances. */
-import { type BurstResult, runBurst } from './burst.ts';
+/** Prints each workload's goodput after a burst on a store with a limited capacity, and the effect of fewer instances. */
+import { type BurstResult, type Plan, runBurst } from './burst.ts';
 import { MAX_INSTANCES } from './deployment.ts';
+import type { StoreLimit } from './limited-store.ts';
+import { type WorkloadName, WORKLOADS } from './workloads.ts';
 
 type Print = (line: string) => void;
 
-const FUNCTIONS = ['dedup', 'delay', 'fifo', 'pipeline'] as const;
-const CAPACITIES = [125, 250, 500] as const;
+const SEEDS = [1, 2, 3];
+const STORES: readonly StoreLimit[] = [
+  { whenBusy: 'queues', callsPerSecond: 60 },
+  { whenBusy: 'queues', callsPerSecond: 125 },
+  { whenBusy: 'queues', callsPerSecond: 250 },
+  { whenBusy: 'rejects', callsPerSecond: 60 },
+  { whenBusy: 'rejects', callsPerSecond: 125 },
+  { whenBusy: 'rejects', callsPerSecond: 250 },
+];
+const FIXED_TIMEOUTS = { HANDLER_TIMEOUT: '59s' };
 const REMEDY = { atSecond: 240, instances: 5 };
-const BEFORE_REMEDY = { from: 120, to: REMEDY.atSecond };
 const AFTER_REMEDY = { from: 300, to: 540 };
 
 export async function overload(print: Print): Promise<object> {
   print("Goodput: distinct messages forwarded, as a share of the modeled store's capacity.");
+  print(`Each cell has one figure for each of the seeds ${SEEDS.join(', ')}.`);
   return { stores: await compareStores(print), remedy: await compareInstances(print) };
+}
+
+async function runSeeds(name: WorkloadName, limit: StoreLimit, plan?: Plan): Promise<BurstResult[]> {
+  const results = [];
+  for (const seed of SEEDS) results.push(await runBurst(name, limit, { ...plan, seed }));
+  return results;
 }
 
 async function compareStores(print: Print): Promise<object[]> {
   const figures = [];
-  const names = [...FUNCTIONS, 'by hand'] as const;
-  print(formatRow(['store', 'calls/s', ...names]));
-  for (const whenBusy of ['queues', 'rejects'] as const) {
-    for (const callsPerSecond of CAPACITIES) {
-      const row = [];
-      for (const name of names) {
-        const { goodput, faults } = await runBurst(name, { callsPerSecond, whenBusy });
-        row.push({ name, whenBusy, callsPerSecond, goodput: goodput(), faults });
-      }
-      const cells = row.map(({ goodput }) => `${goodput}%`);
-      print(formatRow([whenBusy, String(callsPerSecond), ...cells, describeFaults(row)]));
-      figures.push(...row);
+  for (const limit of STORES) {
+    print(`\nThe store ${limit.whenBusy} calls above ${limit.callsPerSecond} a second.`);
+    print(formatRow('workload', 'goodput %', 'repeats', 'dead letters', 'not drained'));
+    for (const name of Object.keys(WORKLOADS) as WorkloadName[]) {
+      const results = await runSeeds(name, limit);
+      const row = {
+        goodput: results.map(({ goodput }) => goodput()),
+        repeats: results.map(({ faults }) => faults.repeats),
+        deadLetters: results.map(({ faults }) => faults.deadLetters),
+        notDrained: results.map(({ faults }) => Math.max(faults.left, faults.unacked)),
+      };
+      print(formatRow(name, ...Object.values(row)));
+      figures.push({ name, ...limit, ...row });
     }
   }
   return figures;
@@ -36,28 +53,22 @@ async function compareStores(print: Print): Promise<object[]> {
 
 async function compareInstances(print: Print): Promise<object[]> {
   const figures = [];
-  const limit = { callsPerSecond: CAPACITIES[0], whenBusy: 'queues' } as const;
-  const trafficSeconds = AFTER_REMEDY.to;
-  print(`\nThe store queues at ${limit.callsPerSecond} calls/s. The control has no remedy.`);
-  print(`The remedy lowers ${MAX_INSTANCES} instances to ${REMEDY.instances} at second ${REMEDY.atSecond}.`);
-  print(formatRow(['function', 'before', 'after', 'control']));
-  for (const name of FUNCTIONS) {
-    const { goodput, faults } = await runBurst(name, limit, { trafficSeconds, remedy: REMEDY });
-    const control = (await runBurst(name, limit, { trafficSeconds })).goodput(AFTER_REMEDY);
-    const row = { name, before: goodput(BEFORE_REMEDY), after: goodput(AFTER_REMEDY), control, faults };
-    print(formatRow([name, `${row.before}%`, `${row.after}%`, `${control}%`, describeFaults([row])]));
-    figures.push(row);
+  const limit = { whenBusy: 'queues', callsPerSecond: 125 } as const;
+  const plan = { trafficSeconds: AFTER_REMEDY.to, variables: FIXED_TIMEOUTS };
+  const goodputOf = (results: readonly BurstResult[]) => results.map(({ goodput }) => goodput(AFTER_REMEDY));
+  print(`\nThe timeouts are fixed, and the store queues calls above ${limit.callsPerSecond} a second.`);
+  print(
+    `Goodput from second ${AFTER_REMEDY.from} to ${AFTER_REMEDY.to}, after a change at second ${REMEDY.atSecond}:`,
+  );
+  print(formatRow('function', `${MAX_INSTANCES} instances`, `${REMEDY.instances} instances`));
+  for (const name of ['dedup', 'delay', 'fifo', 'pipeline'] as const) {
+    const control = goodputOf(await runSeeds(name, limit, plan));
+    const after = goodputOf(await runSeeds(name, limit, { ...plan, remedy: REMEDY }));
+    print(formatRow(name, control, after));
+    figures.push({ name, control, after });
   }
   return figures;
 }
 
-const formatRow = (cells: readonly string[]): string => cells.map((cell) => cell.padEnd(10)).join('');
-
-function describeFaults(runs: readonly Readonly<{ name: string; faults: BurstResult['faults'] }>[]): string {
-  const notes = runs.flatMap(({ name, faults: { left, unacked, repeats, deadLetters } }) => {
-    if (left + unacked + repeats + deadLetters === 0) return [];
-    const backlog = left + unacked === 0 ? 'drained' : `${left} not forwarded, ${unacked} unacked`;
-    return `${name}: ${backlog}, ${repeats} repeats, ${deadLetters} dead letters`;
-  });
-  return notes.join('; ') || 'drained, no repeat or dead letter';
-}
+const formatRow = (...cells: readonly (string | readonly number[])[]): string =>
+  cells.map((cell) => (typeof cell === 'string' ? cell : cell.join(' ')).padEnd(17)).join('');

@@ -1,0 +1,46 @@
+/** The traffic of the overload model. The functions of one workload share a database. */
+import type { Attributes } from '../../../shared/src/core/message.ts';
+import { scaled } from './scale.ts';
+
+export type Traffic = Readonly<{
+  kind: 'dedup' | 'delay' | 'fifo' | 'pipeline' | 'by hand';
+  /** The store calls that one message needs while the store is healthy. */
+  callsPerMessage: number;
+  attributesOf(index: number): Attributes;
+}>;
+
+const BUSY_STREAMS = scaled(200);
+
+/** Each message has its own key, so no two messages share a store call. */
+const ownKey = (index: number): Attributes => ({
+  dedupId: `m${index}`,
+  sequenceKey: `m${index}`,
+  sequence: '1',
+});
+
+const dedup: Traffic = { kind: 'dedup', callsPerMessage: 2, attributesOf: ownKey };
+const fifo: Traffic = { kind: 'fifo', callsPerMessage: 3, attributesOf: ownKey };
+const delay: Traffic = {
+  kind: 'delay',
+  callsPerMessage: 6,
+  attributesOf: (index) => ({ scheduleKey: `m${index}`, delay: '5' }),
+};
+const busyStreams: Traffic = {
+  ...fifo,
+  attributesOf: (index) => ({
+    sequenceKey: `stream-${index % BUSY_STREAMS}`,
+    sequence: String(1 + Math.floor(index / BUSY_STREAMS)),
+  }),
+};
+
+export const WORKLOADS = {
+  dedup: [dedup],
+  delay: [delay],
+  fifo: [fifo],
+  pipeline: [{ kind: 'pipeline', callsPerMessage: 5, attributesOf: ownKey }],
+  'busy streams': [busyStreams],
+  'three functions': [dedup, delay, fifo],
+  'by hand': [{ ...dedup, kind: 'by hand' }],
+} satisfies Record<string, readonly Traffic[]>;
+
+export type WorkloadName = keyof typeof WORKLOADS;

@@ -1,0 +1,1 @@
+export { claimsUntilCutoff } from '../../../dedup/until-cutoff.ts';
