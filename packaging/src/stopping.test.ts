@@ -129,6 +129,17 @@ describe('a function releases the deliveries that it cannot finish after SIGTERM
         Array.from({ length: AT_ONCE }, () => 204),
       );
     });
+
+    test(`${target} exits in time on SIGTERM if Firestore is silent`, async (t) => {
+      const held = await gate(servers.env['FIRESTORE_EMULATOR_HOST'] ?? '');
+      t.after(held.close);
+      const env = { ...servers.env, CHECK_WINDOWS: 'off', FIRESTORE_EMULATOR_HOST: held.address };
+      const process = await started({ folder: join(out, 'functions'), env, target });
+      t.after(process.close);
+      const { answer } = await inFlight(process.url, delivery(target).body);
+      const { code, written } = await process.signal('SIGTERM');
+      assert.deepEqual([code, (await answer).status], [IN_TIME, 503], written);
+    });
   }
 });
 

@@ -41,23 +41,29 @@ test('nothing is logged if a repeated completion succeeds', async () => {
   assert.deepEqual(await deliver(2), { kind: 'ack', warnings: [] });
 });
 
-test('a completion without a reply is sent again if a shutdown aborts its delivery', async () => {
-  const clock = virtualClock();
-  const store = memoryClaims({ clock });
-  let completions = 0;
-  const complete = (held) => (++completions === 1 ? new Promise(() => {}) : store.complete(held));
-  const handler = dedup({ ...store, complete }, { clock })(async () => ack());
-  const message = { id: '17', data: Buffer.from('paid'), attributes: {}, publishTime: new Date(clock.now()) };
-  const shutdown = new AbortController();
-  const outcome = handler(
-    message,
-    contextFor(clock, { consumer: 'billing', source: 's', signal: shutdown.signal }),
-  );
-  await clock.advance(8_000);
-  assert.equal(completions, 1);
-  shutdown.abort();
-  assert.equal((await clock.until(outcome)).kind, 'ack');
-});
+for (const abortMs of [500, 5_800, 8_000])
+  test(`a completion without a reply is sent again if a shutdown aborts its delivery after ${abortMs} ms`, async () => {
+    const clock = virtualClock();
+    const store = memoryClaims({ clock });
+    let completions = 0;
+    const complete = (held) => (++completions === 1 ? new Promise(() => {}) : store.complete(held));
+    const handler = dedup({ ...store, complete }, { clock })(async () => ack());
+    const message = {
+      id: '17',
+      data: Buffer.from('paid'),
+      attributes: {},
+      publishTime: new Date(clock.now()),
+    };
+    const shutdown = new AbortController();
+    const outcome = handler(
+      message,
+      contextFor(clock, { consumer: 'billing', source: 's', signal: shutdown.signal }),
+    );
+    await clock.advance(abortMs);
+    assert.equal(completions, 1);
+    shutdown.abort();
+    assert.equal((await clock.until(outcome)).kind, 'ack');
+  });
 
 test('finished work is recorded after an outage of 30 seconds, with one warning', async () => {
   assert.deepEqual(await deliver(30), { kind: 'ack', warnings: [['record_waiting', 'billing', '17']] });
