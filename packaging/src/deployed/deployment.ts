@@ -39,7 +39,7 @@ const CLOUD_RUN_ORIGIN = /^https:\/\/([\w-]+)-\d+\.[^/]+\/?/;
 
 export async function startDeployment(
   plan: readonly Planned[],
-  options: Pick<FrontOptions, 'endpointUrl'> = {},
+  options: Pick<FrontOptions, 'endpointUrl' | 'injectFault'> = {},
 ): Promise<Deployment> {
   await using starting = new AsyncDisposableStack();
   const isAllowed = readRoles(plan);

@@ -13,7 +13,7 @@ import { build } from 'esbuild';
 import { type StackAddresses, systemClock } from 'pubsub-guarantees-emulator';
 import { createTokenSigner, type Identity } from '../../../emulator/src/identity.ts';
 import { AccessTokens } from './access-tokens.ts';
-import { checkCall, type IsAllowed } from './call-rules.ts';
+import { type Call, checkCall, type IsAllowed, type Rejection } from './call-rules.ts';
 import { authority, certificate } from './certificates.ts';
 import { createGrpcRelay } from './grpc-relay.ts';
 import { forward, KEEP_ALIVE, listenOnLoopback } from './loopback-server.ts';
@@ -29,6 +29,8 @@ export type FrontOptions = Readonly<{
   toLocalUrl?: (url: string) => string;
   /** The local server that receives the requests for ENDPOINT_ORIGIN. */
   endpointUrl?: string;
+  /** Delays or rejects a valid gRPC call. The account identifies the calling program, which the stack's faults cannot. */
+  injectFault?: (call: Call, account: string) => Promise<Rejection | undefined>;
 }>;
 
 export type Front = AsyncDisposable &
@@ -44,7 +46,13 @@ export type Front = AsyncDisposable &
   }>;
 
 export async function startFront(addresses: StackAddresses, options: FrontOptions = {}): Promise<Front> {
-  const { isAllowed = () => true, tokens = new AccessTokens(), toLocalUrl, endpointUrl } = options;
+  const {
+    isAllowed = () => true,
+    tokens = new AccessTokens(),
+    toLocalUrl,
+    endpointUrl,
+    injectFault,
+  } = options;
   await using starting = new AsyncDisposableStack();
   const { path: folder } = starting.use(await mkdtempDisposable(join(tmpdir(), 'front-')));
   await authority(folder, 'authority');
@@ -54,14 +62,15 @@ export async function startFront(addresses: StackAddresses, options: FrontOption
   await build({ entryPoints: [join(import.meta.dirname, 'loopback-preload.ts')], outfile: preload });
 
   const rejections: string[] = [];
-  const grpc = createGrpcRelay(addresses, (call) => {
-    const rejection = checkCall(call, tokens.find(call.headers.authorization), isAllowed);
+  const grpc = createGrpcRelay(addresses, async (call) => {
+    const grantee = tokens.find(call.headers.authorization);
+    const rejection = checkCall(call, grantee, isAllowed);
     // A function asks for the snapshots only to word a warning, so its roles do not allow that.
     if (rejection && call.method !== 'ListSnapshots') rejections.push(`${call.method}: ${rejection.reason}`);
     const target = call.request.task?.httpRequest;
     if (target?.oidcToken) target.oidcToken.audience ||= target.url;
     if (target && toLocalUrl) target.url = toLocalUrl(target.url);
-    return rejection;
+    return rejection ?? (grantee && injectFault?.(call, grantee.account));
   });
 
   const signer = createTokenSigner(systemClock());

@@ -18,10 +18,10 @@ const WINDOW_BYTES = 1_048_576;
 /** Node's default of 10 MB per connection is too small for a backlog of large messages. */
 const SESSION_OPTIONS = { maxSessionMemory: 2_000 };
 
-/** `inspect` may change the task of a request. */
+/** `inspect` may change the task of a request. A call is dropped if its client cancels it during `inspect`. */
 export function createGrpcRelay(
   addresses: Readonly<Record<Api, string>>,
-  inspect: (call: Call) => Rejection | undefined,
+  inspect: (call: Call) => Promise<Rejection | undefined>,
 ): Http2Server {
   const settings = { maxConcurrentStreams: 100, initialWindowSize: WINDOW_BYTES };
   return createServer({ ...SESSION_OPTIONS, settings }).on('session', (session) => {
@@ -36,9 +36,10 @@ export function createGrpcRelay(
       const rpc = api && definitionOf(api)[method];
       if (!api || !rpc)
         return reject(stream, { code: status.UNIMPLEMENTED, reason: 'the method is unknown' });
-      onFirstMessage(stream, (message, received) => {
+      onFirstMessage(stream, async (message, received) => {
         const request = rpc.requestDeserialize(message) as Call['request'];
-        const rejection = inspect({ api, method, isStream: rpc.requestStream, headers, request });
+        const rejection = await inspect({ api, method, isStream: rpc.requestStream, headers, request });
+        if (stream.closed || stream.destroyed) return;
         if (rejection) return reject(stream, rejection);
         emulator ??= connect(`http://${addresses[api]}`, SESSION_OPTIONS).on('error', () =>
           session.destroy(),
@@ -52,7 +53,7 @@ export function createGrpcRelay(
 /** Pauses the stream after its first message. `received` has all bytes that were read. */
 function onFirstMessage(
   stream: ServerHttp2Stream,
-  listener: (message: Buffer, received: Buffer) => void,
+  listener: (message: Buffer, received: Buffer) => Promise<void>,
 ): void {
   const chunks: Buffer[] = [];
   let length = 0;
@@ -65,7 +66,7 @@ function onFirstMessage(
     if (length < end || stream.closed) return;
     stream.pause().off('data', collect);
     const received = Buffer.concat(chunks);
-    listener(received.subarray(PREFIX_BYTES, end), received);
+    void listener(received.subarray(PREFIX_BYTES, end), received);
   });
 }
 
