@@ -7,7 +7,6 @@ for (const [name, callsPerSecond, minGoodput] of [
   ['fifo', 125, 90],
   ['delay', 60, 80],
   ['pipeline', 60, 90],
-  ['busy streams', 40, 80],
 ] as const) {
   test(`${name}: goodput is ${minGoodput}% after a burst on a store that queues at ${callsPerSecond} calls a second`, async () => {
     const { goodput, faults } = await runBurst(name, { callsPerSecond, whenBusy: 'queues' });

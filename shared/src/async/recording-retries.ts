@@ -31,7 +31,7 @@ export function recordingBackoffMs(
 
 /** Call it once for each wait. A process whose slots are all waiting would otherwise log nothing during an outage. */
 export const warnOfWaitingRecord = (log: Log, error: unknown, fields: LogFields): void =>
-  log.warn('The work succeeded, and is waiting for the store to record it.', {
+  log.warn('The handler has finished, and is waiting for the store to record its result.', {
     event: 'record_waiting',
     ...fields,
     error: textOf(error),
