@@ -13,7 +13,7 @@ import { packagePrograms, type Program, PROGRAMS } from './programs.ts';
 type Print = (line: string) => void;
 type Size = Readonly<{ count: number; bytes: number }>;
 
-const RELEASE = '97b6f873';
+const RELEASE = 'f0d93346';
 const ROUNDS = 8;
 const SMALL: Size = { count: 1_000, bytes: 1_000 };
 const SIZES: readonly Size[] = [SMALL, { count: 200, bytes: 200_000 }, { count: 4, bytes: 9_000_000 }];
