@@ -60,6 +60,13 @@ const CASES: readonly (readonly [string, string, Fate, ...Publish[]])[] = [
     ['shop', 'b', { dedupId: 'd' }],
   ],
   ['a SEQUENCE_TOO_FAR_AHEAD dead letter', 'fails-again', 'dies', ['shop', 'a', numbered(100_001)]],
+  [
+    'a number that a held message has brought within the limit',
+    'runs',
+    'nothing',
+    ['shop', 'a', numbered(100_001)],
+    ['shop', 'b', numbered(2)],
+  ],
   ['a SEQUENCE_CONFLICT dead letter', 'late', 'dies', ['shop', 'a', numbered(1)], ['shop', 'b', numbered(1)]],
   [
     'a conflict with a buffered sequence number',
