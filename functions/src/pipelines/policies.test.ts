@@ -72,7 +72,17 @@ for (const target of ['dedup', 'pipeline'] as const) {
     assert.deepEqual(topics(), [OUT, DEAD]);
     const { deadLetterReason, deadLetterError = '' } = published[1]?.attributes ?? {};
     assert.equal(deadLetterReason, 'DEDUP_CONFLICT');
-    assert.match(deadLetterError, /Message 18 .* of message 17.*Field order .* Firestore/);
+    assert.match(deadLetterError, /Message 18 .* of message 17, but has different data\.$/);
+  });
+
+  test(`${target}: a conflict mentions field order only if the data is a JSON object`, async () => {
+    const { send, published } = await setUp(target, {});
+    for (const [id, text] of ['A', ' {"a":1}', 'paid', '{paid}', '[1]', '7', ''].entries())
+      await send(String(id), text);
+    const hasAdvice = published
+      .slice(1)
+      .map(({ attributes }) => /Field order/.test(attributes['deadLetterError'] ?? ''));
+    assert.deepEqual(hasAdvice, [true, false, false, false, false, false]);
   });
 
   test(`${target}: DEDUP_ON_CONFLICT=ack drops a conflicting message, and process forwards it`, async () => {

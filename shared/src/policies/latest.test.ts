@@ -117,3 +117,14 @@ test('latest throws for an invalid store or option', () => {
     assert.throws(() => latest(store as never, options as never), { code: 'INVALID_OPTION', message });
   }
 });
+
+test('a VERSION_CONFLICT mentions field order only if the data is a JSON object', async () => {
+  const handler = latest(memoryLatest(), { key: 'value:k', version: 'value:1' })(async () => ack());
+  const send = (text: string) => handler(aMessage(text, { text }), aContext(virtualClock()));
+  await send('placed');
+  for (const text of ['paid', '{"a":1}']) {
+    const outcome = await send(text);
+    assert.ok(outcome.kind === 'deadLetter');
+    assert.equal(String(outcome.error).includes('Field order'), text !== 'paid');
+  }
+});
