@@ -3,6 +3,7 @@ import { Firestore } from '@google-cloud/firestore';
 import { GRPC_KEEPALIVE } from '../google/grpc-keepalive.ts';
 import { type Counts, type DocumentKind, MAX_PROBLEMS, type UpgradeReport } from '../upgrade/report.ts';
 import { upgrade, type UpgradeOptions } from '../upgrade/upgrade.ts';
+import { exemptLoopbackFromProxy } from './proxy-exemption.ts';
 import { formatColumns, type CommandOutput } from './usage.ts';
 
 export type UpgradeRequest = Readonly<{ project: string; database: string; options: UpgradeOptions }>;
@@ -17,6 +18,7 @@ const DOCUMENT_KIND_LABELS: Readonly<Record<DocumentKind, string>> = {
 };
 
 export async function runUpgrade({ project, database, options }: UpgradeRequest): Promise<CommandOutput> {
+  exemptLoopbackFromProxy();
   const firestore = new Firestore({ projectId: project, databaseId: database, ...GRPC_KEEPALIVE });
   const progress = progressDisplay(process.stderr);
   const report = await upgrade(firestore, { ...options, onProgress: progress.update }).finally(
