@@ -3,21 +3,14 @@
  * gaps are then listed at the start and hourly, because each stuck stream would otherwise cost reads every minute.
  */
 import { joinTime } from './join-time.ts';
-import type { VisitContext } from './mailbox.ts';
 import type { StreamPolicy } from './options.ts';
-import type { ListedStream, StreamQuery } from './stream-store.ts';
-import { createPass } from './sweep-pages.ts';
+import { isUnstarted, type StreamState } from './stream-state.ts';
+import type { StreamQuery } from './stream-store.ts';
+import { createPass, type Pass } from './sweep-pages.ts';
 
 const FULL_PASS_INTERVAL_MS = 3_600_000;
 
-/** `work` returns false if it failed, so that the next pass lists that stream again. */
-type GapPass = (
-  context: VisitContext,
-  isOver: () => boolean,
-  work: (stream: ListedStream) => Promise<boolean>,
-) => Promise<void>;
-
-export function createGapPass(policy: StreamPolicy): GapPass {
+export function createGapPass(policy: StreamPolicy): Pass {
   const { clock, gapTimeoutMs } = policy;
   const passOver = (range: Pick<StreamQuery, 'withinMs'>) =>
     createPass(policy, { state: 'waiting', forMs: gapTimeoutMs, ...range }, (state) =>
@@ -32,10 +25,22 @@ export function createGapPass(policy: StreamPolicy): GapPass {
     const beganAt = clock.monotonic();
     const sinceFullPassMs = beganAt - (fullPassTimes.get(context.consumer) ?? -Infinity);
     const isFull = !onlyStartsStreams || sinceFullPassMs >= FULL_PASS_INTERVAL_MS;
-    let hasFailed = false;
+    let isComplete = isFull;
     await (isFull ? allGaps : recentGaps)(context, isOver, async (stream) => {
-      if (!(await work(stream))) hasFailed = true;
+      // If this attempt to start the stream fails, only another full pass would find it.
+      if ('state' in stream && awaitsStart(policy, stream.state))
+        isComplete &&=
+          stream.nowMs - (stream.state.waitingSince ?? 0) < gapTimeoutMs + FULL_PASS_INTERVAL_MS / 2;
+      await work(stream);
     });
-    if (isFull && !hasFailed && !isOver()) fullPassTimes.set(context.consumer, beganAt);
+    if (isComplete && !isOver()) fullPassTimes.set(context.consumer, beganAt);
   };
+}
+
+function awaitsStart(policy: StreamPolicy, state: StreamState): boolean {
+  const lacksOpening = policy.counter !== undefined && state.opening === undefined;
+  return (
+    joinTime(policy, state) !== undefined ||
+    (isUnstarted(state) && (lacksOpening || state.last + 1 < policy.start))
+  );
 }

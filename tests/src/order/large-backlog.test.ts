@@ -68,3 +68,13 @@ test('a sweep lists old gaps again after it has failed to start a stream', async
   await clock.until(sweep());
   assert.deepEqual(runs, ['500:a']);
 });
+
+test('a sweep starts an old stream as soon as its counter exists', async () => {
+  const { clock, worker, runs } = bench();
+  await worker().deliver(500);
+  await clock.advance(86_400_000);
+  const counters = [undefined, { next: 501, epoch: 'e' }];
+  const { sweep } = worker({ options: { start: { read: async () => counters.shift() } } });
+  for (let count = 0; count < 3; count += 1) await clock.until(sweep());
+  assert.deepEqual(runs, ['500:a']);
+});
