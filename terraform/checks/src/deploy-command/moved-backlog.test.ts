@@ -1,0 +1,129 @@
+/** Tests what happens to the messages of a changed deployment. gcloud-backlog.test.ts tests the gcloud route. */
+import assert from 'node:assert/strict';
+import { basename } from 'node:path';
+import { test, type TestContext } from 'node:test';
+import { GoogleProject } from '../../../../emulator/src/commands/deploy/google/google-project.ts';
+import {
+  subscribeEarly,
+  warnAboutReplacements,
+} from '../../../../emulator/src/commands/deploy/plan/early-subscriptions.ts';
+import { findChangeWarnings } from '../../../../emulator/src/commands/deploy/plan/plan.ts';
+import { failedPrecondition, failure, notFound } from '../google/call.ts';
+import { googleApis } from '../google/server.ts';
+
+const P = 'projects/demo-project';
+const ORDERS = `${P}/topics/orders`;
+const FILTER = { filter: 'attributes:paid' };
+const REPLACEMENT = ['DELETE billing', 'PUT billing'];
+const MOVE = ['PUT snapshot of billing', ...REPLACEMENT, 'POST billing:seek', 'DELETE snapshot'];
+
+const replacing = (name: string, edit: object, old: object = {}) => ({
+  address: `module.subscribers["${name}"].google_pubsub_subscription.pull["main"]`,
+  type: 'google_pubsub_subscription',
+  change: {
+    actions: ['delete', 'create'],
+    before: { name, topic: ORDERS, ...old },
+    after: { name, topic: ORDERS, ...edit },
+  },
+});
+
+async function replace(
+  t: TestContext,
+  changes: readonly ReturnType<typeof replacing>[],
+  intercept?: Parameters<typeof googleApis>[0],
+) {
+  const apis = await googleApis(intercept);
+  t.after(async () => apis.close());
+  let waitedSeconds = 0;
+  const google = new GoogleProject(
+    'demo-project',
+    {
+      getToken: async () => 'made-up-token',
+      customEndpoint: () => apis.environment['GOOGLE_PUBSUB_CUSTOM_ENDPOINT'],
+    },
+    { sleep: async (ms) => (waitedSeconds += ms / 1_000), log: () => {} },
+  );
+  for (const name of ['orders', 'payments']) apis.resources.set(`pubsub/${P}/topics/${name}`, {});
+  for (const name of ['billing', 'mail'])
+    apis.resources.set(`pubsub/${P}/subscriptions/${name}`, { topic: ORDERS });
+  const plan = { resource_changes: changes };
+  await subscribeEarly(google, plan);
+  const calls = apis.calls
+    .filter(({ method }) => method !== 'GET')
+    .map(({ method, path, body: { subscription } }) => {
+      const source = typeof subscription === 'string' ? ` of ${basename(subscription)}` : '';
+      return `${method} ${path.includes('/snapshots/') ? `snapshot${source}` : basename(path)}`;
+    });
+  const snapshots = [...apis.resources.keys()].filter((key) => key.includes('/snapshots/'));
+  return { calls, snapshots, waitedSeconds, warning: warnAboutReplacements(plan).join() };
+}
+
+for (const [edit, change] of [
+  ['a changed filter', replacing('billing', FILTER)],
+  ['removed ordering', replacing('billing', {}, { enable_message_ordering: true })],
+] as const) {
+  test(`a snapshot moves the backlog after ${edit}`, async (t) => {
+    const { calls, snapshots, warning } = await replace(t, [change]);
+    assert.deepEqual([calls, snapshots], [MOVE, []]);
+    assert.match(warning, /A snapshot moves its backlog/);
+  });
+}
+
+for (const [reason, edit] of [
+  ['its topic changes', { topic: `${P}/topics/payments` }],
+  ['it gains message ordering', { enable_message_ordering: true }],
+] as const) {
+  test(`the plan announces the loss of a subscription's backlog if ${reason}`, async (t) => {
+    const { calls, warning } = await replace(t, [replacing('billing', edit)]);
+    assert.deepEqual(calls, REPLACEMENT);
+    assert.match(warning, new RegExp(`backlog is lost, because ${reason}`));
+  });
+}
+
+test('both snapshots precede the first deletion if two subscribers swap their IDs', async (t) => {
+  const swap = [replacing('billing', { name: 'mail' }), replacing('mail', { name: 'billing' })];
+  const { calls, snapshots } = await replace(t, swap);
+  assert.deepEqual(calls.slice(0, 3), ['PUT snapshot of billing', 'PUT snapshot of mail', 'DELETE mail']);
+  assert.deepEqual(snapshots, []);
+});
+
+const OUTAGE = failure(503, 'UNAVAILABLE', 'Outage.');
+for (const [fault, failedCall, reply, expectedCalls, snapshotsLeft] of [
+  ['a rejected snapshot', /^PUT .*snapshots/, failedPrecondition('Too old.'), MOVE.slice(0, 3), 0],
+  ['an outage of snapshots', /snapshots/, OUTAGE, MOVE.slice(0, 3), 0],
+  ['a seek that never finds its snapshot', /:seek$/, notFound(), MOVE.slice(0, 4), 1],
+  ["a failure of the snapshot's deletion", /^DELETE .*snapshots/, OUTAGE, MOVE, 1],
+] as const) {
+  test(`${fault} delays a replacement by at most two minutes`, async (t) => {
+    const { calls, snapshots, waitedSeconds } = await replace(
+      t,
+      [replacing('billing', FILTER)],
+      ({ method, path }) => (failedCall.test(`${method} ${path}`) ? reply : undefined),
+    );
+    assert.deepEqual([[...new Set(calls)], snapshots.length], [expectedCalls, snapshotsLeft]);
+    assert.ok(waitedSeconds <= 120, `${waitedSeconds} s`);
+  });
+}
+
+test('the seek is retried until Pub/Sub finds the new subscription', async (t) => {
+  let seeks = 0;
+  const { snapshots } = await replace(t, [replacing('billing', FILTER)], ({ path }) =>
+    path.endsWith(':seek') && ++seeks < 3 ? notFound() : undefined,
+  );
+  assert.deepEqual([seeks, snapshots], [3, []]);
+});
+
+test("the plan warns if a function's target changes", () => {
+  const publishingTo = (topic: string) => ({
+    name: 'billing',
+    build_config: [{ entry_point: 'dedup' }],
+    service_config: [{ environment_variables: { TARGET_TOPIC: topic } }],
+  });
+  const warningsFor = (topic: string) => {
+    const change = { actions: ['update'], before: publishingTo('unique'), after: publishingTo(topic) };
+    const type = 'google_cloudfunctions2_function';
+    return findChangeWarnings({ resource_changes: [{ address: type, type, change }] }).join();
+  };
+  assert.match(warningsFor('uniqeu'), /to of billing is changed.*no subscription/);
+  assert.equal(warningsFor(`${P}/topics/unique`), '');
+});
