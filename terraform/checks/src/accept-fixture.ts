@@ -19,6 +19,9 @@ const CLI = join(import.meta.dirname, '../../../tests/src/acceptance/cli.ts');
 const LIBRARY = join(import.meta.dirname, '../../../shared/package.json');
 const { version } = JSON.parse(readFileSync(LIBRARY, 'utf8')) as { version: string };
 const ACCOUNT = '012345-6789AB-CDEF01';
+const POLL = new URL('../../../tests/src/acceptance/poll.ts', import.meta.url);
+/** A local seek takes effect at once, so the run need not wait a minute for copies. */
+const SHORTEN_WAIT = `import { WAITS } from ${JSON.stringify(POLL)}; WAITS.settleMs = 15_000;`;
 
 type Setup = Readonly<{
   args?: readonly string[];
@@ -70,7 +73,8 @@ export async function startAcceptance(t: TestContext, setup: Setup = {}): Promis
   for (const [name, script] of Object.entries({ terraform, gcloud }))
     if (script !== undefined) await writeFile(join(folder, name), script, { mode: 0o755 });
   execFileSync('tar', ['-czf', `pubsub-guarantees-${version}.tgz`, 'sleep'], { cwd: folder });
-  const node = ['--conditions=source', ...(preload === undefined ? [] : ['--import', preload])];
+  const preloads = [`data:text/javascript,${encodeURIComponent(SHORTEN_WAIT)}`, preload ?? []].flat();
+  const node = ['--conditions=source', ...preloads.flatMap((url) => ['--import', url])];
   const child = spawn(process.execPath, [...node, CLI, '--billing-account', ACCOUNT, ...args], {
     cwd: folder,
     env: {

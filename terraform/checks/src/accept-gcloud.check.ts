@@ -35,5 +35,7 @@ test('the acceptance run passes with the real gcloud and reports that it did not
       new RegExp(String.raw`\| ${guarantee} \| \d+ \| (\d\d+) \| \1 \| 0 \| 0 \| 0 \| 0 \|`),
     );
   assert.match(report, /Retrying in .*Database ID/);
+  assert.match(report, /events.* \| passed \|.* a redelivery, /);
+  assert.match(report, /--destroy \| passed \|.* No snapshot is left\./);
   assert.deepEqual([created.length, deleted], [1, created]);
 });

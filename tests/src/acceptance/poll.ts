@@ -3,13 +3,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 export const MINUTE_MS = 60_000;
 
-/** The long waits of a run. The test of a lost message shortens them. */
+/** The long waits of a run. The tests of the run shorten them. */
 export const WAITS = {
   doctorMs: 20 * MINUTE_MS,
   /** The wait for all messages. It is longer than a lease plus the subscriptions' longest backoff. */
   deliveryMs: 15 * MINUTE_MS,
-  /** The wait for duplicates after the last message. */
-  settleMs: 30_000,
+  /** The wait for copies after a seek, and after the last message. A seek can take a minute to have its full effect. */
+  settleMs: MINUTE_MS,
 };
 
 type Limits = Readonly<{ limitMs?: number; intervalMs?: number; signal?: AbortSignal }>;

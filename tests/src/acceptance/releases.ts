@@ -98,7 +98,11 @@ export async function checkRemoval(clients: Clients, deployment: Deployment): Pr
   assert.ok(length > 0, 'No deployed resource was found.');
   await deployment.destroy();
   assert.deepEqual(await listDeployed(), []);
-  return `All ${length} services, functions, scheduler jobs and subscriptions are gone.`;
+  // The run deletes each of its snapshots after use, because a snapshot retains its topic's messages.
+  const [snapshots] = await clients.pubsub.getSnapshots();
+  const names = snapshots.map(({ name }) => name);
+  assert.ok(names.length === 0, `The run did not delete these snapshots: ${names.join(', ')}.`);
+  return `All ${length} services, functions, scheduler jobs and subscriptions are gone. No snapshot is left.`;
 }
 
 export async function checkDestroy(clients: Clients, deployment: Deployment): Promise<string> {
