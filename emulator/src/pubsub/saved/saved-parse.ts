@@ -37,7 +37,11 @@ export type ParsedPubsub = Readonly<{
   topics: readonly Readonly<{ topic: Topic; retained: Set<StoredMessage> }>[];
   subscriptions: readonly SavedSubscription[];
   schemas: readonly ParsedSchema[];
-  snapshots: readonly Readonly<{ snapshot: Snapshot; messages: Iterable<StoredMessage> }>[];
+  snapshots: readonly Readonly<{
+    snapshot: Snapshot;
+    messages: Iterable<StoredMessage>;
+    isUnordered: boolean;
+  }>[];
   policies: readonly Readonly<{ name: string; policy: Policy }>[];
   nextMessageId: string;
 }>;
@@ -120,7 +124,11 @@ export function* parsePubsub(savedState: unknown, canSignTokens: boolean): Steps
       assertName('snapshots', snapshot.name);
       assertLabels(snapshot.labels);
     });
-    return { snapshot, messages: yield* findMessages(savedResource.messages) };
+    return {
+      snapshot,
+      messages: yield* findMessages(savedResource.messages),
+      isUnordered: savedResource.unordered,
+    };
   });
   const policies = (['topics', 'subscriptions', 'schemas', 'snapshots'] as const).flatMap((kind) =>
     state[kind].flatMap(({ name, iamPolicy }, index) => {

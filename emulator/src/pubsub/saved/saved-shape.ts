@@ -5,6 +5,7 @@
 import { POLICY_SCHEMA } from '../../iam/saved-policy.ts';
 import { pubsubType } from '../../edge/protos.ts';
 import {
+  bool,
   bytes,
   duration,
   list,
@@ -71,6 +72,7 @@ const readSavedSnapshot = record({
   labels: readStringMap,
   expireTime: time,
   messages: readMessageIds,
+  unordered: optional(bool, false),
   iamPolicy: POLICY_SCHEMA,
 });
 
