@@ -200,7 +200,7 @@ export const replaying: readonly PubsubCase[] = [
     },
   ),
   snap(
-    'Seek of an ordered subscription to a snapshot of an unordered subscription returns FAILED_PRECONDITION',
+    'Seek of an ordered subscription to a snapshot of an unordered subscription returns FAILED_PRECONDITION (undocumented)',
     GOOGLES_EMULATOR,
     async (world) => {
       await world.create('orders', 'source-sub');
