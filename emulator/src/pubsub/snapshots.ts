@@ -6,7 +6,7 @@ import { status } from '@grpc/grpc-js';
 import { StatusError } from '../edge/status.ts';
 import { alreadyExists, DELETED_TOPIC, throwMissingResource } from './names.ts';
 import type { StoredMessage } from './delivery/stored-messages.ts';
-import { timestamp, timestampMs, type Snapshot, type Subscription } from './wire.ts';
+import { timestamp, timestampMs, type Snapshot } from './wire.ts';
 
 /** A snapshot lives for at most seven days (see Snapshot.expire_time in google/pubsub/v1/pubsub.proto). */
 const LIFETIME_MS = 7 * 86_400_000;
@@ -16,15 +16,13 @@ export type Snapshots = Readonly<{
   /** Throws ALREADY_EXISTS, or FAILED_PRECONDITION if the snapshot would expire within an hour. */
   create(
     name: string,
-    source: Pick<Subscription, 'topic' | 'enableMessageOrdering'>,
+    topic: string,
     labels: Snapshot['labels'],
     backlog: readonly StoredMessage[],
   ): Snapshot;
   /** `get` and the other lookups throw NOT_FOUND for a missing snapshot, and INVALID_ARGUMENT for a malformed name. */
   get(name: string): Snapshot;
   messages(name: string): readonly StoredMessage[];
-  /** Whether the snapshot's source subscription had no message ordering. */
-  isUnordered(name: string): boolean;
   /** Returns the object that the snapshot's IAM policy is attached to. */
   holder(name: string): object;
   replace(snapshot: Snapshot): Snapshot;
@@ -33,19 +31,14 @@ export type Snapshots = Readonly<{
   published(topic: string, storedMessages: readonly StoredMessage[]): void;
   topicDeleted(topic: string): void;
   /** Adds a snapshot from saved state. */
-  restore(snapshot: Snapshot, messages: Iterable<StoredMessage>, isUnordered: boolean): void;
+  restore(snapshot: Snapshot, messages: Iterable<StoredMessage>): void;
   clear(): void;
 }>;
 
 export function createSnapshots(now: () => number): Snapshots {
   const snapshotsByName = new Map<
     string,
-    {
-      snapshot: Snapshot;
-      readonly endMs: number;
-      readonly messages: StoredMessage[];
-      readonly isUnordered: boolean;
-    }
+    { snapshot: Snapshot; readonly endMs: number; readonly messages: StoredMessage[] }
   >();
   const unexpiredSnapshots = () => {
     for (const [name, { endMs }] of snapshotsByName) if (endMs <= now()) snapshotsByName.delete(name);
@@ -54,7 +47,7 @@ export function createSnapshots(now: () => number): Snapshots {
   const getSnapshotEntry = (name: string) =>
     unexpiredSnapshots().get(name) ?? throwMissingResource('snapshots', name);
   return {
-    create(name, { topic, enableMessageOrdering }, labels, backlog) {
+    create(name, topic, labels, backlog) {
       if (unexpiredSnapshots().has(name)) throw alreadyExists(name);
       const oldestPublishTimeMs = backlog.reduce(
         (min, { publishTimeMs }) => Math.min(min, publishTimeMs),
@@ -68,17 +61,11 @@ export function createSnapshots(now: () => number): Snapshots {
         );
       }
       const snapshot = { name, topic, labels, expireTime: timestamp(endMs) };
-      snapshotsByName.set(name, {
-        snapshot,
-        endMs,
-        messages: [...backlog],
-        isUnordered: !enableMessageOrdering,
-      });
+      snapshotsByName.set(name, { snapshot, endMs, messages: [...backlog] });
       return snapshot;
     },
     get: (name) => getSnapshotEntry(name).snapshot,
     messages: (name) => getSnapshotEntry(name).messages,
-    isUnordered: (name) => getSnapshotEntry(name).isUnordered,
     holder: getSnapshotEntry,
     replace(snapshot) {
       getSnapshotEntry(snapshot.name).snapshot = snapshot;
@@ -100,12 +87,11 @@ export function createSnapshots(now: () => number): Snapshots {
         if (entry.snapshot.topic === topic) entry.snapshot = { ...entry.snapshot, topic: DELETED_TOPIC };
       }
     },
-    restore(snapshot, messages, isUnordered) {
+    restore(snapshot, messages) {
       snapshotsByName.set(snapshot.name, {
         snapshot,
         endMs: timestampMs(snapshot.expireTime),
         messages: [...messages],
-        isUnordered,
       });
     },
     clear: () => snapshotsByName.clear(),

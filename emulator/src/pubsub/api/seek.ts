@@ -14,8 +14,7 @@ export type SeekRequest = Readonly<{ subscription: string; time?: Timestamp | nu
 
 /**
  * Throws NOT_FOUND for a missing subscription or snapshot, and INVALID_ARGUMENT if the request has no time or snapshot.
- * Throws FAILED_PRECONDITION for a detached subscription, for a snapshot of another topic, and if an ordered
- * subscription seeks to a snapshot of an unordered subscription.
+ * Throws FAILED_PRECONDITION for a detached subscription or a snapshot of another topic.
  */
 export function seek(registry: Registry, { subscription, time, snapshot }: SeekRequest): void {
   const state = registry.subscription(subscription);
@@ -42,13 +41,6 @@ export function seek(registry: Registry, { subscription, time, snapshot }: SeekR
     throw new StatusError(
       status.FAILED_PRECONDITION,
       'The topic of the snapshot is not the topic of the subscription.',
-    );
-  }
-  // Google does not document this rule, but its emulator enforces it.
-  if (state.config().enableMessageOrdering && registry.snapshots.isUnordered(snapshot)) {
-    throw new StatusError(
-      status.FAILED_PRECONDITION,
-      'A subscription with message ordering cannot seek to a snapshot of a subscription without message ordering.',
     );
   }
   const snapshotMessages = registry.snapshots

@@ -37,11 +37,7 @@ export type ParsedPubsub = Readonly<{
   topics: readonly Readonly<{ topic: Topic; retained: Set<StoredMessage> }>[];
   subscriptions: readonly SavedSubscription[];
   schemas: readonly ParsedSchema[];
-  snapshots: readonly Readonly<{
-    snapshot: Snapshot;
-    messages: Iterable<StoredMessage>;
-    isUnordered: boolean;
-  }>[];
+  snapshots: readonly Readonly<{ snapshot: Snapshot; messages: Iterable<StoredMessage> }>[];
   policies: readonly Readonly<{ name: string; policy: Policy }>[];
   nextMessageId: string;
 }>;
@@ -124,11 +120,7 @@ export function* parsePubsub(savedState: unknown, canSignTokens: boolean): Steps
       assertName('snapshots', snapshot.name);
       assertLabels(snapshot.labels);
     });
-    return {
-      snapshot,
-      messages: yield* findMessages(savedResource.messages),
-      isUnordered: savedResource.unordered,
-    };
+    return { snapshot, messages: yield* findMessages(savedResource.messages) };
   });
   const policies = (['topics', 'subscriptions', 'schemas', 'snapshots'] as const).flatMap((kind) =>
     state[kind].flatMap(({ name, iamPolicy }, index) => {

@@ -5,7 +5,6 @@
 import { POLICY_SCHEMA } from '../../iam/saved-policy.ts';
 import { pubsubType } from '../../edge/protos.ts';
 import {
-  bool,
   bytes,
   duration,
   list,
@@ -72,7 +71,6 @@ const readSavedSnapshot = record({
   labels: readStringMap,
   expireTime: time,
   messages: readMessageIds,
-  unordered: optional(bool, false),
   iamPolicy: POLICY_SCHEMA,
 });
 

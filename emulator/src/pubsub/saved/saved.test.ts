@@ -149,20 +149,6 @@ test('Seek works after a load, both to retained messages and to a snapshot', asy
   assert.equal(texts(await second.pull('retains')), '1,2,3', 'the snapshot');
 });
 
-test('after a load, an ordered subscription cannot seek to a snapshot that was saved as unordered', async (t) => {
-  const first = await testServer(t, manualClock());
-  await first.create('orders', 'plain');
-  await first.create('orders', 'ordered', { enableMessageOrdering: true });
-  const snapshot = 'projects/test-project/snapshots/shot';
-  await first.call('CreateSnapshot', { name: snapshot, subscription: subscriptionName('plain') });
-  const seekIn = async (saved: object) =>
-    (await fresh(t, saved)).call('Seek', { subscription: subscriptionName('ordered'), snapshot });
-  const saved = filed(first.server.save()) as { snapshots: object[] };
-  await assert.rejects(seekIn(saved), { code: 9 });
-  // The state of an older release does not have the field.
-  await seekIn({ ...saved, snapshots: saved.snapshots.map((each) => ({ ...each, unordered: undefined })) });
-});
-
 test('message IDs are not reused after a load, even if both clocks show the same time', async (t) => {
   const first = await testServer(t, manualClock());
   await first.create('orders', 'work');

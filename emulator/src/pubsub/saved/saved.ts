@@ -10,10 +10,7 @@
  *                         and loading does not count, so a subscription does not expire while it is stored in a file
  *       acknowledged      the IDs of the acknowledged messages that the subscription retains
  *     schemas[]         { name, revisions }: each revision is a Schema without its name, oldest first
- *     snapshots[]       Snapshot, plus:
- *       messages          message IDs
- *       unordered         true if the source subscription had no message ordering. Otherwise any subscription of the
- *                         topic can seek to the snapshot
+ *     snapshots[]       Snapshot, plus `messages`: message IDs
  *     messages[]        PubsubMessage with base64 data and an RFC 3339 publish time. Unreferenced messages are dropped
  *     nextMessageId     no lower message ID is issued again
  *
@@ -85,7 +82,6 @@ export function capturePubsub(registry: Registry): object {
       expireTime: formatEpochMs(timestampMs(expireTime)),
       // Copy the list, because a later publish appends to it.
       messages: collectMessageIds([...registry.snapshots.messages(name)]),
-      unordered: registry.snapshots.isUnordered(name),
       iamPolicy: policyOf(name),
     }),
   );
@@ -121,8 +117,7 @@ function replacePubsub(
   registry.messageIds.startAt(nextMessageId);
   for (const { name, revisions } of schemas) registry.schemas.restore(name, revisions);
   for (const { topic, retained } of topics) registry.createTopic(topic, retained);
-  for (const { snapshot, messages, isUnordered } of snapshots)
-    registry.snapshots.restore(snapshot, messages, isUnordered);
+  for (const { snapshot, messages } of snapshots) registry.snapshots.restore(snapshot, messages);
   for (const addSubscription of subscriptions) addSubscription();
   for (const { name, policy } of policies) {
     // A snapshot may have expired since the state was saved.

@@ -144,13 +144,13 @@ export const PUBSUB_RULES: Rules<PubsubStep> = {
         ) && deliversMore({ ...found, ours: found.google, google: found.ours }),
     },
     {
-      what: 'refuses a seek to a snapshot after its topic was deleted',
+      what: 'refuses a seek to a snapshot after its topic was deleted, or between ordered and unordered subscriptions',
       why: 'pubsub.proto, SeekRequest.snapshot, asks for the same topic and nothing else',
       covers: ({ before, step, ours, google }) =>
         step.do === 'seekSnapshot' &&
         ours === 'OK' &&
         google === 'FAILED_PRECONDITION' &&
-        before.some((each) => each.do === 'deleteTopic'),
+        before.some((each) => each.do === 'deleteTopic' || has('ordered')(each)),
     },
   ],
 };

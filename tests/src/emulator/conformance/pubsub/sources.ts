@@ -24,7 +24,5 @@ export const DELETE_REVISION = 'https://cloud.google.com/pubsub/docs/delete-sche
 export const TOPIC_SCHEMA = 'https://cloud.google.com/pubsub/docs/associate-schema-topic';
 /** A bug report that quotes the real service's error response. */
 export const RECORDED_REFUSAL = 'https://github.com/googleapis/google-cloud-go/issues/8179';
-/** For a rule that Google does not document, but that its emulator enforces. The case's title must say so. */
-export const GOOGLES_EMULATOR = 'https://cloud.google.com/pubsub/docs/emulator';
 export const IAM = 'https://github.com/googleapis/googleapis/blob/master/google/iam/v1/iam_policy.proto';
 export const POLICY = 'https://github.com/googleapis/googleapis/blob/master/google/iam/v1/policy.proto';
