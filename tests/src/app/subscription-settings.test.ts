@@ -245,6 +245,7 @@ test('a changed filter and ordering recreate the subscription after a load and a
   t.after(() => other.close());
   await other.load(stack.current().save());
   assert.match(lines.join(), /Recreated the subscription edited, because its filter or orderingKeys changed/);
+  assert.match(lines.join(), /It keeps the waiting messages that match\. A deployment would lose them/);
   await stack.reload(EDITED);
   for (const each of [other, stack.current()]) {
     const { config } =

@@ -9,6 +9,7 @@ const [SUB, SNAP] = ['orders-sub', 'orders-snap'];
 const HOUR_MS = 3_600_000;
 const seconds = (count: number) => ({ seconds: String(count), nanos: 0 });
 const RETAIN = { retainAckedMessages: true };
+const ORDERED = { enableMessageOrdering: true };
 const BLUE = { filter: 'attributes.colour = "blue"' };
 
 const toTime = (world: PubsubWorld, milliseconds: number) =>
@@ -101,7 +102,7 @@ export const replaying: readonly PubsubCase[] = [
     same(await world.pull('other-sub'), [], 'the other subscription got it again');
   }),
   seek('Replayed messages with one ordering key are delivered in order', REPLAY, async (world) => {
-    await world.create('orders', SUB, { ...RETAIN, enableMessageOrdering: true });
+    await world.create('orders', SUB, { ...RETAIN, ...ORDERED });
     const start = world.now();
     for (const each of ['a1', 'a2', 'a3'])
       await world.publish('orders', { data: Buffer.from(each), orderingKey: 'a' });
@@ -185,6 +186,45 @@ export const replaying: readonly PubsubCase[] = [
     await toSnapshot(world);
     same(await drain(world, 1), 'a');
   }),
+  snap(
+    'A seek restores the messages of a snapshot to a subscription that is newer than the snapshot',
+    PROTO,
+    async (world) => {
+      await world.create('orders', 'source-sub');
+      await world.publish('orders', 'a');
+      await capture(world, 'source-sub');
+      await world.publish('orders', 'b');
+      await world.create('orders', SUB);
+      await toSnapshot(world);
+      same(await drain(world, 2), 'a,b', 'restored');
+    },
+  ),
+  snap(
+    'An ordered subscription can seek to a snapshot of an unordered subscription',
+    PROTO,
+    async (world) => {
+      await world.create('orders', 'source-sub');
+      await world.create('orders', SUB, ORDERED);
+      await world.publish('orders', 'a');
+      await capture(world, 'source-sub');
+      await drain(world, 1);
+      await toSnapshot(world);
+      same(await drain(world, 1), 'a');
+    },
+  ),
+  snap(
+    'An unordered subscription can seek to a snapshot of an ordered subscription',
+    PROTO,
+    async (world) => {
+      await world.create('orders', 'source-sub', ORDERED);
+      await world.create('orders', SUB);
+      await world.publish('orders', 'a');
+      await capture(world, 'source-sub');
+      await drain(world, 1);
+      await toSnapshot(world);
+      same(await drain(world, 1), 'a');
+    },
+  ),
   snap('GetSnapshot returns the same snapshot as CreateSnapshot', PROTO, async (world) => {
     await world.create('orders', SUB);
     const made = await capture(world, SUB);
