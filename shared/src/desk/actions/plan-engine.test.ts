@@ -154,7 +154,7 @@ test('a plan waits while delayed messages exceed maxLateness, and then continues
   const sent = world.returned().length;
   await world.clock.advance(60_000);
   assert.equal(world.returned().length, sent);
-  assert.match((await world.ask('plans show', { id })).note!, /of shop are more than 8s late/);
+  assert.match((await world.ask('plans show', { id })).note!, /dispatch delay of shop is over 8s/);
   world.state.latenessSeconds = 8;
   await world.clock.until(driving);
   assert.equal(progressOf(await world.finish(id)), '100 done');
@@ -175,7 +175,10 @@ test('a bulk retry waits while the lateness metric is over its limit, even if th
   Object.defineProperty(world.state, 'oldestSeconds', {
     get: () => assert.fail('Monitoring does not answer'),
   });
-  assert.match((await world.ask('plans apply', { id, reason: 'mended' })).note!, /more than 5s late/);
+  assert.match(
+    (await world.ask('plans apply', { id, reason: 'mended' })).note!,
+    /dispatch delay of shop is over 5s/,
+  );
 });
 
 test('two concurrent sweeps of a plan publish each message once', async () => {

@@ -46,7 +46,7 @@ export function createLiveTrafficCheck(desk: Desk, { consumers, input }: Plan): 
       // A queue has no sample while none of its tasks is due.
       const latenessSeconds = (await readMetric('lateness')) ?? 0;
       if (latenessSeconds * 1_000 > toMilliseconds(maxLateness))
-        return mustWaitBecause(`delayed messages of ${consumer} are more than ${maxLateness} late (p95)`);
+        return mustWaitBecause(`the dispatch delay of ${consumer} is over ${maxLateness} (p95)`);
     }
     return trafficStatus;
   };
