@@ -11,6 +11,7 @@ import type { Duration, Subscription } from '../../pubsub/wire.ts';
 import { type Child, isPortListening } from '../child.ts';
 import type { RestHandler } from '../../edge/rest.ts';
 import type { describeToolkit } from './description.ts';
+import type { DroppedCounts } from './dropped-counts.ts';
 import { handlerFailures } from './handler-failures.ts';
 import type { Looks } from '../inspectors.ts';
 import type { SweepScheduler } from './sweep-scheduler.ts';
@@ -23,6 +24,7 @@ export type DeploymentPorts = Readonly<{
   sweeps: SweepScheduler;
   republisher: Child | undefined;
   samples: Samples;
+  dropped: DroppedCounts;
 }>;
 
 /** One reader per resource kind. A reader returns undefined if no resource has that name. */
@@ -47,6 +49,7 @@ export function deploymentApi(ports: DeploymentPorts): RestHandler {
     Object.entries({
       ...pubsubReaders(ports),
       ...programReaders(ports),
+      dropped: () => ({ series: ports.dropped.series() }),
       failures: (consumer: string) => ({
         messages: failures.of(consumer, subscriptionsOf(description, consumer)),
       }),
@@ -108,7 +111,7 @@ function pubsubReaders({ looks: { pubsub }, samples }: DeploymentPorts): Resourc
     oldest: (name) => ({ points: samples.of(name, 'oldest') }),
     acknowledged: (name) => ({ points: samples.of(name, 'acknowledged') }),
     retried: (name) => ({ points: samples.of(name, 'retried') }),
-    // These metrics are empty, because the stack does not measure handling time or task lateness.
+    // These metrics are empty, because the stack does not measure handling time or dispatch delay.
     handling: () => ({ points: [] }),
     lateness: () => ({ points: [] }),
   };

@@ -24,7 +24,9 @@ export function routeOf(description: Description, consumerConfig: DescribedFunct
   };
 }
 
-type Consumer = Counts & ReturnType<typeof routeOf>;
+type Consumer = Counts &
+  ReturnType<typeof routeOf> &
+  Readonly<Record<'droppedDuplicates' | 'droppedStale', Count>>;
 
 /** A large deployment shows only the consumers that have dead letters or a problem of their own, and folds the others. */
 export function topologyBlocks(consumers: readonly Consumer[], problems: readonly Link[]): View {
@@ -58,6 +60,7 @@ const topologyBlock = (
     'Backlog',
     'Held',
     'Blocked',
+    'Dropped',
     'Settings',
   ],
   rows: consumers.map((consumer) => rowOf(consumer, allConsumers)),
@@ -82,6 +85,11 @@ function rowOf(
   const isQueueShared =
     allConsumers.filter((other) => other.queues?.some((queue) => queues?.includes(queue))).length > 1;
   const subscriberText = service === undefined ? 'your subscriber' : `subscriber in service ${service}`;
+  const dropped = [
+    countText(counts.droppedDuplicates, 'duplicate', 'duplicates'),
+    countText(counts.droppedStale, 'repeated or outdated message', 'repeated or outdated messages'),
+  ];
+  const droppedText = dropped.filter(Boolean).join(' and ');
   const settings = [
     proxy && `calls ${proxy.origin ?? 'its endpoint'}`,
     retry && `retry after ${retry.after.join(', ')}`,
@@ -106,6 +114,7 @@ function rowOf(
       state: 'blocked',
       tone: 'error',
     }),
+    droppedText === '' ? undefined : link(`${droppedText} dropped in the last hour`, 'traffic', { consumer }),
     settings.filter(Boolean).join('; ') || undefined,
   ];
 }
