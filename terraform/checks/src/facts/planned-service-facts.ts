@@ -2,8 +2,9 @@
  * Extracts the names and settings of the functions, republisher, scheduler jobs, alerts and dashboard from a Terraform
  * plan.
  */
-import { type JsonObject, listOf, objectOf, textOf } from '../module.ts';
+import { listOf, objectOf, textOf } from '../module.ts';
 import { environmentText, type Reader } from './facts.ts';
+import { dashboardOf, plannedMetric } from './log-metrics.ts';
 import { PLANNED_REDIS, reachOfPlan } from './redis.ts';
 import { at, text, texts } from './values.ts';
 
@@ -141,7 +142,6 @@ export const SERVICES: Readonly<Record<string, Reader>> = {
       ],
     ];
   },
-  google_monitoring_dashboard: (values) => [
-    [`dashboard ${text((JSON.parse(text(values['dashboard_json'])) as JsonObject)['displayName'])}`, {}],
-  ],
+  google_monitoring_dashboard: (values) => dashboardOf(text(values['dashboard_json'])),
+  google_logging_metric: plannedMetric,
 };

@@ -30,8 +30,11 @@ export function kindsOf(
   commands: readonly string[],
 ): readonly (readonly [number: number, command: string])[] {
   const verbs = commands.map(verbOf);
-  const all = commands.map((command, index) => [index + 1, command] as const);
-  const kinds = all.filter(([, command], index) => verbs.indexOf(verbOf(command)) === index);
+  const all = commands
+    .map((command, index) => [index + 1, command] as const)
+    // The script continues if a command for a log-based metric fails.
+    .filter(([, command]) => !command.startsWith('logging metrics '));
+  const kinds = all.filter(([number, command]) => verbs.indexOf(verbOf(command)) === number - 1);
   assert.ok(kinds.length >= 10, `${kinds.length} kinds`);
   return IS_FULL ? all : kinds.filter((_, index) => index % SAMPLE_INTERVAL === 0);
 }

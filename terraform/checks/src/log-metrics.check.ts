@@ -1,0 +1,72 @@
+/** Tests the dashboard's log-based metrics with Terraform and Google's provider. */
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { userProject } from './deploy-command/user-project.ts';
+import { text } from './facts/values.ts';
+import { assertCallsDescribed } from './google/described-calls.ts';
+import { googleApis, needsProvider } from './google/server.ts';
+import { planMonitoring } from './handler-alert.ts';
+import { outputOf } from './plans.ts';
+import { terraform } from './terraform.ts';
+
+const withFunction = (name: string) => ({
+  subscribers: {},
+  functions: { [name]: { subscription: `${name}-push` } },
+});
+
+test(
+  'monitoring modules in one project get separate metrics, and a second plan is empty',
+  needsProvider,
+  async (t) => {
+    const there = (await terraform())!;
+    t.after(async () => there.close());
+    const resources = await planMonitoring(there, {
+      main: { ...withFunction('ledger'), streams: ['ledger'], republisher: { cloud_run: 'republisher' } },
+      named: { ...withFunction('once'), deployment: 'billing' },
+      twin: withFunction('twice'),
+      undrawn: { ...withFunction('other'), create_dashboard: false },
+    });
+    const names = resources
+      .filter(({ type }) => type === 'google_logging_metric')
+      .map(({ values }) => text(values['name']));
+    assert.deepEqual(
+      names.map((name) => /^pubsub_guarantees_(\w+)_[\da-f]{6}$/.exec(name)?.[1]),
+      ['dropped', 'held', 'held_wait', 'lateness', 'billing_dropped', 'dropped'],
+    );
+    assert.equal(new Set(names).size, names.length);
+    outputOf(await there.run('root', 'apply', 'plan'));
+    outputOf(await there.run('root', 'plan', '-detailed-exitcode'));
+    assertCallsDescribed(there.apis.calls.filter(({ api }) => api === 'logging'));
+  },
+);
+
+test('deploy plans a metric only while the caller may create it', needsProvider, async (t) => {
+  let isGranted = false;
+  const apis = await googleApis(({ path, body }) => {
+    if (isGranted || !path.endsWith(':testIamPermissions')) return undefined;
+    return [
+      200,
+      { permissions: (body['permissions'] as string[]).filter((each) => !each.includes('.logMetrics.')) },
+    ];
+  });
+  const project = await userProject(apis.environment);
+  t.after(async () => Promise.all([project.close(), apis.close()]));
+  const plan = async (): Promise<string> => {
+    const config =
+      'project: demo-project\nregion: europe-west1\nfunctions: { once: { kind: dedup, from: orders, to: unique } }\n';
+    const { code, output } = await project.deploy(config, { dryRun: true });
+    assert.equal(code, 0, output);
+    const file = join(project.folder, '.pubsub-guarantees/deploy/pubsub-guarantees/terraform/plan.txt');
+    return output + (await readFile(file, 'utf8'));
+  };
+  const denied = await plan();
+  assert.match(
+    denied,
+    /Warning: you lack logging\.logMetrics\.create .*: dropped\..*google_monitoring_dashboard/s,
+  );
+  assert.doesNotMatch(denied, /google_logging_metric|Dropped duplicates/);
+  isGranted = true;
+  assert.match(await plan(), /google_logging_metric\.dashboard\["dropped"\] will be created/);
+});
