@@ -128,6 +128,8 @@ describe('jobs in Postgres complete despite hung connections, paused workers and
             await until(() => hasStruck, 'the statement is sent', 50);
             await assertCompletesOnce(role, 2);
             assert.equal(await countRows(pool, `jobs.job_log where role = $1 and kind = 'next'`, role), 2);
+            // If the cleanup's connection times out, only a running worker tries again.
+            await until(proxy.hasServerClosedSilent, 'the silent backend is terminated', 50);
             await running.stop();
             await through.end();
             await untilNone(pool, 'pg_stat_activity where application_name = $1', role);

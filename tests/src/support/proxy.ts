@@ -34,6 +34,8 @@ export type TcpProxy = Readonly<{
   cut(): () => void;
   /** Returns the start of the last request on each silent connection, which identifies the code that left it open. */
   listSilent(): string[];
+  /** Whether the server has closed its side of every silent connection. */
+  hasServerClosedSilent(): boolean;
   close(): Promise<void>;
 }>;
 
@@ -100,6 +102,7 @@ export async function startProxy(
       [...links]
         .filter(({ isSilent }) => isSilent)
         .map(({ lastRequest }) => lastRequest.replaceAll(/[^ -~]+/g, ' ')),
+    hasServerClosedSilent: () => [...links].every(({ isSilent, server }) => !isSilent || server.destroyed),
     async close() {
       for (const { client, server } of links) for (const socket of [client, server]) socket.destroy();
       await once(proxy.close(), 'close');
