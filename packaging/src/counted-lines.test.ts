@@ -24,7 +24,7 @@ async function startInstances(t, target, count, env = {}) {
     send: (id, attributes, to = instances) =>
       until(async () => (await to[(lastId += 1) % to.length].post('/', push(id, attributes))).status < 300),
     /** Kills the instances, and returns their lines with the given text. */
-    async kill(text) {
+    kill: async (text) => {
       const output = await Promise.all(instances.map(async (each) => (await each.signal('SIGKILL')).written));
       const lines = output.flatMap((each) => each.match(/^\{.*/gm) ?? []).map((line) => JSON.parse(line));
       if (env.LOG_LEVEL !== 'debug')
