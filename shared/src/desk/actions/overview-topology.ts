@@ -60,8 +60,8 @@ const topologyBlock = (
     'Backlog',
     'Held',
     'Blocked',
-    'Dropped',
     'Settings',
+    'Dropped',
   ],
   rows: consumers.map((consumer) => rowOf(consumer, allConsumers)),
   empty: 'There are no functions or subscribers. Add them to pubsub-guarantees.yaml.',
@@ -114,7 +114,7 @@ function rowOf(
       state: 'blocked',
       tone: 'error',
     }),
-    droppedText === '' ? undefined : link(`${droppedText} dropped in the last hour`, 'traffic', { consumer }),
     settings.filter(Boolean).join('; ') || undefined,
+    droppedText === '' ? undefined : link(`${droppedText} dropped in the last hour`, 'traffic', { consumer }),
   ];
 }
