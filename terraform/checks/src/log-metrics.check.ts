@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { fullOnly } from 'pubsub-guarantees/src/fixtures/depth.ts';
 import { userProject } from './deploy-command/user-project.ts';
 import { text } from './facts/values.ts';
 import { assertCallsDescribed } from './google/described-calls.ts';
@@ -26,6 +27,10 @@ test(
       main: { ...withFunction('ledger'), streams: ['ledger'], republisher: { cloud_run: 'republisher' } },
       named: { ...withFunction('once'), deployment: 'billing' },
       twin: withFunction('twice'),
+      patient: {
+        subscribers: {},
+        functions: { twice: { subscription: 'twice-push', oldest_age_seconds: 3600 } },
+      },
       undrawn: { ...withFunction('other'), create_dashboard: false },
     });
     const names = resources
@@ -33,7 +38,7 @@ test(
       .map(({ values }) => text(values['name']));
     assert.deepEqual(
       names.map((name) => /^pubsub_guarantees_(\w+)_[\da-f]{6}$/.exec(name)?.[1]),
-      ['dropped', 'held', 'held_wait', 'lateness', 'billing_dropped', 'dropped'],
+      ['dropped', 'held', 'held_wait', 'lateness', 'billing_dropped', 'dropped', 'dropped'],
     );
     assert.equal(new Set(names).size, names.length);
     outputOf(await there.run('root', 'apply', 'plan'));
@@ -64,9 +69,46 @@ test('deploy plans a metric only while the caller may create it', needsProvider,
   const denied = await plan();
   assert.match(
     denied,
-    /Warning: you lack logging\.logMetrics\.create .*: dropped\..*google_monitoring_dashboard/s,
+    /Warning: you lack logging\.logMetrics\.create,.*: dropped\..*google_monitoring_dashboard/s,
   );
   assert.doesNotMatch(denied, /google_logging_metric|Dropped duplicates/);
   isGranted = true;
   assert.match(await plan(), /google_logging_metric\.dashboard\["dropped"\] will be created/);
+});
+
+test('a caller who may only read the metrics can change and remove a deployment', {
+  skip: needsProvider.skip || fullOnly.skip,
+}, async (t) => {
+  let isAdministrator = true;
+  const apis = await googleApis(({ api, method, path, body }) => {
+    if (isAdministrator) return undefined;
+    if (api === 'logging' && method !== 'GET')
+      return [403, { error: { code: 403, status: 'PERMISSION_DENIED' } }];
+    if (!path.endsWith(':testIamPermissions')) return undefined;
+    const isGranted = (permission: string) => !/\.logMetrics\.(?!get)/.test(permission);
+    return [200, { permissions: (body['permissions'] as string[]).filter(isGranted) }];
+  });
+  const project = await userProject(apis.environment);
+  t.after(async () => Promise.all([project.close(), apis.close()]));
+  const once = `project: demo-project
+region: europe-west1
+topics: { entries: {}, ordered: {} }
+functions:
+  once: { kind: dedup, from: orders, to: unique }
+`;
+  const deploy = async (config: string, options: object = { yes: true }) => {
+    const { code, output } = await project.deploy(config, options);
+    assert.equal(code, 0, output);
+    return output;
+  };
+  await deploy(`${once}  ledger: { kind: fifo, from: entries, to: ordered }\n`);
+  isAdministrator = false;
+  const changed = await deploy(once, { yes: true, retire: ['ledger'] });
+  assert.match(changed, /stay missing or outdated: dropped\./);
+  assert.match(
+    changed,
+    /delete these log-based metrics: pubsub_guarantees_held_\w+, pubsub_guarantees_held_wait_/,
+  );
+  const removed = await deploy(once, { destroy: true, input: 'demo-project\n' });
+  assert.match(removed, /delete these log-based metrics: pubsub_guarantees_dropped_/);
 });

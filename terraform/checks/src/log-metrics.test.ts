@@ -1,6 +1,6 @@
 /** Tests the dashboard's log-based metrics on both routes. gcloud.test.ts compares the routes with each other. */
 import assert from 'node:assert/strict';
-import { cpSync, readdirSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { factsOfDryRun } from './facts/dry-run-facts.ts';
@@ -15,6 +15,7 @@ import { readPlan } from './plans.ts';
 
 const ONCE = '--function=once:dedup:orders:unique';
 const FIFO = '--function=ledger:fifo:entries:ordered';
+const OWN_DESCRIPTION = '--description=pubsub-guarantees: Messages.\n';
 const DENIED = {
   ASKED: 'logging metrics',
   REFUSAL: 'PERMISSION_DENIED: The caller does not have permission.',
@@ -109,7 +110,8 @@ test('gcloud.sh warns and creates the dashboard if it may not create a metric', 
 });
 
 test('gcloud.sh --destroy also removes the metric of a retired function', async () => {
-  const state = await all.project([...WITH_APIS, 'logging metrics pubsub_guarantees_held']);
+  const state = await all.project(WITH_APIS);
+  writeFileSync(join(state, 'logging metrics pubsub_guarantees_held'), OWN_DESCRIPTION);
   assert.deepEqual(metricsIn((await all.run([ONCE, '--destroy'], { state })).state), []);
 });
 
@@ -127,7 +129,7 @@ const TERRAFORM_METRIC = 'pubsub_guarantees_dropped_0a1b2c';
 test("deploy --destroy with `alerts: false` removes the script's metrics, but not Terraform's", async (t) => {
   const [project, , state] = await withFakeGcloud(t);
   cpSync(first.state, state, { recursive: true });
-  writeFileSync(join(state, `logging metrics ${TERRAFORM_METRIC}`), '');
+  writeFileSync(join(state, `logging metrics ${TERRAFORM_METRIC}`), OWN_DESCRIPTION);
   const { code, output } = await project.deploy(`${CONFIG}alerts: false\n`, DESTROY);
   assert.equal(code, 0, output);
   assert.deepEqual(metricsIn(state), [TERRAFORM_METRIC]);
@@ -142,4 +144,17 @@ test('deploy --destroy warns and continues if it may list metrics but not delete
   });
   assert.equal(code, 0, output);
   assert.match(output, /Warning: the log-based metric pubsub_guarantees_dropped was not deleted/);
+});
+
+test("deploy and --destroy leave a user's metric of the same name unchanged", async (t) => {
+  const [project, , state] = await withFakeGcloud(t);
+  cpSync(first.state, state, { recursive: true });
+  const file = join(state, 'logging metrics pubsub_guarantees_dropped');
+  const flags = '--description=Expired messages\n--log-filter=jsonPayload.message="expired"\n';
+  writeFileSync(file, flags);
+  const deployed = await project.deploy(CONFIG, { with: 'gcloud', yes: true });
+  assert.match(deployed.output, /pubsub_guarantees_dropped belongs to another program/);
+  const removed = await project.deploy(CONFIG, DESTROY);
+  assert.equal(removed.code, 0, removed.output);
+  assert.equal(readFileSync(file, 'utf8'), flags);
 });
