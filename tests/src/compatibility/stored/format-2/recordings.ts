@@ -27,6 +27,7 @@ export const RELEASES: readonly Release[] = [
   { commit: '54c394c8', format: 10, onlyAdds: true },
   { commit: '97b6f873', format: 11, onlyAdds: true },
   { commit: 'f0d93346', format: 12, onlyAdds: true },
+  { commit: '181e482d', format: 13, onlyAdds: true },
 ];
 
 export const fileOf = ({ commit }: Release, path: string): URL =>
