@@ -104,3 +104,13 @@ test('a subscriber behind latest gets a warning, unless it keeps the order of th
   assert.match(warningsWith('').join(), /:2: warning: Behind copy, .*older version.*latest or orderingKeys/);
   assert.deepEqual(['orderingKeys: true', latest('time')].flatMap(warningsWith), []);
 });
+
+test('dev warns of a changed target only if the file gives the new topic no subscription', () => {
+  const warningsWith = (rest: string): string[] =>
+    reloadWarnings(
+      relay('dedup'),
+      load(`functions: { copy: { kind: dedup, from: source, to: goods } }\n${rest}`),
+    );
+  assert.match(warningsWith('').join(), /discards every forwarded message/);
+  assert.deepEqual(warningsWith('subscriptions: { reader: { topic: goods } }'), []);
+});
