@@ -28,6 +28,8 @@ type Ended = Readonly<{ code: number | null; output: string }>;
 /** The subfolder of the second config file. */
 export const SECOND_FOLDER = 'second';
 export const SECRET = { id: 'acceptance-key', variable: 'ACCEPTANCE_KEY' } as const;
+/** Both routes declare one of the demo's subscriptions. An additional subscription would collect an unread backlog. */
+export const DECLARED = { subscription: 'fifo-out-sub', topic: 'fifo-out' } as const;
 
 /**
  * The first four functions use the demo's topics. `starter` and `billing` are the service and the subscriber of `init`.
@@ -45,6 +47,8 @@ functions:
   fifo: { kind: fifo, from: fifo-in, to: fifo-out, maxInstances: 3 }
   pipeline: { kind: pipeline, from: pipeline-in, to: pipeline-out, maxInstances: 3, env: { LOG_LEVEL: ${logLevel} } }
   saga: { kind: saga, from: saga, steps: [food-payments], maxInstances: 3, module: ${JSON.stringify(relative(folder, SAGAS))} }
+subscriptions:
+  ${DECLARED.subscription}: { topic: ${DECLARED.topic} }
 subscribers:
   billing: { topic: orders, once: true, later: true, inOrder: true }
   audit: { topic: audits, once: true, later: true, inOrder: true }
@@ -71,6 +75,8 @@ functions:
   orders-once: { kind: dedup, from: dedup-in, to: dedup-out, maxInstances: 3 }
   reminders: { kind: delay, from: delay-in, to: delay-out, maxInstances: 3 }
   parcels: { kind: fifo, from: fifo-in, to: fifo-out, maxInstances: 3 }
+subscriptions:
+  ${DECLARED.subscription}: { topic: ${DECLARED.topic} }
 `;
 
 export class Deployment {

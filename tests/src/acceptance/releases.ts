@@ -91,7 +91,7 @@ export async function checkRemoval(clients: Clients, deployment: Deployment): Pr
     ...(await list(`pubsub/v1/${project}/subscriptions`)).filter(
       (name) =>
         basename(name).replace(/-(push|return|dead-letters)$/, '') in
-        { ...config.functions, ...config.subscribers },
+        { ...config.functions, ...config.subscribers, ...config.subscriptions },
     ),
   ];
   const { length } = await listDeployed();

@@ -2,6 +2,7 @@
 import { ASSUMPTIONS, checkAssumption, titleOf } from './assumptions/index.ts';
 import { createTestQueue } from './assumptions/cloud-tasks.ts';
 import { type Clients, connect } from './clients.ts';
+import { checkDeclaredSubscription } from './declared-subscription.ts';
 import { SECRET } from './deployment.ts';
 import { waitForDoctor } from './doctor.ts';
 import { addSecretVersion, checkDestroy, checkFailedRevision, checkRotation } from './releases.ts';
@@ -16,6 +17,7 @@ const STEPS = {
   doctor: 'Wait for the doctor',
   second: 'Deploy a second file around existing resources',
   traffic: "Publish the demo's events and redeploy a function and the service",
+  pull: 'Pull a stream from the declared subscription',
   assumptions: 'Check the assumptions',
   secret: 'Rotate a secret',
   revision: 'Deploy a revision that fails, and then its fix',
@@ -60,6 +62,7 @@ export async function runAcceptance(run: Run): Promise<Results> {
     await step('doctor', async () => waitForDoctor(connected, run));
     await step('second', async () => second.deploy(connected, deployment, signal));
     await step('traffic', async () => checkTraffic(connected, run, results));
+    await step('pull', async () => checkDeclaredSubscription(connected, signal));
     await step('assumptions', async () =>
       checkAssumptions({ ...connected, second: second.clients }, run, results),
     );

@@ -1,13 +1,18 @@
 /** Sends ordered messages through the deployed `fifo` function. */
 import type { Message } from '@google-cloud/pubsub';
 import type { Clients } from '../clients.ts';
+import { DECLARED } from '../deployment.ts';
 import { MINUTE_MS, poll } from '../poll.ts';
 
 /** Publishes the numbers 1 to `count`. Resolves to the seconds from the first publish to the last forwarded message. */
-export async function sendStream({ pubsub }: Clients, sequenceKey: string, count: number): Promise<number> {
+export async function sendStream(
+  { pubsub }: Pick<Clients, 'pubsub'>,
+  sequenceKey: string,
+  count: number,
+  subscriptionName: string = DECLARED.subscription,
+): Promise<number> {
   const arrived = new Map<string | undefined, Message>();
-  // The earlier step that sends the demo's events has created this subscription.
-  const subscription = pubsub.subscription('fifo-out-sub').on('message', (message) => {
+  const subscription = pubsub.subscription(subscriptionName).on('message', (message) => {
     if (message.attributes['sequenceKey'] === sequenceKey)
       arrived.set(message.attributes['sequence'], message);
     message.ack();
