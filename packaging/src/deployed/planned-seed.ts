@@ -12,6 +12,8 @@ export function readSeed(plan: readonly Planned[], toLocalUrl: (url: string) => 
     topic: last(values['topic']),
     filter: values['filter'] ?? '',
     ackDeadlineSeconds: values['ack_deadline_seconds'],
+    enableMessageOrdering: values['enable_message_ordering'] ?? false,
+    enableExactlyOnceDelivery: values['enable_exactly_once_delivery'] ?? false,
     retryPolicy: at(values, 'retry_policy') ?? null,
     deadLetterPolicy: at(values, 'dead_letter_policy') ?? null,
     ...('push_config' in values && {
