@@ -1,19 +1,21 @@
 """Requests each guarantee by setting message attributes."""
 import os
+import sys
 from datetime import timedelta
 
 from google.cloud import pubsub_v1
 
 publisher = pubsub_v1.PublisherClient()
-topic = publisher.topic_path(os.environ["GOOGLE_CLOUD_PROJECT"], "pipeline-in")
+orders, reminders, parcels = sys.argv[1:] or ["pipeline-in"] * 3
 
 
-def publish(text, **attributes):
-    publisher.publish(topic, text.encode(), **attributes).result()
+def publish(topic, text, **attributes):
+    path = publisher.topic_path(os.environ["GOOGLE_CLOUD_PROJECT"], topic)
+    publisher.publish(path, text.encode(), **attributes).result()
 
 
-publish("paid", dedupId="payment-42")
-publish("paid", dedupId="payment-42")
-publish("shipped", sequenceKey="parcel-7", sequence="2")
-publish("packed", sequenceKey="parcel-7", sequence="1")
-publish("reminder", dedupId="reminder-42", delay=str(timedelta(seconds=2)))
+publish(orders, "paid", dedupId="payment-42")
+publish(orders, "paid", dedupId="payment-42")
+publish(parcels, "shipped", sequenceKey="parcel-7", sequence="2")
+publish(parcels, "packed", sequenceKey="parcel-7", sequence="1")
+publish(reminders, "reminder", dedupId="reminder-42", delay=str(timedelta(seconds=2)))

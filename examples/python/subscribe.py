@@ -1,5 +1,6 @@
 """An ordinary subscriber of the function's output topic."""
 import os
+import sys
 
 from google.cloud import pubsub_v1
 
@@ -11,6 +12,7 @@ def handle(message):
     message.ack()
 
 
+subscription = sys.argv[1] if len(sys.argv) > 1 else "pipeline-out-sub"
 with pubsub_v1.SubscriberClient() as subscriber:
-    name = subscriber.subscription_path(os.environ["GOOGLE_CLOUD_PROJECT"], "pipeline-out-sub")
+    name = subscriber.subscription_path(os.environ["GOOGLE_CLOUD_PROJECT"], subscription)
     subscriber.subscribe(name, handle).result()

@@ -2,7 +2,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"flag"
 	"fmt"
 	"log"
 	"os"
@@ -18,7 +20,9 @@ func main() {
 	}
 	defer client.Close()
 
-	err = client.Subscriber("pipeline-out-sub").Receive(ctx, func(_ context.Context, message *pubsub.Message) {
+	flag.Parse()
+	subscriber := client.Subscriber(cmp.Or(flag.Arg(0), "pipeline-out-sub"))
+	err = subscriber.Receive(ctx, func(_ context.Context, message *pubsub.Message) {
 		// Use the dedupId as the idempotency key for your side effects.
 		fmt.Println(string(message.Data), message.Attributes["dedupId"])
 		message.Ack()

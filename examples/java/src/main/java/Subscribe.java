@@ -11,7 +11,8 @@ public final class Subscribe {
       System.out.println(message.getData().toStringUtf8() + " " + message.getAttributesOrThrow("dedupId"));
       reply.ack();
     };
-    var name = ProjectSubscriptionName.of(System.getenv("GOOGLE_CLOUD_PROJECT"), "pipeline-out-sub");
+    var subscription = args.length > 0 ? args[0] : "pipeline-out-sub";
+    var name = ProjectSubscriptionName.of(System.getenv("GOOGLE_CLOUD_PROJECT"), subscription);
     var builder = Subscriber.newBuilder(name, handle);
     LocalStack.channel().ifPresent(channel ->
         builder.setChannelProvider(channel).setCredentialsProvider(NoCredentialsProvider.create()));

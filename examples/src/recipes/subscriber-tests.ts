@@ -1,0 +1,210 @@
+/** Runs each language's subscribers unchanged, on the stack that `dev` starts for the README's config file. */
+import assert from 'node:assert/strict';
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { createInterface } from 'node:readline';
+import { DatabaseSync } from 'node:sqlite';
+import { test, type TestContext } from 'node:test';
+import { until } from 'pubsub-guarantees-emulator';
+import { type DevStack, startDevStack } from '../../../emulator/src/commands/dev/stack.ts';
+import { loadConfig } from '../../../emulator/src/config-loader/index.ts';
+import { folder } from '../../../emulator/src/stack/cli-fixture.ts';
+import { blocksRunBy, codeBlocks } from '../code-blocks.ts';
+import type { Command } from './language-tests.ts';
+
+type Options = Readonly<{ skip: string | false }>;
+type Program = Readonly<{ child: ChildProcessWithoutNullStreams; lines: string[] }>;
+type Shop = Readonly<{
+  stack: DevStack;
+  path: (name: string) => string;
+  /** The standard error of all programs. */
+  errors: string[];
+  start: (command: Command) => Program;
+}>;
+
+const MINUTE_MS = 60_000;
+const [EXPORT = '', ...COMMANDS] = blocksRunBy('docs/recipes/other-languages.md', import.meta.url).flatMap(
+  (code) => code.trimEnd().split('\n'),
+);
+
+const range = (first: number, last: number): number[] =>
+  Array.from({ length: last - first + 1 }, (_, index) => first + index);
+
+/** `additions` extends the README's file. The programs share an empty folder, and get the page's variables. */
+async function startShop(t: TestContext, additions = ''): Promise<Shop> {
+  const path = folder(t);
+  writeFileSync(
+    path('readme.yaml'),
+    codeBlocks('README.md').find(({ language }) => language === 'yaml')?.code ?? '',
+  );
+  writeFileSync(path('shop.yaml'), `extends: ./readme.yaml\n${additions}`);
+  const stack = await startDevStack(loadConfig(path('shop.yaml')), { portBase: 0, log: () => {} });
+  t.after(() => stack.close());
+  const variables = EXPORT.replace('127.0.0.1:8700', stack.addresses.pubsub);
+  assert.ok(variables.includes(`PUBSUB_EMULATOR_HOST=${stack.addresses.pubsub}`), variables);
+  const env = { ...process.env, METADATA_SERVER_DETECTION: 'none', NO_GCE_CHECK: 'true' };
+  const errors: string[] = [];
+  function start(command: Command): Program {
+    const child = spawn('sh', ['-c', `${variables}; exec "$@"`, 'sh', ...command], { cwd: path('.'), env });
+    const ended = once(child, 'close');
+    t.after(() => child.kill('SIGKILL') && ended);
+    const lines: string[] = [];
+    createInterface(child.stdout).on('line', (line) => lines.push(line));
+    createInterface(child.stderr).on('line', (line) => errors.push(line));
+    return { child, lines };
+  }
+  return { stack, path, errors, start };
+}
+
+/** Publishes messages whose data is `KEY:NUMBER`. On `parcels-sorted`, they stand for a batch that `fifo` repeats. */
+async function publish(
+  { stack }: Shop,
+  topic: string,
+  key: string,
+  numbers: readonly number[],
+): Promise<void> {
+  const messages = numbers.map((number) => ({
+    data: btoa(`${key}:${number}`),
+    orderingKey: key,
+    attributes: { dedupId: `${key}-${number}`, sequenceKey: key, sequence: String(number) },
+  }));
+  const { control, project } = stack.addresses;
+  const response = await fetch(`${control}/v1/projects/${project}/topics/${topic}:publish`, {
+    method: 'POST',
+    body: JSON.stringify({ messages }),
+  });
+  assert.equal(response.status, 200, await response.text());
+}
+
+/** Judges the committed rows of the table `events`. Triggers on that table make the handler fail. */
+export async function assertOrderedEffects(t: TestContext, command: Command): Promise<void> {
+  const shop = await startShop(
+    t,
+    'functions: { parcels: { env: { ORDER_ON_GAP: skip, ORDER_GAP_TIMEOUT: 10m } } }',
+  );
+  const { clock } = shop.stack;
+  const database = new DatabaseSync(shop.path('subscriber.db'), { timeout: MINUTE_MS });
+  t.after(() => database.close());
+  // In WAL mode, this test's reads don't block the subscribers.
+  database.exec('PRAGMA journal_mode = WAL; CREATE TABLE events (data BLOB)');
+  const select = database.prepare('SELECT CAST(data AS TEXT) AS text FROM events ORDER BY rowid');
+  const effects = (): string[] => select.all().map(({ text }) => String(text));
+  const numbersOf = (key: string): number[] =>
+    effects()
+      .filter((text) => text.startsWith(`${key}:`))
+      .map((text) => Number(text.split(':')[1]));
+  /** Moves the clock whenever the subscribers are silent, so that ack deadlines, backoffs and gaps pass. */
+  async function waitFor(isDone: () => boolean): Promise<void> {
+    let lastCount = -1;
+    await until(
+      async () => {
+        if (isDone()) return true;
+        const count = effects().length + shop.errors.length;
+        if (count === lastCount) await clock.advance(2 * MINUTE_MS);
+        lastCount = count;
+        return false;
+      },
+      () => `${String(isDone)}\n${effects().join()}\n${shop.errors.slice(-30).join('\n')}`,
+      1_200,
+    );
+  }
+
+  const keys = range(1, 20).map((number) => `parcel${number}`);
+  for (const key of keys) {
+    database.exec(`CREATE TRIGGER ${key} BEFORE INSERT ON events WHEN CAST(NEW.data AS TEXT) = '${key}:3'
+      BEGIN SELECT RAISE(ABORT, '${key} is broken'); END`);
+    await publish(shop, 'parcels', key, range(1, 6).toReversed());
+  }
+  await clock.advance(MINUTE_MS);
+  const programs = [shop.start([...command, 'tracking']), shop.start([...command, 'tracking'])];
+  await waitFor(() => keys.every((key) => shop.errors.some((line) => line.includes(`${key} is broken`))));
+  await publish(shop, 'parcels', 'healthy', [3, 2, 1]);
+  await waitFor(() => numbersOf('healthy').includes(3));
+  for (const key of keys) assert.deepEqual(numbersOf(key), [1, 2], `${key} waits for its failed number`);
+
+  for (const key of keys) database.exec(`DROP TRIGGER ${key}`);
+  await publish(shop, 'parcels', 'skipped', [1, 2, 4, 5]);
+  await publish(shop, 'parcels', 'copied', range(1, 50));
+  await clock.advance(12 * MINUTE_MS);
+  await waitFor(() => numbersOf('copied').includes(50) && keys.every((key) => numbersOf(key).includes(6)));
+
+  // A subscriber prints just before its commit, so the signal arrives while it holds messages.
+  const firstToPrint = Promise.race(
+    programs.map(({ child }) => once(child.stdout, 'data').then(() => child)),
+  );
+  void firstToPrint.then((child) => child.kill('SIGKILL'));
+  await Promise.all(keys.map((key) => publish(shop, 'parcels', key, range(7, 9))));
+  await publish(shop, 'parcels-sorted', 'copied', range(1, 50));
+  await publish(shop, 'parcels', 'copied', [51]);
+
+  const expected = Object.entries({
+    ...Object.fromEntries(keys.map((key) => [key, range(1, 9)])),
+    healthy: [1, 2, 3],
+    skipped: [1, 2, 4, 5],
+    copied: range(1, 51),
+  });
+  await waitFor(() => expected.every(([key, numbers]) => numbersOf(key).includes(Math.max(...numbers))));
+  assert.deepEqual(
+    expected.map(([key]) => [key, numbersOf(key)]),
+    expected,
+  );
+  assert.deepEqual(
+    new Set(programs.map(({ child }) => child.signalCode ?? child.exitCode)),
+    new Set(['SIGKILL', null]),
+  );
+}
+
+export function testOrderedSubscriber(
+  language: string,
+  command: Command,
+  options: Options = { skip: false },
+): void {
+  void test(
+    `${language}: each effect exists once and in order after failures, a skipped number, copies and a SIGKILL`,
+    options,
+    (t) => assertOrderedEffects(t, command),
+  );
+
+  void test(
+    `${language}: the default subscription and an exactly-once subscription share a database`,
+    options,
+    async (t) => {
+      const shop = await startShop(t, 'subscriptions: { pipeline-out-sub: { topic: orders-unique } }');
+      await publish(shop, 'orders-unique', 'order', [1, 1, 2]);
+      for (const args of [[], ['invoices']]) {
+        const { lines } = shop.start([...command, ...args]);
+        await until(
+          () => lines.length >= 2,
+          () => `two lines: ${shop.errors.slice(-30).join('\n')}`,
+        );
+        assert.deepEqual(lines, ['order:1 order-1', 'order:2 order-2']);
+      }
+    },
+  );
+}
+
+/** `commandOf` gets the name of a Python script on the page, such as `subscribe_in_order`. */
+export function testReadmeCommands(
+  language: string,
+  commandOf: (name: string) => Command,
+  options: Options,
+): void {
+  void test(`${language}: the page's commands work with the README's config file`, options, async (t) => {
+    const shop = await startShop(t);
+    function start(line = ''): Program {
+      const [, script = '', ...args] = line.split(' ');
+      return shop.start([...commandOf(script.replace('.py', '')), ...args]);
+    }
+    assert.deepEqual(await once(start(COMMANDS[0]).child, 'close'), [0, null], shop.errors.join('\n'));
+    const subscribers = COMMANDS.slice(1).map((line) => start(line));
+    await until(
+      () => subscribers.flatMap(({ lines }) => lines).length >= 4,
+      () => `four lines: ${shop.errors.slice(-30).join('\n')}`,
+    );
+    assert.deepEqual(
+      subscribers.map(({ lines }) => lines.map((line) => line.split(' ')[0])),
+      [['paid'], ['reminder'], ['packed', 'shipped']],
+    );
+  });
+}
