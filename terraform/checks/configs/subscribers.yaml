@@ -16,6 +16,10 @@ functions:
       onMissing: continue
       onTie: lastPublished
 
+subscriptions:
+  invoices: { topic: orders-unique, exactlyOnce: true }
+  reminders: { topic: reminders-due }
+
 subscribers:
   billing: { topic: orders, once: true, inOrder: true, later: true }
   audit: { topic: events, subscription: audit.Trail, filter: 'NOT attributes.type = "${test}"', orderingKeys: true }

@@ -16,3 +16,8 @@ export function addNetwork(resources: Resources, network: string, subnetworks: r
   for (const name of subnetworks)
     resources.set(`compute/projects/demo-project/regions/europe-west1/subnetworks/${name}`, { name });
 }
+
+export function addAccount(resources: Resources, email: string): void {
+  const name = `projects/demo-project/serviceAccounts/${email}`;
+  resources.set(`iam/${name}`, { name, email });
+}

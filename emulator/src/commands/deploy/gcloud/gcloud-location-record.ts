@@ -9,7 +9,7 @@ import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join, parse } from 'node:path';
 import { readText } from '../../../input/index.js';
 import type { DeployTarget } from '../deployer.ts';
-import { hasSubscriptions, readInventory } from './gcloud-inventory.ts';
+import { declaredSubscriptions, hasSubscriptions, readInventory } from './gcloud-inventory.ts';
 import { GcloudProject } from './gcloud-project.ts';
 import { print, shortPath } from '../run-tool.ts';
 
@@ -49,7 +49,7 @@ export async function checkLocationUnchanged(config: Config): Promise<void> {
       );
     },
   );
-  if (!hasSubscriptions(inventory, config)) return;
+  if (!hasSubscriptions(inventory, config) && declaredSubscriptions(inventory).size === 0) return;
   throw new Error(
     `${changeMessage} Waiting messages and deduplication records would stay behind, so nothing was changed.\n` +
       `Restore "${recordedLocation[changedKey]}". To move, deploy a second config file to another project and let this deployment drain, or first remove it with --destroy.` +
