@@ -93,5 +93,6 @@ Topic.prototype.publishMessage = async function (message) {
 test('the gcloud run fails if a message is lost, and still deletes its project', fullOnly, async (t) => {
   const { code, report, created, deleted } = await (await startWithFakeGcloud(t, '', LOSE_MESSAGE)).ended;
   assert.match(report, /events \| FAILED \| \d+ \| Violations: 1 \|[^]*lost: .*reminder-order-028/);
+  assert.match(report, /declared subscription \| passed \|/);
   assert.deepEqual([code, created.length, deleted], [1, 1, created]);
 });

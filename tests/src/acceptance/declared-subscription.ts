@@ -6,12 +6,14 @@ import { status } from '@grpc/grpc-js';
 import { sendStream } from './assumptions/streams.ts';
 import type { Clients } from './clients.ts';
 import { DECLARED } from './deployment.ts';
-import { poll, WAITS } from './poll.ts';
+import { MINUTE_MS, poll } from './poll.ts';
 
 type Delivery = Readonly<{ sequence: number; messageId: string; acknowledge(): Promise<unknown> }>;
 type Receive = (awaited: string) => Promise<Delivery>;
 
 const STREAM_LENGTH = 100;
+/** Longer than the ack deadline plus the longest backoff. */
+const MAX_READ_MS = 15 * MINUTE_MS;
 
 export async function checkDeclaredSubscription(
   { pubsub }: Pick<Clients, 'pubsub'>,
@@ -21,11 +23,15 @@ export async function checkDeclaredSubscription(
   // A second subscription shows when the whole stream is in the topic. Otherwise a slow function would lower the rate,
   // and would look like a key that is held back.
   const [observer] = await pubsub.createSubscription(DECLARED.topic, key);
-  await sendStream({ pubsub }, key, STREAM_LENGTH, observer.name).finally(async () => observer.delete());
+  try {
+    await sendStream({ pubsub }, key, STREAM_LENGTH, observer.name);
+  } finally {
+    await observer.delete();
+  }
 
   const client = new v1.SubscriberClient((await pubsub.getClientConfig()) as Record<string, string>);
   const subscription = client.subscriptionPath(pubsub.projectId, DECLARED.subscription);
-  const deadline = performance.now() + WAITS.deliveryMs;
+  const deadline = performance.now() + MAX_READ_MS;
   const receive: Receive = async (awaited) =>
     poll(`${awaited} in ${DECLARED.subscription}.`, async () => pullOne(client, subscription, key), {
       limitMs: Math.max(0, Math.round(deadline - performance.now())),
