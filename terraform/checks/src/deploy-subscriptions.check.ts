@@ -51,11 +51,11 @@ async function openProject(t: TestContext, route: 'terraform' | 'gcloud') {
   if (route === 'gcloud') apis.resources.set(`firestore/${P}/databases/pubsub-guarantees`, {});
   return {
     apis,
-    async deploy(
+    deploy: async (
       config: string,
       options: Parameters<typeof project.deploy>[1] = {},
       expectedCode = 0,
-    ): Promise<string> {
+    ): Promise<string> => {
       const { code, output } = await project.deploy(HEAD + config, {
         yes: true,
         ...(route === 'gcloud' && { with: route }),
