@@ -116,8 +116,11 @@ test('deploy manages a file that has only subscriptions', async (t) => {
     assert.match(list(), /grant pubsub subscriptions on moved /);
   });
 
-  await t.test('--destroy leaves only the undeclared subscription', async () => {
+  await t.test('--destroy leaves only the subscriptions that its file does not declare', async () => {
     await deploy(moved, { destroy: true, input: 'demo-project\n' });
-    assert.deepEqual(list().match(/^(pubsub subscriptions|alert) .*/gm), ['pubsub subscriptions undeclared']);
+    assert.deepEqual(list().match(/^(pubsub subscriptions|alert) .*/gm), [
+      'pubsub subscriptions kept',
+      'pubsub subscriptions undeclared',
+    ]);
   });
 });

@@ -88,6 +88,16 @@ test('an adoption names the missing ordering and the expiry that it keeps', asyn
   assert.match(notes.join(), /no message ordering.*expires after 86400s/s);
 });
 
+test('an adoption names the filter, the short retention and the push endpoint that it keeps', async () => {
+  setSubscription({
+    filter: 'attributes:paid',
+    messageRetentionDuration: '600s',
+    pushConfig: { pushEndpoint: 'https://shop.example/' },
+  });
+  const { notes } = await prepareDeclaredAdoption(google, config, ['worker'], []);
+  assert.match(notes.join(), /filter: attributes:paid.*after 600s.*no reader can pull/s);
+});
+
 test('gcloud requires --adopt for a hand-made subscription, and rejects it for a missing subscription', async () => {
   await assert.rejects(planDeclaredSubscriptions(config, setSubscription({}), []), /add --adopt worker/);
   await assert.rejects(planDeclaredSubscriptions(config, EMPTY_INVENTORY, ['worker']), /does not exist/);
@@ -173,6 +183,8 @@ test('gcloud warns about a changed target only if no subscription of it remains'
   assert.equal(warns(config, EMPTY_INVENTORY), false);
   assert.equal(warns(configOf(FUNCTION), setSubscription({})), false);
   assert.equal(warns(configOf(FUNCTION), setSubscription(OWNED)), true);
+  assert.equal(warns(configOf(FUNCTION), setSubscription({ detached: true })), true);
+  assert.equal(warns(configOf(FUNCTION), setSubscription({ topic: 'projects/core/topics/unique' })), true);
 });
 
 test('the plan names each revoked role, unless it grants the role again or removes the resource', () => {
