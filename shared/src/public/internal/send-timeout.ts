@@ -1,0 +1,1 @@
+export * from '../../google/send-timeout.ts';
