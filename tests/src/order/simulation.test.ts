@@ -10,11 +10,12 @@ import fc from 'fast-check';
 import { byDepth, SEED } from '#shared/fixtures/depth.ts';
 import type { Mutation } from './mutation.ts';
 import { checkPromises } from './invariants.ts';
-import { RACING, type Schedule } from './schedule.ts';
+import { BEHIND, RACING, type Schedule } from './schedule.ts';
 import { simulate, type Simulated } from './simulation.ts';
 import { diedEverywhere } from '../engine/died-everywhere.ts';
 import { newTally, type Tally } from '../engine/places.ts';
 import { PLACES } from './places.ts';
+import type { Extensions } from './watched-store.ts';
 
 const RUNS = byDepth(300, 3_000);
 
@@ -66,9 +67,29 @@ async function search(): Promise<Found> {
   return { crashes, faults, repeats };
 }
 
+/** Extended batches need a long backlog, so these schedules are expensive. Runs them until each end has occurred. */
+async function searchBacklogs(): Promise<Extensions> {
+  const total = { started: 0, takenOver: 0, failed: 0 };
+  const minRuns = byDepth(6, 100);
+  const schedules = fc.sample(plans(fc.constantFrom(0.005, 0.01, 0.02)), {
+    numRuns: minRuns + 60,
+    seed: SEED,
+  });
+  for (const [index, drawn] of schedules.entries()) {
+    if (index >= minRuns && total.takenOver > 0 && total.failed > 0) break;
+    const plan = { ...drawn, ...BEHIND, fatal: drawn.fatal / 100 };
+    const { store } = await checked(plan).catch((cause: unknown) => {
+      throw new Error(`This schedule failed: ${JSON.stringify(plan)}`, { cause });
+    });
+    for (const name of ['started', 'takenOver', 'failed'] as const) total[name] += store.extensions[name];
+  }
+  return total;
+}
+
 // The random schedules run before the first test starts. Inside a test, node:test tracks every promise, which takes a
 // third of the run time.
 const [found] = await Promise.allSettled([search()]);
+const [backlogs] = await Promise.allSettled([searchBacklogs()]);
 
 test('the ordering invariants hold in random schedules with crashes, poison, gaps and counter resets', () => {
   if (found.status === 'rejected') throw found.reason;
@@ -85,6 +106,13 @@ test('the search crashes processes at every crash point of the ordering protocol
   diedEverywhere(context, counts);
   // The schedules never target an unlisted point.
   assert.deepEqual(crashes.places().toSorted(), PLACES.toSorted());
+});
+
+test('the ordering invariants hold when extended batches crash and fail', (context) => {
+  if (backlogs.status === 'rejected') throw backlogs.reason;
+  const { started, takenOver, failed } = backlogs.value;
+  context.diagnostic(`${started} extended batches, ${takenOver} taken over, ${failed} failed`);
+  assert.ok(takenOver > 0 && failed > 0, 'extended batches must both crash and fail');
 });
 
 async function checked(plan: Schedule, crashes?: Tally): Promise<Simulated> {

@@ -5,11 +5,12 @@
 import { type VirtualClock, virtualClock } from '#shared/testing/virtual-clock.ts';
 import type { Context } from '#shared/core/handler.ts';
 import { silent, withHashedIdentifiers } from '#shared/core/log.ts';
-import type { Outcome } from '#shared/core/outcome.ts';
+import { ack, type Outcome } from '#shared/core/outcome.ts';
 import { memoryPayloads } from '#shared/payload/memory.ts';
 import { type MemoryStreams, memoryStreams } from '#shared/order/memory.ts';
 import { supervise } from '#shared/fixtures/supervisor.ts';
 import type { Tally } from '../engine/places.ts';
+import { holdBacklog } from './backlog.ts';
 import { type Recording, checkedHandlers } from './checking-handler.ts';
 import { drawnFaults, FAULTS_END_MS } from './drawn-faults.ts';
 import type { Mutation } from './mutation.ts';
@@ -17,7 +18,7 @@ import { CONSUMER, contextFor, refOf, type Schedule } from './schedule.ts';
 import { startConsumer } from './simulated-process.ts';
 import { randomFrom } from '#shared/testing/engine/random.ts';
 import { watchedStore } from './watched-store.ts';
-import { keysOf, type Sent, type Traffic, traffic } from './traffic.ts';
+import { keysOf, messageOf, type Sent, type Traffic, traffic } from './traffic.ts';
 import type { World } from './world.ts';
 
 export type Simulated = Readonly<{
@@ -110,8 +111,16 @@ export async function simulate(plan: Schedule, mutation: Mutation = {}, crashes?
     (restart) => void clock.after(1_000 + random.upTo(20_000), restart),
   );
   const worker = () => workers.at(random.upTo(workers.size));
+  for (const key of plan.backlog ? keysOf(plan) : []) {
+    const early = made.sent.filter(
+      (sent) => sent.key === key && sent.number > 1 && sent.number <= (plan.backlog ?? 0),
+    );
+    const held = [...new Map(early.map((sent) => [sent.number, sent])).values()];
+    await holdBacklog(store, refOf(key), held.map(messageOf));
+    for (const { id } of held) settled.set(id, ack('held'));
+  }
   const come = new Set<string>();
-  for (const message of made.sent) {
+  for (const message of made.sent.filter(({ id }) => !settled.has(id))) {
     const name = `${message.key}#${message.number}`;
     const afterMs = plan.inTurn && !come.has(name) ? message.number : random.upTo(plan.spreadMs);
     come.add(name);
