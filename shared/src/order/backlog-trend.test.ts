@@ -22,11 +22,14 @@ test('a backlog that grows for ten minutes is reported once a minute, until it s
 });
 
 test('a backlog that grows in bursts is reported', () => {
-  assert.equal(reportedMinutes({ arrivals: (minute) => (minute % 5 === 0 ? 8_000 : 0) })[0], 10);
+  assert.equal(reportedMinutes({ arrivals: (minute) => (minute % 5 === 0 ? 8_000 : 0) })[0], 25);
 });
 
 for (const [title, traffic] of Object.entries({
   'an import that drains for an hour': { arrivals: (minute) => (minute < 8 ? 2_000 : 10) },
+  'a second import while the first is draining': {
+    arrivals: (minute) => ({ 0: 3_000, 11: 2_000 })[minute] ?? 10,
+  },
   'a backlog of under 1,000 messages': { arrivals: () => 20, capacity: () => 4 },
   'a backlog that is only seconds old': { arrivals: () => 20_100, capacity: () => 20_000 },
   'a stream that catches up after a long gap': {
