@@ -4,6 +4,7 @@ import { test, type TestContext } from 'node:test';
 import { silent } from 'pubsub-guarantees';
 import { virtualClock } from 'pubsub-guarantees/testing';
 import { seedFrom, startStack } from 'pubsub-guarantees-emulator';
+import { connectClients } from '../../functions/src/clients/index.ts';
 import { taskQueue } from '../../functions/src/clients/task.ts';
 import { readConfig as readFunctionConfig } from '../../functions/src/config/index.ts';
 import { taskFor } from '../../shared/src/tasks/task-body.ts';
@@ -45,6 +46,16 @@ test('the delay function waits for the slow creation of a task', async (t) => {
     body: Buffer.from('x'),
   });
   assert.deepEqual([result, clock.monotonic()], ['created', 13_000]);
+});
+
+test("the delay function stops waiting for a task at the shutdown's cutoff", async (t) => {
+  const { clock, variables } = await startSlowQueue(t);
+  const cutoff = new AbortController();
+  const config = readFunctionConfig({ ...variables, TARGET_TOPIC: 'out' }, 'delay');
+  const { tasks } = await connectClients(config, clock, silent, cutoff.signal);
+  clock.after(7_500, () => cutoff.abort());
+  const task = { name: 'a', scheduleTimeMs: clock.now() + DAY_MS, body: Buffer.from('x') };
+  await assert.rejects(tasks.create(task), /before the shutdown/);
 });
 
 test('the republisher waits for the slow creation of a follow-up task', async (t) => {

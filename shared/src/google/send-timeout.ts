@@ -1,5 +1,5 @@
 /**
- * How long the toolkit's own programs wait for a publish or a task's creation. Either call can succeed after its timeout,
+ * How long the functions and the republisher wait for a publish or a task's creation. Either call can succeed after its timeout,
  * and the retry then repeats the message. But a lost call delays its message for the whole timeout, and a publish must
  * end within the default lease of a claim or a schedule.
  */
