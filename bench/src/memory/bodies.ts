@@ -12,7 +12,7 @@ const clock = systemClock();
 /** Returns the body in parts, so that the messages of a load share the bytes of their data. */
 export function pushBody({ id, attributes, base64 }: LoadMessage, subscription: string): Buffer[] {
   const message = { messageId: id, attributes, publishTime: new Date(), data: '' };
-  const envelope = JSON.stringify({ subscription, message });
+  const envelope = JSON.stringify({ subscription, deliveryAttempt: 1, message });
   const end = -'"}}'.length;
   return [Buffer.from(envelope.slice(0, end)), base64, Buffer.from(envelope.slice(end))];
 }

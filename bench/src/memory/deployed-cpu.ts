@@ -13,12 +13,15 @@ import { packagePrograms, type Program, PROGRAMS } from './programs.ts';
 type Print = (line: string) => void;
 type Size = Readonly<{ count: number; bytes: number }>;
 
-const RELEASE = 'f0d93346';
+const RELEASE = '181e482d';
 const ROUNDS = 8;
 const SMALL: Size = { count: 1_000, bytes: 1_000 };
-const SIZES: readonly Size[] = [SMALL, { count: 200, bytes: 200_000 }, { count: 4, bytes: 9_000_000 }];
+const LARGE: readonly Size[] = [
+  { count: 200, bytes: 200_000 },
+  { count: 4, bytes: 9_000_000 },
+];
 
-export const CPU_PARTS: readonly string[] = ['release', 'emulators'];
+export const CPU_PARTS: readonly string[] = ['release', 'release-large', 'emulators'];
 
 export async function deployedCpu(print: Print, parts: readonly string[]): Promise<object> {
   process.env['METADATA_SERVER_DETECTION'] = 'none';
@@ -36,11 +39,16 @@ export async function deployedCpu(print: Print, parts: readonly string[]): Promi
   };
   const checks = limits(print);
   const ratios: Record<string, number> = {};
-  if (parts.includes('release')) {
+  const sizes = [
+    ...(parts.includes('release') ? [SMALL] : []),
+    ...(parts.includes('release-large') ? LARGE : []),
+  ];
+  if (sizes.length > 0) {
     const released = await packageRelease(program);
-    for (const size of SIZES) ratios[size.bytes] = await compare(RELEASE, size, released, overTls);
-    checks.atMost(`CPU time at 1 KB ÷ ${RELEASE}`, ratios[SMALL.bytes] ?? Number.NaN, 1.05);
+    for (const size of sizes) ratios[size.bytes] = await compare(RELEASE, size, released, overTls);
   }
+  if (parts.includes('release'))
+    checks.atMost(`CPU time at 1 KB ÷ ${RELEASE}`, ratios[SMALL.bytes] ?? Number.NaN, 1.05);
   if (parts.includes('emulators'))
     ratios['emulators'] = await compare(
       'emulator variables',
