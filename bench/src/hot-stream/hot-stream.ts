@@ -1,123 +1,77 @@
-/**
- * Measures one busy ordered stream that many instances consume, with 15 ms added to each store call. Instances contend
- * for the stream's document, because they write it whenever they store an early message. The baseline is therefore the
- * same number of instances that only increment one document in transactions.
- */
-import type { Firestore } from '@google-cloud/firestore';
-import { orderedDelivery } from 'pubsub-guarantees/order';
-import { firestoreStreams } from 'pubsub-guarantees/order/firestore';
+/** Prints the modeled rate of one stream that several instances share, for each program and for a release's `fifo`. */
+import { cpSync, mkdirSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { checkOutRelease } from '../../../tests/src/support/releases.ts';
 import { limits } from '../limits.ts';
-import { total } from '../order-cost/billed-operations.ts';
-import { type Counted, counted } from '../order-cost/counting-client.ts';
-import { all } from '../order-cost/streams.ts';
-import { startEmbedded } from '../servers/start.ts';
-import { type Figures, type Spread, spreadOver } from './instances.ts';
+import { formatRow, SEEDS } from '../overload/overload.ts';
+import { runStream, type StreamLoad, type StreamResult, WARM_UP_SECONDS } from './one-stream.ts';
 
-type Print = (line: string) => void;
-type Spreads = Readonly<Record<string, Spread>>;
-type Row = Figures & Readonly<{ operations: number; transactionsPerSecond: number; ratio: number }>;
-type Rows = Readonly<Record<string, Row>>;
+type RunStream = typeof runStream;
+type Row = Readonly<Record<keyof StreamResult, readonly number[]>>;
 
-const UNPACED = '20 × 1';
-const CALM = '20 × 1, 10 a second';
-const BUSY = '20 × 1, 25 a second';
-/**
- * The load cases for 20 instances. The unthrottled case runs first as a warm-up. Otherwise a cold start would raise the
- * p99 at low load, and the slowdown at high load would look too small.
- */
-const TWENTY_INSTANCES: Spreads = {
-  [UNPACED]: { instances: 20, outstanding: 1, messages: 300 },
-  [CALM]: { instances: 20, outstanding: 1, messages: 100, perSecond: 10 },
-  [BUSY]: { instances: 20, outstanding: 1, messages: 200, perSecond: 25 },
+const RELEASE = '181e482d';
+const SECONDS = 30;
+const INSTANCES = [1, 4, 20];
+const MIN_FIFO_PER_SECOND = 400;
+const FIFO: StreamLoad = { program: 'fifo', offeredPerSecond: 500, bytes: 20 };
+const LOADS: Readonly<Record<string, StreamLoad>> = {
+  fifo: FIFO,
+  'fifo-1kb': { ...FIFO, bytes: 1_000 },
+  'fifo-10kb': { ...FIFO, bytes: 10_000 },
+  'fifo-overloaded': { ...FIFO, callsPerSecond: 250 },
+  pipeline: { ...FIFO, program: 'pipeline', offeredPerSecond: 100 },
+  subscriber: { ...FIFO, program: 'inOrder' },
+  'subscriber-once': { ...FIFO, program: 'inOrder and once', offeredPerSecond: 100 },
 };
-const SPREADS: Spreads = {
-  '1 × 20': { instances: 1, outstanding: 20, messages: 1_000 },
-  '4 × 20': { instances: 4, outstanding: 20, messages: 1_000 },
-  '4 × 20, shuffled over 50': { instances: 4, outstanding: 20, messages: 1_000, window: 50 },
-  '10 × 8': { instances: 10, outstanding: 8, messages: 800 },
-  ...TWENTY_INSTANCES,
-  '50 × 1': { instances: 50, outstanding: 1, messages: 300 },
-};
-const TRANSACTIONS = 200;
 
-export const hotStream = (print: Print): Promise<object> =>
-  withServer((server) => measure(server, SPREADS, { fastHold: false }, print));
+export const HOT_STREAM_PARTS: readonly string[] = Object.keys(LOADS);
 
-/**
- * Measures 20 instances with the `fastHold` option off and on. The performance targets apply only with the option on.
- */
-export const scaleOut = (print: Print): Promise<object> =>
-  withServer(async (server) => {
-    print('default hold:');
-    const byDefault = await measure(server, TWENTY_INSTANCES, { fastHold: false }, print);
-    print(`p99 at 25 a second ÷ at 10 a second: ${slowdown(byDefault).toFixed(1)}`);
-    print('fastHold:');
-    const fastHold = await measure(server, TWENTY_INSTANCES, { fastHold: true }, print);
-    const { atLeast, atMost, missed } = limits(print);
-    atMost('p99 at 25 a second ÷ at 10 a second', slowdown(fastHold), 10);
-    atLeast('rate ÷ bare transactions on one document', fastHold[UNPACED]?.ratio ?? NaN, 2);
-    return { byDefault, fastHold, missed: missed() };
-  });
-
-const slowdown = (rows: Rows): number => (rows[BUSY]?.p99Ms ?? NaN) / (rows[CALM]?.p99Ms ?? NaN);
-
-async function withServer(use: (server: Counted) => Promise<object>): Promise<object> {
-  process.env['METADATA_SERVER_DETECTION'] = 'none';
-  const servers = await startEmbedded({ storeDelayMs: 15 });
-  try {
-    return await counted(servers.firestorePort, use);
-  } finally {
-    await servers.close();
-  }
-}
-
-async function measure(
-  { firestore, take }: Counted,
-  spreads: Spreads,
-  options: Readonly<{ fastHold: boolean }>,
-  print: Print,
-): Promise<Rows> {
-  const row = (name: string, cells: readonly string[]): void =>
-    print(name.padEnd(34) + cells.map((cell) => cell.padStart(15)).join(''));
-  row('instances × outstanding', ['messages/s', 'p99 ms', 'operations', 'transactions/s', 'ratio']);
-  const figures: Record<string, Row> = {};
-  const bareByInstances = new Map<number, number>();
-  for (const [name, spread] of Object.entries(spreads)) {
-    const bare =
-      bareByInstances.get(spread.instances) ?? (await transactionsPerSecond(firestore, spread.instances));
-    bareByInstances.set(spread.instances, bare);
-    await take();
-    const { perSecond, p99Ms } = await spreadOver(
-      () => orderedDelivery(firestoreStreams(firestore), options).middleware,
-      spread,
-    );
-    const operations = total((await take()).operations) / spread.messages;
-    const ratio = perSecond / bare;
-    row(name, [
-      perSecond.toFixed(0),
-      p99Ms.toFixed(0),
-      operations.toFixed(2),
-      bare.toFixed(0),
-      ratio.toFixed(2),
-    ]);
-    figures[name] = { perSecond, p99Ms, operations, transactionsPerSecond: bare, ratio };
-  }
-  return figures;
-}
-
-async function transactionsPerSecond(firestore: Firestore, instances: number): Promise<number> {
-  const counter = firestore.collection('counters').doc();
-  await counter.create({ count: 0 });
-  const turns = Array.from({ length: TRANSACTIONS }).keys();
-  const countUp = async (): Promise<void> => {
-    while (!turns.next().done) {
-      await firestore.runTransaction(async (transaction) => {
-        const count: number = (await transaction.get(counter)).get('count');
-        transaction.update(counter, { count: count + 1 });
-      });
+export async function hotStream(print: (line: string) => void, parts: readonly string[]): Promise<object> {
+  const runReleased = await loadRelease();
+  const { atLeast, atMost, missed } = limits(print);
+  const figures = [];
+  let faults = 0;
+  print(`The modeled rate of one stream from second ${WARM_UP_SECONDS} to ${SECONDS}.`);
+  print(`Each cell has one figure for each of the seeds ${SEEDS.join(', ')}.`);
+  for (const [name, load] of Object.entries(LOADS).filter(([part]) => parts.includes(part))) {
+    print(`\n${name}: ${load.offeredPerSecond} messages of ${load.bytes} bytes are offered each second.`);
+    print(formatRow('instances', 'messages/s', 'repeats', 'dead letters', 'out of order'));
+    for (const instances of INSTANCES) {
+      const current = await runSeeds(runStream, load, instances);
+      print(formatRow(String(instances), ...Object.values(current)));
+      const isSharedFifo = load.program === 'fifo' && instances > 1;
+      const released = isSharedFifo ? await runSeeds(runReleased, load, instances) : undefined;
+      if (released) print(formatRow(`${instances}, ${RELEASE}`, ...Object.values(released)));
+      if (load === FIFO)
+        atLeast(`lowest rate of ${instances} × fifo`, Math.min(...current.perSecond), MIN_FIFO_PER_SECOND);
+      if (load.callsPerSecond === undefined)
+        faults = Math.max(faults, ...current.repeats, ...current.deadLetters, ...current.outOfOrder);
+      figures.push({ name, instances, current, released });
     }
+  }
+  atMost('repeats, dead letters or reordered messages with a healthy store', faults, 0);
+  if (missed().length > 0) process.exitCode = 1;
+  return { figures, missed: missed() };
+}
+
+async function runSeeds(run: RunStream, load: StreamLoad, instances: number): Promise<Row> {
+  const results = [];
+  for (const seed of SEEDS) results.push(await run(load, { instances, seed, seconds: SECONDS }));
+  return {
+    perSecond: results.map(({ perSecond }) => perSecond),
+    repeats: results.map(({ repeats }) => repeats),
+    deadLetters: results.map(({ deadLetters }) => deadLetters),
+    outOfOrder: results.map(({ outOfOrder }) => outOfOrder),
   };
-  const begun = performance.now();
-  await all(Array.from({ length: instances }, countUp));
-  return TRANSACTIONS / ((performance.now() - begun) / 1_000);
+}
+
+/** Copies this model into the release, so that it imports the release's functions and library. */
+async function loadRelease(): Promise<RunStream> {
+  const root = checkOutRelease(RELEASE, ['.']);
+  cpSync(join(import.meta.dirname, '..'), join(root, 'bench/src'), { recursive: true });
+  mkdirSync(join(root, 'node_modules'));
+  symlinkSync(join(root, 'shared'), join(root, 'node_modules/pubsub-guarantees'), 'junction');
+  const url = pathToFileURL(join(root, 'bench/src/hot-stream/one-stream.ts'));
+  return ((await import(url.href)) as Readonly<{ runStream: RunStream }>).runStream;
 }

@@ -5,15 +5,13 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ack, compose, type Handler, type Middleware } from 'pubsub-guarantees';
-import { all, contextOf, messageOf, shuffled } from '../order-cost/streams.ts';
+import { all, contextOf, messageOf } from '../order-cost/streams.ts';
 
 export type Spread = Readonly<{
   instances: number;
   /** Deliveries in flight at each instance. */
   outstanding: number;
   messages: number;
-  /** The maximum number of positions by which a message arrives late. By default, all messages arrive in order. */
-  window?: number;
   /** The publish rate. By default, the next message is sent as soon as an instance is free. */
   perSecond?: number;
 }>;
@@ -26,9 +24,9 @@ export type Figures = Readonly<{
 
 /** Rejects if a delivery is not acknowledged, or if a sequence number runs twice, out of order or never. */
 export async function spreadOver(newStage: () => Middleware, spread: Spread): Promise<Figures> {
-  const { instances, outstanding, messages, window = 0, perSecond } = spread;
+  const { instances, outstanding, messages, perSecond } = spread;
   const consumer = `bench-${randomUUID()}`;
-  const queue = shuffled(messages, window).entries();
+  const queue = Array.from({ length: messages }, (_, index) => index + 1).entries();
   const publishedAt = new Map<number, number>();
   const runs: { number: number; waitMs: number }[] = [];
   const record: Handler = async ({ attributes }) => {

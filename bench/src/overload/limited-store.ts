@@ -2,7 +2,7 @@
 import { type Clock, sleep } from '../../../shared/src/core/clock.ts';
 import { storeUnavailable } from '../../../shared/src/core/errors.ts';
 import type { Random } from '../../../shared/src/testing/engine/random.ts';
-import { scaled } from './scale.ts';
+import { REDUCED, type Scale } from './scale.ts';
 
 export type StoreLimit = Readonly<{ callsPerSecond: number; whenBusy: 'queues' | 'rejects' }>;
 
@@ -16,7 +16,12 @@ const MAX_QUEUE_MS = 500;
 /** Google's client retries a rejected call with jitter, until its own deadline. */
 const CLIENT = { deadlineMs: 60_000, firstBackoffMs: 100, backoffFactor: 1.3 };
 
-export function limitedStore(clock: Clock, random: Random, limit: StoreLimit): StoreCall {
+export function limitedStore(
+  clock: Clock,
+  random: Random,
+  limit: StoreLimit,
+  scale: Scale = REDUCED,
+): StoreCall {
   let idleAtMs = 0;
   const queueMs = (): number => Math.max(0, idleAtMs - clock.monotonic());
 
@@ -31,7 +36,7 @@ export function limitedStore(clock: Clock, random: Random, limit: StoreLimit): S
       throw storeUnavailable("The client's deadline passed while the call was queued.");
     }
     const waitMs = queueMs();
-    idleAtMs = clock.monotonic() + waitMs + (documents * 1_000) / scaled(limit.callsPerSecond);
+    idleAtMs = clock.monotonic() + waitMs + (documents * 1_000) / scale.load(limit.callsPerSecond);
     await sleep(clock, waitMs + LATENCY_MS);
     return apply();
   };

@@ -1,12 +1,12 @@
 /** Prints each workload's goodput after a burst on a store with a limited capacity, and the effect of fewer instances. */
-import { type BurstResult, type Plan, runBurst } from './burst.ts';
+import { type BurstResult, DRAIN_SECONDS, type Plan, runBurst } from './burst.ts';
 import { MAX_INSTANCES } from './deployment.ts';
 import type { StoreLimit } from './limited-store.ts';
 import { type WorkloadName, WORKLOADS } from './workloads.ts';
 
 type Print = (line: string) => void;
 
-const SEEDS = [1, 2, 3];
+export const SEEDS = [1, 2, 3];
 const STORES: readonly StoreLimit[] = [
   { whenBusy: 'queues', callsPerSecond: 60 },
   { whenBusy: 'queues', callsPerSecond: 125 },
@@ -15,14 +15,26 @@ const STORES: readonly StoreLimit[] = [
   { whenBusy: 'rejects', callsPerSecond: 125 },
   { whenBusy: 'rejects', callsPerSecond: 250 },
 ];
+/** Busy streams run at full size, so a store with more capacity would take minutes of CPU time. */
+const SMALLEST_STORES = STORES.filter(({ callsPerSecond }) => callsPerSecond === 60);
+const OWN_KEYS = (Object.keys(WORKLOADS) as WorkloadName[]).filter((name) => name !== 'busy streams');
 const FIXED_TIMEOUTS = { HANDLER_TIMEOUT: '59s' };
 const REMEDY = { atSecond: 240, instances: 5 };
 const AFTER_REMEDY = { from: 300, to: 540 };
 
-export async function overload(print: Print): Promise<object> {
+export const OVERLOAD_PARTS: readonly string[] = ['own-keys', 'busy-streams', 'remedy'];
+
+export async function overload(print: Print, parts: readonly string[]): Promise<object> {
   print("Goodput: distinct messages forwarded, as a share of the modeled store's capacity.");
   print(`Each cell has one figure for each of the seeds ${SEEDS.join(', ')}.`);
-  return { stores: await compareStores(print), remedy: await compareInstances(print) };
+  print(`The time to drain starts when the traffic ends. Infinity means over ${DRAIN_SECONDS.max} seconds.`);
+  return {
+    stores: parts.includes('own-keys') ? await compareStores(print, OWN_KEYS, STORES) : [],
+    busyStreams: parts.includes('busy-streams')
+      ? await compareStores(print, ['busy streams'], SMALLEST_STORES)
+      : [],
+    remedy: parts.includes('remedy') ? await compareInstances(print) : [],
+  };
 }
 
 async function runSeeds(name: WorkloadName, limit: StoreLimit, plan?: Plan): Promise<BurstResult[]> {
@@ -31,18 +43,23 @@ async function runSeeds(name: WorkloadName, limit: StoreLimit, plan?: Plan): Pro
   return results;
 }
 
-async function compareStores(print: Print): Promise<object[]> {
+async function compareStores(
+  print: Print,
+  names: readonly WorkloadName[],
+  stores: readonly StoreLimit[],
+): Promise<object[]> {
   const figures = [];
-  for (const limit of STORES) {
+  for (const limit of stores) {
     print(`\nThe store ${limit.whenBusy} calls above ${limit.callsPerSecond} a second.`);
-    print(formatRow('workload', 'goodput %', 'repeats', 'dead letters', 'not drained'));
-    for (const name of Object.keys(WORKLOADS) as WorkloadName[]) {
+    print(formatRow('workload', 'goodput %', 'repeats', 'dead letters', 'not drained', 'seconds to drain'));
+    for (const name of names) {
       const results = await runSeeds(name, limit);
       const row = {
         goodput: results.map(({ goodput }) => goodput()),
         repeats: results.map(({ faults }) => faults.repeats),
         deadLetters: results.map(({ faults }) => faults.deadLetters),
         notDrained: results.map(({ faults }) => Math.max(faults.left, faults.unacked)),
+        drainSeconds: results.map(({ drainSeconds }) => drainSeconds),
       };
       print(formatRow(name, ...Object.values(row)));
       figures.push({ name, ...limit, ...row });
@@ -70,5 +87,5 @@ async function compareInstances(print: Print): Promise<object[]> {
   return figures;
 }
 
-const formatRow = (...cells: readonly (string | readonly number[])[]): string =>
+export const formatRow = (...cells: readonly (string | readonly number[])[]): string =>
   cells.map((cell) => (typeof cell === 'string' ? cell : cell.join(' ')).padEnd(17)).join('');

@@ -6,7 +6,7 @@ import type { TaskRequest } from '../../../shared/src/delay/republish.ts';
 import { memoryTasks } from '../../../shared/src/tasks/memory.ts';
 import type { TaskQueue } from '../../../shared/src/tasks/task-queue.ts';
 import type { Reply } from './cloud-run.ts';
-import { scaled } from './scale.ts';
+import { REDUCED, type Scale } from './scale.ts';
 
 /** The defaults of the Terraform modules delay-queues and wake-queue. */
 const QUEUES = {
@@ -15,9 +15,14 @@ const QUEUES = {
 };
 type QueueName = keyof typeof QUEUES;
 
-export function taskQueue(clock: Clock, name: QueueName, target: (task: TaskRequest) => Reply): TaskQueue {
+export function taskQueue(
+  clock: Clock,
+  name: QueueName,
+  target: (task: TaskRequest) => Reply,
+  scale: Scale = REDUCED,
+): TaskQueue {
   const { concurrency, backoff } = QUEUES[name];
-  const slots = new Slots(scaled(concurrency));
+  const slots = new Slots(scale.load(concurrency));
   const queue = memoryTasks({ clock });
   queue.dispatchTo(async ({ body, scheduleTimeMs }, retryCount) => {
     if (retryCount > 0) await sleep(clock, exponentialBackoffMs(retryCount, backoff));

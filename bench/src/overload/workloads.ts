@@ -1,15 +1,14 @@
 /** The traffic of the overload model. The functions of one workload share a database. */
 import type { Attributes } from '../../../shared/src/core/message.ts';
-import { scaled } from './scale.ts';
 
 export type Traffic = Readonly<{
   kind: 'dedup' | 'delay' | 'fifo' | 'pipeline' | 'by hand';
   /** The store calls that one message needs while the store is healthy. */
   callsPerMessage: number;
-  attributesOf(index: number): Attributes;
+  attributesOf: (index: number) => Attributes;
 }>;
 
-const BUSY_STREAMS = scaled(200);
+const BUSY_STREAMS = 200;
 
 /** Each message has its own key, so no two messages share a store call. */
 const ownKey = (index: number): Attributes => ({
@@ -18,6 +17,13 @@ const ownKey = (index: number): Attributes => ({
   sequence: '1',
 });
 
+export const inStreams =
+  (streams: number) =>
+  (index: number): Attributes => ({
+    sequenceKey: `stream-${index % streams}`,
+    sequence: String(1 + Math.floor(index / streams)),
+  });
+
 const dedup: Traffic = { kind: 'dedup', callsPerMessage: 2, attributesOf: ownKey };
 const fifo: Traffic = { kind: 'fifo', callsPerMessage: 3, attributesOf: ownKey };
 const delay: Traffic = {
@@ -25,13 +31,7 @@ const delay: Traffic = {
   callsPerMessage: 6,
   attributesOf: (index) => ({ scheduleKey: `m${index}`, delay: '5' }),
 };
-const busyStreams: Traffic = {
-  ...fifo,
-  attributesOf: (index) => ({
-    sequenceKey: `stream-${index % BUSY_STREAMS}`,
-    sequence: String(1 + Math.floor(index / BUSY_STREAMS)),
-  }),
-};
+const busyStreams: Traffic = { ...fifo, attributesOf: inStreams(BUSY_STREAMS) };
 
 export const WORKLOADS = {
   dedup: [dedup],
