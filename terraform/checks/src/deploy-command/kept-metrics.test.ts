@@ -1,0 +1,114 @@
+/** Tests the log-based metrics that cannot be deleted. log-metrics.check.ts runs the whole command. */
+import assert from 'node:assert/strict';
+import { basename } from 'node:path';
+import { test, type TestContext } from 'node:test';
+import { GoogleProject } from '../../../../emulator/src/commands/deploy/google/google-project.ts';
+import {
+  findKeptMetrics,
+  withoutRetiredMetrics,
+} from '../../../../emulator/src/commands/deploy/terraform/kept-metrics.ts';
+import { failedPrecondition, failure, type Reply } from '../google/call.ts';
+import { googleApis } from '../google/server.ts';
+
+const METRICS = ['dropped', 'held', 'held_wait', 'subscribers'];
+const IN_USE = failedPrecondition('That metric is still used in an alerting policy.');
+const DENIED = failure(403, 'PERMISSION_DENIED', 'Permission denied.');
+
+const keyOf = (name: string) => `logging/projects/demo-project/metrics/${name}`;
+const addressOf = (name: string) =>
+  `module.monitoring.google_logging_metric.${name === 'subscribers' ? 'handlers[0]' : `dashboard["${name}"]`}`;
+const planOf = (actions: Record<string, string>) => ({
+  resource_changes: Object.entries(actions).map(([name, action]) => ({
+    address: addressOf(name),
+    type: 'google_logging_metric',
+    change: { actions: [action], [action === 'create' ? 'after' : 'before']: { name } },
+  })),
+});
+
+/** `errors` has the reply to every call for a metric, by the metric's name. */
+async function projectWith(t: TestContext, errors: Record<string, Reply> = {}) {
+  const apis = await googleApis(({ path }) => errors[basename(path)]);
+  t.after(async () => apis.close());
+  for (const name of METRICS) apis.resources.set(keyOf(name), { name });
+  const google = new GoogleProject(
+    'demo-project',
+    {
+      getToken: async () => 'made-up-token',
+      customEndpoint: () => apis.environment['GOOGLE_LOGGING_CUSTOM_ENDPOINT'],
+    },
+    { sleep: async () => {}, log: () => {} },
+  );
+  const warnings: string[] = [];
+  const write = process.stdout.write.bind(process.stdout);
+  t.mock.method(process.stdout, 'write', (text, ...rest) =>
+    String(text).startsWith('Warning: ') ? warnings.push(text) > 0 : write(text, ...rest),
+  );
+  async function release(actions: Record<string, string>, apply = () => {}) {
+    let forgotten: string[] = [];
+    let atApply;
+    const forget = async (matches) => {
+      forgotten = METRICS.filter((name) => matches(addressOf(name)));
+    };
+    await withoutRetiredMetrics(google, { forget }, planOf(actions), async (isPlanStale) => {
+      atApply = { isPlanStale, forgotten };
+      apply();
+    });
+    return { ...atApply, left: METRICS.filter((name) => apis.resources.has(keyOf(name))) };
+  }
+  return { google, warnings, release };
+}
+
+test('a release deletes only its retired metrics, and needs no new plan', async (t) => {
+  const { release, warnings } = await projectWith(t);
+  assert.deepEqual(await release({ dropped: 'update', held: 'delete', missing: 'delete' }), {
+    isPlanStale: false,
+    forgotten: [],
+    left: ['dropped', 'held_wait', 'subscribers'],
+  });
+  assert.deepEqual(warnings, []);
+});
+
+for (const [name, cause, reply] of [
+  ['held', 'alerting policy', IN_USE],
+  ['subscribers', 'alerting policy', IN_USE],
+  ['held', 'Permission denied', DENIED],
+  ['held', 'unavailable', failure(503, 'UNAVAILABLE', 'The service is unavailable.')],
+] as const) {
+  test(`the metric ${name} leaves the state with a warning after the error "${cause}"`, async (t) => {
+    const { release, warnings } = await projectWith(t, { [name]: reply });
+    const result = await release(Object.fromEntries(METRICS.map((each) => [each, 'delete'])));
+    assert.deepEqual(result, { isPlanStale: true, forgotten: [name], left: [name] });
+    assert.match(warnings.join(), new RegExp(`metric ${name} was not deleted.*${cause}`));
+  });
+}
+
+test('a metric is deleted without a warning if the release deletes its only alert', async (t) => {
+  const errors: Record<string, Reply> = { subscribers: IN_USE };
+  const { release, warnings } = await projectWith(t, errors);
+  const { left } = await release({ subscribers: 'delete' }, () => delete errors['subscribers']);
+  assert.deepEqual({ left, warnings }, { left: ['dropped', 'held', 'held_wait'], warnings: [] });
+});
+
+test('a failed release still names the metric that has left the state', async (t) => {
+  const { release, warnings } = await projectWith(t, { held: IN_USE });
+  await assert.rejects(
+    release({ held: 'delete' }, () => assert.fail('The build failed.')),
+    /The build failed/,
+  );
+  assert.match(warnings.join(), /metric held was not deleted/);
+});
+
+test('a metric that the plan creates is imported only if it exists and can be read', async (t) => {
+  const { google } = await projectWith(t, { held: DENIED });
+  const plan = planOf({
+    dropped: 'create',
+    subscribers: 'create',
+    held: 'create',
+    missing: 'create',
+    held_wait: 'update',
+  });
+  assert.deepEqual(await findKeptMetrics(google, plan), [
+    { address: addressOf('dropped'), id: 'demo-project dropped' },
+    { address: addressOf('subscribers'), id: 'demo-project subscribers' },
+  ]);
+});
