@@ -1,10 +1,8 @@
-/** Plans and removes the file's `subscriptions`. deploy/declared.bash creates and updates them. */
+/** Plans the changes to the file's `subscriptions`. deploy/declared.bash creates and updates them. */
 import { type Config, deriveTopology } from '../../../config-loader/index.ts';
 import type { Subscription } from '../plan/adoption.ts';
 import { describeDeclaredAdoption, requireAdoptable, subscriptionError } from '../plan/declared-adoption.ts';
-import { print } from '../run-tool.ts';
 import { assertNotManagedByTerraform, declaredSubscriptions, type Inventory } from './gcloud-inventory.ts';
-import type { GcloudProject } from './gcloud-project.ts';
 
 type DeclaredChange = Readonly<{
   id: string;
@@ -66,30 +64,4 @@ async function planNewEntry(
   if (!isAdopted)
     throw subscriptionError(config, id, `exists. To take it over with its backlog, add --adopt ${id}.`);
   return { id, action: 'adopt', note: describeDeclaredAdoption(live) };
-}
-
-/** The subscription is deleted after its alert, so that a rerun after an interruption still finds both. */
-export async function deleteDeclaredSubscription(
-  project: GcloudProject,
-  config: Config,
-  id: string,
-): Promise<void> {
-  print(`Deleting the subscription ${id}…`);
-  if (config.alerts !== false) await deleteAlert(project, `pubsub-guarantees: backlog of subscription ${id}`);
-  await project.runIfPresent('pubsub', 'subscriptions', 'delete', id);
-}
-
-async function deleteAlert(project: GcloudProject, title: string): Promise<void> {
-  const group = ['alpha', 'monitoring', 'policies'];
-  try {
-    for (const [name = '', displayName] of await project.rows(
-      'monitoring',
-      'name,displayName',
-      ...group,
-      'list',
-    ))
-      if (displayName === title) await project.run(...group, 'delete', name);
-  } catch (error) {
-    print(`Warning: the alert "${title}" was not deleted. ${(error as Error).message}`);
-  }
 }
