@@ -12,6 +12,7 @@ import { delimiter, join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { type Call, listOf, objectOf, type Reply } from './google/call.ts';
 import type { Options, Resources } from './google/cloud.ts';
+import { createMetricPoints } from './google/metric-points.ts';
 import { PROJECT, PROJECT_NUMBER } from './google/projects.ts';
 import { type GoogleApis, googleApis } from './google/server.ts';
 
@@ -20,8 +21,9 @@ const LIBRARY = join(import.meta.dirname, '../../../shared/package.json');
 const { version } = JSON.parse(readFileSync(LIBRARY, 'utf8')) as { version: string };
 const ACCOUNT = '012345-6789AB-CDEF01';
 const POLL = new URL('../../../tests/src/acceptance/poll.ts', import.meta.url);
-/** A local seek takes effect at once, so the run need not wait a minute for copies. */
-const SHORTEN_WAIT = `import { WAITS } from ${JSON.stringify(POLL)}; WAITS.settleMs = 15_000;`;
+/** A local seek takes effect at once, and a local metric is ready at once, so the run need not wait as long. */
+const SHORTEN_WAIT = `import { WAITS } from ${JSON.stringify(POLL)};
+Object.assign(WAITS, { settleMs: 15_000, metricsMs: 120_000, sampleMs: 5_000 });`;
 
 type Setup = Readonly<{
   args?: readonly string[];
@@ -63,8 +65,12 @@ export type Acceptance = Readonly<{
 
 export async function startAcceptance(t: TestContext, setup: Setup = {}): Promise<Acceptance> {
   const { args = [], answer = 'y', terraform, gcloud, preload } = setup;
+  const metricPoints = createMetricPoints();
   const apis: GoogleApis = await googleApis(
-    (call) => setup.intercept?.(call) ?? imitateRunningProject(call, apis.resources),
+    (call) =>
+      setup.intercept?.(call) ??
+      metricPoints(call, apis.resources) ??
+      imitateRunningProject(call, apis.resources),
     { startRevision, ...setup.options },
   );
   const folder = await mkdtemp(join(tmpdir(), 'accept '));

@@ -10,6 +10,10 @@ export const WAITS = {
   deliveryMs: 15 * MINUTE_MS,
   /** The wait for copies after a seek, and after the last message. A seek can take a minute to have its full effect. */
   settleMs: MINUTE_MS,
+  /** A new log-based metric can take ten minutes to appear, and a line that it then counts takes minutes to be readable. */
+  metricsMs: 20 * MINUTE_MS,
+  /** How long the messages that feed the metrics are delayed or held. */
+  sampleMs: 15_000,
 };
 
 type Limits = Readonly<{ limitMs?: number; intervalMs?: number; signal?: AbortSignal }>;

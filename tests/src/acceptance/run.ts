@@ -5,6 +5,7 @@ import { type Clients, connect } from './clients.ts';
 import { checkDeclaredSubscription } from './declared-subscription.ts';
 import { SECRET } from './deployment.ts';
 import { waitForDoctor } from './doctor.ts';
+import { checkMetrics } from './metrics.ts';
 import { addSecretVersion, checkDestroy, checkFailedRevision, checkRotation } from './releases.ts';
 import type { Result, Results } from './report.ts';
 import { SecondDeployment } from './second-deployment.ts';
@@ -17,6 +18,7 @@ const STEPS = {
   doctor: 'Wait for the doctor',
   second: 'Deploy a second file around existing resources',
   traffic: "Publish the demo's events and redeploy a function and the service",
+  metrics: 'Read the log-based metrics',
   pull: 'Pull a stream from the declared subscription',
   assumptions: 'Check the assumptions',
   secret: 'Rotate a secret',
@@ -62,6 +64,7 @@ export async function runAcceptance(run: Run): Promise<Results> {
     await step('doctor', async () => waitForDoctor(connected, run));
     await step('second', async () => second.deploy(connected, deployment, signal));
     await step('traffic', async () => checkTraffic(connected, run, results));
+    await step('metrics', async () => checkMetrics(connected, signal));
     await step('pull', async () => checkDeclaredSubscription(connected, signal));
     await step('assumptions', async () =>
       checkAssumptions({ ...connected, second: second.clients }, run, results),
