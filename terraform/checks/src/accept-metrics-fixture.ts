@@ -17,7 +17,8 @@ export async function deployMetrics(google: Google, config: Deployment['config']
   const functions = deriveTopology(config).functions.filter(({ kind }) => kind !== 'saga');
   const flags = functions.map(({ name, kind }) => `--function=${name}:${kind}:${kind}-in:${kind}-out`);
   const script = await projects();
-  const { out } = await script.run([...flags, '--dry-run']).finally(async () => script.close());
+  const { out } = await script.run([...flags, '--dry-run']);
+  await script.close();
   const widgets: object[] = [];
   for (const [fact, { filter }] of factsOfDryRun(out)) {
     if (fact.startsWith('chart '))
