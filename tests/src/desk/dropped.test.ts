@@ -34,7 +34,7 @@ function respond(metrics: Metrics, { pathname, searchParams }: URL): object | nu
   return typeof found === 'number' ? found : found.length === 0 ? {} : { timeSeries: found };
 }
 
-async function readPages(metrics: Metrics) {
+async function readPages(metrics: Metrics, trafficInput: object = {}) {
   const exchanges: Exchange[] = [];
   const { dropped } = googleCloud(async (url, { method }) => {
     const answer = respond(metrics, new URL(url));
@@ -44,7 +44,7 @@ async function readPages(metrics: Metrics) {
   });
   const { description, clock, cloud } = deploymentAfter();
   const desk = { ...deskWorld().desk, description, clock, cloud: { ...cloud, dropped } } as Desk;
-  const traffic = await perform(desk, EDITOR, 'traffic', {});
+  const traffic = await perform(desk, EDITOR, 'traffic', trafficInput);
   const overview = await perform(desk, EDITOR, 'overview', {});
   return { traffic, overview, exchanges };
 }
@@ -74,6 +74,29 @@ test("the overview and the traffic page show a function's own dropped messages b
     duplicates?.points,
     [5, 0, 2, 0].map((count, index) => [NOW - (3 - index) * 60_000, count]),
   );
+});
+
+test("a day's chart names the minutes that each point counts", async () => {
+  const { traffic } = await readPages(
+    { [TERRAFORM]: [series('duplicate', { 6: 2, 12: 5 })] },
+    { period: '1d' },
+  );
+  assert.match(JSON.stringify(traffic.view), /"7 in total, highest 5 per 6 minutes"/);
+});
+
+test('Desk queries all Cloud Run services of the project, grouped by service and reason', async () => {
+  const { exchanges } = await readPages({ [GCLOUD]: [] });
+  const { pathname, searchParams } = new URL(exchanges.at(-1)!.url);
+  assert.equal(pathname, `/v3/projects/${deploymentAfter().description.project}/timeSeries`);
+  assert.equal(
+    searchParams.get('filter'),
+    `metric.type = "${PREFIX}${GCLOUD}" AND resource.type = "cloud_run_revision"`,
+  );
+  assert.deepEqual(searchParams.getAll('aggregation.groupByFields'), [
+    'resource.labels.location',
+    'resource.labels.service_name',
+    'metric.labels.reason',
+  ]);
 });
 
 test('a duplicate that two metrics count is shown once', async () => {
