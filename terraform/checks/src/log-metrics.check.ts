@@ -10,7 +10,9 @@ import { assertCallsDescribed } from './google/described-calls.ts';
 import { googleApis, needsProvider } from './google/server.ts';
 import { planMonitoring } from './handler-alert.ts';
 import { outputOf } from './plans.ts';
-import { terraform } from './terraform.ts';
+import { terraform, TERRAFORM_FOLDER } from './terraform.ts';
+
+const METRICS = 'logging/projects/demo-project/metrics';
 
 const withFunction = (name: string) => ({
   subscribers: {},
@@ -44,6 +46,11 @@ test(
     outputOf(await there.run('root', 'apply', 'plan'));
     outputOf(await there.run('root', 'plan', '-detailed-exitcode'));
     assertCallsDescribed(there.apis.calls.filter(({ api }) => api === 'logging'));
+
+    await t.test('a refresh-only plan works after the metrics are deleted', async () => {
+      for (const name of names) assert.ok(there.apis.resources.delete(`${METRICS}/${name}`));
+      outputOf(await there.run('root', 'plan', '-refresh-only'));
+    });
   },
 );
 
@@ -73,7 +80,18 @@ test('deploy plans a metric only while the caller may create it', needsProvider,
   );
   assert.doesNotMatch(denied, /google_logging_metric|Dropped duplicates/);
   isGranted = true;
-  assert.match(await plan(), /google_logging_metric\.dashboard\["dropped"\] will be created/);
+  const granted = await plan();
+  assert.match(granted, /google_logging_metric\.dashboard\["dropped"\] will be created/);
+
+  await t.test('deploy imports a metric that an earlier removal has kept', async () => {
+    const name = /pubsub_guarantees_dropped_\w+/.exec(granted)![0];
+    const definition = await readFile(
+      join(TERRAFORM_FOLDER, 'modules/monitoring/metrics/dropped.json'),
+      'utf8',
+    );
+    apis.resources.set(`${METRICS}/${name}`, { ...(JSON.parse(definition) as object), name });
+    assert.match(await plan(), /dashboard\["dropped"\] will be updated in-place\s+# \(imported from/);
+  });
 });
 
 test('a caller who may only read the metrics can change and remove a deployment', {
@@ -107,8 +125,8 @@ functions:
   assert.match(changed, /stay missing or outdated: dropped\./);
   assert.match(
     changed,
-    /delete these log-based metrics: pubsub_guarantees_held_\w+, pubsub_guarantees_held_wait_/,
+    /pubsub_guarantees_held_\w+ was not deleted.*pubsub_guarantees_held_wait_\w+ was not deleted/s,
   );
   const removed = await deploy(once, { destroy: true, input: 'demo-project\n' });
-  assert.match(removed, /delete these log-based metrics: pubsub_guarantees_dropped_/);
+  assert.match(removed, /pubsub_guarantees_dropped_\w+ was not deleted/);
 });
