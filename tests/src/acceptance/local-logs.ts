@@ -13,12 +13,10 @@ export function forwardLogs(
   services.set('republisher', republisher?.service);
   const pending: (readonly [service: string, json: string])[] = [];
   const write = async (): Promise<void> => {
-    const entries = pending
-      .splice(0)
-      .map(([service, json]) => ({
-        resource: resourceOf(service),
-        jsonPayload: JSON.parse(json) as unknown,
-      }));
+    const entries = pending.splice(0).map(([service, json]) => ({
+      resource: resourceOf(service),
+      jsonPayload: JSON.parse(json) as unknown,
+    }));
     await google.call('POST', 'logging/v2/entries:write', {
       logName: `projects/${project}/logs/stdout`,
       entries,
