@@ -35,6 +35,7 @@ const EDITS: readonly (readonly [title: string, before: string, after: string, .
   ['retire the last delay', DELAY, DEDUP, 'reminders', 'republisher'],
   ['add Desk', FIFO, DESK],
   ['remove Desk', DESK, FIFO],
+  ["remove Desk's last store", `${POSTGRES}\ndesk: true`, `${DEDUP}desk: true`, 'orders'],
   ['add a channel', DEDUP, CHANNEL],
   ['remove the channel', CHANNEL, DEDUP],
   ['add a subscription', DEDUP, SUBSCRIPTION],
