@@ -4,8 +4,8 @@ import { basename } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { GoogleProject } from '../../../../emulator/src/commands/deploy/google/google-project.ts';
 import {
+  deleteRetiredMetrics,
   findKeptMetrics,
-  withoutRetiredMetrics,
 } from '../../../../emulator/src/commands/deploy/terraform/kept-metrics.ts';
 import { failedPrecondition, failure, type Reply } from '../google/call.ts';
 import { googleApis } from '../google/server.ts';
@@ -25,16 +25,21 @@ const planOf = (actions: Record<string, string>) => ({
   })),
 });
 
-/** `errors` has the reply to every call for a metric, by the metric's name. */
+const ALERT = 'projects/demo-project/alertPolicies/7';
+const ALERT_KEY = `monitoring/${ALERT}`;
+
+/** `errors` has the reply to every call for a metric or an alert, by its ID. */
 async function projectWith(t: TestContext, errors: Record<string, Reply> = {}) {
-  const apis = await googleApis(({ path }) => errors[basename(path)]);
+  const apis = await googleApis(({ path }) =>
+    basename(path) === 'subscribers' && apis.resources.has(ALERT_KEY) ? IN_USE : errors[basename(path)],
+  );
   t.after(async () => apis.close());
   for (const name of METRICS) apis.resources.set(keyOf(name), { name });
   const google = new GoogleProject(
     'demo-project',
     {
       getToken: async () => 'made-up-token',
-      customEndpoint: () => apis.environment['GOOGLE_LOGGING_CUSTOM_ENDPOINT'],
+      customEndpoint: (api) => apis.environment[`GOOGLE_${api.toUpperCase()}_CUSTOM_ENDPOINT`],
     },
     { sleep: async () => {}, log: () => {} },
   );
@@ -43,17 +48,22 @@ async function projectWith(t: TestContext, errors: Record<string, Reply> = {}) {
   t.mock.method(process.stdout, 'write', (text, ...rest) =>
     String(text).startsWith('Warning: ') ? warnings.push(text) > 0 : write(text, ...rest),
   );
-  async function release(actions: Record<string, string>, apply = () => {}) {
+  async function release(actions: Record<string, string>, { hasOwnAlert = false } = {}) {
     let forgotten: string[] = [];
-    let atApply;
     const forget = async (matches) => {
       forgotten = METRICS.filter((name) => matches(addressOf(name)));
     };
-    await withoutRetiredMetrics(google, { forget }, planOf(actions), async (isPlanStale) => {
-      atApply = { isPlanStale, forgotten };
-      apply();
-    });
-    return { ...atApply, left: METRICS.filter((name) => apis.resources.has(keyOf(name))) };
+    const plan = planOf(actions);
+    if (hasOwnAlert) {
+      apis.resources.set(ALERT_KEY, { name: ALERT });
+      plan.resource_changes.push({
+        address: 'module.monitoring.google_monitoring_alert_policy.handlers[0]',
+        type: 'google_monitoring_alert_policy',
+        change: { actions: ['delete'], before: { name: ALERT } },
+      });
+    }
+    const isPlanStale = await deleteRetiredMetrics(google, { forget }, plan);
+    return { isPlanStale, forgotten, left: METRICS.filter((name) => apis.resources.has(keyOf(name))) };
   }
   return { google, warnings, release };
 }
@@ -83,19 +93,18 @@ for (const [name, cause, reply] of [
 }
 
 test('a metric is deleted without a warning if the release deletes its only alert', async (t) => {
-  const errors: Record<string, Reply> = { subscribers: IN_USE };
-  const { release, warnings } = await projectWith(t, errors);
-  const { left } = await release({ subscribers: 'delete' }, () => delete errors['subscribers']);
+  const { release, warnings } = await projectWith(t);
+  const { left } = await release({ subscribers: 'delete' }, { hasOwnAlert: true });
   assert.deepEqual({ left, warnings }, { left: ['dropped', 'held', 'held_wait'], warnings: [] });
 });
 
-test('a failed release still names the metric that has left the state', async (t) => {
-  const { release, warnings } = await projectWith(t, { held: IN_USE });
-  await assert.rejects(
-    release({ held: 'delete' }, () => assert.fail('The build failed.')),
-    /The build failed/,
-  );
-  assert.match(warnings.join(), /metric held was not deleted/);
+test("a metric stays in the state while the deployment's own alert cannot be deleted", async (t) => {
+  const { release } = await projectWith(t, { [basename(ALERT)]: DENIED });
+  assert.deepEqual(await release({ subscribers: 'delete' }, { hasOwnAlert: true }), {
+    isPlanStale: false,
+    forgotten: [],
+    left: METRICS,
+  });
 });
 
 test('a metric that the plan creates is imported only if it exists and can be read', async (t) => {

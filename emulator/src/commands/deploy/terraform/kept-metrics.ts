@@ -21,30 +21,42 @@ const requestMetric = async (
   google.forOptionalCalls().request(method, 'logging', `projects/${google.id}/metrics/${nameOf(metric)}`);
 
 /**
- * Deletes the plan's retired metrics, and runs `apply`. If Terraform failed to delete a metric, it would also keep the
- * functions that the metric names. A metric that remains therefore leaves the state, which makes the plan stale.
+ * Deletes the plan's retired metrics before Terraform runs. If Terraform failed to delete a metric, it would also keep
+ * the functions that the metric names. A metric that remains therefore leaves the state. Returns whether the plan is
+ * now stale.
  */
-export async function withoutRetiredMetrics(
+export async function deleteRetiredMetrics(
   google: GoogleProject,
   root: Pick<TerraformRoot, 'forget'>,
   plan: Plan,
-  apply: (isPlanStale: boolean) => Promise<void>,
-): Promise<void> {
-  const kept: ResourceChange[] = [];
-  for (const metric of metricChanges(plan, 'delete'))
-    await requestMetric(google, 'DELETE', metric).catch(() => kept.push(metric));
-  if (kept.length > 0) await root.forget((address) => kept.some((each) => each.address === address));
-  try {
-    await apply(kept.length > 0);
-  } finally {
-    // Tries again, because Terraform may have deleted the alert that used the metric, such as "failing subscribers".
-    for (const metric of kept)
-      await requestMetric(google, 'DELETE', metric).catch(({ message }: Error) => {
-        print(
-          `Warning: the log-based metric ${nameOf(metric)} was not deleted. Fix the cause, and delete it yourself. ${message.split('\n')[0]}`,
-        );
-      });
+): Promise<boolean> {
+  const kept: string[] = [];
+  for (const metric of metricChanges(plan, 'delete')) {
+    // Terraform fails at an alert that cannot be deleted, and the next run must still find its metric.
+    if (!(await deleteOwnAlert(google, plan, metric))) continue;
+    await requestMetric(google, 'DELETE', metric).catch(({ message }: Error) => {
+      kept.push(metric.address);
+      print(
+        `Warning: the log-based metric ${nameOf(metric)} was not deleted. Fix the cause, and delete it yourself. ${message.split('\n')[0]}`,
+      );
+    });
   }
+  if (kept.length > 0) await root.forget((address) => kept.includes(address));
+  return kept.length > 0;
+}
+
+/** The alert "failing subscribers" uses a metric with the same label in the module. Returns false if that alert remains. */
+async function deleteOwnAlert(google: GoogleProject, plan: Plan, metric: ResourceChange): Promise<boolean> {
+  const address = metric.address.replace(metric.type, 'google_monitoring_alert_policy');
+  const name = pendingChanges(plan).find((each) => each.address === address)?.change.before?.['name'];
+  if (typeof name !== 'string') return true;
+  return google
+    .forOptionalCalls()
+    .request('DELETE', 'monitoring', `v3/${name}`)
+    .then(
+      () => true,
+      () => false,
+    );
 }
 
 /** Returns the metrics that an earlier run has left behind, and that the plan would fail to create again. */
