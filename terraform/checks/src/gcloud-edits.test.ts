@@ -50,6 +50,12 @@ test('deploy follows a file that renames its function and drops Desk and its cha
     assert.match(output, /keep +the existing alerts' notification channels/);
     assert.match(output, /keep +the dashboard, which does not show ledger, the subscription parcels\./);
   });
+
+  await t.test("a team's own job that takes the retired sweep's name is kept", async () => {
+    writeFileSync(join(state, 'job parcels-sweep'), '--description=Expires abandoned parcels\n');
+    await deploy('ledger', `subscriptions: { ${charted}, parcels: { topic: sorted } }`, []);
+    assert.match(list(), /^job parcels-sweep$/m);
+  });
 });
 
 test('the script only warns if it cannot read or extend a shared alert', async (t) => {
