@@ -72,7 +72,8 @@ for (const target of ['dedup', 'pipeline'] as const) {
     assert.deepEqual(topics(), [OUT, DEAD]);
     const { deadLetterReason, deadLetterError = '' } = published[1]?.attributes ?? {};
     assert.equal(deadLetterReason, 'DEDUP_CONFLICT');
-    assert.match(deadLetterError, /Message 18 .* of message 17, but has different data\.$/);
+    assert.match(deadLetterError, /Message 18 .* of message 17, but has different data\. /);
+    assert.match(deadLetterError, /when it retries, set DEDUP_ON_CONFLICT or onConflict to ack/);
   });
 
   test(`${target}: a conflict mentions field order only if the data is a JSON object`, async () => {
@@ -83,6 +84,13 @@ for (const target of ['dedup', 'pipeline'] as const) {
       .slice(1)
       .map(({ attributes }) => /Field order/.test(attributes['deadLetterError'] ?? ''));
     assert.deepEqual(hasAdvice, [true, false, false, false, false, false]);
+  });
+
+  test(`${target}: a conflict reads only the start of the data to choose its advice`, async () => {
+    const { send, published } = await setUp(target, {});
+    await send('1', 'A');
+    await send('2', `{"rows":[${'1,'.repeat(1_000)} this end is not JSON`);
+    assert.match(published[1]?.attributes['deadLetterError'] ?? '', /Field order/);
   });
 
   test(`${target}: DEDUP_ON_CONFLICT=ack drops a conflicting message, and process forwards it`, async () => {
