@@ -6,7 +6,7 @@ import { status } from '@grpc/grpc-js';
 import { StatusError } from '../edge/status.ts';
 import { alreadyExists, DELETED_TOPIC, throwMissingResource } from './names.ts';
 import type { StoredMessage } from './delivery/stored-messages.ts';
-import { timestamp, timestampMs, type Snapshot, type Subscription } from './wire.ts';
+import { timestamp, timestampMs, type Snapshot } from './wire.ts';
 
 /** A snapshot lives for at most seven days (see Snapshot.expire_time in google/pubsub/v1/pubsub.proto). */
 const LIFETIME_MS = 7 * 86_400_000;
@@ -16,15 +16,13 @@ export type Snapshots = Readonly<{
   /** Throws ALREADY_EXISTS, or FAILED_PRECONDITION if the snapshot would expire within an hour. */
   create(
     name: string,
-    source: Pick<Subscription, 'topic' | 'enableMessageOrdering'>,
+    topic: string,
     labels: Snapshot['labels'],
     backlog: readonly StoredMessage[],
   ): Snapshot;
   /** `get` and the other lookups throw NOT_FOUND for a missing snapshot, and INVALID_ARGUMENT for a malformed name. */
   get(name: string): Snapshot;
   messages(name: string): readonly StoredMessage[];
-  /** Whether the snapshot's source subscription had no message ordering. A saved state does not keep this. */
-  isUnordered(name: string): boolean;
   /** Returns the object that the snapshot's IAM policy is attached to. */
   holder(name: string): object;
   replace(snapshot: Snapshot): Snapshot;
@@ -40,12 +38,7 @@ export type Snapshots = Readonly<{
 export function createSnapshots(now: () => number): Snapshots {
   const snapshotsByName = new Map<
     string,
-    {
-      snapshot: Snapshot;
-      readonly endMs: number;
-      readonly messages: StoredMessage[];
-      readonly isUnordered: boolean;
-    }
+    { snapshot: Snapshot; readonly endMs: number; readonly messages: StoredMessage[] }
   >();
   const unexpiredSnapshots = () => {
     for (const [name, { endMs }] of snapshotsByName) if (endMs <= now()) snapshotsByName.delete(name);
@@ -54,7 +47,7 @@ export function createSnapshots(now: () => number): Snapshots {
   const getSnapshotEntry = (name: string) =>
     unexpiredSnapshots().get(name) ?? throwMissingResource('snapshots', name);
   return {
-    create(name, { topic, enableMessageOrdering }, labels, backlog) {
+    create(name, topic, labels, backlog) {
       if (unexpiredSnapshots().has(name)) throw alreadyExists(name);
       const oldestPublishTimeMs = backlog.reduce(
         (min, { publishTimeMs }) => Math.min(min, publishTimeMs),
@@ -68,17 +61,11 @@ export function createSnapshots(now: () => number): Snapshots {
         );
       }
       const snapshot = { name, topic, labels, expireTime: timestamp(endMs) };
-      snapshotsByName.set(name, {
-        snapshot,
-        endMs,
-        messages: [...backlog],
-        isUnordered: !enableMessageOrdering,
-      });
+      snapshotsByName.set(name, { snapshot, endMs, messages: [...backlog] });
       return snapshot;
     },
     get: (name) => getSnapshotEntry(name).snapshot,
     messages: (name) => getSnapshotEntry(name).messages,
-    isUnordered: (name) => getSnapshotEntry(name).isUnordered,
     holder: getSnapshotEntry,
     replace(snapshot) {
       getSnapshotEntry(snapshot.name).snapshot = snapshot;
@@ -105,7 +92,6 @@ export function createSnapshots(now: () => number): Snapshots {
         snapshot,
         endMs: timestampMs(snapshot.expireTime),
         messages: [...messages],
-        isUnordered: false,
       });
     },
     clear: () => snapshotsByName.clear(),

@@ -236,29 +236,14 @@ test('an open stream keeps receiving messages after a seek purges or replays the
   pulling.cancel();
 });
 
-test('warns only if an ordered subscription seeks to a snapshot of an unordered subscription', async (t) => {
+test('an ordered subscription seeks to a snapshot of an unordered subscription without a warning', async (t) => {
   const running = await testServer(t, manualClock(START));
   await running.create('orders', 'plain');
-  await running.create('orders', 'ordered', { enableMessageOrdering: true });
   await running.publish('orders', message('a'));
-  const seek = (id: string, source: string) =>
-    running.call('Seek', {
-      subscription: subscriptionName(id),
-      snapshot: `projects/test-project/snapshots/of-${source}`,
-    });
-  for (const id of ['plain', 'ordered']) {
-    const name = `projects/test-project/snapshots/of-${id}`;
-    await running.call('CreateSnapshot', { name, subscription: subscriptionName(id) });
-    await seek(id, id);
-  }
-  await seek('plain', 'ordered');
+  const snapshot = 'projects/test-project/snapshots/of-plain';
+  await running.call('CreateSnapshot', { name: snapshot, subscription: subscriptionName('plain') });
+  await running.create('orders', 'ordered', { enableMessageOrdering: true });
+  await running.call('Seek', { subscription: subscriptionName('ordered'), snapshot });
+  assert.equal(await drain(running, 'ordered'), 'a');
   assert.deepEqual(running.log.splice(0), []);
-
-  assert.equal(await drain(running, 'ordered'), 'a');
-  await seek('ordered', 'plain');
-  assert.match(
-    running.log.splice(0).join(),
-    /ordered has message ordering.* Google's emulator rejects that seek/,
-  );
-  assert.equal(await drain(running, 'ordered'), 'a');
 });

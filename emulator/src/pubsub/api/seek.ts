@@ -5,7 +5,6 @@
  */
 import { status } from '@grpc/grpc-js';
 import { invalidArgument, StatusError } from '../../edge/status.ts';
-import type { Log } from '../../edge/unary.ts';
 import { assertAttached } from './pull.ts';
 import type { Registry } from '../registry.ts';
 import { mergeInPublishOrder } from '../delivery/stored-messages.ts';
@@ -17,7 +16,7 @@ export type SeekRequest = Readonly<{ subscription: string; time?: Timestamp | nu
  * Throws NOT_FOUND for a missing subscription or snapshot, and INVALID_ARGUMENT if the request has no time or snapshot.
  * Throws FAILED_PRECONDITION for a detached subscription or a snapshot of another topic.
  */
-export function seek(registry: Registry, { subscription, time, snapshot }: SeekRequest, log?: Log): void {
+export function seek(registry: Registry, { subscription, time, snapshot }: SeekRequest): void {
   const state = registry.subscription(subscription);
   assertAttached(state.config());
   const { delivery, matches, expiration } = state;
@@ -42,12 +41,6 @@ export function seek(registry: Registry, { subscription, time, snapshot }: SeekR
     throw new StatusError(
       status.FAILED_PRECONDITION,
       'The topic of the snapshot is not the topic of the subscription.',
-    );
-  }
-  // Google's documentation has no such rule, so a program may rely on this seek.
-  if (state.config().enableMessageOrdering && registry.snapshots.isUnordered(snapshot)) {
-    log?.(
-      `${subscription} has message ordering, but seeks to a snapshot of a subscription without it. Google's emulator rejects that seek with FAILED_PRECONDITION, and Pub/Sub may too.`,
     );
   }
   const snapshotMessages = registry.snapshots

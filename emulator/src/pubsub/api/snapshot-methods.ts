@@ -19,7 +19,7 @@ export function snapshotMethods(registry: Registry, log: Log): UntypedServiceImp
   const { snapshots } = registry;
   return {
     Seek: unary(log, (request: SeekRequest) => {
-      seek(registry, request, log);
+      seek(registry, request);
       return {};
     }),
     CreateSnapshot: unary(log, (request: CreateSnapshotRequest) => {
@@ -29,7 +29,12 @@ export function snapshotMethods(registry: Registry, log: Log): UntypedServiceImp
       assertName('snapshots', snapshotName);
       assertLabels(request.labels);
       assertAttached(config());
-      const createdSnapshot = snapshots.create(snapshotName, config(), request.labels, delivery.unacked());
+      const createdSnapshot = snapshots.create(
+        snapshotName,
+        config().topic,
+        request.labels,
+        delivery.unacked(),
+      );
       expiration.used();
       return createdSnapshot;
     }),

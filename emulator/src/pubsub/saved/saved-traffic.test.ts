@@ -240,8 +240,8 @@ function world() {
     },
     snapshot() {
       if (snapshot !== undefined || !topicIsThere) return;
-      const source = registry.subscription(subscriptionName('retaining'));
-      registry.snapshots.create(SNAPSHOT, source.config(), {}, source.delivery.unacked());
+      const { delivery } = registry.subscription(subscriptionName('retaining'));
+      registry.snapshots.create(SNAPSHOT, ORDERS, {}, delivery.unacked());
       snapshot = [...of('retaining').waiting.values()];
     },
     seekSnapshot(id: string) {
