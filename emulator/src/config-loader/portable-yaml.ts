@@ -22,6 +22,7 @@ export type LineProblem = Readonly<{ line: number; text: string }>;
 type NodeRole = 'key' | 'boolean' | 'text';
 const BOOLEAN_KEYS = new Set([
   'once',
+  'exactlyOnce',
   'inOrder',
   'later',
   'orderingKeys',

@@ -8,6 +8,10 @@ export const ACCOUNT_FORMAT = patternFormat(
 
 export const ACCOUNTS_FORMAT = {
   type: 'array',
-  items: { ...ACCOUNT_FORMAT, errorMessage: `${ACCOUNT_FORMAT.errorMessage}, without "serviceAccount:"` },
+  items: {
+    ...ACCOUNT_FORMAT,
+    errorMessage:
+      'Use the lowercase email address of a service account, without "serviceAccount:" or spaces. Write one in each list item, such as [app@my-shop.iam.gserviceaccount.com]',
+  },
   errorMessage: 'Use a list of service accounts, such as [app@my-shop.iam.gserviceaccount.com]',
 } as const;
