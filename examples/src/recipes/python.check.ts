@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { startToolkit } from 'pubsub-guarantees-emulator';
 import { Examples, testExamples } from './language-tests.ts';
-import { testOrderedSubscriber, testReadmeCommands } from './subscriber-tests.ts';
+import { testOrderedSubscriber, testReadmeCommands, testReadmeSubscriber } from './subscriber-tests.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
 const PYTHON = join(ROOT, 'node_modules/.cache/pubsub-guarantees/python/bin/python');
@@ -17,6 +17,7 @@ const examples = new Examples(toolkit, 'python');
 
 testExamples(examples, (name) => [PYTHON, `${name.toLowerCase()}.py`], options);
 testReadmeCommands('python', (name) => [PYTHON, join(ROOT, `examples/python/${name}.py`)], options);
+testReadmeSubscriber(PYTHON, options);
 testOrderedSubscriber('python', [PYTHON, join(ROOT, 'examples/python/subscribe_in_order.py')], options);
 
 void test('the examples require the client versions that these tests use', () => {

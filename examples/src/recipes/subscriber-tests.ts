@@ -208,3 +208,19 @@ export function testReadmeCommands(
     );
   });
 }
+
+export function testReadmeSubscriber(python: string, options: Options): void {
+  void test("python: the README's subscriber prints a message that waited for it", options, async (t) => {
+    const [program = '', command = ''] = blocksRunBy('README.md', import.meta.url);
+    const shop = await startShop(t);
+    writeFileSync(shop.path('mailer.py'), program);
+    await publish(shop, 'reminders-due', 'hello', [1]);
+    const words = command.trim().replace('127.0.0.1:8700', shop.stack.addresses.pubsub).split(' ');
+    const { lines } = shop.start(['env', ...words.map((word) => (word === 'python' ? python : word))]);
+    await until(
+      () => lines.length > 0,
+      () => `a line: ${shop.errors.slice(-30).join('\n')}`,
+    );
+    assert.deepEqual(lines, ['hello:1']);
+  });
+}
