@@ -1,8 +1,9 @@
 /**
  * Publishes dead letters to their source topic again, for a deployment without Desk.
  *
- * Run `node redrive.ts SUBSCRIPTION TOPIC`, and stop it with Ctrl-C. You need `@google-cloud/pubsub`, application default
- * credentials, and the roles `pubsub.subscriber` on the subscription and `pubsub.publisher` on the topic.
+ * In a clone, run `npm exec -- node examples/src/redrive.ts SUBSCRIPTION TOPIC`, and stop it with Ctrl-C. Elsewhere, it
+ * needs Node 22.18 and `@google-cloud/pubsub`. You need application default credentials, and the roles
+ * `pubsub.subscriber` on the subscription and `pubsub.publisher` on the topic.
  *
  * Every subscriber of the topic receives the messages again, and a `delay` starts again. If the script crashes between a
  * publish and its ack, the next run publishes that message a second time.
