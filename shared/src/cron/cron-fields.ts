@@ -50,7 +50,7 @@ export function looksLikeAws(cron: string): boolean {
 }
 
 export const YEAR_ADVICE =
-  'Six fields start with the seconds here. If the expression is from AWS, remove its last field, the year, and write its weekdays as names';
+  'Six fields start with the seconds here. If you copied an expression from AWS, remove the year from the end of that original, and write its weekdays as names';
 
 /** Pairs each field with its text. Empty if the expression has neither five nor six fields. */
 function pairFields(cron: string): readonly Readonly<{ field: CronField; text: string }>[] {

@@ -44,7 +44,7 @@ function warningsOf(expressions: readonly string[]): readonly string[] {
 test('each expression from AWS that is valid with seconds first is reported once', () => {
   const warnings = warningsOf(['0 10 * * ? *', '0 9 ? * 2 *', '0 10 * * ? *']);
   assert.equal(warnings.length, 2);
-  assert.match(warnings[0]!, /read as "10 \* \* \? \*".* remove its last field, the year/);
+  assert.match(warnings[0]!, /read as "10 \* \* \? \*".* remove the year/);
 });
 
 test("a question mark in a day field is not reported, as in Spring or after the warning's advice", () => {
@@ -58,7 +58,7 @@ test('the reports of expressions are limited', () => {
 
 test('the error names the year if an expression from AWS is invalid', () => {
   for (const cron of ['15 10 * * ? *', '0 18 ? * MON-FRI *', '0 10 * * ? 2030', 'cron(0 10 * * ? *)'])
-    assert.throws(() => publishCron(cron), /from AWS, remove its last field, the year/, cron);
+    assert.throws(() => publishCron(cron), /from AWS, remove the year/, cron);
   assert.throws(
     () => publishCron('15 0 10 * * ?'),
     (error: Error) => !error.message.includes('AWS'),
