@@ -12,6 +12,11 @@ export const structuredValueFiles = (): string[] => [
     ['value:a', 'body:/id'],
     ['value:a', 'value:b'],
   ].map((selector) => toFile([{ kind: 'dedup', settings: { 'select.dedupId': selector } }])),
+  ...[
+    ['body:/index', 'value:0'],
+    ['body:/index', 'value:1'],
+    ['value:0', 'body:/index'],
+  ].map((firstOf) => toFile([{ kind: 'fifo', settings: { 'select.sequence': { firstOf } } }])),
   ...['value:5m', 'value:soon'].map((fallback) =>
     toFile([{ kind: 'delay', settings: { 'select.delay': { firstOf: ['body:/wait', fallback] } } }]),
   ),
@@ -230,6 +235,9 @@ export function sharingFiles(): string[] {
       { kind: 'pipeline', from: 'aaa', to: 'bbb' },
       { kind: 'dedup', from: 'bbb', to: 'aaa' },
     ].map((six) => ({ topics, functions: { six } })),
+    ...['shop', 'guarantees-app'].map((id) => ({
+      topics: { aaa: { publishers: [`${id}@my-shop.iam.gserviceaccount.com`] } },
+    })),
     ...['one.once', 'Google', 'one-dead-letters-store'].map((name) => ({
       desk: false,
       subscribers: { one: { topic: 'aaa' }, [name]: { topic: 'aaa' } },

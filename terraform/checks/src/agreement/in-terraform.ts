@@ -114,24 +114,33 @@ function withoutDependencies({ depends_on: _dependencies, ...call }: JsonObject)
 }
 
 function verdictOf(module: Module, calls: readonly (readonly [string, JsonObject])[]): JsonObject {
-  const lifecycles = module.resources.flatMap(({ body }) => blocksOf(body, 'lifecycle'));
+  const preconditions = module.resources.flatMap(({ body }) =>
+    blocksOf(body, 'lifecycle')
+      .flatMap((lifecycle) => blocksOf(lifecycle, 'precondition'))
+      .map((block) => ({ ...block, for_each: body['for_each'] ?? null })),
+  );
   const conditions = {
     errors: [
       ...[...module.variables.values()].flatMap((variable) => blocksOf(variable, 'validation')),
-      ...[...module.outputs.values(), ...lifecycles].flatMap((block) => blocksOf(block, 'precondition')),
+      ...[...module.outputs.values()].flatMap((block) => blocksOf(block, 'precondition')),
+      ...preconditions,
     ],
     warnings: [...module.checks.values()].flatMap((check) => blocksOf(check, 'assert')),
   };
   return mapValues(Object.entries(conditions), (blocks, kind) => {
-    const own = blocks.map(
-      ({ condition, error_message: message }) =>
-        `(${unwrap(condition)}) ? "" : ${asExpression(textOf(message))}`,
-    );
+    const own = blocks.map(messageIfViolated);
     const called = calls.map(([call, { for_each: each }]) =>
       each === undefined ? `module.${call}.verdict.${kind}` : `values(module.${call})[*].verdict.${kind}`,
     );
     return `\${compact(flatten([${[...own, ...called].join(', ')}]))}`;
   });
+}
+
+/** A precondition that uses `each` is evaluated for every instance of its resource. */
+function messageIfViolated({ condition, error_message: message, for_each: instances }: JsonObject): string {
+  const expression = `(${unwrap(condition)}) ? "" : ${asExpression(textOf(message))}`;
+  if (!instances || !/\beach\.(key|value)\b/.test(expression)) return expression;
+  return `[for each in [for key, value in ${unwrap(instances)} : { key = key, value = value }] : ${expression}]`;
 }
 
 /** Returns the locals that a text refers to, directly or through other locals. */
