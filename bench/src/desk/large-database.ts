@@ -8,7 +8,7 @@ import { fieldsOf as recordFields } from '../../../shared/src/desk/firestore-rec
 import { hashOf } from '../../../shared/src/core/hash.ts';
 import { newStreamFields } from '../../../shared/src/order/firestore/documents.ts';
 import { shardOf } from '../../../shared/src/order/firestore/lists.ts';
-import { newStreamState } from '../../../shared/src/order/stream-state.ts';
+import { newStreamState } from '../../../shared/src/order/stream/stream-state.ts';
 import { entryId } from '../../../shared/src/schedules/entry.ts';
 import { fieldsOf as entryFields } from '../../../shared/src/schedules/firestore/entries.ts';
 import { LEDGER_TIMES } from '../../../shared/src/schedules/ledger.ts';

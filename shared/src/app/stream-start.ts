@@ -1,7 +1,7 @@
 /** The `start` option of an ordered subscriber. */
 import { optionError } from '../core/errors.ts';
 import { type Check, integer } from '../core/options.ts';
-import type { StreamOptions } from '../order/options.ts';
+import type { StreamOptions } from '../order/stream/options.ts';
 import { postgresOutboxAdmin } from '../outbox/postgres/admin.ts';
 import { OUTBOX_TABLES } from '../outbox/postgres/tables.ts';
 import type { Runtime } from './runtime.ts';

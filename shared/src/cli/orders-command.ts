@@ -4,7 +4,7 @@
  */
 import { PermanentError } from '../core/errors.ts';
 import type { StreamOperations, StreamStatus, StreamView } from '../order/admin.ts';
-import type { ListedState } from '../order/stream-store.ts';
+import type { ListedState } from '../order/stream/stream-store.ts';
 import { reject } from './parameters.ts';
 import { escapeForTerminal } from './usage.ts';
 

@@ -3,7 +3,7 @@ import type { Log } from '../core/log.ts';
 import { isObject, oneOf, text } from '../core/options.ts';
 import type * as admin from '../order/admin.ts';
 import { orderedDelivery } from '../order/in-order.ts';
-import type { StreamOptions } from '../order/options.ts';
+import type { StreamOptions } from '../order/stream/options.ts';
 import type { OrderStore } from './order.ts';
 
 /** @deprecated Import it from `pubsub-guarantees/order`, where `ready` is `due` and `halted` is `blocked`. */

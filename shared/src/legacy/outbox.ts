@@ -3,7 +3,7 @@ import type { InboxStore } from '../inbox/store.ts';
 import type { Duration } from '../core/duration.ts';
 import { type Log, silent } from '../core/log.ts';
 import { isObject } from '../core/options.ts';
-import type { GapRepair } from '../order/gap-repair.ts';
+import type { GapRepair } from '../order/stream/gap-repair.ts';
 import * as memory from '../outbox/memory/index.ts';
 import type * as stores from '../outbox/outbox-store.ts';
 import type { PassContext } from '../outbox/pass-work.ts';

@@ -22,11 +22,11 @@ import type { TaskQueue } from '../tasks/task-queue.ts';
 import { PermanentError, textOf } from '../core/errors.ts';
 import { hashOf } from '../core/hash.ts';
 import { consoleLog, type Log, withHashedIdentifiers } from '../core/log.ts';
-import { closeGap, canRepairOrSkipGaps } from './gaps.ts';
-import { type StreamPolicy, streamRef } from './options.ts';
-import { logFieldsOf, requestWake } from './report.ts';
-import { hasLiveLease, type StreamState } from './stream-state.ts';
-import type { VisitContext, VisitStream } from './mailbox.ts';
+import { closeGap, canRepairOrSkipGaps } from './sweep/gaps.ts';
+import { type StreamPolicy, streamRef } from './stream/options.ts';
+import { logFieldsOf, requestWake } from './worker/report.ts';
+import { hasLiveLease, type StreamState } from './stream/stream-state.ts';
+import type { VisitContext, VisitStream } from './stream/mailbox.ts';
 
 /** The result of one wake-up. */
 export type Woken = Readonly<{

@@ -2,7 +2,7 @@
  * `pubsub-guarantees/outbox`: publishes messages only if your transaction commits. The stores are in
  * `/outbox/firestore` and `/outbox/postgres`.
  */
-export type { GapRepair } from '../order/gap-repair.ts';
+export type { GapRepair } from '../order/stream/gap-repair.ts';
 export {
   type Added,
   type Outbox,

@@ -14,7 +14,7 @@ import { consoleLog, type Log, withHashedIdentifiers } from '../core/log.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import { drain } from './drain.ts';
-import type { GapRepair } from '../order/gap-repair.ts';
+import type { GapRepair } from '../order/stream/gap-repair.ts';
 import { gapRepair } from './gap-repair.ts';
 import { type OutboxTail, runPasses } from './loop.ts';
 import { publishUnordered, publishAfterCommit } from './unordered-rows.ts';

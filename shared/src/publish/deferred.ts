@@ -1,6 +1,6 @@
 /**
  * Lets a stream pause a handler at its publish, so that consecutive messages can share one request. The handler runs
- * unchanged, in its own trace and time limit. order/batch-publish.ts decides when the request is sent.
+ * unchanged, in its own trace and time limit. order/batch/batch-publish.ts decides when the request is sent.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Handler } from '../core/handler.ts';

@@ -9,8 +9,8 @@ import { parseDescription } from '#shared/desk/core/description.ts';
 import type { Deployment, ReadStores } from '#shared/desk/core/deployment.ts';
 import { googleCloud } from '#shared/desk/diagnosis/rest-cloud.ts';
 import { systemClock } from '#shared/core/clock.ts';
-import { newStreamState } from '#shared/order/stream-state.ts';
-import type { ListedStream } from '#shared/order/stream-store.ts';
+import { newStreamState } from '#shared/order/stream/stream-state.ts';
+import type { ListedStream } from '#shared/order/stream/stream-store.ts';
 import { type MigrationCheck, withMigrationCheck } from '#shared/core/unmigrated.ts';
 import type { Exchange } from './discovery.ts';
 

@@ -8,7 +8,7 @@ import { compose } from '#shared/core/compose.ts';
 import type { Handler } from '#shared/core/handler.ts';
 import type { OutgoingMessage } from '#shared/core/message.ts';
 import { ack, retry } from '#shared/core/outcome.ts';
-import { isSkipped } from '#shared/order/stream-state.ts';
+import { isSkipped } from '#shared/order/stream/stream-state.ts';
 import { batchForwarding } from '#shared/publish/deferred.ts';
 import { publishing } from '#shared/publish/publishing.ts';
 import type { Process } from '#shared/testing/engine/process.ts';

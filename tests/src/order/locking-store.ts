@@ -2,7 +2,7 @@
  * Wraps a store so that transactions lock the stream document, as in Firestore. Other transactions and commits wait in
  * arrival order. All processes of a test must share one instance.
  */
-import type { StreamRef } from '#shared/order/stream-store.ts';
+import type { StreamRef } from '#shared/order/stream/stream-store.ts';
 import type { Store } from './faulty-store.ts';
 
 export function lockingStore(store: Store): Store {

@@ -7,9 +7,9 @@ import { codeOf } from '#shared/core/errors.ts';
 import type { Handler } from '#shared/core/handler.ts';
 import type { Log } from '#shared/core/log.ts';
 import { ack, type Outcome, retry } from '#shared/core/outcome.ts';
-import type { StreamOptions } from '#shared/order/options.ts';
-import type { StreamState } from '#shared/order/stream-state.ts';
-import type { HeldMessage, StreamChange, StreamDocument } from '#shared/order/stream-store.ts';
+import type { StreamOptions } from '#shared/order/stream/options.ts';
+import type { StreamState } from '#shared/order/stream/stream-state.ts';
+import type { HeldMessage, StreamChange, StreamDocument } from '#shared/order/stream/stream-store.ts';
 import type { Publisher } from '#shared/publish/publisher.ts';
 import type { Store } from './faulty-store.ts';
 

@@ -15,7 +15,7 @@ import { ack } from '#shared/core/outcome.ts';
 import { receive } from '#shared/receive/pubsub.ts';
 import { firestoreStreams } from '#shared/order/firestore/index.ts';
 import { orderedDelivery } from '#shared/order/in-order.ts';
-import type { StreamAdmin, StreamChange, StreamStore } from '#shared/order/stream-store.ts';
+import type { StreamAdmin, StreamChange, StreamStore } from '#shared/order/stream/stream-store.ts';
 import { CONSUMER, type ConsumingLine, type ConsumingTask } from './consuming-task.ts';
 
 const SWEEP_EVERY_MS = 500;

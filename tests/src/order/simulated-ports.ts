@@ -4,7 +4,7 @@
  */
 import { TransientError } from '#shared/core/errors.ts';
 import type { Middleware } from '#shared/core/handler.ts';
-import type { GapRepair } from '#shared/order/gap-repair.ts';
+import type { GapRepair } from '#shared/order/stream/gap-repair.ts';
 import { retry } from '#shared/core/outcome.ts';
 import type { PayloadStore } from '#shared/payload/payload-store.ts';
 import { through } from '#shared/fixtures/simulated-port.ts';

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { sleep } from '#shared/core/clock.ts';
 import { storeUnavailable } from '#shared/core/errors.ts';
 import { ack } from '#shared/core/outcome.ts';
-import { streamPolicy } from '#shared/order/options.ts';
+import { streamPolicy } from '#shared/order/stream/options.ts';
 import { bench, type Bench, CONSUMER, kindOf, LEASE_MS, messageOf, REF } from './bench.ts';
 import type { Store } from './faulty-store.ts';
 import { made } from '#shared/fixtures/stream-samples.ts';

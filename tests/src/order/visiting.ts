@@ -8,10 +8,10 @@ import type { Log } from '#shared/core/log.ts';
 import { ack } from '#shared/core/outcome.ts';
 import { type VirtualClock, virtualClock } from '#shared/testing/virtual-clock.ts';
 import { memoryStreams, type MemoryStreams } from '#shared/order/memory.ts';
-import { type StreamOptions, type StreamPolicy, streamPolicy } from '#shared/order/options.ts';
-import { isDue, advanceFields } from '#shared/order/stream-state.ts';
-import { type StreamSweep, streamSweep } from '#shared/order/sweep.ts';
-import type { VisitContext, VisitStream } from '#shared/order/mailbox.ts';
+import { type StreamOptions, type StreamPolicy, streamPolicy } from '#shared/order/stream/options.ts';
+import { isDue, advanceFields } from '#shared/order/stream/stream-state.ts';
+import { type StreamSweep, streamSweep } from '#shared/order/sweep/sweep.ts';
+import type { VisitContext, VisitStream } from '#shared/order/stream/mailbox.ts';
 import { type StreamWake, streamWake } from '#shared/order/wake.ts';
 import { CONSUMER, patchOf } from '#shared/fixtures/stream-samples.ts';
 

@@ -6,10 +6,10 @@ import { codeOf, PermanentError, TransientError } from '#shared/core/errors.ts';
 import type { Handler } from '#shared/core/handler.ts';
 import { silent } from '#shared/core/log.ts';
 import { ack, deadLetter, retry } from '#shared/core/outcome.ts';
-import { newStreamState } from '#shared/order/stream-state.ts';
+import { newStreamState } from '#shared/order/stream/stream-state.ts';
 import { type Bench, bench, CONSUMER, LEASE_MS, messageOf, SOURCE } from './bench.ts';
 import { patchOf } from '#shared/fixtures/stream-samples.ts';
-import type { VisitContext } from '#shared/order/mailbox.ts';
+import type { VisitContext } from '#shared/order/stream/mailbox.ts';
 import type { Woken } from '#shared/order/wake.ts';
 
 const K = { consumer: CONSUMER, source: SOURCE, key: 'k' };

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { StreamFields } from '#shared/order/stream-state.ts';
+import type { StreamFields } from '#shared/order/stream/stream-state.ts';
 import { CONSUMER, made } from '#shared/fixtures/stream-samples.ts';
 import { type Visiting, visiting } from './visiting.ts';
 import type { Woken } from '#shared/order/wake.ts';

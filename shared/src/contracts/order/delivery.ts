@@ -14,7 +14,7 @@ import type { Message } from '../../core/message.ts';
 import { ack, deadLetter } from '../../core/outcome.ts';
 import type { OpenedStreams } from './store.ts';
 import { orderedDelivery } from '../../order/in-order.ts';
-import type { StreamRef } from '../../order/stream-store.ts';
+import type { StreamRef } from '../../order/stream/stream-store.ts';
 
 const SOURCE = 'projects/p/subscriptions/s';
 

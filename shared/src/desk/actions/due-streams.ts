@@ -1,5 +1,5 @@
 /** The overview's sample of the streams that have messages to handle. */
-import type { ListedStream } from '../../order/stream-store.ts';
+import type { ListedStream } from '../../order/stream/stream-store.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import type { Desk } from '../core/desk.ts';
 import { readEach } from '../core/many-consumers.ts';

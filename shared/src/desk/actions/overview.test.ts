@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '../../core/clock.ts';
 import { deskWorld, EDITOR } from '../../fixtures/desk-world.ts';
-import { newStreamState } from '../../order/stream-state.ts';
+import { newStreamState } from '../../order/stream/stream-state.ts';
 import { notReadableError } from '../core/deployment.ts';
 import { perform } from '../perform.ts';
 

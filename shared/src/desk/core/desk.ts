@@ -7,7 +7,7 @@ import type { JobViews } from '../../jobs/job-views.ts';
 import type { Jobs } from '../../jobs/jobs.ts';
 import type { Log } from '../../core/log.ts';
 import type { Message } from '../../core/message.ts';
-import type { StreamAdmin, StreamRef, StreamStore } from '../../order/stream-store.ts';
+import type { StreamAdmin, StreamRef, StreamStore } from '../../order/stream/stream-store.ts';
 import type { RelayStore } from '../../outbox/outbox-store.ts';
 import type { PayloadStore } from '../../payload/payload-store.ts';
 import type { Publisher } from '../../publish/publisher.ts';

@@ -11,7 +11,7 @@ import { silent } from '../../../core/log.ts';
 import type { Message } from '../../../core/message.ts';
 import { type OrderedDelivery, orderedDelivery } from '../../../order/in-order.ts';
 import { type MemoryStreams, memoryStreams } from '../../../order/memory.ts';
-import type { StreamAdmin, StreamRef, StreamStore } from '../../../order/stream-store.ts';
+import type { StreamAdmin, StreamRef, StreamStore } from '../../../order/stream/stream-store.ts';
 import type { SimulatedProcess } from '../machine.ts';
 import { SOURCE } from '../messages.ts';
 import { DEAD_LETTER_TOPIC } from '../observed.ts';

@@ -1,0 +1,277 @@
+/**
+ * Runs a batch: consecutive numbers of one stream, one after another under one lease. A later commit records the
+ * results, so a crash before that commit reruns the numbers in order. In the `fifo` function, the numbers share Publish
+ * requests (batch-publish.ts).
+ *
+ * A delivery runs with its own async context, trace and deadline. A held message has no delivery, so it borrows them
+ * from the batch's host (mailbox.ts).
+ */
+import assert from 'node:assert/strict';
+import type { Context, Handler } from '../../core/handler.ts';
+import { recordAttempt } from '../../core/attempt.ts';
+import type { Outcome } from '../../core/outcome.ts';
+import type { Message } from '../../core/message.ts';
+import { logRelease, type MessageHeader } from '../../core/message-log.ts';
+import { isReserving, Lookahead, type NextMessage } from '../../core/lookahead.ts';
+import { decodeMessage } from '../../core/stored-message.ts';
+import { observeHeld } from '../../telemetry/stages.ts';
+import { type Deferral, isDeferrable } from '../../publish/deferred.ts';
+import { BatchPublish } from './batch-publish.ts';
+import { NotStartedError } from '../stream/handler-time.ts';
+import type { Delivery, Visit } from '../stream/mailbox.ts';
+import type { StreamPolicy } from '../stream/options.ts';
+import {
+  deadLetterPublisher,
+  attemptsExhaustedFailure,
+  type Failure,
+  failureOf,
+  isDeadLettered,
+  decideRetry,
+  type FailedFetches,
+  loadHeldOrPlaceholder,
+  type RetryDecision,
+} from './failure.ts';
+import { outOfTime } from '../stream/out-of-time.ts';
+import { assertInTime, type Lease, type RunResult, runUnderLease } from './run-under-lease.ts';
+import { loadHeldMessage, reserveMemory, withMemoryScope } from '../stream/stored-form.ts';
+import type { HeldMessage, StreamRef } from '../stream/stream-store.ts';
+
+/** One number of a batch: a delivery, or a message that is held. */
+export type BatchEntry = Readonly<{ number: number; hash: string }> &
+  (
+    | Readonly<{ delivery: Delivery; held?: undefined }>
+    | Readonly<{ delivery?: undefined; held: HeldMessage }>
+  );
+
+export type Batch = Readonly<{
+  /** The ID of the batch's lease. */
+  owner: string;
+  entries: readonly BatchEntry[];
+  /** Present if any entry is a held message. */
+  host: Delivery | Visit | undefined;
+  /** Attempts of the first number before this start. */
+  attempts: number;
+  /** Its earlier failures that did not count as attempts. */
+  uncounted: number;
+  failedFetches?: FailedFetches;
+  /** Crashes have used up the attempts of the batch's first message, so that message is poison and does not run. */
+  isExhausted: boolean;
+}>;
+
+/** The batch's results so far. `done` grows while the batch runs. */
+export type BatchProgress = {
+  readonly owner: string;
+  /** If the host is a delivery, it stays unacknowledged until the batch ends. */
+  readonly host: Delivery | Visit | undefined;
+  readonly done: Readonly<{ entry: BatchEntry; outcome: Outcome }>[];
+  /** Absent if every entry ran, or if the batch ran out of time. */
+  end?: BatchEnd;
+};
+
+export type BatchEnd =
+  | Readonly<{ kind: 'failed'; entry: BatchEntry; verdict: RetryDecision }>
+  /** It is poison, and its dead letter is confirmed. */
+  | Readonly<{ kind: 'skipped'; entry: BatchEntry; verdict: RetryDecision; outcome: Outcome }>
+  /** Its handler ignores its signal and may still be writing. */
+  | Readonly<{ kind: 'hung'; entry: BatchEntry }>;
+
+type Ports = Pick<
+  StreamPolicy,
+  'clock' | 'payloads' | 'deadLetters' | 'onPoison' | 'leaseMs' | 'handlerTime' | 'forwarding' | 'memoryLimit'
+> &
+  Parameters<typeof decideRetry>[0];
+
+export const newProgress = ({ owner, host }: Batch): BatchProgress => ({ owner, host, done: [] });
+
+/**
+ * Runs the batch and records its results in `progress`. Never rejects. `stop` is aborted when no further number may
+ * start, and `lost` when another process has taken the lease. No number starts after a third of the lease, which leaves
+ * time for the commit.
+ */
+export async function runBatch(
+  ports: Ports,
+  ref: StreamRef,
+  streamLease: Lease,
+  batch: Batch,
+  progress: BatchProgress,
+  signals: Readonly<{ stop: AbortSignal; lost: AbortSignal }>,
+  onDone: () => void,
+): Promise<void> {
+  const { clock, handlerTime, forwarding } = ports;
+  const startDeadline = clock.monotonic() + ports.leaseMs / 3;
+  const hostOf = (entry: BatchEntry): Delivery | Visit => {
+    const host = entry.delivery ?? batch.host;
+    assert.ok(host !== undefined, 'a batch with a held message has a host');
+    return host;
+  };
+  // With `handlerTime`, no delivery of the batch may time out while it waits for an earlier number.
+  const hostDeadlines = handlerTime ? batch.entries.map((entry) => hostOf(entry).context.deadline) : [];
+  const deadline = Math.min(streamLease.deadline, ...hostDeadlines);
+  const lease = { ...streamLease, deadline, abortsEarly: forwarding !== undefined };
+  const reservedFrom = handlerTime ? lease.deadline - handlerTime.reservedMs : Infinity;
+  const maySend = (entry: BatchEntry): boolean =>
+    !lease.isOver() && !signals.lost.aborted && !hostOf(entry).isOver();
+  /** If the receiver is congested, the batch ends so that the next plan can hold its waiting deliveries. */
+  const mustYield = (): boolean =>
+    progress.done.length > 0 &&
+    handlerTime?.isCongested() === true &&
+    batch.entries.slice(progress.done.length + 1).some(({ delivery }) => delivery !== undefined);
+  const mayStart = (entry: BatchEntry): boolean => {
+    const now = clock.monotonic();
+    if (now >= reservedFrom || mustYield()) return false;
+    // The first entry may start at any time within the lease. Otherwise a batch with little time would never progress.
+    if (signals.stop.aborted || (entry !== batch.entries[0] && now >= startDeadline)) return false;
+    return maySend(entry) && (entry.held === undefined || now < hostOf(entry).startUntil);
+  };
+  const earlierFailuresOf = (entry: BatchEntry): Pick<Batch, 'attempts' | 'uncounted' | 'failedFetches'> =>
+    entry === batch.entries[0] ? batch : { attempts: 0, uncounted: 0 };
+  const runCounted = async (entry: BatchEntry, next: Handler): Promise<RunResult> => {
+    const { attempts, uncounted } = earlierFailuresOf(entry);
+    const attempt = { number: attempts + uncounted + 1, isLast: attempts + 1 >= ports.maxAttempts };
+    let hasStarted = false;
+    const result = await runEntry(ports, lease, signals.lost, entry, hostOf(entry), (message, context) => {
+      hasStarted = true;
+      return next(message, recordAttempt(context, attempt));
+    });
+    const outcome = result.kind === 'hung' ? outOfTime(forwarding, hasStarted) : undefined;
+    return outcome === undefined ? result : { kind: 'finished', outcome, aborted: true };
+  };
+  const runBatchEntry = (entry: BatchEntry, deferral?: Deferral): Promise<RunResult> => {
+    const host = hostOf(entry);
+    const next: Handler = (message, context) =>
+      deferral?.run(() => host.next(message, context)) ?? host.next(message, context);
+    return runCounted(entry, next);
+  };
+  const isReady = ({ held }: BatchEntry): boolean => held?.payload === undefined;
+  // After a failure each number gets its own request, so a message that fails every request cannot block its predecessors.
+  const batchPublish =
+    batch.entries.length > 1 &&
+    batch.uncounted === 0 &&
+    batch.entries.every((entry) => isDeferrable(hostOf(entry).next))
+      ? new BatchPublish(batch.entries, { run: runBatchEntry, mayStart, isReady, maySend })
+      : undefined;
+  const lookahead = new Lookahead();
+  const peek = (entry: BatchEntry | undefined): NextMessage | undefined => {
+    if (entry === undefined || !isReady(entry) || !mayStart(entry)) return undefined;
+    const message = entry.held === undefined ? entry.delivery.message : decodeMessage(entry.held.message);
+    const { context, within } = hostOf(entry);
+    return { message, consumer: context.consumer, source: sourceOf(entry), within };
+  };
+  const mayReserve = batch.entries.every((entry) => isReserving(hostOf(entry).next));
+  const runInTurn = async (entry: BatchEntry): Promise<RunResult> => {
+    if (!mayReserve) return runBatchEntry(entry);
+    const [host, successor] = [hostOf(entry), batch.entries[progress.done.length + 1]];
+    const result = await runCounted(entry, (message, context) =>
+      host.next(
+        message,
+        lookahead.beginTurn(message, context, () => peek(successor)),
+      ),
+    );
+    await lookahead.endTurn(result.kind === 'finished' && result.outcome.kind === 'ack');
+    return result;
+  };
+
+  for (const entry of batch.entries) {
+    if (!batchPublish?.isSent(entry) && !mayStart(entry)) break;
+    const isFirst = progress.done.length === 0;
+    const earlierFailures = earlierFailuresOf(entry);
+    const runResult =
+      isFirst && batch.isExhausted ? 'exhausted' : await (batchPublish?.resultOf(entry) ?? runInTurn(entry));
+    if (runResult === undefined) break;
+    let failure: Failure;
+    if (runResult === 'exhausted') failure = attemptsExhaustedFailure(earlierFailures.attempts);
+    else if (runResult.kind === 'hung') {
+      progress.end = { kind: 'hung', entry };
+      break;
+    } else if (runResult.outcome.kind === 'ack') {
+      progress.done.push({ entry, outcome: runResult.outcome });
+      if (runResult.heldMessage)
+        logRelease(runResult.heldMessage, runResult.outcome.reason, hostOf(entry).context);
+      onDone();
+      continue;
+    } else if (runResult.outcome.error instanceof NotStartedError) break;
+    else failure = failureOf(runResult.outcome, runResult.aborted);
+    const verdict = decideRetry(ports, earlierFailures, failure);
+    progress.end = await endFailedBatch(ports, ref, lease, signals.lost, entry, hostOf(entry), verdict);
+    break;
+  }
+  batchPublish?.cancel();
+  await lookahead.close();
+}
+
+async function runEntry(
+  ports: Ports,
+  lease: Lease,
+  lostSignal: AbortSignal,
+  entry: BatchEntry,
+  host: Delivery | Visit,
+  next: Handler,
+): Promise<RunResult> {
+  const { clock, payloads } = ports;
+  const { delivery, held } = entry;
+  let heldMessage: MessageHeader | undefined;
+  const result = await runInHostContext(ports, host, () =>
+    runUnderLease(clock, lease, lostSignal, sourceOf(entry), host.context, async (innerContext) => {
+      if (held === undefined) return next(delivery.message, innerContext);
+      reserveMemory(ports, held);
+      // Decoding inside the run makes unreadable bytes an ordinary failure of this number.
+      const message = await loadHeldMessage(payloads, held);
+      assertInTime(clock, innerContext);
+      // The result outlives the run, and must not keep the payload in memory.
+      const { data: _data, ...header } = message;
+      heldMessage = header;
+      return observeHeld(message, () => next(message, innerContext));
+    }),
+  );
+  return result.kind === 'finished' ? { ...result, heldMessage } : result;
+}
+
+/** A host outlives its messages, so each held message counts toward the host's bytes in flight only while it runs. */
+const runInHostContext = (
+  ports: Ports,
+  host: Delivery | Visit,
+  run: () => Promise<RunResult>,
+): Promise<RunResult> => host.within(() => withMemoryScope(ports, run));
+
+const sourceOf = ({ delivery, held }: BatchEntry): string => delivery?.context.source ?? held?.source ?? '';
+
+/** With `onPoison: 'skip'`, publishes the dead letter while the lease still excludes other processes. */
+async function endFailedBatch(
+  ports: Ports,
+  ref: StreamRef,
+  lease: Lease,
+  lostSignal: AbortSignal,
+  entry: BatchEntry,
+  host: Delivery | Visit,
+  verdict: RetryDecision,
+): Promise<BatchEnd> {
+  const { failure, isPoison } = verdict;
+  const failedEnd: BatchEnd = { kind: 'failed', entry, verdict };
+  if (!isPoison || ports.onPoison !== 'skip') return failedEnd;
+  if (failure.published) {
+    const outcome: Outcome = { kind: 'deadLetter', error: failure.error, published: true };
+    return { kind: 'skipped', entry, verdict, outcome };
+  }
+  const publishDeadLetter = deadLetterPublisher(ports, failure.error);
+  const message = (): Promise<Message> => {
+    if (entry.held === undefined) return Promise.resolve(entry.delivery.message);
+    reserveMemory(ports, entry.held);
+    return loadHeldOrPlaceholder(ports.payloads, ref, entry.held);
+  };
+  const runResult = await runInHostContext(ports, host, () =>
+    runUnderLease(
+      ports.clock,
+      lease,
+      lostSignal,
+      sourceOf(entry),
+      host.context,
+      async (innerContext: Context) => {
+        const poisonMessage = await message();
+        assertInTime(ports.clock, innerContext);
+        return publishDeadLetter(poisonMessage, innerContext);
+      },
+    ),
+  );
+  if (runResult.kind !== 'finished' || !isDeadLettered(runResult.outcome)) return failedEnd;
+  return { kind: 'skipped', entry, verdict, outcome: runResult.outcome };
+}

@@ -1,0 +1,22 @@
+/** The settings of a stream that only the toolkit's own programs choose. A symbol keeps them out of the public options. */
+import type { PayloadStore } from '../../payload/payload-store.ts';
+import type { HandlerTime } from './handler-time.ts';
+import type { Forwarding } from './out-of-time.ts';
+
+export type InternalSettings = Readonly<{
+  /** Set by `guarantees()`. It requires the option `wake`. */
+  handlerTime?: HandlerTime;
+  /** Set by the ready-made functions, whose handler runs none of the user's code. */
+  forwarding?: Forwarding;
+  /** Limits the bytes in flight. Set by the ready-made functions, which may lack a payload store. Default: that store. */
+  memoryLimit?: Pick<PayloadStore, 'duringPart' | 'reserve'> | undefined;
+}>;
+
+export const INTERNAL_SETTINGS = Symbol('internalSettings');
+
+export type InternalOptions = Readonly<{ [INTERNAL_SETTINGS]?: InternalSettings }>;
+
+/** Spread the result into the options of `orderedDelivery`. */
+export const internalOptions = (settings: InternalSettings): InternalOptions => ({
+  [INTERNAL_SETTINGS]: settings,
+});

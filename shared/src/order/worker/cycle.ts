@@ -1,0 +1,253 @@
+/**
+ * One cycle of a stream's worker: read, plan, commit, and retry until a commit is applied. cycle-planner.ts produces the
+ * plan, and cycle-cache.ts keeps the state between cycles.
+ *
+ * A commit is one conditional write, or a transaction if contention is confirmed. With `fastHold`, a cycle that only
+ * holds messages under contention writes them unconditionally (fast-hold.ts).
+ */
+import { readClocks, sleep } from '../../core/clock.ts';
+import { codeOf, storeUnavailable, UnsentWriteError } from '../../core/errors.ts';
+import { retry } from '../../core/outcome.ts';
+import { admissionOf } from '../../firestore/admission.ts';
+import { type CommittedPlan, CycleCache, numbersOf, type Snapshot } from './cycle-cache.ts';
+import { cyclePlanner, type WorkerInputs, type Leftovers } from './cycle-planner.ts';
+import { extensionDeadline } from '../plan/extend-batch.ts';
+import { StoredMessages, toFastHold, writeFastHold } from './fast-hold.ts';
+import type { LeaseBackoff } from './lease-retries.ts';
+import type { StreamPolicy } from '../stream/options.ts';
+import { type CompletePlan, isCommit } from '../plan/plan.ts';
+import { createDirectReads } from './reads.ts';
+import { isLargeMessage } from '../stream/stored-form.ts';
+import type { StreamChange, StreamRef } from '../stream/stream-store.ts';
+
+export type Cycle = Readonly<{
+  /**
+   * Rejects with `STORE_UNAVAILABLE` after ten seconds without a store reply, or sooner if `shouldKeepTrying` returns false.
+   * A worker that may hold the lease then continues until `leaseBackoff` returns undefined.
+   * Rejects immediately with `UNREADABLE_STATE` or an error from the `start` counter.
+   */
+  next(
+    inputs: () => WorkerInputs,
+    shouldKeepTrying: () => boolean,
+    leaseBackoff?: LeaseBackoff,
+  ): Promise<CommittedPlan>;
+  forget(): void;
+  /** For an idle stream, whose messages no request counts toward the memory limit. Does nothing without such a limit. */
+  forgetLargeMessages(): void;
+}>;
+
+/** The total time for one cycle's retries. */
+const RETRY_BUDGET_MS = 10_000;
+const RETRY_DELAY_MS = 500;
+
+/**
+ * After each cycle, `fitsInCache` receives the bytes of cached messages and returns whether the cache may keep them. The bytes
+ * include held messages and the messages of commits with unknown outcomes.
+ */
+export function streamCycle(
+  policy: StreamPolicy,
+  ref: StreamRef,
+  fitsInCache: (bytes: number) => boolean,
+  stop?: AbortSignal,
+): Cycle {
+  const { store, clock } = policy;
+  const cache = new CycleCache(clock);
+  const storedMessages = new StoredMessages();
+  const directReads = createDirectReads(store, ref);
+  const { decide, refresh, mayHoldFast } = cyclePlanner({
+    policy,
+    ref,
+    cache,
+    stored: storedMessages,
+    direct: directReads,
+  });
+
+  /** Assigns the commit's ID, and records the commit as unconfirmed. */
+  function prepareCommit(plan: CompletePlan, isCheckpoint: boolean): StreamChange & Readonly<{ id: string }> {
+    const id = policy.newId();
+    cache.recordSent(id, plan, isCheckpoint);
+    const { fields, create, remove } = plan;
+    return { id, patch: { ...fields, commit: id }, create, remove: numbersOf(remove) };
+  }
+
+  const commitChange = ({ version, state }: Snapshot, change: StreamChange) =>
+    store.commit(ref, { version, state }, change);
+
+  /** The count stays valid if somebody has deleted the document and left its held messages. */
+  const buildLeftoverRemoval = ({ snapshot, leftovers }: Leftovers): StreamChange => ({
+    patch: { commit: policy.newId(), held: Math.max(0, snapshot.state.held - leftovers.length) },
+    remove: leftovers,
+  });
+
+  /** Returns undefined after a rejected commit, a fast hold or a removal of leftovers. The next attempt reads again. */
+  async function attemptCycle(inputs: () => WorkerInputs): Promise<CommittedPlan | undefined> {
+    if (cache.contention === 'confirmed' && !mayHoldFast(inputs())) return attemptInTransaction(inputs);
+    const wasRejected = cache.entry.kind === 'rejected';
+    const decision = await decide(directReads, inputs);
+    if (decision.kind === 'applied') return decision.committed;
+    if (decision.kind !== 'complete') {
+      cache.clear();
+      const isRemoved =
+        decision.kind === 'leftovers' &&
+        (await commitChange(decision.snapshot, buildLeftoverRemoval(decision))) !== undefined;
+      return isRemoved ? undefined : attemptInTransaction(inputs);
+    }
+    const snapshot = cache.current();
+    const sentAt = readClocks(clock);
+    if (!isCommit(decision)) return { plan: decision, token: snapshot.version ?? '', sentAt };
+    const nowMs = clock.monotonic() + snapshot.offsetMs;
+    const fastHold =
+      mayHoldFast(inputs()) && !storedMessages.hasHeld && toFastHold(decision, snapshot.state, nowMs);
+    if (fastHold) {
+      const { mailbox } = inputs();
+      cache.markStale();
+      storedMessages.addHeld(await writeFastHold(policy, ref, fastHold), mailbox);
+      return undefined;
+    }
+    if (cache.contention === 'confirmed' && (wasRejected || decision.batch))
+      return attemptInTransaction(inputs);
+    const { id, ...change } = prepareCommit(decision, inputs().running !== undefined);
+    cache.markStale();
+    const version = await commitChange(snapshot, change).catch((error: unknown) => {
+      if (error instanceof UnsentWriteError) cache.forgetCommit(id);
+      throw error;
+    });
+    if (version === undefined) {
+      cache.recordRejected(snapshot, decision);
+      return undefined;
+    }
+    cache.recordApplied(snapshot, decision, id, version);
+    cache.forgetCommits();
+    return { plan: decision, token: version, sentAt };
+  }
+
+  /**
+   * One attempt inside a transaction. The commit's version is unknown, so it is read afterward if a batch needs it. The
+   * client may rerun a transaction that the worker has abandoned. `assertOpen` stops that rerun, which could otherwise
+   * settle a batch that is still running.
+   */
+  async function attemptInTransaction(inputs: () => WorkerInputs): Promise<CommittedPlan | undefined> {
+    const sentAt = readClocks(clock);
+    let isOpen = true;
+    const assertOpen = (): void => {
+      if (!isOpen) throw storeUnavailable('The stream transaction was abandoned.');
+    };
+    const extendUntil = extensionDeadline(sentAt.monotonicMs, policy.leaseMs);
+    // Only a shared stream needs an extension, and an overloaded store might not record it before the lease ends.
+    const lockedInputs = (): WorkerInputs =>
+      cache.contention === 'none' || admissionOf(store)?.isSlow() ? inputs() : { ...inputs(), extendUntil };
+    const pendingTransaction = store.transact(ref, async (transaction) => {
+      assertOpen();
+      cache.markStale();
+      const decision = await decide({ ...transaction, assertOpen }, lockedInputs);
+      assertOpen();
+      if (decision.kind === 'leftovers')
+        transaction.commit(decision.snapshot.state, buildLeftoverRemoval(decision));
+      if (decision.kind !== 'complete') return { decision };
+      const snapshot = cache.current();
+      if (!isCommit(decision)) return { decision, snapshot };
+      const { id, ...change } = prepareCommit(decision, inputs().running !== undefined);
+      transaction.commit(snapshot.state, change);
+      return { decision, snapshot, id };
+    });
+    const { applied, result } = await pendingTransaction.finally(() => (isOpen = false));
+    const { decision, snapshot, id } = result;
+    if (decision.kind === 'applied') return decision.committed;
+    if (decision.kind !== 'complete') {
+      cache.markStale();
+      return undefined;
+    }
+    if (id === undefined || snapshot === undefined)
+      return { plan: decision, token: snapshot?.version ?? '', sentAt };
+    if (!applied) {
+      storedMessages.expectCopyAmong(inputs().mailbox);
+      cache.recordRejected(snapshot, decision);
+      return undefined;
+    }
+    cache.recordApplied(snapshot, decision, id, undefined);
+    if (decision.batch === undefined) {
+      cache.forgetCommits();
+      return { plan: decision, token: '', sentAt };
+    }
+    // The read shows our lease and its token, or that another process has already taken over.
+    return cache.recoverCommit(await refresh(directReads));
+  }
+
+  const mayHoldLease = ({ progress }: WorkerInputs): boolean =>
+    progress !== undefined || cache.hasUnconfirmedLease();
+
+  /** In an overload, competing writers use up the calls that the lease's holder needs, and no timeout stops them. */
+  function assertMayCompete(inputs: WorkerInputs): void {
+    if (cache.contention !== 'none' && !mayHoldLease(inputs) && admissionOf(store)?.isSlow())
+      throw storeUnavailable('Firestore is overloaded, and other instances are writing to the same stream.');
+  }
+
+  /** Drops the cache if it does not fit. */
+  function trimCache(): void {
+    storedMessages.clear();
+    if (fitsInCache(cache.bytes())) return;
+    cache.clear();
+    cache.forgetCommits();
+    fitsInCache(0);
+  }
+
+  return {
+    async next(inputs, shouldKeepTrying, leaseBackoff) {
+      const deadlineMs = clock.monotonic() + RETRY_BUDGET_MS;
+      const backoffAfter: LeaseBackoff = (...failure) => {
+        if (clock.monotonic() + RETRY_DELAY_MS < deadlineMs) return RETRY_DELAY_MS;
+        // A commit that timed out may have taken the lease, which would expire unused and count as a crash. Retries of
+        // other cycles would only start more batches that a failing store cannot record.
+        return mayHoldLease(inputs()) ? leaseBackoff?.(...failure) : undefined;
+      };
+      let failureCount = 0;
+      // While we hold the lease, the document changes only if other processes hold messages.
+      if (cache.contention !== 'none' && inputs().progress === undefined) cache.markStale();
+      cache.forgetCheckpoints();
+      for (;;) {
+        const startedMs = clock.monotonic();
+        try {
+          const committedPlan = await attemptCycle(() => storedMessages.restrict(inputs()));
+          if (committedPlan === undefined) {
+            if (clock.monotonic() > deadlineMs) assertMayCompete(inputs());
+            continue;
+          }
+          trimCache();
+          return committedPlan;
+        } catch (error) {
+          if (error instanceof UnsentWriteError) {
+            storedMessages.closeMailbox(inputs().mailbox);
+            if (nackHolds(inputs(), error)) continue;
+          }
+          failureCount += 1;
+          const mayRetry =
+            codeOf(error) === 'STORE_UNAVAILABLE' && shouldKeepTrying() && !admissionOf(store)?.isCutOff();
+          const backoffMs = mayRetry
+            ? backoffAfter(failureCount, clock.monotonic() - startedMs, error)
+            : undefined;
+          if (backoffMs === undefined) {
+            trimCache();
+            throw error;
+          }
+          // The first failure is probably a lost reply, so read again without a delay.
+          if (failureCount === 1) continue;
+          // A stop ends the running backoff, which leaves time for a last attempt.
+          await sleep(clock, backoffMs, stop?.aborted ? undefined : stop);
+        }
+      }
+    },
+    forget: () => cache.clear(),
+    forgetLargeMessages() {
+      if (policy.memoryLimit?.reserve === undefined || !cache.heldMessages().some(isLargeMessage)) return;
+      cache.clear();
+      fitsInCache(cache.bytes());
+    },
+  };
+}
+
+/** Nacks the deliveries that were encoded for holding, so that the rest can run. Returns whether there were any. */
+function nackHolds({ mailbox }: WorkerInputs, error: Error): boolean {
+  const holds = mailbox.filter((delivery) => delivery.form() !== undefined && !delivery.isOver());
+  for (const delivery of holds) delivery.answer(retry(error));
+  return holds.length > 0;
+}
