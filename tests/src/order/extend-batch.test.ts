@@ -106,7 +106,8 @@ const ROWS: readonly (readonly [string, Given, number])[] = [
 for (const [condition, given, size] of ROWS)
   test(`P21: a batch has ${size} messages if ${condition}`, () => assert.equal(extend(given), size));
 
-test('an extension reads another page while it has time', () => assert.equal(extend({ read: 100 }), 'look'));
+test('an extension reads another page while it has time', () =>
+  assert.equal(extend({ read: 100 }), 'readHeld'));
 
 test('an extension reads for a twelfth of the lease, and for at most five seconds', () => {
   assert.deepEqual([extensionDeadline(7, 12_000), extensionDeadline(7, 600_000)], [1_007, 5_007]);

@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { type Clock, sleep } from '#shared/core/clock.ts';
 import type { Handler } from '#shared/core/handler.ts';
 import { ack } from '#shared/core/outcome.ts';
-import { streamWorkers } from '#shared/order/in-order.ts';
+import { streamWorkers } from '#shared/order/worker/stream-workers.ts';
 import { memoryStreams } from '#shared/order/memory.ts';
 import { streamPolicy } from '#shared/order/stream/options.ts';
 import { type Permits, createPermits } from '#shared/order/stream/permits.ts';

@@ -12,7 +12,7 @@ import { bench, type Bench, CONSUMER, kindOf, LEASE_MS, messageOf, REF } from '.
 import type { Store } from './faulty-store.ts';
 import { made } from '#shared/fixtures/stream-samples.ts';
 import { contextFor } from './schedule.ts';
-import { streamWorkers } from '#shared/order/in-order.ts';
+import { streamWorkers } from '#shared/order/worker/stream-workers.ts';
 
 test('a sweep leaves a stream immediately if deliveries are already running its messages', async () => {
   const { clock, store } = bench();

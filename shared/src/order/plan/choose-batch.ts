@@ -29,9 +29,9 @@ export type BatchChoice = Readonly<{
   /** The lease of another process has expired, and this worker may take the stream over. */
   takesOver: boolean;
   /** A number could start but needs a permit first. */
-  asks?: PermitRequest;
+  permitRequest?: PermitRequest;
   /** A delivery could start but must wait, because another stream's message is running alone. */
-  waits?: true;
+  waitsForPermit?: true;
 }>;
 
 /** `starter` leaves the worker and returns when it has the permit. */
@@ -86,8 +86,8 @@ export function chooseBatch(
     if (delivery === undefined || isTooLateToStart(planInput, delivery)) break;
     if (planInput.isCongested && entries.length > 0) break;
     // Only a visit starts a suspect. Until then the suspect is held, if it fits the store.
-    if (isSuspect(state) && visit === undefined && delivery.form() !== 'tooLarge') {
-      if (delivery.form() === undefined) return { kind: 'encode', deliveries: [delivery] };
+    if (isSuspect(state) && visit === undefined && delivery.storedForm() !== 'tooLarge') {
+      if (delivery.storedForm() === undefined) return { kind: 'encode', deliveries: [delivery] };
       break;
     }
     entries.push({ number, hash: delivery.arrival.hash, delivery });
@@ -105,8 +105,8 @@ export function chooseBatch(
     return extendBatch(planInput, draft, { kind: 'choice', entries, host, takesOver });
   if (startingHost === undefined) return NO_BATCH;
   if (startingHost === visit || requiredPermit !== 'open' || currentPermit !== 'open')
-    return { ...NO_BATCH, asks: { starter: startingHost, permit: requiredPermit } };
-  return { ...NO_BATCH, waits: true };
+    return { ...NO_BATCH, permitRequest: { starter: startingHost, permit: requiredPermit } };
+  return { ...NO_BATCH, waitsForPermit: true };
 }
 
 /**
@@ -139,7 +139,7 @@ function chooseHost(
     deliveryWithMostTimeLeft(planInput, pendingDeliveries) ??
     deliveryWithMostTimeLeft(
       planInput,
-      draft.answers.filter(canBeDelayed).map(({ delivery }) => delivery),
+      draft.outcomes.filter(canBeDelayed).map(({ delivery }) => delivery),
     )
   );
 }

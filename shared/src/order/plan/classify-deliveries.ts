@@ -30,14 +30,14 @@ export function classifyDeliveries(planInput: PlanInput, draft: Draft): WaitingD
   for (const delivery of planInput.mailbox) {
     const { arrival } = delivery;
     if (delivery.isOver()) {
-      draft.answers.push({
+      draft.outcomes.push({
         delivery,
         outcome: retry(leaseLost('The delivery timed out while it waited for its stream.')),
       });
       continue;
     }
     const outcome = classifyDelivery(planInput, draft, delivery);
-    if (outcome !== undefined) draft.answers.push({ delivery, outcome });
+    if (outcome !== undefined) draft.outcomes.push({ delivery, outcome });
     else if (firstDeliveryByNumber.has(arrival.number) || !matchesEpoch(epoch, arrival))
       laterCopies.push(delivery);
     else {
@@ -127,7 +127,7 @@ function classifyProcessedNumber({ policy }: PlanInput, draft: Draft, delivery: 
 export function classifyLaterCopies(planInput: PlanInput, draft: Draft, { later }: WaitingDeliveries): void {
   for (const delivery of later) {
     const outcome = classifyDelivery(planInput, draft, delivery);
-    if (outcome !== undefined) draft.answers.push({ delivery, outcome });
+    if (outcome !== undefined) draft.outcomes.push({ delivery, outcome });
   }
 }
 

@@ -58,7 +58,7 @@ export type DeliveryOutcome = Readonly<{ delivery: Delivery; outcome: Outcome }>
 /** The I/O or encoding that a plan needs before it can complete. */
 export type PlanPrerequisite =
   | Readonly<{ kind: 'read' }>
-  | Readonly<{ kind: 'look'; pages: readonly Page[] }>
+  | Readonly<{ kind: 'readHeld'; pages: readonly Page[] }>
   | Readonly<{ kind: 'encode'; deliveries: readonly Delivery[] }>;
 
 export type Draft = {
@@ -69,7 +69,7 @@ export type Draft = {
   isOwner: boolean;
   readonly create: Map<number, HeldMessage>;
   readonly remove: Map<number, HeldMessage>;
-  readonly answers: DeliveryOutcome[];
+  readonly outcomes: DeliveryOutcome[];
   /** How the settled batch ended. Set only if this worker held its lease. */
   ended: BatchEnd | undefined;
   /** Deliveries that are acknowledged because of `onUnknownStale`. */
@@ -84,7 +84,7 @@ export const newDraft = ({ state, progress }: PlanInput): Draft => ({
   isOwner: progress !== undefined && state.lease?.owner === progress.owner,
   create: new Map(),
   remove: new Map(),
-  answers: [],
+  outcomes: [],
   ended: undefined,
   unknownStale: [],
   drained: 0,
@@ -124,6 +124,6 @@ export const requireHeldPage = (
   number: number,
   pageSize: number,
 ): PlanPrerequisite => ({
-  kind: 'look',
+  kind: 'readHeld',
   pages: [heldCache.pageAt(number, pageSize)],
 });

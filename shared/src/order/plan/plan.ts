@@ -2,7 +2,7 @@
  * Plans one cycle of a stream's worker. Pure: it uses no I/O and no clock.
  *
  * 1. Settle: record the results of the last batch (settle.ts).
- * 2. Judge: find the deliveries that are repeats or invalid (classify-deliveries.ts).
+ * 2. Classify: find the deliveries that are repeats or invalid (classify-deliveries.ts).
  * 3. Choose: pick the next batch (choose-batch.ts).
  * 4. Hold: store the deliveries that must not wait any longer.
  * 5. Write: take the lease for the batch, or release it.
@@ -60,14 +60,14 @@ export type CompletePlan = Readonly<{
   create: readonly HeldMessage[];
   remove: readonly HeldMessage[];
   /** Outcomes to return after the commit is applied, or immediately if there is no commit. */
-  answers: readonly DeliveryOutcome[];
+  outcomes: readonly DeliveryOutcome[];
   /** A final outcome whose delivery stays pending as the batch's host. */
-  keep: DeliveryOutcome | undefined;
+  hostOutcome: DeliveryOutcome | undefined;
   /** To be run once the commit is applied. */
   batch: Batch | undefined;
-  asks: PermitRequest | undefined;
+  permitRequest: PermitRequest | undefined;
   /** Another stream's message is running alone, and recent deliveries wait for it. */
-  waits: boolean;
+  waitsForPermit: boolean;
   /** Nothing is left for the visit to do. */
   endsVisit: boolean;
   /** When a visit should come, on the store's clock. */
@@ -137,24 +137,24 @@ function holdDeliveries(
   );
   if (isStopping) {
     for (const delivery of [...deliveriesToHold, ...waitingDeliveries.later])
-      draft.answers.push({ delivery, outcome: STOPPING_OUTCOME });
+      draft.outcomes.push({ delivery, outcome: STOPPING_OUTCOME });
     return undefined;
   }
-  const unencodedDeliveries = deliveriesToHold.filter((item) => item.form() === undefined);
+  const unencodedDeliveries = deliveriesToHold.filter((item) => item.storedForm() === undefined);
   if (unencodedDeliveries.length > 0) return { kind: 'encode', deliveries: unencodedDeliveries };
   // The limit leaves room for the removals of an ordinary batch, but not for those of an extension.
   let heldBytes = Math.max(0, draft.remove.size - MAX_BATCH_SIZE) * REMOVAL_BYTES;
   for (const delivery of deliveriesToHold) {
     const { number } = delivery.arrival;
-    const storedForm = delivery.form();
+    const storedForm = delivery.storedForm();
     if (storedForm === undefined || storedForm === 'tooLarge') {
-      draft.answers.push({ delivery, outcome: TOO_LARGE_OUTCOME });
+      draft.outcomes.push({ delivery, outcome: TOO_LARGE_OUTCOME });
       continue;
     }
     heldBytes += storedForm.message.length + HELD_FIELDS_BYTES;
     if (heldBytes > MAX_HELD_BYTES_PER_COMMIT && draft.create.size > 0) break;
     draft.create.set(number, storedForm);
-    draft.answers.push({ delivery, outcome: ack('held') });
+    draft.outcomes.push({ delivery, outcome: ack('held') });
     if (draft.state.epoch === null && delivery.arrival.epoch !== undefined) {
       addToCommit(draft, { epoch: delivery.arrival.epoch }, input.nowMs);
     }
@@ -165,14 +165,14 @@ function holdDeliveries(
 function mustBeHeld(
   input: PlanInput,
   waitingDeliveries: WaitingDeliveries,
-  { entries, asks, waits }: BatchChoice,
+  { entries, permitRequest, waitsForPermit }: BatchChoice,
   delivery: Delivery,
 ): boolean {
   const { running, monotonic, isCongested = false } = input;
   const { number } = delivery.arrival;
-  if (delivery === asks?.starter) return false;
+  if (delivery === permitRequest?.starter) return false;
   const hasWaited = isCongested || monotonic - delivery.arrivedAt >= HOLD_AFTER_MS;
-  if (entries.length === 0 && running === undefined) return waits !== true || hasWaited;
+  if (entries.length === 0 && running === undefined) return waitsForPermit !== true || hasWaited;
   if (running !== undefined) return hasWaited && !running.entries.some((item) => item.number === number);
   if (entries.some((item) => item.number === number)) return false;
   if (isCongested || isTooLateToStart(input, delivery)) return true;
@@ -180,7 +180,7 @@ function mustBeHeld(
   let nextConsecutiveNumber = (entries.at(-1)?.number ?? 0) + 1;
   while (nextConsecutiveNumber < number && waitingDeliveries.first.has(nextConsecutiveNumber))
     nextConsecutiveNumber += 1;
-  return nextConsecutiveNumber !== number && (hasWaited || delivery.missedBatch());
+  return nextConsecutiveNumber !== number && (hasWaited || delivery.hasMissedBatch());
 }
 
 /** Step 5, without a batch: the lease is released, and the document shows what the stream waits for. */
@@ -234,9 +234,9 @@ function releaseOrWait(
 }
 
 function completePlan(input: PlanInput, draft: Draft, batchChoice: BatchChoice): Plan {
-  const { entries, host, takesOver, asks, waits = false } = batchChoice;
+  const { entries, host, takesOver, permitRequest, waitsForPermit = false } = batchChoice;
   const { state: previousState, nowMs, visit, isFresh, running, policy } = input;
-  const { state, create, remove, answers } = draft;
+  const { state, create, remove, outcomes } = draft;
   if (create.size !== remove.size) {
     addToCommit(draft, { held: state.held + create.size - remove.size }, nowMs);
   }
@@ -245,20 +245,20 @@ function completePlan(input: PlanInput, draft: Draft, batchChoice: BatchChoice):
   const needsVisit = startsBatch && hasTimeToHost(input, visit) && (host === visit || isSuspect(state));
   const endsVisit = visit !== undefined && running === undefined && !needsVisit;
   // An outcome without a commit must rest on a fresh read, not on the cache.
-  if ((endsVisit || answers.length > 0) && !hasWrites(draft) && !isFresh) return { kind: 'read' };
+  if ((endsVisit || outcomes.length > 0) && !hasWrites(draft) && !isFresh) return { kind: 'read' };
   const batchHost = running?.host ?? host;
   const opensGap = draft.state.waitingSince !== null && draft.state.gapAt !== previousState.gapAt;
   // A gap in the cache of an idle stream usually means that another process has run the missing numbers.
   if (opensGap && !isFresh && input.progress === undefined) return { kind: 'read' };
   const fetches = failedFetches(draft.state);
-  const hostOutcome = answers.find(({ delivery }) => delivery === batchHost);
+  const hostOutcome = outcomes.find(({ delivery }) => delivery === batchHost);
   return {
     kind: 'complete',
     fields: draft.fields,
     create: [...create.values()],
     remove: [...remove.values()],
-    answers: answers.filter((item) => item !== hostOutcome),
-    keep: hostOutcome,
+    outcomes: outcomes.filter((item) => item !== hostOutcome),
+    hostOutcome,
     batch: startsBatch
       ? {
           owner: input.owner,
@@ -274,11 +274,13 @@ function completePlan(input: PlanInput, draft: Draft, batchChoice: BatchChoice):
             draft.state.attempts >= maxAttemptsOfSuspect(draft.state, policy.maxAttempts),
         }
       : undefined,
-    asks,
-    waits,
+    permitRequest,
+    waitsForPermit,
     endsVisit,
     wakeAt:
-      startsBatch || asks !== undefined || (waits && !hasWrites(draft)) ? undefined : wakeAt(input, draft),
+      startsBatch || permitRequest !== undefined || (waitsForPermit && !hasWrites(draft))
+        ? undefined
+        : wakeAt(input, draft),
     events: {
       ended: draft.ended,
       takesOver,
@@ -309,9 +311,9 @@ export const isCommit = ({ fields, create, remove }: CompletePlan): boolean =>
 /** The total size of the messages that the plans refer to, each counted once. */
 export function contentBytes(plans: readonly CompletePlan[]): number {
   const contents = new Set<Uint8Array>();
-  for (const { create, remove, answers, batch } of plans) {
+  for (const { create, remove, outcomes, batch } of plans) {
     for (const { message } of [...create, ...remove]) contents.add(message);
-    for (const { delivery } of answers) contents.add(delivery.message.data);
+    for (const { delivery } of outcomes) contents.add(delivery.message.data);
     for (const { delivery, held } of batch?.entries ?? [])
       contents.add(held === undefined ? delivery.message.data : held.message);
   }

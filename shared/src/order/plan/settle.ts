@@ -26,8 +26,8 @@ export function settle(input: PlanInput, draft: Draft): PlanPrerequisite | undef
     ? settleWithLease(input, draft, progress)
     : settleAfterLostLease(draft, progress);
   // A delivery that was kept only as the batch's host is settled now, or hosts the next batch.
-  const host = progress.host !== undefined && 'kept' in progress.host ? progress.host : undefined;
-  const keptOutcome = running === undefined ? host?.kept() : undefined;
+  const host = progress.host !== undefined && 'deferredOutcome' in progress.host ? progress.host : undefined;
+  const keptOutcome = running === undefined ? host?.deferredOutcome() : undefined;
   if (host !== undefined && keptOutcome !== undefined) setOutcome(draft, host, keptOutcome);
   return prerequisite;
 }
@@ -119,7 +119,7 @@ function holdOrBlock(
   isHeld: boolean,
 ): PlanPrerequisite | undefined {
   const { attempts, uncounted, failure, isPoison, pauseMs } = verdict;
-  const storedForm = entry.delivery?.form();
+  const storedForm = entry.delivery?.storedForm();
   if (!isHeld && entry.delivery !== undefined) {
     if (storedForm === undefined) return { kind: 'encode', deliveries: [entry.delivery] };
     if (storedForm !== 'tooLarge') draft.create.set(entry.number, storedForm);
@@ -154,23 +154,23 @@ function holdOrBlock(
 }
 
 /** Another process has taken the stream, so only numbers that the document shows as done are acknowledged. */
-function settleAfterLostLease({ state, answers }: Draft, { done, end }: BatchProgress): undefined {
+function settleAfterLostLease({ state, outcomes }: Draft, { done, end }: BatchProgress): undefined {
   const lostLeaseOutcome = retry(
     leaseLost('Another process took over the stream before this message was recorded as done.'),
   );
   for (const { entry, outcome } of done) {
     if (entry.delivery === undefined) continue;
     const isDone = entry.number <= state.last && !isSkipped(state, entry.number);
-    answers.push({ delivery: entry.delivery, outcome: isDone ? outcome : lostLeaseOutcome });
+    outcomes.push({ delivery: entry.delivery, outcome: isDone ? outcome : lostLeaseOutcome });
   }
   if (end?.entry.delivery !== undefined)
-    answers.push({ delivery: end.entry.delivery, outcome: lostLeaseOutcome });
+    outcomes.push({ delivery: end.entry.delivery, outcome: lostLeaseOutcome });
 }
 
 function setEntryOutcome(draft: Draft, { delivery }: BatchEntry, outcome: Outcome): void {
   if (delivery !== undefined) setOutcome(draft, delivery, outcome);
 }
 
-function setOutcome({ answers }: Draft, delivery: Delivery, outcome: Outcome): void {
-  if (!answers.some((existing) => existing.delivery === delivery)) answers.push({ delivery, outcome });
+function setOutcome({ outcomes }: Draft, delivery: Delivery, outcome: Outcome): void {
+  if (!outcomes.some((existing) => existing.delivery === delivery)) outcomes.push({ delivery, outcome });
 }

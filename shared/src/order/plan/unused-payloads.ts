@@ -11,14 +11,14 @@ type Payload = Pick<HeldMessage, 'number' | 'payload'>;
 export function findUnusedPayloads(
   policy: StreamPolicy,
   ref: StreamRef,
-  { answers, remove }: CompletePlan,
+  { outcomes, remove }: CompletePlan,
 ): Readonly<Record<'awaited' | 'background', readonly Payload[]>> {
   const awaited: Payload[] = [...remove];
   const background: Payload[] = [];
-  for (const { delivery, outcome } of answers) {
+  for (const { delivery, outcome } of outcomes) {
     if (!endedWithoutHold(outcome)) continue;
     const { arrival, message } = delivery;
-    const storedForm = delivery.form();
+    const storedForm = delivery.storedForm();
     if (typeof storedForm === 'object') awaited.push(storedForm);
     // The copy of a held message can become a dead letter, and the held message still needs its payload.
     else if (outcome.kind === 'ack') {

@@ -47,24 +47,24 @@ export type Delivery = Host &
     /** Monotonic. */
     arrivedAt: number;
     /** With `PermitNeeded`, the delivery returns to the worker when it has the permit. */
-    answer(outcome: Outcome | PermitNeeded): void;
+    settle(outcome: Outcome | PermitNeeded): void;
     /**
      * Stores a final outcome but keeps the delivery pending as a host. At the deadline, its timer returns this outcome.
      */
-    keep(outcome: Outcome): void;
-    kept(): Outcome | undefined;
+    deferOutcome(outcome: Outcome): void;
+    deferredOutcome(): Outcome | undefined;
     /** Set after the message has been encoded for holding. */
-    form(): StoredForm | undefined;
-    encoded(storedForm: StoredForm): void;
+    storedForm(): StoredForm | undefined;
+    setStoredForm(storedForm: StoredForm): void;
     /** Whether a batch has been started without it while it waited. */
-    missedBatch(): boolean;
+    hasMissedBatch(): boolean;
     markMissedBatch(): void;
   }>;
 
-/** With `asks`, the visit returns to the worker when it has the permit. */
-export type VisitEnd = VisitResult & Readonly<{ asks: Permit | undefined }>;
+/** With `neededPermit`, the visit returns to the worker when it has the permit. */
+export type VisitEnd = VisitResult & Readonly<{ neededPermit: Permit | undefined }>;
 
-export type Visit = Host & Readonly<{ answer(end: VisitEnd): void; refuse(error: unknown): void }>;
+export type Visit = Host & Readonly<{ settle(end: VisitEnd): void; reject(error: unknown): void }>;
 
 type HostOptions<Of> = Readonly<{
   context: Of;
@@ -108,12 +108,12 @@ export function delivery(
     message,
     context,
     arrivedAt: clock.monotonic(),
-    answer: settleOnce,
-    keep: (outcome) => void (finalOutcome = outcome),
-    kept: () => finalOutcome,
-    form: () => storedForm,
-    encoded: (encodedForm) => void (storedForm = encodedForm),
-    missedBatch: () => hasMissedBatch,
+    settle: settleOnce,
+    deferOutcome: (outcome) => void (finalOutcome = outcome),
+    deferredOutcome: () => finalOutcome,
+    storedForm: () => storedForm,
+    setStoredForm: (encodedForm) => void (storedForm = encodedForm),
+    hasMissedBatch: () => hasMissedBatch,
     markMissedBatch: () => void (hasMissedBatch = true),
   };
 }
@@ -130,11 +130,11 @@ export function visit(
     ...hostFields(options),
     isOver: () => isSettled || context.signal.aborted || clock.monotonic() >= context.deadline,
     context,
-    answer(end) {
+    settle(end) {
       isSettled = true;
       onEnd(end);
     },
-    refuse(error) {
+    reject(error) {
       isSettled = true;
       onError(error);
     },

@@ -20,7 +20,7 @@ import type { SweepContext } from '../../core/handler.ts';
 export type Permit = 'open' | 'turn' | 'alone';
 
 /** A request to leave the worker and return with this permit. */
-export type PermitNeeded = Readonly<{ asks: Permit }>;
+export type PermitNeeded = Readonly<{ neededPermit: Permit }>;
 
 type WaitLimits = Pick<SweepContext, 'deadline' | 'signal'>;
 
@@ -144,8 +144,8 @@ export function createPermits(clock: Clock): Permits {
       let releasePermit: (() => void) | undefined;
       for (;;) {
         const result: Result | PermitNeeded = await run(permit).finally(releasePermit);
-        if (!('asks' in result)) return result;
-        permit = result.asks;
+        if (!('neededPermit' in result)) return result;
+        permit = result.neededPermit;
         releasePermit = await acquirePermit(permit, permit === 'open' ? context : firstHalfLimits);
         if (releasePermit === undefined) return undefined;
       }

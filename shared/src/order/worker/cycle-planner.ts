@@ -80,7 +80,7 @@ export function cyclePlanner({ policy, ref, cache, stored, direct }: Options): C
         case 'read':
           cache.markStale();
           break;
-        case 'look': {
+        case 'readHeld': {
           const foundLeftovers = await loadHeldPages(streamReads, snapshot, planStep.pages);
           if (foundLeftovers.length > 0) return { kind: 'leftovers', leftovers: foundLeftovers, snapshot };
           const isRejectionExplained =
@@ -159,12 +159,12 @@ export function cyclePlanner({ policy, ref, cache, stored, direct }: Options): C
     await Promise.all(
       deliveries.map(async (delivery) => {
         try {
-          delivery.encoded(
+          delivery.setStoredForm(
             await toStoredForm(policy, ref, delivery.arrival, delivery.message, delivery.context),
           );
         } catch (error) {
-          delivery.encoded('tooLarge');
-          delivery.answer(retry(error));
+          delivery.setStoredForm('tooLarge');
+          delivery.settle(retry(error));
         }
       }),
     );

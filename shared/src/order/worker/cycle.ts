@@ -247,7 +247,7 @@ export function streamCycle(
 
 /** Nacks the deliveries that were encoded for holding, so that the rest can run. Returns whether there were any. */
 function nackHolds({ mailbox }: WorkerInputs, error: Error): boolean {
-  const holds = mailbox.filter((delivery) => delivery.form() !== undefined && !delivery.isOver());
-  for (const delivery of holds) delivery.answer(retry(error));
+  const holds = mailbox.filter((delivery) => delivery.storedForm() !== undefined && !delivery.isOver());
+  for (const delivery of holds) delivery.settle(retry(error));
   return holds.length > 0;
 }

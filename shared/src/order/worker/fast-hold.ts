@@ -107,8 +107,11 @@ export class StoredMessages {
   }
 
   /** True if an outcome of the plan rests on an unchecked message that no read has confirmed. */
-  addUnconfirmed({ answers, keep }: Pick<CompletePlan, 'answers' | 'keep'>, view: HeldMessageCache): boolean {
-    const messages = [...answers, ...(keep ? [keep] : [])].flatMap(({ delivery }) => {
+  addUnconfirmed(
+    { outcomes, hostOutcome }: Pick<CompletePlan, 'outcomes' | 'hostOutcome'>,
+    view: HeldMessageCache,
+  ): boolean {
+    const messages = [...outcomes, ...(hostOutcome ? [hostOutcome] : [])].flatMap(({ delivery }) => {
       const held = view.at(delivery.arrival.number);
       if (typeof held !== 'object' || held.unchecked === undefined) return [];
       return this.confirmed.get(held.number)?.hash === held.hash ? [] : [held];

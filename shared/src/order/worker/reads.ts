@@ -39,7 +39,7 @@ export async function loadHeldPages(
 
 /** Looks up each number separately, because they may not be consecutive. */
 export const requireHeldNumbers = (numbers: readonly number[]): PlanPrerequisite => ({
-  kind: 'look',
+  kind: 'readHeld',
   pages: numbers.map((from) => ({ from, limit: 1 })),
 });
 

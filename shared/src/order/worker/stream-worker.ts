@@ -101,7 +101,7 @@ export function streamWorker(
     const ranDeliveries = [...done.map(({ entry }) => entry), end?.entry].flatMap(
       (entry) => entry?.delivery ?? [],
     );
-    return host !== undefined && 'kept' in host && host.kept() !== undefined
+    return host !== undefined && 'deferredOutcome' in host && host.deferredOutcome() !== undefined
       ? [...ranDeliveries, host]
       : ranDeliveries;
   };
@@ -128,7 +128,8 @@ export function streamWorker(
         if (plan.batch === undefined) permits.ended(cycle);
         applyCommittedPlan(plan);
         if (plan.batch !== undefined) await runWithCheckpoints(plan.batch, committedPlan);
-        else if (plan.waits && mailbox.length > 0) await permits.opened(HOLD_AFTER_MS - longestWaitMs());
+        else if (plan.waitsForPermit && mailbox.length > 0)
+          await permits.opened(HOLD_AFTER_MS - longestWaitMs());
       } catch (error) {
         nackAll(error);
       }
@@ -233,15 +234,17 @@ export function streamWorker(
 
   /** Settles the deliveries and the visit after an applied commit. */
   function applyCommittedPlan(plan: CompletePlan): void {
-    const { answers, keep, batch, asks, events } = plan;
+    const { outcomes, hostOutcome, batch, permitRequest, events } = plan;
     // A batch that was planned without the visit does its work.
     const endsVisit = activeVisit?.hasJoined === false ? batch !== undefined : plan.endsVisit;
     const taken = new Set([
-      ...answers.map(({ delivery }) => delivery),
+      ...outcomes.map(({ delivery }) => delivery),
       ...(batch?.entries ?? []).map(({ delivery }) => delivery),
     ]);
-    keep?.delivery.keep(keep.outcome);
-    mailbox = mailbox.filter((item) => !taken.has(item) && item !== keep?.delivery && item !== asks?.starter);
+    hostOutcome?.delivery.deferOutcome(hostOutcome.outcome);
+    mailbox = mailbox.filter(
+      (item) => !taken.has(item) && item !== hostOutcome?.delivery && item !== permitRequest?.starter,
+    );
     if (batch !== undefined) for (const item of mailbox) item.markMissedBatch();
     reportEvents(policy, latestContext, ref, events);
     if (backlogTrend.record(events.position, clock.monotonic()))
@@ -255,17 +258,22 @@ export function streamWorker(
     const madeProgress =
       taken.size > 0 ||
       endsVisit ||
-      keep !== undefined ||
-      asks !== undefined ||
-      plan.waits ||
+      hostOutcome !== undefined ||
+      permitRequest !== undefined ||
+      plan.waitsForPermit ||
       Object.keys(plan.fields).length > 0;
     assert.ok(madeProgress || progress !== undefined, 'A cycle that changes nothing would repeat forever.');
     const settleRequests = (): void => {
-      for (const { delivery, outcome } of answers) delivery.answer(outcome);
-      if (asks !== undefined && 'arrival' in asks.starter) asks.starter.answer({ asks: asks.permit });
+      for (const { delivery, outcome } of outcomes) delivery.settle(outcome);
+      if (permitRequest !== undefined && 'arrival' in permitRequest.starter)
+        permitRequest.starter.settle({ neededPermit: permitRequest.permit });
       if (endsVisit && visitState !== undefined) {
         const { visit, taken, drained } = visitState;
-        visit.answer({ taken, drained, asks: visit === asks?.starter ? asks.permit : undefined });
+        visit.settle({
+          taken,
+          drained,
+          neededPermit: visit === permitRequest?.starter ? permitRequest.permit : undefined,
+        });
       }
     };
     const followUps = startFollowUps(plan);
@@ -291,17 +299,18 @@ export function streamWorker(
   /** After a store failure, nacks every pending delivery that has no final outcome yet. */
   function nackAll(error: unknown): void {
     permits.ended(cycle);
-    for (const item of [...unsettledDeliveries(), ...mailbox]) item.answer(item.kept() ?? retry(error));
+    for (const item of [...unsettledDeliveries(), ...mailbox])
+      item.settle(item.deferredOutcome() ?? retry(error));
     mailbox = [];
     progress = undefined;
-    activeVisit?.visit.refuse(error);
+    activeVisit?.visit.reject(error);
     activeVisit = undefined;
     cycle.forget();
   }
 
   return {
     deliver(delivery) {
-      if (stop.signal.aborted) return delivery.answer(STOPPING_OUTCOME);
+      if (stop.signal.aborted) return delivery.settle(STOPPING_OUTCOME);
       latestContext = delivery.context;
       mailbox = [...mailbox, delivery];
       wakeUp();
