@@ -28,7 +28,7 @@ test('every file named in docs/architecture.md or in the walkthrough exists', as
 
 test('the documented path of an in-order delivery has at most twelve steps in five files', async () => {
   const walk = await readFile(join(ROOT, WALK), 'utf8');
-  const stops = [...walk.matchAll(/^\| (\d+) \| `([\w-]+\.ts)`(?: `(\w+)`)?/gm)];
+  const stops = [...walk.matchAll(/^\| (\d+) \| `([\w/-]+\.ts)`(?: `(\w+)`)?/gm)];
   assert.ok(stops.length > 0 && stops.length <= 12, `${stops.length} stops`);
   const files = new Set(stops.map(([, , file = '']) => file));
   assert.ok(files.size <= 5, [...files].join(' '));
