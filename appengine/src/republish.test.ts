@@ -2,8 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ack, deliver, silent, TransientError } from 'pubsub-guarantees';
 import { deadLettering } from 'pubsub-guarantees/dead-letters';
-import { delay, republish } from 'pubsub-guarantees/delay';
+import { delay } from 'pubsub-guarantees/delay';
 import { memoryLedger, memoryPublisher, memoryTasks, virtualClock } from 'pubsub-guarantees/testing';
+import { deployedRepublish } from './republish.ts';
 import { createStores } from './stores.ts';
 
 test('a schedule is published once if Firestore is down for 30 seconds just after the publish', async () => {
@@ -16,7 +17,7 @@ test('a schedule is published once if Firestore is down for 30 seconds just afte
       : memory.change(id, rule);
   const stores = createStores('prefix', { ledger: async () => ({ ...memory, change }) }, clock);
   const ports = { publisher, queue, deadLetters: deadLettering(publisher, 'dead') };
-  const run = republish(ports, { allowedTopics: [topic], ...stores, clock, log: silent });
+  const run = deployedRepublish(ports, { allowedTopics: [topic], ...stores, clock, log: silent });
   queue.dispatchTo(({ body }) => run({ body }));
   const attributes = { scheduleKey: 'k', delay: '5' };
   const message = { id: '1', data: Buffer.from('due'), attributes, publishTime: new Date(clock.now()) };

@@ -1,1 +1,0 @@
-export * from '../../delay/recording-timeout.ts';
