@@ -1,5 +1,5 @@
 /** Rejects unconfirmed publishes at shutdown, so that outer middleware can release its claims and leases. */
-import { onAbort } from '../async/on-abort.ts';
+import { untilAbort } from '../async/until-abort.ts';
 import { TransientError } from '../core/errors.ts';
 import { publisher as checkPublisher } from '../core/options.ts';
 import type { Publisher } from './publisher.ts';
@@ -17,21 +17,13 @@ import type { Publisher } from './publisher.ts';
 export function untilStopped(publisher: Publisher, stopSignal: AbortSignal): Publisher {
   checkPublisher('publisher', publisher);
   const unlessStopped = <Result>(send: () => Promise<Result>): Promise<Result> =>
-    new Promise((resolve, reject) => {
-      const rejectAsStopped = (): void =>
-        reject(
-          new TransientError(
-            'PUBLISH_STOPPED',
-            'The process is shutting down, so the publish was not confirmed.',
-          ),
-        );
-      if (stopSignal.aborted) return rejectAsStopped();
-      const removeListener = onAbort(stopSignal, rejectAsStopped);
-      send().then(resolve, reject).finally(removeListener);
-    });
+    untilAbort(stopSignal, send, stoppedError);
   const publishBatch = publisher.publishBatch?.bind(publisher);
   return {
     publish: (message) => unlessStopped(() => publisher.publish(message)),
     ...(publishBatch && { publishBatch: (messages) => unlessStopped(() => publishBatch(messages)) }),
   };
 }
+
+const stoppedError = (): Error =>
+  new TransientError('PUBLISH_STOPPED', 'The process is shutting down, so the publish was not confirmed.');
