@@ -9,6 +9,7 @@ export const delayPipeline = (config: Config, ports: Ports, policies: Stages): P
   handler: forwardingHandler(
     config,
     ports,
+    // Debounce sets each message's due time and schedules the message itself, so `guarded` rejects it with `later`.
     policies.debounce ? policies : { ...policies, later: delayStage(config, ports) },
   ),
   sweeps: delaySweeps(ports),
