@@ -50,11 +50,12 @@ export function chooseBatch(
 ): BatchChoice | PlanPrerequisite {
   const { view, policy, running, isStopping, mayStart, nowMs } = planInput;
   const { state } = draft;
-  const takesOver = state.lease !== null && !draft.isOwner;
   const visit = hasTimeToHost(planInput, planInput.visit) ? planInput.visit : undefined;
   if (running !== undefined || isStopping || state.blocked !== null || nowMs < state.nextTryAt)
     return NO_BATCH;
-  if (takesOver && (hasLiveLease(state, nowMs) || visit === undefined)) return NO_BATCH;
+  const hasForeignLease = state.lease !== null && !draft.isOwner;
+  const takesOver = hasForeignLease && !hasLiveLease(state, nowMs) && visit !== undefined;
+  if (hasForeignLease && !takesOver) return NO_BATCH;
   // The process that received the next number starts it. If every holder tried, their transactions would deadlock.
   const hasNextMessage = planInput.mailbox.some(({ arrival }) => arrival.number === state.last + 1);
   if (planInput.mayHoldFast && !hasNextMessage && isStreamActive(state, nowMs)) return NO_BATCH;
