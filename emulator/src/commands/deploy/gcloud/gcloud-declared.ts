@@ -16,7 +16,7 @@ export async function planDeclaredSubscriptions(
   inventory: Inventory,
   adoptedIds: readonly string[],
 ): Promise<readonly DeclaredChange[]> {
-  const { subscriptions = {} } = config;
+  const { subscriptions } = config;
   const owned = declaredSubscriptions(inventory);
   const removedIds = [...owned.keys()].filter((id) => !Object.hasOwn(subscriptions, id));
   // The script would give the subscription to the function, and the removal would then delete it.
