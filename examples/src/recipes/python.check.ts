@@ -6,6 +6,7 @@ import { after, test } from 'node:test';
 import { startToolkit } from 'pubsub-guarantees-emulator';
 import { Examples, testExamples } from './language-tests.ts';
 import { PublisherShop } from './publisher-fixture.ts';
+import { testMoveOfLiveStream } from './publisher-move-tests.ts';
 import { testPythonPage } from './publisher-page-tests.ts';
 import { effectsOfFaults, testPlainRowPublisher } from './publisher-tests.ts';
 import { testRestart } from './restart-tests.ts';
@@ -31,6 +32,7 @@ testPlainRowPublisher(
   options,
 );
 testPythonPage(PYTHON, options);
+testMoveOfLiveStream(PYTHON, options);
 
 /** Calls publish_in_order.py once for each text, so that each has its own transaction. */
 const PUBLISH_IN_ORDER = `
