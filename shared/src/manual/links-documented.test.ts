@@ -18,6 +18,14 @@ const SHIPPED = [
   'terraform/**/*.tf',
   'deploy/*.{bash,sh}',
 ];
+/** Deployed releases print these links, although no current file does. */
+const CITED_BY_RELEASES = [
+  'docs/deploy/changes.md#changes-that-could-lose-messages',
+  'docs/deploy/functions.md#count-the-dropped-duplicates',
+  'docs/deploy/functions.md#get-notified',
+  'docs/deploy/functions.md#read-a-dead-letter',
+  'docs/deploy/functions.md#the-dashboard',
+];
 
 async function pages(folder: string): Promise<readonly string[]> {
   const found: string[] = [];
@@ -101,6 +109,14 @@ for (const pattern of SHIPPED) {
     assert.deepEqual(broken, []);
   });
 }
+
+test('every heading that only an earlier release cites exists', async () => {
+  const texts = await readPages();
+  assert.deepEqual(
+    CITED_BY_RELEASES.filter((target) => fault(join(ROOT, 'README.md'), target, texts) !== undefined),
+    [],
+  );
+});
 
 test('the link check detects a missing file, a missing heading and a path outside the repository', () => {
   const page = join(ROOT, 'README.md');
