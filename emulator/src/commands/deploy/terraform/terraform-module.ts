@@ -4,7 +4,6 @@ import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join, relative } from 'node:path';
-import { toTerraformJson } from '../../../config-loader/index.ts';
 import type { DeployTarget } from '../deployer.ts';
 import type { TerraformImport } from '../plan/existing-resources.ts';
 import type { Plan } from '../plan/plan.ts';
@@ -70,7 +69,7 @@ export function writeRootModule(
 ): void {
   // Passes the validated config to Terraform as JSON. Terraform cannot read UTF-16 files, and it parses YAML
   // differently from the config loader.
-  root.write('config.json', toTerraformJson(config));
+  root.write('config.json', JSON.stringify({ ...config, path: undefined }));
   root.write('rollout.json', JSON.stringify(rollout));
   writeProviderLimit(root);
   root.write(
