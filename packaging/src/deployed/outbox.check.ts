@@ -55,6 +55,9 @@ createServer(async (request, response) => {
 }).listen(process.env.PORT, '127.0.0.1');
 `;
 
+/** The publisher imports the library from this repository, which has no build. */
+const FROM_SOURCE = { NODE_OPTIONS: '--conditions=source' };
+
 const skip = needsProvider.skip || needsOpenssl.skip;
 
 test("a topic's outbox lets its function publish the rows that publishers abandon", { skip }, async (t) => {
@@ -78,8 +81,8 @@ test("a topic's outbox lets its function publish the rows that publishers abando
     }),
   );
   const parcels = await deployment.start('parcels', join(packages.path, 'functions'));
-  const shop = await deployment.start('shop', folder, { program: { account: SHOP, env: {} } });
-  const env = plan.outputs['environment'] as Record<string, string>;
+  const shop = await deployment.start('shop', folder, { program: { account: SHOP, env: FROM_SOURCE } });
+  const env = { ...(plan.outputs['environment'] as Record<string, string>), ...FROM_SOURCE };
   const app: Started = await deployment.start('app', folder, { program: { account: APP, env } });
 
   assert.equal((await shop.post('/row/pubsub-guarantees', '')).text, 'committed');
