@@ -38,12 +38,11 @@ export async function effectsOfFaults(
     const call = fault.method === 'Commit' ? secondCommit : { text: `${key}-b` };
     return publishers.runWithFault(send(key, names), { ...fault, ...call });
   }
-  await Promise.all(
-    Object.entries(FAULTS).map(async ([key, fault]) => {
-      const code = await sendWithFault(key, ['a', 'b', 'c'], fault);
-      if (code !== 0) await publishers.run(send(key, ['b', 'c']));
-    }),
-  );
+  // One at a time, because a Node publisher's relay can take another's stream, whose fault would then miss its program.
+  for (const [key, fault] of Object.entries(FAULTS)) {
+    const code = await sendWithFault(key, ['a', 'b', 'c'], fault);
+    if (code !== 0) await publishers.run(send(key, ['b', 'c']));
+  }
   // This comes last, because another Node publisher's own relay could publish the lost message.
   await sendWithFault('neverRetried', ['a', 'b'], kill('before', 'Publish'));
 
