@@ -5,7 +5,7 @@ import type { FunctionKind } from '../../config-loader/index.ts';
 import { type JobsDatabase, runMigrations, startDatabase } from '../../postgres/jobs-database.ts';
 import type { FunctionControl } from './programs.ts';
 import { assertRedisReachable } from './redis-check.ts';
-import type { StackOptions } from '../stack-options.ts';
+import type { CommandOptions, StackOptions } from '../stack-options.ts';
 import type { Stack, StackAddresses } from '../stack-types.ts';
 import { startTopology } from './start-topology.ts';
 import { toolkitTopology } from './toolkit-topology.ts';
@@ -71,6 +71,10 @@ export type Toolkit = Omit<Stack, 'addresses'> &
  * program fails to start or Redis or Postgres is unreachable.
  */
 export async function startToolkit(options: ToolkitOptions = {}): Promise<Toolkit> {
+  return openToolkit(options);
+}
+
+export async function openToolkit(options: ToolkitOptions & CommandOptions): Promise<Toolkit> {
   const { jobs = false, ...optionsWithoutJobs } = options;
   const needsClaimsDatabase =
     optionsWithoutJobs.store === 'postgres' && optionsWithoutJobs.postgresUrl === undefined;
@@ -93,7 +97,7 @@ export async function startToolkit(options: ToolkitOptions = {}): Promise<Toolki
 }
 
 async function startWithStores(
-  options: Omit<ToolkitOptions, 'jobs'>,
+  options: Omit<ToolkitOptions, 'jobs'> & CommandOptions,
   database?: JobsDatabase,
 ): Promise<Toolkit> {
   const { store = 'firestore', redisUrl, postgresUrl = database?.url, ...optionsWithoutStore } = options;
