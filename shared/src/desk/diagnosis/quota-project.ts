@@ -6,7 +6,7 @@ import { unlessAborted } from '../../async/time-limit.ts';
 import { storeUnavailable } from '../../core/errors.ts';
 import { LOGIN_ADVICE } from '../../core/faults.ts';
 import { propertyOf } from '../../core/format-value.ts';
-import { reasonsOf, type SendRequest } from './rest-cloud.ts';
+import { reasonsOf, type SendRequest } from './rest-request.ts';
 
 const QUOTA_PROJECT_HEADER = 'x-goog-user-project';
 
