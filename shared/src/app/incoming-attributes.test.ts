@@ -11,6 +11,8 @@ import { composeMessage, type PublishOptions } from './publish.ts';
 const SUBSCRIBER = { once: true, inbox: false, topic: 'own', returnSubscription: 'return' };
 const NUMBERED = { dedupId: 'order-1', sequence: '3', sequenceKey: 'a', sequenceEpoch: 'e' };
 const TRACED = { ...NUMBERED, googclient_traceparent: 't' };
+const OCCURRENCE_ID = `${'a'.repeat(43)}/2030-01-01T09:00:00.000Z`;
+const DAILY = { scheduleKey: 'k', scheduleCron: '0 9 * * *' };
 const clock = virtualClock();
 
 type Call = PublishOptions & Readonly<{ topic?: string; transaction?: object }>;
@@ -39,6 +41,12 @@ const CASES: readonly (readonly [string, Attributes, readonly Call[], readonly A
     { dedupId: 'a', tenant: 'n' },
     [{ dedupId: 'b' }],
     [{ dedupId: 'b', tenant: 'n' }],
+  ],
+  [
+    "a new end replaces an occurrence's end",
+    { dedupId: OCCURRENCE_ID, scheduleUntil: '2030-01-01' },
+    [{ ...DAILY, scheduleUntil: '2031-01-01' }],
+    [{ ...DAILY, scheduleUntil: '2031-01-01' }],
   ],
   ['a new ID drops the copied number', NUMBERED, [{ dedupId: 'b' }], [{ dedupId: 'b' }]],
   [

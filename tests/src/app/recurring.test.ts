@@ -49,6 +49,21 @@ test('a schedule recurs in a subscriber, through the outbox and in the functions
   assert.deepEqual(received.splice(0), ['digests b']);
 });
 
+test('a schedule ends at its scheduleUntil in a subscriber, through the outbox and in the functions', async () => {
+  // The previous test has left a schedule, and has moved the clock by whole days.
+  await app.publish('digests', undefined, { scheduleKey: 'b', cancel: true });
+  const scheduleCron = `0 ${(new Date().getUTCHours() + 12) % 24} * * *`;
+  const options = { scheduleCron, scheduleUntil: new Date(project.now() + 2 * 86_400_000) };
+  for (const topic of ['digests', 'timer-in', 'all-in'])
+    await app.publish(topic, { id: 'e' }, { ...options, scheduleKey: 'e' });
+  await app.transaction((transaction) =>
+    app.publish('digests', { id: 'f' }, { ...options, transaction, scheduleKey: 'f' }),
+  );
+  await project.advance('4d');
+  const daily = ['digests e', 'digests f', 'piped e', 'timed e'];
+  assert.deepEqual(received.splice(0).toSorted(), [...daily, ...daily].toSorted());
+});
+
 test('publish rejects an invalid expression or time zone, also in a transaction', async () => {
   const options = { scheduleKey: 'bad', scheduleCron: '0 9 * * MOM' };
   await assert.rejects(app.publish('digests', {}, options), /in the day-of-week field, "MOM"/);

@@ -204,10 +204,11 @@ test('a relaunch delivers a dead-lettered schedule only if it was due before its
 const HOUR_MS = 3_600_000;
 
 /** Sets a schedule for every noon. `hours` returns the times of its deliveries, counted from the start. */
-async function everyNoon() {
+async function everyNoon(attributes: Readonly<Record<string, string>> = {}) {
   const world = scheduling();
   const startMs = world.clock.now();
-  const set = (scheduleCron = '0 12 * * *') => world.publish('shop', 'x', { scheduleKey: 'k', scheduleCron });
+  const set = (scheduleCron = '0 12 * * *') =>
+    world.publish('shop', 'x', { scheduleKey: 'k', scheduleCron, ...attributes });
   await set();
   return {
     ...world,
@@ -255,6 +256,28 @@ test('after a moved occurrence, the schedule continues with its first later time
   await world.run('schedules move', { keys: ['k'], by: '26h' });
   await world.sweepAndWait(4);
   assert.deepEqual(world.hours(), [38, 60, 84]);
+});
+
+test('the page of a schedule shows its end, and predicts no occurrence after it', async () => {
+  const world = await everyNoon({ scheduleUntil: '2030-01-02' });
+  type Shown = { scheduleUntil: Date; nextTimes: Date[] };
+  const { scheduleUntil, nextTimes } = await world.ask<Shown>('schedules show', { key: 'k' });
+  assert.deepEqual([scheduleUntil, nextTimes.length], [new Date('2030-01-02T23:59:59.999Z'), 2]);
+});
+
+test('an occurrence that is moved past the end is delivered, even if its schedule is set again', async () => {
+  const world = await everyNoon({ scheduleUntil: '2030-01-02' });
+  await world.run('schedules move', { keys: ['k'], by: '50h' });
+  await world.set();
+  await world.sweepAndWait(6);
+  assert.deepEqual(world.hours(), [62]);
+});
+
+test('delivering the last occurrence now ends its schedule', async () => {
+  const world = await everyNoon({ scheduleUntil: '2030-01-01' });
+  await world.run('schedules deliver', { keys: ['k'] });
+  await world.sweepAndWait(3);
+  assert.deepEqual(world.hours(), [0]);
 });
 
 test('cancel ends a recurring schedule that has run since the dry run', async () => {
