@@ -92,6 +92,21 @@ test('the desk-view account is read-only, and viewers have no access to desk-ope
   );
 });
 
+test("Desk's worker and the operators' service can read and delete the tasks of each delay queue", () => {
+  for (const service of [worker, named('cloud_run_v2_service', 'desk-operate')]) {
+    assert.deepEqual(
+      grantsOf(service)
+        .filter(({ role }) => text(role).startsWith('roles/cloudtasks.'))
+        .map(({ name, role }) => `${last(name)} ${last(role)}`)
+        .toSorted(),
+      ['delay-a', 'delay-b'].flatMap((queue) => [
+        `${queue} cloudtasks.taskDeleter`,
+        `${queue} cloudtasks.viewer`,
+      ]),
+    );
+  }
+});
+
 test("a return topic has only its function's subscription, and Desk may publish to it", () => {
   for (const { source, returnTopic } of described.functions) {
     const own = ofType('pubsub_subscription').filter(({ values }) => values['topic'] === returnTopic);

@@ -24,7 +24,7 @@ module "desk" {
   worker_pool           = var.worker_pool
   description           = local.description
   web                   = var.desk.web
-  queues                = module.queues.ids
+  queues                = merge(module.queues.ids, module.queues.draining_ids)
   firestore             = module.store.firestore
   claims                = one([for redis in module.redis : merge(redis.secrets, { store = "redis" })])
   network               = var.redis_network

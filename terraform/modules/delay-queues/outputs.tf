@@ -4,7 +4,7 @@ output "queues" {
 }
 
 output "ids" {
-  description = "The full names of the queues that get new tasks, by key. Pass them to the guarantee and republisher modules."
+  description = "The full names of the queues that get new tasks, by key. Pass them to the guarantee, republisher and desk modules."
   value = {
     for key, queue in google_cloud_tasks_queue.queues :
     key => "projects/${var.project_id}/locations/${queue.location}/queues/${queue.name}" if contains(keys(var.queues), key)
@@ -12,7 +12,7 @@ output "ids" {
 }
 
 output "draining_ids" {
-  description = "The full names of the draining queues. Pass them to the republisher and monitoring modules."
+  description = "The full names of the draining queues. Pass them to the republisher, monitoring and desk modules."
   value = {
     for key, queue in google_cloud_tasks_queue.queues :
     key => "projects/${var.project_id}/locations/${queue.location}/queues/${queue.name}" if contains(keys(var.draining_queues), key)

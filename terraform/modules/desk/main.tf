@@ -38,6 +38,8 @@ locals {
   secrets       = setunion(values(local.secret_variables), values(local.certificates))
   secret_grants = { for pair in setproduct(local.writers, local.secrets) : join(" ", pair) => pair }
   topic_grants  = { for pair in setproduct(local.writers, var.topics) : join(" ", pair) => pair }
+  task_readers  = { for pair in setproduct(local.accounts, keys(var.queues)) : join(" ", pair) => pair }
+  task_deleters = { for pair in setproduct(local.writers, keys(var.queues)) : join(" ", pair) => pair }
 
   # Firestore has no IAM policy of its own, so a condition limits the grant to the database.
   in_database = "resource.name == \"projects/${var.project_id}/databases/${var.firestore.database}\""
@@ -93,6 +95,29 @@ resource "google_pubsub_topic_iam_member" "publishes" {
   topic   = each.value[1]
   role    = "roles/pubsub.publisher"
   member  = google_service_account.runtime[each.value[0]].member
+}
+
+# This role includes cloudtasks.tasks.fullView, and a task's body contains the message. It is therefore granted only on
+# the deployment's own queues.
+resource "google_cloud_tasks_queue_iam_member" "tasks" {
+  for_each = local.task_readers
+
+  project  = var.project_id
+  location = split("/", var.queues[each.value[1]])[3]
+  name     = basename(var.queues[each.value[1]])
+  role     = "roles/cloudtasks.viewer"
+  member   = google_service_account.runtime[each.value[0]].member
+}
+
+# `delayed cancel` deletes tasks. The worker needs the role too, because its sweep continues any running plan.
+resource "google_cloud_tasks_queue_iam_member" "deletes" {
+  for_each = local.task_deleters
+
+  project  = var.project_id
+  location = split("/", var.queues[each.value[1]])[3]
+  name     = basename(var.queues[each.value[1]])
+  role     = "roles/cloudtasks.taskDeleter"
+  member   = google_service_account.runtime[each.value[0]].member
 }
 
 resource "google_secret_manager_secret_iam_member" "stores" {
