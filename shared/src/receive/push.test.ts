@@ -233,6 +233,13 @@ test('B30: custom attribute names in headers are lowercased', () => {
   assert.deepEqual(attributes, { tenantid: 'a' });
 });
 
+test('B30: the header scheduleuntil gets its case back only if it ends a schedule', () => {
+  const own = { scheduleuntil: '2030-06-30' };
+  assert.deepEqual(read('hello', { ...unwrapped, ...own }).attributes, own);
+  const schedule = { ...unwrapped, ...own, schedulekey: 'k', schedulecron: '0 9 * * *' };
+  assert.equal(read('hello', schedule).attributes.scheduleUntil, '2030-06-30');
+});
+
 test('B30: an unwrapped push without a message ID header is rejected', () => {
   refuses('hello', { 'content-type': 'text/plain', tenant: 'a' }, 'NOT_FROM_PUBSUB', /enable write_metadata/);
   refuses(

@@ -12,6 +12,7 @@ import { deliveryFields, readTime } from './envelope.ts';
 import { invalidBodyError, optionalText } from './fields.ts';
 import type { Headers } from './http-request.ts';
 import { publishTimeOf } from './publish-time.ts';
+import { hasScheduleEnd } from '../core/schedule-end.ts';
 
 const PUBSUB_HEADER_PREFIX = 'x-goog-pubsub-';
 
@@ -63,12 +64,15 @@ export function headerAttributes(headers: Headers): Attributes {
   const attributes = [...headers].filter(
     ([name]) => !TRANSPORT_HEADERS.has(name) && !PLATFORM_HEADER_PATTERN.test(name),
   );
-  return Object.fromEntries(
+  const restored = Object.fromEntries(
     attributes.map(([name, value]) => [
       ATTRIBUTE_BY_LOWERCASE_NAME.get(name) ?? name,
       decodeUtf8Header(value),
     ]),
   );
+  // An attribute that ends no schedule is the publisher's own, so its name stays in lowercase.
+  const { [ATTRIBUTE.scheduleUntil]: end, ...others } = restored;
+  return end === undefined || hasScheduleEnd(restored) ? restored : { ...others, scheduleuntil: end };
 }
 
 /** HTTP stacks decode header bytes as Latin-1. If the bytes are valid UTF-8, decode them as UTF-8 instead. */
