@@ -236,7 +236,7 @@ test('B30: custom attribute names in headers are lowercased', () => {
 test('B30: the header scheduleuntil gets its case back only if it ends a schedule', () => {
   const own = { scheduleuntil: '2030-06-30' };
   assert.deepEqual(read('hello', { ...unwrapped, ...own }).attributes, own);
-  const schedule = { ...unwrapped, ...own, schedulekey: 'k', schedulecron: '0 9 * * *' };
+  const schedule = { ...unwrapped, ...own, schedulecron: '0 9 * * *' };
   assert.equal(read('hello', schedule).attributes.scheduleUntil, '2030-06-30');
 });
 

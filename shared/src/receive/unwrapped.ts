@@ -72,7 +72,9 @@ export function headerAttributes(headers: Headers): Attributes {
   );
   // An attribute that ends no schedule is the publisher's own, so its name stays in lowercase.
   const { [ATTRIBUTE.scheduleUntil]: end, ...others } = restored;
-  return end === undefined || hasScheduleEnd(restored) ? restored : { ...others, scheduleuntil: end };
+  // A selector may add the `scheduleKey` later.
+  const mayEndSchedule = hasScheduleEnd({ [ATTRIBUTE.scheduleKey]: 'selected', ...restored });
+  return end === undefined || mayEndSchedule ? restored : { ...others, scheduleuntil: end };
 }
 
 /** HTTP stacks decode header bytes as Latin-1. If the bytes are valid UTF-8, decode them as UTF-8 instead. */
