@@ -23,7 +23,7 @@ const ACCOUNT = '012345-6789AB-CDEF01';
 const POLL = new URL('../../../tests/src/acceptance/poll.ts', import.meta.url);
 /** A local seek takes effect at once, and a local metric is ready at once, so the run need not wait as long. */
 const SHORTEN_WAIT = `import { WAITS } from ${JSON.stringify(POLL)};
-Object.assign(WAITS, { settleMs: 15_000, metricsMs: 120_000, sampleMs: 5_000 });`;
+Object.assign(WAITS, { settleMs: 15_000, metricsMs: 120_000, sampleMs: 5_000, cancelMs: 60_000 });`;
 
 type Setup = Readonly<{
   args?: readonly string[];

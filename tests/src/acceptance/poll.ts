@@ -14,6 +14,8 @@ export const WAITS = {
   metricsMs: 20 * MINUTE_MS,
   /** How long the messages that feed the metrics are delayed or held. */
   sampleMs: 15_000,
+  /** The delay of the message that is canceled and put back. It must outlast three plans. */
+  cancelMs: 5 * MINUTE_MS,
 };
 
 type Limits = Readonly<{ limitMs?: number; intervalMs?: number; signal?: AbortSignal }>;

@@ -1,6 +1,7 @@
 /** The steps of an acceptance run with Terraform. The project is deleted afterwards, even if a step fails. */
 import { ASSUMPTIONS, checkAssumption, titleOf } from './assumptions/index.ts';
 import { createTestQueue } from './assumptions/cloud-tasks.ts';
+import { checkCancellation } from './cancel-delayed.ts';
 import { type Clients, connect } from './clients.ts';
 import { checkAbandonedRow, measureCounter } from './counter.ts';
 import { checkDeclaredSubscription } from './declared-subscription.ts';
@@ -23,6 +24,7 @@ const STEPS = {
   pull: 'Pull a stream from the declared subscription',
   abandon: 'Abandon a numbered outbox row',
   counter: 'Share one counter between publishers',
+  cancel: 'Cancel a delayed message and put it back',
   assumptions: 'Check the assumptions',
   secret: 'Rotate a secret',
   revision: 'Deploy a revision that fails, and then its fix',
@@ -71,6 +73,7 @@ export async function runAcceptance(run: Run): Promise<Results> {
     await step('pull', async () => checkDeclaredSubscription(connected, signal));
     await step('abandon', async () => checkAbandonedRow(connected, signal));
     await step('counter', async () => measureCounter(connected, signal));
+    await step('cancel', async () => checkCancellation(connected, signal));
     await step('assumptions', async () =>
       checkAssumptions({ ...connected, second: second.clients }, run, results),
     );
