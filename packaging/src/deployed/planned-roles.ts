@@ -8,6 +8,7 @@ import type { IsAllowed } from '../../../tests/src/deployed/call-rules.ts';
 /** The checked permissions of the roles that the emulators do not define. */
 const OTHER_ROLES: Readonly<Record<string, readonly string[]>> = {
   'roles/datastore.user': ['datastore.databases.get', 'datastore.entities.get', 'datastore.entities.update'],
+  'roles/datastore.viewer': ['datastore.databases.get', 'datastore.entities.get'],
   'roles/iam.serviceAccountUser': ['iam.serviceAccounts.actAs'],
   'roles/run.invoker': ['run.routes.invoke'],
 };

@@ -1,4 +1,4 @@
-/** The checks that Google applies to a gRPC call and the emulators omit: tokens, routing headers and permissions. */
+/** The checks that Google applies to a call and the emulators omit: tokens, routing headers and permissions. */
 import type { IncomingHttpHeaders } from 'node:http2';
 import { status } from '@grpc/grpc-js';
 import type { Grantee } from './access-tokens.ts';
@@ -42,6 +42,12 @@ const METHODS_BY_PERMISSION: Readonly<Record<string, readonly string[]>> = {
   'datastore.entities.update': ['Commit', 'BatchWrite'],
 };
 
+const TASK_VERBS: Readonly<Record<string, string>> = {
+  'GET queue': 'list',
+  'GET task': 'get',
+  'DELETE task': 'delete',
+};
+
 const MAX_TASKS_DEADLINE_MS = 30_000;
 const MS_PER_TIMEOUT_UNIT: Readonly<Record<string, number>> = { m: 1, S: 1_000, M: 60_000, H: 3_600_000 };
 
@@ -50,17 +56,42 @@ export function checkCall(
   grantee: Grantee | undefined,
   isAllowed: IsAllowed,
 ): Rejection | undefined {
-  if (grantee === undefined)
-    return { code: status.UNAUTHENTICATED, reason: 'the token is missing or expired' };
-  if (!SCOPES[call.api].test(grantee.scopes))
-    return { code: status.PERMISSION_DENIED, reason: 'the token lacks a scope' };
   const name = RESOURCE_FIELDS.map((field) => call.request[field]).find(Boolean) ?? '';
   const resource = call.api === 'firestore' ? name.replace(/\/documents.*/, '') : name;
   const reason = findInvalidArgument(call, resource);
   if (reason !== undefined) return { code: status.INVALID_ARGUMENT, reason };
-  const missing = listRequiredPermissions(call, resource).find(
-    (each) => !isAllowed(grantee.account, ...each),
+  return checkAccess(call.api, listRequiredPermissions(call, resource), grantee, isAllowed);
+}
+
+/** Checks a REST request to Cloud Tasks. No role allows a request other than listing, reading or deleting tasks. */
+export function checkTaskRequest(
+  method: string,
+  { pathname, searchParams }: URL,
+  grantee: Grantee | undefined,
+  isAllowed: IsAllowed,
+): Rejection | undefined {
+  const [, queue = pathname, task] = /^\/v2\/(.+\/queues\/[^/]+)\/tasks(\/[\w-]+)?$/.exec(pathname) ?? [];
+  const verb = TASK_VERBS[`${method} ${task === undefined ? 'queue' : 'task'}`] ?? method;
+  const verbs = searchParams.get('responseView') === 'FULL' ? [verb, 'fullView'] : [verb];
+  return checkAccess(
+    'tasks',
+    verbs.map((each) => [`cloudtasks.tasks.${each}`, queue]),
+    grantee,
+    isAllowed,
   );
+}
+
+function checkAccess(
+  api: Api,
+  required: readonly (readonly [permission: string, resource: string])[],
+  grantee: Grantee | undefined,
+  isAllowed: IsAllowed,
+): Rejection | undefined {
+  if (grantee === undefined)
+    return { code: status.UNAUTHENTICATED, reason: 'the token is missing or expired' };
+  if (!SCOPES[api].test(grantee.scopes))
+    return { code: status.PERMISSION_DENIED, reason: 'the token lacks a scope' };
+  const missing = required.find((each) => !isAllowed(grantee.account, ...each));
   return (
     missing && { code: status.PERMISSION_DENIED, reason: `${grantee.account} lacks ${missing.join(' on ')}` }
   );

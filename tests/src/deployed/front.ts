@@ -4,22 +4,24 @@
  */
 import { createPublicKey, type JsonWebKey } from 'node:crypto';
 import { mkdtempDisposable, readFile } from 'node:fs/promises';
-import { createServer } from 'node:http';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createServer as createTlsServer } from 'node:tls';
 import { pathToFileURL } from 'node:url';
+import { status } from '@grpc/grpc-js';
 import { build } from 'esbuild';
 import { type StackAddresses, systemClock } from 'pubsub-guarantees-emulator';
 import { createTokenSigner, type Identity } from '../../../emulator/src/identity.ts';
 import { AccessTokens } from './access-tokens.ts';
-import { type Call, checkCall, type IsAllowed, type Rejection } from './call-rules.ts';
+import { type Call, checkCall, checkTaskRequest, type IsAllowed, type Rejection } from './call-rules.ts';
 import { authority, certificate } from './certificates.ts';
 import { createGrpcRelay } from './grpc-relay.ts';
 import { forward, KEEP_ALIVE, listenOnLoopback } from './loopback-server.ts';
 import { createMetadataServer, type Instance } from './metadata-server.ts';
 
 export const ENDPOINT_ORIGIN = 'https://endpoint.example';
+const TASKS_ORIGIN = 'https://cloudtasks.googleapis.com';
 const KEYS_URL = 'https://www.googleapis.com/oauth2/v1/certs';
 
 export type FrontOptions = Readonly<{
@@ -76,8 +78,23 @@ export async function startFront(addresses: StackAddresses, options: FrontOption
   const signer = createTokenSigner(systemClock());
   const stackKeys = (await (await fetch(`${addresses.control}/oidc/jwks`)).json()) as { keys: JsonWebKey[] };
   const keys = formatGoogleKeys([...stackKeys.keys, ...signer.jwks().keys]);
+  const serveTasks = (url: URL, request: IncomingMessage, response: ServerResponse): void => {
+    const { method = '', headers } = request;
+    const rejection = checkTaskRequest(method, url, tokens.find(headers.authorization), isAllowed);
+    if (rejection === undefined) {
+      // The stack rejects a request for another host.
+      headers.host = new URL(addresses.control).host;
+      return forward(request, response, addresses.control + request.url);
+    }
+    rejections.push(`${method} ${url.pathname}: ${rejection.reason}`);
+    const code = rejection.code === status.UNAUTHENTICATED ? 401 : 403;
+    const error = { code, status: status[rejection.code], message: rejection.reason };
+    response.writeHead(code, { 'content-type': 'application/json' }).end(JSON.stringify({ error }));
+  };
   const http = createServer(KEEP_ALIVE, (request, response) => {
-    const { href, origin } = new URL(`https://${request.headers.host}${request.url}`);
+    const url = new URL(`https://${request.headers.host}${request.url}`);
+    const { href, origin } = url;
+    if (origin === TASKS_ORIGIN) return serveTasks(url, request, response);
     if (href === KEYS_URL) return void response.writeHead(200, keys.headers).end(keys.body);
     if (origin === ENDPOINT_ORIGIN && endpointUrl)
       return forward(request, response, endpointUrl + request.url);
