@@ -1,7 +1,7 @@
 /** Runs the commands of the runbook for wrong delayed messages as they are printed, with the real command line. */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
-import { test } from 'node:test';
+import { suite, test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { until } from 'pubsub-guarantees-emulator';
 import { deriveTopology } from '../../../emulator/src/config-loader/index.ts';
@@ -105,80 +105,86 @@ function watchArrivals(shop: Shop): () => Promise<readonly Reminder[]> {
   };
 }
 
-for (const { title, additions, needsTopic = false } of CASES) {
-  void test(`the runbook stops and corrects only the wrong messages of ${title}`, async (t) => {
-    const shop = await startShop(t, additions);
-    const { clock, addresses, topology } = shop.stack;
-    await matchDeployment(shop);
-    const readArrivals = watchArrivals(shop);
-    const published = new Map<string, Reminder>();
-    const queuedTasks = async (): Promise<number> => {
-      const response = await fetch(`${addresses.control}/v2/${topology.queues.delay}/tasks`);
-      return ((await response.json()) as { tasks?: object[] }).tasks?.length ?? 0;
-    };
-    async function publish(topic: string, reminder: Reminder, attributes: object = { delay: '1d' }) {
-      published.set(reminder.name, reminder);
-      const data = btoa(JSON.stringify(reminder));
-      await publishMessages(shop, topic, [{ data, attributes: { dedupId: reminder.name, ...attributes } }]);
-      await until(async () => (await queuedTasks()) === published.size, `${reminder.name} has a task`, 100);
-    }
+async function followRunbook(
+  t: TestContext,
+  { additions, needsTopic }: (typeof CASES)[number],
+): Promise<void> {
+  const shop = await startShop(t, additions);
+  const { clock, addresses, topology } = shop.stack;
+  await matchDeployment(shop);
+  const readArrivals = watchArrivals(shop);
+  const published = new Map<string, Reminder>();
+  const queuedTasks = async (): Promise<number> => {
+    const response = await fetch(`${addresses.control}/v2/${topology.queues.delay}/tasks`);
+    return ((await response.json()) as { tasks?: object[] }).tasks?.length ?? 0;
+  };
+  async function publish(topic: string, reminder: Reminder, attributes: object = { delay: '1d' }) {
+    published.set(reminder.name, reminder);
+    const data = btoa(JSON.stringify(reminder));
+    await publishMessages(shop, topic, [{ data, attributes: { dedupId: reminder.name, ...attributes } }]);
+    await until(async () => (await queuedTasks()) === published.size, `${reminder.name} has a task`, 100);
+  }
 
-    await publish('reminders', { name: 'earlier', customer: 1 });
-    await publish('reminders', { name: 'closed-earlier', customer: 17, text: LARGE_TEXT });
-    await clock.advance(MINUTE_MS);
-    const releasedMs = clock.now();
-    const tomorrow = new Date(releasedMs + DAY_MS).toISOString();
-    await publish('reminders', { name: 'wrong', customer: 2 });
-    await publish('reminders', { name: 'wrong-date', customer: 170 }, { deliverAt: tomorrow });
-    await publish('reminders', { name: 'wrong-large', customer: 3, text: LARGE_TEXT });
-    await publish('reminders', { name: 'closed', customer: 17 });
-    await publish('reminders', { name: 'schedule', customer: 4 }, { delay: '1d', scheduleKey: 'reminder-4' });
-    await publish('offers', { name: 'offer', customer: 17 });
-    await clock.advance(20 * MINUTE_MS);
-    await publish('reminders', { name: 'later-large', customer: 5, text: LARGE_TEXT });
+  await publish('reminders', { name: 'earlier', customer: 1 });
+  await publish('reminders', { name: 'closed-earlier', customer: 17, text: LARGE_TEXT });
+  await clock.advance(MINUTE_MS);
+  const releasedMs = clock.now();
+  const tomorrow = new Date(releasedMs + DAY_MS).toISOString();
+  await publish('reminders', { name: 'wrong', customer: 2 });
+  await publish('reminders', { name: 'wrong-date', customer: 170 }, { deliverAt: tomorrow });
+  await publish('reminders', { name: 'wrong-large', customer: 3, text: LARGE_TEXT });
+  await publish('reminders', { name: 'closed', customer: 17 });
+  await publish('reminders', { name: 'schedule', customer: 4 }, { delay: '1d', scheduleKey: 'reminder-4' });
+  await publish('offers', { name: 'offer', customer: 17 });
+  await clock.advance(20 * MINUTE_MS);
+  await publish('reminders', { name: 'later-large', customer: 5, text: LARGE_TEXT });
 
-    let plan = '';
-    const run = (block: string | undefined, { extraOptions = '', exitCode = 0 } = {}): Promise<string> =>
-      runDesk(
-        shop,
-        `${block?.trimEnd()} ${extraOptions}`
-          .replace('2030-01-31T10:00:00Z', new Date(releasedMs).toISOString())
-          .replace('2030-01-31T10:20:00Z', new Date(releasedMs + 20 * MINUTE_MS).toISOString())
-          .replace('PLAN', plan),
-        exitCode,
-      );
-    assert.match(await run(stopCustomer), /Items +2 done/);
-    assert.match(await run(count), /Messages +3\n/);
-    plan =
-      /^Plan (\w+):/m.exec(await run(draft, { exitCode: DRAFT_EXIT_CODE }))?.[1] ??
-      assert.fail('the draft must print its ID');
-    assert.match(await run(apply), /Items +3 done/);
-    assert.match(await run(count), /Messages +0\n/);
-
-    assert.match(await run(restore), /Items +3 done/);
-    assert.match(await run(edit), /Items +3 done/);
-    if (needsTopic) t.diagnostic(await run(relaunch).catch(String));
-    assert.match(
-      await run(relaunch, { extraOptions: needsTopic ? '--topic reminders' : '' }),
-      /Items +3 unknown/,
+  let plan = '';
+  const run = (block: string | undefined, { extraOptions = '', exitCode = 0 } = {}): Promise<string> =>
+    runDesk(
+      shop,
+      `${block?.trimEnd()} ${extraOptions}`
+        .replace('2030-01-31T10:00:00Z', new Date(releasedMs).toISOString())
+        .replace('2030-01-31T10:20:00Z', new Date(releasedMs + 20 * MINUTE_MS).toISOString())
+        .replace('PLAN', plan),
+      exitCode,
     );
-    assert.match(await run(list), /Messages +5\n/);
-    assert.match(await run(discard), /Items +3 done/);
-    assert.match(await run(moveSchedules), /Items +1 done/);
+  assert.match(await run(stopCustomer), /Items +2 done/);
+  assert.match(await run(count), /Messages +3\n/);
+  plan =
+    /^Plan (\w+):/m.exec(await run(draft, { exitCode: DRAFT_EXIT_CODE }))?.[1] ??
+    assert.fail('the draft must print its ID');
+  assert.match(await run(apply), /Items +3 done/);
+  assert.match(await run(count), /Messages +0\n/);
 
-    const expected: string[] = [];
-    async function assertArrivals(afterMs: number, ...names: string[]): Promise<void> {
-      await clock.advance(releasedMs + afterMs - clock.now());
-      expected.push(...names);
-      await until(async () => (await readArrivals()).length >= expected.length, names.join(), 100);
-      const arrivals = await readArrivals();
-      assert.deepEqual(arrivals.map(({ name }) => name).toSorted(), expected.toSorted());
-      for (const arrival of arrivals) assert.deepEqual(arrival, published.get(arrival.name));
-    }
-    await assertArrivals(HOUR_MS - MINUTE_MS);
-    await assertArrivals(HOUR_MS + 10 * MINUTE_MS, 'wrong', 'wrong-date', 'wrong-large');
-    await assertArrivals(DAY_MS - HOUR_MS);
-    await assertArrivals(DAY_MS + HOUR_MS, 'earlier', 'offer', 'later-large');
-    await assertArrivals(2 * DAY_MS + HOUR_MS, 'schedule');
-  });
+  assert.match(await run(restore), /Items +3 done/);
+  assert.match(await run(edit), /Items +3 done/);
+  if (needsTopic) assert.match(await run(relaunch), /^no-topic +3 /m);
+  assert.match(
+    await run(relaunch, { extraOptions: needsTopic ? '--topic reminders' : '' }),
+    /Items +3 sent \(unconfirmed\)/,
+  );
+  assert.match(await run(list), /Messages +5\n/);
+  assert.match(await run(discard), /Items +3 done/);
+  assert.match(await run(moveSchedules), /Items +1 done/);
+
+  const expected: string[] = [];
+  async function assertArrivals(afterMs: number, ...names: string[]): Promise<void> {
+    await clock.advance(releasedMs + afterMs - clock.now());
+    expected.push(...names);
+    await until(async () => (await readArrivals()).length >= expected.length, names.join(), 100);
+    const arrivals = await readArrivals();
+    assert.deepEqual(arrivals.map(({ name }) => name).toSorted(), expected.toSorted());
+    for (const arrival of arrivals) assert.deepEqual(arrival, published.get(arrival.name));
+  }
+  await assertArrivals(HOUR_MS - MINUTE_MS);
+  await assertArrivals(HOUR_MS + 10 * MINUTE_MS, 'wrong', 'wrong-date', 'wrong-large');
+  await assertArrivals(DAY_MS - HOUR_MS);
+  await assertArrivals(DAY_MS + HOUR_MS, 'earlier', 'offer', 'later-large');
+  await assertArrivals(2 * DAY_MS + HOUR_MS, 'schedule');
 }
+
+// The cases run together, because each spends half a minute waiting for its plans.
+void suite('the runbook stops and corrects only the wrong messages', { concurrency: true }, () => {
+  for (const testCase of CASES) void test(`of ${testCase.title}`, (t) => followRunbook(t, testCase));
+});
