@@ -9,6 +9,8 @@ import { timelineHtml } from './timeline.ts';
 import { topologyHtml } from './topology.ts';
 
 const MAX_UNFOLDED_CHOICES = 16;
+/** The full name of a task would fill most of its row, and is needed only for gcloud. */
+const TASK_NAME = /^projects\/[^/]+\/locations\/[^/]+\/queues\/[^/]+\/tasks\/([\w-]{8})[\w-]*$/;
 
 export function blockHtml(block: Block, viewer: Viewer): Html {
   switch (block.kind) {
@@ -67,13 +69,19 @@ const linkHtml = (link: Link, currentLinkText: string | undefined): Html =>
 
 function cellHtml(cell: Cell, viewer: Viewer): Html | string {
   if (cell instanceof Date) return timeHtml(cell.getTime());
-  if (typeof cell !== 'object') return textHtml(String(cell ?? ''));
+  if (typeof cell !== 'object') return plainCellHtml(String(cell ?? ''));
   if ('isCommand' in cell) return html`<code class="command">${cell.text}</code>`;
   if ('isIncident' in cell) return html`<a href="/desk/${cell.text}">${cell.text}</a>`;
   if ('label' in cell) return html`<a href="${cell.text}" rel="noreferrer">${cell.label}</a>`;
   const text =
     'tone' in cell ? html`<strong class="${cell.tone}">${textHtml(cell.text)}</strong>` : textHtml(cell.text);
   return 'action' in cell && viewer.may(cell) ? html`<a href="${addressOf(cell)}">${text}</a>` : text;
+}
+
+function plainCellHtml(text: string): Html | string {
+  const [, idPrefix] = TASK_NAME.exec(text) ?? [];
+  if (idPrefix === undefined) return textHtml(text);
+  return html`<details><summary><code class="whole">${idPrefix}…</code></summary><code class="wrap">${text}</code></details>`;
 }
 
 /** Only a long word may break anywhere, and a short key does not break at its hyphen. */

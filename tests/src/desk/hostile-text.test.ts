@@ -57,10 +57,13 @@ async function readingCalls(desk: Desk): Promise<ReadonlyMap<string, Call>> {
   const id = await awaited('dead-letters list', ofDelay, /"id":"(\w+)"/);
   await awaited('lookup', { dedupId: hostile('dedupId') }, /"done"/);
   await awaited('lookup', { scheduleKey: hostile('scheduleKey') }, /"waiting"/);
+  const delayedFilter = { ...ofDelay, where: `body:/customer=${hostile('customer')}` };
+  await awaited('delayed list', delayedFilter, /"count":1/);
   await awaited('sagas list', {}, /"problems"/);
   const drafts: Readonly<Record<string, Values>> = {
     'streams resume': { consumer: 'fifo', state: 'blocked' },
     'schedules cancel': { ...ofDelay, keys: hostile('scheduleKey') },
+    'delayed cancel': delayedFilter,
     'sagas retry': { saga: 'shipment' },
     'jobs discard': { role: 'mail' },
   };
@@ -81,6 +84,7 @@ async function readingCalls(desk: Desk): Promise<ReadonlyMap<string, Call>> {
     'streams show': { consumer: 'fifo', key: hostile('sequenceKey') },
     'schedules list': ofDelay,
     'schedules show': { ...ofDelay, key: hostile('scheduleKey') },
+    'delayed list': delayedFilter,
     'sagas show': { instance: `shipment/${hostile('saga-id')}` },
     'jobs show': { id: '1' },
     'plans show': edit,

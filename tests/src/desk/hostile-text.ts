@@ -131,6 +131,10 @@ export async function plant(desk: Desk, firestore: Firestore, log: Log): Promise
     publish('dead-letters', hostile('data'), ofDeadLetter, hostile('orderingKey')),
     publish('dedup-in', hostile('data'), { dedupId: hostile('dedupId') }),
     publish('delay-in', hostile('data'), { scheduleKey: hostile('scheduleKey'), delay: '3600' }),
+    publish('delay-in', JSON.stringify({ customer: hostile('customer') }), {
+      dedupId: hostile('delayed-id'),
+      delay: '3600',
+    }),
     publish('saga', JSON.stringify({ country }), ofSaga),
   ]);
   return { ofJobs, streams };
