@@ -146,7 +146,7 @@ async function followRunbook(
       `${block?.trimEnd()} ${extraOptions}`
         .replace('2030-01-31T10:00:00Z', new Date(releasedMs).toISOString())
         .replace('2030-01-31T10:20:00Z', new Date(releasedMs + 20 * MINUTE_MS).toISOString())
-        .replace('PLAN', plan),
+        .replace(/(CANCEL_)?PLAN/, plan),
       exitCode,
     );
   assert.match(await run(stopCustomer), /Items +2 done/);
