@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { suite, test, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { FieldValue, Timestamp } from '@google-cloud/firestore';
+import { runOutbox } from '#shared/cli/run-outbox.ts';
 import { systemClock } from '#shared/core/clock.ts';
 import { TransientError } from '#shared/core/errors.ts';
 import { findUnmigrated } from '#shared/core/unmigrated.ts';
@@ -148,6 +149,24 @@ for (const [name, open] of servers) {
       assert.equal(await relayed.reopen('a'), true);
       assert.deepEqual(await sweepAfter(0), ['corrected']);
       assert.deepEqual((await relayed.listFailures()).rows, []);
+    });
+
+    test('outbox skip keeps a failed row as sent, and names the command for the gap', async (t) => {
+      const { store, rows, create, sweepAfter } = await setUp(t, open);
+      const numbered = (sequence: string) => ({ sequenceKey: 'k', sequence, sequenceEpoch: 'e' });
+      for (const number of ['1', '2'])
+        await create(`event-${number}`, { data: 7, attributes: numbered(number) });
+      await sweepAfter(WRITER_LEASE_MS + 1_000);
+      assert.match((await runOutbox(store, { kind: 'list', limit: 9 })).lines.join(), /event-2 +k +2 /);
+      const command = { kind: 'skip', key: 'k', number: 1 } as const;
+      assert.equal((await runOutbox(store, { ...command, epoch: 'other' })).object.skipped, false);
+      assert.match((await runOutbox(store, command)).lines.join(), /^skipped 1.*desk streams skip/);
+      assert.partialDeepStrictEqual((await store.listFailures(9)).rows, [{ key: 'k', number: 2 }]);
+      const row = (await rows.doc('event-1').get()).data();
+      assert.deepEqual([row.skipped, row.pendingAt, row.failedAt], [true, undefined, undefined]);
+      assert.ok(row.expiresAt instanceof Timestamp);
+      assert.equal(await store.reopen('event-1'), false);
+      assert.equal((await store.listFailures(9)).rows.length, 1);
     });
 
     test('the error about a bare timestamp names the row, and its advice publishes the row', async (t) => {

@@ -62,6 +62,27 @@ test('after outbox reopen, the relay publishes a row that outbox status listed a
   assert.deepEqual(await sweep(), ['2', '1']);
 });
 
+test('outbox reopen with "all" reaches the oldest rows, even if newer rows fail again at once', async () => {
+  const world = deskWorld();
+  const failedIds = Array.from({ length: 2_500 }, (_, index) => `row-${index}`);
+  const reopenedIds = [];
+  Object.assign(world.outbox, {
+    listFailures: async (limit) => ({ streams: [], rows: failedIds.slice(0, limit).map((id) => ({ id })) }),
+    reopen: async (id) => reopenedIds.push(id) > 0,
+  });
+  assert.match((await world.ask('outbox reopen', { all: true, reason: 'mended' })).text, /^2500 rows/);
+  assert.deepEqual(reopenedIds, failedIds);
+});
+
+test('outbox reopen takes either a row or "all"', async () => {
+  const { ask, sweep } = await afterRefusal({});
+  await sweep();
+  for (const input of [{}, { row: 'a', all: true }])
+    await assert.rejects(ask('outbox reopen', { ...input, reason: 'mended' }), /either a row or "all"/);
+  await ask('outbox reopen', { all: true, reason: 'mended' });
+  assert.deepEqual(await sweep(), ['2', '1']);
+});
+
 test('the overview reports outbox failures of a subscriber that may run a saga', async () => {
   const { desk, clock } = (await afterRefusal({})).world;
   const functions = desk.description.functions.map((each) => ({
