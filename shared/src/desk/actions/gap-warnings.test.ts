@@ -1,0 +1,47 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { PermanentError } from '../../core/errors.ts';
+import { silent } from '../../core/log.ts';
+import { deskWorld, topicOf } from '../../fixtures/desk-world.ts';
+import { outbox } from '../../outbox/outbox.ts';
+import { relay } from '../../outbox/relay.ts';
+
+async function withGap() {
+  const world = deskWorld();
+  await world.publish('shop', '2', { sequenceKey: 'k', sequence: '2' });
+  const readRemarks = async () => {
+    const skip = await world.ask('streams skip', { keys: 'k' });
+    const fill = await world.ask('streams fill', { key: 'k', number: 1, set: ['lost=yes'] });
+    assert.deepEqual([skip.counts.pending, fill.counts.pending], [1, 1]);
+    assert.deepEqual(
+      fill.remarks.filter((text) => text.startsWith('A missing')),
+      skip.remarks,
+    );
+    return skip.remarks.join();
+  };
+  return { world, readRemarks };
+}
+
+test('a skip and a fill warn only if the backlog is overdue', async () => {
+  const { world, readRemarks } = await withGap();
+  world.state.oldestSeconds = 30;
+  assert.equal(await readRemarks(), '');
+  world.state.oldestSeconds = 600;
+  assert.match(await readRemarks(), /backlog of shop/);
+});
+
+test('a skip and a fill warn of an outbox row that is overdue or has failed', async () => {
+  const { world, readRemarks } = await withGap();
+  const { clock, outbox: store } = world;
+  const message = { topic: topicOf('shop'), data: Buffer.from('1'), attributes: {} };
+  await clock.until(
+    store.transact(async (transaction) => (await outbox(store).reserve(transaction, {})).add(message)),
+  );
+  assert.equal(await readRemarks(), '');
+  await clock.advance(120_000);
+  assert.match(await readRemarks(), /outbox status/);
+  const publisher = { publish: () => Promise.reject(new PermanentError('PUBLISH_REFUSED', 'schema')) };
+  await clock.until(relay(store, publisher, { clock, log: silent }).sweep(world.contextOf('shop')));
+  assert.equal((await store.listFailures(1)).rows.length, 1);
+  assert.match(await readRemarks(), /outbox status/);
+});
