@@ -17,7 +17,7 @@ import type { Store } from './faulty-store.ts';
 import * as mutations from './mutation.ts';
 import type { Mutation } from './mutation.ts';
 import { checkPromises } from './invariants.ts';
-import { contextFor, RACING, type Schedule } from './schedule.ts';
+import { contextFor, LONG, RACING, type Schedule } from './schedule.ts';
 import { simulate } from './simulation.ts';
 
 Error.stackTraceLimit = 0;
@@ -58,6 +58,14 @@ async function breaksInvariant(mutation: Mutation, schedule: Schedule): Promise<
 const FORWARDING: Partial<Schedule> = { forwards: true, keys: 1, numbers: 9 };
 const REJECTING: Partial<Schedule> = { ...FORWARDING, fatal: 0.3 };
 const CONFLICTING: Partial<Schedule> = { ...RACING, faultRate: 0, failing: 0, conflicts: 1 };
+const ECHOING: Partial<Schedule> = {
+  ...LONG,
+  numbers: 120,
+  echoes: 0.3,
+  faultRate: 0,
+  failing: 0,
+  workers: 1,
+};
 const BURST: Partial<Schedule> = { ...CONFLICTING, spreadMs: 300, numbers: 4 };
 
 const searched: Readonly<Record<string, readonly [Mutation, Partial<Schedule>]>> = {
@@ -98,10 +106,15 @@ const searched: Readonly<Record<string, readonly [Mutation, Partial<Schedule>]>>
   'a failed batch counts as published': [batchMutations.ignoresFailure, FORWARDING],
   'a batch is sent as concurrent requests': [batchMutations.sendsConcurrently, FORWARDING],
   'a batch request omits its last message': [batchMutations.dropsLast, FORWARDING],
+  'an old message is compared only by its content': [mutations.receiptOfContentOnly, ECHOING],
+  'full pages of receipts are not stored': [mutations.lostReceiptPages, ECHOING],
 };
 
 const mutants = Object.entries(searched).map(([name, [mutation, plan]]) => ({ name, mutation, plan }));
-const runs = { numRuns: 400, caughtBy: [1, 1, 1, 1, 1, 1, 2, 1, 1, 1, 1, 4, 2, 1, 66, 88, 7, 7, 1, 1, 1, 1] };
+const runs = {
+  numRuns: 400,
+  caughtBy: [1, 1, 1, 1, 1, 1, 2, 1, 1, 1, 1, 4, 2, 1, 66, 88, 7, 7, 1, 1, 1, 1, 1, 1],
+};
 const found = await findCatches(mutants, runs, ({ mutation, plan }, seed) =>
   breaksInvariant(mutation, { ...PLAN, ...plan, seed }),
 );

@@ -10,7 +10,7 @@ import fc from 'fast-check';
 import { byDepth, SEED } from '#shared/fixtures/depth.ts';
 import type { Mutation } from './mutation.ts';
 import { checkPromises } from './invariants.ts';
-import { BEHIND, RACING, type Schedule } from './schedule.ts';
+import { BEHIND, LONG, RACING, type Schedule } from './schedule.ts';
 import { simulate, type Simulated } from './simulation.ts';
 import { diedEverywhere } from '../engine/died-everywhere.ts';
 import { newTally, type Tally } from '../engine/places.ts';
@@ -86,10 +86,32 @@ async function searchBacklogs(): Promise<Extensions> {
   return total;
 }
 
+/** Returns the number of old messages with each outcome. */
+async function searchLongStreams(): Promise<Readonly<Record<string, number>>> {
+  const total: Record<string, number> = {};
+  const schedules = fc.sample(plans(fc.constantFrom(0, 0.005, 0.02)), {
+    numRuns: byDepth(10, 200),
+    seed: SEED,
+  });
+  for (const [index, drawn] of schedules.entries()) {
+    const rare = { conflicts: drawn.conflicts / 4, fatal: drawn.fatal / 30, dropped: drawn.dropped / 20 };
+    const plan = { ...drawn, ...LONG, ...rare, forwards: index % 2 === 0 };
+    const { echoes, settled } = await checked(plan).catch((cause: unknown) => {
+      throw new Error(`This schedule failed: ${JSON.stringify(plan)}`, { cause });
+    });
+    for (const { id } of echoes) {
+      const kind = String(settled.get(id)?.kind);
+      total[kind] = (total[kind] ?? 0) + 1;
+    }
+  }
+  return total;
+}
+
 // The random schedules run before the first test starts. Inside a test, node:test tracks every promise, which takes a
 // third of the run time.
 const [found] = await Promise.allSettled([search()]);
 const [backlogs] = await Promise.allSettled([searchBacklogs()]);
+const [longStreams] = await Promise.allSettled([searchLongStreams()]);
 
 test('the ordering invariants hold in random schedules with crashes, poison, gaps and counter resets', () => {
   if (found.status === 'rejected') throw found.reason;
@@ -113,6 +135,13 @@ test('the ordering invariants hold when extended batches crash and fail', (conte
   const { started, takenOver, failed } = backlogs.value;
   context.diagnostic(`${started} extended batches, ${takenOver} taken over, ${failed} failed`);
   assert.ok(takenOver > 0 && failed > 0, 'extended batches must both crash and fail');
+});
+
+test('a copy that is over 100 numbers old is dropped, and a new message with its number never is', (context) => {
+  if (longStreams.status === 'rejected') throw longStreams.reason;
+  const { ack = 0, deadLetter = 0 } = longStreams.value;
+  context.diagnostic(`${ack} old copies dropped, ${deadLetter} old messages dead-lettered`);
+  assert.ok(ack > 0 && deadLetter > 0, 'the schedules must send both copies and new messages');
 });
 
 async function checked(plan: Schedule, crashes?: Tally): Promise<Simulated> {

@@ -18,11 +18,13 @@ import { CONSUMER, contextFor, refOf, type Schedule } from './schedule.ts';
 import { startConsumer } from './simulated-process.ts';
 import { randomFrom } from '#shared/testing/engine/random.ts';
 import { watchedStore } from './watched-store.ts';
-import { keysOf, messageOf, type Sent, type Traffic, traffic } from './traffic.ts';
+import { echoesOf, keysOf, messageOf, type Sent, type Traffic, traffic } from './traffic.ts';
 import type { World } from './world.ts';
 
 export type Simulated = Readonly<{
   traffic: Traffic;
+  /** The messages that were sent when their number was over 100 numbers old. */
+  echoes: readonly Sent[];
   settled: ReadonlyMap<string, Outcome>;
   deliveries: ReadonlyMap<string, number>;
   /** The contents of the messages that the consumer or the operator has dead-lettered. */
@@ -128,13 +130,28 @@ export async function simulate(plan: Schedule, mutation: Mutation = {}, crashes?
   }
   if (mutation.sweeps !== false) sweep();
   if (plan.operated) clock.after(OPERATED_EVERY_MS, () => void operate().catch(() => undefined));
+  const echoes: Sent[] = [];
+  const originals = new Set(made.sent.filter(() => plan.echoes !== undefined && random.chance(plan.echoes)));
+  const sendEchoes = (): void => {
+    for (const original of originals) {
+      if (original.number > (plain.stateOf(refOf(original.key))?.last ?? 0) - 100) continue;
+      originals.delete(original);
+      for (const echo of echoesOf(original)) {
+        echoes.push(echo);
+        deliver(echo);
+      }
+    }
+  };
   const quiet = (): boolean =>
-    made.sent.every(({ id }) => settled.has(id)) && keysOf(plan).every((key) => isQuiet(plan, store, key));
+    [...made.sent, ...echoes].every(({ id }) => settled.has(id)) &&
+    keysOf(plan).every((key) => isQuiet(plan, store, key));
   while (clock.monotonic() < LIMIT_MS && !(quiet() && !(faults.on() && plan.faultRate > 0))) {
     await clock.advance(5_000);
+    sendEchoes();
   }
   return {
     traffic: made,
+    echoes,
     settled,
     deliveries,
     deadLettered,

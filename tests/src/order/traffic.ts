@@ -11,6 +11,8 @@ export type Sent = Readonly<{
   number: number;
   content: string;
   epoch: string | undefined;
+  /** The default is the content, so messages with the same content are copies. */
+  dedupId?: string;
 }>;
 
 type Fate = 'permanent' | 'retry' | 'kills';
@@ -77,12 +79,23 @@ export function traffic(plan: TrafficPlan, random: Random): Traffic {
   return { sent, dropped, failuresLeft, fatal };
 }
 
+/** Returns three messages for an old number: a copy, a new message with the same content, and one with other content. */
+export const echoesOf = (original: Sent): readonly Sent[] => [
+  { ...original, id: `${original.id}-copy` },
+  { ...original, id: `${original.id}-same-content`, dedupId: 'restarted' },
+  {
+    ...original,
+    id: `${original.id}-same-id`,
+    content: `${original.content}#new`,
+    dedupId: original.content,
+  },
+];
+
 export const messageOf = (sent: Sent): Message => ({
   id: sent.id,
   data: Buffer.from(sent.content),
   attributes: {
-    // Messages with the same content have the same dedupId.
-    dedupId: sent.content,
+    dedupId: sent.dedupId ?? sent.content,
     sequence: String(sent.number),
     sequenceKey: sent.key,
     ...(sent.epoch !== undefined && { sequenceEpoch: sent.epoch }),
