@@ -10,18 +10,32 @@ import { blocksRunBy } from '../code-blocks.ts';
 import type { Command } from './language-tests.ts';
 import { type Program, type Shop, startShop } from './shop-fixture.ts';
 
-export type Fault = Readonly<{ method: 'Commit' | 'Publish'; action: Action }>;
+export type Fault = Readonly<{ method: 'BatchGetDocuments' | 'Commit' | 'Publish'; action: Action }>;
 /** Injects its fault into one call that contains `text`, after `skipCount` such calls. A kill ends `program`. */
 export type Trap = Fault & Readonly<{ text: string; program?: Program }> & { skipCount?: number };
+
+type Forwarded = Readonly<{ data: string; attributes: Readonly<Record<string, string>> }>;
 
 export const NODE_PUBLISHER: Command = [
   process.execPath,
   '--conditions=source',
   join(import.meta.dirname, 'publish-numbered.ts'),
 ];
+export const NODE_DRIVER: Command = [
+  process.execPath,
+  '--conditions=source',
+  join(import.meta.dirname, 'drivers/driver.ts'),
+];
 const SUBSCRIBER: Command = [process.execPath, join(import.meta.dirname, 'subscribe-in-order.ts')];
 const [OUTBOX_KEY = ''] = blocksRunBy('docs/recipes/other-languages.md', import.meta.url);
 const MINUTE_MS = 60_000;
+
+/** Gives a driver the attributes of each event. See drivers/README.md. */
+export const withAttributes = (driver: Command, attributes: Readonly<Record<string, object>>): Command => [
+  'env',
+  `ATTRIBUTES=${JSON.stringify(attributes)}`,
+  ...driver,
+];
 
 export const kill = (when: 'before' | 'after', method: Fault['method']): Fault => ({
   method,
@@ -46,6 +60,9 @@ export class PublisherShop {
   static async start(t: TestContext, additions = ''): Promise<PublisherShop> {
     const publishers = new PublisherShop(await startShop(t, OUTBOX_KEY + additions));
     t.after(() => publishers.firestore.terminate());
+    await publishers.#request('PUT', 'subscriptions/audit', {
+      topic: publishers.#subscription('tracking')?.config.topic,
+    });
     return publishers;
   }
 
@@ -64,7 +81,7 @@ export class PublisherShop {
       kill: async () => {},
       onCall: async (call) => {
         const isPublish = call.method === 'Publish' && call.resource.endsWith('/topics/parcels');
-        if (!isPublish && call.method !== 'Commit') return {};
+        if (!isPublish && call.method !== 'Commit' && call.method !== 'BatchGetDocuments') return {};
         const request = textOf(call);
         if (isPublish) this.publishes.push(request);
         const trap = [...this.traps].find(
@@ -109,9 +126,7 @@ export class PublisherShop {
     const { stack, start, path, errors } = this.shop;
     for (const minutes of [2, 2, 6, 10, 10]) await stack.clock.advance(minutes * MINUTE_MS);
     const isDrained = (name: string): boolean => {
-      const found = stack.looks.pubsub
-        ?.subscriptions()
-        .find(({ config }) => config.name.endsWith(`/${name}`));
+      const found = this.#subscription(name);
       return found?.waiting === 0 && found.inFlight === 0;
     };
     for (const name of subscriptions) {
@@ -128,11 +143,38 @@ export class PublisherShop {
     return rows.map(({ data }) => Buffer.from(data as Uint8Array).toString('latin1'));
   }
 
+  /** Returns the messages that `tracking` has received, in any order. Call it once, after `effects`. */
+  async forwarded(): Promise<Forwarded[]> {
+    const request = { maxMessages: 1_000, returnImmediately: true };
+    const reply = await this.#request('POST', 'subscriptions/audit:pull', request);
+    const { receivedMessages } = reply as { receivedMessages: { message: Forwarded }[] };
+    return receivedMessages.map(({ message }) => ({
+      data: atob(message.data),
+      attributes: message.attributes,
+    }));
+  }
+
   /** Returns how many numbers all counters have given out. The subscriber would hide a second number with the same ID. */
   async numbersTaken(): Promise<number> {
     const { docs } = await this.firestore
       .collection(`${this.shop.stack.config.database.prefix}-counters`)
       .get();
     return docs.reduce((sum, counter) => sum + Number(counter.get('next')) - 1, 0);
+  }
+
+  #subscription(name: string) {
+    return this.shop.stack.looks.pubsub
+      ?.subscriptions()
+      .find(({ config }) => config.name.endsWith(`/${name}`));
+  }
+
+  async #request(method: string, path: string, body: object): Promise<unknown> {
+    const { control, project } = this.shop.stack.addresses;
+    const response = await fetch(`${control}/v1/projects/${project}/${path}`, {
+      method,
+      body: JSON.stringify(body),
+    });
+    assert.equal(response.status, 200, path);
+    return response.json();
   }
 }

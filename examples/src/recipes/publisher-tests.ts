@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { until } from 'pubsub-guarantees-emulator';
 import { hashOf } from '../../../shared/src/core/hash.ts';
 import type { Command } from './language-tests.ts';
+import { testAbortedReads, testAttributes, testBusyKey } from './publisher-call-tests.ts';
 import { type Fault, kill, NODE_PUBLISHER, PublisherShop } from './publisher-fixture.ts';
 
 type Options = Readonly<{ skip: string | false }>;
@@ -67,6 +68,8 @@ export function testPublisherFaults(
         neverRetried: 'ab',
       });
       assert.equal(await publishers.numbersTaken(), 20);
+      const sources = (await publishers.forwarded()).map(({ attributes }) => attributes['source']);
+      assert.deepEqual(new Set(sources), new Set(['cli']), 'Every message must keep its attribute.');
     },
   );
 }
@@ -86,6 +89,9 @@ export function testPlainRowPublisher(
   options: Options,
 ): void {
   testPublisherFaults(language, command, options);
+  testAttributes(language, driver, options);
+  testAbortedReads(language, driver, options);
+  testBusyKey(language, driver, 8, options);
 
   void test(
     `${language}: one key on two topics has two counters in the deployment's database`,
@@ -135,6 +141,7 @@ subscriptions: { ledger: { topic: refunds-sorted } }`,
       );
       assert.deepEqual((await firestore.doc(`parcels/${key}`).get()).get('history'), events);
     }
+    assert.equal((await rows.orderBy('failedAt').get()).size, 0, 'A published row must not stay failed.');
     assert.equal(
       publishes.length,
       5,

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { byDepth, SEED } from '../../../shared/src/fixtures/depth.ts';
 import { randomFrom } from '../../../shared/src/testing/engine/random.ts';
 import type { Command } from './language-tests.ts';
-import { kill, PublisherShop, type Trap } from './publisher-fixture.ts';
+import { kill, PublisherShop, type Trap, withAttributes } from './publisher-fixture.ts';
 
 const EVENT_COUNT = byDepth(12, 60);
 const KILL_COUNT = byDepth(4, 20);
@@ -58,7 +58,12 @@ export function testSharedStream(
               ...random.pick(KILLS),
               text: random.pick(events),
             }));
-            return sendAll(publishers, [...command, 'parcels', 'shared', ...events], kills);
+            const attributes = Object.fromEntries(events.map((event) => [event, { event }]));
+            return sendAll(
+              publishers,
+              [...withAttributes(command, attributes), 'parcels', 'shared', ...events],
+              kills,
+            );
           }),
         );
         assert.ok(!killedCounts.includes(0), 'Each publisher must be killed.');
@@ -71,6 +76,8 @@ export function testSharedStream(
         const effects = (await publishers.effects()).map((text) => text.replace('\xFF', ''));
         assert.deepEqual(effects, history, 'The effects must have the order of the commits.');
         assert.equal(await publishers.numbersTaken(), history.length);
+        for (const { data, attributes } of await publishers.forwarded())
+          assert.equal(`${attributes['event']}\xFF`, data, 'Each message must keep its own attribute.');
         const switchCount = history.filter((event, at) => event[0] !== (history[at - 1] ?? event)[0]).length;
         t.diagnostic(
           `${history.length} events, ${switchCount} changes of publisher, kills: ${killedCounts.join()}`,
