@@ -47,10 +47,22 @@ test('an old message is a copy only if its number, dedupId, content and epoch ma
   ]);
 });
 
+test('a restarted publisher with an epoch is not taken for a copy, even with equal IDs and content', async () => {
+  const { worker } = bench();
+  const attributes = { dedupId: 'key-1' };
+  await send(worker(), [1], { attributes });
+  await send(worker(), range(2, 110));
+  assert.deepEqual(
+    await send(worker(), [1], { attributes: { ...attributes, sequenceEpoch: 'new' } }),
+    UNKNOWN,
+  );
+});
+
 test('a message that waited in the payload store gets a receipt', async () => {
   const { worker } = bench({ maxHeldBytes: 1, payloads: memoryPayloads() });
-  await send(worker(), [2, 1, ...range(3, 110)]);
-  assert.deepEqual(await send(worker(), [2]), DROPPED);
+  const sent = { attributes: { sequenceEpoch: 'first' } };
+  await send(worker(), [2, 1, ...range(3, 110)], sent);
+  assert.deepEqual(await send(worker(), [2], sent), DROPPED);
 });
 
 test('an extended batch stores the receipts of all its pages', async () => {
