@@ -52,6 +52,15 @@ for (const [name, input, published] of [
   });
 }
 
+test('outbox skip prefers the blocked stream to a failed plain row with the same key and number', async () => {
+  const { ask, sweep, world } = await afterRefusal({ sequenceKey: 'k' });
+  const skippedPlainRows = [];
+  world.outbox.skipPlainRow = async (key, number) => skippedPlainRows.push([key, number]) > 0;
+  await ask('outbox skip', { key: 'k', number: 2, reason: 'invalid' });
+  await ask('outbox skip', { key: 'k', number: 1, reason: 'invalid' });
+  assert.deepEqual([await sweep(), skippedPlainRows], [['2'], [['k', 2]]]);
+});
+
 test('after outbox reopen, the relay publishes a row that outbox status listed as failed', async () => {
   const { ask, sweep } = await afterRefusal({});
   assert.deepEqual(await sweep(), ['2']);
