@@ -8,10 +8,10 @@ import { relay } from '../../outbox/relay.ts';
 
 async function withGap() {
   const world = deskWorld();
-  await world.publish('shop', '2', { sequenceKey: 'k', sequence: '2' });
+  await world.publish('shop', '3', { sequenceKey: 'k', sequence: '3' });
   const readRemarks = async () => {
     const skip = await world.ask('streams skip', { keys: 'k' });
-    const fill = await world.ask('streams fill', { key: 'k', number: 1, set: ['lost=yes'] });
+    const fill = await world.ask('streams fill', { key: 'k', number: 2, set: ['lost=yes'] });
     assert.deepEqual([skip.counts.pending, fill.counts.pending], [1, 1]);
     assert.deepEqual(
       fill.remarks.filter((text) => text.startsWith('A missing')),
@@ -30,18 +30,25 @@ test('a skip and a fill warn only if the backlog is overdue', async () => {
   assert.match(await readRemarks(), /backlog of shop/);
 });
 
-test('a skip and a fill warn of an outbox row that is overdue or has failed', async () => {
-  const { world, readRemarks } = await withGap();
-  const { clock, outbox: store } = world;
-  const message = { topic: topicOf('shop'), data: Buffer.from('1'), attributes: {} };
-  await clock.until(
-    store.transact(async (transaction) => (await outbox(store).reserve(transaction, {})).add(message)),
-  );
-  assert.equal(await readRemarks(), '');
-  await clock.advance(120_000);
-  assert.match(await readRemarks(), /outbox status/);
-  const publisher = { publish: () => Promise.reject(new PermanentError('PUBLISH_REFUSED', 'schema')) };
-  await clock.until(relay(store, publisher, { clock, log: silent }).sweep(world.contextOf('shop')));
-  assert.equal((await store.listFailures(1)).rows.length, 1);
-  assert.match(await readRemarks(), /outbox status/);
-});
+for (const [sequenceKey, remarkAfterFailure] of [
+  ['k', /outbox status/],
+  ['another', /^$/],
+] as const) {
+  test(`a skip and a fill of k warn of an overdue outbox row of ${sequenceKey}, but only of their own key's failure`, async () => {
+    const { world, readRemarks } = await withGap();
+    const { clock, outbox: store } = world;
+    const message = { topic: topicOf('shop'), data: Buffer.from('1'), attributes: {} };
+    await clock.until(
+      store.transact(async (transaction) =>
+        (await outbox(store).reserve(transaction, { sequenceKey })).add(message),
+      ),
+    );
+    assert.equal(await readRemarks(), '');
+    await clock.advance(120_000);
+    assert.match(await readRemarks(), /outbox status/);
+    const publisher = { publish: () => Promise.reject(new PermanentError('PUBLISH_REFUSED', 'schema')) };
+    await clock.until(relay(store, publisher, { clock, log: silent }).sweep(world.contextOf('shop')));
+    assert.equal((await store.listFailures(1)).streams.length, 1);
+    assert.match(await readRemarks(), remarkAfterFailure);
+  });
+}

@@ -8,7 +8,7 @@ import * as parameter from '../core/parameters.ts';
 import { changedResult, definePlanKind, type PlanRun } from '../plans/kind.ts';
 import { predictResend, type ResendReceipt, resendMessage, confirmResend } from '../dead-letters/resend.ts';
 import { withIdentityAttributes } from '../dead-letters/resend-message.ts';
-import { warnOfRecoverableGap } from './gap-warnings.ts';
+import { readGapWarnings } from './gap-warnings.ts';
 import { inspectOutboxRange } from './stream-outbox.ts';
 import { openStream, STREAM_PLAN_DEFAULTS } from './stream-plans.ts';
 
@@ -34,7 +34,7 @@ async function buildFillMessage(
   const stream = await inspect();
   if (stream?.gap === undefined || number < stream.gap.from || number > stream.gap.to)
     return `the stream is not waiting for number ${number}`;
-  if (addRemark) await warnOfRecoverableGap(run.desk, receiver, addRemark);
+  if (addRemark) (await readGapWarnings(run.desk, receiver, addRemark))(key);
   const range = { from: number, to: number };
   // A fill must also work without access to Postgres.
   const rows = await inspectOutboxRange(run.desk, receiver, stream, range).catch((error: unknown) => {
