@@ -1,10 +1,14 @@
-/** Runs the commands of the runbooks for your own subscriber, with the real gcloud and the ordered Node subscriber. */
+/** Runs the commands of the runbooks for your own subscriber and publisher, with the real gcloud and jq. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { FieldValue } from '@google-cloud/firestore';
+import { until } from 'pubsub-guarantees-emulator';
 import { environmentOf } from '../../../emulator/src/stack/environment.ts';
 import { blocksRunBy } from '../code-blocks.ts';
+import { PublisherShop } from './publisher-fixture.ts';
 import { type Program, type Shop, startShop } from './shop-fixture.ts';
 import { MINUTE_MS, publish, watchEffects } from './subscriber-fixture.ts';
 
@@ -109,3 +113,37 @@ for (const [subscription, topic] of [
     assert.deepEqual(effectsOf('b'), [1, 2]);
   });
 }
+
+void test('the runbook gives up every failed row that has a number, whatever its key', {
+  skip: spawnSync('which', ['jq']).status !== 0 && 'jq is not installed',
+}, async (t) => {
+  const [skipAll = ''] = blocksOf('docs/operations.md');
+  const { shop, firestore } = await PublisherShop.start(t);
+  const rows = firestore.collection('pubsub-guarantees-outbox-rows');
+  const keys = ['parcels:7', `-O'Neil "a b" $HOME`];
+  const numbered = keys.map((sequenceKey) => ({ sequenceKey, sequence: '1' }));
+  for (const attributes of [...numbered, {}])
+    await rows.add({
+      topic: 'invalid',
+      data: 7,
+      attributes,
+      pendingAt: { s000: FieldValue.serverTimestamp() },
+    });
+  const countFailed = async (): Promise<number> => (await rows.orderBy('failedAt').get()).size;
+  await shop.stack.clock.advance(2 * MINUTE_MS);
+  await until(async () => (await countFailed()) === 3, 'the rows have failed');
+
+  const bin = join(import.meta.dirname, '../../../shared/bin/pubsub-guarantees.js');
+  writeFileSync(shop.path('npx'), `#!/bin/sh\nshift\nexec "${process.execPath}" "${bin}" "$@"`, {
+    mode: 0o755,
+  });
+  const variables = Object.entries(shop.stack.environment).map((entry) => entry.join('='));
+  const script = `PATH=$PWD:$PATH\n${skipAll.replaceAll(' --config FILE', '')}`;
+  const { ended } = shop.start(['env', ...variables, 'sh', '-ec', script]);
+  assert.equal(await ended, 0, shop.errors.slice(-30).join('\n'));
+  const { docs } = await rows.get();
+  const skippedKeys = docs
+    .filter((row) => row.get('skipped'))
+    .map((row) => row.get('attributes.sequenceKey'));
+  assert.deepEqual([new Set(skippedKeys), await countFailed()], [new Set(keys), 1]);
+});

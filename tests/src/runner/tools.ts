@@ -45,6 +45,7 @@ const TOOLS = {
     optional: "Google's emulators come only from Google's own download servers",
   },
   java: { probe: 'java -version' },
+  jq: { probe: 'jq --version' },
   maven: { probe: 'mvn --version' },
   mongodb: { probe: 'mongod --version' },
   'newest-shellcheck': { probe: 'shellcheck --version | grep 0.11', env: firstOnPath('shellcheck-0.11.0') },
