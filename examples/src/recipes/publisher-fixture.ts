@@ -27,7 +27,7 @@ export const NODE_DRIVER: Command = [
   join(import.meta.dirname, 'drivers/driver.ts'),
 ];
 const SUBSCRIBER: Command = [process.execPath, join(import.meta.dirname, 'subscribe-in-order.ts')];
-const [OUTBOX_KEY = ''] = blocksRunBy('docs/recipes/other-languages.md', import.meta.url);
+const [OUTBOX_KEY = ''] = blocksRunBy('docs/recipes/numbered-publisher.md', import.meta.url);
 const MINUTE_MS = 60_000;
 
 /** Gives a driver the attributes of each event. See drivers/README.md. */

@@ -1,4 +1,4 @@
-/** Follows the upgrade notes that move a live stream from publish_in_order.py to the numbered publisher. */
+/** Follows the recipe that moves a live stream from publish_in_order.py to the numbered publisher. */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -8,7 +8,7 @@ import { ROOT } from '../quotes.ts';
 import { PublisherShop } from './publisher-fixture.ts';
 import { publishMessages } from './subscriber-fixture.ts';
 
-const PAGE = 'docs/upgrades.md';
+const PAGE = 'docs/recipes/move-a-stream.md';
 const [COPY_SCRIPT = '', COPY_COMMAND = ''] = blocksRunBy(PAGE, import.meta.url);
 const EXAMPLES = join(import.meta.dirname, '../../python');
 

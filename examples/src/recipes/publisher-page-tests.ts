@@ -1,4 +1,4 @@
-/** Runs the blocks of the manual's section "Number messages with the counter" as a reader would, in an empty folder. */
+/** Runs the blocks of the manual's page "Number messages with the counter" as a reader would, in an empty folder. */
 import assert from 'node:assert/strict';
 import { cpSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -9,7 +9,7 @@ import { PublisherShop } from './publisher-fixture.ts';
 
 type Options = Readonly<{ skip: string | false }>;
 
-const PAGE = 'docs/recipes/other-languages.md';
+const PAGE = 'docs/recipes/numbered-publisher.md';
 const BLOCKS = blocksRunBy(PAGE, import.meta.url);
 const [FIRST_COMMAND = '', DEFAULT_DATABASE = '', PYTHON = '', PYTHON_COMMANDS = ''] = BLOCKS;
 const [GO = '', GO_COMMANDS = '', GO_SUBSCRIBER_COMMANDS = ''] = BLOCKS.slice(4);
