@@ -37,6 +37,7 @@ function start(names, selectStage?, handle = forward('out')) {
   const startMs = consumer.clock.now();
   return {
     ...consumer,
+    sendText: consumer.send,
     send: (attributes, body = {}) => consumer.send(JSON.stringify(body), { attributes }),
     waits: () => queue.created.map(({ scheduleTimeMs }) => scheduleTimeMs - startMs),
     warnings: () => consumer.log.lines.filter(({ level }) => level === 'warn'),
@@ -122,6 +123,24 @@ test('under onMissing: continue, a readable time counts and any other present va
   }
   assert.equal(warnings().filter(({ message }) => message.includes('body:/at')).length, 2);
 });
+
+for (const [body, warningCount] of [
+  ['{"at": "2030-01-31T08:00:00Z", "score": NaN}', 1],
+  ['[\n  {"score": Infinity}]', 1],
+  ['[INFO] plain text', 0],
+  ['', 0],
+] as const)
+  test(`under onMissing: continue, the body ${JSON.stringify(body)} is handled with ${warningCount} warnings`, async () => {
+    const { sendText, warnings } = start(
+      ['later'],
+      select({ deliverAt: 'body:/at' }, { onMissing: 'continue' }),
+    );
+    assert.equal(await sendText(body, { attributes: {} }), 'handled');
+    assert.deepEqual(
+      warnings().map(({ fields }) => fields.event),
+      Array(warningCount).fill('selector_value_ignored'),
+    );
+  });
 
 test('under onMissing: continue, a printed form never stops a message that 0.2.0 runs', async () => {
   const selectors = { delay: 'body:/in', sequence: 'body:/n', sequenceKey: 'value:k' };
