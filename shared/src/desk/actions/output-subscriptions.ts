@@ -3,6 +3,7 @@
  * is never a problem, because a nightly reader leaves messages waiting on purpose.
  */
 import { STALLED_AFTER_MS } from '../../core/stall.ts';
+import { isTailSubscription } from '../../core/tail-subscription.ts';
 import type { Deployment } from '../core/deployment.ts';
 import type { DescribedFunction, Description } from '../core/description.ts';
 import { MAX_UNFOLDED, readEach } from '../core/many-consumers.ts';
@@ -18,9 +19,6 @@ export type OutputBacklog = OutputSubscription &
 
 type LaggingBacklog = OutputBacklog & Readonly<{ oldestSeconds: number }>;
 
-/** A `tail` that was killed leaves its subscription for a day. */
-const TAIL_SUBSCRIPTION = /\/tail-[0-9a-f-]{36}$/;
-
 /** A resource of another project keeps its full name, because its ID may also exist in this project. */
 export const shortNameOf = ({ project }: Description, name: string): string =>
   name.startsWith(`projects/${project}/`) ? name.split('/').slice(3).join('/') : name;
@@ -32,7 +30,7 @@ export const shortNameOf = ({ project }: Description, name: string): string =>
 export async function readOutputs(deployment: Deployment, consumers: readonly DescribedFunction[]) {
   const { clock, cloud, description } = deployment;
   const isUsersOwn = (source: string): boolean =>
-    !TAIL_SUBSCRIPTION.test(source) && !description.functions.some((each) => each.source === source);
+    !isTailSubscription(source) && !description.functions.some((each) => each.source === source);
   const listOutputs = async (topic: string) =>
     ((await cloud.read('subscriptions', topic))?.subscriptions ?? []).filter(isUsersOwn).map((source) => ({
       source,
