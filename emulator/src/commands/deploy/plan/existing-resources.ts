@@ -29,6 +29,9 @@ type ResourceKind = Readonly<{
   isLeftover?: (existingResource: ExistingResource, resource: ResourceChange) => boolean;
 }>;
 
+/** Matches the address of a function's source subscription, which `--adopt` cannot take over. */
+const FUNCTION_SUBSCRIPTION = /\.module\.functions\[.*\.google_pubsub_subscription\.push$/;
+
 const plannedAttribute = ({ change }: ResourceChange, key: string): string => String(change.after?.[key]);
 const inCollection = (collection: string) => (resource: ResourceChange) =>
   `${collection}/${encodeURIComponent(nameOf(resource))}`;
@@ -87,10 +90,9 @@ export async function findLeftovers(
     }),
   );
   const existingResources = (await Promise.all(resourceLookups)).flat();
+  const takenResources = existingResources.filter(({ isLeftover }) => isLeftover !== true);
   const conflicts = [
-    ...existingResources
-      .filter(({ isLeftover }) => isLeftover !== true)
-      .map(({ description }) => description),
+    ...takenResources.map(({ description }) => description),
     ...(await findTakenAccounts(google, plan)).map((id) => `serviceAccounts/${id}`),
   ];
   if (conflicts.length === 0) return existingResources;
@@ -101,7 +103,9 @@ export async function findLeftovers(
       `If you deployed them with this command, the state (${stateName}) is lost or out of date. Restore it, and do not delete them: they may hold messages.`,
       'If you deployed them with gcloud, add --with gcloud.',
       'If another config file deployed them, add `deployment: NAME` to this file, with a name that is new in the project.',
-      'To take over a subscription of your own with its backlog, add --adopt NAME.',
+      takenResources.some(({ address }) => FUNCTION_SUBSCRIPTION.test(address))
+        ? "If you created a function's subscription yourself, label it as in docs/deploy/functions.md#add-a-function-to-a-live-subscription. To take over any other subscription of your own with its backlog, add --adopt NAME."
+        : 'To take over a subscription of your own with its backlog, add --adopt NAME.',
       'Otherwise, mark a topic, a subscriber or the database with `existing: true`, give a function, subscriber or service another name, or use another project.',
     ].join('\n'),
   );
