@@ -127,7 +127,9 @@ test('under onMissing: continue, a readable time counts and any other present va
 for (const [body, warningCount] of [
   ['{"at": "2030-01-31T08:00:00Z", "score": NaN}', 1],
   ['[\n  {"score": Infinity}]', 1],
+  ['{at: 1}', 1],
   ['[INFO] plain text', 0],
+  ['\n{A protobuf field of 123 bytes', 0],
   ['', 0],
 ] as const)
   test(`under onMissing: continue, the body ${JSON.stringify(body)} is handled with ${warningCount} warnings`, async () => {
