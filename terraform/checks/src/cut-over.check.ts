@@ -3,7 +3,7 @@
  * APIs store no messages, so each change of Pub/Sub is repeated on a local stack, which runs the real function.
  */
 import assert from 'node:assert/strict';
-import { execFile, execSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
@@ -12,11 +12,9 @@ import { until } from 'pubsub-guarantees-emulator';
 import { startDevStack } from '../../../emulator/src/commands/dev/stack.ts';
 import { loadConfig } from '../../../emulator/src/config-loader/index.ts';
 import { blocksRunBy } from '../../../examples/src/code-blocks.ts';
-import { userProject } from './deploy-command/user-project.ts';
-import { WITH_APIS } from './gcloud-project/failure-points.ts';
-import { projects, STAND_IN } from './gcloud-project/project.ts';
+import { openPartlyRealProject } from './deploy-command/partly-real-project.ts';
 import { type Call, listOf, objectOf, stringOf } from './google/call.ts';
-import { googleApis, needsGcloud, needsProvider } from './google/server.ts';
+import { needsGcloud, needsProvider } from './google/server.ts';
 import type { JsonObject } from './module.ts';
 
 const [create = '', label = '', config = '', dryRun = '', transfer = '', deploy = '', cleanUp = ''] =
@@ -96,26 +94,11 @@ async function startMessaging(t: TestContext, path: string) {
 }
 
 async function openProject(t: TestContext, tool: 'terraform' | 'gcloud', file: string) {
-  const [apis, all] = await Promise.all([googleApis(undefined, { settled: true }), projects()]);
-  const state = await all.project(WITH_APIS);
-  const realGcloud = String(execSync('command -v gcloud')).trim();
-  // A real call takes a second, so the fake gcloud deploys the function and the grants.
-  const fakeGcloudVariables = {
-    REAL: '^pubsub [a-z]+ (list|describe|create|update|delete|seek) ',
-    BASH_ENV: STAND_IN,
-    STATE: state,
-    CHANGED: `${state} changes`,
-    CALLED: `${state} calls`,
-  };
-  const project = await userProject(
-    { ...apis.environment, ...(tool === 'gcloud' && fakeGcloudVariables) },
-    {
-      sleep: '#!/bin/sh\n',
-      gcloud: `#!/usr/bin/env bash\n[[ ! "$*" =~ $REAL ]] || BASH_ENV= exec '${realGcloud}' "$@"\ngcloud "$@"\n`,
-    },
+  const { apis, project } = await openPartlyRealProject(
+    t,
+    tool,
+    '^pubsub [a-z]+ (list|describe|create|update|delete|seek) ',
   );
-  t.after(async () => Promise.all([project.close(), all.close(), apis.close()]));
-  if (tool === 'gcloud') apis.resources.set(`firestore/${P}/databases/pubsub-guarantees`, {});
   const path = join(project.folder, 'pubsub-guarantees.yaml');
   writeFileSync(path, file);
   const messaging = await startMessaging(t, path);

@@ -3,16 +3,14 @@
  * store no messages, so a subscription counts as keeping its backlog if no call deletes, detaches or seeks it.
  */
 import assert from 'node:assert/strict';
-import { execFile, execSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { test, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import { addAccount } from './deploy-command/own-resources.ts';
-import { userProject } from './deploy-command/user-project.ts';
-import { WITH_APIS } from './gcloud-project/failure-points.ts';
-import { projects, STAND_IN } from './gcloud-project/project.ts';
+import { openPartlyRealProject } from './deploy-command/partly-real-project.ts';
 import { listOf } from './google/call.ts';
-import { googleApis, needsGcloud, needsProvider } from './google/server.ts';
+import { type googleApis, needsGcloud, needsProvider } from './google/server.ts';
 
 const P = 'projects/demo-project';
 const HEAD = 'project: demo-project\nregion: europe-west1\n';
@@ -29,27 +27,12 @@ gcloud pubsub subscriptions create orders-worker --topic=orders-unique --expirat
 gcloud pubsub subscriptions add-iam-policy-binding orders-worker --member=serviceAccount:${WORKER} --role=roles/pubsub.subscriber`;
 
 async function openProject(t: TestContext, route: 'terraform' | 'gcloud') {
-  const [apis, all] = await Promise.all([googleApis(undefined, { settled: true }), projects()]);
-  const state = await all.project(WITH_APIS);
-  const realGcloud = String(execSync('command -v gcloud')).trim();
-  // A real call takes a second, so the fake gcloud deploys the function's own resources.
-  const gcloudVariables = {
-    REAL: '^pubsub (subscriptions (list|[a-z-]+ (orders-worker|Audit))|topics (create|describe) orders(-unique)? )|^(pubsub|projects) .*:own-',
-    BASH_ENV: STAND_IN,
-    STATE: state,
-    CHANGED: `${state} changes`,
-    CALLED: `${state} calls`,
-  };
-  const project = await userProject(
-    { ...apis.environment, ...(route === 'gcloud' && gcloudVariables) },
-    {
-      sleep: '#!/bin/sh\n',
-      gcloud: `#!/usr/bin/env bash\n[[ ! "$*" =~ $REAL ]] || BASH_ENV= exec '${realGcloud}' "$@"\ngcloud "$@"\n`,
-    },
+  const { apis, project } = await openPartlyRealProject(
+    t,
+    route,
+    '^pubsub (subscriptions (list|[a-z-]+ (orders-worker|Audit))|topics (create|describe) orders(-unique)? )|^(pubsub|projects) .*:own-',
   );
-  t.after(async () => Promise.all([project.close(), all.close(), apis.close()]));
   for (const email of [SHOP, WORKER]) addAccount(apis.resources, email);
-  if (route === 'gcloud') apis.resources.set(`firestore/${P}/databases/pubsub-guarantees`, {});
   return {
     apis,
     deploy: async (
