@@ -9,55 +9,42 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { PubSub } from '@google-cloud/pubsub';
-import { runDesk } from '#shared/cli/run-desk.ts';
-import type { Desk } from '#shared/desk/core/desk.ts';
-import { openDesk } from '#shared/desk/firestore.ts';
-import { ACTIONS } from '#shared/desk/perform.ts';
-import { environmentOf } from '../../../emulator/src/index.ts';
 import type { Clients } from './clients.ts';
+import { findDelayFunction, openRunningDesk, runCommand } from './desk-commands.ts';
 import { poll, WAITS } from './poll.ts';
 
-const ACTOR = { name: 'acceptance run', how: 'command line', role: 'editor' } as const;
-
 export async function checkCancellation(clients: Clients, signal: AbortSignal): Promise<string> {
-  const { pubsub, running, stack } = clients;
-  const { consumer, sourceTopic, targetTopic, returnTopic } =
-    clients.desk.description.functions.find(({ kind }) => kind === 'delay') ??
-    assert.fail('No delay function is deployed.');
+  const { pubsub } = clients;
+  const { consumer, sourceTopic, targetTopic, returnTopic } = findDelayFunction(clients);
   await using resources = new AsyncDisposableStack();
-  // In a local run, the tasks are in the local stack and not in the fake Google APIs.
-  const desk = stack
-    ? resources.adopt(openDesk(running, { environment: environmentOf(stack.addresses) }), (each) =>
-        each.close(),
-      )
-    : clients.desk;
+  const desk = openRunningDesk(clients, resources);
   const dedupId = randomUUID();
   const inputs = await watchTopic(pubsub, sourceTopic, dedupId, resources);
   const outputs = await watchTopic(pubsub, String(targetTopic), dedupId, resources);
   const selection = { consumer, ids: [dedupId] };
-  const countWaiting = async () =>
-    (await runCommand<{ count: number }>(desk, 'delayed list', selection)).count;
-  const waitUntilListed = async (message: string) =>
-    poll(`the list to show ${message}.`, async () => (await countWaiting()) === 1, {
-      limitMs: WAITS.cancelMs,
-      intervalMs: 2_000,
-      signal,
-    });
+  // Cloud Tasks does not promise that a list reflects the latest change.
+  const waitForCount = async (count: number, awaited: string, limitMs = WAITS.cancelMs) =>
+    poll(
+      `the list to ${awaited}.`,
+      async () => (await runCommand<{ count: number }>(desk, 'delayed list', selection)).count === count,
+      { limitMs, intervalMs: 2_000, signal },
+    );
 
   const attributes = { dedupId, delay: String(WAITS.cancelMs / 1_000) };
   await pubsub.topic(sourceTopic).publishMessage({ data: Buffer.from('cancel me'), attributes });
   const publishedMs = await poll('the publish time.', () => [...inputs.values()][0], { signal });
-  await waitUntilListed('the message');
+  await waitForCount(1, 'show the message');
 
   const plan = await runCommand<{ id: string }>(desk, 'delayed cancel', selection);
-  assert.equal(await countWaiting(), 0, 'The list still shows the canceled message.');
+  // The wait ends before the due time, at which even a message that was not canceled leaves the list.
+  await waitForCount(0, 'omit the canceled message', WAITS.cancelMs / 2);
 
   const canceled = { consumer, error: plan.id };
   await runCommand(desk, 'dead-letters restore', canceled);
-  // The gcloud route deploys no Desk, so its function has no return topic.
+  // The gcloud route first deploys no Desk, so its function has no return topic.
   const route = returnTopic === undefined && { topic: sourceTopic };
   await runCommand(desk, 'dead-letters relaunch', { ...canceled, ...route, delay: 'original', wait: '10s' });
-  await waitUntilListed('the message that was put back');
+  await waitForCount(1, 'show the message that was put back');
 
   await poll('the message to arrive.', () => outputs.size > 0, {
     limitMs: WAITS.cancelMs + WAITS.deliveryMs,
@@ -68,21 +55,6 @@ export async function checkCancellation(clients: Clients, signal: AbortSignal): 
   const lateSeconds = (Math.min(...outputs.values()) - publishedMs - WAITS.cancelMs) / 1_000;
   assert.ok(lateSeconds >= 0, `The message arrived ${-lateSeconds} s early.`);
   return `The message was listed, canceled and put back. It arrived once, ${lateSeconds.toFixed(1)} s after its original due time.`;
-}
-
-/** Runs a command with `--json`, and with `--yes` if it drafts a plan. Rejects unless its exit code is 0. */
-async function runCommand<Result>(desk: Desk, name: string, input: Record<string, unknown>): Promise<Result> {
-  const action = ACTIONS.find((each) => each.name === name) ?? assert.fail(`Desk has no command ${name}.`);
-  const applyFor = action.isDraft ? ACTOR.name : undefined;
-  let json = '';
-  const code = await runDesk(
-    desk,
-    ACTOR,
-    { action, input, applyFor, json: true, config: undefined },
-    { isTerminal: false, write: (text) => (json += String(text)), progress: () => {} },
-  );
-  assert.equal(code, 0, `desk ${name} failed: ${json}`);
-  return JSON.parse(json) as Result;
 }
 
 /** The returned map grows by the publish time of each message with this `dedupId`. A redelivery has the same key. */

@@ -34,3 +34,14 @@ export async function poll<T>(
   }
   throw new Error(`Waited ${limitMs / 1_000} s for ${typeof awaited === 'string' ? awaited : awaited()}`);
 }
+
+/** Google's lists can still show a deleted resource for a while. After the timeout, the error names those that remain. */
+export async function pollUntilEmpty(
+  subject: string,
+  list: () => Promise<readonly string[]>,
+  limits: Limits = {},
+): Promise<void> {
+  let names: readonly string[] = [];
+  const isEmpty = async (): Promise<boolean> => (names = await list()).length === 0;
+  await poll(() => `${subject} to be deleted: ${names.join(', ')}.`, isEmpty, limits);
+}

@@ -8,7 +8,7 @@ import type { Clients } from './clients.ts';
 import { type Deployment, SECRET } from './deployment.ts';
 import type { Google } from './google.ts';
 import { OWN } from './own-resources.ts';
-import { MINUTE_MS, poll } from './poll.ts';
+import { MINUTE_MS, poll, pollUntilEmpty } from './poll.ts';
 
 type Revisions = Readonly<{ latestCreatedRevision: string; latestReadyRevision: string }>;
 
@@ -97,11 +97,11 @@ export async function checkRemoval(clients: Clients, deployment: Deployment): Pr
   const { length } = await listDeployed();
   assert.ok(length > 0, 'No deployed resource was found.');
   await deployment.destroy();
-  assert.deepEqual(await listDeployed(), []);
+  await pollUntilEmpty('the deployed resources', listDeployed);
   // The run deletes each of its snapshots after use, because a snapshot retains its topic's messages.
-  const [snapshots] = await clients.pubsub.getSnapshots();
-  const names = snapshots.map(({ name }) => name);
-  assert.ok(names.length === 0, `The run did not delete these snapshots: ${names.join(', ')}.`);
+  await pollUntilEmpty("the run's snapshots", async () =>
+    (await clients.pubsub.getSnapshots())[0].map(({ name }) => name),
+  );
   return `All ${length} services, functions, scheduler jobs and subscriptions are gone. No snapshot is left.`;
 }
 

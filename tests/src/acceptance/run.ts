@@ -7,6 +7,7 @@ import { checkAbandonedRow, measureCounter } from './counter.ts';
 import { checkDeclaredSubscription } from './declared-subscription.ts';
 import { SECRET } from './deployment.ts';
 import { waitForDoctor } from './doctor.ts';
+import { checkErasure } from './erase-dead-letter.ts';
 import { checkMetrics } from './metrics.ts';
 import { addSecretVersion, checkDestroy, checkFailedRevision, checkRotation } from './releases.ts';
 import type { Result, Results } from './report.ts';
@@ -25,6 +26,7 @@ const STEPS = {
   abandon: 'Abandon a numbered outbox row',
   counter: 'Share one counter between publishers',
   cancel: 'Cancel a delayed message and put it back',
+  erase: 'Erase a dead letter',
   assumptions: 'Check the assumptions',
   secret: 'Rotate a secret',
   revision: 'Deploy a revision that fails, and then its fix',
@@ -74,6 +76,7 @@ export async function runAcceptance(run: Run): Promise<Results> {
     await step('abandon', async () => checkAbandonedRow(connected, signal));
     await step('counter', async () => measureCounter(connected, signal));
     await step('cancel', async () => checkCancellation(connected, signal));
+    await step('erase', async () => checkErasure(connected, signal));
     await step('assumptions', async () =>
       checkAssumptions({ ...connected, second: second.clients }, run, results),
     );
