@@ -53,6 +53,7 @@ const sharing: readonly (readonly [what: string, text: string, shares: boolean])
   ['cuts stack traces when it is loaded', 'const a = 1;\nError.stackTraceLimit = 0;\n', false],
   ['searches before its first test', 'const [found] = await Promise.allSettled([search()]);\n', false],
   ['starts a server if it is installed', 'const server = skip ? undefined : await start();\n', false],
+  ['loads the HCL parser', "import { parse } from '@cdktf/hcl2json';\n", false],
   ['only switches the metadata server off', "process.env['METADATA_SERVER_DETECTION'] = 'none';\n", true],
   ['has a hook', 'before(() => {});\n', true],
   ['awaits inside a test', "test('x', async () => {\n  await read();\n});\n", true],

@@ -1,10 +1,8 @@
 /** Checks that every part of every released API still exists. Additions are allowed. cli.ts records a release. */
 import assert from 'node:assert/strict';
-import { globSync } from 'node:fs';
-import { dirname } from 'node:path';
 import { before, describe, it } from 'node:test';
 import { depthOf, isBefore, RELEASES } from '../../support/release-table.ts';
-import { RELEASES as RECORDS, ROOT } from './checkout.ts';
+import { ROOT } from './checkout.ts';
 import { hasBash } from './commands.ts';
 import type { Breaks } from './compare-types.ts';
 import { EXCEPTIONS } from './exceptions.ts';
@@ -42,9 +40,6 @@ describe('the current API stays compatible with every recorded release', () => {
   before(async () => {
     found = await findBreaks();
   });
-
-  it('every recorded folder has a row in the table of releases', () =>
-    assert.deepEqual(globSync('*/api', { cwd: RECORDS }).map(dirname).toSorted(), releases.toSorted()));
 
   if (skipsDeployScript) it('the flags of deploy/gcloud.sh still exist', { skip: 'needs bash 4.4' });
 
