@@ -19,6 +19,7 @@ import {
   type TransactionalStores,
 } from '../scenario.ts';
 import { appScenario, provisionalTimesScenario, transactionsScenario } from '../scenarios/app.ts';
+import { cancelledDelaysScenario } from '../scenarios/cancelled-delays.ts';
 import { claimsScenario, inboxScenario } from '../scenarios/claims.ts';
 import { delaysScenario, recurringScenario, scheduleTiesScenario } from '../scenarios/delays.ts';
 import {
@@ -157,6 +158,7 @@ export function firestoreBackend(): Backend<Stores> {
       splitTiesScenario,
       debounceRetriesScenario,
       extendedBatchScenario,
+      cancelledDelaysScenario,
     ],
     open,
   };
