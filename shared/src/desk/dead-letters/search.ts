@@ -1,0 +1,72 @@
+/** Fills one page of the dead letter list. No index has the error or the values, so it may read many more records. */
+import { type Actor, assertCanSeeData } from '../core/action.ts';
+import type { Desk } from '../core/desk.ts';
+import { visibleTo } from '../core/error-lists.ts';
+import type { InputOf, PAGINATION } from '../core/parameters.ts';
+import { createValueFilter, type WHERE_PARAMETER } from '../core/where.ts';
+import { type DeadLetter, summarizeDeadLetter } from './dead-letter.ts';
+import {
+  compareDeadLetters,
+  type DEAD_LETTER_FILTER,
+  matchesFilter,
+  readDeadLetterPage,
+} from './selection.ts';
+
+type Search = InputOf<typeof DEAD_LETTER_FILTER & typeof PAGINATION & { where: typeof WHERE_PARAMETER }> &
+  Pick<DeadLetter, 'state'>;
+
+type SearchResult = Readonly<{
+  deadLetters: readonly ReturnType<typeof summarizeDeadLetter>[];
+  nextPageToken: string | undefined;
+  remarks?: readonly string[];
+}>;
+
+/** Each read is billed, and merely opening a page starts a search. */
+const MAX_READS = 10_000;
+const TIMEOUT_MS = 20_000;
+const MAX_BATCH_SIZE = 200;
+
+export async function searchDeadLetters(
+  { records, clock }: Desk,
+  input: Search,
+  actor: Actor,
+): Promise<SearchResult> {
+  const { where, state, pageSize } = input;
+  if (where !== undefined) assertCanSeeData(actor);
+  const remarks = new Set<string>();
+  const valueFilter = createValueFilter(where, (text) => remarks.add(text));
+  const deadline = clock.monotonic() + TIMEOUT_MS;
+  const found: DeadLetter[] = [];
+  let after = input.pageToken;
+  for (let limit = pageSize, readCount = 0; found.length < pageSize; ) {
+    if (readCount >= MAX_READS || clock.monotonic() > deadline) {
+      remarks.add(
+        'Desk stopped searching before this page was full, so the next page may have more matches.',
+      );
+      break;
+    }
+    const { items, next } = await readDeadLetterPage(records, state, input, {
+      limit,
+      after,
+      isDescending: true,
+    });
+    readCount += limit;
+    const letters = items.filter(({ value }) => matchesFilter(visibleTo(actor, value), input));
+    const comparisons = await compareDeadLetters(records, letters, valueFilter);
+    const matches = letters.filter((_, index) => comparisons[index] === 'equal');
+    // Only the end of a batch has a page token, so a batch with too many matches is read again in smaller parts.
+    if (found.length + matches.length > pageSize) {
+      limit = pageSize - found.length;
+      continue;
+    }
+    found.push(...matches.map(({ value }) => value));
+    [after, limit] = [next, Math.min(limit * 2, MAX_BATCH_SIZE)];
+    if (after === undefined) break;
+  }
+  valueFilter?.finish();
+  return {
+    deadLetters: found.map(summarizeDeadLetter),
+    nextPageToken: after,
+    ...((valueFilter !== undefined || remarks.size > 0) && { remarks: [...remarks] }),
+  };
+}
