@@ -1,5 +1,6 @@
 /** The actions that draft, list, show, apply, pause, resume and stop plans. */
 import { PermanentError } from '../../core/errors.ts';
+import { findBlindSpots } from '../blind-spots/blind-spots.ts';
 import { type Action, action, type Actor, hasRole } from '../core/action.ts';
 import { type Desk, notPossibleError } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
@@ -41,8 +42,14 @@ export const DRAFT_ACTIONS: readonly Action[] = PLAN_KINDS.map((kind) => {
     parameters,
     ...(operand !== undefined && { operand }),
     isDraft: true,
-    run: async (desk, input, actor) =>
-      buildPlanReport(desk, await draftPlan(desk, kind, input, actor), actor),
+    async run(desk, input, actor) {
+      // A plan keeps its blind spots as remarks, so that whoever applies it sees them too.
+      const plan = await draftPlan(desk, kind, input, actor, async (isMissing) => {
+        const { warnings, notes } = await findBlindSpots(desk, kind, input, isMissing);
+        return kind.warning === undefined ? warnings : [...warnings, ...notes];
+      });
+      return buildPlanReport(desk, plan, actor);
+    },
     ...PLAN_RESULT_DEFAULTS,
     exitCode: () => 3,
   });
