@@ -39,7 +39,7 @@ const CLOUD_RUN_ORIGIN = /^https:\/\/([\w-]+)-\d+\.[^/]+\/?/;
 
 export async function startDeployment(
   plan: readonly Planned[],
-  options: Pick<FrontOptions, 'endpointUrl' | 'injectFault'> = {},
+  options: Pick<FrontOptions, 'endpointUrl' | 'injectFault' | 'readMetric'> = {},
 ): Promise<Deployment> {
   await using starting = new AsyncDisposableStack();
   const isAllowed = readRoles(plan);

@@ -10,6 +10,7 @@ const OTHER_ROLES: Readonly<Record<string, readonly string[]>> = {
   'roles/datastore.user': ['datastore.databases.get', 'datastore.entities.get', 'datastore.entities.update'],
   'roles/datastore.viewer': ['datastore.databases.get', 'datastore.entities.get'],
   'roles/iam.serviceAccountUser': ['iam.serviceAccounts.actAs'],
+  'roles/monitoring.viewer': ['monitoring.timeSeries.list'],
   'roles/run.invoker': ['run.routes.invoke'],
 };
 const RESOURCE_ARGUMENTS = ['topic', 'subscription', 'service_account_id', 'service', 'name'];

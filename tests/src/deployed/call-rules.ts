@@ -23,7 +23,8 @@ export type Call = Readonly<{
   request: CallRequest;
 }>;
 
-const SCOPES: Readonly<Record<Api, RegExp>> = {
+const SCOPES: Readonly<Record<Api | 'monitoring', RegExp>> = {
+  monitoring: /auth\/(?:cloud-platform|monitoring)/,
   pubsub: /auth\/(?:cloud-platform|pubsub)/,
   firestore: /auth\/(?:cloud-platform|datastore)/,
   tasks: /auth\/cloud-platform/,
@@ -81,8 +82,23 @@ export function checkTaskRequest(
   );
 }
 
+/** No role allows a REST request to these APIs other than the list of a topic's subscriptions, or of time series. */
+const REST_READS = {
+  // https://cloud.google.com/pubsub/docs/access-control#required_permissions
+  pubsub: [/^\/v1\/(projects\/[^/]+\/topics\/[^/]+)\/subscriptions$/, 'pubsub.topics.get'],
+  monitoring: [/^\/v3\/(projects\/[^/]+)\/timeSeries$/, 'monitoring.timeSeries.list'],
+} as const;
+
+export const checkReadRequest =
+  (api: keyof typeof REST_READS): typeof checkTaskRequest =>
+  (method, { pathname }, grantee, isAllowed) => {
+    const [pattern, permission] = REST_READS[api];
+    const resource = method === 'GET' ? pattern.exec(pathname)?.[1] : undefined;
+    return checkAccess(api, [resource ? [permission, resource] : [method, pathname]], grantee, isAllowed);
+  };
+
 function checkAccess(
-  api: Api,
+  api: keyof typeof SCOPES,
   required: readonly (readonly [permission: string, resource: string])[],
   grantee: Grantee | undefined,
   isAllowed: IsAllowed,

@@ -14,14 +14,26 @@ import { build } from 'esbuild';
 import { type StackAddresses, systemClock } from 'pubsub-guarantees-emulator';
 import { createTokenSigner, type Identity } from '../../../emulator/src/identity.ts';
 import { AccessTokens } from './access-tokens.ts';
-import { type Call, checkCall, checkTaskRequest, type IsAllowed, type Rejection } from './call-rules.ts';
+import {
+  type Call,
+  checkCall,
+  checkReadRequest,
+  checkTaskRequest,
+  type IsAllowed,
+  type Rejection,
+} from './call-rules.ts';
 import { authority, certificate } from './certificates.ts';
 import { createGrpcRelay } from './grpc-relay.ts';
 import { forward, KEEP_ALIVE, listenOnLoopback } from './loopback-server.ts';
 import { createMetadataServer, type Instance } from './metadata-server.ts';
 
 export const ENDPOINT_ORIGIN = 'https://endpoint.example';
-const TASKS_ORIGIN = 'https://cloudtasks.googleapis.com';
+const MONITORING_ORIGIN = 'https://monitoring.googleapis.com';
+const REST_CHECKS: NodeJS.Dict<typeof checkTaskRequest> = {
+  'https://cloudtasks.googleapis.com': checkTaskRequest,
+  'https://pubsub.googleapis.com': checkReadRequest('pubsub'),
+  [MONITORING_ORIGIN]: checkReadRequest('monitoring'),
+};
 const KEYS_URL = 'https://www.googleapis.com/oauth2/v1/certs';
 
 export type FrontOptions = Readonly<{
@@ -31,6 +43,8 @@ export type FrontOptions = Readonly<{
   toLocalUrl?: (url: string) => string;
   /** The local server that receives the requests for ENDPOINT_ORIGIN. */
   endpointUrl?: string;
+  /** Returns the current value of the time series that a Cloud Monitoring filter selects. The default is 0. */
+  readMetric?: (filter: string) => number;
   /** Delays or rejects a valid gRPC call. The account identifies the calling program, which the stack's faults cannot. */
   injectFault?: (call: Call, account: string) => Promise<Rejection | undefined>;
 }>;
@@ -54,6 +68,7 @@ export async function startFront(addresses: StackAddresses, options: FrontOption
     toLocalUrl,
     endpointUrl,
     injectFault,
+    readMetric = () => 0,
   } = options;
   await using starting = new AsyncDisposableStack();
   const { path: folder } = starting.use(await mkdtempDisposable(join(tmpdir(), 'front-')));
@@ -78,23 +93,27 @@ export async function startFront(addresses: StackAddresses, options: FrontOption
   const signer = createTokenSigner(systemClock());
   const stackKeys = (await (await fetch(`${addresses.control}/oidc/jwks`)).json()) as { keys: JsonWebKey[] };
   const keys = formatGoogleKeys([...stackKeys.keys, ...signer.jwks().keys]);
-  const serveTasks = (url: URL, request: IncomingMessage, response: ServerResponse): void => {
-    const { method = '', headers } = request;
-    const rejection = checkTaskRequest(method, url, tokens.find(headers.authorization), isAllowed);
-    if (rejection === undefined) {
-      // The stack rejects a request for another host.
-      headers.host = new URL(addresses.control).host;
-      return forward(request, response, addresses.control + request.url);
+  const serveRest = (url: URL, request: IncomingMessage, response: ServerResponse): void => {
+    if (url.origin === MONITORING_ORIGIN) {
+      const value = { int64Value: String(readMetric(url.searchParams.get('filter') ?? '')) };
+      const points = [{ interval: { endTime: new Date().toISOString() }, value }];
+      return void response.end(JSON.stringify({ timeSeries: [{ points }] }));
     }
-    rejections.push(`${method} ${url.pathname}: ${rejection.reason}`);
-    const code = rejection.code === status.UNAUTHENTICATED ? 401 : 403;
-    const error = { code, status: status[rejection.code], message: rejection.reason };
-    response.writeHead(code, { 'content-type': 'application/json' }).end(JSON.stringify({ error }));
+    // The stack rejects a request for another host.
+    request.headers.host = new URL(addresses.control).host;
+    forward(request, response, addresses.control + request.url);
   };
   const http = createServer(KEEP_ALIVE, (request, response) => {
-    const url = new URL(`https://${request.headers.host}${request.url}`);
+    const { method = '', headers } = request;
+    const url = new URL(`https://${headers.host}${request.url}`);
     const { href, origin } = url;
-    if (origin === TASKS_ORIGIN) return serveTasks(url, request, response);
+    const check = REST_CHECKS[origin];
+    if (check) {
+      const rejection = check(method, url, tokens.find(headers.authorization), isAllowed);
+      if (rejection === undefined) return serveRest(url, request, response);
+      rejections.push(`${method} ${url.pathname}: ${rejection.reason}`);
+      return sendRejection(response, rejection);
+    }
     if (href === KEYS_URL) return void response.writeHead(200, keys.headers).end(keys.body);
     if (origin === ENDPOINT_ORIGIN && endpointUrl)
       return forward(request, response, endpointUrl + request.url);
@@ -126,6 +145,12 @@ export async function startFront(addresses: StackAddresses, options: FrontOption
     },
     [Symbol.asyncDispose]: () => resources.disposeAsync(),
   };
+}
+
+function sendRejection(response: ServerResponse, rejection: Rejection): void {
+  const code = rejection.code === status.UNAUTHENTICATED ? 401 : 403;
+  const error = { code, status: status[rejection.code], message: rejection.reason };
+  response.writeHead(code, { 'content-type': 'application/json' }).end(JSON.stringify({ error }));
 }
 
 /** Returns the response with which Google publishes its signing keys. */
