@@ -36,26 +36,21 @@ async function startDelay(t: TestContext): Promise<Clients> {
 
 test('the cancellation step waits while the list still shows the deleted task', async (t) => {
   const clients = await startDelay(t);
-  const { cloud, publisher } = clients.desk;
-  const { sizedTasks, deleteTask } = cloud;
-  let [page, stalePages]: [TaskPage | undefined, TaskPage[]] = [undefined, []];
-  t.mock.method(
-    cloud,
-    'sizedTasks',
-    async (...args) => stalePages.pop() ?? (page = await sizedTasks(...args)),
-  );
-  const deletion = t.mock.method(cloud, 'deleteTask', async (name) => {
-    stalePages = [page!];
-    return deleteTask(name);
-  });
-  // The step would next wait minutes for the due time, so it ends when it has put the message back.
+  const { cloud } = clients.desk;
+  const { sizedTasks } = cloud;
+  const deletion = t.mock.method(cloud, 'deleteTask');
+  // The whole step takes minutes, so the test interrupts its wait after the first stale list.
   const stop = new AbortController();
-  const { publish } = publisher;
-  t.mock.method(publisher, 'publish', async (message) => publish(message).finally(() => stop.abort()));
+  let page: TaskPage;
+  t.mock.method(cloud, 'sizedTasks', async (...args) => {
+    if (deletion.mock.callCount() === 0) page = await sizedTasks(...args);
+    else stop.abort();
+    return page;
+  });
+  const { mock } = t.mock.method(clients.desk.publisher, 'publish');
 
   await assert.rejects(checkCancellation(clients, stop.signal), { name: 'AbortError' });
-  assert.equal(deletion.mock.callCount(), 1);
-  assert.deepEqual(stalePages, [], 'the step must have read the stale list');
+  assert.equal(mock.callCount(), 0, 'the step must not put the message back yet');
 });
 
 test("the erasure step leaves the deletion to Desk's worker", async (t) => {
