@@ -2,7 +2,11 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { cp, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
+import { commitOf, type Version } from '../../../tests/src/support/release-table.ts';
+import { type Projects, SCRIPT } from './gcloud-project/project.ts';
+import { listOf, stringOf } from './google/call.ts';
+import type { Resources } from './google/cloud.ts';
 import type { GoogleApis } from './google/server.ts';
 import { actionsOf, lost, type ShownPlan } from './plan-changes.ts';
 import { folderOf, outputOf, runPlan, showPlan, terraformFor } from './plans.ts';
@@ -41,6 +45,33 @@ export async function checkOut({ folder }: Terraform, commit: string): Promise<v
   for (const part of parts) await rm(join(folder, part), { recursive: true });
   execFileSync('tar', ['x'], { cwd: folder, input });
 }
+
+/** Returns the path of the release's gcloud script. */
+export async function checkOutScript(all: Projects, version: Version): Promise<string> {
+  const folder = await all.project([]);
+  const input = execFileSync(
+    'git',
+    ['archive', commitOf(version), 'deploy', 'terraform/modules/monitoring'],
+    {
+      cwd: dirname(dirname(SCRIPT)),
+    },
+  );
+  execFileSync('tar', ['x'], { cwd: folder, input });
+  return join(folder, 'deploy/gcloud.sh');
+}
+
+/** Returns each binding of every IAM policy with its condition, and each permission of a custom role. */
+export const listGrants = (resources: Resources): readonly string[] =>
+  [...resources]
+    .flatMap(([key, { bindings, includedPermissions = [] }]) => [
+      ...listOf(bindings).flatMap(({ role, members = [], condition }) =>
+        (members as readonly string[]).map(
+          (member) => `${key} ${stringOf(role)} ${member} ${JSON.stringify(condition ?? {})}`,
+        ),
+      ),
+      ...(includedPermissions as readonly string[]).map((permission) => `${key} ${permission}`),
+    ])
+    .toSorted();
 
 /** Applies a second time if necessary, because the first apply of some releases stops with an inconsistent plan. */
 export async function applyRelease(apply: () => Promise<Run>): Promise<void> {
