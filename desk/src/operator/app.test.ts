@@ -39,3 +39,20 @@ test('the Runs menu entry opens the Sagas page if there is a saga orchestrator o
   assert.equal(await openRuns([{ consumer: 'orders', topic: 'orders' }], jobs), '/desk/sagas/list?state=all');
   assert.equal(await openRuns([], undefined), '/desk/sagas/list?state=all');
 });
+
+test('an empty export with a blind spot shows the warning instead of a file', async () => {
+  const desk = {
+    description: { functions: [], orchestrators: [] },
+    records: { list: async () => ({ items: [] }) },
+    clock: systemClock(),
+  } as unknown as Desk;
+  const app = operatorApp({
+    desk: async () => desk,
+    identify: () => ({ name: 'reader', how: 'test', role: 'reader' }),
+    frame: () => ({ brand: 'shop' }),
+    counts: menuCounts(async () => ({}), 0),
+  });
+  const download = (query: string) => app.request(`/desk/dead-letters/export?${query}`);
+  assert.ok((await download('key=a')).headers.has('content-disposition'));
+  assert.match(await (await download('consumer=shpo')).text(), /no function or subscriber named/);
+});

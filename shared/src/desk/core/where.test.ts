@@ -1,0 +1,30 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { createValueFilter } from './where.ts';
+
+const message = {
+  id: '1',
+  data: Buffer.from('{"customer":17,"name":"Ada","live":false,"tags":["a"]}'),
+  attributes: { tenant: 'eu' },
+  publishTime: new Date(0),
+};
+
+for (const [where, comparison, remark] of [
+  ['body:/live=false', 'equal', /^$/],
+  ['body:/live=true', 'different', /^$/],
+  ['body:/customer=18', 'different', /^$/],
+  ['body:/Customer=17', 'different', /any value at "body:\/Customer"/],
+  ['attribute:customer=17', 'different', /any value at "attribute:customer"/],
+  ['body:/name=ada', 'uncertain', /differs from yours/],
+  ['body:/name="Ada"', 'uncertain', /differs from yours/],
+  ['body:/customer==17', 'uncertain', /differs from yours/],
+  ['attribute:tenant= eu\r', 'uncertain', /differs from yours/],
+  ['body:/tags=a', 'uncertain', /could not compare/],
+] as const)
+  test(`${JSON.stringify(where)} compares as ${comparison}`, () => {
+    const remarks: string[] = [];
+    const filter = createValueFilter(where, (text) => remarks.push(text))!;
+    assert.equal(filter.compare(message), comparison);
+    filter.finish();
+    assert.match(remarks.join(), remark);
+  });
