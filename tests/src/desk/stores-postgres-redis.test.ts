@@ -226,4 +226,28 @@ describe('a project with Postgres and Redis', { skip }, () => {
       'fs-once': 'done',
     });
   });
+
+  // This test comes last, because it loses the records in Redis.
+  test('after Redis has evicted a record, the doctor says that records may be lost', async () => {
+    const flushFinding = async (): Promise<string> => {
+      const { findings }: { findings: Finding[] } = await ask('doctor');
+      const finding = findings.find(({ check }) => check === 'redis.flushed');
+      return `${finding?.status} ${finding?.text}`;
+    };
+    await redis.config('SET', 'maxmemory-policy', 'volatile-lru');
+    await app.publish('orders', 'paid', { dedupId: 'order-9' });
+    await project.idle();
+    assert.match(await flushFinding(), /^ok Redis has kept its records/);
+    assert.equal((await statesOf('order-9'))['redis-once'], 'done');
+
+    // With this limit, Redis evicts every key that has an expiry.
+    await redis.config('SET', 'maxmemory', '1');
+    await redis.ping();
+    await redis.config('SET', 'maxmemory', '0');
+    assert.equal((await statesOf('order-9'))['redis-once'], 'no record');
+    assert.match(await flushFinding(), /^warn .*records may be lost/);
+
+    await redis.config('SET', 'maxmemory-policy', 'noeviction');
+    assert.match(await flushFinding(), /^ok .*records may be lost.*no longer evicts/);
+  });
 });
