@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { listPlanWarnings } from '../../../../emulator/src/commands/deploy/plan/plan-warnings.ts';
 import { withFakeGcloud } from '../gcloud-project/user-project.ts';
+import { textOf } from '../module.ts';
 import { type Planned, readPlan } from '../plans.ts';
 
 /** Returns the subscriptions that the warning names. */
@@ -24,7 +25,7 @@ async function planWarnings(
     .map(({ address, type, values }) => ({
       address,
       type,
-      change: isNew(String(values['name']))
+      change: isNew(textOf(values['name']))
         ? { actions: ['create'], before: null, after: values }
         : { actions: ['no-op'], before: values, after: values },
     }));
