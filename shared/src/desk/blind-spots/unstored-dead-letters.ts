@@ -8,18 +8,24 @@ import type { DescribedFunction, Description } from '../core/description.ts';
 import { rangeOf } from '../core/records.ts';
 import { readCurrentValue } from '../core/traffic.ts';
 import { DEAD_LETTER_STATES, type DeadLetter } from '../dead-letters/dead-letter.ts';
+import { REPUBLISHER } from './suspect-input.ts';
 
 type DeadLetterSource = Readonly<{ topic: string; subscription: string | undefined }>;
 
 export type UnstoredDeadLetters = Readonly<{
   /** The worker's subscription if there is one, because the described subscription then only keeps a copy. */
   subscription: string;
-  /** `possible`: the topic has another subscription, but nothing shows that `keepDeadLetters` reads it. */
-  worker: 'present' | 'possible' | 'absent';
+  /**
+   * A team can run `keepDeadLetters` on a subscription of any name. Its worker is `possible` if the topic has another
+   * subscription, and `inferred` if it has also stored a dead letter since the oldest waiting one arrived.
+   */
+  worker: 'deployed' | 'inferred' | 'possible' | 'absent';
   /** Undefined without a recent sample. */
   areWaiting: boolean | undefined;
 }>;
 
+/** The suffixes of the worker's subscription in a deployment and on the local stack. */
+const WORKER_SUFFIXES = ['-store', '-desk'];
 /** A healthy worker stores a dead letter within seconds. */
 const MAX_STORE_SECONDS = 60;
 /** A message is older than its sample says, by at most this. */
@@ -46,37 +52,36 @@ export async function readUnstoredDeadLetters(
   { topic, subscription }: DeadLetterSource,
 ): Promise<UnstoredDeadLetters | undefined> {
   const { subscriptions = [] } = (await deployment.cloud.read('subscriptions', topic)) ?? {};
-  const deployedWorker = subscriptions.find((name) => idOf(name) === `${idOf(topic)}-store`);
-  if (deployedWorker !== undefined) return readWorker(deployment, [deployedWorker]);
+  const deployedWorker = subscriptions.find((name) =>
+    WORKER_SUFFIXES.some((suffix) => idOf(name) === idOf(topic) + suffix),
+  );
+  if (deployedWorker !== undefined) return readWorker(deployment, 'deployed', [deployedWorker]);
   const others = subscriptions.filter((name) => name !== subscription);
   if (subscription === undefined || (others.length > 0 && !subscriptions.includes(subscription)))
-    return readWorker(deployment, others);
+    return undefined;
   const seconds = await readCurrentValue(deployment, { source: subscription }, 'oldest');
-  const areWaiting = seconds === undefined ? undefined : seconds > 0;
-  if (others.length === 0) return { subscription, worker: 'absent', areWaiting };
-  // A team can run `keepDeadLetters` on a subscription of any name. Only its records tell it from another reader.
   if (seconds && (await hasStoredSince(deployment, topic, deployment.clock.now() - seconds * 1_000)))
-    return readWorker(deployment, others);
-  return { subscription, worker: 'possible', areWaiting };
+    return readWorker(deployment, 'inferred', others.length > 0 ? others : [subscription]);
+  const areWaiting = seconds === undefined ? undefined : seconds > 0;
+  return { subscription, worker: others.length > 0 ? 'possible' : 'absent', areWaiting };
 }
 
-/** One of the `candidates` is the worker's subscription, so it is known to be behind only if all of them are. */
+/** Any of the `candidates` may be the worker's subscription, so the slowest counts. */
 async function readWorker(
   deployment: Deployment,
+  worker: 'deployed' | 'inferred',
   candidates: readonly string[],
-): Promise<UnstoredDeadLetters | undefined> {
+): Promise<UnstoredDeadLetters> {
   const samples = await Promise.all(
     candidates.map(async (source) => ({
       subscription: source,
       seconds: await readCurrentValue(deployment, { source }, 'oldest'),
     })),
   );
-  const [promptest] = samples.toSorted((a, b) => (a.seconds ?? 0) - (b.seconds ?? 0));
-  if (promptest === undefined) return undefined;
-  const { subscription, seconds } = promptest;
+  const { subscription, seconds } = samples.reduce((a, b) => ((b.seconds ?? 0) > (a.seconds ?? 0) ? b : a));
   return {
     subscription,
-    worker: 'present',
+    worker,
     areWaiting: seconds === undefined ? undefined : seconds > MAX_STORE_SECONDS,
   };
 }
@@ -87,22 +92,22 @@ async function hasStoredSince(
   sinceMs: number,
 ): Promise<boolean> {
   const from = new Date(sinceMs - SAMPLE_LAG_MS).toISOString();
-  const otherConsumers = description.functions
-    .filter((each) => deadLetterSourcesOf(description, each).every((source) => source.topic !== topic))
+  const consumers = description.functions
+    .filter((each) => deadLetterSourcesOf(description, each).some((source) => source.topic === topic))
     .map(({ consumer }) => consumer);
+  // A cancellation stores its messages without a worker.
+  const isFromWorker = ({ reason, consumer }: DeadLetter): boolean =>
+    reason !== 'DELAY_CANCELLED' && [...consumers, REPUBLISHER].includes(consumer);
   for (const state of DEAD_LETTER_STATES) {
     const query = { ...rangeOf('byTime', `${state}/`, { from }), limit: 200 };
-    const { items = [] } = (await records?.list<DeadLetter>('dead-letters', query)) ?? {};
-    // A cancellation stores its messages without a worker.
-    if (
-      items.some(
-        ({ value }) => value.reason !== 'DELAY_CANCELLED' && !otherConsumers.includes(value.consumer),
-      )
-    )
-      return true;
+    const page = await records?.list<DeadLetter>('dead-letters', query);
+    if (page?.items.some(({ value }) => isFromWorker(value))) return true;
   }
   return false;
 }
+
+export const hasWorker = ({ worker }: UnstoredDeadLetters): boolean =>
+  worker === 'deployed' || worker === 'inferred';
 
 export const pullCommandFor = (subscription: string): string =>
   `gcloud pubsub subscriptions pull ${subscription} --limit=10`;

@@ -4,7 +4,7 @@ import { createValueFilter } from './where.ts';
 
 const message = {
   id: '1',
-  data: Buffer.from('{"customer":17,"name":"Ada","live":false,"tags":["a"]}'),
+  data: Buffer.from('{"customer":17,"name":"Ada","live":false,"tags":["a"],"city":"Graz  "}'),
   attributes: { tenant: 'eu' },
   publishTime: new Date(0),
 };
@@ -19,6 +19,7 @@ for (const [where, comparison, remark] of [
   ['body:/name="Ada"', 'uncertain', /differs from yours/],
   ['body:/customer==17', 'uncertain', /differs from yours/],
   ['attribute:tenant= eu\r', 'uncertain', /differs from yours/],
+  ['body:/city=Graz', 'uncertain', /differs from yours/],
   ['body:/tags=a', 'uncertain', /could not compare/],
 ] as const)
   test(`${JSON.stringify(where)} compares as ${comparison}`, () => {

@@ -41,3 +41,12 @@ test('a list that runs out of time says so, and its next page continues the sear
   assert.match(String(remarks), /stopped searching/);
   assert.equal((await ask<Page>('dead-letters list', { ...input, pageToken })).deadLetters.length, 1);
 });
+
+test('a list by value names a dead letter whose stored message is incomplete', async () => {
+  const { ask, publish, desk } = deskWorld();
+  await publish('dead', '{"customer":17}');
+  Object.assign(desk.records, { bytes: async () => undefined });
+  const { deadLetters, remarks } = await ask<Page>('dead-letters list', { where: 'body:/customer=17' });
+  assert.deepEqual(deadLetters, []);
+  assert.match(String(remarks), /unreadable or only similar, such as \w{24}/);
+});

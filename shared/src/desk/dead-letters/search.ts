@@ -37,6 +37,7 @@ export async function searchDeadLetters(
   const valueFilter = createValueFilter(where, (text) => remarks.add(text));
   const deadline = clock.monotonic() + TIMEOUT_MS;
   const found: DeadLetter[] = [];
+  let uncertainId: string | undefined;
   let after = input.pageToken;
   for (let limit = pageSize, readCount = 0; found.length < pageSize; ) {
     if (readCount >= MAX_READS || clock.monotonic() > deadline) {
@@ -53,6 +54,8 @@ export async function searchDeadLetters(
     readCount += limit;
     const letters = items.filter(({ value }) => matchesFilter(visibleTo(actor, value), input));
     const comparisons = await compareDeadLetters(records, letters, valueFilter);
+    const uncertainLetter = letters[comparisons.indexOf('uncertain')];
+    uncertainId ??= uncertainLetter?.id;
     const matches = letters.filter((_, index) => comparisons[index] === 'equal');
     // Only the end of a batch has a page token, so a batch with too many matches is read again in smaller parts.
     if (found.length + matches.length > pageSize) {
@@ -64,6 +67,10 @@ export async function searchDeadLetters(
     if (after === undefined) break;
   }
   valueFilter?.finish();
+  if (uncertainId !== undefined)
+    remarks.add(
+      `The list omits dead letters whose value is unreadable or only similar, such as ${uncertainId}.`,
+    );
   return {
     deadLetters: found.map(summarizeDeadLetter),
     nextPageToken: after,
