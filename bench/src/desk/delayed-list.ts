@@ -1,23 +1,12 @@
 /** Measures the calls, peak memory and progress lines of `pubsub-guarantees desk delayed list` on large queues. */
-import { execFile } from 'node:child_process';
-import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { startToolkit } from 'pubsub-guarantees-emulator';
-import { writeLibrary } from '../../../packaging/src/npm/library.ts';
 import { limits } from '../limits.ts';
+import { buildCommand, MAX_PEAK_MIB, runDeskCommand } from './command.ts';
 import { type GeneratedQueue, serveQueue } from './generated-queue.ts';
 
-const LIBRARY = join(import.meta.dirname, '../../../shared');
-/** The command as it is published, which does not pay for Node's TypeScript support. */
-const CLI = join(LIBRARY, 'dist/cli.js');
-const MAX_PEAK_MIB = 256;
 const SMALL_BYTES = 300;
 /** Such a message just fits into a task. */
 const LARGE_BYTES = 98_000;
-/** `process.resourceUsage().maxRSS` would start at the parent's value. */
-const REPORT_PEAK = `data:text/javascript,
-  import { readFileSync } from 'node:fs';
-  process.on('exit', () => console.error(readFileSync('/proc/self/status', 'utf8')));`;
 
 export async function delayedList(print: (line: string) => void, size: number): Promise<object> {
   const scaled = (count: number): number => Math.ceil(count * size);
@@ -32,7 +21,7 @@ export async function delayedList(print: (line: string) => void, size: number): 
   };
   const judged = limits(print);
   const runs: Record<string, object> = {};
-  await writeLibrary(LIBRARY);
+  await buildCommand();
   const toolkit = await startToolkit({ swept: [] });
   try {
     const { control, pubsub, firestore } = toolkit.addresses;
@@ -55,13 +44,13 @@ export async function delayedList(print: (line: string) => void, size: number): 
 async function measure(description: string, queue: GeneratedQueue, variables: object) {
   const server = await serveQueue(description, queue);
   try {
-    const args = ['--import', REPORT_PEAK, CLI, 'desk', 'delayed', 'list', '--consumer', 'delay', '--json'];
-    const env = { ...variables, METADATA_SERVER_DETECTION: 'none', LOCAL_STACK_CONTROL: server.url };
-    const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { env, timeout: 1_800_000 });
-    const { count } = JSON.parse(stdout) as { count: number };
+    const { result, ...figures } = await runDeskCommand(['delayed', 'list', '--consumer', 'delay'], {
+      ...variables,
+      LOCAL_STACK_CONTROL: server.url,
+    });
+    const { count } = result as { count: number };
     if (count !== queue.count) throw new Error(`Expected ${queue.count} messages, but got ${count}.`);
-    const peakMib = Math.ceil(Number(/^VmHWM:\s+(\d+)/m.exec(stderr)?.[1]) / 1_024);
-    return { calls: server.calls(), peakMib, progress: stderr.match(/^read .* tasks$/gm) ?? [] };
+    return { calls: server.calls(), ...figures };
   } finally {
     server.close();
   }
