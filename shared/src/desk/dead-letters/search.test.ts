@@ -7,11 +7,12 @@ type Page = Readonly<{ deadLetters: readonly { key: string }[]; nextPageToken?: 
 
 for (const filter of [{ error: 'RARE' }, { where: 'body:/customer=17' }])
   test(`a list with ${JSON.stringify(filter)} fills every page but the last, and repeats no dead letter`, async () => {
-    const { ask, publish } = deskWorld();
+    const world = deskWorld();
+    const { ask } = world;
     const matches = [0, 1, 2, 3, 4, 11, 30, 31, 32, 33, 40];
     for (let index = 0; index < 60; index += 1) {
       const [customer, deadLetterReason] = matches.includes(index) ? [17, 'RARE'] : [18, 'FLOOD'];
-      await publish('dead', JSON.stringify({ customer }), { dedupId: String(index), deadLetterReason });
+      await world.publish('dead', JSON.stringify({ customer }), { dedupId: String(index), deadLetterReason });
     }
     const pages: number[][] = [];
     let pageToken: string | undefined;
@@ -29,9 +30,10 @@ for (const filter of [{ error: 'RARE' }, { where: 'body:/customer=17' }])
   });
 
 test('a list that runs out of time says so, and its next page continues the search', async () => {
-  const { ask, publish, desk, clock } = deskWorld();
-  await publish('dead', 'a', { deadLetterReason: 'RARE' });
-  await publish('dead', 'b');
+  const world = deskWorld();
+  const { ask, desk, clock } = world;
+  await world.publish('dead', 'a', { deadLetterReason: 'RARE' });
+  await world.publish('dead', 'b');
   const { list } = desk.records;
   const listSlowly: typeof list = (...args) => sleep(clock, 21_000).then(() => list(...args));
   Object.assign(desk.records, { list: listSlowly });
@@ -43,8 +45,9 @@ test('a list that runs out of time says so, and its next page continues the sear
 });
 
 test('a list by value names a dead letter whose stored message is incomplete', async () => {
-  const { ask, publish, desk } = deskWorld();
-  await publish('dead', '{"customer":17}');
+  const world = deskWorld();
+  const { ask, desk } = world;
+  await world.publish('dead', '{"customer":17}');
   Object.assign(desk.records, { bytes: async () => undefined });
   const { deadLetters, remarks } = await ask<Page>('dead-letters list', { where: 'body:/customer=17' });
   assert.deepEqual(deadLetters, []);
