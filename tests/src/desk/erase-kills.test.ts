@@ -88,7 +88,8 @@ test('an erasure that is killed after any write leaves no part of a message when
       t.diagnostic(`${steps.length} kills, after these writes: ${steps.join(' ')}`);
       break;
     }
-    leftoverCounts.add((await listDocuments()).length);
+    // The dead letters have different numbers of parts, and the plan deletes them in any order.
+    leftoverCounts.add((await listDocuments()).filter((name) => !name.startsWith('part-')).length);
 
     // The killed plan keeps its lease meanwhile, so only the repeated plan can finish the job.
     const { id } = await ask('dead-letters erase', { where: 'body:/customer=17', rate: 500 });
