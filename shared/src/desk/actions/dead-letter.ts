@@ -39,6 +39,7 @@ import {
   MAX_EDITABLE_BYTES,
   predictionText,
 } from '../dead-letters/show.ts';
+import { markIfRenamed } from '../dead-letters/policies.ts';
 import { draftPlan } from '../plans/draft.ts';
 import type { PlanKind } from '../plans/kind.ts';
 import { progressOf, readChunk } from '../plans/plan.ts';
@@ -192,14 +193,15 @@ const editAndRetryAction = action({
     // Nothing is stored unless the edited message would be sent.
     const delay =
       retryOptions.delay ?? (attributeEdit?.set[ATTRIBUTE.delay] === undefined ? 'original' : 'restart');
-    const editedLetter = { ...storedLetter.value, edits: [{ plan: '', set: {}, unset: [] }] };
+    const editedLetter = {
+      ...storedLetter.value,
+      edits: [...storedLetter.value.edits, { plan: '', set: {}, unset: [], ...attributeEdit }],
+    };
     const input = await checkRetry(desk, editedLetter, editedMessage, { ...retryOptions, delay });
     if (hasNewData) {
       // The copy has the original's reason but no edits, which the dry run would take for an unchanged message.
-      return draftAndApplyPlan(context, relaunch, await replaceWithCopy(desk, storedLetter, editedMessage), {
-        ...input,
-        force: true,
-      });
+      const copy = await replaceWithCopy(desk, storedLetter, markIfRenamed(editedLetter, editedMessage));
+      return draftAndApplyPlan(context, relaunch, copy, { ...input, force: true });
     }
     const { plan } = await draftAndApplyPlan(context, edit, storedLetter, attributeChanges);
     if (plan?.state === 'running')
