@@ -36,6 +36,8 @@ export const PIPELINES = 'https://firebase.google.com/docs/firestore/pipelines/p
 export const REPORTED = 'https://firebeast.dev/tips/too-many-index-entries-for-entity';
 export const TTL = 'https://cloud.google.com/firestore/docs/ttl';
 export const CONTENTION = 'https://docs.cloud.google.com/firestore/docs/transaction-data-contention';
+/** Google's Python client rolls back after every failed commit, and reports the commit's error only if that succeeds. */
+export const ROLLS_BACK = 'the Python client’s `transactional`';
 export const TRANSACTIONS = 'https://firebase.google.com/docs/firestore/manage-data/transactions';
 /**
  * The source for the error that a too old read time causes: a test that Google's Java client runs against the real

@@ -1,7 +1,7 @@
 /** Which operations wait for an open transaction's locks. */
 import assert from 'node:assert/strict';
 import { accepted, type FirestoreCase, int, of, refused, settles } from '../expect.ts';
-import { CODES, CONTENTION, METHODS } from '../sources.ts';
+import { CODES, CONTENTION, METHODS, ROLLS_BACK } from '../sources.ts';
 import { begin, commit, read, rollback, setting } from '../transaction.ts';
 
 const make = of('Locks');
@@ -104,6 +104,28 @@ export const lockCases: readonly FirestoreCase[] = [
       [10],
       `${2 - failed.length} of 2 are done`,
     );
+  }),
+  make('Rollback succeeds after a commit that returned ABORTED', ROLLS_BACK, async (world) => {
+    const transactions = [await begin(world), await begin(world)];
+    for (const transaction of transactions) await read(world, transaction, 'c/a');
+    const codes = await Promise.all(
+      transactions.map((transaction) =>
+        commit(world, transaction, setting(world, 'c/a', 1)).then(
+          () => 0,
+          (error: { code: number }) => error.code,
+        ),
+      ),
+    );
+    const aborted = transactions[codes.indexOf(10)];
+    assert.ok(aborted, `the commits returned ${codes.join(' and ')}`);
+    await accepted(rollback(world, aborted), 'the rollback');
+  }),
+  make('Rollback succeeds after a commit whose precondition failed', ROLLS_BACK, async (world) => {
+    const transaction = await begin(world);
+    await read(world, transaction, 'c/a');
+    const update = { ...setting(world, 'c/a', 1), currentDocument: { exists: true } };
+    await refused(commit(world, transaction, update), 'NOT_FOUND', 'the commit');
+    await accepted(rollback(world, transaction), 'the rollback');
   }),
   make('runTransaction fails with ABORTED if its last attempt loses a deadlock', CODES, async (world) => {
     const { db } = world;
