@@ -136,6 +136,26 @@ test('a past end cancels a large one-time message, releases its payload and warn
   assert.match(stage.warnings().join(), /delivers nothing/);
 });
 
+for (const scheduleUntil of [
+  '0001-01-01',
+  '0001-01-01T00:00:00',
+  '0001-01-01 00:00:00 +0000 UTC',
+  '1899-12-30',
+  '1970-01-01T00:00:00.000Z',
+  '1970-12-31',
+]) {
+  test(`the zero date ${scheduleUntil} ends a running schedule, and warns`, async () => {
+    const stage = setUp();
+    const schedule = { ...HOURLY, scheduleTimeZone: 'Europe/Warsaw' };
+    await stage.set(schedule);
+    await stage.clock.advance(1.5 * HOUR_MS);
+    assert.equal(await stage.set({ ...schedule, scheduleUntil }), 'cancelled');
+    await stage.clock.advance(DAY_MS);
+    assert.deepEqual(stage.hours(), [1]);
+    assert.match(stage.warnings().join(), /^A scheduleUntil before 1971/);
+  });
+}
+
 test('a new schedule that copies the last occurrence’s attributes warns', async () => {
   const stage = setUp();
   await stage.set(untilHour(1));
@@ -196,6 +216,18 @@ test('a transaction sets a schedule with an end', async () => {
   await (await memory.transact((tx) => schedules.put(tx, 'k', parts))).afterCommit();
   await clock.advance(DAY_MS);
   assert.deepEqual(hours(), [1, 2]);
+});
+
+test('a zero date in a transaction ends a running schedule, and warns', async (t) => {
+  const printed = t.mock.method(console, 'error', () => {});
+  const { memory, schedules, clock, set, hours } = setUp();
+  await set(HOURLY);
+  await clock.advance(1.5 * HOUR_MS);
+  const parts = { data: 'x', scheduleCron: '0 * * * *', scheduleUntil: new Date(0) };
+  await (await memory.transact((tx) => schedules.put(tx, 'k', parts))).afterCommit();
+  await clock.advance(DAY_MS);
+  assert.deepEqual(hours(), [1]);
+  assert.match(printed.mock.calls.map((call) => call.arguments).join(), /scheduleUntil before 1971/);
 });
 
 test('a transaction that sets a finished schedule again returns scheduled, also if it is rerun', async () => {
