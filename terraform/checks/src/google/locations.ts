@@ -6,8 +6,12 @@ const APP_ENGINE_REGIONS = `asia-east1 asia-east2 asia-northeast1 asia-northeast
   asia-southeast1 asia-southeast2 australia-southeast1 europe-central2 europe-west1 europe-west2 europe-west3
   europe-west6 northamerica-northeast1 southamerica-east1 us-central1 us-east1 us-east4 us-west1 us-west2 us-west3
   us-west4`.split(/\s+/);
+const TASKS_REGIONS = [
+  ...APP_ENGINE_REGIONS,
+  ...'asia-south2 me-central1 me-central2 northamerica-northeast2 us-south1'.split(' '),
+];
 /** A subset of Google's regions, which is enough for the tests. */
-const ALL_REGIONS = [...APP_ENGINE_REGIONS, 'europe-north1', 'europe-west4', 'europe-west9', 'us-south1'];
+const ALL_REGIONS = [...TASKS_REGIONS, 'europe-north1', 'europe-west4', 'europe-west9'];
 
 /** App Engine omits the trailing number of europe-west1 and us-central1. */
 export const APP_ENGINE_LOCATIONS = APP_ENGINE_REGIONS.map((id) =>
@@ -19,8 +23,8 @@ export const FIRESTORE_LOCATIONS = [...ALL_REGIONS, 'eur3', 'nam5'];
 const LOCATIONS: Readonly<Record<string, readonly string[]>> = {
   appengine: APP_ENGINE_LOCATIONS,
   cloudfunctions: ALL_REGIONS,
-  cloudscheduler: [...APP_ENGINE_REGIONS, 'us-south1'],
-  cloudtasks: APP_ENGINE_REGIONS,
+  cloudscheduler: TASKS_REGIONS,
+  cloudtasks: TASKS_REGIONS,
   eventarc: FIRESTORE_LOCATIONS,
   firestore: FIRESTORE_LOCATIONS,
   run: ALL_REGIONS,
