@@ -25,19 +25,24 @@ const OTHER_FUNCTION = 'offers: { kind: delay, from: offers, to: reminders-due }
 
 /** Each case extends the README's file, in which `reminders` is a `delay` function. */
 const CASES = [
-  { title: "the README's delay function", additions: `functions: { ${OTHER_FUNCTION} }`, needsTopic: true },
+  { title: "the README's delay function", additions: `functions: { ${OTHER_FUNCTION} }` },
+  {
+    title: 'a delay function without Desk',
+    additions: `desk: false\nfunctions: { ${OTHER_FUNCTION} }`,
+    needsTopic: true,
+  },
   {
     title: 'a pipeline function with Desk',
-    additions: `desk: true\nfunctions: { reminders: { kind: pipeline }, ${OTHER_FUNCTION} }`,
+    additions: `functions: { reminders: { kind: pipeline }, ${OTHER_FUNCTION} }`,
   },
   {
     title: 'a delay function with DELAY_LEDGER: all',
-    additions: `functions: { reminders: { env: { DELAY_LEDGER: all } }, ${OTHER_FUNCTION} }`,
+    additions: `desk: false\nfunctions: { reminders: { env: { DELAY_LEDGER: all } }, ${OTHER_FUNCTION} }`,
     needsTopic: true,
   },
   {
     title: 'a library subscriber',
-    additions: `functions: { reminders: null, ${OTHER_FUNCTION} }
+    additions: `desk: false\nfunctions: { reminders: null, ${OTHER_FUNCTION} }
 subscribers: { reminders: { topic: reminders, later: true, once: true } }`,
   },
 ];

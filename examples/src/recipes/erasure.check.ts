@@ -214,7 +214,7 @@ async function followPage(operator: Operator, ids: ReadonlyMap<string, string>):
 }
 
 void test("the page's steps leave only the copies that it lists, and every message of another customer", async (t) => {
-  const shop = await startShop(t, 'desk: true\ntopics: { parcels: { outbox: true } }');
+  const shop = await startShop(t, 'topics: { parcels: { outbox: true } }');
   const response = await fetch(`${shop.stack.addresses.control}/guarantees.json`);
   const operator = new Operator(t, shop, await response.text());
   const ids = await storeMessages(operator);
