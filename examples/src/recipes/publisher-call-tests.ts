@@ -1,6 +1,7 @@
 /** Tests a numbered publisher's calls with bad attributes and under contention. Each test takes a program in `drivers`. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { Firestore } from '@google-cloud/firestore';
 import type { Command } from './language-tests.ts';
 import { PublisherShop, withAttributes } from './publisher-fixture.ts';
 
@@ -105,6 +106,47 @@ export function testAbortedReads(language: string, driver: Command, options: Opt
       await assertCommitted(publishers, Object.keys(reads));
     },
   );
+}
+
+/**
+ * Eight threads, and then eight processes, send three events each to one key. `startFirestore` starts a server that
+ * replaces the stack's Firestore for the publishers.
+ */
+export function testBusyProcesses(
+  title: string,
+  driver: Command,
+  options: Options,
+  startFirestore?: () => Promise<Readonly<{ address: string; close(): Promise<void> }>>,
+): void {
+  void test(`${title}: 8 threads and then 8 processes on one key complete every call`, options, async (t) => {
+    const publishers = await PublisherShop.start(t);
+    const { addresses, config } = publishers.shop.stack;
+    const server = await startFirestore?.();
+    t.after(() => server?.close());
+    const host = server?.address ?? addresses.firestore;
+    const databaseId = config.database.name;
+    const firestore = new Firestore({ projectId: addresses.project, databaseId, host, ssl: false });
+    t.after(() => firestore.terminate());
+    const command: Command = ['env', `FIRESTORE_EMULATOR_HOST=${host}`, ...driver];
+    const eventsOf = (worker: string): string[][] =>
+      Array.from({ length: 8 }, (_, index) => ['a', 'b', 'c'].map((name) => `${worker}-${index}${name}`));
+    const [threadEvents, processEvents] = [eventsOf('thread').flat(), eventsOf('process')];
+
+    const lines = await sendInThreads(publishers, command, 8, threadEvents);
+    assert.deepEqual(
+      lines.toSorted(),
+      threadEvents.map((event) => `sent ${event}`),
+      publishers.shop.errors.slice(-30).join('\n'),
+    );
+    await Promise.all(processEvents.map((events) => publishers.run([...command, 'parcels', 'k', ...events])));
+
+    const history: string[] = (await firestore.doc('parcels/k').get()).get('history');
+    assert.deepEqual(history.toSorted(), [...processEvents.flat(), ...threadEvents]);
+    assert.deepEqual(
+      await publishers.effects(),
+      history.map((event) => `${event}\xFF`),
+    );
+  });
 }
 
 export function testBusyKey(language: string, driver: Command, threadCount: number, options: Options): void {

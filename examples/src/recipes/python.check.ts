@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { startToolkit } from 'pubsub-guarantees-emulator';
 import { Examples, testExamples } from './language-tests.ts';
+import { testBusyProcesses } from './publisher-call-tests.ts';
 import { PublisherShop } from './publisher-fixture.ts';
 import { testMoveOfLiveStream } from './publisher-move-tests.ts';
 import { testPythonPage } from './publisher-page-tests.ts';
@@ -31,8 +32,78 @@ testPlainRowPublisher(
   [PYTHON, join(import.meta.dirname, 'drivers/driver.py')],
   options,
 );
+testBusyProcesses('python', [PYTHON, join(import.meta.dirname, 'drivers/driver.py')], options);
 testPythonPage(PYTHON, options);
 testMoveOfLiveStream(PYTHON, options);
+
+/**
+ * Makes a call without backoff, whose `change` runs a statement. Prints the error's type, its cause's type and the
+ * number of runs of `change`.
+ */
+const CALL_UNTIL_ERROR = `
+import sys
+sys.path.insert(0, ${JSON.stringify(join(ROOT, 'examples/python'))})
+from publish_numbered import *
+
+call, statement = sys.argv[1:]
+time.sleep = lambda seconds: None
+parcel, runs = database.document("parcels/k"), 0
+
+def change(transaction):
+    global runs
+    runs += 1
+    exec(statement)
+    return b"x"
+
+try:
+    exec(call)
+except Exception as error:
+    print(type(error).__name__, type(error.__cause__).__name__, runs)
+`;
+
+async function errorOf({ shop }: PublisherShop, call: string, statement: string): Promise<string> {
+  const { ended, lines } = shop.start([PYTHON, '-c', CALL_UNTIL_ERROR, call, statement]);
+  assert.equal(await ended, 0, shop.errors.slice(-30).join('\n'));
+  return lines.join();
+}
+
+for (const [title, statement, expected] of [
+  ['raises Aborted after 20 aborted reads', 'raise exceptions.Aborted("read")', /^Aborted NoneType 20$/],
+  ['does not retry a ValueError of change', 'raise ValueError()', /^ValueError NoneType 1$/],
+  [
+    'does not retry a ValueError of change whose cause is Aborted',
+    'raise ValueError() from exceptions.Aborted("own")',
+    /^ValueError Aborted 1$/,
+  ],
+  [
+    'raises NotFound if change updates no document',
+    'transaction.update(parcel, {"n": 1})',
+    /^NotFound \w+ 1$/,
+  ],
+] as const) {
+  void test(`python: send ${title}`, options, async (t) => {
+    const publishers = await PublisherShop.start(t);
+    assert.match(await errorOf(publishers, 'send("parcels", "k", "a", change)', statement), expected);
+    assert.equal(await publishers.numbersTaken(), 0);
+  });
+}
+
+void test(
+  "python: the publisher raises the client's ValueError after 40 aborted commits",
+  options,
+  async (t) => {
+    const publishers = await PublisherShop.start(t);
+    for (let count = 0; count < 40; count += 1)
+      publishers.traps.add({
+        method: 'Commit',
+        action: { type: 'fail', code: 'ABORTED' },
+        text: 'parcels/k',
+      });
+    // An injected error releases no locks, so this transaction must not read, as `send` does.
+    const error = await errorOf(publishers, 'run_transaction(change)', 'transaction.set(parcel, {})');
+    assert.equal(error, 'ValueError Aborted 40');
+  },
+);
 
 /** Calls publish_in_order.py once for each text, so that each has its own transaction. */
 const PUBLISH_IN_ORDER = `
