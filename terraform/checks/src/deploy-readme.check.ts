@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { fullOnly } from 'pubsub-guarantees/src/fixtures/depth.ts';
 import { codeBlocks } from '../../../examples/src/code-blocks.ts';
 import { userProject } from './deploy-command/user-project.ts';
-import { at } from './facts/values.ts';
+import { at, text } from './facts/values.ts';
 import { googleApis, needsGcloud, needsProvider } from './google/server.ts';
 
 const FILE = codeBlocks('README.md').find(({ language }) => language === 'yaml')?.code ?? '';
@@ -26,7 +26,7 @@ for (const [tool, choice, skip] of [
     assert.equal(code, 0, output.slice(-3_000));
     assert.deepEqual(apis.strays, []);
     const endpointOf = (id: string) =>
-      String(at(apis.resources.get(`${SUBSCRIPTIONS}/${id}`), 'pushConfig', 'pushEndpoint'));
+      text(at(apis.resources.get(`${SUBSCRIPTIONS}/${id}`), 'pushConfig', 'pushEndpoint'));
     for (const name of ['orders-once', 'reminders', 'parcels']) {
       assert.match(endpointOf(`${name}-dead-letters-store`), /^https:.*desk/, name);
       assert.equal(endpointOf(`${name}-return`), endpointOf(`${name}-push`), name);
