@@ -78,6 +78,7 @@ for (const target of ['dedup', 'pipeline'] as const) {
       /different data\. If these are different events, give each its own dedupId/,
     );
     assert.match(deadLetterError, /when it retries, set DEDUP_ON_CONFLICT or onConflict to ack/);
+    assert.match(deadLetterError, /see docs\/incidents\/wrong-ids\.md\.$/);
   });
 
   test(`${target}: a conflict mentions field order only if the data is a JSON object`, async () => {
