@@ -17,7 +17,7 @@ export type Effects = Readonly<{
 
 /** `messages` have the format of Pub/Sub's REST API. */
 export async function publishMessages(
-  { stack }: Shop,
+  { stack }: Pick<Shop, 'stack'>,
   topic: string,
   messages: readonly object[],
 ): Promise<void> {
