@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { policyVariables } from '../../config/index.ts';
+import type { Message } from '../../core/message.ts';
 import { type DeskWorld, deskWorld } from '../../fixtures/desk-world.ts';
 import { select } from '../../policies/select.ts';
 
@@ -75,4 +76,61 @@ test('a conflict from before the consumer acknowledged conflicts is no duplicate
   assert.equal((await world.ask('dead-letters relaunch', SHOP)).items[0]?.class, 'dedup-conflict');
   await editAndRetry(world, { ...SHOP, newDedupIds: true });
   assert.deepEqual(world.effects, ['a', 'b']);
+});
+
+const GIVEN_UP = { CloudPubSubDeadLetterSourceSubscription: 'shop' };
+
+test("an edit judges Pub/Sub's own dead letter by its selected ID, and not by its attribute", async () => {
+  const world = await afterSelectedConflict();
+  await world.run('dead-letters discard', SHOP);
+  for (const data of [FIRST, '{"id":1,"n":3}'])
+    await world.publish('dead', data, { dedupId: '', ...GIVEN_UP });
+  const plan = await world.run('dead-letters edit', { ...SHOP, newDedupIds: true });
+  assert.match(plan.remarks.join(), /changed retry/);
+  await world.run('dead-letters relaunch', SHOP);
+  assert.deepEqual(world.effects, [FIRST, '{"id":1,"n":3}']);
+});
+
+test('a conflict with no room for another attribute is still retried with its new ID', async () => {
+  const world = deskWorld();
+  const attributes = Object.fromEntries(Array.from({ length: 98 }, (_, index) => [`a${index}`, 'x']));
+  await world.publish('shop', 'a', { dedupId: 'same' });
+  await world.publish('dead', 'b', { dedupId: 'same', ...attributes });
+  await editAndRetry(world, { ...SHOP, newDedupIds: true });
+  assert.deepEqual(world.effects, ['a', 'b']);
+});
+
+/** Replays one message that the topic has retained. */
+function replayOf({ desk, clock, run }: DeskWorld, message: Message, flags = {}) {
+  Object.assign(desk, {
+    async *retained() {
+      yield [message];
+    },
+  });
+  return run('replay', {
+    ...SHOP,
+    from: '2000-01-01T00:00:00Z',
+    to: new Date(clock.now()).toISOString(),
+    ...flags,
+  });
+}
+
+test("a replay removes a publisher's copy of the mark, so that a selector in the consumer's code still applies", async () => {
+  const world = deskWorld({ select: select({ dedupId: 'body:/id' }) });
+  await world.publish('shop', FIRST, { resentAs: 'renamed' });
+  await replayOf(world, world.published[0]!);
+  assert.deepEqual([world.returned().length, world.effects], [1, [FIRST]]);
+});
+
+test("a replay with new IDs omits a message whose data was corrected in Pub/Sub's own dead letter", async () => {
+  const world = await afterSelectedConflict();
+  await world.run('dead-letters discard', SHOP);
+  await world.publish('failing', '{"id":2,"n":"bad"}');
+  const original = world.published.at(-1)!;
+  const CloudPubSubDeadLetterSourceTopicPublishTime = original.publishTime.toISOString();
+  await world.publish('dead', original.data, { ...GIVEN_UP, CloudPubSubDeadLetterSourceTopicPublishTime });
+  await world.ask('dead-letters fix', { id: (await world.list())[0]!.id, data: btoa('{"id":2}') });
+  await world.sweep();
+  await replayOf(world, original, { newDedupIds: true });
+  assert.deepEqual(world.effects, [FIRST, '{"id":2}']);
 });
