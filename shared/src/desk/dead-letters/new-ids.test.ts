@@ -134,3 +134,13 @@ test("a replay with new IDs omits a message whose data was corrected in Pub/Sub'
   await replayOf(world, original, { newDedupIds: true });
   assert.deepEqual(world.effects, [FIRST, '{"id":2}']);
 });
+
+test('an edit warns if conflicts that differ in an attribute would share their new ID', async () => {
+  const world = deskWorld();
+  const remarks = async () =>
+    (await world.ask('dead-letters edit', { ...SHOP, newDedupIds: true })).remarks.join();
+  for (const data of ['a', 'b', 'b']) await world.publish('shop', data, { dedupId: 'same', tenant: 'x' });
+  assert.equal(await remarks(), '');
+  await world.publish('shop', 'b', { dedupId: 'same', tenant: 'y' });
+  assert.match(await remarks(), /only one of them will run/);
+});
