@@ -2,7 +2,7 @@
 import { START } from './play.ts';
 import {
   type Change,
-  END_MS,
+  END,
   type History,
   MINUTE_MS,
   type Scenario,
@@ -20,21 +20,25 @@ export type Invariant =
   | 'every change is answered';
 
 /** Every fault has been repaired by then. */
-const RECOVERED_MS = 48 * MINUTE_MS;
+const RECOVERED = 48;
 
 const dueMsOf = (dedupId: string): number => Date.parse(dedupId.split('/')[1] ?? '') - START;
 
-const timesOf = (change: Change | undefined): readonly number[] =>
-  typeof change === 'number'
-    ? Array.from({ length: END_MS / MINUTE_MS / change }, (_, index) => index * change * MINUTE_MS)
-    : [];
-
-export function violations(history: History, { ops, faultRate }: Scenario): readonly Invariant[] {
+export function violations(
+  history: History,
+  { ops, faultRate, unitMs = MINUTE_MS }: Scenario,
+): readonly Invariant[] {
+  const endMs = END * unitMs;
+  const timesOf = (change: Change | undefined): readonly number[] =>
+    typeof change === 'number'
+      ? Array.from({ length: END / change }, (_, index) => index * change * unitMs)
+      : [];
   const found = new Set<Invariant>();
   const writes = history.writes.toSorted((left, right) => left.sentMs - right.sentMs);
   const newerThan = (write: Write): readonly Write[] => writes.slice(writes.indexOf(write) + 1);
   const occurrences = history.publishes.flatMap(({ name, dedupId, atMs }) => {
-    const write = writes.find((each) => each.name === name);
+    // Identical messages cannot be told apart, so the newest counts.
+    const write = writes.findLast((each) => each.name === name && each.sentMs <= atMs);
     if (write === undefined) throw new Error(`Published a message that nobody sent: ${name}`);
     const dueMs = dueMsOf(dedupId);
     return write.change === 'once' ? [] : [{ write, dedupId, atMs, dueMs }];
@@ -44,14 +48,14 @@ export function violations(history: History, { ops, faultRate }: Scenario): read
   for (const { write, atMs, dueMs } of occurrences) {
     // A recreated task carries the newest data, even for an occurrence of the previous expression.
     const isCronTime = writes.some(({ change, sentMs }) => sentMs < dueMs && timesOf(change).includes(dueMs));
-    if (dueMs < END_MS && (atMs < dueMs || !isCronTime)) found.add('never early, and only at a cron time');
+    if (dueMs < endMs && (atMs < dueMs || !isCronTime)) found.add('never early, and only at a cron time');
     if (newerThan(write).some(({ answeredMs = Infinity }) => answeredMs < dueMs))
       found.add('a change is final');
   }
   if (writes.some(({ answeredMs }) => answeredMs === undefined)) found.add('every change is answered');
 
   const lastWrite = writes.at(-1);
-  for (const timeMs of timesOf(lastWrite?.change).filter((each) => each >= RECOVERED_MS)) {
+  for (const timeMs of timesOf(lastWrite?.change).filter((each) => each >= RECOVERED * unitMs)) {
     const publishes = publishesAt(timeMs);
     if (publishes.length !== 1 || publishes[0]?.write !== lastWrite)
       found.add('the last schedule keeps running');
@@ -61,7 +65,7 @@ export function violations(history: History, { ops, faultRate }: Scenario): read
   const isUnchanged = writes.every(({ change }) => change === lastWrite?.change);
   for (const [dedupId, generations] of history.starts) {
     if (generations.size > 1) found.add('an occurrence starts once');
-    if (dueMsOf(dedupId) >= END_MS || occurrences.some((each) => each.dedupId === dedupId)) continue;
+    if (dueMsOf(dedupId) >= endMs || occurrences.some((each) => each.dedupId === dedupId)) continue;
     if (isNeverEnded && generations.size > 0) found.add('a started occurrence is published');
     if (isUnchanged) found.add('setting again loses no occurrence');
   }

@@ -28,16 +28,18 @@ import { CONSUMER, SOURCE, START, TOPIC } from './play.ts';
 import type { Port } from './programs.ts';
 
 export const MINUTE_MS = 60_000;
-/** Changes are sent in the first 12 minutes. Faults end after 20, and the sweep can need 25 more. */
-const FAULTS_END_MS = 20 * MINUTE_MS;
-export const END_MS = 60 * MINUTE_MS;
+const HOUR_MS = 60 * MINUTE_MS;
+/** In a scenario's units. Changes are sent in the first 12. Faults end after 20, and the sweep can need 25 more. */
+const FAULTS_END = 20;
+export const END = 60;
 const RETRY_MS = 10_000;
 const LAG_MS = 10_000;
 
-/** A number sets a schedule that runs every so many minutes. `once` replaces it with a single delivery. */
+/** A number sets a schedule that runs every so many units. `once` replaces it with a single delivery. */
 export type Change = 4 | 6 | 'cancel' | 'once';
 
-type Op = Readonly<{ sentMs: number }> &
+/** Without `data`, each change has its own. */
+type Op = Readonly<{ sentMs: number; data?: string }> &
   (
     | Readonly<{ kind: 'message'; change: Change; arrivals: readonly number[] }>
     | Readonly<{ kind: 'program'; change: Exclude<Change, 'once'> }>
@@ -46,6 +48,8 @@ type Op = Readonly<{ sentMs: number }> &
 
 export type Scenario = Readonly<{
   ops: readonly Op[];
+  /** A minute (the default) or an hour. */
+  unitMs?: number;
   seed: number;
   /** The share of calls that fail, and of processes with a wrong clock. With 0, calls are only slow. */
   faultRate: number;
@@ -104,6 +108,24 @@ export const scenarios: fc.Arbitrary<Scenario> = fc.record({
   }),
 });
 
+const toHours = (ms: number): number => ms + Math.round(ms / MINUTE_MS) * (HOUR_MS - MINUTE_MS);
+
+/** The same scenarios in hours, because only a task that is due in over an hour is kept. Most messages are identical. */
+export const identicalScenarios: fc.Arbitrary<Scenario> = fc
+  .tuple(scenarios, fc.array(fc.constantFrom('a', 'a', 'b'), { minLength: 7, maxLength: 7 }))
+  .map(([{ ops, outage, ...scenario }, texts]) => ({
+    ...scenario,
+    unitMs: HOUR_MS,
+    outage: { ...outage, fromMs: toHours(outage.fromMs) },
+    ops: ops.map((each, index) => ({
+      ...each,
+      sentMs: toHours(each.sentMs),
+      ...(each.kind === 'message' && { arrivals: each.arrivals.map(toHours) }),
+      ...('change' in each && typeof each.change === 'number' && { data: `${each.change}${texts[index]}` }),
+    })),
+  }));
+
+/** `name` is the message's data. */
 export type Write = { name: string; change: Change; sentMs: number; answeredMs?: number };
 
 /** Times count from the start. */
@@ -113,6 +135,8 @@ export type History = Readonly<{
   /** Every occurrence that the ledger held, with the generations under which it took the lease. */
   starts: ReadonlyMap<string, ReadonlySet<string>>;
   crashes: number;
+  /** How many messages replaced a waiting schedule and kept its task. */
+  keptTasks: number;
 }>;
 
 /** The behavior that a mutant replaces. */
@@ -123,28 +147,39 @@ export type Way = Readonly<{
   received?: (message: Message, nowMs: number) => Message;
 }>;
 
-const attributesOf = (change: Change): Attributes => {
+const attributesOf = (change: Change, unitMs: number): Attributes => {
   if (change === 'cancel') return { cancel: 'true' };
-  return change === 'once' ? { delay: '90' } : { scheduleCron: `*/${change} * * * *` };
+  if (change === 'once') return { delay: '90' };
+  return { scheduleCron: unitMs === HOUR_MS ? `0 */${change} * * *` : `*/${change} * * * *` };
 };
 
 export async function runScenario(
   way: Way,
-  { ops, seed, faultRate, lagMs, outage }: Scenario,
+  { ops, seed, faultRate, lagMs, outage, unitMs = MINUTE_MS }: Scenario,
 ): Promise<History> {
   const [clock, random] = [virtualClock(START), randomFrom(seed)];
   const [memory, tasks] = [memoryLedger({ clock }), memoryTasks({ clock })];
   const now = (): number => clock.now() - START;
-  const isFaulty = (): boolean => now() < FAULTS_END_MS && random.chance(faultRate);
-  const history = { writes: [] as Write[], publishes: [] as History['publishes'][number][], crashes: 0 };
+  const isFaulty = (): boolean => now() < FAULTS_END * unitMs && random.chance(faultRate);
+  const history = {
+    writes: [] as Write[],
+    publishes: [] as History['publishes'][number][],
+    crashes: 0,
+    keptTasks: 0,
+  };
   const starts = new Map<string, Set<string>>();
   const purgedTasks = new Set<Task>();
 
   const observedLedger: Ledger = {
     ...memory,
     async change(id, rule) {
-      const decision = await memory.change(id, rule);
+      let oldGeneration: string | undefined;
+      const decision = await memory.change(id, (entry, nowMs) => {
+        oldGeneration = entry?.generation;
+        return rule(entry, nowMs);
+      });
       const { state, repeat, delayed, generation = '' } = decision.entry ?? {};
+      if (decision.replaced && state === 'scheduled' && generation === oldGeneration) history.keptTasks += 1;
       const dedupId = delayed?.message.attributes['dedupId'] ?? '';
       if (repeat !== undefined && !starts.has(dedupId)) starts.set(dedupId, new Set());
       if (repeat !== undefined && state === 'firing') starts.get(dedupId)?.add(generation);
@@ -225,7 +260,7 @@ export async function runScenario(
         source: SOURCE,
         topic: TOPIC,
       });
-      const parts = { data: write.name, scheduleCron: attributesOf(write.change)['scheduleCron'] };
+      const parts = { data: write.name, scheduleCron: attributesOf(write.change, unitMs)['scheduleCron'] };
       const { afterCommit } = await memory.transact<{ afterCommit: () => Promise<void> }>((transaction) =>
         write.change === 'cancel' ? api.cancel(transaction, 'k') : api.put(transaction, 'k', parts),
       );
@@ -233,20 +268,20 @@ export async function runScenario(
       await afterCommit();
       return true;
     });
-  const begin = (each: Op, name: string): void => {
+  const begin = (each: Op, id: string): void => {
     if (each.kind === 'purge') return tasks.created.forEach((task) => purgedTasks.add(task));
-    const write = { name, change: each.change, sentMs: now() };
+    const write = { name: each.data ?? id, change: each.change, sentMs: now() };
     history.writes.push(write);
     if (each.kind === 'program') return void transact(write);
-    const attributes = { scheduleKey: 'k', ...attributesOf(each.change) };
-    const sent = { id: name, data: Buffer.from(name), attributes, publishTime: new Date(clock.now()) };
+    const attributes = { scheduleKey: 'k', ...attributesOf(each.change, unitMs) };
+    const sent = { id, data: Buffer.from(write.name), attributes, publishTime: new Date(clock.now()) };
     for (const afterMs of each.arrivals) clock.after(afterMs, () => void deliver(write, sent));
   };
 
   for (const [index, each] of ops.entries()) clock.after(each.sentMs, () => begin(each, `W${index}`));
   const sweep = sweepSchedules(observedLedger, way.wrapQueue?.(tasks) ?? tasks, { clock });
-  while (now() < END_MS) {
-    await clock.advance(5 * MINUTE_MS);
+  while (now() < END * unitMs) {
+    await clock.advance(Math.max(5 * MINUTE_MS, unitMs));
     if (ops.some(({ kind }) => kind !== 'message'))
       await sweep(contextFor(clock, { consumer: CONSUMER, log: silent }));
   }
