@@ -21,3 +21,9 @@ test("every command in the text of the gcloud script's alerts names its target",
   const script = await readFile(new URL('../../../deploy/monitoring.bash', import.meta.url), 'utf8');
   assertNamesTargets(script.match(/Run (gcloud|npx) [^.,]+/g));
 });
+
+test("both tools' lateness alerts advise spreading due times before a queue, which cannot be removed", async () => {
+  const script = await readFile(new URL('../../../deploy/monitoring.bash', import.meta.url), 'utf8');
+  for (const text of [script, JSON.stringify(await readPlan('complete'))])
+    assert.match(/dispatches tasks late[^"]*/.exec(text)?.[0] ?? '', /spread their due times.*add a queue/);
+});
