@@ -1,0 +1,72 @@
+/** Tests that congestion control learns of each way in which Firestore reports a conflict. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { sleep } from '#shared/core/clock.ts';
+import { withAdmission } from '#shared/firestore/admission.ts';
+import { toStoreUnavailableError } from '#shared/firestore/errors.ts';
+import { bench, kindOf } from './bench.ts';
+import type { Store } from './faulty-store.ts';
+
+type Write = 'commit' | 'hold' | 'transact';
+type Result = 'rejected' | 'aborted' | 'rerun' | 'unavailable';
+
+const CALL_MS = 2_000;
+const serverError = (code: number): Error => toStoreUnavailableError(Object.assign(new Error(), { code }));
+
+/** Holds a message while its writes have these results, in order. Returns the duration of each recorded conflict. */
+async function conflictsOf(
+  script: readonly (readonly [Write, Result])[],
+  fastHold = false,
+): Promise<number[]> {
+  const { clock, worker } = bench({ fastHold, lease: '60s' });
+  void worker({ handler: () => new Promise(() => {}) }).deliver(1);
+  await clock.advance(100);
+  const [remaining, durationsMs] = [[...script], [] as number[]];
+  const nextResult = async (write: Write): Promise<Result | undefined> => {
+    const result = remaining[0]?.[0] === write ? remaining.shift()?.[1] : undefined;
+    if (result !== undefined) await sleep(clock, CALL_MS);
+    if (result === 'aborted' || result === 'unavailable') throw serverError(result === 'aborted' ? 10 : 14);
+    return result;
+  };
+  const admission = {
+    admit: async () => {},
+    isSlow: () => false,
+    isCutOff: () => false,
+    recordConflict: (durationMs: number) => void durationsMs.push(durationMs),
+  };
+  const wrap = (store: Store): Store =>
+    withAdmission<Store>(admission, {
+      ...store,
+      async commit(...args) {
+        if (await nextResult('commit')) await worker().deliver(10 + remaining.length);
+        return store.commit(...args);
+      },
+      hold: (...args) => nextResult('hold').then(async () => (await store.hold?.(...args)) ?? false),
+      transact: (ref, work) =>
+        store.transact(ref, async (transaction) => {
+          const result = await work(transaction);
+          return (await nextResult('transact')) ? work(transaction) : result;
+        }),
+    });
+  assert.equal(kindOf(await clock.until(worker({ wrap }).deliver(3))), 'ack held');
+  assert.deepEqual(remaining, [], 'every scripted write must be sent');
+  return durationsMs;
+}
+
+const REJECTED = ['commit', 'rejected'] as const;
+
+for (const [name, script, fastHold] of [
+  ['a rejected commit', [REJECTED], false],
+  ['an aborted commit', [['commit', 'aborted']], false],
+  ['an aborted fast hold', [REJECTED, ['hold', 'aborted']], true],
+  ['an aborted transaction', [REJECTED, REJECTED, ['transact', 'aborted']], false],
+  ['a rerun of a transaction', [REJECTED, REJECTED, ['transact', 'rerun']], false],
+] as const) {
+  test(`${name} counts as a conflict`, async () => {
+    assert.deepEqual(await conflictsOf(script, fastHold), Array(script.length).fill(CALL_MS));
+  });
+}
+
+test('an unavailable store does not count as a conflict', async () => {
+  assert.deepEqual(await conflictsOf([['commit', 'unavailable']]), []);
+});
