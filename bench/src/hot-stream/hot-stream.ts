@@ -5,7 +5,8 @@ import { pathToFileURL } from 'node:url';
 import { commitOf } from '../../../tests/src/support/release-table.ts';
 import { checkOutRelease } from '../../../tests/src/support/releases.ts';
 import { limits } from '../limits.ts';
-import { formatRow, SEEDS } from '../overload/overload.ts';
+import { SEEDS } from '../overload/burst.ts';
+import { formatRow } from '../overload/table.ts';
 import { runStream, type StreamLoad, type StreamResult, WARM_UP_SECONDS } from './one-stream.ts';
 
 type RunStream = typeof runStream;

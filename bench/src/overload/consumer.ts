@@ -1,6 +1,7 @@
 /** Deploys one program with its subscription, and records the messages that it forwards. */
 import { sleep } from '../../../shared/src/core/clock.ts';
 import type { OutgoingMessage } from '../../../shared/src/core/message.ts';
+import type { Random } from '../../../shared/src/testing/engine/random.ts';
 import type { CloudRun } from './cloud-run.ts';
 import { type Instance, type Services, VARIABLES } from './deployment.ts';
 import { LATENCY_MS } from './limited-store.ts';
@@ -26,6 +27,7 @@ export async function deployConsumer(
   deploy: Deploy,
   attributesOf: Traffic['attributesOf'],
   services: Omit<Services, 'publisher'>,
+  shuffle?: Random,
 ): Promise<Consumer> {
   const { clock, scale } = services;
   const forwardedAtSecond = new Map<number, number>();
@@ -50,6 +52,7 @@ export async function deployConsumer(
     clock,
     (push) => service.request((target) => target.push(push)),
     scale,
+    shuffle,
   );
   const send = (afterMs: number, bytes = 0): void => {
     const index = counts.sent;

@@ -2,6 +2,7 @@
 import { type Clock, sleep } from '../../../shared/src/core/clock.ts';
 import { storeUnavailable } from '../../../shared/src/core/errors.ts';
 import type { Random } from '../../../shared/src/testing/engine/random.ts';
+import { isWithin, type Period } from './incidents.ts';
 import { REDUCED, type Scale } from './scale.ts';
 
 export type StoreLimit = Readonly<{ callsPerSecond: number; whenBusy: 'queues' | 'rejects' }>;
@@ -21,13 +22,17 @@ export function limitedStore(
   random: Random,
   limit: StoreLimit,
   scale: Scale = REDUCED,
+  outage?: Period,
 ): StoreCall {
   let idleAtMs = 0;
   const queueMs = (): number => Math.max(0, idleAtMs - clock.monotonic());
+  const isRejecting = (): boolean =>
+    (outage !== undefined && isWithin(outage, clock.monotonic() / 1_000)) ||
+    (limit.whenBusy === 'rejects' && queueMs() > MAX_QUEUE_MS);
 
   return async (apply, documents = 1) => {
     const deadlineMs = clock.monotonic() + CLIENT.deadlineMs;
-    for (let retries = 0; limit.whenBusy === 'rejects' && queueMs() > MAX_QUEUE_MS; retries += 1) {
+    for (let retries = 0; isRejecting(); retries += 1) {
       await sleep(clock, LATENCY_MS + random.upTo(CLIENT.firstBackoffMs * CLIENT.backoffFactor ** retries));
       if (clock.monotonic() >= deadlineMs) throw storeUnavailable('The store rejected every attempt.');
     }

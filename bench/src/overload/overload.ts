@@ -1,12 +1,12 @@
 /** Prints each workload's goodput after a burst on a store with a limited capacity, and the effect of fewer instances. */
-import { type BurstResult, DRAIN_SECONDS, type Plan, runBurst } from './burst.ts';
+import { limits, type Limits } from '../limits.ts';
+import { type BurstResult, DRAIN_SECONDS, runSeeds, SEEDS } from './burst.ts';
+import { compareBusyStreams, sustainBusyStreams } from './busy-streams.ts';
 import { MAX_INSTANCES } from './deployment.ts';
 import type { StoreLimit } from './limited-store.ts';
-import { type WorkloadName, WORKLOADS } from './workloads.ts';
+import { formatRow, printHeader, printResults, type Print } from './table.ts';
+import type { WorkloadName } from './workloads.ts';
 
-type Print = (line: string) => void;
-
-export const SEEDS = [1, 2, 3];
 const STORES: readonly StoreLimit[] = [
   { whenBusy: 'queues', callsPerSecond: 60 },
   { whenBusy: 'queues', callsPerSecond: 125 },
@@ -15,56 +15,50 @@ const STORES: readonly StoreLimit[] = [
   { whenBusy: 'rejects', callsPerSecond: 125 },
   { whenBusy: 'rejects', callsPerSecond: 250 },
 ];
-/** Busy streams run at full size, so a store with more capacity would take minutes of CPU time. */
-const SMALLEST_STORES = STORES.filter(({ callsPerSecond }) => callsPerSecond === 60);
-const OWN_KEYS = (Object.keys(WORKLOADS) as WorkloadName[]).filter((name) => name !== 'busy streams');
+/** The lowest goodput of the seeds in release 0.14.0, for each of `STORES`. Each message has its own key. */
+const BASELINE: readonly (readonly [WorkloadName, readonly number[]])[] = [
+  ['dedup', [96, 98, 100, 87, 90, 94]],
+  ['delay', [78, 95, 100, 76, 86, 94]],
+  ['fifo', [98, 99, 99, 81, 81, 91]],
+  ['pipeline', [94, 97, 98, 67, 67, 81]],
+  ['three functions', [92, 91, 96, 79, 81, 83]],
+  ['by hand', [100, 100, 100, 94, 97, 99]],
+];
+const MAX_POINTS_LOST = 3;
 const FIXED_TIMEOUTS = { HANDLER_TIMEOUT: '59s' };
 const REMEDY = { atSecond: 240, instances: 5 };
 const AFTER_REMEDY = { from: 300, to: 540 };
 
-export const OVERLOAD_PARTS: readonly string[] = ['own-keys', 'busy-streams', 'remedy'];
+export const OVERLOAD_PARTS: readonly string[] = ['own-keys', 'busy-streams', 'two-hours', 'remedy'];
 
 export async function overload(print: Print, parts: readonly string[]): Promise<object> {
   print("Goodput: distinct messages forwarded, as a share of the modeled store's capacity.");
-  print(`Each cell has one figure for each of the seeds ${SEEDS.join(', ')}.`);
+  print(`A cell has one figure for each of the seeds ${SEEDS.join(', ')}, or only for the first.`);
   print(`The time to drain starts when the traffic ends. Infinity means over ${DRAIN_SECONDS.max} seconds.`);
-  return {
-    stores: parts.includes('own-keys') ? await compareStores(print, OWN_KEYS, STORES) : [],
-    busyStreams: parts.includes('busy-streams')
-      ? await compareStores(print, ['busy streams'], SMALLEST_STORES)
-      : [],
+  const judged = limits(print);
+  const figures = {
+    stores: parts.includes('own-keys') ? await compareStores(print, judged) : [],
+    busyStreams: parts.includes('busy-streams') ? await compareBusyStreams(print, judged) : [],
+    twoHours: parts.includes('two-hours') ? await sustainBusyStreams(print, judged) : [],
     remedy: parts.includes('remedy') ? await compareInstances(print) : [],
   };
+  if (judged.missed().length > 0) process.exitCode = 1;
+  return { ...figures, missed: judged.missed() };
 }
 
-async function runSeeds(name: WorkloadName, limit: StoreLimit, plan?: Plan): Promise<BurstResult[]> {
-  const results = [];
-  for (const seed of SEEDS) results.push(await runBurst(name, limit, { ...plan, seed }));
-  return results;
-}
-
-async function compareStores(
-  print: Print,
-  names: readonly WorkloadName[],
-  stores: readonly StoreLimit[],
-): Promise<object[]> {
+async function compareStores(print: Print, judged: Limits): Promise<object[]> {
   const figures = [];
-  for (const limit of stores) {
-    print(`\nThe store ${limit.whenBusy} calls above ${limit.callsPerSecond} a second.`);
-    print(formatRow('workload', 'goodput %', 'repeats', 'dead letters', 'not drained', 'seconds to drain'));
-    for (const name of names) {
-      const results = await runSeeds(name, limit);
-      const row = {
-        goodput: results.map(({ goodput }) => goodput()),
-        repeats: results.map(({ faults }) => faults.repeats),
-        deadLetters: results.map(({ faults }) => faults.deadLetters),
-        notDrained: results.map(({ faults }) => Math.max(faults.left, faults.unacked)),
-        drainSeconds: results.map(({ drainSeconds }) => drainSeconds),
-      };
-      print(formatRow(name, ...Object.values(row)));
+  for (const [column, limit] of STORES.entries()) {
+    printHeader(print, limit);
+    const pointsLost = [];
+    for (const [name, baseline] of BASELINE) {
+      const row = printResults(print, name, await runSeeds(name, limit));
+      pointsLost.push((baseline[column] ?? NaN) - Math.min(...row.goodput));
       figures.push({ name, ...limit, ...row });
     }
+    judged.atMost('points of goodput lost against 0.14.0', Math.max(...pointsLost), MAX_POINTS_LOST);
   }
+  judged.atMost('dead letters', Math.max(...figures.flatMap((row) => row.deadLetters)), 0);
   return figures;
 }
 
@@ -86,6 +80,3 @@ async function compareInstances(print: Print): Promise<object[]> {
   }
   return figures;
 }
-
-export const formatRow = (...cells: readonly (string | readonly number[])[]): string =>
-  cells.map((cell) => (typeof cell === 'string' ? cell : cell.join(' ')).padEnd(17)).join('');

@@ -17,7 +17,9 @@ export function steppedClock(): Clock & Readonly<{ advanceOneSecond(): Promise<v
       return () => cancel();
     },
     advanceOneSecond() {
-      for (const start of startersBySecond[monotonic() / 1_000] ?? []) start();
+      const starters = startersBySecond[monotonic() / 1_000];
+      starters?.forEach((start) => start());
+      starters?.clear();
       return advance(1_000);
     },
   };
