@@ -17,7 +17,7 @@ import type { Scale } from '../overload/scale.ts';
 import { limitedAdapters } from '../overload/store-ports.ts';
 import { type RatedQueue, ratedQueue } from './rated-queue.ts';
 
-export type Consumer = 'reminders' | 'others';
+type Consumer = 'reminders' | 'others';
 export type Arrival = Readonly<{ data: string; dueMs: number; atMs: number }>;
 export type Deployment = Readonly<{
   queue: RatedQueue;
