@@ -78,7 +78,8 @@ for (const target of ['dedup', 'pipeline'] as const) {
       /different data\. If these are different events, give each its own dedupId/,
     );
     assert.match(deadLetterError, /when it retries, set DEDUP_ON_CONFLICT or onConflict to ack/);
-    assert.match(deadLetterError, /see docs\/incidents\/wrong-ids\.md\.$/);
+    // Desk derives a group's ID from this text, so another sentence would break a saved `--group`.
+    assert.match(deadLetterError, /which drops such a message\.$/);
   });
 
   test(`${target}: a conflict mentions field order only if the data is a JSON object`, async () => {
