@@ -28,7 +28,7 @@ test("middleware that a handler calls cannot reach the handler's timer", async (
 });
 
 test('middleware can read the state of a frozen context', async () => {
-  assert.deepEqual(await resultInHandler((context) => stateOf(Object.freeze(context)).hasFailed), [
+  assert.deepEqual(await resultInHandler((context) => stateOf(Object.freeze(context)).isDeadLettering), [
     undefined,
   ]);
 });
