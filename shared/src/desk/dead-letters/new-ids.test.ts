@@ -5,6 +5,7 @@ import { policyVariables } from '../../config/index.ts';
 import type { Message } from '../../core/message.ts';
 import { type DeskWorld, deskWorld } from '../../fixtures/desk-world.ts';
 import { select } from '../../policies/select.ts';
+import { showDeadLetterAction } from './show.ts';
 
 const SHOP = { consumer: 'shop' };
 const [FIRST, SECOND] = ['{"id":1,"n":1}', '{"id":1,"n":2}'];
@@ -26,6 +27,17 @@ test('a selector does not replace the new ID of a conflict', async () => {
   const world = await afterSelectedConflict();
   await editAndRetry(world, { ...SHOP, newDedupIds: true });
   assert.deepEqual(world.effects, [FIRST, SECOND]);
+});
+
+test("a conflict's page offers the edit that gives it a new ID, until it has one", async () => {
+  const world = await afterSelectedConflict();
+  const offeredEdit = async () =>
+    showDeadLetterAction
+      .view(await world.ask('dead-letters show', { id: world.id }), { id: world.id })
+      .flatMap((block) => (block && block.kind === 'links' ? block.links : []))
+      .find(({ action }) => action === 'dead-letters edit');
+  await editAndRetry(world, (await offeredEdit())!.input);
+  assert.deepEqual([world.effects, await offeredEdit()], [[FIRST, SECOND], undefined]);
 });
 
 test('an ID that an operator sets also holds for a message in which the selector finds none', async () => {
