@@ -1,6 +1,7 @@
 /** Tests the retry of dead letters whose `dedupId` an operator has replaced. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { formatDeskCommand } from '../../cli/desk-command.ts';
 import { policyVariables } from '../../config/index.ts';
 import type { Message } from '../../core/message.ts';
 import { type DeskWorld, deskWorld } from '../../fixtures/desk-world.ts';
@@ -36,7 +37,12 @@ test("a conflict's page offers the edit that gives it a new ID, until it has one
       .view(await world.ask('dead-letters show', { id: world.id }), { id: world.id })
       .flatMap((block) => (block && block.kind === 'links' ? block.links : []))
       .find(({ action }) => action === 'dead-letters edit');
-  await editAndRetry(world, (await offeredEdit())!.input);
+  const edit = (await offeredEdit())!;
+  assert.equal(
+    formatDeskCommand(edit).split(' desk ').at(-1),
+    `dead-letters edit ${world.id} --new-dedup-ids`,
+  );
+  await editAndRetry(world, edit.input);
   assert.deepEqual([world.effects, await offeredEdit()], [[FIRST, SECOND], undefined]);
 });
 
