@@ -21,6 +21,7 @@ import {
 import { appScenario, provisionalTimesScenario, transactionsScenario } from '../scenarios/app.ts';
 import { cancelledDelaysScenario } from '../scenarios/cancelled-delays.ts';
 import { claimsScenario, inboxScenario } from '../scenarios/claims.ts';
+import { emptyIdsScenario, erasureScenario, renamedRetryScenario } from '../scenarios/corrections.ts';
 import { delaysScenario, recurringScenario, scheduleTiesScenario } from '../scenarios/delays.ts';
 import {
   deskScenario,
@@ -159,6 +160,9 @@ export function firestoreBackend(): Backend<Stores> {
       debounceRetriesScenario,
       extendedBatchScenario,
       cancelledDelaysScenario,
+      erasureScenario,
+      emptyIdsScenario,
+      renamedRetryScenario,
     ],
     open,
   };
