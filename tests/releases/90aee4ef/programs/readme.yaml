@@ -1,2 +1,0 @@
-subscribers:
-  billing: { topic: orders, once: true, later: true, inOrder: true }

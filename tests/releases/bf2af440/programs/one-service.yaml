@@ -1,4 +1,0 @@
-subscribers:
-  billing: { topic: orders, once: true, later: true }
-services:
-  api: { command: node server.mts, subscribers: [billing], mount: /pubsub, public: true }
