@@ -1,1 +1,0 @@
-export * from '../../../outbox/firestore/index.ts';

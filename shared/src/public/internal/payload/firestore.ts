@@ -1,1 +1,0 @@
-export * from '../../../payload/firestore/index.ts';

@@ -1,1 +1,0 @@
-export * from '../../../schedules/firestore/index.ts';
