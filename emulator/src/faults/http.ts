@@ -8,7 +8,7 @@
  */
 import { bodyToUtf8 } from '../edge/json-body.ts';
 import type { RestResponse } from '../edge/rest-error.ts';
-import { decodeText, parseJsonDocument } from '../input/index.js';
+import { parseJsonDocument } from '../input/index.js';
 import { expectOneOf, rejectUnknownFields, PlanError, expectInteger } from './validators.ts';
 import type { Faults } from './faults.ts';
 import { parseRestart } from './parse-plan.ts';
@@ -109,7 +109,7 @@ function integerParameter(
  */
 export function parsePlanBody(body: Buffer): unknown {
   try {
-    return parseJsonDocument(decodeText(bodyToUtf8(body), 'the body'), 'the body').value;
+    return parseJsonDocument(bodyToUtf8(body).toString(), 'the body').value;
   } catch (error) {
     throw new PlanError((error as Error).message);
   }

@@ -2,10 +2,8 @@
  * Converts a seed's `expirationPeriod` to Google's `expirationPolicy`. The value is `never` or a duration, as in
  * gcloud's `--expiration-period`. The server checks the minimum.
  */
+import { parseDuration } from '../input/index.js';
 import { type Options, type Path, type FormatLocation, SeedError } from './seed-parts.ts';
-
-const UNIT_SECONDS = { s: 1, m: 60, h: 3_600, d: 86_400 } as const;
-type DurationUnit = keyof typeof UNIT_SECONDS;
 
 /**
  * Returns the options with the period replaced by a policy. Throws SeedError if the period is invalid or a policy is
@@ -25,9 +23,8 @@ export function withExpirationPolicy(
     );
   }
   if (expirationPeriod === 'never') return { ...options, expirationPolicy: {} };
-  const text = typeof expirationPeriod === 'string' ? expirationPeriod : '';
-  const [, count, unit] = /^(\d{1,9})([smhd])$/.exec(text) ?? [];
-  if (count === undefined) {
+  const milliseconds = parseDuration(expirationPeriod);
+  if (milliseconds === undefined || milliseconds % 1_000 !== 0) {
     const expectedFormat = 'never, or a duration such as 45d (an integer followed by s, m, h or d)';
     const quotedPeriod = JSON.stringify(expirationPeriod);
     throw new SeedError(
@@ -35,5 +32,5 @@ export function withExpirationPolicy(
       `${quotedPeriod} is not a valid period. Expected: ${expectedFormat}.`,
     );
   }
-  return { ...options, expirationPolicy: { ttl: `${Number(count) * UNIT_SECONDS[unit as DurationUnit]}s` } };
+  return { ...options, expirationPolicy: { ttl: `${milliseconds / 1_000}s` } };
 }

@@ -8,7 +8,7 @@ import { http } from '@google-cloud/functions-framework';
 import { getTestServer } from '@google-cloud/functions-framework/testing';
 import { jsonLog } from 'pubsub-guarantees';
 import {
-  readRequestBody,
+  takeBody,
   toRequestListener,
   MAX_BODY_BYTES,
   raiseHeaderLimit,
@@ -16,7 +16,7 @@ import {
 } from './requests.ts';
 
 type Seen = Readonly<
-  { headers: IncomingHttpHeaders; body: Buffer | 'no room' | undefined } | { error: unknown }
+  { headers: IncomingHttpHeaders; body: Buffer | 'no room' | 'too large' } | { error: unknown }
 >;
 
 const seen: Seen[] = [];
@@ -30,7 +30,7 @@ before(async () => {
     async (request) => {
       if (request.url === '/broken') throw new Error('a bug');
       try {
-        seen.push({ headers: request.headers, body: await readRequestBody(request) });
+        seen.push({ headers: request.headers, body: await takeBody(request) });
       } catch (error) {
         seen.push({ error });
       }
@@ -126,7 +126,7 @@ test('bodyOf discards a body that exceeds MAX_BODY_BYTES', async () => {
   const { status, seen: got } = await send([], Buffer.alloc(MAX_BODY_BYTES + 1));
   assert.equal(status, '204');
   assert.ok(got !== undefined && 'body' in got);
-  assert.equal(got.body, undefined);
+  assert.equal(got.body, 'too large');
 });
 
 test('an error in the listener is logged and returns 500', async () => {

@@ -1,8 +1,8 @@
 /** Splits a stream into lines without decoding it, and holds at most one line and one chunk in memory. */
+import { toUtf8 } from '../input/text.ts';
 import { CommandError } from './usage.ts';
 
 const [LF, CR] = [0x0a, 0x0d];
-const UTF8_BOM_HEX = 'efbbbf';
 
 /** `number` counts from 1 and includes empty lines. */
 export type Line = Readonly<{ number: number; bytes: Buffer }>;
@@ -18,7 +18,7 @@ export async function* readLines(
   const endLine = (): readonly Line[] => {
     const rawLine = Buffer.concat(linePieces);
     const line = rawLine.at(-1) === CR ? rawLine.subarray(0, -1) : rawLine;
-    const bytes = lineNumber === 1 ? stripByteOrderMark(line) : line;
+    const bytes = lineNumber === 1 ? readFirstLine(line) : line;
     [linePieces, lineLength] = [[], 0];
     lineNumber += 1;
     return bytes.length === 0 ? [] : [{ number: lineNumber - 1, bytes }];
@@ -43,8 +43,11 @@ export async function* readLines(
   yield endLine();
 }
 
-function stripByteOrderMark(line: Buffer): Buffer {
-  const leadingHex = line.toString('hex', 0, 3);
-  if (/^(?:fffe|feff)/.test(leadingHex)) throw new CommandError('The input is UTF-16. Save it as UTF-8.');
-  return leadingHex === UTF8_BOM_HEX ? line.subarray(3) : line;
+/** A byte order mark declares a text file. Any other input is passed on as bytes. */
+function readFirstLine(line: Buffer): Buffer {
+  try {
+    return /^(?:efbbbf|fffe|feff)/.test(line.toString('hex', 0, 3)) ? toUtf8(line, 'standard input') : line;
+  } catch (error) {
+    throw new CommandError(`${(error as Error).message}.`);
+  }
 }

@@ -13,7 +13,7 @@ import {
   TOO_DEEP_MESSAGE,
   TOO_MANY_VALUES_MESSAGE,
 } from './document.ts';
-import { InputError, normalize } from './text.ts';
+import { InputError, unifyLineEndings } from './text.ts';
 
 let jsonc: typeof Jsonc | undefined;
 
@@ -34,7 +34,7 @@ export class JsonSyntaxError extends InputError {}
 /** Throws an InputError that names the line. It quotes keys but never values, which may be customers' data. */
 export function parseJsonDocument(source: string, name: string, firstLine = 1): Document {
   // A JSON string cannot span lines, so a line that starts with # is never part of one.
-  const text = normalize(source).replaceAll(/(?<=^|\n)[ \t]*#[^\n]*/g, '');
+  const text = unifyLineEndings(source).replaceAll(/(?<=^|\n)[ \t]*#[^\n]*/g, '');
   rejectCodeFence(text, name, firstLine);
   const root: unknown[] = [];
   const openContainers: object[] = [root];
@@ -109,7 +109,7 @@ function syntaxProblem(code: string, character: string): string {
 /** Yields the value of each line that is not blank or a comment, with its line number. Throws an InputError. */
 export function* jsonLines(text: string, name: string): Generator<readonly [value: unknown, line: number]> {
   let line = 0;
-  for (const [content] of normalize(text).matchAll(/[^\n]*\n|[^\n]+/g)) {
+  for (const [content] of unifyLineEndings(text).matchAll(/[^\n]*\n|[^\n]+/g)) {
     line += 1;
     if (content.trim() === '') continue;
     if (/^[[{]$/.test(content.trim())) {

@@ -15,7 +15,7 @@ import {
   TOO_MANY_VALUES_MESSAGE,
 } from './document.ts';
 import { JsonSyntaxError, parseJsonDocument } from './json-document.ts';
-import { InputError, normalize } from './text.ts';
+import { InputError, unifyLineEndings } from './text.ts';
 
 /** Most processes read no YAML, and they start sooner without the library. */
 const loadYaml = (): typeof Yaml => createRequire(import.meta.url)('yaml') as typeof Yaml;
@@ -29,7 +29,7 @@ const MAX_EXPANDED_CHARACTERS = 250_000_000;
 
 /** Throws an InputError that names the line. */
 export function parseYamlOrJson(source: string, name: string): Document {
-  const text = normalize(source);
+  const text = unifyLineEndings(source);
   rejectCodeFence(text, name);
   const firstCharacters = /^[ \t]*([^#\s].?)/m.exec(text)?.[1] ?? '';
   if (/^(?:[[{]|\/[/*])/.test(firstCharacters)) {

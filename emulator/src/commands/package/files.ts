@@ -1,7 +1,7 @@
 /** Sets of files in memory. */
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, relative, sep } from 'node:path';
 
 /** Contents by relative path, with forward slashes. */
 export type Files = ReadonlyMap<string, Uint8Array>;
@@ -11,17 +11,12 @@ const EXCLUDED_FILE_PATTERN = /^\.|^tests$|\.tfstate/;
 
 /** Reads a folder of Terraform modules or scripts. */
 export function readFolder(folder: string): Files {
-  const entries = readdirSync(folder, { withFileTypes: true }).filter(
-    ({ name }) => !EXCLUDED_FILE_PATTERN.test(name),
-  );
-  return new Map(
-    entries.flatMap((entry): [string, Uint8Array][] => {
-      const path = join(folder, entry.name);
-      return entry.isDirectory()
-        ? [...inFolder(entry.name, readFolder(path))]
-        : [[entry.name, readFileSync(path)]];
-    }),
-  );
+  const paths = readdirSync(folder, { recursive: true, withFileTypes: true })
+    .filter((entry) => !entry.isDirectory())
+    .map(({ parentPath, name }) => relative(folder, join(parentPath, name)).split(sep))
+    .filter((names) => !names.some((name) => EXCLUDED_FILE_PATTERN.test(name)))
+    .map((names) => names.join('/'));
+  return new Map(paths.toSorted().map((path) => [path, readFileSync(join(folder, path))]));
 }
 
 export const inFolder = (folder: string, files: Files): Files =>

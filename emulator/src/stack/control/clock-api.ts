@@ -1,10 +1,10 @@
 /** The control API's clock routes, which the package's README lists. Every response contains the resulting time. */
 import { parseJsonBody } from '../../edge/json-body.ts';
 import type { RestResponse } from '../../edge/rest-error.ts';
+import { parseDuration, UNIT_MS } from '../../input/index.js';
 import { UnsupportedError } from '../../services.ts';
 import type { StackClock } from '../stack-clock.ts';
 
-const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 /** Eleven years, which exceeds the toolkit's longest delay. */
 const MAX_DURATION_MS = 11 * 366 * UNIT_MS.d;
 const DEFAULT_RUN_UNTIL_IDLE_LIMIT = '1h';
@@ -59,10 +59,9 @@ export async function handleClockRequest(
 class DurationError extends Error {}
 
 /** Parses a duration such as `10m`. Throws an error that names the field, its value and the expected format. */
-export function parseDuration(text: unknown, name: string): number {
-  const match = typeof text === 'string' ? /^(\d{1,12})(ms|s|m|h|d)$/.exec(text) : null;
-  const milliseconds = match === null ? NaN : Number(match[1]) * UNIT_MS[match[2] as keyof typeof UNIT_MS];
-  if (milliseconds <= MAX_DURATION_MS) return milliseconds;
+export function readClockDuration(text: unknown, name: string): number {
+  const milliseconds = parseDuration(text);
+  if (milliseconds !== undefined && milliseconds <= MAX_DURATION_MS) return milliseconds;
   const expectedFormat = 'a duration such as "10m" (an integer followed by ms, s, m, h or d), up to 11 years';
   throw new DurationError(`${name} is ${JSON.stringify(text)}. Expected: ${expectedFormat}.`);
 }
@@ -80,7 +79,7 @@ function readDurationField(body: Buffer, name: string, defaultValue?: string): n
   const unknownField = Object.keys(fields).find((key) => key !== name);
   if (unknownField !== undefined)
     throw new DurationError(`${unknownField} is an unknown field. Expected: ${name}.`);
-  return parseDuration((Reflect.get(fields, name) as unknown) ?? defaultValue, name);
+  return readClockDuration((Reflect.get(fields, name) as unknown) ?? defaultValue, name);
 }
 
 function timeResponse(clock: StackClock, extraFields: object = {}): RestResponse {
