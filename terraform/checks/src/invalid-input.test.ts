@@ -104,6 +104,21 @@ const REFUSED: Readonly<Record<string, readonly [settings: object, says: RegExp]
     },
     /Add orders-once-return to return_topics of the republisher/,
   ],
+  'cloud-run-without-number': [
+    {
+      source: '../modules/republisher',
+      project_number: null,
+      region: undefined,
+      function: undefined,
+      source_topic: undefined,
+      target_topic: undefined,
+      bundle: undefined,
+      queues: { a: 'projects/p/locations/l/queues/a' },
+      allowed_topics: ['due'],
+      cloud_run: { region: 'europe-west1', image: 'example.com/republisher' },
+    },
+    /project_number must be set with cloud_run/,
+  ],
   'jobs-schema': [
     { ...deskWith({}), web: undefined, jobs_schema: 'a;b' },
     /jobs_schema must have at most 63 characters/,
