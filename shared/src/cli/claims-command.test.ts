@@ -48,8 +48,9 @@ test('an invalid claims command line gets a specific error that omits the passwo
   }
 });
 
-test('a misspelled option before the command does not reveal its value', () => {
-  assert.throws(() => read(['--ur', URL_OF, 'tidy']), {
-    message: 'Unknown option "--ur". Did you mean "--url"?',
-  });
+test('an option before the command does not reveal its value', () => {
+  for (const option of [['--ur', URL_OF], [`--url=${URL_OF}`]])
+    assert.throws(() => read([...option, 'tidy']), {
+      message: 'Put the command before its options. Commands: migrate, tidy.',
+    });
 });

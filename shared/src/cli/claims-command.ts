@@ -9,7 +9,6 @@ export const CLAIMS_COMMANDS: readonly Command[] = [
     name: 'claims tidy',
     summary: 'Delete all expired rows. Consumers also do this as they run.',
     example: '--url postgresql://admin@localhost/shop',
-    isLenient: true,
     parameters: postgresParameters('claims'),
     read: readDatabase,
     run: async (request) => (await import('./postgres-claims.ts')).tidyClaims(request),

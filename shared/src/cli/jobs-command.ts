@@ -33,7 +33,6 @@ function postgresOnlyOption(operation: JobsCommand): string | undefined {
 const URL_HELP = 'postgresql://user@host:5432/database or mongodb://user@host:27017/database';
 
 const jobsSubcommand = commandGroup({
-  isLenient: true,
   target: 'jobs',
   parameters: {
     url: { ...p.customParameter(URL_HELP, checkDatabaseUrl, 'URL'), variable: 'DATABASE_URL' },

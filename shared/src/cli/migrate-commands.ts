@@ -27,7 +27,6 @@ export const migrateCommand = (store: StoreName): Command =>
     name: `${store} migrate`,
     summary: 'Create the Postgres tables, or migrate them to this version.',
     example: '--url postgresql://admin@localhost/shop --grant worker',
-    isLenient: true,
     parameters: {
       grant: GRANT_PARAMETER,
       print: PRINT_SQL_FLAG,

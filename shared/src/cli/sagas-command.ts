@@ -10,7 +10,6 @@ const topicParameter = p.string("the orchestrator's topic", 'SAGA_TOPIC');
 const waitParameter = withDefault(p.duration("how long to wait for the orchestrator's reply"), '30s');
 
 const sagasSubcommand = commandGroup({
-  isLenient: true,
   target: 'firestore',
   parameters: {
     consumer: required(p.string("the orchestrator's consumer name", 'CONSUMER')),
