@@ -4,7 +4,11 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import pg from 'pg';
 import { COMMANDS } from '#shared/cli/commands.ts';
+import { stopsOlderRelease } from '#shared/cli/postgres-migrate.ts';
+import { systemClock } from '#shared/core/clock.ts';
+import { connectionsOf } from '#shared/postgres/connection.ts';
 import { parseCommandLine } from '#shared/fixtures/command-line.ts';
 import { formatOutput, type CommandOutput } from '#shared/cli/usage.ts';
 import { postgresBinaries, startPostgres } from '../support/postgres-server.ts';
@@ -75,17 +79,29 @@ test('the SQL from migrate --print creates and upgrades the same schemas as migr
     );
   }
 
-  await t.test('migrate --rolling skips only an update that would stop an older release', async () => {
+  await t.test('migrate --rolling updates the oldest tables', async () => {
     psql('postgres', 'create database rolling');
     psql('rolling', readFileSync(RELEASED, 'utf8'));
-    const migrate = (...flags: string[]) => cli(['migrate', '--url', urlOf('rolling'), ...flags]);
-    const versions = () =>
-      psql('rolling', 'select max(j.v), max(o.v) from jobs.job_version j, outbox.outbox_version o');
-    assert.match(await migrate('--rolling'), /"outbox" is unchanged/);
-    assert.equal(versions(), '5|1\n');
-    await migrate('--grant', 'app@shop.iam');
-    assert.equal(versions(), '5|3\n');
-    assert.doesNotMatch(await migrate('--rolling'), /unchanged/);
+    assert.doesNotMatch(await cli(['migrate', '--url', urlOf('rolling'), '--rolling']), /unchanged/);
+    const versions = 'select max(j.v), max(o.v) from jobs.job_version j, outbox.outbox_version o';
+    assert.equal(psql('rolling', versions), '5|3\n');
+  });
+
+  await t.test('a rolling migration may add one version to the tables of 0.15.0, but not two', async () => {
+    const pool = new pg.Pool({ connectionString: urlOf('rolling') });
+    const connections = connectionsOf(pool, systemClock(), 10_000);
+    try {
+      for (const [schema, table, releasedVersion] of [
+        ['jobs', 'job_version', 5],
+        ['outbox', 'outbox_version', 3],
+      ] as const) {
+        const stops = (version: number): Promise<boolean> =>
+          stopsOlderRelease(connections, { schema, table, migrations: [{ version, statements: [] }] });
+        assert.deepEqual([await stops(releasedVersion + 1), await stops(releasedVersion + 2)], [false, true]);
+      }
+    } finally {
+      await pool.end();
+    }
   });
 
   await t.test('a script from migrate --print that fails partway creates no schema', async () => {
