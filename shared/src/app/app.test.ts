@@ -7,7 +7,7 @@ import { Redis } from 'ioredis';
 import { Pool } from 'pg';
 import { z } from 'zod';
 import { fromPrisma } from '../orm/adapters.ts';
-import { type AppHandler, type Guarantees, guarantees, type GuaranteesOptions } from './index.ts';
+import { type AppHandler, guarantees, type GuaranteesOptions } from './index.ts';
 
 type OrmTransaction = {
   $queryRawUnsafe(text: string): Promise<unknown>;
@@ -70,7 +70,6 @@ export async function useTypes(options: GuaranteesOptions, handler: AppHandler):
   await plain.transaction((transaction) => transaction satisfies Transaction);
   await plain.publish('anything', 7);
   plain.subscribe('a', handler);
-  plain satisfies Guarantees;
 }
 
 test('the option transaction is rejected without postgres', () => {

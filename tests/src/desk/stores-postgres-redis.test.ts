@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { Redis } from 'ioredis';
 import { Pool } from 'pg';
-import { type AppHandler, type Guarantees, guarantees, PermanentError } from 'pubsub-guarantees/app';
+import { type App, type AppHandler, guarantees, PermanentError } from 'pubsub-guarantees/app';
 import { postgresBinaries, type Project, startProject } from 'pubsub-guarantees-emulator';
 import { silent } from '#shared/core/log.ts';
 import { parseDescription } from '#shared/desk/core/description.ts';
@@ -38,7 +38,7 @@ describe('a project with Postgres and Redis', { skip }, () => {
   let pool: Pool;
   let redis: Redis;
   let app: ReturnType<typeof createPostgresApp>;
-  let firestoreApp: Guarantees;
+  let firestoreApp: App;
   let isDeclining = true;
   const createPostgresApp = () => guarantees({ postgres: pool, redis, log: silent });
 
