@@ -83,7 +83,7 @@ export type JobViews = Readonly<{
   /** Jobs that have not ended, newest first. */
   list(query: JobListQuery): Promise<JobList>;
   /** Jobs that are done or cancelled and still in the log, newest first. */
-  finished?(
+  finished(
     query: Omit<JobListQuery, 'state'> & Readonly<{ state: 'done' | 'cancelled' }>,
   ): Promise<Readonly<{ jobs: readonly FinishedJob[]; nextPageToken?: string }>>;
   /** Returns undefined if the job does not exist or its log entries have expired. */

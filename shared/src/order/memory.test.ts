@@ -20,6 +20,6 @@ streamStoreContract('a store without the optional features', async () => ({
 test('a memory transaction that conflicts on every attempt rejects with STORE_UNAVAILABLE', async () => {
   const store = memoryStreams();
   const ref = await made(store);
-  const conflict = async () => store.hold?.(ref, { commit: 'other', readyAt: 0, create: [] });
+  const conflict = async () => store.hold(ref, { commit: 'other', readyAt: 0, create: [] });
   await assert.rejects(store.transact(ref, conflict), { code: 'STORE_UNAVAILABLE' });
 });

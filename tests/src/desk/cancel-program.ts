@@ -37,7 +37,6 @@ async function runStep<Result>(step: Step, call: () => Promise<Result>): Promise
 
 function withKillPoints({ cloud, records }: Desk): Desk {
   const { task, deleteTask } = cloud;
-  assert.ok(task && deleteTask);
   let hasStarted = false;
   return {
     ...desk,

@@ -33,7 +33,7 @@ function countWrite(step: string, write: () => Promise<boolean>): Promise<boolea
   return result;
 }
 
-const { commit, remove } = desk.records as Required<Records>;
+const { commit, remove } = desk.records;
 const records: Records = {
   ...desk.records,
   commit: (writes) => countWrite(writes[0]?.collection ?? '', () => commit(writes)),

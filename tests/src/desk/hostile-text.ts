@@ -185,6 +185,7 @@ async function failJob(log: Log) {
   const view = { ...dead, state: 'ready', attempts, crashes: 0, createdAt: at, runAt: at, error } as const;
   const views: JobViews = {
     list: async () => ({ jobs: [view] }),
+    finished: async () => ({ jobs: [] }),
     show: async () => ({ ...view, cancelAsked: false, ends: [] }),
   };
   return { queue, views };

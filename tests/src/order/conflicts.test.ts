@@ -41,7 +41,7 @@ async function conflictsOf(
         if (await nextResult('commit')) await worker().deliver(10 + remaining.length);
         return store.commit(...args);
       },
-      hold: (...args) => nextResult('hold').then(async () => (await store.hold?.(...args)) ?? false),
+      hold: (...args) => nextResult('hold').then(() => store.hold(...args)),
       transact: (ref, work) =>
         store.transact(ref, async (transaction) => {
           const result = await work(transaction);

@@ -118,12 +118,3 @@ test('an old message is retried if its page of receipts cannot be read', async (
   const consumer = worker({ wrap: (store) => ({ ...store, readReceipts }) });
   assert.deepEqual(await send(consumer, [1]), ['retry STORE_UNAVAILABLE']);
 });
-
-test('a custom store without readReceipts is given no receipts', async () => {
-  const { clock, store, state } = bench();
-  const { readReceipts: _readReceipts, ...custom } = store;
-  const consumer = startForwarder(custom, { clock }, async () => undefined);
-  await send(consumer, range(1, 110));
-  assert.deepEqual([state().receipts, await store.readReceipts?.(REF, 0)], [undefined, []]);
-  assert.deepEqual(await send(consumer, [1]), UNKNOWN);
-});

@@ -22,7 +22,7 @@ test('without Cloud Tasks access, the lookup action explains why it finds no rec
   const world = deskWorld();
   await world.publish('shop', 'later', { dedupId: 'a', delay: '9000' });
   const found = await world.ask('lookup', { q: 'a' });
-  assert.match(JSON.stringify(found), /no reader for Cloud Tasks.*Desk found no record/);
+  assert.match(JSON.stringify(found), /the tasks of .*403.*Desk found no record/);
 });
 
 test("the lookup action reports a stream's missing message, and which message is next after a skip", async () => {

@@ -21,6 +21,7 @@ async function setUp(readers: Readers, beforeCall = async (_api: string, _clock)
   await world.publish('shop', 'paid', { dedupId: 'order-17' });
   const metricReads: string[] = [];
   const cloud = {
+    ...world.desk.cloud,
     async read(kind, name) {
       if (kind !== 'subscriptions' || !name.endsWith('/out')) throw notReadableError('denied');
       await beforeCall('pubsub', clock);

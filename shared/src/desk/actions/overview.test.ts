@@ -85,6 +85,7 @@ async function largeOverview(latencyMs: number) {
   const startMs = clock.now();
   const readTimes: number[] = [];
   const cloud: typeof desk.cloud = {
+    ...desk.cloud,
     series: async (_series, name) => [[clock.now(), name.endsWith('worker.144') ? 1_000 : 0]],
     async read(kind, name) {
       if (kind === 'subscription' && name.includes('worker')) readTimes.push(clock.now() - startMs);

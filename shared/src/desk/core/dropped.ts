@@ -6,8 +6,7 @@ const sumOf = (points: readonly Point[]): number => points.reduce((sum, [, count
 
 /** Reads all functions at once. The result returns a count for each step since the first drop, if there is one. */
 export async function readDropped({ cloud, description }: Deployment, { fromMs, toMs, stepMs }: Period) {
-  const allSeries =
-    (await cloud.dropped?.(description.project, { fromMs, toMs, stepMs }).catch(() => [])) ?? [];
+  const allSeries = await cloud.dropped(description.project, { fromMs, toMs, stepMs }).catch(() => []);
   return (consumer: string, reason: 'duplicate' | 'stale') => {
     const service = description.functions.find((each) => each.consumer === consumer)?.service;
     const metrics = allSeries.filter((each) => each.reason === reason && service?.endsWith(each.service));

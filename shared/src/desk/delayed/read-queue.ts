@@ -2,7 +2,6 @@
 import { sleep } from '../../core/clock.ts';
 import { PermanentError } from '../../core/errors.ts';
 import type { TaskPage } from '../core/cloud.ts';
-import { notReadableError } from '../core/deployment.ts';
 import type { Desk } from '../core/desk.ts';
 
 const FIRST_PAGE_SIZE = 100;
@@ -12,16 +11,12 @@ const TARGET_PAGE_BYTES = 4_000_000;
 /** Together, they outlast a quota for one minute. */
 const BACKOFFS_MS = [1_000, 4_000, 15_000, 45_000];
 
-export const noTaskClientError = (): PermanentError =>
-  notReadableError('Desk has no client for Cloud Tasks.');
-
 /** A scan cannot be resumed, so it repeats a failed call until the monotonic `deadline`. */
 export async function* readQueue(
   { cloud, clock }: Desk,
   queue: string,
   deadline: number,
 ): AsyncGenerator<TaskPage> {
-  if (cloud.sizedTasks === undefined) throw noTaskClientError();
   let pageToken: string | undefined;
   let pageSize = FIRST_PAGE_SIZE;
   for (let failures = 0; ; ) {

@@ -151,7 +151,7 @@ export const fastHoldScenario: Scenario<Stores> = {
     assert(second && fifth);
     await streams.stop();
     const create = [second, fifth].map((held) => ({ ...held, unchecked: { epoch: 'epoch' } }));
-    assert(await store.hold?.(refOf('fast'), { commit: 'fast', readyAt: clock.now(), create }));
+    assert(await store.hold(refOf('fast'), { commit: 'fast', readyAt: clock.now(), create }));
   },
 
   async resume({ firestore }, run) {
