@@ -20,7 +20,7 @@ import {
   republisherService,
   required,
   topic,
-} from 'pubsub-guarantees/internal/environment';
+} from 'pubsub-guarantees/environment';
 import type { Callers } from './auth.ts';
 
 export type Config = Readonly<{

@@ -10,14 +10,8 @@ import { connect } from 'node:net';
 import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import {
-  freePorts,
-  PROGRAM_PRELOAD,
-  seedFrom,
-  type Stack,
-  startStack,
-  until,
-} from 'pubsub-guarantees-emulator';
+import { PROGRAM_PRELOAD, seedFrom, type Stack, startStack, until } from 'pubsub-guarantees-emulator';
+import { freePorts } from '../../emulator/src/free-ports.ts';
 
 const PROJECT = 'demo-project';
 const QUEUES = ['delay-1', 'delay-2'];

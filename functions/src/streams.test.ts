@@ -16,14 +16,8 @@ import type { PayloadStore } from 'pubsub-guarantees/payload';
 import { firestoreCounters } from 'pubsub-guarantees/order/firestore';
 import { firestoreOutbox } from 'pubsub-guarantees/outbox/firestore';
 import { firestorePayloads } from 'pubsub-guarantees/payload/firestore';
-import {
-  freePorts,
-  PROGRAM_PRELOAD,
-  seedFrom,
-  type Stack,
-  startStack,
-  until,
-} from 'pubsub-guarantees-emulator';
+import { PROGRAM_PRELOAD, seedFrom, type Stack, startStack, until } from 'pubsub-guarantees-emulator';
+import { freePorts } from '../../emulator/src/free-ports.ts';
 
 const PROJECT = 'demo-project';
 const SECOND_MS = 1_000;

@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as wait } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { freePorts } from 'pubsub-guarantees-emulator';
+import { freePorts } from '../../../emulator/src/free-ports.ts';
 import { startOfficialFirestore, startOfficialPubsub } from 'pubsub-guarantees-emulator/official';
 import type { JavaEmulators } from './java.ts';
 import { answers, FIRESTORE, type Probe, PUBSUB, TASKS } from './probe.ts';

@@ -1,6 +1,6 @@
 /** Reads the environment of a deployed Desk. No setting can disable authentication. */
 import { type Description, parseDescription, type Role, ROLES } from 'pubsub-guarantees/desk';
-import { bad, choice, type Environment, optional, required } from 'pubsub-guarantees/internal/environment';
+import { bad, choice, type Environment, optional, required } from 'pubsub-guarantees/environment';
 
 export type Config = Readonly<{
   description: Description;

@@ -9,7 +9,7 @@ import {
   republisherService,
   required,
   topic,
-} from 'pubsub-guarantees/internal/environment';
+} from 'pubsub-guarantees/environment';
 import { envChoice } from './env-keys.ts';
 
 export type DelayConfig = Readonly<{

@@ -1,12 +1,5 @@
 /** Reads the variables for `DEDUP_STORE=postgres`. */
-import {
-  bad,
-  badSecret,
-  choice,
-  type Environment,
-  optional,
-  required,
-} from 'pubsub-guarantees/internal/environment';
+import { bad, badSecret, choice, type Environment, optional, required } from 'pubsub-guarantees/environment';
 import {
   IDENTIFIER_RULE,
   isIdentifier,

@@ -1,12 +1,5 @@
 /** Reads the variables of the `saga` function. */
-import {
-  bad,
-  choice,
-  type Environment,
-  optional,
-  required,
-  topic,
-} from 'pubsub-guarantees/internal/environment';
+import { bad, choice, type Environment, optional, required, topic } from 'pubsub-guarantees/environment';
 
 export type SagaConfig = Readonly<{
   /** The full name of the topic that receives starts, replies and timers. */

@@ -10,7 +10,7 @@ import {
   optional,
   required,
   taskQueue,
-} from 'pubsub-guarantees/internal/environment';
+} from 'pubsub-guarantees/environment';
 
 export type WakeConfig = Readonly<{
   /** The full queue name. Unlike the delay queue, this queue limits attempts. */

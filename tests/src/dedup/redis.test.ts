@@ -4,7 +4,7 @@ import { type AddressInfo, connect as connectTo, createServer } from 'node:net';
 import { describe, test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Redis } from 'ioredis';
-import { turnsDuring } from 'pubsub-guarantees-emulator';
+import { turnsDuring } from '../../../emulator/src/cpu-time.ts';
 import { codeOf } from '#shared/core/errors.ts';
 import type { ClaimStore } from '#shared/dedup/claim-store.ts';
 import { claimed, claimStoreContract, request } from '#shared/contracts/dedup/store.ts';

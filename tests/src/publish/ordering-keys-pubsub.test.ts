@@ -6,13 +6,8 @@ import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { PubSub, v1 } from '@google-cloud/pubsub';
-import {
-  createFaults,
-  type FaultRule,
-  startPubsub,
-  systemClock,
-  turnsDuring,
-} from 'pubsub-guarantees-emulator';
+import { createFaults, type FaultRule, startPubsub, systemClock } from 'pubsub-guarantees-emulator';
+import { turnsDuring } from '../../../emulator/src/cpu-time.ts';
 import { pubsubPublisher, type PubsubPublisherOptions } from '#shared/publish/pubsub.ts';
 
 process.env['METADATA_SERVER_DETECTION'] = 'none';

@@ -4,7 +4,8 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import test, { type TestContext } from 'node:test';
 import { protos, PubSub, type v1 } from '@google-cloud/pubsub';
 import { type handleUnaryCall, Server, ServerCredentials } from '@grpc/grpc-js';
-import { startPubsub, systemClock, turnsDuring, until } from 'pubsub-guarantees-emulator';
+import { startPubsub, systemClock, until } from 'pubsub-guarantees-emulator';
+import { turnsDuring } from '../../../emulator/src/cpu-time.ts';
 import { codeOf } from '#shared/core/errors.ts';
 import type { Attributes, OutgoingMessage } from '#shared/core/message.ts';
 import {

@@ -3,7 +3,8 @@ import { createServer, type Socket } from 'node:net';
 import { once } from 'node:events';
 import { test, type TestContext } from 'node:test';
 import { PubSub } from '@google-cloud/pubsub';
-import { startPubsub, systemClock, turnsDuring } from 'pubsub-guarantees-emulator';
+import { startPubsub, systemClock } from 'pubsub-guarantees-emulator';
+import { turnsDuring } from '../../../emulator/src/cpu-time.ts';
 import { subscriptionTimeoutsOf } from '#shared/receive/pubsub-timeouts.ts';
 import { subscriptionWindows } from '#shared/receive/pubsub.ts';
 

@@ -6,7 +6,8 @@ import { chmodSync } from 'node:fs';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { answering, freePort, type RunningPostgres, unprivileged } from 'pubsub-guarantees-emulator';
+import { freePort, type RunningPostgres } from 'pubsub-guarantees-emulator';
+import { answering, unprivileged } from '../../../emulator/src/postgres/postgres-server.ts';
 import { end } from './child-processes.ts';
 import { needsPostgres } from './postgres-server.ts';
 

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Cluster, Redis } from 'ioredis';
-import { freePorts } from 'pubsub-guarantees-emulator';
+import { freePorts } from '../../../emulator/src/free-ports.ts';
 import { startRedis } from './redis-server.ts';
 
 export type RunningCluster = Readonly<{

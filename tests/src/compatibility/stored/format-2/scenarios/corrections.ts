@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { ack, deadLetter, PermanentError } from 'pubsub-guarantees';
 import { deadLettering } from 'pubsub-guarantees/dead-letters';
-import { type Desk, keepDeadLetters, sweepPlans } from 'pubsub-guarantees/desk';
+import { type Desk, keepDeadLetters } from 'pubsub-guarantees/desk';
+import { sweepPlans } from 'pubsub-guarantees/internal/desk';
 import { select } from 'pubsub-guarantees/policies';
 import { memoryPublisher } from 'pubsub-guarantees/testing';
 import { CONSUMER, message, PROJECT, type Run, type Scenario, textOf, topic } from '../scenario.ts';
