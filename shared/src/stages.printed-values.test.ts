@@ -144,7 +144,7 @@ for (const [body, warningCount] of [
     );
   });
 
-test('under onMissing: continue, a printed form never stops a message that 0.2.0 runs', async () => {
+test('under onMissing: continue, a printed form never stops a message', async () => {
   const selectors = { delay: 'body:/in', sequence: 'body:/n', sequenceKey: 'value:k' };
   const { send, warnings } = start(['later', 'inOrder'], select(selectors, { onMissing: 'continue' }));
   for (const body of [{ n: 1, in: '5m0s' }, { n: '007' }, { n: 0 }])

@@ -81,7 +81,7 @@ test('a task body keeps its ledger entry and payload reference', () => {
   });
 });
 
-test('a task without an entry or payload uses format version 1, which older republishers can read', () => {
+test('a task without an entry or payload uses format version 1', () => {
   const { message: _message, ...header } = delayed;
   const json = Buffer.from(JSON.stringify(header));
   const bytes = encodeDelayed(delayed);

@@ -92,7 +92,7 @@ for (const [name, subject, variables, attributes, expected] of [
   ['pipeline', 'a message with a selected ID', SELECTOR, {}, { ...CLAIM, ...FORWARD }],
   ['pipeline', "a stream's first message", {}, NUMBERED, { ...STREAM, ...CLAIM, ...FORWARD }],
   ['pipeline', 'a delayed message with a selected ID', SELECTOR, { delay: '1h' }, TASK],
-]) {
+] as const) {
   test(`${name} makes a fixed number of calls for ${subject}`, async () => {
     assert.deepEqual(await countCalls(name, variables, attributes), expected);
   });

@@ -1,4 +1,4 @@
-/** For each kind of plan, a situation that needs it, an input without any option newer than 0.14.0, and its effect. */
+/** For each kind of plan, a situation that needs it, an input, and its effect. */
 import assert from 'node:assert/strict';
 import { PermanentError } from '#shared/core/errors.ts';
 import { silent } from '#shared/core/log.ts';
@@ -147,6 +147,14 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
       world.run('dead-letters relaunch', SHOP).then(() => world.returned()[0]?.attributes['region']);
     return { input: { ...SHOP, set: 'region=eu' }, observe, expected: 'eu' };
   },
+  async 'dead-letters erase'(world) {
+    await failOnce(world, { customer: '17' });
+    return {
+      input: { where: 'attribute:customer=17' },
+      observe: countDeadLetters(world, 'open'),
+      expected: 0,
+    };
+  },
   async 'dead-letters discard'(world) {
     await failOnce(world, { dedupId: 'a' });
     return { input: SHOP, observe: countDeadLetters(world, 'discarded'), expected: 1 };
@@ -238,12 +246,7 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
   },
 };
 
-/** Kinds that 0.14.0 does not have, so its worker cannot run them. */
-const NEWER_KINDS = new Set(['dead-letters erase']);
-
-export const RELEASED_KINDS: readonly string[] = PLAN_KINDS.map(({ name }) => name).filter(
-  (name) => !NEWER_KINDS.has(name),
-);
+export const KINDS: readonly string[] = PLAN_KINDS.map(({ name }) => name);
 
 /** Prepares the scenario of a kind, and drafts its plan with this tree's command. */
 export async function draftScenario(world: DeskWorld, kind: string) {

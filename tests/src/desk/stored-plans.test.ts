@@ -1,14 +1,14 @@
 /** A worker rejects a plan with an unknown option, and the deployed worker may be older than the command. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readItems, readPlan } from '#shared/desk/plans/plan.ts';
 import { deskWorld } from '#shared/fixtures/desk-world.ts';
-import { draftScenario, readStoredInput, RELEASED_KINDS } from './plan-scenarios.ts';
+import { draftScenario, readStoredInput, KINDS } from './plan-scenarios.ts';
 
-/** The keys that 0.14.0 stores for each scenario. release.check.ts compares the inputs with that release itself. */
+/** The keys that each scenario stores. The previous release's worker must know them all. */
 const RELEASED_KEYS: Readonly<Record<string, string>> = {
   'dead-letters relaunch': 'consumer force ids maxLateness maxLiveAge rate unordered',
   'dead-letters edit': 'consumer ids newDedupIds rate set unset',
+  'dead-letters erase': 'ids rate where',
   'dead-letters discard': 'consumer ids rate state',
   'dead-letters restore': 'consumer ids rate state',
   'streams resume': 'keys maxLateness maxLiveAge rate',
@@ -24,11 +24,11 @@ const RELEASED_KEYS: Readonly<Record<string, string>> = {
   'sagas settle': 'instances maxLateness maxLiveAge outcome rate saga step',
   'jobs relaunch': 'ids maxLateness maxLiveAge rate role',
   'jobs discard': 'ids rate role',
-  replay: 'consumer from maxLateness maxLiveAge rate to unverified',
+  replay: 'consumer from maxLateness maxLiveAge newDedupIds rate to unverified',
 };
 
-for (const kind of RELEASED_KINDS) {
-  test(`a plan of "${kind}" without a new option stores the keys of 0.14.0`, async () => {
+for (const kind of KINDS) {
+  test(`a plan of "${kind}" stores only options that the previous release knows`, async () => {
     const world = deskWorld();
     const { id } = await draftScenario(world, kind);
     assert.equal(
@@ -46,13 +46,3 @@ for (const kind of RELEASED_KINDS) {
     assert.notDeepEqual(await observe(), expected);
   });
 }
-
-test('an edit stores another version for an empty ID, so that the worker of 0.14.0 skips it', async () => {
-  const world = deskWorld();
-  const { desk, ask, list } = world;
-  await world.publish('shop', 'tick', { dedupId: '' });
-  const { id } = await ask('dead-letters edit', { consumer: 'shop', newDedupIds: true });
-  const [item] = await readItems(desk.records, (await readPlan(desk.records, id)).value);
-  const deadLetter = await desk.records.get('dead-letters', (await list())[0]!.id);
-  assert.equal(item?.version, `empty-id/${deadLetter?.version}`);
-});

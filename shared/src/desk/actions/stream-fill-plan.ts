@@ -41,11 +41,7 @@ async function buildFillMessage(
     addRemark?.(`An outbox may have the original, but cannot be read: ${textOf(error)}`);
     return undefined;
   });
-  if (rows?.skipped.length === 0) {
-    if (!rows.isPostgres) return `the outbox has the original message ${number}: use streams repair`;
-    // Releases up to 0.2.0 accept this fill.
-    addRemark?.(`The Postgres outbox has the original message ${number}. Prefer streams repair.`);
-  }
+  if (rows?.skipped.length === 0) return `the outbox has the original message ${number}: use streams repair`;
   const sequenceAttributes = { [ATTRIBUTE.sequenceKey]: key, [ATTRIBUTE.sequence]: String(number) };
   const attributes = { ...parameter.parseAttributes('set', set), ...sequenceAttributes };
   const draftMessage: Message = {

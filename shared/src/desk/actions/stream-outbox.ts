@@ -10,7 +10,7 @@ import { annotateIfRoom } from '../../publish/annotate.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import type { Desk } from '../core/desk.ts';
 
-type OutboxStream = Readonly<{ outbox: RelayStore; ref: StreamRef; isPostgres: boolean }>;
+type OutboxStream = Readonly<{ outbox: RelayStore; ref: StreamRef }>;
 type NumberRange = Readonly<{ from: number; to: number }>;
 
 /** The relay's page size. Each row may hold 1 MB. */
@@ -25,8 +25,7 @@ export async function findOutboxStream(
   for (const open of [async () => desk.storesOf(receiver).outbox, desk.postgresOutbox]) {
     const outbox = await open?.();
     const ref = await outbox?.streamOf(key);
-    if (outbox && ref && ref.epoch === (epoch ?? ref.epoch))
-      return { outbox, ref, isPostgres: open === desk.postgresOutbox };
+    if (outbox && ref && ref.epoch === (epoch ?? ref.epoch)) return { outbox, ref };
   }
   return undefined;
 }
@@ -51,7 +50,7 @@ export async function inspectOutboxRange(
     }
     lastNumber = rows.at(-1)?.place.number ?? to;
   }
-  return { skipped, topics, isPostgres: stream.isPostgres };
+  return { skipped, topics };
 }
 
 /** A deployed Desk cannot publish to a subscriber's own topic. A row of another topic must not bypass that topic. */

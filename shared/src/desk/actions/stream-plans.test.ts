@@ -325,11 +325,11 @@ test('streams repair uses the return topic for a row that has only a topic ID', 
   assert.deepEqual([world.effects.length, world.returned().length], [2, 1]);
 });
 
-test('streams fill only warns if the Postgres outbox has the original', async () => {
+test('streams fill is rejected if the Postgres outbox has the original', async () => {
   const world = await afterLoss(2);
   moveToSecondOutbox(world);
-  const { remarks } = await world.ask('streams fill', { key: 'k', number: 1, data: btoa('x') });
-  assert.match(remarks.join(), /Prefer streams repair/);
+  const fill = world.run('streams fill', { key: 'k', number: 1, data: btoa('x') });
+  await assert.rejects(fill, /the outbox has the original message 1: use streams repair/);
 });
 
 test('an unreadable outbox is reported by streams repair, and does not prevent a fill', async () => {

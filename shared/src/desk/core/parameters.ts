@@ -156,15 +156,6 @@ export const flag = (help: string): Parameter<boolean> => ({
   },
 });
 
-/**
- * A flag that is undefined unless it is set. Use it to add a flag to a plan, because an older worker rejects a plan that
- * stores an unknown option.
- */
-export const sparseFlag = (help: string): Parameter<true | undefined> => ({
-  ...flag(help),
-  parse: (name, rawValue) => flag(help).parse(name, rawValue) || undefined,
-});
-
 const MAX_PAGE_SIZE = 200;
 
 /** A list of at most one page of strings. Duplicates are removed. */

@@ -24,7 +24,7 @@ for (const [where, comparison, remark] of [
 ] as const)
   test(`${JSON.stringify(where)} compares as ${comparison}`, () => {
     const remarks: string[] = [];
-    const filter = createValueFilter(where, (text) => remarks.push(text))!;
+    const filter = createValueFilter([where].flat(), (text) => remarks.push(text))!;
     assert.equal(filter.compare(message), comparison);
     filter.finish();
     assert.match(remarks.join(), remark);

@@ -31,23 +31,23 @@ export const newDedupIdFor = (desk: Desk, letter: DeadLetter, message: Message):
     message.data,
   );
 
-/** Returns a function for one dry run, which tells why a dead letter needs a new ID, or undefined if it needs none. */
+/** Returns a function for one dry run, which tells whether a dead letter's ID is empty or has a conflict. */
 export function createIdCheck(
   desk: Desk,
   addRemark: (text: string) => void,
-): (letter: DeadLetter, message: Message) => Promise<'empty' | 'conflict' | undefined> {
+): (letter: DeadLetter, message: Message) => Promise<boolean> {
   const contentByNewId = new Map<string, string>();
   return async (letter, storedMessage) => {
     const message = withSelectedId(desk, letter, storedMessage);
-    if (message.attributes[ATTRIBUTE.dedupId] === '') return 'empty';
+    if (message.attributes[ATTRIBUTE.dedupId] === '') return true;
     // A stream that has passed the message would hide the conflict.
     const attributes = omitAttributes(message.attributes, SEQUENCE_ATTRIBUTES);
     const { recorded } = await predictResend(desk, receiverOf(desk, letter), { ...message, attributes });
-    if (!recorded?.hasOtherData) return undefined;
+    if (!recorded?.hasOtherData) return false;
     if (letter.reason !== 'DEDUP_CONFLICT') addRemark(CHANGED_RETRY_REMARK);
     const [newId, content] = [newDedupIdFor(desk, letter, storedMessage), contentHash(message)];
     if ((contentByNewId.get(newId) ?? content) !== content) addRemark(SHARED_ID_REMARK);
     contentByNewId.set(newId, content);
-    return 'conflict';
+    return true;
   };
 }

@@ -32,7 +32,7 @@ export async function searchDeadLetters(
   actor: Actor,
 ): Promise<SearchResult> {
   const { where, state, pageSize } = input;
-  if (where !== undefined) assertCanSeeData(actor);
+  if (where.length > 0) assertCanSeeData(actor);
   const remarks = new Set<string>();
   const valueFilter = createValueFilter(where, (text) => remarks.add(text));
   const deadline = clock.monotonic() + TIMEOUT_MS;

@@ -30,7 +30,7 @@ export const hasFilter = ({
   publishedBefore,
   where,
 }: DelayedFilter): boolean =>
-  (ids[0] ?? from ?? before ?? publishedFrom ?? publishedBefore ?? where) !== undefined;
+  (ids[0] ?? from ?? before ?? publishedFrom ?? publishedBefore ?? where[0]) !== undefined;
 
 export const dedupIdOf = ({ id, attributes }: Message): string => attributes[ATTRIBUTE.dedupId] ?? id;
 

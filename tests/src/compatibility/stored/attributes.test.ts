@@ -108,7 +108,7 @@ const SCHEDULES = [
   ['0 9 * * *', '+05:30', '03-30T03:30 03-31T03:30'],
   // Intl reads this abbreviation as Bangladesh.
   ['0 9 * * *', 'BST', '03-30T03:00 03-31T03:00'],
-];
+] as const;
 
 const croner = await importCroner();
 

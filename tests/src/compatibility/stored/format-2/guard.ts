@@ -1,11 +1,14 @@
 /**
  * Tests a store against the data that an earlier release recorded. The current code must resume the recorded work and
- * still write every recorded field.
+ * still write every recorded field that the previous release needs.
  */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { type Release, readIndex, readScenario, scenariosOf } from './recordings.ts';
 import { type Backend, type Database, type Dump, type InTransit, type Run, startRun } from './scenario.ts';
+
+/** The previous release reads `where` as a list too, so it is only written as a list. */
+const REPLACED_FIELD = /\.input\.where: string$/;
 
 export async function guardRecordings<Stores>(
   t: TestContext,
@@ -56,14 +59,16 @@ export async function guardRecordings<Stores>(
       );
     }
 
-    // No field may disappear, because processes of the older release read the current code's records during a rollout.
+    // No field may disappear, because processes of the previous release read the current code's records during a rollout.
     await t.test(`${name}: the current code writes every recorded field`, () =>
       withDatabase(undefined, async (database, run) => {
         await scenario.write(database.stores, run);
         const inTransit = listInTransit({ messages: run.publisher.published, tasks: run.queue.created });
         const written = new Set(listFields({ ...(await database.records()), ...inTransit }));
         assert.notDeepEqual(recordedFields, []);
-        const missing = [...new Set(recordedFields)].filter((field) => !written.has(field));
+        const missing = [...new Set(recordedFields)].filter(
+          (field) => !written.has(field) && !REPLACED_FIELD.test(field),
+        );
         assert.deepEqual(missing, []);
       }),
     );
