@@ -83,7 +83,7 @@ export function layerOf([own, base = own]: Layers, keys: ConfigPath): Layer {
 /** Returns the absolute paths of the config files of all environments: the base, and each file that extends it. */
 export function findEnvironmentFiles({ path, layers }: Config): string[] {
   const folder = dirname(path);
-  const basePath = join(folder, basename(layers?.()[1].path ?? path));
+  const basePath = join(folder, basename(layers?.[1].path ?? path));
   const extendsBase = (file: string): boolean => {
     try {
       return statSync(file).isFile() && basePathOf(readLayer(file)) === basePath;

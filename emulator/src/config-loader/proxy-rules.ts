@@ -1,6 +1,5 @@
 /**
  * Finds the mistakes of a service with `url`. No message quotes a URL, whose path or query can hold a token.
- * terraform/modules/config/proxy.tf has the same checks.
  */
 import { nearest } from '../input/index.js';
 import { millisecondsOf, PROXY_RULES, usesQueue } from '../model/index.js';
@@ -32,7 +31,7 @@ function explainUrl(url: string, name: string, config: Config): string | undefin
   if (!URL.canParse(url)) return 'has an invalid host or port';
   if (new URL(url).origin.match(PROXY_RULES.runOrigin)?.[1] === name)
     return `belongs to the Cloud Run service ${name}, and the proxy cannot have the same name. Rename this entry, for example to ${name}-in`;
-  const layers = config.layers?.();
+  const { layers } = config;
   const source = layers && layerOf(layers, ['services', name, 'url']);
   if (source === layers?.[0] || memberOf(source?.value, 'project') === config.project) return undefined;
   return `is inherited by another project, which would call the same endpoint. Set services.${name}.url in ${layers?.[0].path}`;

@@ -7,15 +7,6 @@ const STORES = 'stores: { postgres: {}, redis: {} }\n';
 const subscriber = (keys: string): string => `subscribers:\n  billing: { topic: orders, ${keys} }\n`;
 const forwarder = (keys: string): string => `functions:\n  unique: { from: orders, to: unique, ${keys} }\n`;
 
-test('PUBSUB_GUARANTEES has version 2 only if an older library would run a subscriber wrongly', () => {
-  const versionOf = (text: string): number => deriveTopology(load(text + STORES)).app.version;
-  for (const keys of ['once: true', 'once: true, inbox: false', 'once: true, store: firestore'])
-    assert.equal(versionOf(subscriber(keys)), 1, keys);
-  assert.equal(versionOf(forwarder('kind: dedup, store: redis')), 1);
-  for (const keys of ['inbox: true', 'store: postgres', 'once: true, store: redis'])
-    assert.equal(versionOf(subscriber(keys)), 2, keys);
-});
-
 test("a function's store sets DEDUP_STORE, and the function passes its startup checks", async () => {
   for (const [store, expected] of [['firestore'], ['postgres', 'postgres'], ['redis', 'redis']]) {
     const config = load(forwarder(`kind: pipeline, store: ${store}`) + STORES);

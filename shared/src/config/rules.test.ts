@@ -12,7 +12,6 @@ import {
   type Rule,
   STORES_KEYS,
   SUBSCRIBER_KEYS,
-  VERSION_2_RULES,
   WARNINGS,
 } from './index.ts';
 
@@ -65,7 +64,7 @@ test('a rule applies if its key is set and its "when", "all" and "unless" condit
 test('every path in a rule or a warning is a key of the config model', () => {
   const tables = [SUBSCRIBER_KEYS, FUNCTION_KEYS, STORES_KEYS, { stores: FILE_KEYS.stores }];
   const known = tables.flatMap((table) => flattenKeys(table)).map(([path]) => path);
-  const used = [...fileRules(), ...WARNINGS, ...VERSION_2_RULES].flatMap((rule) => [
+  const used = [...fileRules(), ...WARNINGS].flatMap((rule) => [
     ...rule.keys,
     ...conditionsOf(rule)
       .map(parseCondition)

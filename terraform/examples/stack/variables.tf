@@ -4,7 +4,7 @@ variable "project_number" {
 }
 
 variable "packages" {
-  description = "The folder that `npm run package` writes to."
+  description = "The folder that `pubsub-guarantees package` wrote for this example's config file."
   type        = string
   default     = "../../../build"
 }

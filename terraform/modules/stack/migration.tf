@@ -95,7 +95,7 @@ resource "google_cloud_run_v2_job" "migration" {
       }
 
       dynamic "vpc_access" {
-        for_each = local.config.network[*]
+        for_each = local.network[*]
 
         content {
           egress = "PRIVATE_RANGES_ONLY"

@@ -39,7 +39,7 @@ export function functionChild(derivedFunction: DerivedFunction, settings: ChildS
       `--port=${port}`,
       '--signature-type=http',
     ],
-    env: { ...processVariables(settings), ...functionVariables(derivedFunction, settings) },
+    env: { ...functionVariables(derivedFunction, settings), ...processVariables(settings) },
   });
 }
 
@@ -50,7 +50,10 @@ export function functionChild(derivedFunction: DerivedFunction, settings: ChildS
 export function createFunctionHostChild(settings: ChildSettings): Child {
   const { functions } = settings.topology;
   const ports = functions.map(({ name }) => portOf(urlOfFunction(name, settings.urls.functions)));
-  const environments = functions.map((each) => [each.name, functionVariables(each, settings)]);
+  const environments = functions.map((each) => [
+    each.name,
+    { ...functionVariables(each, settings), ...processVariables(settings) },
+  ]);
   const log = filteredLog(settings);
   return createChild({
     name: 'functions',

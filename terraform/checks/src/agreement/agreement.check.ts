@@ -1,6 +1,6 @@
 /**
- * Checks that the config loader, Terraform, the deploy script and the running code accept and reject the same generated
- * config files. The gate uses a fixed sample of the files, and the full run uses all of them.
+ * Checks that the config loader, the deploy script and the running code accept and reject the same generated config
+ * files, and that Terraform's modules accept each file that the loader accepts. Only the full run uses all the files.
  */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
@@ -43,14 +43,18 @@ function sampleOf(files: readonly string[]): readonly string[] {
 
 async function verdictsOf(files: readonly string[]): Promise<Verdicts[]> {
   const { folder, apis } = there!;
+  const loaded: Verdict[] = [];
+  for (const text of files) loaded.push(await inLoader(text, join(folder, 'pubsub-guarantees.yaml')));
+  // A file that the loader rejects never reaches Terraform.
+  const accepted = files.filter((_, index) => loaded[index]?.errors.length === 0);
   const planned: Verdict[] = [];
-  for (let start = 0; start < files.length; start += BATCH_SIZE)
-    planned.push(...(await inTerraform(there!, files.slice(start, start + BATCH_SIZE))));
+  for (let start = 0; start < accepted.length; start += BATCH_SIZE)
+    planned.push(...(await inTerraform(there!, accepted.slice(start, start + BATCH_SIZE))));
   const verdicts: Verdicts[] = [];
   for (const [index, text] of files.entries()) {
     verdicts.push({
-      loader: await inLoader(text, join(folder, 'pubsub-guarantees.yaml')),
-      terraform: planned[index]!,
+      loader: loaded[index]!,
+      terraform: planned[accepted.indexOf(text)],
       script: await inScript(text, { ...apis.environment, PATH: process.env['PATH'] }),
       code: await inRunningCode(text),
     });
@@ -64,7 +68,7 @@ const report = (files: readonly string[], verdicts: readonly Verdicts[]): string
   );
 
 test(
-  'the loader, Terraform, the deploy script and the code accept and reject the same config files',
+  'Terraform, the deploy script and the code agree with the loader on generated config files',
   needsProvider,
   async (t) => {
     const subscriptions = Object.fromEntries(
@@ -101,19 +105,14 @@ test(
     assert.equal(found.length, 0, `${found.length} disagreements:\n${found.join('\n')}`);
     assert.ok(Math.min(...Object.values(counts)) > 0, JSON.stringify(counts));
 
-    await t.test('the comparison detects a validation rule that was removed from Terraform', async () => {
-      const model = join(there!.folder, 'modules/policy/rules/model.tf');
-      await writeFile(
-        model,
-        (await readFile(model, 'utf8')).replace(/^.*"select.deliverAt"\], when.*\n/m, ''),
-      );
-      const both = generateFiles()
-        .filter((text) => /"kind":"delay".*"delay":.*"deliverAt":/.test(text))
+    await t.test('the comparison detects a validation that only Terraform has', async () => {
+      const variables = join(there!.folder, 'modules/policy/variables.tf');
+      const text = await readFile(variables, 'utf8');
+      await writeFile(variables, text.replace('order_lease_seconds >= 1\n', 'order_lease_seconds < 1\n'));
+      const one = files
+        .filter((file, index) => file.includes('"kind":') && verdicts[index]?.terraform)
         .slice(0, 1);
-      assert.match(
-        report(both, await verdictsOf(both)).join(),
-        /terraform accepts it, .*select\.deliverAt of one/,
-      );
+      assert.match(report(one, await verdictsOf(one)).join(), /terraform rejects it: .*order_lease_seconds/);
     });
   },
 );

@@ -30,7 +30,7 @@ export const structuredValueFiles = (): string[] => [
   ].map((settings) => toFile([{ kind: 'subscriber', settings }])),
 ];
 
-/** Returns files with valid and invalid forms of the section `stores`, and with each way to need version 2. */
+/** Returns files with valid and invalid forms of the section `stores`. */
 export const storeFiles = (): string[] => [
   ...[
     {},

@@ -41,7 +41,6 @@ export async function inLoader(text: string, path: string): Promise<Verdict> {
     return {
       errors: [],
       warnings: configWarnings(config).map(withoutLine),
-      version: deriveTopology(config).app.version,
     };
   } catch (error) {
     const { message } = error as Error;
@@ -60,7 +59,7 @@ const unchecked = (text: string): Config => ({
   locate: () => 'unchecked',
 });
 
-/** Only the loader and Terraform check these keys. */
+/** Only the loader checks these keys. */
 const hasDeploymentKeys = (text: string): boolean =>
   /"(services|desk|deployment|topics|subscription)":/.test(text);
 

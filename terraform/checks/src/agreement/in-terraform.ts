@@ -1,5 +1,6 @@
 /**
- * Evaluates the stack module's validations for many config files in one Terraform run, without a provider.
+ * Evaluates the validations of the modules below `stack` for many packaged config files in one Terraform run, without a
+ * provider.
  *
  * A normal plan cannot do this, because a failed validation stops the plan and does not name its module instance. So
  * this file copies the modules without their resources. It turns every validation, precondition and `check` block into
@@ -11,6 +12,7 @@ import { join } from 'node:path';
 import { blocksOf, type Json, type JsonObject, type Module, readModule, textOf } from '../module.ts';
 import { outputOf } from '../plans.ts';
 import type { Terraform } from '../terraform.ts';
+import { writeResolved } from '../write-resolved.ts';
 import type { Verdict } from './verdict.ts';
 
 const QUEUES = 'projects/my-shop/locations/europe-west1/queues';
@@ -32,17 +34,24 @@ const NEIGHBORS = {
 };
 const NEIGHBOR = new RegExp(`module\\.(?=(${Object.keys(NEIGHBORS).join('|')})\\b)`, 'g');
 
-/** Returns Terraform's errors and warnings for each YAML text, and the version that it gives `PUBSUB_GUARANTEES`. */
+/** Returns Terraform's errors and warnings for each YAML text. The loader must accept the texts. */
 export async function inTerraform(there: Terraform, texts: readonly string[]): Promise<readonly Verdict[]> {
   const root = join(there.folder, 'agreement');
   await copyChecks(join(there.folder, 'modules'), root, 'stack');
   await writeFile(join(root, 'texts.json'), JSON.stringify(texts));
+  const configFile = join(there.folder, 'pubsub-guarantees.yaml');
+  for (const [index, text] of texts.entries()) {
+    const packages = join(root, 'packages', String(index));
+    await cp(join(there.folder, '../build'), packages, { recursive: true });
+    await writeFile(configFile, text);
+    await writeResolved(configFile, packages);
+  }
   const files = {
     source: './stack',
     for_each: '${{ for index, text in jsondecode(file("texts.json")) : index => text }}',
     config: '${yamldecode(each.value)}',
     project_number: '123',
-    packages: join(there.folder, '../build'),
+    packages: 'packages/${each.key}',
   };
   const verdicts = { value: '${{ for index, file in module.files : index => file.verdict }}' };
   await writeFile(join(root, 'main.tf.json'), JSON.stringify({ module: { files }, output: { verdicts } }));
@@ -75,7 +84,7 @@ async function copyChecks(from: string, to: string, name: string): Promise<void>
   };
   const outputs = {
     ...(module.resources.length === 0 && mapValues(module.outputs, ({ value = null }) => value)),
-    verdict: { ...verdictOf(module, calls), ...(name === 'stack' && { version: '${local.config.version}' }) },
+    verdict: verdictOf(module, calls),
   };
   const withFakeNeighbors = (text: string): string => text.replaceAll(NEIGHBOR, 'local.neighbors.');
   const locals = usedLocals(
@@ -100,18 +109,7 @@ function toHcl(value: Json): string {
   return `{ ${entries.join(', ')} }`;
 }
 
-/**
- * Removes `depends_on` from a module call. If the call has `for_each`, it is skipped when the config module rejects the
- * file, as in a real plan.
- */
-function withoutDependencies({ depends_on: _dependencies, ...call }: JsonObject): JsonObject {
-  if (call['for_each'] === undefined) return call;
-  const accepted = 'length(module.config.verdict.errors) == 0';
-  return {
-    ...call,
-    for_each: `\${{ for key, value in ${unwrap(call['for_each'])} : key => value if ${accepted} }}`,
-  };
-}
+const withoutDependencies = ({ depends_on: _dependencies, ...call }: JsonObject): JsonObject => call;
 
 function verdictOf(module: Module, calls: readonly (readonly [string, JsonObject])[]): JsonObject {
   const preconditions = module.resources.flatMap(({ body }) =>
@@ -130,7 +128,7 @@ function verdictOf(module: Module, calls: readonly (readonly [string, JsonObject
   return mapValues(Object.entries(conditions), (blocks, kind) => {
     const own = blocks.map(messageIfViolated);
     const called = calls.map(([call, { for_each: each }]) =>
-      each === undefined ? `module.${call}.verdict.${kind}` : `values(module.${call})[*].verdict.${kind}`,
+      each === undefined ? `module.${call}[*].verdict.${kind}` : `values(module.${call})[*].verdict.${kind}`,
     );
     return `\${compact(flatten([${[...own, ...called].join(', ')}]))}`;
   });
