@@ -124,6 +124,7 @@ test("sagas settle stores an editor's reply but hides it from the plan and the a
   const input = { saga: 'trip', ...TICKET_DONE, reply: btoa('{"seat":"secret"}') };
   await assert.rejects(ask('sagas settle', input, { ...EDITOR, role: 'operator' }), /role editor/);
   await assert.rejects(ask('sagas settle', { ...input, reply: btoa('secret') }), /not valid JSON/);
+  await assert.rejects(ask('sagas settle', { ...input, reply: btoa('"é"') }), /reply is not UTF-8/);
   await assert.rejects(ask('sagas settle', { ...input, outcome: 'undone' }), /only with done/);
   const shown = JSON.stringify([await run('sagas settle', input), await ask('audit')]);
   assert.equal((await sagas.instance('trip', 'a'))?.data, '{"seat":"secret"}');
