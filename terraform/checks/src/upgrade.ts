@@ -1,42 +1,52 @@
-/** Deploys with the modules of an earlier commit, and then updates that deployment with today's modules. */
+/** Deploys with the previous release, which is read from the Git history, so that a check can upgrade the deployment. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
+import { mkdirSync, symlinkSync } from 'node:fs';
 import { cp, rm } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
-import { commitOf, type Version } from '../../../tests/src/support/release-table.ts';
-import { type Projects, SCRIPT } from './gcloud-project/project.ts';
+import { join } from 'node:path';
+import { PREVIOUS } from '../../../tests/src/support/release-table.ts';
+import { checkOutRelease } from '../../../tests/src/support/releases.ts';
+import type { UserProject } from './deploy-command/user-project.ts';
 import { listOf, stringOf } from './google/call.ts';
 import type { Resources } from './google/cloud.ts';
 import type { GoogleApis } from './google/server.ts';
 import { actionsOf, lost, type ShownPlan } from './plan-changes.ts';
 import { folderOf, outputOf, runPlan, showPlan, terraformFor } from './plans.ts';
-import { type Run, type Terraform, TERRAFORM_FOLDER } from './terraform.ts';
+import { type Terraform, TERRAFORM_FOLDER } from './terraform.ts';
 
 /** The keys of the resources that hold messages or records. */
 const HOLDS_DATA = /\/(topics|subscriptions|queues|databases|instances)\/[^/:]+$/;
 
-/** It belongs to another project, so `deploy` does not require it to exist. */
-export const PUBLISHER = 'shop@other-project.iam.gserviceaccount.com';
+let previousCheckout: string | undefined;
 
-/** A file of 0.12.0 whose topics can gain `outbox`. Only `pay` sweeps the outbox, and `refunds` has no sweep. */
-export const WITHOUT_OUTBOX_KEY: string = `project: demo-project
-region: europe-west1
-topics:
-  parcels: { publishers: [${PUBLISHER}] }
-  refunds: { publishers: [${PUBLISHER}] }
-subscriptions:
-  tracking: { topic: parcels-sorted }
-functions:
-  parcels: { kind: fifo, from: parcels, to: parcels-sorted }
-  refunds: { kind: dedup, from: refunds, to: refunds-unique }
-  pay: { kind: pipeline, from: payments, to: ready, env: { OUTBOX: "on" } }
-`;
+/** Returns the folder of the previous release, whose code imports its own library. */
+export function checkOutPrevious(): string {
+  if (previousCheckout === undefined) {
+    previousCheckout = checkOutRelease(PREVIOUS.commit, ['.']);
+    mkdirSync(join(previousCheckout, 'node_modules'));
+    symlinkSync(
+      join(previousCheckout, 'shared'),
+      join(previousCheckout, 'node_modules/pubsub-guarantees'),
+      'junction',
+    );
+  }
+  return previousCheckout;
+}
 
-export const addOutboxKey = (config: string): string =>
-  config.replaceAll('{ publishers:', '{ outbox: true, publishers:');
+/** Runs the previous release's own `deploy`. Rejects if it fails. */
+export async function deployPrevious(
+  project: UserProject,
+  config: string,
+  tool?: Readonly<{ with: 'gcloud' }>,
+): Promise<void> {
+  const options = { ...tool, yes: true, checkout: checkOutPrevious() } as const;
+  // The release must neither use nor replace the build that the other tests share.
+  const { code, output } = await project.deploy(config, options, { TEST_DEPLOYABLES: undefined });
+  assert.equal(code, 0, output);
+}
 
 /** Replaces the modules and examples in the temporary copy with those of `commit`. */
-export async function checkOut({ folder }: Terraform, commit: string): Promise<void> {
+async function checkOut({ folder }: Terraform, commit: string): Promise<void> {
   const parts = ['modules', 'examples'];
   const input = execFileSync('git', ['archive', commit, ...parts], {
     cwd: TERRAFORM_FOLDER,
@@ -44,20 +54,6 @@ export async function checkOut({ folder }: Terraform, commit: string): Promise<v
   });
   for (const part of parts) await rm(join(folder, part), { recursive: true });
   execFileSync('tar', ['x'], { cwd: folder, input });
-}
-
-/** Returns the path of the release's gcloud script. */
-export async function checkOutScript(all: Projects, version: Version): Promise<string> {
-  const folder = await all.project([]);
-  const input = execFileSync(
-    'git',
-    ['archive', commitOf(version), 'deploy', 'terraform/modules/monitoring'],
-    {
-      cwd: dirname(dirname(SCRIPT)),
-    },
-  );
-  execFileSync('tar', ['x'], { cwd: folder, input });
-  return join(folder, 'deploy/gcloud.sh');
 }
 
 /** Returns each binding of every IAM policy with its condition, and each permission of a custom role. */
@@ -72,12 +68,6 @@ export const listGrants = (resources: Resources): readonly string[] =>
       ...(includedPermissions as readonly string[]).map((permission) => `${key} ${permission}`),
     ])
     .toSorted();
-
-/** Applies a second time if necessary, because the first apply of some releases stops with an inconsistent plan. */
-export async function applyRelease(apply: () => Promise<Run>): Promise<void> {
-  const first = await apply();
-  outputOf(first.output.includes('Provider produced inconsistent final plan') ? await apply() : first);
-}
 
 /** Rejects if `update` deletes a topic, subscription, queue or database, even if it creates it again. */
 export async function assertKeepsData(apis: GoogleApis, update: () => Promise<unknown>): Promise<void> {
@@ -106,10 +96,8 @@ export async function upgradeExample(commit: string, name: string): Promise<read
   const applyPlan = async () => there.run(example, 'apply', '-no-color', '-input=false', 'plan.out');
   try {
     await checkOut(there, commit);
-    await applyRelease(async () => {
-      outputOf(await runPlan(there, name));
-      return applyPlan();
-    });
+    outputOf(await runPlan(there, name));
+    outputOf(await applyPlan());
     await rm(join(there.folder, 'modules'), { recursive: true });
     await cp(join(TERRAFORM_FOLDER, 'modules'), join(there.folder, 'modules'), { recursive: true });
     outputOf(await there.run(example, 'init', '-no-color'));

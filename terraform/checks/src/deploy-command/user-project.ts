@@ -5,6 +5,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { pathToFileURL } from 'node:url';
 
 /**
  * `deploy` uses the doctor's exit code only if default credentials are set. The file need not exist, because the tests
@@ -18,12 +19,12 @@ const SHARED_VARIABLES = {
   TEST_DEPLOYABLES: process.env['TEST_RUN_FOLDER'],
 };
 
-const DEPLOY = new URL('../../../../emulator/src/commands/deploy/index.ts', import.meta.url).href;
+const CHECKOUT = join(import.meta.dirname, '../../../..');
 
 /** Runs `deploy` with a fake doctor that only prints the project. The real doctor would call Google. */
-const PROGRAM = `
+const programOf = (checkout: string): string => `
 import { readFileSync } from 'node:fs';
-import { runDeploy } from ${JSON.stringify(DEPLOY)};
+import { runDeploy } from ${JSON.stringify(pathToFileURL(join(checkout, 'emulator/src/commands/deploy/index.ts')).href)};
 const doctor = async (file) => (console.log('doctor:', JSON.parse(readFileSync(file)).project), 0);
 process.exitCode = await runDeploy({ ...JSON.parse(process.argv[1]), doctor }).catch((error) => {
   console.error('error:', error.message);
@@ -43,6 +44,8 @@ type Options = Readonly<{
   checkPlan?: string;
   /** The text on standard input. */
   input?: string;
+  /** The checkout of another release, whose `deploy` runs instead of today's. */
+  checkout?: string;
 }>;
 
 export type UserProject = Readonly<{
@@ -71,12 +74,12 @@ export async function userProject(
   const PATH = `${join(folder, 'bin')}${delimiter}${process.env['PATH'] ?? ''}`;
   return {
     folder,
-    async deploy(config, { input = '', ...options }, variables = {}) {
+    async deploy(config, { input = '', checkout = CHECKOUT, ...options }, variables = {}) {
       await writeFile(join(folder, 'pubsub-guarantees.yaml'), config);
       const all = JSON.stringify({ with: 'terraform', dryRun: false, yes: false, ...options });
       const child = spawn(
         process.execPath,
-        ['--conditions=source', '--input-type=module', '-e', PROGRAM, all],
+        ['--conditions=source', '--input-type=module', '-e', programOf(checkout), all],
         {
           cwd: folder,
           env: { PATH, HOME: folder, ...SHARED_VARIABLES, ...environment, ...variables },

@@ -1,0 +1,2 @@
+# The file that existing.yaml extends.
+region: europe-west1
