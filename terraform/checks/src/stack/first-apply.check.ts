@@ -11,6 +11,7 @@ import { listOf, stringOf } from '../google/call.ts';
 import { needsProvider } from '../google/server.ts';
 import { outputOf } from '../plans.ts';
 import { terraform } from '../terraform.ts';
+import { writeResolved } from '../write-resolved.ts';
 import { assertOrder, initRoot, planStack, ROOT } from './root.ts';
 
 const HEAD = 'project: demo-project\nregion: europe-west1\n';
@@ -25,6 +26,7 @@ async function newProject(t: TestContext, keepQueues: readonly string[]) {
   await write('override.tf', `module "guarantees" { keep_queues = ${JSON.stringify(keepQueues)} }`);
   const apply = async (config: string): Promise<string> => {
     await write('pubsub-guarantees.yaml', HEAD + config);
+    await writeResolved(join(there.folder, ROOT, 'pubsub-guarantees.yaml'), there.folder);
     return outputOf(await there.run(ROOT, 'apply', '-no-color', '-auto-approve'));
   };
   return { apis: there.apis, there, apply };

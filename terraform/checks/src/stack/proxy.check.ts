@@ -93,8 +93,11 @@ test('the plan of services with url', needsProvider, async (t) => {
 
   await t.test('neither the printed plan nor an error has the token', async () => {
     assert.doesNotMatch(outputOf(await there.run(ROOT, 'show', '-no-color', 'plan.out')), /hunter2/);
-    const failure = JSON.stringify(await runStackPlan(there, CONFIG.replace('https:', 'http:')));
-    assert.match(failure, /services.plain.url is not valid/);
-    assert.doesNotMatch(failure, /hunter2/);
+    const invalid = await runStackPlan(there, CONFIG.replace('https:', 'http:')).catch(String);
+    // The edited file stays, and now differs from the packaged file.
+    const stale = await there.run(ROOT, 'plan', '-no-color', '-input=false', '-refresh=false');
+    assert.match(JSON.stringify(invalid), /services.plain.url is not valid/);
+    assert.match(JSON.stringify(stale), /differs from the packaged config file in: services/);
+    assert.doesNotMatch(JSON.stringify([invalid, stale]), /hunter2/);
   });
 });
