@@ -6,7 +6,9 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { guarantees, retry } from 'pubsub-guarantees/app';
 import { freePort, until } from 'pubsub-guarantees-emulator';
+import { omitAttributes } from '#shared/core/attributes.ts';
 import type { Attributes } from '#shared/core/message.ts';
+import { RECEIVED_MARK } from '#shared/core/own-attributes.ts';
 import { memoryLog } from '#shared/fixtures/deliveries.ts';
 import { startDevStack } from '../../../emulator/src/commands/dev/stack.ts';
 import { loadConfig } from '../../../emulator/src/config-loader/index.ts';
@@ -51,16 +53,16 @@ for (const delivery of ['pull', 'push']) {
     const forwarded: Attributes[] = [];
     const lines: string[] = [];
     const runs = { polling: 0, flaky: 0 };
-    app.subscribe('reader', ({ attributes }) => void forwarded.push(attributes));
+    // Another client's copy has only the attributes that were published.
+    app.subscribe('reader', ({ attributes }) => forwarded.push(omitAttributes(attributes, [RECEIVED_MARK])));
     app.subscribe('lines', (message) => void lines.push(message.json()));
-    app.subscribe('baskets', async ({ attributes }, { transaction }) => {
-      await Promise.all(['pen', 'ink'].map((line) => app.publish('lines', line, { attributes })));
-      await app.publish('lines', 'pad', { attributes, transaction });
+    app.subscribe('baskets', async ({ ownAttributes: attributes }, { transaction }) => {
+      for (const line of ['pen', 'ink']) await app.publish('lines', line, { attributes, transaction });
     });
-    app.subscribe(
-      'polling',
-      ({ attributes }) => (runs.polling += 1) < 3 && app.publish('polls', 'x', { attributes }),
-    );
+    app.subscribe('polling', ({ ownAttributes: attributes }) => {
+      const dedupId = `poll-${(runs.polling += 1)}`;
+      return runs.polling < 3 && app.publish('polls', 'x', { attributes, dedupId });
+    });
     app.subscribe('flaky', () => (runs.flaky += 1) === 1 && retry(new Error('busy'), '1ms'));
 
     await t.test('a requeue from outside a handler passes a chain of functions again', async () => {
@@ -70,13 +72,13 @@ for (const delivery of ['pull', 'push']) {
       await until(() => forwarded.length === 2);
     });
 
-    await t.test('every part of a split runs', async () => {
+    await t.test('every part of a split with ownAttributes runs', async () => {
       await app.publish('baskets', 'x');
-      await until(() => lines.length === 3);
-      assert.deepEqual(lines.toSorted(), ['ink', 'pad', 'pen']);
+      await until(() => lines.length === 2);
+      assert.deepEqual(lines.toSorted(), ['ink', 'pen']);
     });
 
-    await t.test('a handler requeues its message twice', async () => {
+    await t.test('a handler requeues its message twice with ownAttributes', async () => {
       await app.publish('polls', 'x');
       await until(() => runs.polling === 3);
     });

@@ -9,7 +9,6 @@ import { deploy } from '../backlog/deployment.ts';
 import { play } from './play.ts';
 
 const KEY = 'invoice/17';
-const SUBSCRIBER = { once: false, inbox: false, topic: 'in', returnSubscription: 'return' };
 
 /** Publishes the key's first message. The republisher needs `recordMs` to record that. */
 async function duringPublish(recordMs = 1_500) {
@@ -35,11 +34,10 @@ async function duringPublish(recordMs = 1_500) {
   return {
     put,
     putInHandler: (changed: Attributes = {}) =>
-      withHandlerScope(
-        () => put('next'),
-        SUBSCRIBER,
-        'p',
-      )(aMessage('1', { attributes: { ...target.published[0]!.attributes, ...changed } }), aContext(clock)),
+      withHandlerScope(() => put('next'))(
+        aMessage('1', { attributes: { ...target.published[0]!.attributes, ...changed } }),
+        aContext(clock),
+      ),
     finish: async () => {
       await clock.advance(600_000);
       return [answers[1], stage.published()];
