@@ -39,3 +39,13 @@ test('a missing outcome inside a directly applied middleware does not count towa
   backoff.failed('composed', await run((next) => compose(next, [])), 60_000);
   assert.deepEqual([backoff.noOutcomes('direct'), backoff.noOutcomes('composed')], [0, 1]);
 });
+
+test('a returned failure keeps its meaning, and does not count toward stopping a receiver', async () => {
+  const backoff = createNackBackoff({}, 60_000);
+  const error = new Error('down');
+  const returning = (value) => run(() => compose(async () => value, []));
+  assert.deepEqual(await returning(error), { kind: 'retry', error });
+  const refusal = await returning(new Response(null, { status: 404 }));
+  backoff.failed('refused', refusal, 60_000);
+  assert.deepEqual([refusal.kind, backoff.noOutcomes('refused')], ['deadLetter', 0]);
+});

@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict';
+import { IncomingMessage, ServerResponse } from 'node:http';
+import { Socket } from 'node:net';
 import { test } from 'node:test';
 import { sleep } from '../core/clock.ts';
 import { PermanentError, storeUnavailable } from '../core/errors.ts';
@@ -111,12 +113,43 @@ test('the stored record of a key never changes, and holds only hashes', async ()
   );
 });
 
-test('the compiler rejects work that returns a result, which would count as a success', async () => {
+test('the compiler rejects work that returns a result', async () => {
   const once = setUp().create();
-  // @ts-expect-error A Response is not a failure.
-  assert.equal(await once('a', () => new Response(null, { status: 500 })), true);
+  // @ts-expect-error False could mean a failure, but counts as a success.
+  assert.equal(await once('a', () => false), true);
   // @ts-expect-error The same applies to an async function.
-  assert.equal(await once('b', async () => new Response(null, { status: 500 })), true);
-  // @ts-expect-error An outcome is not a failure either.
-  assert.equal(await once('c', async () => retry(new Error('Later.'))), true);
+  assert.equal(await once('b', async () => ({ ok: false })), true);
+});
+
+const response = (status: number): Response => new Response(null, { status });
+const fetched = (status: number): Response =>
+  Object.defineProperty(response(status), 'url', { value: 'https://mail.example/' });
+const serverResponse = (statusCode: number): ServerResponse =>
+  Object.assign(new ServerResponse(new IncomingMessage(new Socket())), { statusCode });
+
+test('work that returns a failure rejects, and the key can run again', async () => {
+  const once = setUp().create();
+  for (const [result, message] of [
+    [new Error('mine'), /^mine$/],
+    [retry(new Error('mine')), /^mine$/],
+    [response(503), /status 503/],
+    [response(429), /status 429/],
+    [serverResponse(500), /status 500/],
+    [fetched(404), /status 404/],
+    [['sent', new Error('mine')], /list/],
+  ] as const)
+    await assert.rejects(
+      once('k', () => result as never),
+      { message },
+    );
+  assert.equal(await once('k', () => {}), true);
+});
+
+test("work that returns a redirect, a row or its route's own 4xx is done", async () => {
+  const once = setUp().create();
+  const results = [fetched(303), response(409), serverResponse(409), { id: 1, kind: 'retry', error: 'no' }];
+  for (const [index, result] of results.entries()) {
+    const run = (): Promise<boolean> => once(String(index), () => result as never);
+    assert.deepEqual([await run(), await run()], [true, false]);
+  }
 });

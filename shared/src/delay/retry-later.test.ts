@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { deadLettering } from '../dead-letter/dead-lettering.ts';
+import { limitRetryDelay } from '../core/retry-delay.ts';
 import { dedup } from '../dedup/dedup.ts';
 import { memoryClaims } from '../dedup/memory.ts';
 import { contextFor } from '../core/context.ts';
@@ -27,9 +28,9 @@ type Run = Readonly<{ atMs: number; id: string; attributes: Record<string, strin
 /** Creates a topic, a subscription and a handler. The republisher publishes the queue's tasks back to the topic. */
 function world(
   answers: readonly Outcome[],
-  options: Partial<RetryLaterOptions> & { around?: Middleware } = {},
+  options: Partial<RetryLaterOptions> & { around?: Middleware; maxDelayMs?: number } = {},
 ) {
-  const { around, ...rest } = options;
+  const { around, maxDelayMs = Infinity, ...rest } = options;
   const clock = virtualClock();
   const queue = memoryTasks({ clock });
   const dead = memoryPublisher();
@@ -53,7 +54,7 @@ function world(
       source: 's',
       log: { ...silent, warn: (text, fields) => void warnings.push(`${text} ${String(fields?.['code'])}`) },
     });
-    const outcome = await handler(message, context);
+    const outcome = await limitRetryDelay(handler, maxDelayMs)(message, context);
     if (settle(outcome) === 'nack') nacks += 1;
     return outcome;
   };
@@ -126,7 +127,7 @@ test('retryLater uses the retryAfterMs of an error as the delay', async () => {
 });
 
 test('retryLater nacks and releases the claim if the queue is down', async () => {
-  const w = world([retry(busy, '10m')]);
+  const w = world([retry(busy, '10m')], { maxDelayMs: 10_000 });
   w.queue.failOn(1, 'refused');
   const message = w.message();
   assert.deepEqual(await w.deliver(message), retry(busy, '10m'));
@@ -308,10 +309,12 @@ test('retryLater does not add dedupId to a message that is at the size limit', a
   assert.deepEqual(w.runs[0]?.attributes, { a: 'b' });
 });
 
-test("a retry delay that is invalid or over ten years is nacked with the handler's error", async () => {
+test("a retry delay that is invalid or over ten years is a dead letter with the handler's error", async () => {
   for (const after of ['3651d', 'soon'] as const) {
     const w = world([retry(busy, after as '1s')]);
-    assert.partialDeepStrictEqual(await w.deliver(w.message()), { kind: 'retry', error: busy });
+    const outcome = await w.deliver(w.message());
+    assert.partialDeepStrictEqual(outcome, { kind: 'deadLetter', published: true });
+    assert.equal(outcome.error.cause, busy);
   }
 });
 
@@ -353,6 +356,5 @@ test('a fractional retryAfterMs is rounded up, and NaN is a plain nack', async (
   );
   const invalid = asking(NaN);
   await invalid.deliver(invalid.message());
-  assert.deepEqual([invalid.nacks(), invalid.warnings.length], [1, 1]);
-  assert.match(invalid.warnings.join(), /retry delay is ignored/);
+  assert.deepEqual([invalid.nacks(), invalid.warnings.length], [1, 0]);
 });

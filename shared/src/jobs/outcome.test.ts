@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { TransientError } from '../core/errors.ts';
 import { retry } from '../core/outcome.ts';
 import { checkJobs, type Job } from './job.ts';
-import { outcomeToEnding, type JobOutcome } from './outcome.ts';
+import { outcomeOfRun, outcomeToEnding, type JobOutcome } from './outcome.ts';
 
 const end = (outcome: JobOutcome) =>
   outcomeToEnding(outcome, { attempt: 1 } as Job, { minMs: 1_000, maxMs: 9_000 }, 0.5);
@@ -11,13 +11,7 @@ const asking = (retryAfterMs: number) => new TransientError('RATE', 'later', { r
 
 test("a job whose handler requests an invalid retry delay is retried with its role's backoff", () => {
   const error = new TransientError('RATE', 'later');
-  for (const odd of [
-    retry(error, `${NaN}s`),
-    retry(error, '-1s'),
-    retry(asking(NaN)),
-    retry(asking(Infinity)),
-    retry(asking(-1)),
-  ])
+  for (const odd of [retry(error, `${NaN}s`), retry(error, '-1s'), retry(asking(NaN)), retry(asking(-1))])
     assert.deepEqual(end(odd), end(retry(error)));
   assert.partialDeepStrictEqual(end(retry(error, '1.5s')), { ending: { delayMs: 1_500 } });
   assert.partialDeepStrictEqual(end(retry(asking(20.5))), { ending: { delayMs: 21 } });
@@ -35,4 +29,11 @@ test('a job accepts a computed delay or a printed time', () => {
   assert.equal(check({ at: '2030-01-01 01:00:00+01:00' })?.atMs, Date.UTC(2030, 0));
   assert.throws(() => check({ at: '2030-01-01 01:00:00' }), { code: 'INVALID_JOB' });
   assert.partialDeepStrictEqual(end(retry(asking(1), '599.5s')), { ending: { delayMs: 599_500 } });
+});
+
+test('a job whose handler returns a permanent failure or an unclear delay is dead', async () => {
+  for (const result of [new Response(null, { status: 404 }), retry(new Error('busy'), 30 as never)]) {
+    const conclusion = end(await outcomeOfRun(async () => result));
+    assert.partialDeepStrictEqual(conclusion, { ending: { kind: 'dead', error: { code: 'NO_OUTCOME' } } });
+  }
 });

@@ -1,6 +1,5 @@
 /** Runs a handler as an event-driven function, whose runtime acknowledges the event unless the function throws. */
 import { type Clock, systemClock } from '../core/clock.ts';
-import { checkNackDelay } from '../core/ignored-result.ts';
 import type { Duration } from '../core/duration.ts';
 import { codeOf, textOf, TransientError } from '../core/errors.ts';
 import type { Handler } from '../core/handler.ts';
@@ -15,6 +14,7 @@ import {
   name,
   required,
 } from '../core/options.ts';
+import { limitRetryDelay, MAX_POLICY_BACKOFF_MS } from '../core/retry-delay.ts';
 import { checkTimeout } from './check-timeout.ts';
 import { deliver, logOutcome, outcomeFields } from './deliver.ts';
 import { type CloudEvent, messageFromEvent } from './event-message.ts';
@@ -63,6 +63,7 @@ export function cloudEventHandler(
   });
   const { consumer, handlerTimeout = '50s', clock = systemClock(), log = handlerLog() } = options;
   checkTimeout(handler, handlerTimeout);
+  const limitedHandler = limitRetryDelay(handler, MAX_POLICY_BACKOFF_MS);
 
   const readEventMessage = (event: CloudEvent): Message => {
     try {
@@ -75,7 +76,7 @@ export function cloudEventHandler(
 
   return async (event) => {
     const message = readEventMessage(event);
-    const outcome = await deliver(handler, message, {
+    const outcome = await deliver(limitedHandler, message, {
       consumer,
       // Not the subscription, which gets a new name whenever Eventarc recreates the trigger.
       source: event.source,
@@ -85,7 +86,6 @@ export function cloudEventHandler(
       report: (result, tracedLog) => logOutcome(message, result, tracedLog),
     });
     if (settle(outcome) === 'ack') return;
-    checkNackDelay(handler, outcome, log);
     const { code, error } = outcomeFields(message, outcome);
     throw new TransientError(
       'NOT_ACKNOWLEDGED',

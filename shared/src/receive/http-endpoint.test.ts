@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { PermanentError, TransientError } from '../core/errors.ts';
-import type { Handler } from '../core/handler.ts';
+import { compose } from '../core/compose.ts';
+import type { Handler, Middleware } from '../core/handler.ts';
 import { jsonLog, silent } from '../core/log.ts';
 import type { Message } from '../core/message.ts';
 import { ack, deadLetter, retry } from '../core/outcome.ts';
+import { deadLettering } from '../dead-letter/dead-lettering.ts';
 import { memoryPublisher, virtualClock } from '../testing/index.ts';
 import {
   httpEndpoint,
@@ -217,4 +219,14 @@ test('httpEndpoint validates its options when it is created', () => {
   assert.throws(() => httpEndpoint(async () => ack(), publisherAlone), refusal('deadLetterTopic'));
   assert.throws(() => setUp(undefined, { handlerTimeout: '0s' }), refusal('handlerTimeout'));
   assert.throws(() => setUp(undefined, { handlerTimeout: '1.5s' as '1s' }), refusal('handlerTimeout'));
+});
+
+test('httpEndpoint leaves a delay of ten minutes to the retry policy, and refuses a longer delay', async () => {
+  const deadLetters = memoryPublisher();
+  const respond = (after: '10m' | '11m', middleware: readonly Middleware[]): Promise<HttpResponse> =>
+    setUp(compose(async () => retry(new Error('busy'), after), middleware)).endpoint(post(BODY));
+  const middleware = [deadLettering(deadLetters, 'dead')];
+  assert.equal((await respond('10m', middleware)).status, 503);
+  assert.equal((await respond('11m', middleware)).status, 204);
+  assert.match(json(await respond('11m', []))['error'] ?? '', /^NO_OUTCOME: .*retryLater/);
 });

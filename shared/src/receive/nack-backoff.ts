@@ -7,8 +7,8 @@
  */
 import { isUnwrappedNoOutcome } from '../core/compose.ts';
 import { exponentialBackoffMs } from '../async/backoff.ts';
-import { codeOf, optionError } from '../core/errors.ts';
-import { requestedDelayMs, type Outcome } from '../core/outcome.ts';
+import { codeOf, optionError, PermanentError } from '../core/errors.ts';
+import { type FailedOutcome, requestedDelayMs } from '../core/outcome.ts';
 import { type RetryPauses, resolveBackoff } from '../core/options.ts';
 
 export type NackBackoff = Readonly<{
@@ -23,7 +23,6 @@ export type NackBackoff = Readonly<{
   forget(messageId: string): void;
 }>;
 
-export type FailedOutcome = Exclude<Outcome, { kind: 'ack' }>;
 type FailureCounts = Readonly<{ failures: number; noOutcomes: number; earlierSuccesses: number }>;
 
 const DEFAULT_MIN_BACKOFF = '100ms';
@@ -52,7 +51,10 @@ export function createNackBackoff(retry: RetryPauses, maxHoldMs: number): NackBa
       } = countsById.get(messageId) ?? {};
       countsById.delete(messageId);
       if (failures === 0) newFailuresInARow += 1;
-      const isNoOutcome = codeOf(outcome.error) === 'NO_OUTCOME' && !isUnwrappedNoOutcome(outcome.error);
+      // A missing outcome is permanent only on its last try. An earlier permanent error reports a returned failure.
+      const isRefusal = outcome.error instanceof PermanentError && noOutcomes === 0;
+      const isNoOutcome =
+        codeOf(outcome.error) === 'NO_OUTCOME' && !isRefusal && !isUnwrappedNoOutcome(outcome.error);
       countsById.set(messageId, {
         failures: failures + 1,
         noOutcomes: isNoOutcome ? noOutcomes + 1 : 0,

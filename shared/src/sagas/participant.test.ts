@@ -4,6 +4,7 @@ import { PermanentError } from '../core/errors.ts';
 import { aContext } from '../fixtures/deliveries.ts';
 import { compose } from '../core/compose.ts';
 import type { OutgoingMessage } from '../core/message.ts';
+import { deadLetter, retry } from '../core/outcome.ts';
 import { commandMessage, type OutgoingCommand } from './messages.ts';
 import { outsideParticipant, type OutsideStep, voided } from './outside-participant.ts';
 import { done, participant, type ParticipantStep, refused, undone } from './participant.ts';
@@ -292,4 +293,26 @@ test('S18: an undo replies "missing" if the orchestrator saw the step succeed bu
   const undo = { ...UNDO, kind: 'compensable' } as const;
   assert.equal(await ask({ ...undo, isKnown: true }), 'missing');
   assert.equal(await ask(undo), 'undone');
+});
+
+test("a step's returned outcome is the command's outcome, and its writes are discarded", async () => {
+  const results = [deadLetter(new PermanentError('NO_ACCOUNT', 'no')), retry(new Error('busy')), done()];
+  const { ground, ask } = serving({
+    async do(_body, { transaction }) {
+      ground.set(transaction, `account-${results.length}`, 1);
+      return results.shift();
+    },
+  });
+  assert.match(await ask(command()), /^deadLetter.*NO_ACCOUNT/);
+  assert.match(await ask(command()), /^retry.*Error/);
+  assert.deepEqual(await ask(command()), { outcome: 'done' });
+  assert.deepEqual(await Promise.all([3, 2, 1].map((run) => ground.read(`account-${run}`))), [0, 0, 1]);
+});
+
+test('a call or a refund that returns a permanent failure is a dead letter', async () => {
+  const results = [new Response(null, { status: 402 }), done()];
+  const { ask } = outside({ call: async () => results.shift(), refund: async () => deadLetter('no') });
+  const kind = 'compensable';
+  assert.deepEqual([await ask({ kind }), await ask({ kind })], ['deadLetter', 'done']);
+  assert.equal(await ask({ kind, ...UNDO }), 'deadLetter');
 });

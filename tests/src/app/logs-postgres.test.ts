@@ -19,8 +19,6 @@ subscribers:
   ledger: { topic: ledger, inOrder: true }
   trip: { topic: trip, later: true }
   hotel: { topic: hotel }
-  tour: { topic: tour, later: true }
-  guide: { topic: guide, inbox: true, store: postgres }
   selected: { topic: selected, once: true }
 `;
 
@@ -135,29 +133,6 @@ test('the default log', needsPostgres, async (t) => {
       });
       await assert.rejects(send(name, { id: 1 }), new RegExp(`"${name}".$`));
     }
-  });
-
-  const ignoredReasons = () =>
-    lines.filter(({ message }) => message!.includes('ignored')).map(({ reason }) => reason);
-
-  await t.test("warns of a job's ignored results", async () => {
-    const results = [retry(brokenCall(), 5), retry(brokenCall(), 5), brokenCall()];
-    app.job('invoice', () => results.shift(), { retry: { min: '1ms', max: '1ms' } });
-    await app.enqueue('invoice', 1);
-    await until(() => ignoredReasons().includes('returnedError'));
-    assert.deepEqual(ignoredReasons(), ['unreadableDelay', 'returnedError']);
-  });
-
-  await t.test("warns of a saga step's ignored results, and the saga continues", async () => {
-    const step = { topic: 'guide', do: () => 1 };
-    const tour = defineSaga('tour', { version: 1, deadline: '30m' })
-      .pivot('hire', step)
-      .retriable('pay', step);
-    await app
-      .saga(tour, { hire: { do: () => retry(brokenCall()) }, pay: { call: brokenCall } })
-      .start('a', 1);
-    await until(() => ignoredReasons().includes('returnedError'));
-    assert.deepEqual(ignoredReasons(), ['outcomeInStep', 'returnedError']);
   });
 
   await t.test("has the stack of a saga's definition and of its step", async () => {

@@ -132,16 +132,12 @@ test('a failure is stored even if its retry delay is invalid or infinite', async
   }
 });
 
-test('a retry delay is capped at ten years, and an invalid delay falls back to the default', async () => {
-  const tenYearsMs = 315_360_000_000;
+test('a retry delay can have a fraction, and a missing or negative delay falls back to the default', async () => {
   const busy = (retryAfterMs: number): Outcome => retry(new TransientError('BUSY', 'busy', { retryAfterMs }));
   for (const [outcome, pauseMs] of [
     [busy(Number.NaN), 1_000],
     [busy(-5), 1_000],
     [retry(new Error('not yet'), '599.5s'), 599_500],
-    [retry(new Error('not yet'), '1893456000.5s'), 1_000],
-    [busy(Infinity), tenYearsMs],
-    [retry(new Error('not yet'), '99999999d'), tenYearsMs],
   ] as const) {
     const { clock, worker, state } = bench();
     assert.equal(kindOf(await worker({ handler: async () => outcome }).deliver(1)), 'ack held');
