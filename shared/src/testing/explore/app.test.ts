@@ -12,16 +12,16 @@ const Order = z.object({ cents: z.number() });
 type Order = z.infer<typeof Order>;
 
 const base = { topic: 'orders', deadLetterTopic: 'dead' };
-const later = { later: true, returnTopic: 'return', returnSubscription: 'return' };
+const later = (returnTopic: string) => ({ later: true, returnTopic, returnSubscription: returnTopic });
 const app = guarantees({
   projectId: 'shop',
   schemas: { orders: Order, receipts: Order },
   subscribers: {
-    billing: { ...base, topic: 'untyped', ...later, once: true, inOrder: true },
+    billing: { ...base, topic: 'untyped', ...later('billing-return'), once: true, inOrder: true },
     plain: base,
     once: { ...base, once: true },
     inOrder: { ...base, inOrder: true },
-    later: { ...base, ...later },
+    later: { ...base, ...later('later-return') },
     inbox: { ...base, inbox: true },
     fresh: { ...base, expire: { after: '1h' } },
   },
