@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { load } from '../config-loader/config-fixture.ts';
-import { type Config, configWarnings, deriveTopology } from '../config-loader/index.ts';
+import { type Config, deriveTopology } from '../config-loader/index.ts';
 import { functionChangeWarnings } from './deploy/gcloud/gcloud-inventory.ts';
 import { findChangeWarnings } from './deploy/plan/plan.ts';
 import { reloadWarnings } from './dev/reload.ts';
@@ -96,13 +96,6 @@ test("a renamed subscriber's losses include its recurring schedules and streams"
     reloadWarnings(subscriber(), subscriber('', 'mirror')).join(),
     /renamed.*recurring schedules.*streams/,
   );
-});
-
-test('a subscriber behind latest gets a warning, unless it keeps the order of the versions', () => {
-  const warningsWith = (keys: string): string[] =>
-    configWarnings(relay('dedup', latest('time'), `subscribers: { reader: { topic: products, ${keys} } }`));
-  assert.match(warningsWith('').join(), /:2: warning: Behind copy, .*older version.*latest or orderingKeys/);
-  assert.deepEqual(['orderingKeys: true', latest('time')].flatMap(warningsWith), []);
 });
 
 test('dev warns of a changed target only if the file gives the new topic no subscription', () => {

@@ -1,6 +1,6 @@
 /**
- * Config checks that go beyond the file's contents. They run each function's own settings validation and check that the
- * saga modules exist.
+ * The checks that a config file must pass before it runs or is deployed. They are not part of `loadConfig`, because
+ * `deploy --destroy` and an operator's commands must work for any deployment that exists.
  */
 import { statSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
@@ -8,6 +8,8 @@ import { programPath } from '../assets.ts';
 import { policySettings } from '../model/index.js';
 import type { Config, ConfigPath, ConfigProblem, Variables } from './config.ts';
 import { deriveTopology } from './derive.ts';
+import { findPlainPasswords } from './passwords.ts';
+import { findLossyCombinations } from './rules.ts';
 import type { Subscription } from './topology.ts';
 
 /** The exports of functions/src/config-check.ts, which this package cannot import statically. */
@@ -25,10 +27,22 @@ const PLACEHOLDER_URLS: Readonly<Record<string, Variables>> = {
   redis: { REDIS_URL: 'redis://localhost' },
 };
 
-/** Rejects, in the format of `loadConfig`, if a function would not start or has conflicting timeouts or retention periods. */
+/**
+ * Rejects, in the format of `loadConfig`, if the file would lose messages or show a password, or if a function would not
+ * start or has conflicting timeouts or retention periods.
+ */
 export async function checkConfig(config: Config): Promise<void> {
+  const fileProblems = [...findLossyCombinations(config), ...findPlainPasswords(config)];
+  // A function's own check would repeat some of these.
+  const problems = fileProblems.length > 0 ? fileProblems : await findFunctionProblems(config);
+  if (problems.length > 0)
+    throw new Error(problems.map(({ keys, text }) => `${config.locate(keys)}: ${text}`).join('\n'));
+}
+
+/** Runs each function's own settings validation, and checks that the saga modules exist. */
+async function findFunctionProblems(config: Config): Promise<ConfigProblem[]> {
   const { functions, subscriptions } = deriveTopology(config);
-  if (functions.length === 0) return;
+  if (functions.length === 0) return [];
   const { checkFunction } = (await import(pathToFileURL(programPath('configCheck')).href)) as ConfigCheck;
   const problems: ConfigProblem[] = [];
   for (const { name, kind, module, variables } of functions) {
@@ -50,8 +64,7 @@ export async function checkConfig(config: Config): Promise<void> {
       problems.push({ keys: ['functions', name, ...keys], text: `${name}: ${problem.text}` });
     }
   }
-  if (problems.length > 0)
-    throw new Error(problems.map(({ keys, text }) => `${config.locate(keys)}: ${text}`).join('\n'));
+  return problems;
 }
 
 /**

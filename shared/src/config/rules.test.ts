@@ -1,18 +1,20 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
+  CHAIN_LOSS_RULES,
+  CHAIN_WARNINGS,
   conditionsOf,
   evaluateRules,
   FILE_KEYS,
   fileRules,
   flattenKeys,
   FUNCTION_KEYS,
+  LOSS_RULES,
   parseCondition,
   POLICIES,
   type Rule,
   STORES_KEYS,
   SUBSCRIBER_KEYS,
-  WARNINGS,
 } from './index.ts';
 
 const CONSUMER = {
@@ -64,7 +66,7 @@ test('a rule applies if its key is set and its "when", "all" and "unless" condit
 test('every path in a rule or a warning is a key of the config model', () => {
   const tables = [SUBSCRIBER_KEYS, FUNCTION_KEYS, STORES_KEYS, { stores: FILE_KEYS.stores }];
   const known = tables.flatMap((table) => flattenKeys(table)).map(([path]) => path);
-  const used = [...fileRules(), ...WARNINGS].flatMap((rule) => [
+  const used = [...fileRules(), ...LOSS_RULES, ...CHAIN_LOSS_RULES, ...CHAIN_WARNINGS].flatMap((rule) => [
     ...rule.keys,
     ...conditionsOf(rule)
       .map(parseCondition)

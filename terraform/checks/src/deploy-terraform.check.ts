@@ -121,14 +121,12 @@ describe(
     );
 
     test('a dry run without credentials plans an empty project', async () => {
-      const policies =
-        'latest: { key: body:/id, version: body:/n }, debounce: { key: body:/user, wait: 1s, maxWait: 5s }';
-      const config = `region: europe-north1\nsubscribers:\n  billing: { topic: orders, later: true, ${policies} }\n`;
+      const config = `region: europe-north1\nsubscribers:\n  billing: { topic: sorted, retry: { after: [1m] } }\nfunctions: { sorting: { kind: fifo, from: orders, to: sorted } }\n`;
       const output = await deploys(config, { dryRun: true }, { GOOGLE_OAUTH_ACCESS_TOKEN: '' });
       assert.match(output, /Before you deploy:.*which europe-north1 does not have/s);
       assert.match(output, /Plan for an EMPTY project/);
       assert.match(output, /create {2}subscription billing-return/);
-      assert.match(output, /:3: warning: debounce\.key of billing differs/);
+      assert.match(output, /:3: warning: Behind sorting, retry of billing loses the order/);
       assert.deepEqual(apis.strays, []);
       assert.equal(existsSync(STATE), false);
       rmSync(join(project.folder, '.pubsub-guarantees'), { recursive: true });

@@ -95,6 +95,10 @@ const REFUSED: Readonly<Record<string, readonly [settings: object, says: RegExp]
     { limits: { dedup_lease_seconds: 90 }, latest: { key: 'body:/a', version: 'body:/v', retention: '1m' } },
     /latest\.retention of orders-once must be longer than limits\.dedup_lease_seconds/,
   ],
+  'constant-version': [
+    { latest: { key: 'body:/a', version: 'value:1' } },
+    /latest\.version of orders-once is a constant.* Set latest\.on_tie to lastPublished/,
+  ],
   'empty-select': [{ select: {} }, /select of orders-once has no selector/],
   'unconnected-return': [
     {

@@ -8,16 +8,18 @@ import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { deriveTopology, loadConfig, type Topology } from '../../../emulator/src/config-loader/index.ts';
 import {
-  chainWarnings,
+  CHAIN_LOSS_RULES,
+  CHAIN_WARNINGS,
   DEDUPLICATING_KINDS,
   COMBINATION_RULES,
   DELAYING_KINDS,
+  evaluateChain,
   evaluateRules,
   type FileSubscriber,
   flattenKeys,
   FORWARDING_KINDS,
   ORDERING_KINDS,
-  consumerWarnings,
+  LOSS_RULES,
   parseCondition,
   POLICIES,
   SUBSCRIBER_KEYS,
@@ -182,12 +184,14 @@ function consumersOf(
   ];
 }
 
-function hasWarnings(chain: readonly Choice[]): boolean {
-  const [first, second] = chain.map(({ kind, options }) => ({ kind, ...entryOf(options) }));
-  const own = [first, second].flatMap((consumer) => (consumer ? consumerWarnings('', consumer) : []));
-  const warnings = [...own, ...(first && second ? chainWarnings('', second, { first }) : [])];
+function isLossy(chain: readonly Choice[]): boolean {
+  const consumers = chain.map(({ kind, options }) => ({ kind, ...entryOf(options) }));
+  if (consumers.some((consumer) => evaluateRules(LOSS_RULES, consumer).length > 0)) return true;
+  const [first, second] = consumers;
+  if (first === undefined || second === undefined) return false;
+  const findings = evaluateChain([...CHAIN_LOSS_RULES, ...CHAIN_WARNINGS], '', second, { first });
   // Behind an ordering function, some consumers lose only the order, which no invariant expects of them.
-  return warnings.some(({ text }) => !text.includes('loses the order'));
+  return findings.some(({ text }) => !text.includes('loses the order'));
 }
 
 /** Loads the content of a config file. Throws the loader's error. */
@@ -204,13 +208,14 @@ export function topologyOf(file: object): Topology {
 
 export type Cases = Readonly<{
   accepted: readonly Case[];
-  warned: readonly Case[];
+  /** `checkConfig` rejects these, or `configWarnings` names their risk. */
+  lossy: readonly Case[];
   rejected: readonly string[];
 }>;
 
 /** Loads the config file of each case whose name passes `isWanted`. `rejected` contains the loader's errors. */
 export function generateCases(isWanted: (name: string) => boolean = () => true): Cases {
-  const cases = { accepted: [] as Case[], warned: [] as Case[], rejected: [] as string[] };
+  const cases = { accepted: [] as Case[], lossy: [] as Case[], rejected: [] as string[] };
   for (const [name, chain] of new Map(Array.from(choices(), (each) => [nameOf(each), each]))) {
     if (!isWanted(name)) continue;
     const style = styleOf(name);
@@ -223,7 +228,7 @@ export function generateCases(isWanted: (name: string) => boolean = () => true):
       continue;
     }
     const chosen = { name, file, topology, style, consumers: consumersOf(topology, chain, style) };
-    cases[hasWarnings(chain) ? 'warned' : 'accepted'].push(chosen);
+    cases[isLossy(chain) ? 'lossy' : 'accepted'].push(chosen);
   }
   return cases;
 }

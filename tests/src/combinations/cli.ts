@@ -5,7 +5,7 @@
  * - `--property NAME`: `safety` (default), `steady`, `failing`, `copies` or `wrappers`.
  * - `--base-seed N`: selects other schedules (default 0).
  * - `--match REGEXP`: only the cases whose names match.
- * - `--warned`: the cases that the config model warns about, instead of the accepted cases.
+ * - `--lossy`: the cases that the config model rejects or warns about as lossy, instead of the accepted cases.
  * - `--case NAME --seed N`: one schedule, with its trace.
  */
 import { parseArgs } from 'node:util';
@@ -18,7 +18,7 @@ const { values } = parseArgs({
     property: { type: 'string', default: 'safety' },
     'base-seed': { type: 'string', default: '0' },
     match: { type: 'string', default: '' },
-    warned: { type: 'boolean' },
+    lossy: { type: 'boolean' },
     case: { type: 'string' },
     seed: { type: 'string' },
   },
@@ -26,12 +26,12 @@ const { values } = parseArgs({
 // Disables stack traces, because capturing them for injected faults would take much of the run time.
 Error.stackTraceLimit = 0;
 
-const { accepted, warned, rejected } = generateCases((name) =>
+const { accepted, lossy, rejected } = generateCases((name) =>
   values.case === undefined ? new RegExp(values.match).test(name) : name === values.case,
 );
 const property = PROPERTIES.find(({ name }) => name === values.property);
 if (property === undefined) throw new Error(`There is no property ${values.property}.`);
-const named = values.case === undefined ? (values.warned ? warned : accepted) : [...accepted, ...warned];
+const named = values.case === undefined ? (values.lossy ? lossy : accepted) : [...accepted, ...lossy];
 const cases = named.filter(property.appliesTo);
 const numRuns = Number(values.schedules);
 if (cases.length === 0) throw new Error('No case has such a name.');
@@ -56,6 +56,6 @@ for (const chosen of cases) {
 }
 console.log(
   `${played} schedules of ${cases.length} cases, of which ${failed} failed. ` +
-    `The config model accepts ${accepted.length} cases, warns about ${warned.length} and rejects ${rejected.length}.`,
+    `The config model accepts ${accepted.length} cases, finds ${lossy.length} lossy and rejects ${rejected.length}.`,
 );
 process.exitCode = failed > 0 ? 1 : 0;

@@ -58,7 +58,7 @@ test('sagas and services, which sweep too, may publish to a topic with outbox', 
   const { resources } = await plan(`topics: { unique: { outbox: true } }
 services: { worker: { command: node worker.js } }
 functions:
-  once: { kind: dedup, from: orders, to: unique }
+  first: { kind: fifo, from: orders, to: unique }
   sort: { kind: fifo, from: unique, to: sorted }
   trips: { kind: saga, from: trips, steps: [hotels], module: sagas.ts }`);
   const listTopics = (block: string): string[] =>
