@@ -32,26 +32,18 @@ export async function runPublish(request: PublishRequest): Promise<CommandOutput
 const formatMessageCount = (messageCount: number): string =>
   `${messageCount} ${messageCount === 1 ? 'message' : 'messages'}`;
 
-const JSON_DOCUMENT_ADVICE =
-  'The input looks like multi-line JSON, but each line is a separate message. To send one message, pipe it through `jq -c .` or pass it as DATA.';
-
-const opensJsonDocument = ({ bytes }: Line): boolean =>
-  ['{', '['].includes(Buffer.from(bytes).toString().trim());
-
 const lineError = (line: Line | undefined, error: unknown): CommandError =>
   new CommandError(`Line ${line?.number}: ${textOf(error)}`);
 
 /** Returns the number of messages. It stops at the first batch with a failure, and the error says how far it got. */
 async function publishInput(publish: Publish, topic: string, messageParts: MessageParts): Promise<number> {
   if (process.stdin.isTTY) process.stderr.write('Type one message per line. Press Ctrl-D to finish.\n');
-  const input = readLines(process.stdin, LIMITS.messageBytes);
+  const input = rejectJsonDocument(readLines(process.stdin, LIMITS.messageBytes));
   const { dedupId, scheduleKey, sequence } = messageParts.attributes ?? {};
   const identifiesSingleMessage =
     (messageParts.dedupId ?? messageParts.scheduleKey ?? dedupId ?? scheduleKey ?? sequence) !== undefined;
   let publishedCount = 0;
   const toMessage = (line: Line, index: number): OutgoingMessage => {
-    if (publishedCount + index === 0 && opensJsonDocument(line))
-      process.stderr.write(`warning: ${JSON_DOCUMENT_ADVICE}\n`);
     try {
       return outgoing(topic, {
         ...messageParts,
@@ -88,12 +80,37 @@ async function* requireSingleLine(input: AsyncIterable<readonly Line[]>): AsyncG
   let allLines: readonly Line[] = [];
   for await (const lines of input) {
     allLines = [...allLines, ...lines];
-    if (allLines.length > 1 && allLines.slice(0, 1).some(opensJsonDocument))
-      throw new CommandError(JSON_DOCUMENT_ADVICE);
     if (allLines.length > 1)
       throw new CommandError(
         'The input has several lines, but a dedupId, scheduleKey or fixed sequence names one message. Publish each separately.',
       );
   }
   yield allLines;
+}
+
+const LONE_BRACKET = /^\s*[{[]\s*$/;
+const JSON_CONTINUATION = /^\s*(?:["{}[\]\d-]|true|false|null)/;
+
+/** Every line of a formatted JSON document would be a broken message. A lone first bracket waits for the next line. */
+async function* rejectJsonDocument(input: AsyncIterable<readonly Line[]>): AsyncGenerator<readonly Line[]> {
+  let firstLines: readonly Line[] | undefined = [];
+  for await (const lines of input) {
+    if (firstLines === undefined) {
+      yield lines;
+      continue;
+    }
+    firstLines = [...firstLines, ...lines];
+    const [first, second] = firstLines;
+    if (first === undefined) continue;
+    if (LONE_BRACKET.test(first.bytes.toString())) {
+      if (second === undefined) continue;
+      if (JSON_CONTINUATION.test(second.bytes.toString()))
+        throw new CommandError(
+          'The input is multi-line JSON, but each line would be a separate message. To send one message, pipe it through `jq -c .`. If the first line is a message, publish it separately.',
+        );
+    }
+    yield firstLines;
+    firstLines = undefined;
+  }
+  yield firstLines ?? [];
 }

@@ -162,15 +162,23 @@ test("tail does not wait for Pub/Sub to return if the control port of the folder
   assert.match(output.err, /\nerror: The local stack has stopped\.\n$/);
 });
 
-test('publish warns if its first line only opens a JSON document', async (t) => {
+test('publish rejects multi-line JSON before it publishes a line', async (t) => {
   const project = await startProject(t);
-  for (const [input, warnings] of [
-    ['[\r\n{\r\n}]\r\n', 1],
-    ['{\n"a": 1\n}', 1],
-    ['{}\n{\n[]', 0],
+  for (const input of ['[\r\n{\r\n}]\r\n', '{\n\n  "a": 1\n}']) {
+    const { code, err } = await project.run('publish orders', input);
+    assert.equal(code, 1);
+    assert.match(err, /^error: .*jq -c.*\nStopped after publishing 0 messages/);
+  }
+});
+
+test('publish sends a lone bracket that starts no JSON document', async (t) => {
+  const project = await startProject(t);
+  for (const [input, count] of [
+    ['{\n', 1],
+    ['{\nbroken\n{}', 3],
+    ['{}\n{\n[]', 3],
   ] as const) {
-    const { out, err } = await project.run('publish orders', input);
-    assert.match(out, /^Published 3 messages/);
-    assert.equal(err.match(/^warning: .*jq -c/gm)?.length ?? 0, warnings);
+    const { out } = await project.run('publish orders', input);
+    assert.match(out, new RegExp(`^Published ${count} message`));
   }
 });
