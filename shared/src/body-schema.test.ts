@@ -62,16 +62,13 @@ test("validateBody passes a large integer as a bigint or a number, whichever the
   assert.equal(parseBody(Buffer.from(digits)), Number(digits));
 });
 
-test('withBody rounds only the integers for which the schema needs a number', async () => {
-  const schema = z.object({ id: z.coerce.bigint(), nanos: z.number() });
-  assert.deepEqual(await bodyOf(schema, '{"id":9007199254740993,"nanos":1700000000123456789}'), {
-    id: 9007199254740993n,
-    nanos: Number('1700000000123456789'),
-  });
-  await assert.rejects(bodyOf(schema, '{"id":9007199254740993}'), {
+test('withBody rejects an integer that the schema would round, and names the remedy', async () => {
+  const json = '{"id":9007199254740993}';
+  await assert.rejects(bodyOf(z.object({ id: z.number() }), json), {
     code: 'INVALID_DATA',
-    message: /nanos: /,
+    message: /id: .*z\.coerce\.bigint\(\)/,
   });
+  assert.deepEqual(await bodyOf(z.object({ id: z.coerce.bigint() }), json), { id: 9007199254740993n });
 });
 
 test('parsing and re-encoding a body preserves the digits of large integers', () => {

@@ -24,64 +24,41 @@ export const pathOf = ({ path = [] }: Issue): PropertyPath =>
 
 /**
  * Validates parsed JSON, at most three times. A large number stays a number if the schema returns it as one or rejects
- * a bigint in its place. `onRounded` allows a fourth attempt, which rounds the bigints that the schema has rejected, and
- * is called if that attempt succeeds.
+ * a bigint in its place.
  */
 export async function validateIntegers<Body>(
   validate: BodyValidator<Body>,
   parsedJson: unknown,
-  onRounded?: (issues: readonly Issue[]) => void,
 ): Promise<ValidationResult<Body>> {
-  if (!hasLeaf(parsedJson, (leaf) => isLargeNumber(leaf) || typeof leaf === 'bigint'))
-    return validate(parsedJson);
+  if (!hasLeaf(parsedJson, isLargeNumber)) return validate(parsedJson);
   // Each attempt gets a copy, because a schema may modify its input.
   const validateCopy = async (value: unknown): Promise<ValidationResult<Body>> =>
     validate(structuredClone(value));
-  let input = parsedJson;
-  let result = await validateCopy(input);
-
-  if (hasLeaf(parsedJson, isLargeNumber)) {
-    const output = result.issues === undefined ? result.value : undefined;
-    const exactInput = mapLeaves(parsedJson, (leaf, path) =>
-      isLargeNumber(leaf) && typeof path.reduce(propertyOf, output) !== 'number'
-        ? BigInt(String(leaf))
-        : leaf,
-    );
-    // A transformation that expects a number throws on a bigint.
-    const exactResult = await validateCopy(exactInput).catch(() => undefined);
-    if (exactResult !== undefined) {
-      input = convertRejectedBigints(
-        exactInput,
-        exactResult.issues ?? [],
-        (leaf) => String(Number(leaf)) === String(leaf),
-      );
-      result = exactResult.issues === undefined ? exactResult : await validateCopy(input).catch(() => result);
-    }
-  }
-
-  if (result.issues === undefined || onRounded === undefined) return result;
-  const roundedResult = await validateCopy(convertRejectedBigints(input, result.issues, () => true));
-  if (roundedResult.issues !== undefined) return result;
-  onRounded(result.issues);
-  return roundedResult;
+  const result = await validateCopy(parsedJson);
+  const output = result.issues === undefined ? result.value : undefined;
+  const exactInput = mapLeaves(parsedJson, (leaf, path) =>
+    isLargeNumber(leaf) && typeof path.reduce(propertyOf, output) !== 'number' ? BigInt(String(leaf)) : leaf,
+  );
+  // A transformation that expects a number throws on a bigint.
+  const exactResult = await validateCopy(exactInput).catch(() => result);
+  if (exactResult === result || exactResult.issues === undefined) return exactResult;
+  return validateCopy(convertRejectedBigints(exactInput, exactResult.issues)).catch(() => result);
 }
 
 /** From 1e21, a number prints an exponent, so integer digits are always parsed as a bigint. */
 const isLargeNumber = (leaf: unknown): leaf is number =>
   typeof leaf === 'number' && Math.abs(leaf) > Number.MAX_SAFE_INTEGER && Math.abs(leaf) < 1e21;
 
-/** Converts the allowed bigints at or below the path of an issue. */
-function convertRejectedBigints(
-  value: unknown,
-  issues: readonly Issue[],
-  canConvert: (leaf: bigint) => boolean,
-): unknown {
+/** Converts the bigints at or below the path of an issue, if a number prints the same digits. */
+function convertRejectedBigints(value: unknown, issues: readonly Issue[]): unknown {
   const rejectedPaths = new Set(issues.map((issue) => JSON.stringify(pathOf(issue))));
   const isRejected = (path: PropertyPath): boolean =>
     rejectedPaths.has('[]') ||
     path.some((_key, index) => rejectedPaths.has(JSON.stringify(path.slice(0, index + 1))));
   return mapLeaves(value, (leaf, path) =>
-    typeof leaf === 'bigint' && canConvert(leaf) && isRejected(path) ? Number(leaf) : leaf,
+    typeof leaf === 'bigint' && String(Number(leaf)) === String(leaf) && isRejected(path)
+      ? Number(leaf)
+      : leaf,
   );
 }
 

@@ -11,6 +11,8 @@ export class JsonError extends Error {
   override readonly name = 'JsonError';
 }
 
+export const JSON_ADVICE = 'Convert it to a plain object, an array, a string, a finite number or null.';
+
 /** Returns a value that `JSON.stringify` writes as `text`. Node 22 has it, but TypeScript's library for ES2024 does not. */
 export const { rawJSON: rawJson } = JSON as JSON & Readonly<{ rawJSON: (text: string) => unknown }>;
 

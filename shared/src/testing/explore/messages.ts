@@ -1,8 +1,8 @@
 /** Converts the messages that a test provides into the input of a run. */
 import { ATTRIBUTE } from '../../core/attributes.ts';
 import { optionError, textOf } from '../../core/errors.ts';
-import { encodeLeniently } from '../../core/lenient-json.ts';
 import type { Message } from '../../core/message.ts';
+import { encodeJson } from '../../input/json.ts';
 import { type MessageParts, outgoing } from '../../publish/compose-message.ts';
 
 /**
@@ -39,7 +39,7 @@ export function messagesOf(inputs: readonly GivenMessage[], startMs: number): re
 function bodyOf(path: string, data: unknown): MessageParts['data'] {
   if (data === undefined || typeof data === 'string' || data instanceof Uint8Array) return data;
   try {
-    return encodeLeniently(data, path);
+    return encodeJson(data, path);
   } catch (error) {
     throw optionError(path, data, `a string, bytes or a JSON-serializable value (${textOf(error)})`);
   }
