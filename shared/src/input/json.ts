@@ -142,6 +142,13 @@ export function parseJson(
   return LARGE_NUMBER_PATTERN.test(text) ? JSON.parse(text, reviveNumber) : JSON.parse(text);
 }
 
+/** Parses the result of `encodeJson` into a value with the same JSON. A long number that was written raw stays raw. */
+export function reparseJson(text: string): unknown {
+  const keepDigits = (_key: string, value: unknown, { source = '' }: Readonly<{ source?: string }> = {}) =>
+    typeof value === 'number' && String(value) !== source ? rawJson(source) : value;
+  return /[\d.]{16}/.test(text) ? JSON.parse(text, keepDigits) : JSON.parse(text);
+}
+
 /** Returns the result of `parse`. Throws a JsonError for invalid UTF-8, invalid JSON and too much nesting. */
 export function readJson(json: string | Uint8Array, name: string, parse: (text: string) => unknown): unknown {
   checkJsonDepth(json, name);

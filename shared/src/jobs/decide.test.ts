@@ -107,6 +107,8 @@ test('checkJobs rejects an invalid job field and names its path', () => {
   const job = { role: 'r', kind: 'k', payload: 1 };
   for (const [change, says] of [
     [{ prio: 1 }, /^jobs\[1\]\.prio is not a job field/],
+    [{ payload: { items: new Map() } }, /^jobs\[1\]\.payload\.items is a Map.*Convert it/],
+    [{ payload: [NaN] }, /^jobs\[1\]\.payload\[0\] is NaN/],
     [{ at: new Date(NaN) }, /^jobs\[1\]\.at is/],
     [{ at: new Date(), after: '1s' }, /no value, because "after" is set/],
     [{ maxAttempts: 0 }, /^jobs\[1\]\.maxAttempts is 0\. Expected: an integer from 1 to 1000/],

@@ -10,6 +10,7 @@ import { type Clock, systemClock } from '../core/clock.ts';
 import { hashOf } from '../core/hash.ts';
 import { consoleLog } from '../core/log.ts';
 import { LIMITS, type OutgoingMessage } from '../core/message.ts';
+import { snapshotOf } from '../core/snapshot.ts';
 import { checkSequenceKey } from '../sequence/sequencer.ts';
 import type { PayloadRef, PayloadStore } from '../payload/payload-store.ts';
 import { createCallTracker, assertSlotIsUsable, checkId } from './call-ids.ts';
@@ -162,6 +163,12 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
     nowMs: clock.now(),
   });
   const offloadedPayloads = new WeakMap<OutgoingMessage, PayloadRef>();
+  const takeSnapshot = (message: OutgoingMessage): OutgoingMessage => {
+    isObject('message', message);
+    const [snapshot, ref] = [snapshotOf(message), offloadedPayloads.get(message)];
+    if (ref !== undefined) offloadedPayloads.set(snapshot, ref);
+    return snapshot;
+  };
   const trackCall = createCallTracker<Tx>(newId, writer.neverReruns);
   let hasWarned = false;
   const warnAboutOrderingKey = (messages: readonly OutgoingMessage[]): void => {
@@ -239,11 +246,11 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
   return {
     async prepare(...messages) {
       if (payloads === undefined) return;
-      for (const message of messages) {
+      for (const [message, snapshot] of messages.map((each) => [each, snapshotOf(each)] as const)) {
         const ref = await offloadLargeMessage(
           payloads,
           hashOf('outbox payload', newId()),
-          message,
+          snapshot,
           currentRowLimits(PLACEHOLDER_PROJECT),
         );
         if (ref !== undefined) offloadedPayloads.set(message, ref);
@@ -253,12 +260,10 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
       writer.checkReserve?.(transaction);
       return reserve(transaction, slot);
     },
-    async send(transaction, messageOrList, slot = {}) {
-      const messages: readonly OutgoingMessage[] = Array.isArray(messageOrList)
-        ? messageOrList
-        : [messageOrList];
-      for (const message of messages) isObject('message', message);
-      checkOptions<SlotOptions>(slot, SLOT_SHAPE);
+    async send(transaction, messageOrList, slotOptions = {}) {
+      const messages = (Array.isArray(messageOrList) ? messageOrList : [messageOrList]).map(takeSnapshot);
+      checkOptions<SlotOptions>(slotOptions, SLOT_SHAPE);
+      const slot = { ...slotOptions };
       const addMessages = async (): Promise<Added> => (await reserve(transaction, slot)).add(...messages);
       return (
         writer.send?.(transaction, { messages, sequenceKey: slot.sequenceKey }, addMessages) ?? addMessages()

@@ -1,6 +1,7 @@
 /** An in-memory publisher for tests. It can fail a call before or after it accepts the message. */
 import { TransientError } from '../core/errors.ts';
 import { checkOutgoing, type OutgoingMessage } from '../core/message.ts';
+import { snapshotOf } from '../core/snapshot.ts';
 import type { Publisher } from '../publish/publisher.ts';
 
 /** A publisher that records its messages and can fail chosen calls. */
@@ -29,7 +30,7 @@ export function memoryPublisher(): MemoryPublisher {
       callCount += 1;
       checkOutgoing(message);
       const failure = faultsByCall.get(callCount);
-      if (failure !== 'refused') publishedMessages.push(message);
+      if (failure !== 'refused') publishedMessages.push(snapshotOf(message));
       if (failure !== undefined)
         throw new TransientError('PUBLISH_FAILED', `publish ${callCount}: ${failure}`);
       return String(publishedMessages.length);

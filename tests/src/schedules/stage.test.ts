@@ -97,6 +97,19 @@ test('the same schedule key on two sources gives two independent deliveries', as
   assert.deepEqual(published().toSorted(), ['one', 'two']);
 });
 
+test('put takes the bytes of its message at the call', async () => {
+  const { clock, memory, schedules, published } = play();
+  const data = Buffer.from('one');
+  const change = await memory.transact((tx) => {
+    const putting = schedules.put(tx, KEY, { data, delay: '1s' });
+    data.write('two');
+    return putting;
+  });
+  await change.afterCommit();
+  await clock.advance(10_000);
+  assert.deepEqual(published(), ['one']);
+});
+
 test('with ledgerFor "all", two messages with the same dedupId are both delivered', async () => {
   const { clock, deliver, message, target } = play({ ledgerFor: 'all' });
   await deliver(message({ dedupId: 'same', delay: '10' }, 'A'));
