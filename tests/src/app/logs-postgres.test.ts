@@ -113,27 +113,31 @@ test('the default log', needsPostgres, async (t) => {
     assert.match(rows[0].row, /outer: redis:\/\/:\[masked\]@cache/);
   });
 
-  await t.test('warns once about added and stripped fields, and explains a rejected Date', async () => {
-    for (const [name, send] of [
-      ['payments', app.publish],
-      ['refund', app.enqueue],
-    ] as const) {
-      const warnings = () => lines.map(({ message }) => message!).filter((text) => text.includes(name));
-      await send(name, { id: 'chosen' });
-      assert.deepEqual(warnings(), []);
-      await send(name, { card: '4242' });
-      await send(name, { card: '4242' });
-      assert.deepEqual(
-        warnings().map((text) => /(?:adds|strips) \w+/.exec(text)?.[0]),
-        ['adds id', 'strips card'],
-      );
-      await assert.rejects(send(name, { at: new Date() }), {
-        code: 'INVALID_DATA',
-        message: new RegExp(`"${name}".*z.coerce`),
-      });
-      await assert.rejects(send(name, { id: 1 }), new RegExp(`"${name}".$`));
-    }
-  });
+  await t.test(
+    'warns once about an added field, and explains a rejected field and a rejected Date',
+    async () => {
+      for (const [name, send] of [
+        ['payments', app.publish],
+        ['refund', app.enqueue],
+      ] as const) {
+        const warnings = () => lines.map(({ message }) => message!).filter((text) => text.includes(name));
+        await send(name, { id: 'chosen' });
+        assert.deepEqual(warnings(), []);
+        await assert.rejects(send(name, { card: '4242' }), { message: /card is not in the schema/ });
+        await send(name, {});
+        await send(name, {});
+        assert.deepEqual(
+          warnings().map((text) => /adds \w+/.exec(text)?.[0]),
+          ['adds id'],
+        );
+        await assert.rejects(send(name, { at: new Date() }), {
+          code: 'INVALID_DATA',
+          message: new RegExp(`"${name}".*z.coerce`),
+        });
+        await assert.rejects(send(name, { id: 1 }), new RegExp(`"${name}".$`));
+      }
+    },
+  );
 
   await t.test("has the stack of a saga's definition and of its step", async () => {
     const trip = defineSaga<boolean>('trip', { version: 1, deadline: '30m' }).pivot('book', {
