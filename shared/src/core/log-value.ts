@@ -1,7 +1,7 @@
 /** Converts whatever a handler logs into a value that `JSON.stringify` accepts, so that no field costs the whole line. */
 import { textOf } from './errors.ts';
 import { formatValue, propertyOf } from './format-value.ts';
-import { maskSecrets } from './mask-secrets.ts';
+import { maskLoggedText, maskSecrets } from './mask-secrets.ts';
 import { shortenText } from './shorten-text.ts';
 
 /** An error's other properties may hold credentials or data. */
@@ -44,5 +44,5 @@ function toPrintable(value: unknown): unknown {
     const identifiers = identifiersOf(value);
     return Object.keys(identifiers).length === 0 ? textOf(value) : { message: textOf(value), ...identifiers };
   }
-  return typeof value === 'string' || typeof value === 'bigint' ? maskSecrets(String(value)) : value;
+  return typeof value === 'string' || typeof value === 'bigint' ? maskLoggedText(String(value)) : value;
 }

@@ -24,11 +24,15 @@ const FILLERS = [
   '()`',
   'a://b:',
   '?a',
+  'http://a/.',
+  '-key:',
+  'Headers.a: "',
   'Key (',
   'value "',
   'Failed query: ',
   ' ?api_key=SECRET ',
   ' redis://:SECRET@a ',
+  ' https://a/SECRET ',
 ];
 const WRAPPERS = {
   cause: (text: string, cause: unknown) => new Error(text, { cause }),
