@@ -1,6 +1,9 @@
 /** Each call takes the value of its arguments, so a program can reuse them while the call is still in progress. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { Pool } from 'pg';
+import { AppJobs } from './app/jobs.ts';
+import { silent } from './core/log.ts';
 import type { OutgoingMessage } from './core/message.ts';
 import { ack } from './core/outcome.ts';
 import { checkJobs } from './jobs/job.ts';
@@ -67,6 +70,14 @@ test('a job has the payload and the start time of its call', () => {
   job.at.setTime(2_000);
   assert.deepEqual(checkedJob?.payload, expected.payload);
   assert.deepEqual(Reflect.get(outcome, 'enqueue'), [expected]);
+});
+
+test("an app's job keeps the start time of its call until its transaction writes it", async () => {
+  const appJobs = new AppJobs({ pool: () => new Pool() } as never, { log: silent, closeTimeout: '1s' });
+  const at = new Date(1_000);
+  const job = await appJobs.compose('dim', null, undefined, { at });
+  at.setTime(2_000);
+  assert.deepEqual(job.at, new Date(1_000));
 });
 
 test('the copy of a payload keeps the digits of a number that a job has received raw', () => {

@@ -92,11 +92,9 @@ test('the schema runs once if it keeps every field, and twice if it renames the 
 
 test('concurrent checks end in the order of their calls, whichever fields the schema drops', async () => {
   const schema = z.object({ note: z.string().optional(), prices: Prices.transform(Object.keys).optional() });
+  const withoutNote = schema.transform(({ prices }) => ({ prices }));
   const bodies = [{ prices: { tea: 3 } }, { note: 'a' }, {}];
   const ended: unknown[] = [];
-  await Promise.all(bodies.map((body) => check(dropNote(schema), body).then(() => ended.push(body))));
+  await Promise.all(bodies.map((body) => check(withoutNote, body).then(() => ended.push(body))));
   assert.deepEqual(ended, bodies);
 });
-
-const dropNote = (schema: z.ZodObject): BodySchema<unknown> =>
-  schema.transform(({ note: _, ...rest }) => rest);

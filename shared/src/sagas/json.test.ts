@@ -66,7 +66,7 @@ test('a Map or NaN is rejected in the start data, a reply, the data and a comman
 });
 
 test('an instance that was stored without exactJson continues with converted values', () => {
-  const storedAs = ({ exactJson: _, ...instance }: Instance): Instance => instance;
+  const storedAs = (instance: Instance): Instance => ({ ...instance, exactJson: undefined as never });
   assert.equal(
     nextCommand(NANOS, (_data, { id }) => [id, NaN, new Map()], storedAs),
     '[9007199254740993,null,{}]',

@@ -26,6 +26,7 @@ subscribers:
   keyed: { topic: keyed, orderingKeys: true, filter: 'NOT attributes:skip' }
   strict: { topic: strict }
   batches: { topic: batches }
+  signups: { topic: signups }
   unstarted: { topic: orders }
 `,
 );
@@ -48,6 +49,20 @@ test('advance delivers a delay when it is due, and then the delay that its handl
   assert.deepEqual(received, []);
   await project.advance('3h');
   assert.deepEqual(received, ['first', 'second']);
+});
+
+test('a handler that publishes an undeclared field runs once, and its dead letter names the remedy', async () => {
+  let runs = 0;
+  const schema = z.object({ id: z.number() });
+  app.subscribe('signups', (message) => {
+    runs += 1;
+    return app.publish('signups', message.json(), { schema });
+  });
+  await app.publish('signups', { id: 1, passwordHash: 'not-a-real-hash' });
+  await project.advance('1m');
+  const errors = project.deadLetters('signups').map(({ attributes }) => attributes['deadLetterError']);
+  assert.deepEqual([runs, errors.length], [1, 1]);
+  assert.match(errors[0] ?? '', /passwordHash is not in the schema .* Remove the field/);
 });
 
 test('advance runs every retry that is due, with and without ordering', async () => {
