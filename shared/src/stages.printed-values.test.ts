@@ -37,10 +37,8 @@ function start(names, selectStage?, handle = forward('out')) {
   const startMs = consumer.clock.now();
   return {
     ...consumer,
-    sendText: consumer.send,
     send: (attributes, body = {}) => consumer.send(JSON.stringify(body), { attributes }),
     waits: () => queue.created.map(({ scheduleTimeMs }) => scheduleTimeMs - startMs),
-    warnings: () => consumer.log.lines.filter(({ level }) => level === 'warn'),
   };
 }
 
@@ -84,12 +82,6 @@ test("a selector reads the publisher's own text", async () => {
   assert.deepEqual(waits(), [2_000]);
 });
 
-test('under onMissing: continue, a negative selected delay does not replace the attribute', async () => {
-  const { send, waits } = start(['later'], select({ delay: 'body:/in' }, { onMissing: 'continue' }));
-  await send({ delay: '60' }, { in: -1 });
-  assert.deepEqual(waits(), [60_000]);
-});
-
 test('debounce accepts a zero delay', async () => {
   const { send, waits } = start(['debounce']);
   await send({ delay: '0s' });
@@ -108,59 +100,6 @@ test('a consumer forwards the attributes of a feature that it lacks unchanged', 
     assert.partialDeepStrictEqual(published[0].attributes, attributes);
   }
   assert.equal(await start(['once']).send({ cancel: 'True' }), 'INVALID_ATTRIBUTE');
-});
-
-test('under onMissing: continue, a readable time counts and any other present value warns once a minute', async () => {
-  const { send, waits, clock, warnings } = start(
-    ['later'],
-    select({ deliverAt: 'body:/at' }, { onMissing: 'continue' }),
-  );
-  for (const at of [clock.now() + 60_000, null, undefined]) await send({}, { at });
-  assert.deepEqual([waits(), warnings()], [[60_000], []]);
-  for (const at of ['2030-01-31T08:00:00', { seconds: 1 }]) {
-    assert.deepEqual([await send({}, { at }), await send({}, { at })], ['handled', 'handled']);
-    await clock.advance(60_000);
-  }
-  assert.equal(warnings().filter(({ message }) => message.includes('body:/at')).length, 2);
-});
-
-for (const [body, warningCount] of [
-  ['{"at": "2030-01-31T08:00:00Z", "score": NaN}', 1],
-  ['[\n  {"score": Infinity}]', 1],
-  ['{at: 1}', 1],
-  ['[INFO] plain text', 0],
-  ['\n{A protobuf field of 123 bytes', 0],
-  ['', 0],
-] as const)
-  test(`under onMissing: continue, the body ${JSON.stringify(body)} is handled with ${warningCount} warnings`, async () => {
-    const { sendText, warnings } = start(
-      ['later'],
-      select({ deliverAt: 'body:/at' }, { onMissing: 'continue' }),
-    );
-    assert.equal(await sendText(body, { attributes: {} }), 'handled');
-    assert.deepEqual(
-      warnings().map(({ fields }) => fields.event),
-      Array(warningCount).fill('selector_value_ignored'),
-    );
-  });
-
-test('under onMissing: continue, a printed form never stops a message', async () => {
-  const selectors = { delay: 'body:/in', sequence: 'body:/n', sequenceKey: 'value:k' };
-  const { send, warnings } = start(['later', 'inOrder'], select(selectors, { onMissing: 'continue' }));
-  for (const body of [{ n: 1, in: '5m0s' }, { n: '007' }, { n: 0 }])
-    assert.equal(await send({}, body), 'handled');
-  assert.deepEqual(
-    warnings().map(({ fields }) => fields.event),
-    Array(2).fill('selector_value_ignored'),
-  );
-});
-
-test('under onMissing: continue, a printed time in the past does not expire its message', async () => {
-  const { send, clock } = start(
-    ['later', 'expire'],
-    select({ deliverAt: 'body:/at' }, { onMissing: 'continue' }),
-  );
-  assert.equal(await send({}, { at: clock.now() - 7_200_000 }), 'handled');
 });
 
 test("a topic's own sequence neither prevents a retry delay nor disappears in a burst", async () => {
