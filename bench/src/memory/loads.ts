@@ -30,15 +30,31 @@ const MB = 1_000_000;
 const HELD_PER_STREAM = 5;
 let messageCount = 0;
 
-type Shape = Readonly<{ count: number; bytes: number; keys?: number; first?: number; isSlow?: boolean }>;
+type Shape = Readonly<{
+  count: number;
+  bytes: number;
+  keys?: number;
+  first?: number;
+  isSlow?: boolean;
+  isJson?: boolean;
+}>;
+
+/** Small arrays take about ten times their bytes once they are parsed. */
+function jsonPoints(bytes: number): Buffer {
+  const points = Array.from({ length: bytes / '[100,100],'.length }, (_, index) => [
+    100 + (index % 900),
+    100,
+  ]);
+  return Buffer.from(JSON.stringify({ type: 'route', points }));
+}
 
 /** Distributes the messages over the streams `name-0`, `name-1` and so on. By default, each has its own stream. */
 function createMessages(
   name: string,
-  { count, bytes, keys = count, first = 1, isSlow }: Shape,
+  { count, bytes, keys = count, first = 1, isSlow, isJson }: Shape,
 ): LoadMessage[] {
   // Plain text is enough, because neither Firestore, gRPC nor anything in between compresses it.
-  const data = Buffer.alloc(bytes, 'large message ');
+  const data = isJson ? jsonPoints(bytes) : Buffer.alloc(bytes, 'large message ');
   const base64 = Buffer.from(data.toString('base64'));
   return Array.from({ length: count }, (_, index) => {
     const id = `${isSlow ? 'slow' : 'fast'}-message-${(messageCount += 1)}`;
@@ -64,6 +80,15 @@ export const commonLoads = (concurrency: number): Load[] => [
   createLoad('backlog of 1 MB', { count: Math.max(20, 2 * concurrency), bytes: MB, isSlow: true }),
   createLoad('backlog of 9 MB', { count: 18, bytes: 9 * MB, isSlow: true }),
 ];
+
+/** For messages above 500 KB, the manual advises more memory. */
+export const jsonBacklog = (): Load =>
+  createLoad('backlog of 480 KB of JSON', {
+    count: 3 * DEPLOYED_CONCURRENCY,
+    bytes: 480 * KB,
+    isSlow: true,
+    isJson: true,
+  });
 
 /** The missing first messages are slow, so that all streams resume together. */
 export function resumingStreams(): Load {

@@ -7,7 +7,7 @@ import { type Limits, limits } from '../limits.ts';
 import { measureAbandonedRows } from './abandoned-rows.ts';
 import { type Connect, overTls } from './connections.ts';
 import { type LoadResult, runLoads } from './instance.ts';
-import { commonLoads, createLoad, type Load, recurringKeys, resumingStreams } from './loads.ts';
+import { commonLoads, createLoad, jsonBacklog, type Load, recurringKeys, resumingStreams } from './loads.ts';
 import { packagePrograms, type Program, PROGRAMS } from './programs.ts';
 import { outageLoad, publishOutage } from './publish-outage.ts';
 
@@ -23,6 +23,7 @@ export const MEMORY_PARTS: readonly string[] = [
   ...PROGRAMS.keys(),
   'growth',
   'outbox',
+  'selector',
   'fifo-outage',
   'pipeline-outage',
 ];
@@ -35,6 +36,8 @@ export async function memory(print: Print, parts: readonly string[]): Promise<ob
   const figures: Record<string, object> = {};
   for (const [name, program] of PROGRAMS) {
     if (parts.includes(name)) figures[name] = await measurePeak(name, program, checks, print);
+    if (name === 'dedup' && parts.includes('selector'))
+      figures['selector'] = await measureSelector(program, checks, print);
     if (name === 'fifo' && parts.includes('outbox'))
       figures['outbox'] = await measureAbandonedRows(program, checks, print);
     if (parts.includes(`${name}-outage`))
@@ -58,6 +61,15 @@ async function measurePeak(name: string, program: Program, checks: Limits, print
   const maxMib = program.target ? MAX_FUNCTION_MIB : Math.floor(program.memoryMib * (1 - MIN_MARGIN));
   checks.atMost(`${name}, peak MiB (margin ${marginPercent}%)`, peakMib, maxMib);
   return { peakMib, memoryMib: program.memoryMib, marginPercent, results };
+}
+
+/** The messages share one body, so the selector also needs their attribute. */
+async function measureSelector(dedup: Program, checks: Limits, print: Print): Promise<object> {
+  const env = { ...dedup.env, SELECT_DEDUP_ID: '["body:/type","attribute:dedupId"]' };
+  const results = await runAndReport('selector', { ...dedup, env }, [jsonBacklog()], checks, print);
+  const peakMib = results.at(-1)?.peakMib ?? Number.NaN;
+  checks.atMost('selector, peak MiB', peakMib, MAX_FUNCTION_MIB);
+  return { peakMib, results };
 }
 
 async function measureOutage(name: string, program: Program, checks: Limits, print: Print): Promise<object> {
