@@ -40,18 +40,6 @@ export function withoutZeroSeconds(cron: string): string {
   return otherFields.length === 5 && /^0+$/.test(seconds) ? otherFields.join(' ') : cron;
 }
 
-/**
- * AWS requires `?` in one of its two day fields, and ends with the year. Those day fields therefore take the places of
- * our hour and month, in which `?` has no use.
- */
-export function looksLikeAws(cron: string): boolean {
-  const [, hour, , month] = splitFields(cron).slice(-5);
-  return hour === '?' || month === '?';
-}
-
-export const YEAR_ADVICE =
-  'Six fields start with the seconds here. If you copied an expression from AWS, remove the year from the end of that original, and write its weekdays as names';
-
 /** Pairs each field with its text. Empty if the expression has neither five nor six fields. */
 function pairFields(cron: string): readonly Readonly<{ field: CronField; text: string }>[] {
   const fieldTexts = splitFields(cron);

@@ -109,13 +109,12 @@ test("Desk's list of schedules starts with a consumer that has some", async () =
   assert.deepEqual([consumer, schedules.length], ['digests', 1]);
 });
 
-test('the publisher and the subscriber each warn once of a time zone abbreviation', async () => {
-  for (const scheduleKey of ['uk-1', 'uk-2'])
-    await app.publish('digests', { id: 'uk' }, { scheduleKey, scheduleCron: 'TZ=BST @yearly' });
+test('publish rejects a time zone abbreviation, and a subscriber dead-letters it', async () => {
+  const request = { scheduleKey: 'uk', scheduleCron: 'TZ=BST @yearly' };
+  await assert.rejects(app.publish('digests', { id: 'uk' }, request), /Area\/City/);
+  await project.publish('digests', { id: 'uk' }, request);
   await project.idle();
-  const warnings = log.lines.filter(({ fields }) => fields['event'] === 'time_zone_abbreviation');
-  assert.deepEqual(
-    warnings.map(({ fields }) => fields['timeZone']),
-    ['Asia/Dhaka', 'Asia/Dhaka'],
-  );
+  const errors = project.deadLetters('digests').map(({ attributes }) => attributes['deadLetterError']);
+  assert.equal(errors.length, 1);
+  assert.match(String(errors[0]), /Area\/City/);
 });

@@ -143,16 +143,19 @@ for (const scheduleUntil of [
   '1899-12-30',
   '1970-01-01T00:00:00.000Z',
   '1970-12-31',
+  'never',
+  '06/30/2030',
 ]) {
-  test(`the zero date ${scheduleUntil} ends a running schedule, and warns`, async () => {
+  test(`the end ${scheduleUntil} is rejected, and the running schedule continues`, async () => {
     const stage = setUp();
-    const schedule = { ...HOURLY, scheduleTimeZone: 'Europe/Warsaw' };
-    await stage.set(schedule);
+    const attributes = { ...HOURLY, scheduleUntil };
+    const expected = { code: 'INVALID_ATTRIBUTE', message: /For no end, omit/ };
+    assert.throws(() => outgoing('t', { attributes }), expected);
+    await stage.set(HOURLY);
     await stage.clock.advance(1.5 * HOUR_MS);
-    assert.equal(await stage.set({ ...schedule, scheduleUntil }), 'cancelled');
-    await stage.clock.advance(DAY_MS);
-    assert.deepEqual(stage.hours(), [1]);
-    assert.match(stage.warnings().join(), /^A scheduleUntil before 1971/);
+    assert.match(await stage.set(attributes), /^deadLetter .*For no end, omit/);
+    await stage.clock.advance(HOUR_MS);
+    assert.deepEqual(stage.hours(), [1, 2]);
   });
 }
 
@@ -164,16 +167,34 @@ test('a new schedule that copies the last occurrence’s attributes warns', asyn
   assert.match(stage.warnings().join(), /copied from an occurrence/);
 });
 
-for (const scheduleUntil of ['never', '']) {
-  test(`the unreadable attribute "${scheduleUntil}" sets no end, and warns once`, async () => {
+test('an empty attribute sets no end', async () => {
+  const stage = setUp();
+  await stage.set(outgoing('t', { ...HOURLY, attributes: { scheduleUntil: '' } }).attributes);
+  await stage.clock.advance(2 * HOUR_MS);
+  assert.deepEqual([stage.hours(), stage.warnings()], [[1, 2], []]);
+});
+
+test('a stored schedule keeps running, even if a new request with its values is rejected', async () => {
+  for (const [cron, timeZone, scheduleUntil, hours] of [
+    ['0 9 * * *', 'BST', '', [1, 3, 27]],
+    ['0 */12 * ? *', 'UTC', '', [1, 12, 24]],
+    ['0 */12 * * *', 'UTC', 'never', [1, 12, 24]],
+  ] as const) {
     const stage = setUp();
-    const { attributes } = outgoing('t', { data: '', ...HOURLY, attributes: { scheduleUntil } });
-    for (const scheduleKey of ['k', 'other']) await stage.set({ ...attributes, scheduleKey });
-    await stage.clock.advance(2 * HOUR_MS);
-    assert.deepEqual([stage.hours(), stage.dead.published], [[1, 1, 2, 2], []]);
-    assert.equal(stage.warnings().filter((text) => text.includes('unreadable')).length, 1);
-  });
-}
+    await stage.set(HOURLY);
+    const { repeat, delayed, ...entry } = stage.entry('k')!;
+    const message = { ...delayed!.message, attributes: { ...delayed!.message.attributes, scheduleUntil } };
+    await stage.memory.change(entryId(entry.ref), () => ({
+      answer: undefined,
+      entry: { ...entry, repeat: { ...repeat!, cron, timeZone }, delayed: { ...delayed!, message } },
+    }));
+    await stage.clock.advance(HOUR_MS / 2);
+    const request = { scheduleKey: 'k', scheduleCron: cron, scheduleTimeZone: timeZone, scheduleUntil };
+    assert.match(await stage.set(request), /^deadLetter Attribute schedule/);
+    await stage.clock.advance(28 * HOUR_MS);
+    assert.deepEqual(stage.hours(), hours);
+  }
+});
 
 test('a message that does not recur keeps its own scheduleUntil, and is delivered after that time', async () => {
   const stage = setUp();
@@ -204,6 +225,7 @@ test('strict checks only warn of a misspelled end, and ignore it on a message th
 test('the option rejects an unreadable end, and an end without scheduleCron', () => {
   for (const [parts, message] of [
     [{ ...HOURLY, scheduleUntil: 'never' }, /scheduleUntil is "never".*a date such as/],
+    [{ ...HOURLY, scheduleUntil: '' }, /scheduleUntil is ""/],
     [{ ...HOURLY, scheduleUntil: new Date(Number.NaN) }, /scheduleUntil is an invalid Date/],
     [{ scheduleKey: 'k', scheduleUntil: '2030-06-30' }, /set without scheduleCron/],
   ] as const)
@@ -218,16 +240,13 @@ test('a transaction sets a schedule with an end', async () => {
   assert.deepEqual(hours(), [1, 2]);
 });
 
-test('a zero date in a transaction ends a running schedule, and warns', async (t) => {
-  const printed = t.mock.method(console, 'error', () => {});
-  const { memory, schedules, clock, set, hours } = setUp();
-  await set(HOURLY);
-  await clock.advance(1.5 * HOUR_MS);
+test('a transaction rejects a zero date', async () => {
+  const { memory, schedules } = setUp();
   const parts = { data: 'x', scheduleCron: '0 * * * *', scheduleUntil: new Date(0) };
-  await (await memory.transact((tx) => schedules.put(tx, 'k', parts))).afterCommit();
-  await clock.advance(DAY_MS);
-  assert.deepEqual(hours(), [1]);
-  assert.match(printed.mock.calls.map((call) => call.arguments).join(), /scheduleUntil before 1971/);
+  await assert.rejects(
+    memory.transact((tx) => schedules.put(tx, 'k', parts)),
+    /For no end, omit/,
+  );
 });
 
 test('a transaction that sets a finished schedule again returns scheduled, also if it is rerun', async () => {

@@ -106,8 +106,14 @@ const SCHEDULES = [
   ['30 2 27,28 10 *', 'Europe/Warsaw', '10-27T00:30 10-28T01:30'],
   ['0 9 * * *', 'america/new_york', '03-29T13:00 03-30T13:00'],
   ['0 9 * * *', '+05:30', '03-30T03:30 03-31T03:30'],
+] as const;
+
+/** A new request cannot have these values, but a stored schedule can. A recurring job is defined anew at each startup. */
+const STORED_SCHEDULES = [
   // Intl reads this abbreviation as Bangladesh.
   ['0 9 * * *', 'BST', '03-30T03:00 03-31T03:00'],
+  // AWS's daily expression, whose first field counts as the seconds.
+  ['0 10 * * ? *', undefined, '03-29T12:10 03-29T13:10'],
 ] as const;
 
 const croner = await importCroner();
@@ -125,7 +131,7 @@ const READERS = {
 };
 
 for (const [kind, read] of Object.entries(READERS))
-  for (const [cron, timeZone, times] of SCHEDULES) {
+  for (const [cron, timeZone, times] of [...SCHEDULES, ...(kind === 'message' ? STORED_SCHEDULES : [])]) {
     test(`a ${kind} that recurs at ${JSON.stringify(cron)} in ${timeZone ?? 'the default zone'} keeps its times`, () => {
       const expected = times.split(' ').map((time) => `2030-${time}:00.000Z`);
       const { after } = read(cron, timeZone);
