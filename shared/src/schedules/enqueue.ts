@@ -4,12 +4,16 @@
  */
 import type { Clock } from '../core/clock.ts';
 import { TransientError } from '../core/errors.ts';
-import { taskFor } from '../tasks/task-body.ts';
+import { type Delayed, taskFor } from '../tasks/task-body.ts';
+import { MAX_TASK_BYTES } from '../tasks/task-options.ts';
 import type { CreateLimits, Task, TaskQueue } from '../tasks/task-queue.ts';
 import { scheduleTimeFor } from '../tasks/timing.ts';
 import type { Entry } from './entry.ts';
+import type { Ledger } from './ledger.ts';
 
-function taskOf({ delayed, generation, attempt, atMs }: Entry, nowMs: number): Task {
+type Ports = Readonly<{ queue: TaskQueue; clock: Clock; ledger?: Pick<Ledger, 'location'> | undefined }>;
+
+function delayedOf({ delayed, generation, attempt, atMs }: Entry, nowMs: number): Delayed {
   if (delayed?.entry?.generation !== generation) {
     throw new TransientError(
       'UNREADABLE_ENTRY',
@@ -18,16 +22,27 @@ function taskOf({ delayed, generation, attempt, atMs }: Entry, nowMs: number): T
   }
   // The store's clock has reached `atMs`. A fast local clock could exceed the queue's scheduling limit.
   const scheduleTimeMs = scheduleTimeFor(delayed.dueTimeMs, Math.min(nowMs, atMs));
-  return taskFor({ ...delayed, attempt, hop: 0, scheduleTimeMs });
+  return { ...delayed, attempt, hop: 0, scheduleTimeMs };
+}
+
+/** The entry's message was measured without the database, which must not push the task over the queue's limit. */
+function taskOf(delayed: Delayed, { queue, ledger }: Ports): Task {
+  const database = ledger?.location?.();
+  if (database === undefined) return taskFor(delayed);
+  const fits = ({ body }: Task): boolean => body.length + queue.overheadBytes <= MAX_TASK_BYTES;
+  const namedTask = taskFor({ ...delayed, database });
+  if (fits(namedTask)) return namedTask;
+  const plainTask = taskFor(delayed);
+  // If neither fits, the user has raised the limit, and an entry is far below the larger one.
+  return fits(plainTask) ? plainTask : namedTask;
 }
 
 /** Resolves once the task exists. Rejects with the errors of `TaskQueue.create`. */
 export async function enqueue(
-  queue: TaskQueue,
-  clock: Clock,
+  ports: Ports,
   entry: Entry,
   limits: CreateLimits = {},
 ): Promise<Readonly<{ task: string; answer: 'created' | 'exists' }>> {
-  const task = taskOf(entry, clock.now());
-  return { task: task.name, answer: await queue.create(task, limits) };
+  const task = taskOf(delayedOf(entry, ports.clock.now()), ports);
+  return { task: task.name, answer: await ports.queue.create(task, limits) };
 }

@@ -112,9 +112,10 @@ test("Desk's list of schedules starts with a consumer that has some", async () =
 test('publish rejects a time zone abbreviation, and a subscriber dead-letters it', async () => {
   const request = { scheduleKey: 'uk', scheduleCron: 'TZ=BST @yearly' };
   await assert.rejects(app.publish('digests', { id: 'uk' }, request), /Area\/City/);
+  const earlierCount = project.deadLetters('digests').length;
   await project.publish('digests', { id: 'uk' }, request);
   await project.idle();
-  const errors = project.deadLetters('digests').map(({ attributes }) => attributes['deadLetterError']);
-  assert.equal(errors.length, 1);
-  assert.match(String(errors[0]), /Area\/City/);
+  const [letter, ...others] = project.deadLetters('digests').slice(earlierCount);
+  assert.match(String(letter?.attributes['deadLetterError']), /Area\/City/);
+  assert.deepEqual(others, []);
 });

@@ -27,7 +27,7 @@ const EVENTS: Readonly<Record<string, Event>> = {
   /** Every task becomes due, including those that the sweep would create. */
   async timer(state, _, { queue, clock, republisher }) {
     state.nowMs += 120_000;
-    for (const entry of state.pendingEntries()) await enqueue(queue, clock, entry);
+    for (const entry of state.pendingEntries()) await enqueue({ queue, clock }, entry);
     for (const task of state.tasks.splice(0))
       if ((await republisher(task)).status > 299) state.tasks.push(task);
   },
