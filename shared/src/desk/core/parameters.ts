@@ -150,7 +150,8 @@ export const flag = (help: string): Parameter<boolean> => ({
   kind: 'flag',
   help,
   parse(name, rawValue = false) {
-    const value = typeof rawValue === 'string' ? readBoolean(rawValue) : rawValue;
+    // `?force` has an empty value, and does not mean false.
+    const value = typeof rawValue === 'string' && rawValue !== '' ? readBoolean(rawValue) : rawValue;
     if (typeof value === 'boolean') return value;
     throw invalidParameterError(name, rawValue, 'true or false');
   },

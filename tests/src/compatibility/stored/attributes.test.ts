@@ -54,6 +54,11 @@ const MEANINGS = [
     { scheduleKey: 'k', cancel: 'False', delay: '1h' },
     { scheduleKey: 'k', ...AT_EIGHT },
   ],
+  ...['1', 't'].map((cancel) => [
+    { scheduleKey: 'k', cancel },
+    { scheduleKey: 'k', cancel: true },
+  ]),
+  ...['0', 'f', ''].map((cancel) => [{ scheduleKey: 'k', cancel }, { scheduleKey: 'k' }]),
   ...['7', '007', '7.0'].map((sequence) => [
     { sequenceKey: 'k', sequence },
     { sequence: { key: 'k', number: 7 } },
