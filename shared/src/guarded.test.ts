@@ -198,7 +198,7 @@ test('guarded warns about a misspelled attribute, but not about a valid one such
   assert.match(warnings.join(), /Attribute dedupID has no effect\. Did you mean "dedupId"/);
 });
 
-test('a scheduleCron without a scheduleKey only warns, even in strict mode', async () => {
+test('a scheduleCron that is no cron expression and has no scheduleKey only warns, even in strict mode', async () => {
   const log = memoryLog();
   const check = checkAttributes({ applied: ['later'], strict: true });
   const handler = guarded(async () => ack(), {
@@ -206,7 +206,7 @@ test('a scheduleCron without a scheduleKey only warns, even in strict mode', asy
     deadLetterTopic: 'dead',
     attributes: check,
   });
-  const message = aMessage('1', { attributes: { scheduleCron: '0 9 * * *' } });
+  const message = aMessage('1', { attributes: { scheduleCron: 'nightly' } });
   assert.deepEqual(await handler(message, aContext(virtualClock(), { log })), ack());
   assert.match(JSON.stringify(log.lines), /scheduleCron has no effect. Expected: a scheduleKey/);
 });

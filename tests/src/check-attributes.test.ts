@@ -54,8 +54,8 @@ test("checkAttributes does not warn about valid library attributes or the publis
   assert.deepEqual(names(), []);
 });
 
-test('checkAttributes warns about a delay or sequence attribute that no middleware has applied', async () => {
-  const { deliver, passed, names } = world();
+test('checkAttributes warns about a delay or sequence attribute that no middleware has applied, with strict: false', async () => {
+  const { deliver, passed, names } = world({ strict: false });
   for (const attributes of [
     { delay: '60' },
     { deliverAt: '2030-01-01T00:00:00Z' },
@@ -69,15 +69,15 @@ test('checkAttributes warns about a delay or sequence attribute that no middlewa
   assert.deepEqual(names(), ['delay', 'deliverAt', 'sequence']);
 });
 
-test('checkAttributes warns about a message without a sequence attribute if expectsSequence is set', async () => {
-  const { deliver, names } = world({ applied: ['inOrder'], expectsSequence: true });
+test('checkAttributes warns about a message without a sequence attribute if expectsSequence is set, with strict: false', async () => {
+  const { deliver, names } = world({ applied: ['inOrder'], expectsSequence: true, strict: false });
   await deliver({ sequence: '1' });
   await deliver({ tenant: 'a' });
   assert.deepEqual(names(), ['sequence']);
 });
 
 test('checkAttributes logs at most one warning per minute for each attribute name', async () => {
-  const { clock, deliver, names } = world();
+  const { clock, deliver, names } = world({ strict: false });
   for (let second = 0; second < 119; second += 1) {
     await deliver({ dedupID: 'x', Delay: '1' });
     await clock.advance(1_000);
@@ -88,7 +88,7 @@ test('checkAttributes logs at most one warning per minute for each attribute nam
 test('the metric labels a suspicious attribute with its intended name, not its misspelling', async (t) => {
   const sdk = registerSdk();
   t.after(() => sdk.close());
-  const { deliver } = world({ applied: ['inOrder'], expectsSequence: true });
+  const { deliver } = world({ applied: ['inOrder'], expectsSequence: true, strict: false });
   for (const attributes of [{ dedupID: 'x' }, { 'dedup-id': 'x', delay: '5' }]) await deliver(attributes);
   const points = await sdk.points('pubsub_guarantees.attributes.suspicious');
   const counted = points.map(({ attributes, value }) => [

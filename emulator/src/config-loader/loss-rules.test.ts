@@ -10,6 +10,7 @@ const FILTER = 'filter: attributes.region = "eu"';
 const EXPIRE = 'expire: { after: 1h }';
 const EXPIRE_SILENTLY = 'expire: { after: 1h, onExpired: ack }';
 const SKIPS_GAPS = 'env: { ORDER_ON_GAP: skip }';
+const NO_DELAYS = 'env: { STRICT_ATTRIBUTES: harmful }';
 const IN_ORDER = 'inOrder: true';
 const ORDERED = 'orderingKeys: true';
 
@@ -41,7 +42,7 @@ for (const [first, second, reason] of [
   [`delay, ${DEBOUNCE}`, 'kind: fifo', /from .* Put fifo in front of debounce/],
   [`delay, ${DEBOUNCE}`, LATEST, /latest .* can miss the newest version/],
   [`dedup, ${LATEST}`, IN_ORDER, /inOrder .* a message that the function drops/],
-  [`dedup, ${LATEST}`, 'kind: pipeline', /from .* a version that the function drops/],
+  [`dedup, ${LATEST}, ${NO_DELAYS}`, 'kind: pipeline', /from .* a version that the function drops/],
   [`dedup, ${LATEST}`, DEBOUNCE, /debounce .* can end on an older version/],
   [`dedup, ${LATEST}`, 'once: true', /topic .* an older version last.* latest or orderingKeys/],
   ['dedup', IN_ORDER, /inOrder .* drops a duplicate.* source topic with once and inOrder/],
@@ -50,7 +51,7 @@ for (const [first, second, reason] of [
   [`fifo, ${SKIPS_GAPS}`, IN_ORDER, /inOrder .* the function skips/],
   ['fifo, env: { ORDER_ON_POISON: skip }', 'kind: fifo', /from .* Set ORDER_ON_GAP to skip here too/],
   [`fifo, ${EXPIRE}`, IN_ORDER, /inOrder .* expires in the function/],
-  [`delay, ${EXPIRE_SILENTLY}`, 'kind: fifo', /from .* expires in the function/],
+  [`delay, ${EXPIRE_SILENTLY}`, `kind: fifo, ${NO_DELAYS}`, /from .* expires in the function/],
   [`fifo, ${EXPIRE}`, DEBOUNCE, /debounce .* Desk retries it without its sequence number/],
   ['fifo', `${IN_ORDER}, select: { sequenceKey: value:all }`, /select.sequenceKey .* numbers collide/],
   ['fifo', 'kind: pipeline, select: { delay: value:5m }', /select.delay .* numbered message a dead letter/],
@@ -92,7 +93,7 @@ for (const [first, second] of [
   [`dedup, ${LATEST}`, ORDERED],
   [`dedup, ${LATEST}`, `${LATEST}, ${DEBOUNCE}`],
   [`delay, ${DEBOUNCE}`, 'kind: pipeline'],
-  [`delay, ${EXPIRE}`, 'kind: fifo'],
+  [`delay, ${EXPIRE}`, `kind: fifo, ${NO_DELAYS}`],
   [`fifo, ${EXPIRE_SILENTLY}`, DEBOUNCE],
   [`fifo, ${EXPIRE}`, `kind: fifo, ${SKIPS_GAPS}`],
   [`fifo, ${SKIPS_GAPS}`, `kind: fifo, ${SKIPS_GAPS}`],

@@ -44,7 +44,7 @@ test('readConfig expands short names and applies defaults', () => {
     wake: undefined,
     checkWindows: 'on',
     declaredWindows: { publisherRepeatsWithin: '0s', delaySpread: '0s', republisherOutage: '1d' },
-    strictAttributes: false,
+    strictAttributes: 'harmful',
     debug: false,
     maxBytesInFlight: 20_000_000,
   });

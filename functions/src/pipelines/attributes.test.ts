@@ -71,9 +71,9 @@ const SUSPICIOUS = {
 } as const;
 
 for (const [target, messages] of Object.entries(SUSPICIOUS)) {
-  test(`${target} forwards a message with a misspelled or ignored toolkit attribute and logs a warning`, async () => {
+  test(`${target} forwards a message with a misspelled or ignored attribute and logs a warning, with STRICT_ATTRIBUTES=off`, async () => {
     for (const attributes of messages) {
-      const { send, warned } = await setUp(target);
+      const { send, warned } = await setUp(target, { STRICT_ATTRIBUTES: 'off' });
       assert.equal(await send(attributes as Readonly<Record<string, string>>), 'out');
       assert.equal(warned.length, 1, JSON.stringify(attributes));
     }

@@ -14,7 +14,13 @@ const PUBSUB = '@google-cloud/pubsub';
 const MAX_MIB = 512;
 /** How many messages the program publishes. */
 const MESSAGES = 11;
-const GUARANTEES = ['', 'once: true', 'inbox: true', 'later: true', 'once: true, inOrder: true, later: true'];
+const GUARANTEES = [
+  'later: false',
+  'once: true, later: false',
+  'inbox: true, later: false',
+  'later: true',
+  'once: true, inOrder: true, later: true',
+];
 /** The saga has the other two subscribers. */
 const NAMES = Array.from({ length: 143 }, (_, index) => `worker-${index}`);
 const CONFIG = `subscribers:

@@ -19,10 +19,10 @@ subscribers:
   mover: { topic: orders, later: true }
 `;
 const UNSAFE = `${PLACE}functions:
-  new-name: { kind: dedup, from: orders, to: unique }
-  ledger: { kind: dedup, from: orders, to: unique }
+  new-name: { kind: dedup, from: orders, to: unique, env: { STRICT_ATTRIBUTES: "off" } }
+  ledger: { kind: dedup, from: orders, to: unique, env: { STRICT_ATTRIBUTES: "off" } }
 subscribers:
-  billing: { topic: orders }
+  billing: { topic: orders, later: false }
   mover: { topic: unique, later: true }
 `;
 
@@ -220,7 +220,7 @@ describe('deploy applies the first plan, and afterwards stops at unsafe changes'
     fullOnly,
     async () => {
       const state = readState();
-      const output = await deploys(`${DEPLOYED}  audit: { topic: orders }\n`, { dryRun: true });
+      const output = await deploys(`${DEPLOYED}  audit: { topic: orders, later: false }\n`, { dryRun: true });
       assert.match(output, /create {2}subscription audit\n/);
       assert.equal(readState(), state);
       assert.match(await deploys(DEPLOYED, { yes: true }), /No changes\..*PUBSUB_GUARANTEES=/s);
@@ -252,7 +252,7 @@ describe('deploy applies the first plan, and afterwards stops at unsafe changes'
       'a new filter and ordering',
       DEPLOYED.replace('to: unique', "to: unique, filter: 'attributes:a'").replace(
         'orders, later: true',
-        'orders, orderingKeys: true',
+        'orders, later: false, orderingKeys: true',
       ),
       /"renamed" changes its filter from none to `attributes:a`.*"mover" gains `orderingKeys`/s,
     ],
@@ -320,7 +320,7 @@ describe('deploy applies the first plan, and afterwards stops at unsafe changes'
     fullOnly,
     async () => {
       const config = (policy: string) =>
-        `${UNSAFE.replace('functions:', `functions:\n  quiet: { kind: delay, from: orders, to: unique${policy} }`)}  index: { topic: orders${policy} }\n`;
+        `${UNSAFE.replace('functions:', `functions:\n  quiet: { kind: delay, from: orders, to: unique${policy} }`)}  index: { topic: orders, later: false${policy} }\n`;
       const debounce = ', debounce: { key: body:/id, wait: 1s, maxWait: 1m }';
       await deploys(config(''), { yes: true });
       assert.match(await deploys(config(debounce), { yes: true }), /create {2}subscription quiet-return/);

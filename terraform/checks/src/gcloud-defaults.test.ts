@@ -17,6 +17,7 @@ const config = load(`desk: true
 alerts: false
 functions:
   usual: { kind: pipeline, from: aaa, to: bbb }
+  named: { kind: dedup, from: eee, to: fff, env: { STRICT_ATTRIBUTES: harmful } }
   chosen:
     kind: dedup
     from: ccc
@@ -43,13 +44,14 @@ test("the defaults that deploy passes replace the script's generated defaults", 
   assert.equal(dryRun(staleScript, gcloudVariables(config)), dryRun(SCRIPT));
 });
 
-test('every function gets one value for each of CHECK_WINDOWS, LOG_LEVEL and STRICT_ATTRIBUTES', () => {
+test('a function gets one CHECK_WINDOWS and LOG_LEVEL, and STRICT_ATTRIBUTES unless that is the default', () => {
   const lines = dryRun(SCRIPT).split('\n');
   const settingsOf = (name: string): string[] | undefined =>
     lines
       .find((line) => line.startsWith(`gcloud functions deploy ${name} `))
       ?.match(/(CHECK_WINDOWS|LOG_LEVEL|STRICT_ATTRIBUTES)=\w+/g)
       ?.toSorted();
-  assert.deepEqual(settingsOf('usual'), ['CHECK_WINDOWS=on', 'LOG_LEVEL=info', 'STRICT_ATTRIBUTES=off']);
+  for (const name of ['usual', 'named'])
+    assert.deepEqual(settingsOf(name), ['CHECK_WINDOWS=on', 'LOG_LEVEL=info']);
   assert.deepEqual(settingsOf('chosen'), ['CHECK_WINDOWS=off', 'LOG_LEVEL=debug', 'STRICT_ATTRIBUTES=off']);
 });

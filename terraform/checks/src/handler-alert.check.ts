@@ -19,11 +19,11 @@ import { type Terraform, terraform } from './terraform.ts';
 
 const MINUTE_MS = 60_000;
 const CONFIG = `subscribers:
-  nacked: { topic: events }
+  nacked: { topic: events, later: false }
   delayed: { topic: events, later: true }
   retried: { topic: events, once: true, retry: { after: [1m, 10m, 1h] } }
-  ordered: { topic: events, inOrder: true }
-  inboxed: { topic: events, inbox: true }
+  ordered: { topic: events, inOrder: true, later: false }
+  inboxed: { topic: events, inbox: true, later: false }
   customers: { topic: events, once: true, retry: { after: [1m, 10m, 1h] } }
   recovered: { topic: rare, retry: { after: [1m] } }
 `;

@@ -14,9 +14,9 @@ const CONFIG = `project: demo-project
 region: europe-west1
 republisher: { createApp: true, service: republisher }
 functions:
-  first: { kind: dedup, from: one, to: two }
+  first: { kind: dedup, from: one, to: two, env: { STRICT_ATTRIBUTES: "off" } }
   second: { kind: delay, from: two, to: three }
-  third: { kind: fifo, from: three, to: four }
+  third: { kind: fifo, from: three, to: four, env: { STRICT_ATTRIBUTES: "off" } }
   fourth: { kind: pipeline, from: four, to: five }
   fifth: { kind: dedup, from: five, to: six }
   sixth: { kind: saga, from: six, steps: [seven], module: ./sagas.ts }

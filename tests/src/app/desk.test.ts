@@ -11,7 +11,7 @@ functions:
   sorter: { kind: fifo, from: raw, to: sorted }
 subscribers:
   billing: { topic: orders, once: true, inOrder: true, later: true }
-  bystander: { topic: orders }
+  bystander: { topic: orders, later: false }
   reader: { topic: sorted, inOrder: true }
 `;
 

@@ -23,6 +23,7 @@ import {
   parseCondition,
   POLICIES,
   SUBSCRIBER_KEYS,
+  usesQueue,
 } from '#shared/config/index.ts';
 import { sampleOf, type SelectorStyle } from './samples.ts';
 
@@ -49,7 +50,7 @@ export type Case = Readonly<{
 }>;
 
 const KEYS = new Map(flattenKeys(SUBSCRIBER_KEYS));
-const isFlag = (path: string): boolean => typeof KEYS.get(path)?.default === 'boolean';
+const isFlag = (path: string): boolean => [KEYS.get(path)?.format?.type].flat().includes('boolean');
 const parentOf = (path: string): string => path.split('.')[0] ?? path;
 const requiredKeysOf = (path: string): readonly string[] =>
   [...KEYS].flatMap(([each, { required }]) => (required && parentOf(each) === path ? [each] : []));
@@ -150,10 +151,18 @@ function styleOf(name: string): SelectorStyle {
 }
 
 function fileOf(chain: readonly Choice[], style: SelectorStyle): object {
+  const isDelayedBehind = usesQueue(entryOf(chain[1]?.options ?? []));
+  // The traffic has unnumbered messages, and delays that only the subscriber applies.
+  const envOf = (kind: string): object =>
+    kind === 'fifo' || (kind === 'dedup' && isDelayedBehind) ? { env: { STRICT_ATTRIBUTES: 'off' } } : {};
   const sections = chain.map(({ kind, options }, index) =>
     kind === 'subscriber'
       ? { subscribers: { reader: { topic: index === 0 ? 'source' : 'target', ...entryOf(options, style) } } }
-      : { functions: { relay: { kind, from: 'source', to: 'target', ...entryOf(options, style) } } },
+      : {
+          functions: {
+            relay: { kind, from: 'source', to: 'target', ...envOf(kind), ...entryOf(options, style) },
+          },
+        },
   );
   return Object.assign({ desk: true }, ...sections);
 }

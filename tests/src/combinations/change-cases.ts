@@ -41,7 +41,7 @@ const PATHS = [...KEYS].flatMap(([path, { format }]) => {
 
 function firstValue(path: string): unknown {
   const { keys, format, default: standard } = KEYS.get(path) ?? assert.fail(path);
-  if (standard === false) return true;
+  if (standard === false || format === FORMATS.flag) return true;
   if (keys) return requiredValues(path);
   if (path.startsWith('env.')) return format?.enum?.at(-1);
   // No fault delays a message for this long.

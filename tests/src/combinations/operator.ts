@@ -33,7 +33,12 @@ export function describe({ project, functions, app }: Topology): Description {
 }
 
 /** Starts storing dead letters. The returned function retries them, and resolves with the number that it sent. */
-export function startDesk(world: World, broker: Broker, description: Description): () => Promise<number> {
+export function startDesk(
+  world: World,
+  broker: Broker,
+  description: Description,
+  options: object = {},
+): () => Promise<number> {
   const { clock, stores, record } = world;
   const claim: Stores['claim'] = async (key) => {
     const found = await stores.claims.read(key);
@@ -63,7 +68,11 @@ export function startDesk(world: World, broker: Broker, description: Description
 
   let plans = 0;
   return async () => {
-    const run = { desk, plan: String((plans += 1)), input: parseInput(relaunch.parameters, RETRY_ALL) };
+    const run = {
+      desk,
+      plan: String((plans += 1)),
+      input: parseInput(relaunch.parameters, { ...RETRY_ALL, ...options }),
+    };
     let sent = 0;
     for await (const candidate of relaunch.candidates(run, () => {})) {
       const { value: letter } = await readDeadLetter(records, candidate.id);

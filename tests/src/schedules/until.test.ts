@@ -206,11 +206,11 @@ test('a message that does not recur keeps its own scheduleUntil, and is delivere
   );
 });
 
-test('strict checks only warn of a misspelled end, and ignore it on a message that does not recur', async () => {
+test('strict checks reject a misspelled end, and ignore it on a message that does not recur', async () => {
   const { clock, message } = play();
-  for (const [attributes, events] of [
-    [HOURLY, ['suspicious_attribute']],
-    [{ delay: '1h' }, []],
+  for (const [attributes, kind] of [
+    [HOURLY, 'deadLetter'],
+    [{ delay: '1h' }, 'ack'],
   ] as const) {
     const log = memoryLog();
     const handler = checkAttributes({ clock, applied: ['later'], strict: true })(async () => ack());
@@ -218,7 +218,7 @@ test('strict checks only warn of a misspelled end, and ignore it on a message th
       message({ ...attributes, schedule_until: '2030-06-30' }),
       aContext(clock, { log }),
     );
-    assert.deepEqual([outcome.kind, log.events()], ['ack', events]);
+    assert.deepEqual([outcome.kind, log.events()], [kind, []]);
   }
 });
 

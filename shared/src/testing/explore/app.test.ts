@@ -19,6 +19,7 @@ const app = guarantees({
   subscribers: {
     billing: { ...base, topic: 'untyped', ...later('billing-return'), once: true, inOrder: true },
     plain: base,
+    audit: { ...base, later: false },
     once: { ...base, once: true },
     inOrder: { ...base, inOrder: true },
     later: { ...base, ...later('later-return') },
@@ -183,3 +184,10 @@ for (const [subscriber, sequence] of Object.entries({
     });
   });
 }
+
+test('a delayed message runs with `later: false`, and is given up if `later` is unset', async () => {
+  const options = { app, handler: () => () => {}, messages: [{ ...order, delay: '1h' }], print };
+  assert.deepEqual((await explore({ ...options, subscriber: 'audit' })).notes, []);
+  const { notes } = await explore({ ...options, subscriber: 'plain' });
+  assert.deepEqual(notes, ['messages given up even without a fault: 1']);
+});

@@ -72,7 +72,10 @@ function createRunner(hooks: TestHooks, options: Options): CaseRunner {
   };
   const runner = inMemoryCaseRunner({
     ...scenario,
-    stage: pipelineStage(description.subscriber),
+    stage: pipelineStage({
+      ...description.subscriber,
+      ignoresDelays: description.subscriber.policies.later === false,
+    }),
     documents: {},
     makeHandler(doubles, parts) {
       const handler = createHandler(doubles as Doubles<Effects>, parts);

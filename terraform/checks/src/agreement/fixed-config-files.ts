@@ -120,7 +120,7 @@ export function orderingKeyFiles(): string[] {
   ];
 }
 
-const SUBSCRIBERS = { one: { topic: 'topic-0', later: true }, two: { topic: 'topic-0' } };
+const SUBSCRIBERS = { one: { topic: 'topic-0', later: true }, two: { topic: 'topic-0', later: false } };
 
 /** Returns files with each key of `services`, `build` and `desk`, and with each way to break a rule across their keys. */
 export function serviceFiles(): string[] {

@@ -16,7 +16,7 @@ region: europe-west1
 alerts: false
 database: { name: shop, existing: true, prefix: billing }
 functions: { mover: { kind: delay, from: orders, to: due } }
-subscribers: { billing: { topic: orders, once: true } }
+subscribers: { billing: { topic: orders, once: true, later: false } }
 republisher: { platform: cloud-run }
 `;
 const DATABASE = 'projects/demo-project/databases/shop';

@@ -21,7 +21,6 @@ const GUARANTEE_DEFAULTS: Defaults = {
   log_level: defaultOf('LOG_LEVEL'),
   check_windows: defaultOf('CHECK_WINDOWS') !== 'off',
   windows: { enforce: defaultOf('CHECK_WINDOWS') === 'enforce' },
-  strict_attributes: defaultOf('STRICT_ATTRIBUTES') === 'on',
 };
 
 export const policyVariablesFile = (): string => replaceDefaults('policy', POLICY_DEFAULTS);

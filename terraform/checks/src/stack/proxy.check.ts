@@ -17,7 +17,7 @@ region: europe-west1
 subscribers:
   billing: { topic: orders, inOrder: true, later: true }
   reports: { topic: orders, later: true }
-  unlisted: { topic: orders, once: true, store: redis }
+  unlisted: { topic: orders, once: true, store: redis, later: false }
 stores:
   postgres: { secret: database-url, instance: "demo-project:europe-west1:shop" }
   redis: { secret: redis-url }

@@ -79,8 +79,8 @@ const BASE = `functions: { once: { kind: dedup, from: signups, to: unique } }
 subscribers:
   billing: { topic: orders, inOrder: true, later: true }
   search: { topic: unique, throttle: { key: body:/shop, limit: 5, per: 1s } }
-  audit: { topic: orders }
-  mail: { topic: orders }
+  audit: { topic: orders, later: false }
+  mail: { topic: orders, later: false }
 stores: { postgres: { secret: database-url }, network: shop }
 republisher: { image: registry.example/republisher }
 `;

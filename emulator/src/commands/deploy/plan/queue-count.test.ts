@@ -47,7 +47,7 @@ test('adding queues warns only about the consumers that may not deduplicate', ()
   all: { kind: pipeline, from: payments, to: paid }
 subscribers:
   mail: { topic: orders, later: true }
-  audit: { topic: orders }
+  audit: { topic: orders, later: false }
   billing: { topic: orders, later: true, once: true }
   stock: { topic: orders, later: true, inbox: true }`;
   assert.deepEqual(findLosses(planOf(1, 3, file)), []);

@@ -1,4 +1,5 @@
 /** The `pipeline` stage: delayed delivery, ordering and deduplication around one handler, composed as in `guarded`. */
+import { handlerAttributeCheck, MIDDLEWARE_REMEDIES } from '../../../attributes/check.ts';
 import { ATTRIBUTE } from '../../../core/attributes.ts';
 import { memoryDocuments } from '../../../dedup/memory.ts';
 import { retryLater } from '../../../delay/retry-later.ts';
@@ -12,12 +13,17 @@ import { openStreams, createSweepPass } from './in-order.ts';
 import { openDelays } from './later.ts';
 import { withClaimSteps, defaultDedup } from './once.ts';
 
-type Guarantees = Readonly<{ later: boolean; inOrder: boolean; once: boolean }>;
+type Guarantees = Readonly<{ later: boolean; inOrder: boolean; once: boolean; ignoresDelays?: boolean }>;
 
 const ALL_GUARANTEES: Guarantees = { later: true, inOrder: true, once: true };
 
 /** A subscriber of an app passes the guarantees that it declares, which may be none. */
-export const pipelineStage = ({ later, inOrder, once }: Guarantees = ALL_GUARANTEES): Stage<Handler> => ({
+export const pipelineStage = ({
+  later,
+  inOrder,
+  once,
+  ignoresDelays,
+}: Guarantees = ALL_GUARANTEES): Stage<Handler> => ({
   open(runContext) {
     const claims = memoryDocuments({ clock: runContext.world.clock });
     const delays = openDelays(runContext);
@@ -46,6 +52,15 @@ export const pipelineStage = ({ later, inOrder, once }: Guarantees = ALL_GUARANT
         const guardedHandler = guarded(inOrder ? streams.inTurn(observedHandler) : observedHandler, {
           publisher,
           deadLetterTopic: DEAD_LETTER_TOPIC,
+          ...(ignoresDelays && {
+            attributes: handlerAttributeCheck({
+              later,
+              inOrder,
+              once,
+              ignoresDelays,
+              remedies: MIDDLEWARE_REMEDIES,
+            }),
+          }),
           ...(later && { retryLater: retryLater(queue, { clock, topic: TOPIC }), later: middleware }),
           ...(inOrder && { inOrder: streamDelivery.middleware }),
           ...(once && { once: dedupForMessage }),
