@@ -5,7 +5,7 @@
 import { usesQueue } from '../model/index.js';
 import type { Config, ConfigProblem, FunctionConfig, SubscriberConfig } from './config.ts';
 
-export const attributeProblems = (config: Config): ConfigProblem[] => [
+export const findUndecidedDelays = (config: Config): ConfigProblem[] => [
   ...findUndecidedSubscribers(config),
   ...findBlockedDelays(config),
   ...findUnnumberedDelays(config),

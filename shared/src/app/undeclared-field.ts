@@ -14,7 +14,7 @@ type Field = Readonly<{ parent: object; name: string; path: readonly string[] }>
 type Result = ValidationResult<unknown> | undefined;
 
 /** No JSON type accepts it. */
-const INVALID_VALUE = Symbol('invalidValue');
+const invalidValue = Symbol('invalidValue');
 
 /** The reads of one object. */
 class Reads implements ProxyHandler<Fields> {
@@ -57,7 +57,7 @@ export async function findUndeclaredField(
   const listed = unread === undefined ? suspects : [];
   const hasNoEffect = (result: Result): boolean => isValid(result) && isDeepStrictEqual(result.value, output);
   const replace = (value: unknown) => tryValidate(schema, withValue(input, listed, value));
-  const mayBeAnything = hasNoEffect(await (listed.length > 0 ? replace(INVALID_VALUE) : undefined));
+  const mayBeAnything = hasNoEffect(await (listed.length > 0 ? replace(invalidValue) : undefined));
   const mayBeAbsent = hasNoEffect(await (mayBeAnything ? replace(undefined) : undefined));
   return (mayBeAbsent ? listed[0] : unread)?.path.join('.');
 }

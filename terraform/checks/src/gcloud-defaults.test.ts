@@ -17,7 +17,6 @@ const config = load(`desk: true
 alerts: false
 functions:
   usual: { kind: pipeline, from: aaa, to: bbb }
-  named: { kind: dedup, from: eee, to: fff, env: { STRICT_ATTRIBUTES: harmful } }
   chosen:
     kind: dedup
     from: ccc
@@ -44,14 +43,13 @@ test("the defaults that deploy passes replace the script's generated defaults", 
   assert.equal(dryRun(staleScript, gcloudVariables(config)), dryRun(SCRIPT));
 });
 
-test('a function gets one CHECK_WINDOWS and LOG_LEVEL, and STRICT_ATTRIBUTES unless that is the default', () => {
+test('every function gets one value for each of CHECK_WINDOWS, LOG_LEVEL and STRICT_ATTRIBUTES', () => {
   const lines = dryRun(SCRIPT).split('\n');
   const settingsOf = (name: string): string[] | undefined =>
     lines
       .find((line) => line.startsWith(`gcloud functions deploy ${name} `))
       ?.match(/(CHECK_WINDOWS|LOG_LEVEL|STRICT_ATTRIBUTES)=\w+/g)
       ?.toSorted();
-  for (const name of ['usual', 'named'])
-    assert.deepEqual(settingsOf(name), ['CHECK_WINDOWS=on', 'LOG_LEVEL=info']);
+  assert.deepEqual(settingsOf('usual'), ['CHECK_WINDOWS=on', 'LOG_LEVEL=info', 'STRICT_ATTRIBUTES=harmful']);
   assert.deepEqual(settingsOf('chosen'), ['CHECK_WINDOWS=off', 'LOG_LEVEL=debug', 'STRICT_ATTRIBUTES=off']);
 });
