@@ -88,12 +88,12 @@ test('debounce accepts a zero delay', async () => {
   assert.deepEqual(waits(), [60_000]);
 });
 
-test('a consumer forwards the attributes of a feature that it lacks unchanged', async () => {
+test('a consumer forwards attributes that ask for nothing from it unchanged', async () => {
   for (const [names, attributes] of [
     [[], { sequence: '042', delay: 'minor' }],
-    [['once', 'expire'], { sequence: 'A7', deliverAt: 'the door', delay: '5m0s' }],
+    [['once', 'expire'], { sequence: 'A7', deliverAt: 'the door', delay: '0m0s' }],
     [['later'], { sequence: '042' }],
-    [['inOrder'], { sequence: '1', sequenceKey: 'k', delay: '4' }],
+    [['inOrder'], { sequence: '1', sequenceKey: 'k', delay: 'short' }],
   ]) {
     const { send, published } = start(names);
     assert.equal(await send(attributes), 'handled');
@@ -131,14 +131,15 @@ test('outgoing expands a cron macro next to a false cancel', () => {
   });
 });
 
-test('a retry waits for a fractional delay, and follows the schedule if its delay is unusable', async () => {
+test('a retry waits for a fractional delay, and follows the schedule if its delay is missing', async () => {
   const { send, waits, log } = start(['retryLater'], undefined, async ({ attributes }) =>
     retry(new Error('HTTP 429'), attributes.after),
   );
-  for (const after of ['599.5s', 'NaNs', '1893456000s']) await send({ after });
+  for (const after of ['599.5s', 'NaNs']) await send({ after });
+  assert.equal(await send({ after: '1893456000s' }), 'NO_OUTCOME');
   assert.deepEqual(
     waits().map((ms) => Math.min(ms, 3_600_000)),
-    [599_500, 3_600_000, 3_600_000],
+    [599_500, 3_600_000],
   );
   assert.ok(log.lines.some(({ fields }) => fields.messageId === '2' && /HTTP 429/.test(fields.error)));
 });

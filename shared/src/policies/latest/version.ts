@@ -1,7 +1,6 @@
 /** A version is a number or a time with an offset. Both are compared exactly, to nine decimals. */
 import { toTimestamp } from '../../core/printed-values.ts';
 import { parseTimestamp, toNanoseconds, toRfc3339 } from '../../core/timestamp.ts';
-import { isZeroDate } from '../missing-values.ts';
 
 export type Version = Readonly<{
   /** The stored form: a number, or an RFC 3339 time. */
@@ -14,9 +13,6 @@ export type Version = Readonly<{
 
 export const VERSION_FORMAT =
   'an integer of at most 40 digits, Unix seconds with decimals, or a time with an offset, such as RFC 3339';
-
-/** The options of a version's selector. 0 and -1 are versions, so only a date can be a zero value. */
-export const VERSION_READING = { readsTimestamps: true, isZero: isZeroDate } as const;
 
 /** Only Unix seconds can have decimals. A release number is rejected, because 1.10 would be older than 1.9. */
 export const isDecimal = (text: string): boolean => /^[1-9]\d{9}\.\d{1,9}$/.test(text);
