@@ -166,6 +166,24 @@ test('a message with a misspelled name finishes if it has already waited in the 
   assert.equal(await send(aSubscriber({ later: true }), accepted), 'ATTRIBUTE_REFUSED');
 });
 
+test("a reader of dead letters receives another consumer's requests", async () => {
+  for (const mark of [
+    { deadLetterSource: 'projects/shop/subscriptions/billing' },
+    { CloudPubSubDeadLetterSourceSubscription: 'billing' },
+  ]) {
+    for (const request of [{ deliver_at: IN_AN_HOUR }, { delay: '1h' }])
+      for (const setup of [aSubscriber(), aGuarded()])
+        assert.equal(await send(setup, { ...request, ...mark }), 'runs', JSON.stringify([setup, request]));
+    assert.equal(await send(aGuarded(), { scheduleKey: 'k', cancel: 'true', ...mark }), 'runs');
+  }
+});
+
+test('a dead letter that is republished to its own consumer is checked again', async () => {
+  const mark = { deadLetterSource: 'projects/123/subscriptions/reader' };
+  assert.equal(await send(aSubscriber(), { deliver_at: IN_AN_HOUR, ...mark }), 'ATTRIBUTE_REFUSED');
+  assert.equal(await send(aGuarded(), { scheduleKey: 'k', ...mark }), 'SCHEDULE_KEY_UNSUPPORTED');
+});
+
 test('cancel is read as languages and databases print a boolean', async () => {
   for (const [values, runs] of [
     [['1', 't', 'TRUE'], 0],
