@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { z } from 'zod';
+import { toHandler } from '../app/subscribe.ts';
 import { deadLettering } from '../dead-letter/dead-lettering.ts';
 import { aContext, aMessage } from '../fixtures/deliveries.ts';
 import { guarded } from '../guarded.ts';
 import { forward } from '../publish/forward.ts';
 import { memoryPublisher, virtualClock } from '../testing/index.ts';
 import { compose } from './compose.ts';
-import type { Handler } from './handler.ts';
+import type { Handler, Middleware } from './handler.ts';
 import { copyMessage, peekData } from './message-copy.ts';
 import { ack, deadLetter } from './outcome.ts';
 
@@ -65,4 +66,30 @@ test('the data of a large copy can be spread, compared and replaced', () => {
   assert.deepEqual({ ...copy }, message);
   Object.assign(copy, { data: Buffer.from('other') });
   assert.equal(String(copyMessage(copy).data), 'other');
+});
+
+test('a handler keeps the methods and inherited fields that its middleware gave the message', async () => {
+  const addTenant: Middleware = (next) => (message, innerContext) =>
+    next(Object.create({ ...message, tenant: () => 'acme' }), innerContext);
+  for (const text of ['"x"', LARGE_TEXT]) {
+    let seen: unknown;
+    const handle: Handler = async (message) => ((seen = [message.id, message.tenant()]), ack());
+    await compose(handle, [addTenant])(aMessage('1', { text }), context);
+    assert.deepEqual(seen, ['1', 'acme']);
+  }
+});
+
+test("an app's handler keeps ownAttributes if it is composed with middleware", async () => {
+  for (const text of ['"x"', LARGE_TEXT]) {
+    let seen: unknown;
+    const handle: Handler = async (message) => ((seen = message.ownAttributes), ack());
+    const handler = toHandler(compose(handle, [(next) => next]), undefined);
+    await handler(aMessage('1', { text, attributes: { tenant: 'acme' } }), context);
+    assert.deepEqual(seen, { tenant: 'acme' });
+  }
+});
+
+test('the copy of a frozen message accepts a new body', () => {
+  const message = Object.freeze({ ...aMessage('1', { text: LARGE_TEXT }), body: 'old' });
+  assert.equal(Object.assign(copyMessage(message), { body: 'new' }).body, 'new');
 });

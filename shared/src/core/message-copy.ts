@@ -24,26 +24,42 @@ export const peekData = (message: Message): Buffer => lazyReaders.get(message)?.
 export function copyMessage<Given extends Message>(message: Given): Given {
   const original = peekData(message);
   const [attributes, publishTime] = [{ ...message.attributes }, new Date(message.publishTime)];
-  if (original.length <= MAX_EAGER_BYTES)
+  const isSmall = original.length <= MAX_EAGER_BYTES;
+  if (isSmall && isSpreadable(message))
     return { ...message, data: Buffer.from(original), attributes, publishTime };
 
   let data: Buffer | undefined;
-  const copy = Object.defineProperties({} as Given, {
-    ...Object.getOwnPropertyDescriptors(message),
+  const lazyField: PropertyDescriptor = {
+    get: (): Buffer => (data ??= Buffer.from(original)),
+    set(value: unknown): void {
+      lazyReaders.delete(copy);
+      Object.defineProperty(copy, 'data', fieldOf(value));
+    },
+    enumerable: true,
+    configurable: true,
+  };
+  const copy = Object.create(Object.getPrototypeOf(message) as object | null, {
+    ...unfrozenFieldsOf(message),
     attributes: fieldOf(attributes),
     publishTime: fieldOf(publishTime),
-    data: {
-      get: (): Buffer => (data ??= Buffer.from(original)),
-      set(value: unknown): void {
-        lazyReaders.delete(copy);
-        Object.defineProperty(copy, 'data', fieldOf(value));
-      },
-      enumerable: true,
-      configurable: true,
-    },
-  });
-  lazyReaders.set(copy, () => data ?? original);
+    data: isSmall ? fieldOf(Buffer.from(original)) : lazyField,
+  }) as Given;
+  if (!isSmall) lazyReaders.set(copy, () => data ?? original);
   return copy;
+}
+
+/** Spread syntax would lose the methods that a middleware's class adds, and an app's `ownAttributes`. */
+const isSpreadable = (message: Message): boolean =>
+  Object.getPrototypeOf(message) === Object.prototype &&
+  Object.getOwnPropertyNames(message).length === Object.keys(message).length;
+
+function unfrozenFieldsOf(message: Message): PropertyDescriptorMap {
+  const fields: PropertyDescriptorMap = Object.getOwnPropertyDescriptors(message);
+  for (const field of Object.values(fields)) {
+    field.configurable = true;
+    if ('value' in field) field.writable = true;
+  }
+  return fields;
 }
 
 const fieldOf = (value: unknown): PropertyDescriptor => ({
