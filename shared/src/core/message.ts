@@ -183,3 +183,9 @@ const isWellFormed = (text: string): boolean => text.isWellFormed();
 const permanentError = (code: string, message: string): PermanentError => new PermanentError(code, message);
 const limitExceededError = (problem: string, limit: string): PermanentError =>
   new PermanentError('LIMIT_EXCEEDED', `${problem}. The limit is ${limit}.`);
+
+/** A delivery may name the project by its ID or by its number. A message without a subscription matches. */
+export const arrivesThrough = (
+  name: string,
+  { subscription = name }: Pick<Message, 'subscription'>,
+): boolean => subscription.split('/').at(-1) === name.split('/').at(-1);

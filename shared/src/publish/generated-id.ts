@@ -4,7 +4,6 @@
  */
 import { ATTRIBUTE, occurrenceMsOf } from '../core/attributes.ts';
 import { hashOf } from '../core/hash.ts';
-import type { Message } from '../core/message.ts';
 import { idInDedupId } from './position.ts';
 
 const withoutSuffix = (dedupId: string): string => dedupId.replace(/\/[\w-]{43}$/, '');
@@ -22,9 +21,3 @@ export const deriveId = (dedupId: string, contentHash: string): string =>
 /** Returns the first message ID if the consumer of `source` generated `dedupId`, and the ID has no suffix. */
 export const ownMessageIdIn = (dedupId: string, source: string): string | undefined =>
   dedupId.startsWith(`${source}/`) ? idInDedupId({ [ATTRIBUTE.dedupId]: dedupId }) : undefined;
-
-/** A delivery may name the project by its ID or by its number. A message without a subscription matches. */
-export const arrivesThrough = (
-  name: string,
-  { subscription = name }: Pick<Message, 'subscription'>,
-): boolean => subscription.split('/').at(-1) === name.split('/').at(-1);

@@ -1,8 +1,7 @@
 /** Recognizes the messages of a consumer that reads a dead-letter topic, such as a recovery service. */
-import { ATTRIBUTE } from '../core/attributes.ts';
-import type { Context } from '../core/handler.ts';
-import type { Message } from '../core/message.ts';
-import { arrivesThrough } from '../publish/generated-id.ts';
+import { ATTRIBUTE } from './attributes.ts';
+import type { Context } from './handler.ts';
+import { arrivesThrough, type Message } from './message.ts';
 
 /** A subscription's dead-letter policy adds this attribute. */
 const PUBSUB_SOURCE_ATTRIBUTE = 'CloudPubSubDeadLetterSourceSubscription';
