@@ -156,10 +156,12 @@ test('a delay that the subscriber can wait for is retried when it is due', async
 });
 
 test('a batch that fails after it has acknowledged every message is retried', async () => {
-  for (const fail of [() => Promise.reject(failure()), failure, () => retry(failure())]) {
+  for (const fail of [() => Promise.reject(failure()), failure]) {
     const { counts } = await run(([message]) => (message.settle(ack()), fail()), BATCH);
     assert.deepEqual(counts, RETRIED, String(fail));
   }
+  const { counts } = await run(([message]) => (message.settle(ack()), response(400)), BATCH);
+  assert.deepEqual(counts, DEAD);
 });
 
 test('a batch that settles a message after it has returned causes a warning', async () => {
