@@ -26,7 +26,7 @@ async function runUnderDev(t: TestContext, subscribers: object, names: readonly 
 test('dev runs a file of 145 subscribers with long or similar names', async (t) => {
   const subscribers = manySubscribers(145);
   const output = await runUnderDev(t, subscribers, Object.keys(subscribers).slice(0, byDepth(6, 145)));
-  assert.match(output, /^version 1$/m);
+  assert.match(output, /^version 2$/m);
   assert.doesNotMatch(output, /128 KiB/);
 });
 

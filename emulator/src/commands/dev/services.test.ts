@@ -110,7 +110,7 @@ test('dev with a command starts no service, needs no secret and lets every subsc
     'show.mjs',
   );
   assert.equal(await dev.ended, 0, dev.err());
-  assert.match(dev.out(), /^\[\{"version":1,.*"ackDeadlineSeconds":90/);
+  assert.match(dev.out(), /^\[\{"version":2,.*"ackDeadlineSeconds":90/);
   assert.doesNotMatch(dev.out() + dev.err(), /worker|runBy|pushEndpoint":"h|warning/);
 });
 
