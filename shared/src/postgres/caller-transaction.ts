@@ -7,7 +7,6 @@
  */
 import { driverErrorOf } from '../core/driver-error.ts';
 import { PermanentError, optionError, describedOptionError, TransientError } from '../core/errors.ts';
-import type { Log } from '../core/log.ts';
 import { propertyOf } from '../core/format-value.ts';
 import type { PostgresQueries, PostgresRow } from './client-types.ts';
 
@@ -88,22 +87,15 @@ export function transactionErrorOf(error: unknown): unknown {
 
 const isPool = (tx: unknown): boolean => typeof propertyOf(tx, 'totalCount') === 'number';
 
-/** A pool, or a client of `pg` without BEGIN. Older versions of `pg` do not report a client's status. */
-export const commitsEachStatement = (tx: unknown): boolean =>
-  isPool(tx) || (tx as { getTransactionStatus?(): unknown } | undefined)?.getTransactionStatus?.() === 'I';
-
-/** `checkTransaction` for the calls that also accept a pool. The first call without a transaction causes a warning. */
-export function transactionOrPoolCheck(log: Log, suggestedCall: string): (tx: unknown) => void {
-  let hasWarned = false;
-  return (tx) => {
-    if (!commitsEachStatement(tx)) return checkTransaction(tx, suggestedCall);
-    if (hasWarned) return;
-    hasWarned = true;
-    log.warn(
-      `A pool or a client without BEGIN was passed as a transaction, so the write commits by itself and a rollback does not undo it. Use ${suggestedCall}.`,
-      { event: 'pool_as_transaction' },
-    );
-  };
+/**
+ * Like `checkTransaction`, and also throws `TRANSACTION_OVER` for a client of `pg` without BEGIN. Older versions of `pg`
+ * do not report a client's status.
+ */
+export function checkBegunTransaction(tx: unknown, suggestedCall: string): void {
+  checkTransaction(tx, suggestedCall);
+  if ((tx as { getTransactionStatus?(): unknown }).getTransactionStatus?.() !== 'I') return;
+  const text = 'The client has no open transaction, so a rollback would not undo the write.';
+  throw new PermanentError('TRANSACTION_OVER', `${text} Await BEGIN first, or use ${suggestedCall}.`);
 }
 
 /** Throws ConfigError unless `tx` can be a transaction. `suggestedCall` names the call to use with a pool. */

@@ -45,30 +45,20 @@ test("the Postgres outbox writes messages only inside the application's open tra
     await assert.rejects(box.send(pool, message), /a pool.*inTransaction/);
   });
 
-  await t.test(
-    'enqueue and reserve accept a pool or a client without BEGIN, and each warns once',
-    async () => {
-      const warnings: unknown[] = [];
-      const warned = {
-        ...silent,
-        warn: (_: string, fields?: LogFields) => void warnings.push(fields?.['event']),
-      };
-      const queue = jobs(postgresJobs(pool, { log: warned }));
-      const rows = postgresOutbox(pool, { projectId: 'shop', log: warned });
-      for (const [tx, slot] of [
-        [pool, {}],
-        [pool, { sequenceKey: 'k' }],
-        [client, { sequenceKey: 'k' }],
-      ] as const) {
-        await queue.enqueue(tx, [{ role: 'r', kind: 'k', payload: 1 }]);
-        (await outbox(rows).reserve(tx, slot)).add(message);
-        await rows.written(tx);
-      }
-      assert.deepEqual([await count('jobs.job'), await count('outbox.outbox_row')], [3, 3]);
-      assert.deepEqual(warnings, ['pool_as_transaction', 'pool_as_transaction']);
-      await pool.query('truncate jobs.job, outbox.outbox_row, outbox.outbox_counter');
-    },
-  );
+  await t.test('enqueue and reserve reject a pool and a client without BEGIN', async () => {
+    const queue = jobs(postgresJobs(pool));
+    for (const [tx, code] of [
+      [pool, 'INVALID_OPTION'],
+      [client, 'TRANSACTION_OVER'],
+    ] as const) {
+      await assert.rejects(queue.enqueue(tx, [{ role: 'r', kind: 'k', payload: 1 }]), {
+        code,
+        message: /queue\.submit/,
+      });
+      await assert.rejects(box.reserve(tx), { code, message: /inTransaction/ });
+    }
+    assert.equal(await count('jobs.job'), 0);
+  });
 
   await t.test('send on a client without a transaction writes nothing', async () => {
     await assert.rejects(box.send(client, message), { code: 'TRANSACTION_OVER' });

@@ -184,7 +184,7 @@ export function postgresJobs(
     exchange,
     begin: beginJobTransaction,
     reserve: tables.keepUntil,
-    write: jobWriter(quotedSchema, log),
+    write: jobWriter(quotedSchema),
     submit: async (jobs) => writeJobs(quotedSchema, query, checkJobs(jobs)),
     async adopt(owner, call) {
       const text = `select ${claimedJobSql(await tables.version())}::text as job from ${quotedSchema}.job t where t.state = 1 and t.owner = $1 and t.call = $2

@@ -8,11 +8,10 @@ import { type Log, withHashedIdentifiers } from '../../core/log.ts';
 import type { OutgoingMessage } from '../../core/message.ts';
 import { shardOf } from '../../core/shards.ts';
 import {
+  checkBegunTransaction,
   checkTransaction,
-  commitsEachStatement,
   sameTransactionSql,
   isOrmTransaction,
-  transactionOrPoolCheck,
   transactionOverError,
 } from '../../postgres/caller-transaction.ts';
 import { jsonOf } from '../../postgres/connection.ts';
@@ -106,9 +105,6 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
   const takeLock = transactionLocks();
   const insertsByTransaction = new WeakMap<PostgresTransaction, PendingInserts>();
   const latestSends = new WeakMap<object, Promise<unknown>>();
-  /** The pools and clients whose latest call was a `reserve` without a transaction. */
-  const autoCommitClients = new WeakSet<PostgresTransaction>();
-  const checkTransactionOrPool = transactionOrPoolCheck(log, POOL_ADVICE);
 
   const logLostMessage = (
     { topic, attributes }: TopicAndAttributes,
@@ -134,9 +130,7 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
   return {
     written: awaitInserts,
     checkReserve(tx) {
-      if (commitsEachStatement(tx)) autoCommitClients.add(tx);
-      else autoCommitClients.delete(tx);
-      if (!isOrmTransaction(tx)) return checkTransactionOrPool(tx);
+      if (!isOrmTransaction(tx)) return checkBegunTransaction(tx, POOL_ADVICE);
       const problem = "an ORM's transaction, which could commit before add() has written its row";
       throw describedOptionError(
         'tx',
@@ -146,7 +140,6 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
     },
     async send(tx, { messages, sequenceKey }, add) {
       checkTransaction(tx, POOL_ADVICE);
-      autoCommitClients.delete(tx);
       const underlyingTransaction = underlyingTransactionOf(tx);
       // Concurrent calls in one transaction would read the same counter. If one fails, the transaction may be over, so
       // the calls that wait for it fail too.
@@ -173,12 +166,11 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
       // Whatever another transaction writes under this key or this ID is committed before the read. A row ID depends on
       // the key, so the key's lock covers it.
       const lock: Lock = { kind: key === undefined ? 'ids' : 'keys', name: `${schema} ${key ?? firstRow}` };
-      const lockTransactionId = await takeLock(underlyingTransactionOf(tx), {
+      const transactionId = await takeLock(underlyingTransactionOf(tx), {
         lock: isNewCall ? undefined : lock,
         transactionId: isOrmTransaction(tx) ? await transactionIdOf(tx) : undefined,
         run: (text, values) => queryInTransaction(tx, 'a lock', text, values),
       });
-      const transactionId = autoCommitClients.has(tx) ? undefined : lockTransactionId;
       // A pooled client comes back for other transactions, which must not inherit an error.
       if (insertsByTransaction.get(tx)?.transactionId !== transactionId) insertsByTransaction.delete(tx);
       if (isNewCall) return { transactionId };
