@@ -8,14 +8,14 @@
 import { randomUUID } from 'node:crypto';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { hashOf } from '../core/hash.ts';
-import { consoleLog } from '../core/log.ts';
-import { LIMITS, type OutgoingMessage } from '../core/message.ts';
+import { checkTypes, LIMITS, type OutgoingMessage } from '../core/message.ts';
 import { snapshotOf } from '../core/snapshot.ts';
 import { checkSequenceKey } from '../sequence/sequencer.ts';
 import type { PayloadRef, PayloadStore } from '../payload/payload-store.ts';
 import { createCallTracker, assertSlotIsUsable, checkId } from './call-ids.ts';
 import { offloadLargeMessage } from './large-messages.ts';
-import type { CounterHead, OutboxWriter, CommittedSlot } from './outbox-store.ts';
+import { assertNeedsNoStream, orderingStreamOf, orderingStreamsOf } from './ordering-streams.ts';
+import type { CounterHead, OutboxWriter, CommittedSlot, SlotWrite } from './outbox-store.ts';
 import type { Relay } from './relay.ts';
 import { type StreamPosition, type Row, type RowLimits, rowOf } from './rows.ts';
 import {
@@ -51,7 +51,7 @@ export type OutboxOptions = Readonly<{
 
 /** The options of `reserve` and `send`. */
 export type SlotOptions = Readonly<{
-  /** Numbers the messages in this stream (1 to 1,024 bytes). Without it, the messages are unordered. */
+  /** Numbers the messages in this stream (1 to 1,024 bytes). Without it, only an `orderingKey` orders messages. */
   sequenceKey?: string;
   /**
    * An idempotency key for this call (1 to 1,024 bytes). While the rows are kept, a later transaction with the same
@@ -81,7 +81,7 @@ export type OutboxSlot = Readonly<{
   /**
    * Adds all of the slot's messages, in order. Call it once per slot. Throws PermanentError for an invalid message,
    * with the code `LIMIT_EXCEEDED` if the message exceeds about 1 MB and was not prepared. After that error nothing is
-   * written, and you may call `add` again.
+   * written, and you may call `add` again. A message with an `orderingKey` needs a `sequenceKey`, or `send`.
    */
   add(...messages: readonly OutgoingMessage[]): Added;
 }>;
@@ -108,6 +108,8 @@ export type Outbox<Tx> = Readonly<{
    * Writes one message, or a list in its order, in the transaction, or rejects with the errors of `reserve` and `add`. In
    * Postgres it takes a transaction of `pg` or an adapter from `pubsub-guarantees/orm`, logs `outbox_write_failed` if it
    * fails, and writes nothing after the transaction has ended. In Firestore it reads, so call it before your first write.
+   *
+   * Messages with the same topic and `orderingKey` are published in the order of their commits, which wait for each other.
    *
    * @example
    * const added = await prisma.$transaction((tx) => box.send(fromPrisma(tx), placed, { sequenceKey: 'order-42' }));
@@ -145,6 +147,24 @@ const WRITER_LEASE_MS = 30_000;
  * await added.afterCommit();
  */
 export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: OutboxOptions = {}): Outbox<Tx> {
+  const { prepare, reserve, send } = createOutbox(writer, options);
+  return { prepare, reserve, send };
+}
+
+type InternalOutbox<Tx> = Outbox<Tx> &
+  Readonly<{
+    /** Like `reserve` for known messages, so it also reads the streams of their ordering keys. */
+    reserveFor(
+      transaction: Tx,
+      messages: readonly OutgoingMessage[],
+      options: SlotOptions,
+    ): Promise<OutboxSlot>;
+  }>;
+
+export function createOutbox<Tx extends object>(
+  writer: OutboxWriter<Tx>,
+  options: OutboxOptions = {},
+): InternalOutbox<Tx> {
   port(['readSlot', 'writeSlot'], 'an outbox store, for example firestoreOutbox(firestore)')('store', writer);
   checkOptions<OutboxOptions>(options, {
     relay: port(['flush', 'sweep'], 'a relay, for example relay(store, publisher)'),
@@ -170,17 +190,8 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
     return snapshot;
   };
   const trackCall = createCallTracker<Tx>(newId, writer.neverReruns);
-  let hasWarned = false;
-  const warnAboutOrderingKey = (messages: readonly OutgoingMessage[]): void => {
-    if (hasWarned || !messages.some(({ orderingKey }) => orderingKey)) return;
-    hasWarned = true;
-    consoleLog().warn(
-      'An outbox message has an orderingKey but no sequenceKey, so it may be published out of order. Pass the same value as sequenceKey.',
-      { event: 'outbox_order_not_kept' },
-    );
-  };
 
-  const reserve: Outbox<Tx>['reserve'] = async (transaction, slot = {}) => {
+  const reserveFor: InternalOutbox<Tx>['reserveFor'] = async (transaction, knownMessages, slot) => {
     isObject('transaction', transaction);
     checkOptions<SlotOptions>(slot, SLOT_SHAPE);
     const { sequenceKey, id } = slot;
@@ -196,54 +207,68 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
       sequenceKey,
       isUnique,
     );
+    const orderingStreams = sequenceKey === undefined && !committed ? orderingStreamsOf(knownMessages) : [];
+    const streamCalls = orderingStreams.map((key) => trackCall(transaction, { sequenceKey: key }));
+    const orderingHeads =
+      orderingStreams.length === 0
+        ? []
+        : await writer.readCounters(transaction, orderingStreams, transactionId);
+    const heads = new Map(orderingStreams.map((key, index) => [key, orderingHeads[index]]));
+    if (sequenceKey !== undefined) heads.set(sequenceKey, head);
+    const streamOf = (message: OutgoingMessage): string | undefined => {
+      const key = sequenceKey ?? orderingStreamOf(message);
+      if (key === undefined || heads.has(key)) return key;
+      assertNeedsNoStream(message);
+      return undefined;
+    };
     let isAdded = false;
     return {
       isRepeat: committed !== undefined,
       add(...messages) {
-        assertSlotIsUsable(isAdded, isLatest(), messages.length);
+        const isUsable = isLatest() && streamCalls.every((streamCall) => streamCall.isLatest());
+        assertSlotIsUsable(isAdded, isUsable, messages.length);
         if (committed !== undefined) {
           isAdded = true;
-          return toRepeatResult(committed, rowIdOf, relay);
+          const repeat = toRepeatResult(committed, rowIdOf, relay);
+          return sequenceKey === undefined ? { ...repeat, numbers: [] } : repeat;
         }
+        for (const message of messages) checkTypes(message);
         const limits = currentRowLimits(options.projectId ?? writer.project());
-        const buildRow = (message: OutgoingMessage, index: number, place?: StreamPosition): Row =>
-          rowOf(rowIdOf(index), message, limits, place, offloadedPayloads.get(message));
-        if (sequenceKey === undefined) {
-          const rows = messages.map((message, index) => buildRow(message, index));
-          warnAboutOrderingKey(messages);
-          const lease = { owner: call, leaseMs: WRITER_LEASE_MS };
-          isAdded = true;
-          writer.writeSlot(transaction, { rows, transactionId, ...(relay !== undefined && { lease }) });
-          const afterCommit = async () => relay?.publishRows(rows);
-          return { numbers: [], isRepeat: false, afterCommit };
-        }
-        const { epoch, next, outboxed }: CounterHead = head ?? { epoch: newId(), next: 1, outboxed: 0 };
-        const rows = messages.map((message, index): Row => {
-          const place = { key: sequenceKey, epoch, number: next + index };
-          const previousNumber = index === 0 ? outboxed : next + index - 1;
-          return buildRow(message, index, { ...place, after: previousNumber });
-        });
-        const nextNumber = next + messages.length;
-        const newCounterState = {
-          key: sequenceKey,
-          epoch,
-          next: nextNumber,
-          outboxed: nextNumber - 1,
-          isNew: head === undefined,
+        let rowCount = 0;
+        const buildRow = (message: OutgoingMessage, place?: StreamPosition): Row => {
+          const publishedPlace = sequenceKey === undefined ? undefined : place;
+          const row = rowOf(
+            rowIdOf(rowCount++),
+            message,
+            limits,
+            publishedPlace,
+            offloadedPayloads.get(message),
+          );
+          return place === undefined ? row : { ...row, place };
         };
+        const writes = [...Map.groupBy(messages, streamOf)].map(([key, members]): SlotWrite => {
+          if (key !== undefined) return toStreamWrite(key, heads.get(key), members, buildRow, newId);
+          const lease = { owner: call, leaseMs: WRITER_LEASE_MS };
+          return { rows: members.map((message) => buildRow(message)), ...(relay !== undefined && { lease }) };
+        });
         isAdded = true;
-        writer.writeSlot(transaction, { rows, head: newCounterState, transactionId });
-        const numbers = rows.map((_, index) => next + index);
+        for (const write of writes) writer.writeSlot(transaction, { ...write, transactionId });
+        const publish = async ({ rows, head: counter }: SlotWrite): Promise<void> =>
+          counter === undefined
+            ? relay?.publishRows(rows)
+            : relay?.flush({ key: counter.key, epoch: counter.epoch }, counter.outboxed);
+        const numberedRows = sequenceKey === undefined ? [] : writes.flatMap(({ rows }) => rows);
         return {
-          numbers,
+          numbers: numberedRows.flatMap(({ place }) => place?.number ?? []),
           isRepeat: false,
-          afterCommit: async () => relay?.flush({ key: sequenceKey, epoch }, nextNumber - 1),
+          afterCommit: async () => void (await Promise.all(writes.map(publish))),
         };
       },
     };
   };
 
   return {
+    reserveFor,
     async prepare(...messages) {
       if (payloads === undefined) return;
       for (const [message, snapshot] of messages.map((each) => [each, snapshotOf(each)] as const)) {
@@ -256,15 +281,16 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
         if (ref !== undefined) offloadedPayloads.set(message, ref);
       }
     },
-    async reserve(transaction, slot) {
+    async reserve(transaction, slot = {}) {
       writer.checkReserve?.(transaction);
-      return reserve(transaction, slot);
+      return reserveFor(transaction, [], slot);
     },
     async send(transaction, messageOrList, slotOptions = {}) {
       const messages = (Array.isArray(messageOrList) ? messageOrList : [messageOrList]).map(takeSnapshot);
       checkOptions<SlotOptions>(slotOptions, SLOT_SHAPE);
       const slot = { ...slotOptions };
-      const addMessages = async (): Promise<Added> => (await reserve(transaction, slot)).add(...messages);
+      const addMessages = async (): Promise<Added> =>
+        (await reserveFor(transaction, messages, slot)).add(...messages);
       return (
         writer.send?.(transaction, { messages, sequenceKey: slot.sequenceKey }, addMessages) ?? addMessages()
       );
@@ -272,6 +298,23 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
   };
 }
 
+/** Appends the messages to a stream. `head` is undefined if the stream has no counter yet. */
+function toStreamWrite(
+  key: string,
+  head: CounterHead | undefined,
+  messages: readonly OutgoingMessage[],
+  buildRow: (message: OutgoingMessage, place: StreamPosition) => Row,
+  newEpoch: () => string,
+): SlotWrite {
+  const { epoch, next, outboxed } = head ?? { epoch: newEpoch(), next: 1, outboxed: 0 };
+  const rows = messages.map((message, index) =>
+    buildRow(message, { key, epoch, number: next + index, after: index === 0 ? outboxed : next + index - 1 }),
+  );
+  const last = next + messages.length - 1;
+  return { rows, head: { key, epoch, next: last + 1, outboxed: last, isNew: head === undefined } };
+}
+
+/** If the slot had several streams, `afterCommit` publishes only the first. A relay's next pass finds the others. */
 function toRepeatResult(
   { place, count }: CommittedSlot,
   rowIdOf: (index: number) => string,

@@ -49,15 +49,3 @@ for (const [kind, slot] of [
     );
   });
 }
-
-test('outbox.send warns once about messages that have an orderingKey but no sequenceKey', async (t) => {
-  const printed = t.mock.method(console, 'error', () => {});
-  const store = memoryOutbox();
-  const box = outbox(store);
-  const send = (slot = {}) => store.transact((tx) => box.send(tx, { ...message(1), orderingKey: 'a' }, slot));
-  await send({ sequenceKey: 'a' });
-  assert.equal(printed.mock.callCount(), 0);
-  await Promise.all([send(), send()]);
-  assert.equal(printed.mock.callCount(), 1);
-  assert.match(String(printed.mock.calls[0]?.arguments[0]), /sequenceKey/);
-});

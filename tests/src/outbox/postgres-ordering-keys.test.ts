@@ -1,8 +1,9 @@
-/** Concurrent calls of `outbox_send` that have an ordering key and no sequence key. */
+/** Concurrent calls of `outbox_send` and of `send` that have an ordering key and no sequence key. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { silent } from '#shared/core/log.ts';
-import { migrateOutbox, postgresOutbox } from '#shared/outbox/postgres/index.ts';
+import { outbox } from '#shared/outbox/outbox.ts';
+import { inTransaction, migrateOutbox, postgresOutbox } from '#shared/outbox/postgres/index.ts';
 import { relay } from '#shared/outbox/relay.ts';
 import { memoryPublisher } from '#shared/testing/memory-publisher.ts';
 import { poolOf } from '../jobs/postgres-jobs.ts';
@@ -57,6 +58,43 @@ test('the SQL outbox numbers the messages of an ordering key at the commit', {
     for (let round = 0; round < 10; round += 1)
       await Promise.all([first.query(send(...keys)), second.query(send(...keys.toReversed()))]);
     assert.equal((await publish()).length, 520);
+  });
+
+  const box = outbox(postgresOutbox(pool, { projectId: 'shop' }));
+  const keyed = (text: string, orderingKey = text[0]) => ({
+    topic: 'accounts',
+    data: Buffer.from(text),
+    attributes: {},
+    orderingKey,
+  });
+  const sendInNode = (messages) => inTransaction(pool, (tx) => box.send(tx, messages));
+
+  await suite.test('SQL and TypeScript writers give a key one order', async () => {
+    await sendInNode([keyed('a1')]);
+    await first.query(send('a2'));
+    await sendInNode([keyed('a3')]);
+    assert.deepEqual(await publish(), ['a1', 'a2', 'a3']);
+  });
+
+  await suite.test(
+    'simultaneous SQL and TypeScript writers neither deadlock nor share a number',
+    async () => {
+      const keys = 'aBcDeFgHiJkLmN'.split('');
+      const messages = keys.map((key) => keyed(key));
+      for (let round = 0; round < 10; round += 1)
+        await Promise.all([
+          first.query(send(...keys)),
+          sendInNode(messages),
+          sendInNode(messages.toReversed()),
+        ]);
+      assert.equal((await publish()).length, 420);
+    },
+  );
+
+  await suite.test('ordering keys take no advisory lock, so their number has no limit', async () => {
+    await first.query('begin');
+    await box.send(first, [keyed('a'), keyed('b'), keyed('c', 'with \0 inside')]);
+    assert.equal((await first.query(`select from pg_locks where locktype = 'advisory'`)).rowCount, 0);
   });
 
   await suite.test('the order survives a savepoint, immediate constraints and replica mode', async () => {

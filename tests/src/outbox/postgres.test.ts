@@ -147,7 +147,7 @@ describe('the outbox contract holds in Postgres', needsPostgres, () => {
       ['scene 1', 'scene 2', 'scene 3'],
     );
     assert.equal(publisher.published[0]?.topic, 'projects/shop/topics/scenes');
-    assert.equal(await store.tidy(), 0);
+    assert.equal(await store.deleteExpired(), 0);
     assert.equal(await postgresOutbox(pool, { ...PROJECT, retention: '0ms' }).deleteExpired(), 3);
   });
 });

@@ -457,5 +457,35 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       await store.remove([idOf(1), idOf(2), 'no such row']);
       assert.equal(await store.first(`${name}.`), undefined);
     });
+
+    void test('send gives each topic and ordering key a stream without numbers, and a repeat adds nothing', async () => {
+      const [first, second, id] = [randomUUID(), randomUUID(), randomUUID()];
+      const send = (messages: readonly OutgoingMessage[], slot = {}) =>
+        opened.transact((transaction) => outbox(opened.store).send(transaction, messages, slot));
+      const keyed = (text: string, orderingKey: string): OutgoingMessage => ({
+        ...message(text),
+        orderingKey,
+      });
+      const mixed = [keyed('a1', first), message('plain'), keyed('b1', second), keyed('a2', first)];
+      const results = [
+        await send(mixed, { id }),
+        await send(mixed, { id }),
+        await send([keyed('a3', first)]),
+      ];
+      assert.deepEqual(
+        results.map(({ isRepeat, numbers }) => [isRepeat, numbers]),
+        [false, true, false].map((isRepeat) => [isRepeat, []]),
+      );
+      for (const [key, texts] of [
+        [first, ['a1', 'a2', 'a3']],
+        [second, ['b1']],
+      ] as const) {
+        const rows = await opened.store.after(await streamOf(`ordering_key:t:${key}`), 0, 10);
+        assert.deepEqual(
+          rows.map(outgoingOf).map(({ data, attributes }) => [String(data), Object.keys(attributes)]),
+          texts.map((text) => [text, ['dedupId']]),
+        );
+      }
+    });
   });
 }

@@ -1,6 +1,6 @@
 /** Writes a job's messages to a Postgres outbox, in the transaction that completes the job. */
 import { port } from '../../core/options.ts';
-import { outbox } from '../../outbox/outbox.ts';
+import { createOutbox } from '../../outbox/outbox.ts';
 import type { PostgresOutbox } from '../../outbox/postgres/index.ts';
 import type { HeldJob } from '../job-store.ts';
 import type { JobOutbox } from './transaction.ts';
@@ -15,10 +15,10 @@ import type { JobOutbox } from './transaction.ts';
  */
 export function jobOutbox(store: PostgresOutbox): JobOutbox {
   port(['readSlot', 'writeSlot', 'written'], 'the result of postgresOutbox(pool, options)')('store', store);
-  const writer = outbox(store);
+  const writer = createOutbox(store);
   return {
     async add(tx, { id, token }: HeldJob, messages) {
-      const slot = await writer.reserve(tx, { id: `job ${id} ${token}` });
+      const slot = await writer.reserveFor(tx, messages, { id: `job ${id} ${token}` });
       slot.add(...messages);
       await store.written(tx);
     },

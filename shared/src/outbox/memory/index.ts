@@ -125,6 +125,11 @@ export function memoryOutbox(options: MemoryOutboxOptions = {}): MemoryOutbox {
         ...(counterDocument !== undefined && { head: counterDocument.value as CounterHead }),
       };
     },
+    async readCounters(transaction, keys) {
+      const txState = stateOf(transaction);
+      const documents = await Promise.all(keys.map((key) => readInTransaction(txState, `counter/${key}`)));
+      return documents.map((document) => document?.value as CounterHead | undefined);
+    },
     writeSlot(transaction, { rows, head, lease }) {
       const { writes } = stateOf(transaction);
       const nowMs = stamp();

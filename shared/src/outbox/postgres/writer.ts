@@ -29,7 +29,7 @@ import { WRITER_LEASE_PREFIX } from './tables.ts';
 type WriterPorts = Readonly<{ schema: string; shards: number; log: Log; onWrite(rows: number): void }>;
 
 type PostgresWriter = Required<
-  Pick<OutboxWriter<PostgresTransaction>, 'readSlot' | 'writeSlot' | 'checkReserve' | 'send'>
+  Pick<OutboxWriter<PostgresTransaction>, 'readSlot' | 'readCounters' | 'writeSlot' | 'checkReserve' | 'send'>
 > &
   Readonly<{ written(tx: PostgresTransaction): Promise<void> }>;
 
@@ -43,6 +43,7 @@ type PendingInserts = {
   readonly transactionId: string | undefined;
   /** The inserts that are running or have failed. */
   readonly all: Set<Promise<unknown>>;
+  last?: Promise<unknown>;
   isAwaited: boolean;
 };
 
@@ -55,6 +56,17 @@ const readSlotSql = (quotedSchema: string): string =>
     'head', (select json_build_object('epoch', epoch, 'next', next, 'outboxed', outboxed)
       from ${quotedSchema}.outbox_counter where key = $2))::text as answer
     where ${sameTransactionSql('$3')}`;
+
+/**
+ * Creates and locks the counters in the same order as the trigger in commit-numbering.ts. Unlike advisory locks, row
+ * locks have no limit, so one transaction can have any number of ordering keys.
+ */
+const lockCountersSql = (quotedSchema: string): string =>
+  `with locked as (insert into ${quotedSchema}.outbox_counter as c (key, epoch, next, outboxed)
+      select k, gen_random_uuid()::text, 1, 0 from jsonb_array_elements_text($1::text::jsonb) k
+      where ${sameTransactionSql('$2')} order by k
+      on conflict (key) do update set next = c.next returning key, epoch, next, outboxed)
+    select json_agg(locked)::text as answer from locked having ${sameTransactionSql('$2')}`;
 
 /** One statement, so that no other statement runs between its parts. postgres.js would encode a `jsonb` parameter again. */
 const writeSlotSql = (quotedSchema: string): string =>
@@ -101,6 +113,7 @@ function topicAndAttributesOf(row: Row): TopicAndAttributes {
 
 export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): PostgresWriter {
   const readSql = readSlotSql(quote(schema));
+  const countersSql = lockCountersSql(quote(schema));
   const writeSql = writeSlotSql(quote(schema));
   const takeLock = transactionLocks();
   const insertsByTransaction = new WeakMap<PostgresTransaction, PendingInserts>();
@@ -188,6 +201,13 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
         ...(head !== null && { head }),
       };
     },
+    async readCounters(tx, keys, transactionId) {
+      const values = [JSON.stringify(keys), transactionId ?? null];
+      const row = await queryInTransaction(tx, 'counters', countersSql, values);
+      const counters = jsonOf<readonly (CounterHead & Readonly<{ key: string }>)[]>(row, 'answer');
+      const headsByKey = new Map(counters.map(({ key, ...head }) => [key, head]));
+      return keys.map((key) => headsByKey.get(key));
+    },
     writeSlot(tx, { rows, head, lease, transactionId }) {
       const shardOfRow = ({ place, group, id }: Row): number =>
         shardOf(place === undefined ? (group ?? id) : JSON.stringify([place.key, place.epoch]), shards);
@@ -201,20 +221,18 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
       const { key = null, epoch = null, next = null, outboxed = null } = head ?? {};
       const owner = lease === undefined ? null : `${WRITER_LEASE_PREFIX}${lease.owner}`;
       const rowValues = [JSON.stringify(rowsJson), rows.length, owner, lease?.leaseMs ?? 0];
-      const pendingInsert = queryInTransaction(tx, 'rows', writeSql, [
-        ...rowValues,
-        key,
-        epoch,
-        next,
-        outboxed,
-        transactionId ?? null,
-      ]).catch(rethrowDuplicateAsConflict);
+      const values = [...rowValues, key, epoch, next, outboxed, transactionId ?? null];
+      const insert = () => queryInTransaction(tx, 'rows', writeSql, values).catch(rethrowDuplicateAsConflict);
       const pendingInserts = insertsByTransaction.get(tx) ?? {
         transactionId,
         all: new Set(),
         isAwaited: false,
       };
       insertsByTransaction.set(tx, pendingInserts);
+      // A client of `pg` takes one statement at a time. Outside `send`, the caller's COMMIT could overtake a waiting one.
+      const previousInsert = latestSends.has(underlyingTransactionOf(tx)) ? pendingInserts.last : undefined;
+      const pendingInsert = previousInsert === undefined ? insert() : previousInsert.then(insert);
+      pendingInserts.last = pendingInsert;
       pendingInserts.all.add(pendingInsert);
       pendingInsert.then(
         () => pendingInserts.all.delete(pendingInsert),
