@@ -44,7 +44,7 @@ for (const [route, send] of Object.entries(ROUTES)) {
       await consumer.deliver(handler, 'x');
       assert.deepEqual(
         published.map(({ topic, attributes }) => [topic, attributes['deadLetterReason']]),
-        [['dead', 'INVALID_ATTRIBUTE']],
+        [['dead', 'INVALID_OPTION']],
       );
       assert.match(published[0].attributes['deadLetterError'], /Pass message\.ownAttributes/);
       assert.equal(RECEIVED_MARK in published[0].attributes, false);
