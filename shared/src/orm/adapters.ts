@@ -27,7 +27,12 @@ type PrismaTransaction = { $queryRawUnsafe(text: string, ...values: unknown[]): 
 export function fromPrisma<Tx extends PrismaTransaction>(tx: Tx): OrmTransaction<Tx> {
   if (!hasMethod(tx, '$queryRawUnsafe') || hasMethod(tx, '$connect'))
     throw notATransactionError(tx, 'prisma.$transaction(async (tx) => …)');
-  return ormTransaction(tx, async (text, values) => tx.$queryRawUnsafe(text, ...values));
+  return ormTransaction(tx, async (text, values) => tx.$queryRawUnsafe(text, ...values), {
+    methods: {
+      nested: '$transaction',
+      raw: ['$executeRaw', '$executeRawUnsafe', '$queryRaw', '$queryRawUnsafe'],
+    },
+  });
 }
 
 type DrizzleTransaction = { execute(query: never): PromiseLike<unknown>; rollback(): unknown };
@@ -47,12 +52,13 @@ export function fromDrizzle<Tx extends DrizzleTransaction>(
     throw notATransactionError(tx, 'db.transaction(async (tx) => …)');
   if (typeof sql !== 'function')
     throw optionError('sql', sql, 'the sql tag of drizzle-orm: fromDrizzle(tx, sql)');
-  return ormTransaction(tx, async (text, values) => {
+  const query = async (text: string, values: unknown[]): Promise<unknown> => {
     const { strings, bindings } = splitAtPlaceholders(text, values);
     const result = await tx.execute(sql(Object.assign(strings, { raw: strings }), ...bindings) as never);
     // Over postgres.js, the result is the array of rows.
     return propertyOf(result, 'rows') ?? result;
-  });
+  };
+  return ormTransaction(tx, query, { methods: { nested: 'transaction', raw: ['execute'] } });
 }
 
 type KyselyTransaction = { isTransaction: boolean; executeQuery(query: never): Promise<{ rows: unknown[] }> };
@@ -86,7 +92,7 @@ type KnexTransaction = { isCompleted(): boolean; raw(text: string, bindings: nev
 export function fromKnex<Tx extends KnexTransaction>(tx: Tx): OrmTransaction<Tx> {
   if (!hasMethod(tx, 'raw') || !hasMethod(tx, 'isCompleted'))
     throw notATransactionError(tx, 'knex.transaction(async (tx) => …)');
-  return ormTransaction(tx, async (text, values) => {
+  const query = async (text: string, values: unknown[]): Promise<unknown> => {
     // This is the transaction's own connection. `raw` would pass the result to `postProcessResponse`.
     const connection = (await callIfPresent(
       propertyOf(tx, 'client'),
@@ -94,7 +100,8 @@ export function fromKnex<Tx extends KnexTransaction>(tx: Tx): OrmTransaction<Tx>
     )) as PostgresQueries;
     if (tx.isCompleted()) throw transactionOverError();
     return (await connection.query(text, values)).rows;
-  });
+  };
+  return ormTransaction(tx, query, { methods: { nested: 'transaction' } });
 }
 
 type TypeOrmManager = {
@@ -117,12 +124,10 @@ export function fromTypeOrm<Tx extends TypeOrmManager>(tx: Tx): OrmTransaction<T
   const runner = tx?.queryRunner;
   if (!runner?.isTransactionActive)
     throw notATransactionError(tx, 'dataSource.transaction(async (manager) => …)');
-  return ormTransaction(
-    tx,
-    async (text, values) => (await runner.query(text, values, true)).records,
+  return ormTransaction(tx, async (text, values) => (await runner.query(text, values, true)).records, {
     // A statement that TypeORM accepts during its ROLLBACK would commit by itself.
-    async () => void callIfPresent(await callIfPresent(runner, 'connect'), 'end'),
-  );
+    closeConnection: async () => void callIfPresent(await callIfPresent(runner, 'connect'), 'end'),
+  });
 }
 
 type PostgresJsTransaction = {
@@ -139,10 +144,11 @@ type PostgresJsTransaction = {
 export function fromPostgresJs<Tx extends PostgresJsTransaction>(tx: Tx): OrmTransaction<Tx> {
   if (!hasMethod(tx, 'unsafe') || !hasMethod(tx, 'savepoint'))
     throw notATransactionError(tx, 'sql.begin(async (tx) => …)');
-  return ormTransaction(tx, async (text, values) => {
-    const query = tx.unsafe(text, values as never);
-    return callIfPresent(query, 'transform', false) ?? query;
-  });
+  const query = async (text: string, values: unknown[]): Promise<unknown> => {
+    const statement = tx.unsafe(text, values as never);
+    return callIfPresent(statement, 'transform', false) ?? statement;
+  };
+  return ormTransaction(tx, query, { methods: { nested: 'savepoint' } });
 }
 
 /** Drizzle numbers the placeholders itself. The library's statements have `$` in no literal or name. */

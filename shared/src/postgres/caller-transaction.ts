@@ -9,6 +9,7 @@ import { driverErrorOf } from '../core/driver-error.ts';
 import { PermanentError, optionError, describedOptionError, TransientError } from '../core/errors.ts';
 import { propertyOf } from '../core/format-value.ts';
 import type { PostgresQueries, PostgresRow } from './client-types.ts';
+import { START_MARKS_SQL } from './savepoint-marks.ts';
 
 /** The open transaction of an ORM, as `send`, `enqueue` and the inbox take it. `Tx` is the ORM's own type. */
 export type OrmTransaction<Tx = unknown> = PostgresQueries &
@@ -35,14 +36,33 @@ export const transactionOverError = (cause?: unknown): PermanentError =>
 export const isOrmTransaction = (tx: unknown): tx is OrmTransaction =>
   propertyOf(tx, 'transactionId') instanceof Promise;
 
+/** The names of the methods of an ORM's transaction that can create a savepoint. */
+export type OrmMethods = Readonly<{
+  /** Passes a nested transaction to a callback. */
+  nested: string;
+  /** All methods that send the user's own SQL. Omit it if the ORM has other ways to send SQL. */
+  raw?: readonly PropertyKey[];
+}>;
+
+type OrmInternals = Readonly<{
+  /** The object that `methods` describes. */
+  orm: unknown;
+  /** Like `query`, but it does not wait for the transaction's ID or for an earlier statement. */
+  queryNow(text: string, values: unknown[]): Promise<PostgresRow[]>;
+  closeConnection?: () => Promise<void>;
+  methods?: OrmMethods;
+}>;
+
 /** Keyed by `transactionId`, which a copy of an adapter shares. */
-const disconnectors = new WeakMap<Promise<string>, () => Promise<void>>();
+const internals = new WeakMap<Promise<string>, OrmInternals>();
+
+export const internalsOf = (tx: OrmTransaction): OrmInternals | undefined => internals.get(tx.transactionId);
 
 /** `query` runs one statement with `$1` placeholders in the ORM's transaction and returns its rows. */
 export function ormTransaction<Tx>(
   orm: Tx,
   query: (text: string, values: unknown[]) => Promise<unknown>,
-  closeConnection?: () => Promise<void>,
+  details: Pick<OrmInternals, 'closeConnection' | 'methods'> = {},
 ): OrmTransaction<Tx> {
   const rowsOf = async (text: string, values: unknown[]): Promise<PostgresRow[]> => {
     try {
@@ -51,8 +71,8 @@ export function ormTransaction<Tx>(
       throw transactionErrorOf(error);
     }
   };
-  const transactionId = rowsOf(`select ${TRANSACTION_ID_SQL} as id`, []).then(([row = {}]) =>
-    String(Object.values(row)[0]),
+  const transactionId = rowsOf(`select ${TRANSACTION_ID_SQL} as id, ${START_MARKS_SQL} as mark`, []).then(
+    ([row = {}]) => String(Object.values(row)[0]),
   );
   // Every statement waits for the ID and reports this error.
   transactionId.catch(() => {});
@@ -64,13 +84,12 @@ export function ormTransaction<Tx>(
       return { rows: await rowsOf(text, values) };
     },
   };
-  if (closeConnection !== undefined) disconnectors.set(transactionId, closeConnection);
+  internals.set(transactionId, { ...details, orm, queryNow: rowsOf });
   return tx;
 }
 
 /** For a handler that is still running. Closes the connection if the ORM would accept statements during its ROLLBACK. */
-export const disconnect = async (tx: OrmTransaction): Promise<void> =>
-  disconnectors.get(tx.transactionId)?.();
+export const disconnect = async (tx: OrmTransaction): Promise<void> => internalsOf(tx)?.closeConnection?.();
 
 /**
  * `driverErrorOf` for a transaction that has begun. Prisma reports P2028 after a forgotten `await`, but also after its own

@@ -36,6 +36,11 @@ const openTransactions = new WeakSet<object>();
 /** Such a transaction rejects a late statement by itself, so a statement need not check the transaction's ID. */
 export const isOpenHandlerTransaction = (tx: object): boolean => openTransactions.has(tx);
 
+const savepointCounts = new WeakMap<object, number>();
+
+/** The number of statements that may have created a savepoint. The word can also be in a comment or a literal. */
+export const savepointCountOf = (tx: object): number => savepointCounts.get(tx) ?? 0;
+
 export function createHandlerTransaction(queries: PostgresQueries): HandlerTransaction {
   let lastError: unknown;
   let controlError: ConfigError | undefined;
@@ -59,6 +64,12 @@ export function createHandlerTransaction(queries: PostgresQueries): HandlerTrans
     throw controlError;
   };
 
+  const rewriteAndCount = (text: string): string => {
+    const sql = toSavepointSql(text);
+    if (/savepoint/i.test(sql)) savepointCounts.set(tx, savepointCountOf(tx) + 1);
+    return sql;
+  };
+
   const tx: PostgresQueries = {
     // Like `pg`, this also accepts a query object with a `text` property.
     async query(statement: unknown, ...rest: [values?: unknown[]]) {
@@ -68,7 +79,7 @@ export function createHandlerTransaction(queries: PostgresQueries): HandlerTrans
             'TRANSACTION_OVER',
             'The transaction has ended. Await every query before your function returns.',
           );
-        return await queries.query(statementOf(statement, toSavepointSql) as string, ...rest);
+        return await queries.query(statementOf(statement, rewriteAndCount) as string, ...rest);
       } catch (error) {
         lastError = error;
         throw error;
@@ -86,9 +97,9 @@ export function createHandlerTransaction(queries: PostgresQueries): HandlerTrans
   };
 }
 
-function statementOf(statement: unknown, toSavepointSql: (text: string) => string): unknown {
-  if (typeof statement === 'string') return toSavepointSql(statement);
+function statementOf(statement: unknown, rewrite: (text: string) => string): unknown {
+  if (typeof statement === 'string') return rewrite(statement);
   if (typeof statement !== 'object' || statement === null || !('text' in statement)) return statement;
   const { text } = statement;
-  return typeof text === 'string' ? { ...statement, text: toSavepointSql(text) } : statement;
+  return typeof text === 'string' ? { ...statement, text: rewrite(text) } : statement;
 }

@@ -47,6 +47,36 @@ export function inboxContract<Tx>({ dev, open, write, rows }: Ground<Tx>): void 
     assert.doesNotMatch(app.problems.join('\n'), /asks for "once"/);
   });
 
+  void test('an inbox handler that forgets its transaction runs once, and its dead letter names the remedy', async (t) => {
+    const app = open(t);
+    const events = collect(app, 'events');
+    let runs = 0;
+    app.subscribe('billing', async (_message, { transaction }) => {
+      runs += 1;
+      await write(transaction, 'forgotten');
+      void app.publish('events', 'forgotten');
+    });
+    await app.publish('orders', 'x');
+    const [letter = ''] = await takeDeadLetters('billing', 1, 'deadLetterError');
+    assert.match(
+      letter,
+      /app\.publish was called inside .* Pass \{ transaction \}.*\{ transaction: false \}/,
+    );
+    await settled();
+    assert.deepEqual([runs, await rows('forgotten'), events], [1, [], []]);
+  });
+
+  void test('an afterCommit callback can publish without a transaction', async (t) => {
+    const app = open(t);
+    const events = collect(app, 'events');
+    app.subscribe('billing', (_message, { afterCommit }) =>
+      afterCommit(() => void app.publish('events', 'x')),
+    );
+    await app.publish('orders', 'x');
+    await until(() => events.length === 1);
+    await settled();
+  });
+
   void test('an inbox handler runs in sequence order with inOrder', async (t) => {
     const app = open(t);
     const commits: unknown[] = [];
@@ -139,8 +169,7 @@ export function inboxContract<Tx>({ dev, open, write, rows }: Ground<Tx>): void 
     });
     await assert.rejects(rolledBack, /rolled back/);
     await assert.rejects(saga.start('never', 'never', { transaction: undefined as Tx }), /is undefined/);
-    await saga.start('paid', 'paid', { tx: 1 } as object);
-    assert.equal(app.problems.at(-1), 'start ignores the option "tx". Its only option is transaction.');
+    await assert.rejects(saga.start('never', 'never', { tx: 1 } as object), { code: 'INVALID_OPTION' });
     const ids = ['paid', 'declined', 'sold out'];
     await app.transaction((transaction) => Promise.all(ids.map((id) => saga.start(id, id, { transaction }))));
     const states = await Promise.all(ids.map(async (id) => (await saga.result(id)).state));

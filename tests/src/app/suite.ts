@@ -1,4 +1,5 @@
 /** Starts one `dev` stack for all tests of a file, and provides helpers that wait for the stack's state. */
+import assert from 'node:assert/strict';
 import { after, type TestContext } from 'node:test';
 import { PubSub, v1 } from '@google-cloud/pubsub';
 import { type App, guarantees, type GuaranteesOptions } from 'pubsub-guarantees/app';
@@ -40,6 +41,13 @@ export async function stackState(): Promise<Readonly<{ unacked: number; tasks: n
   return { unacked: pubsub.backlog + pubsub.outstanding, tasks: tasks.pending + tasks.inFlight };
 }
 
+/** An empty list removes the faults. */
+export async function setFaults(...rules: object[]): Promise<void> {
+  const body = JSON.stringify({ rules });
+  const response = await fetch(`${process.env['LOCAL_STACK_CONTROL']}/faults`, { method: 'POST', body });
+  assert.ok(response.ok, await response.text());
+}
+
 /** Waits until every message is acknowledged and the queue holds this many tasks. */
 export async function settled(tasks = 0): Promise<void> {
   let state: Awaited<ReturnType<typeof stackState>> | undefined;
@@ -50,14 +58,18 @@ export async function settled(tasks = 0): Promise<void> {
   await until(isSettled, () => JSON.stringify(state), 25);
 }
 
-/** Removes `count` dead letters and returns them as sorted `data: reason` lines. */
-export async function takeDeadLetters(name: string, count: number): Promise<readonly string[]> {
+/** Removes `count` dead letters and returns them as sorted lines with their data and one attribute. */
+export async function takeDeadLetters(
+  name: string,
+  count: number,
+  attribute = 'deadLetterReason',
+): Promise<readonly string[]> {
   const subscription = `projects/demo-project/subscriptions/${name}-dead-letters`;
   const lines: string[] = [];
   await until(async () => {
     const [{ receivedMessages }] = await subscriptions.pull({ subscription, maxMessages: 100 });
     for (const { message, ackId } of receivedMessages ?? []) {
-      lines.push(`${String(message?.data)}: ${message?.attributes?.['deadLetterReason']}`);
+      lines.push(`${String(message?.data)}: ${message?.attributes?.[attribute]}`);
       await subscriptions.acknowledge({ subscription, ackIds: [String(ackId)] });
     }
     return lines.length >= count;

@@ -20,6 +20,7 @@ export const transactionSubscribers = (store: string): string => `topics: { rows
 subscribers:
   events: { topic: events }
   copies: { topic: copies }
+  keyed: { topic: keyed, orderingKeys: true, once: true }
   reminders: { topic: reminders, later: true }
   billing: { topic: orders, inbox: true, store: ${store} }
   ledger: { topic: entries, inbox: true, inOrder: true, store: ${store} }

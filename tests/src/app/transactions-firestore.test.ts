@@ -3,8 +3,9 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { Firestore, type Transaction } from '@google-cloud/firestore';
 import { until } from 'pubsub-guarantees-emulator';
+import { escapeContract } from './escape-contract.ts';
 import { inboxContract } from './inbox-contract.ts';
-import { open, settled, startSuite } from './suite.ts';
+import { open, setFaults, settled, startSuite } from './suite.ts';
 import { transactionContract } from './transaction-contract.ts';
 import { transactionSubscribers } from './transaction-ground.ts';
 
@@ -20,13 +21,6 @@ const write = async (transaction: Transaction, text: string) =>
 async function rows(prefix: string) {
   const texts = (await collection.get()).docs.map((document) => String(document.get('text')));
   return texts.filter((text) => text.startsWith(prefix)).toSorted();
-}
-
-/** An empty list removes the faults. */
-async function setFaults(...rules: object[]) {
-  const body = JSON.stringify({ rules });
-  const response = await fetch(`${process.env.LOCAL_STACK_CONTROL}/faults`, { method: 'POST', body });
-  assert.ok(response.ok, await response.text());
 }
 
 const sweepUntil = (isDone: () => boolean) =>
@@ -95,4 +89,5 @@ const ground = {
   inForeignTransaction: (work) => firestore.runTransaction(work),
 };
 transactionContract(ground);
+escapeContract(ground);
 inboxContract(ground);

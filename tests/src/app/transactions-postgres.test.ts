@@ -5,6 +5,7 @@ import { Client, Pool } from 'pg';
 import { inTransaction } from 'pubsub-guarantees/outbox/postgres';
 import { until } from 'pubsub-guarantees-emulator';
 import { needsPostgres } from '../support/postgres-server.ts';
+import { escapeContract } from './escape-contract.ts';
 import { inboxContract } from './inbox-contract.ts';
 import { open, startSuite } from './suite.ts';
 import { transactionContract } from './transaction-contract.ts';
@@ -75,5 +76,6 @@ describe('transactions in Postgres', needsPostgres, () => {
     inForeignTransaction: (work) => inTransaction(pool, work),
   };
   transactionContract(ground);
+  escapeContract(ground);
   inboxContract(ground);
 });

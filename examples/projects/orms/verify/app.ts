@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { after, beforeEach, test } from 'node:test';
+import { Client } from 'pg';
 import { defineSaga, PermanentError, refused } from 'pubsub-guarantees/app';
 import { startProject } from 'pubsub-guarantees-emulator';
 import { type AppClient, loadClient } from './client.ts';
@@ -11,6 +12,7 @@ import { type AppClient, loadClient } from './client.ts';
 const MORE_SUBSCRIBERS = `
   observer: { topic: events }
   inbox: { topic: requests, inbox: true, store: postgres }
+  importer: { topic: imports, inbox: true, store: postgres }
   booking: { topic: booking, later: true }
   stock: { topic: stock, store: postgres }
   payments: { topic: payments }
@@ -104,6 +106,77 @@ test('a publish and an enqueue that are not awaited commit with their transactio
     void app.enqueue('confirm', 'forgotten', { transaction });
   });
   await assertWritten(['forgotten']);
+});
+
+type Nest = NonNullable<AppClient['nest']>;
+
+const inSavepoint: Nest = async (transaction, work) => {
+  await client.execute(transaction, 'savepoint part');
+  await work(transaction).catch(() => client.execute(transaction, 'rollback to savepoint part'));
+  await client.execute(transaction, 'release savepoint part');
+};
+const inNested: Nest = async (transaction, work) =>
+  client.nest?.(transaction, work).then(undefined, () => {});
+const inNestedWithOuter: Nest = (transaction, work) => inNested(transaction, () => work(transaction));
+
+/** Writes the IDs of `KEPT_PARTS`, and rolls the others back. */
+async function writeInParts(nest: Nest, transaction: unknown, record = write): Promise<void> {
+  const fail = () => Promise.reject(new Error('The card number is taken.'));
+  await record(transaction, 'part-before');
+  await nest(transaction, (part) => record(part, 'part-failed').then(fail));
+  await nest(transaction, (part) => record(part, 'part-released'));
+  await nest(transaction, (part) => record(part, 'part-last').then(fail));
+}
+const KEPT_PARTS = ['part-before', 'part-released'];
+
+for (const [title, nest] of Object.entries({
+  'a savepoint': inSavepoint,
+  'a nested transaction': inNested,
+  "a nested transaction that publishes with the outer transaction's object": inNestedWithOuter,
+})) {
+  const skip = nest !== inSavepoint && client.nest === undefined;
+
+  test(`the rollback of ${title} withdraws its messages and jobs`, { skip }, async () => {
+    await app.transaction((transaction) => writeInParts(nest, transaction));
+    await assertWritten(KEPT_PARTS);
+  });
+
+  test(`${title} withdraws only its own calls, even if they are not awaited`, { skip }, async () => {
+    await app.transaction((transaction) =>
+      writeInParts(nest, transaction, async (part, id) => {
+        await client.insert(part, id);
+        void app.publish('events', id, { transaction: part });
+        void app.enqueue('confirm', id, { transaction: part });
+      }),
+    );
+    await assertWritten(KEPT_PARTS);
+  });
+}
+
+test('an inbox handler with nested transactions runs once, and calls only the remaining callbacks', async () => {
+  let runs = 0;
+  const callbacks: string[] = [];
+  app.subscribe('importer', (_message, { transaction, afterCommit }) => {
+    runs += 1;
+    return writeInParts(client.nest ? inNested : inSavepoint, transaction, async (part, id) => {
+      await write(part, id);
+      afterCommit(() => callbacks.push(id));
+    });
+  });
+  await app.publish('imports', 'members');
+  await assertWritten(KEPT_PARTS);
+  assert.deepEqual([runs, callbacks], [1, KEPT_PARTS]);
+});
+
+test('a transaction without raw SQL or nesting sends no statement to track its messages', {
+  skip: name !== 'prisma' && name !== 'drizzle',
+}, async (t) => {
+  const queries = t.mock.method(Client.prototype, 'query');
+  await app.transaction((transaction) => write(transaction, 'plain'));
+  const statements = JSON.stringify(queries.mock.calls.map((call) => call.arguments[0]));
+  assert.match(statements, /outbox_row/);
+  assert.doesNotMatch(statements, /with previous/);
+  await assertWritten(['plain']);
 });
 
 test('a foreign, ended or missing transaction is rejected and publishes nothing', async (t) => {

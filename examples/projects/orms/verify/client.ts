@@ -12,11 +12,16 @@ export type Client<Tx = unknown> = {
   insert(tx: Tx, id: string): PromiseLike<unknown>;
   /** Runs a statement with the ORM's own API. */
   execute(tx: Tx, text: string): PromiseLike<unknown>;
+  /** Runs `work` in a nested transaction of the ORM, if it has those. */
+  nest?(tx: Tx, work: (nested: Tx) => Promise<unknown>): PromiseLike<unknown>;
   close?(): Promise<unknown>;
 };
 
 /** The part that the checks of `guarantees()` use. Plain `pg` has no `transaction` option. */
-export type AppClient<Tx = unknown> = Pick<Client<Tx>, 'root' | 'transact' | 'insert' | 'close'> &
+export type AppClient<Tx = unknown> = Pick<
+  Client<Tx>,
+  'root' | 'transact' | 'insert' | 'execute' | 'nest' | 'close'
+> &
   Partial<Pick<Client<Tx>, 'transaction'>>;
 
 export const defineClient = <Tx>(client: Client<Tx>): Client => client as Client;

@@ -14,5 +14,6 @@ export const client = defineClient({
   transact: (work) => db.transaction(work),
   adapt: (tx) => fromDrizzle(tx, sql),
   execute: (tx, text) => tx.execute(text),
+  nest: (tx, work) => tx.transaction(work),
   insert: (tx, id) => tx.insert(orders).values({ id }),
 });

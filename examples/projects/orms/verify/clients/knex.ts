@@ -12,6 +12,7 @@ export const client = defineClient({
   transact: (work) => knex.transaction(work),
   adapt: (tx) => fromKnex(tx),
   execute: (tx, text) => tx.raw(text),
+  nest: (tx, work) => tx.transaction(work),
   insert: (tx, id) => tx('orders').insert({ id }),
   close: () => knex.destroy(),
 });

@@ -10,6 +10,7 @@ export const client = defineClient({
   transact: async (work) => (await sql.begin(async (tx) => ({ result: await work(tx) }))).result,
   adapt: (tx) => fromPostgresJs(tx),
   execute: (tx, text) => tx.unsafe(text),
+  nest: (tx, work) => tx.savepoint(work),
   insert: (tx, id) => tx`insert into orders (id) values (${id})`,
   close: () => sql.end(),
 });

@@ -15,5 +15,6 @@ export const client = defineClient({
   transact: (work) => prisma.$transaction(work, { timeout: limits.timeout }),
   adapt: (tx) => fromPrisma(tx),
   execute: (tx, text) => tx.$executeRawUnsafe(text),
+  nest: (tx, work) => tx.$transaction(work),
   insert: (tx, id) => tx.order.create({ data: { id } }),
 });

@@ -15,6 +15,7 @@ export const client = defineClient({
   transact: (work) => source.transaction(work),
   adapt: (manager) => fromTypeOrm(manager),
   execute: (tx, text) => tx.query(text),
+  nest: (tx, work) => tx.transaction(work),
   insert: (manager, id) => manager.insert(Order, { id }),
   close: () => source.destroy(),
 });
