@@ -91,7 +91,7 @@ export async function deploy(setup: Setup, repaired: Setup = setup) {
     clock,
     seen,
     redeploy: () => start(repaired),
-    retryDeadLetters: startDesk(world, broker, describe(topology), { force: true }),
+    retryDeadLetters: startDesk(world, broker, describe(topology)),
     /** The copies of a message have the same `text`. */
     publish: (
       text: string,

@@ -130,9 +130,9 @@ test('without stored records, a retry sends only the dead letters whose failure 
     of('damaged'),
     'INVALID_BODY PAYLOAD_DAMAGED PAYLOAD_MISSING UNREADABLE_MESSAGE UNREADABLE_TASK',
   );
-  assert.match(of('fails-again'), /^ATTRIBUTE_REFUSED EMPTY_MESSAGE .* TASK_TOO_LARGE$/);
+  assert.match(of('fails-again'), /^EMPTY_MESSAGE .* TASK_TOO_LARGE$/);
   assert.equal(world.effects.toSorted().join(' '), of('runs'));
-  assert.equal(progressOf(await world.run('dead-letters relaunch', { ...ALL, force: true })), '9 done');
+  assert.equal(progressOf(await world.run('dead-letters relaunch', { ...ALL, force: true })), '8 done');
 });
 
 test('relaunching an old dead letter never replaces a newer schedule, even with force', async () => {
