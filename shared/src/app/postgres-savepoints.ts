@@ -30,7 +30,7 @@ export const outerTransactionOf = (transaction: object): object =>
   outerTransactions.get(transaction) ?? transaction;
 
 export function watchSavepoints(tx: PostgresTransaction): WatchedTransaction {
-  const { queryNow, orm, methods } = (isOrmTransaction(tx) && internalsOf(tx)) || {};
+  const { queryNow, orm, methods, hasBlockingCursors } = (isOrmTransaction(tx) && internalsOf(tx)) || {};
   const marks = new SavepointMarks(
     (text, values) =>
       queryNow?.(text, values).catch((error: unknown) => Promise.reject(translateError('a mark', error))) ??
@@ -50,7 +50,10 @@ export function watchSavepoints(tx: PostgresTransaction): WatchedTransaction {
     transaction,
     afterMarks,
     savepoints: {
-      mark: (index, given) => (needsMark(given) ? marks.add(index) : undefined),
+      mark: (index, given) => {
+        if (!needsMark(given)) return undefined;
+        return hasBlockingCursors ? marks.addWithoutBlocking(index) : marks.add(index);
+      },
       findWithdrawn: () => marks.findWithdrawn(),
     },
   };

@@ -62,6 +62,10 @@ export function fromDrizzle<Tx extends DrizzleTransaction>(
 }
 
 type KyselyTransaction = { isTransaction: boolean; executeQuery(query: never): Promise<{ rows: unknown[] }> };
+type KyselyQueries = Pick<KyselyTransaction, 'executeQuery'>;
+type KyselyExecutor = {
+  provideConnection(use: (connection: KyselyQueries) => Promise<unknown>): Promise<unknown>;
+};
 
 /**
  * Adapts a transaction of Kysely. Throws ConfigError for the root instance.
@@ -73,12 +77,35 @@ export function fromKysely<Tx extends KyselyTransaction>(tx: Tx): OrmTransaction
   if (!hasMethod(tx, 'executeQuery') || !tx.isTransaction)
     throw notATransactionError(tx, 'db.transaction().execute(async (tx) => …)');
   const txWithoutPlugins = (callIfPresent(tx, 'withoutPlugins') ?? tx) as KyselyTransaction;
-  return ormTransaction(tx, async (sql, parameters) => {
+  const run = async (target: KyselyQueries, sql: string, parameters: unknown[]): Promise<unknown> => {
     // The same object as `CompiledQuery.raw(sql, parameters)`.
     const query = { kind: 'RawNode', sqlFragments: [sql], parameters: [] };
     const compiledQuery = { sql, parameters, query, queryId: { queryId: 'pubsub-guarantees' } };
-    return (await txWithoutPlugins.executeQuery(compiledQuery as never)).rows;
+    return (await target.executeQuery(compiledQuery as never)).rows;
+  };
+  const connectionOf = watchKyselyConnection(tx);
+  return ormTransaction(tx, (sql, parameters) => run(txWithoutPlugins, sql, parameters), {
+    queryInOrder: (sql, parameters) => run(connectionOf() ?? txWithoutPlugins, sql, parameters),
+    hasBlockingCursors: true,
   });
+}
+
+/**
+ * Kysely's queue lets a new statement overtake one that has waited for a cursor, but the connection's queue does not. The
+ * returned function throws if Kysely has ended the transaction.
+ */
+function watchKyselyConnection(tx: KyselyTransaction): () => KyselyQueries | undefined {
+  const executor = callIfPresent(tx, 'getExecutor') as KyselyExecutor | undefined;
+  let connection: KyselyQueries | undefined;
+  const connectionOf = (): KyselyQueries | undefined => {
+    executor?.provideConnection(async (provided) => (connection = provided)).catch(() => {});
+    return connection;
+  };
+  // The connection is only provided while no cursor is open. The adapter's first statement reports an ended transaction.
+  Promise.resolve()
+    .then(connectionOf)
+    .catch(() => {});
+  return connectionOf;
 }
 
 type KnexTransaction = { isCompleted(): boolean; raw(text: string, bindings: never): PromiseLike<unknown> };
@@ -101,7 +128,7 @@ export function fromKnex<Tx extends KnexTransaction>(tx: Tx): OrmTransaction<Tx>
     if (tx.isCompleted()) throw transactionOverError();
     return (await connection.query(text, values)).rows;
   };
-  return ormTransaction(tx, query, { methods: { nested: 'transaction' } });
+  return ormTransaction(tx, query, { methods: { nested: 'transaction' }, hasBlockingCursors: true });
 }
 
 type TypeOrmManager = {
@@ -127,6 +154,7 @@ export function fromTypeOrm<Tx extends TypeOrmManager>(tx: Tx): OrmTransaction<T
   return ormTransaction(tx, async (text, values) => (await runner.query(text, values, true)).records, {
     // A statement that TypeORM accepts during its ROLLBACK would commit by itself.
     closeConnection: async () => void callIfPresent(await callIfPresent(runner, 'connect'), 'end'),
+    hasBlockingCursors: true,
   });
 }
 

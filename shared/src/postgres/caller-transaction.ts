@@ -51,6 +51,8 @@ type OrmInternals = Readonly<{
   queryNow(text: string, values: unknown[]): Promise<PostgresRow[]>;
   closeConnection?: () => Promise<void>;
   methods?: OrmMethods;
+  /** Whether a statement waits while the user streams the rows of a query. */
+  hasBlockingCursors?: boolean;
 }>;
 
 /** Keyed by `transactionId`, which a copy of an adapter shares. */
@@ -58,15 +60,21 @@ const internals = new WeakMap<Promise<string>, OrmInternals>();
 
 export const internalsOf = (tx: OrmTransaction): OrmInternals | undefined => internals.get(tx.transactionId);
 
-/** `query` runs one statement with `$1` placeholders in the ORM's transaction and returns its rows. */
+/** Runs one statement with `$1` placeholders in the ORM's transaction and returns its rows. */
+type OrmQuery = (text: string, values: unknown[]) => Promise<unknown>;
+
+/** Pass `queryInOrder` if a later statement can overtake one of `query`. */
 export function ormTransaction<Tx>(
   orm: Tx,
-  query: (text: string, values: unknown[]) => Promise<unknown>,
-  details: Pick<OrmInternals, 'closeConnection' | 'methods'> = {},
+  query: OrmQuery,
+  {
+    queryInOrder = query,
+    ...details
+  }: Omit<OrmInternals, 'orm' | 'queryNow'> & { queryInOrder?: OrmQuery } = {},
 ): OrmTransaction<Tx> {
-  const rowsOf = async (text: string, values: unknown[]): Promise<PostgresRow[]> => {
+  const rowsOf = async (text: string, values: unknown[], send = query): Promise<PostgresRow[]> => {
     try {
-      return (await query(text, values)) as PostgresRow[];
+      return (await send(text, values)) as PostgresRow[];
     } catch (error) {
       throw transactionErrorOf(error);
     }
@@ -84,7 +92,11 @@ export function ormTransaction<Tx>(
       return { rows: await rowsOf(text, values) };
     },
   };
-  internals.set(transactionId, { ...details, orm, queryNow: rowsOf });
+  internals.set(transactionId, {
+    ...details,
+    orm,
+    queryNow: (text, values) => rowsOf(text, values, queryInOrder),
+  });
   return tx;
 }
 

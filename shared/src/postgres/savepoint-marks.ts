@@ -5,6 +5,7 @@
  * setting, so the chain from its last value leads through exactly the remaining effects. The setting ends with the
  * transaction, which makes it safe with PgBouncer.
  */
+import { systemClock } from '../core/clock.ts';
 import { PermanentError } from '../core/errors.ts';
 import { propertyOf } from '../core/format-value.ts';
 import type { PostgresRow } from './client-types.ts';
@@ -22,6 +23,9 @@ const READ_SQL = `select ${CURRENT_MARK_SQL} as mark`;
 const MARK_SQL = `with previous as materialized (${READ_SQL})
   select mark, set_config('${SETTING}', $1::text, true) as next from previous`;
 
+/** A mark that takes longer is probably queued behind a cursor. */
+const MAX_WAIT_MS = 50;
+
 /** Sends a statement at once, so that it precedes the caller's next statement. Rejects with the library's errors. */
 export type SendStatement = (text: string, values: string[]) => Promise<readonly PostgresRow[]>;
 
@@ -30,6 +34,9 @@ export class SavepointMarks {
   /** By the effect's index. It is undefined if the server rejected the mark. */
   readonly #previousMarks = new Map<string, Promise<string | undefined>>();
   readonly #runningStatements = new Set<Promise<unknown>>();
+  /** For each effect without a mark of its own, the index of the effect whose mark it shares. */
+  readonly #sharedMarks = new Map<number, number>();
+  #runningMark: Readonly<{ index: number; wait: Promise<void> }> | undefined;
 
   constructor(send: SendStatement) {
     this.#send = send;
@@ -47,6 +54,27 @@ export class SavepointMarks {
     );
     this.#runningStatements.add(settlement);
     await statement;
+  }
+
+  /**
+   * Like `add`, for a client that queues statements behind an open cursor. The cursor's loop may await this call, so the
+   * wait is limited. Effects share a running mark, because no later statement can have finished before it.
+   */
+  addWithoutBlocking(index: number): Promise<void> {
+    if (this.#runningMark !== undefined) {
+      this.#sharedMarks.set(index, this.#runningMark.index);
+      return this.#runningMark.wait;
+    }
+    const wait = new Promise<void>((resolve, reject) => {
+      const cancelTimeout = systemClock().after(MAX_WAIT_MS, resolve);
+      const finish = (): void => {
+        cancelTimeout();
+        this.#runningMark = undefined;
+      };
+      this.add(index).finally(finish).then(resolve, reject);
+    });
+    this.#runningMark = { index, wait };
+    return wait;
   }
 
   /** Resolves when the marks that were added so far have been sent. Never rejects. */
@@ -72,7 +100,9 @@ export class SavepointMarks {
       links.delete(mark);
       mark = previous;
     }
-    return new Set([...links.keys()].map(Number));
+    const withdrawn = new Set([...links.keys()].map(Number));
+    for (const [index, owner] of this.#sharedMarks) if (withdrawn.has(owner)) withdrawn.add(index);
+    return withdrawn;
   }
 
   async #readMark(text: string, values: string[]): Promise<string> {
