@@ -35,8 +35,8 @@ export type Setup = Readonly<{
   entry: Readonly<Record<string, unknown>>;
 }>;
 
-export type Run = Readonly<{ text: string; atMs: number }>;
-export type DeadLetter = Readonly<{ text: string; reason: string; error: string }>;
+type Run = Readonly<{ text: string; atMs: number }>;
+type DeadLetter = Readonly<{ text: string; reason: string; error: string }>;
 
 const NAME = 'reader';
 /** The first command of an instance stands for the run of its start message. */
