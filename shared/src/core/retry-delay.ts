@@ -23,7 +23,7 @@ export const MAX_POLICY_BACKOFF_MS = 600_000;
 
 /** The result of a template such as `${retryAfter}s` if the header is missing. It asks for no delay. */
 const MISSING_DELAY_PATTERN = /^(?:NaN|null|undefined)?(?:ms|[smhd])$/;
-const DELAY_ADVICE = "Return retry(error, '30s'), or throw a TransientError with retryAfterMs.";
+const DELAY_ADVICE = `Return retry(error, '30s'), or throw a TransientError with retryAfterMs. A pushed subscriber needs "later: true" to wait that long.`;
 
 /** Replaces a retry whose meaning is unclear with a dead letter. Never throws. */
 export function refuseUnclearRetry<Given extends Outcome>(outcome: Given): Given | FailedOutcome {

@@ -33,8 +33,8 @@ const REMEDIES: readonly (readonly [Setup, Attributes, RegExp, object, number])[
   [
     aFunction('dedup'),
     { dedup_id: '7' },
-    /select.dedupId to "attribute:dedup_id"/,
-    { select: { dedupId: 'attribute:dedup_id' } },
+    /select.dedupId to "attribute:dedup_id".*select.onMissing to continue/,
+    { select: { dedupId: 'attribute:dedup_id', onMissing: 'continue' } },
     0,
   ],
   [
