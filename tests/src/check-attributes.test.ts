@@ -46,6 +46,17 @@ test('checkAttributes passes a misspelled attribute through unchanged and logs a
   }
 });
 
+test('checkAttributes does not warn about a name that a selector has read', async () => {
+  const { deliver, names } = world({ applied: ['later'] });
+  const time = '2030-01-01T00:00:00Z';
+  await deliver({ dedup_id: 'a', dedupId: 'a' });
+  await deliver({ deliver_at: time, deliverAt: time });
+  await deliver({ deliver_at: time, deliveredAfter: time });
+  assert.deepEqual(names(), []);
+  await deliver({ dedup_id: 'a', dedupId: 'projects/p/subscriptions/s/17' });
+  assert.deepEqual(names(), ['dedup_id']);
+});
+
 test("checkAttributes does not warn about valid library attributes or the publisher's custom attributes", async () => {
   const { deliver, names } = world({ applied: ['later', 'inOrder'] });
   await deliver({ dedupId: 'a', delay: '5', tenant: 'x', relay: '1', deduplicationId: 'y', sequences: '1' });

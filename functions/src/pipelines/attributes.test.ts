@@ -66,7 +66,7 @@ async function setUp(target: string, environment: Readonly<Record<string, string
 const SUSPICIOUS = {
   dedup: [{ dedupID: 'x' }, { delay: '60' }, { sequence: '1', sequenceKey: 'k' }],
   delay: [{ 'dedup-id': 'x' }, { Delay: '60' }, { sequence: '1', sequenceKey: 'k' }],
-  fifo: [{ Sequence: '1', sequence: '1', sequenceKey: 'k' }, { tenant: 'a' }],
+  fifo: [{ Sequence: '2', sequence: '1', sequenceKey: 'k' }, { tenant: 'a' }],
   pipeline: [{ dedupID: 'x' }, { deliver_at: 'soon' }],
 } as const;
 
