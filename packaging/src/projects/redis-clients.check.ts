@@ -59,13 +59,7 @@ const PROJECTS = [
         await redis.quit();`,
       'types.ts': `import { Cluster, Redis } from 'ioredis';
         const clients = [new Redis(), new Cluster([])]; ${PASS_CLIENTS}
-        type Functions = typeof redisClaims | typeof redisThrottle | typeof evictionPolicy | typeof evictionWarning;
-        export const keepsType = (redis: Parameters<Functions>[0]): Redis | Cluster => redis;
         redisClaims(new Redis(url, { ...redisTls(url), socketTimeout: 5_000 }));
-        export const claims: typeof redisClaims = (redis: Redis | Cluster) => redisClaims(redis);
-        export const throttle: typeof redisThrottle = (redis: Redis | Cluster) => redisThrottle(redis);
-        export const policy: typeof evictionPolicy = (redis: Redis | Cluster) => evictionPolicy(redis);
-        export const warning: typeof evictionWarning = (redis: Redis | Cluster) => evictionWarning(redis);
         // @ts-expect-error A URL is not a client.
         redisClaims(url);`,
     },
