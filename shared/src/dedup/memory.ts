@@ -30,7 +30,7 @@ export function memoryClaims(options: Readonly<{ clock?: Clock }> = {}): ClaimSt
 
 type ClaimDocument = Readonly<{ record: ClaimRecord; revision: string; retentionMs: number }>;
 
-export type MemoryDocuments = ClaimDocuments &
+export type MemoryDocuments = Required<ClaimDocuments> &
   Readonly<{
     /** Returns the number of records, including expired ones. */
     size(): number;
@@ -54,30 +54,33 @@ export function memoryDocuments({ clock }: Readonly<{ clock: Clock }>): MemoryDo
     nextCleanupAtSize = Math.max(MIN_CLEANUP_SIZE, documents.size * 2);
   };
 
-  const putRecord = (key: string, record: ClaimRecord, retentionMs: number): WriteResult => {
+  const nextRevision = (): string => {
     const nowMicroseconds = BigInt(Math.floor(clock.now() * 1_000));
     lastRevision = nowMicroseconds > lastRevision ? nowMicroseconds : lastRevision + 1n;
-    documents.set(key, { record, revision: String(lastRevision), retentionMs });
-    return { kind: 'written', revision: String(lastRevision) };
+    return String(lastRevision);
   };
 
   const applyWrite = (
     key: string,
     write: ClaimWrite,
     existingDocument: ClaimDocument | undefined,
+    revision = nextRevision(),
   ): WriteResult => {
     const sinceMs = clock.monotonic();
+    const putRecord = (record: ClaimRecord, retentionMs: number): WriteResult => {
+      documents.set(key, { record, revision, retentionMs });
+      return { kind: 'written', revision };
+    };
     if (write.kind === 'renewal') {
       if (existingDocument === undefined) return { kind: 'refused' };
       return putRecord(
-        key,
         { ...existingDocument.record, sinceMs, nonce: write.nonce },
         existingDocument.retentionMs,
       );
     }
     const { owner, fingerprint, messageId, leaseMs, retentionMs } = write.request;
     const state = write.kind === 'done' ? 'done' : 'claimed';
-    return putRecord(key, { state, owner, fingerprint, messageId, leaseMs, sinceMs, nonce: 0 }, retentionMs);
+    return putRecord({ state, owner, fingerprint, messageId, leaseMs, sinceMs, nonce: 0 }, retentionMs);
   };
 
   return {
@@ -101,6 +104,14 @@ export function memoryDocuments({ clock }: Readonly<{ clock: Clock }>): MemoryDo
       if (documents.get(key)?.revision !== revision) return 'refused';
       documents.delete(key);
       return 'removed';
+    },
+    async writeAll(writes) {
+      clearExpired();
+      if (writes.some(({ request, revision }) => documents.get(request.key)?.revision !== revision))
+        return { kind: 'refused' };
+      const revision = nextRevision();
+      for (const write of writes) applyWrite(write.request.key, write, undefined, revision);
+      return { kind: 'written', revision };
     },
     tokenOf: (revision) => revision,
     size: () => documents.size,

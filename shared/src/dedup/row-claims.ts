@@ -8,7 +8,7 @@ import type { TimeBudget } from '../async/time-limit.ts';
 import type { Clock } from '../core/clock.ts';
 import { storeUnavailable, TransientError } from '../core/errors.ts';
 import { createClaimTimeBudget } from './claim-budget.ts';
-import type { ClaimAnswer, ClaimRequest, ClaimStore, HeldClaim } from './claim-store.ts';
+import type { ClaimAnswer, ClaimLists, ClaimRequest, ClaimStore, HeldClaim } from './claim-store.ts';
 
 /** Format of the rows. */
 export const ROW_VERSION = 1;
@@ -47,6 +47,14 @@ export type ClaimRows = Readonly<{
   free(request: ClaimRequest): Promise<void>;
 }>;
 
+/** Like `ClaimRows`, for several rows. Both statements lock rows in key order, so two lists cannot deadlock. */
+export type ListRows = Readonly<{
+  /** Like `take` for each request, with the results in the same order. */
+  takeAll(requests: readonly ClaimRequest[]): Promise<readonly TakeResult[]>;
+  /** Marks all rows as done. Returns false, and changes nothing, if a row is absent, free or has another owner. */
+  finishAll(held: readonly HeldClaim[]): Promise<boolean>;
+}>;
+
 /** The maximum number of attempts for a statement that keeps conflicting. */
 const MAX_ATTEMPTS = 3;
 
@@ -73,21 +81,46 @@ export function rowClaims(rows: ClaimRows, clock: Clock, timeoutMs: number): Cla
   };
 }
 
+/** Each operation settles within `timeoutMs`. */
+export function rowLists(rows: ClaimRows & ListRows, clock: Clock, timeoutMs: number): ClaimLists {
+  return {
+    async claim(requests) {
+      const budget = createClaimTimeBudget(clock, timeoutMs, 'a list of claims');
+      const results = await retryOnContention('claim', budget, () => rows.takeAll(requests));
+      return Promise.all(
+        requests.map(
+          async (request, index) =>
+            answerOf(results[index] ?? {}, request) ?? acquireClaim(rows, request, budget),
+        ),
+      );
+    },
+    async complete(held) {
+      if (held.length === 0) return 'completed';
+      const budget = createClaimTimeBudget(clock, timeoutMs, 'the completion of a list of claims');
+      return (await retryOnContention('complete', budget, () => rows.finishAll(held)))
+        ? 'completed'
+        : 'stolen';
+    },
+  };
+}
+
 async function acquireClaim(
   rows: ClaimRows,
   request: ClaimRequest,
   budget: TimeBudget,
 ): Promise<ClaimAnswer> {
   for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt += 1) {
-    const { token, seen } = await retryOnContention('claim', budget, () => rows.take(request));
-    if (token !== undefined) {
-      const isTakenOver = seen?.state === 'claimed' && seen.owner !== request.owner;
-      return { ...toClaimedResult(request, token, false), ...(isTakenOver && { recovered: true }) };
-    }
-    const result = seen && explainFailedClaim(seen, request);
-    if (result !== undefined) return result;
+    const answer = answerOf(await retryOnContention('claim', budget, () => rows.take(request)), request);
+    if (answer !== undefined) return answer;
   }
   return { kind: 'inProgress', remainingMs: 0 };
+}
+
+/** Returns undefined if a concurrent statement won, so that the row must be read again. */
+function answerOf({ token, seen }: TakeResult, request: ClaimRequest): ClaimAnswer | undefined {
+  if (token === undefined) return seen && explainFailedClaim(seen, request);
+  const isTakenOver = seen?.state === 'claimed' && seen.owner !== request.owner;
+  return { ...toClaimedResult(request, token, false), ...(isTakenOver && { recovered: true }) };
 }
 
 /**

@@ -196,7 +196,7 @@ describe('a node-redis cluster', needsRedis, async () => {
   await cluster.connect();
   const store = redisClaims(cluster, OPTIONS);
 
-  claimStoreContract('A node-redis cluster', () => contractSubject(store, cluster));
+  claimStoreContract('A node-redis cluster', () => contractSubject(store, cluster), { hasLists: false });
 
   test("passes the app's readiness check", () => appClientsOf(cluster).check());
 

@@ -16,17 +16,21 @@ function suite(name: string, open: () => Promise<OpenInbox>): void {
     const own = await (opened ??= open());
     return { ...own, close: async () => ((left -= 1) === 0 ? own.close() : undefined) };
   };
-  claimStoreContract(`the inbox in ${name}`, async () => {
-    const own = await shared();
-    const plant = async (key: string): Promise<void> => {
-      await own.pool.query(
-        `insert into inbox.inbox_message (key, v, state, owner, fingerprint, message_id, lease_ms, retention_ms, since_ms,
+  claimStoreContract(
+    `the inbox in ${name}`,
+    async () => {
+      const own = await shared();
+      const plant = async (key: string): Promise<void> => {
+        await own.pool.query(
+          `insert into inbox.inbox_message (key, v, state, owner, fingerprint, message_id, lease_ms, retention_ms, since_ms,
           expires_ms) values ($1, 2, 0, 'o', 'f', 'm', 1, 1, 0, 0)`,
-        [key],
-      );
-    };
-    return { ...own, plantUnrecognised: [{ what: 'a later version', plant }] };
-  });
+          [key],
+        );
+      };
+      return { ...own, plantUnrecognised: [{ what: 'a later version', plant }] };
+    },
+    { hasLists: false },
+  );
   inboxContract(name, shared);
 }
 

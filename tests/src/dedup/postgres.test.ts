@@ -8,11 +8,15 @@ import { needsPostgres, postgresBinaries, startPostgres } from '../support/postg
 import { claimsUnderTest } from './postgres-claims.ts';
 import { modelRows } from './row-model.ts';
 
-claimStoreContract('the model of the statements of Postgres', async () => {
-  const clock = virtualClock();
-  const store = rowClaims(modelRows(clock), clock, 5_000);
-  return { store, pass: (ms) => clock.advance(ms), close: async () => {} };
-});
+claimStoreContract(
+  'the model of the statements of Postgres',
+  async () => {
+    const clock = virtualClock();
+    const store = rowClaims(modelRows(clock), clock, 5_000);
+    return { store, pass: (ms) => clock.advance(ms), close: async () => {} };
+  },
+  { hasLists: false },
+);
 
 const binaries = postgresBinaries();
 

@@ -19,28 +19,32 @@ describe(
   'dedup claims work across the masters of a Redis cluster and survive a slot migration',
   needsRedis,
   () => {
-    claimStoreContract('Redis in cluster mode', async () => {
-      const server = await startRedisCluster();
-      const cluster = server.connect();
-      return {
-        store: redisClaims(cluster, { prefix: PREFIX, callTimeout: '60s' }),
-        pass: (ms) => pause(ms),
-        plantUnrecognised: [
-          {
-            what: 'no expiry',
-            plant: async (key) => void (await cluster.set(recordKey(PREFIX, key), '1cX 1 A 7')),
+    claimStoreContract(
+      'Redis in cluster mode',
+      async () => {
+        const server = await startRedisCluster();
+        const cluster = server.connect();
+        return {
+          store: redisClaims(cluster, { prefix: PREFIX, callTimeout: '60s' }),
+          pass: (ms) => pause(ms),
+          plantUnrecognised: [
+            {
+              what: 'no expiry',
+              plant: async (key) => void (await cluster.set(recordKey(PREFIX, key), '1cX 1 A 7')),
+            },
+            {
+              what: 'another type',
+              plant: async (key) => void (await cluster.hset(recordKey(PREFIX, key), 'a', 'b')),
+            },
+          ],
+          close: async () => {
+            cluster.disconnect();
+            await server.close();
           },
-          {
-            what: 'another type',
-            plant: async (key) => void (await cluster.hset(recordKey(PREFIX, key), 'a', 'b')),
-          },
-        ],
-        close: async () => {
-          cluster.disconnect();
-          await server.close();
-        },
-      };
-    });
+        };
+      },
+      { hasLists: false },
+    );
 
     describe('dedup claims work across the masters of a Redis cluster and survive a slot migration', () => {
       const withCluster = async (run: (server: RunningCluster) => Promise<void>): Promise<void> => {

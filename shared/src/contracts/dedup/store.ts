@@ -4,7 +4,11 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import type { ClaimAnswer, ClaimRequest, ClaimStore, HeldClaim } from '../../dedup/claim-store.ts';
+import type { ClaimStore, HeldClaim } from '../../dedup/claim-store.ts';
+import { claimListTests } from './lists.ts';
+import { claimed, LONG_MS, newKey, request, SHORT_MS } from './requests.ts';
+
+export { claimed, request };
 
 export type ClaimStoreUnderTest = Readonly<{
   store: ClaimStore;
@@ -18,11 +22,11 @@ export type ClaimStoreUnderTest = Readonly<{
   close(): Promise<void>;
 }>;
 
-/** A lease or retention that is short enough to wait for on a real store, and long enough for a slow machine. */
-const SHORT_MS = 150;
-const LONG_MS = 60_000;
-
-export function claimStoreContract(name: string, start: () => Promise<ClaimStoreUnderTest>): void {
+export function claimStoreContract(
+  name: string,
+  start: () => Promise<ClaimStoreUnderTest>,
+  { hasLists = true } = {},
+): void {
   describe(`${name} satisfies the claim store contract`, () => {
     let subject: ClaimStoreUnderTest;
     let store: ClaimStore;
@@ -31,6 +35,9 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       store = subject.store;
     });
     after(() => subject.close());
+
+    if (hasLists) claimListTests(() => subject);
+    else test('offers no lists', () => assert.equal(store.lists, undefined));
 
     test('claiming a new key succeeds and returns a fencing token', async () => {
       const answer = await store.claim(request());
@@ -269,31 +276,4 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       }
     });
   });
-}
-
-let made = 0;
-const newKey = (): string => `key-${process.pid}-${Date.now()}-${(made += 1)}`;
-
-/** Returns a claim request from a new owner, for a new key unless `fields` sets one. */
-export function request(fields: Partial<ClaimRequest> = {}): ClaimRequest {
-  made += 1;
-  return {
-    key: newKey(),
-    owner: `owner-${made}`,
-    fingerprint: 'A',
-    messageId: String(made),
-    leaseMs: LONG_MS,
-    retentionMs: LONG_MS,
-    mayTakeOver: true,
-    ...fields,
-  };
-}
-
-export async function claimed(
-  store: ClaimStore,
-  asked: ClaimRequest,
-): Promise<Extract<ClaimAnswer, { kind: 'claimed' }>> {
-  const answer = await store.claim(asked);
-  assert.ok(answer.kind === 'claimed', `expected to get the claim, not ${JSON.stringify(answer)}`);
-  return answer;
 }

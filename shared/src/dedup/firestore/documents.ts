@@ -50,6 +50,20 @@ export function firestoreDocuments(collection: CollectionReference, clock: Clock
       );
       return deleteResult.kind === 'written' ? 'removed' : 'refused';
     },
+    async writeAll(writes) {
+      const batch = collection.firestore.batch();
+      for (const write of writes) {
+        const [document, fields] = [collection.doc(write.request.key), fieldsOf(sdk, write, clock)];
+        if (write.revision === undefined) batch.create(document, fields);
+        else batch.update(document, fields, versionPrecondition(sdk, write.revision));
+      }
+      return tryWrite(async () => {
+        // Each write changes its document, so all update times are the time of the commit.
+        const [firstResult] = await batch.commit();
+        if (firstResult === undefined) throw new Error('Firestore returned no result for a commit.');
+        return firstResult;
+      });
+    },
     async read(key) {
       try {
         const snapshot = await batchedDocuments.get(key);

@@ -4,12 +4,18 @@
  * A claim reads before it writes, so a duplicate costs one primary key lookup. If two statements both find a key
  * free, one waits for the other's row and then finds it taken.
  *
- * `insert … on conflict` for every delivery would lock the row, so each duplicate would cost a write. Claims are not
- * batched as in Redis, because a batch would wait for its slowest row lock. Tokens come from the server's time rather
- * than a sequence, so they keep growing after a dump is restored.
+ * `insert … on conflict` for every delivery would lock the row, so each duplicate would cost a write. Unrelated claims are
+ * not batched as in Redis, because a batch would wait for its slowest row lock. Tokens come from the server's time
+ * rather than a sequence, so they keep growing after a dump is restored.
  */
 import { jsonOf, type PostgresRow, type Statement } from '../../postgres/connection.ts';
-import { type ClaimRows, ROW_VERSION, type ObservedRow } from '../row-claims.ts';
+import {
+  type ClaimRows,
+  type ListRows,
+  ROW_VERSION,
+  type ObservedRow,
+  type TakeResult,
+} from '../row-claims.ts';
 
 const TIMES_ONE_MS_SQL = `* interval '1 ms'`;
 /** The server's time in microseconds, so that a new row's token exceeds the tokens of deleted rows. */
@@ -89,6 +95,29 @@ export const claimFunctions = (schema: string): readonly string[] => [
   createFinishClaimFunctionSql(schema),
 ];
 
+/** `$1` is a JSON array of claim requests. */
+const LISTED_REQUESTS_SQL = `json_to_recordset($1::text::json) as r (key text, owner text, fingerprint text,
+  "messageId" text, "leaseMs" float8, "retentionMs" float8, "mayTakeOver" boolean, token bigint)`;
+
+/** Postgres calls a volatile function after it has sorted the rows. */
+const takeAllStatement = (schema: string): string => `
+  select r.key, ${schema}.take_claim(r.key, r.owner, r.fingerprint, r."messageId", r."leaseMs", r."retentionMs",
+    r."mayTakeOver") as answer
+  from ${LISTED_REQUESTS_SQL} order by r.key collate "C"`;
+
+/** Locks every owned row before the first write, and returns no row unless all are owned. */
+const finishAllStatement = (schema: string): string => `
+  with listed as (select * from ${LISTED_REQUESTS_SQL}),
+  owned as (select 1 from ${schema}.claim c join listed l on c.key = l.key and c.owner = l.owner
+    where c.state <> 0 and c.v = ${ROW_VERSION} order by c.key for update of c)
+  select ${schema}.finish_claim(key, owner, fingerprint, "messageId", "retentionMs", token) from listed
+  where (select count(*) from owned) = (select count(*) from listed)`;
+
+function takeResultOf(row: PostgresRow | undefined): TakeResult {
+  const { token, seen } = jsonOf<{ token: string | null; seen: ObservedRow | null }>(row, 'answer');
+  return { ...(token !== null && { token }), ...(seen !== null && { seen }) };
+}
+
 /** Deletes at most `$1` expired rows, and skips locked rows. */
 export const sweepStatement = (schema: string): string => `
   with gone as (delete from ${schema}.claim where key = any (array(select c.key from ${schema}.claim c
@@ -96,18 +125,26 @@ export const sweepStatement = (schema: string): string => `
     returning 1)
   select count(*)::text as answer from gone`;
 
-export function postgresRows(schema: string, query: Statement): ClaimRows {
+export function postgresRows(schema: string, query: Statement): ClaimRows & ListRows {
   const takeSql = `select ${schema}.take_claim($1, $2, $3, $4, $5, $6, $7) as answer`;
   const finishSql = `select 1 where ${schema}.finish_claim($1, $2, $3, $4, $5, $6)`;
   const [renewSql, releaseSql] = [renewStatement(schema), releaseStatement(schema)];
+  const [takeAllSql, finishAllSql] = [takeAllStatement(schema), finishAllStatement(schema)];
   const hasRows = (rows: readonly PostgresRow[]): boolean => rows.length > 0;
 
   return {
     async take({ key, owner, fingerprint, messageId, leaseMs, retentionMs, mayTakeOver }) {
       const values = [key, owner, fingerprint, messageId, leaseMs, retentionMs, mayTakeOver];
       const [row] = await query('a claim', takeSql, values);
-      const { token, seen } = jsonOf<{ token: string | null; seen: ObservedRow | null }>(row, 'answer');
-      return { ...(token !== null && { token }), ...(seen !== null && { seen }) };
+      return takeResultOf(row);
+    },
+    async takeAll(requests) {
+      const rows = await query('a list of claims', takeAllSql, [JSON.stringify(requests)]);
+      return requests.map(({ key }) => takeResultOf(rows.find((row) => row['key'] === key)));
+    },
+    async finishAll(held) {
+      const requests = held.map(({ request, revision }) => ({ ...request, token: revision }));
+      return hasRows(await query('a list of completions', finishAllSql, [JSON.stringify(requests)]));
     },
     async renew({ key, owner, leaseMs }) {
       return hasRows(await query('a renewal', renewSql, [key, owner, leaseMs]));

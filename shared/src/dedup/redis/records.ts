@@ -10,6 +10,8 @@
  * The token bits let an owner recognize its own record when a completion is repeated. One in 65,536 other records
  * matches too, which only suppresses a warning about a stolen claim.
  */
+import type { HeldClaim } from '../claim-store.ts';
+import type { KeyCall } from './calls.ts';
 
 /** Matches a result of `hashOf`. Other values are stored in full, because they may differ only at the end. */
 const HASH_PATTERN = /^[\w-]{43}$/;
@@ -24,10 +26,17 @@ export const recordKey = (prefix: string, key: string): string =>
   prefix + (HASH_PATTERN.test(key) ? key.slice(0, KEY_LENGTH) : key);
 
 /** As the script CLAIM writes it. */
-export const claimValue = (owner: string, token: string): string => `2c${owner} ${token}`;
+const claimValue = (owner: string, token: string): string => `2c${owner} ${token}`;
+
+/** The arguments of a completion script for one key. */
+export const completionOf = (prefix: string, { request, revision }: HeldClaim): KeyCall => ({
+  key: recordKey(prefix, request.key),
+  argument: claimValue(request.owner, revision),
+  record: recordOf(request.owner, revision, request.fingerprint, request.messageId),
+});
 
 /** A completed record, after its length in two bytes. */
-export function recordOf(owner: string, token: string, fingerprint: string, messageId: string): Buffer {
+function recordOf(owner: string, token: string, fingerprint: string, messageId: string): Buffer {
   if (!HASH_PATTERN.test(fingerprint))
     return withLengthPrefix(`2d${owner} ${token} ${fingerprint} ${messageId}`);
   const format = idFormatOf(messageId);

@@ -25,7 +25,7 @@ export function openRedis(url: string, clock: Clock) {
   });
   return {
     async claim({ environment }: DescribedFunction, key: string): Promise<ObservedClaim | undefined> {
-      const callScript = redisCalls(await connection.client(), clock, CLAIM_READ_TIMEOUT_MS);
+      const { callScript } = redisCalls(await connection.client(), clock, CLAIM_READ_TIMEOUT_MS);
       const reply = await callScript(INSPECT_SCRIPT, [], recordKey(redisNames(environment).prefix, key), '');
       const [recordKind, firstField = '', secondField = '', thirdField = ''] = (
         reply as readonly unknown[]
