@@ -13,4 +13,6 @@ test('the cutoff ends a running call, and later calls are not sent', async () =>
   cutoff.abort();
   await assert.rejects(completion, { code: 'STORE_UNAVAILABLE' });
   await assert.rejects(claims.release(held), { code: 'STORE_UNAVAILABLE' });
+  await assert.rejects(claims.lists.claim([request()]), { code: 'STORE_UNAVAILABLE' });
+  await assert.rejects(claims.lists.complete([held]), { code: 'STORE_UNAVAILABLE' });
 });

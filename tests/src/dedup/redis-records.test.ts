@@ -37,12 +37,17 @@ function withHashes(inner: ClaimStore): ClaimStore {
       [...known].find(([whole]) => whole.startsWith(answer.fingerprint)) ?? [];
     return { ...answer, fingerprint: name };
   };
+  const hashRequest = (asked) => {
+    const fingerprint = hashOnce(asked.fingerprint);
+    known.set(fingerprint, asked.fingerprint);
+    return { ...asked, key: hashOnce(asked.key), fingerprint };
+  };
   return {
     ...inner,
-    async claim(asked) {
-      const fingerprint = hashOnce(asked.fingerprint);
-      known.set(fingerprint, asked.fingerprint);
-      return names(await inner.claim({ ...asked, key: hashOnce(asked.key), fingerprint }));
+    claim: async (asked) => names(await inner.claim(hashRequest(asked))),
+    lists: {
+      ...inner.lists,
+      claim: async (requests) => (await inner.lists.claim(requests.map(hashRequest))).map(names),
     },
   };
 }
@@ -199,6 +204,14 @@ describe(
             assert.ok(answers.every(({ kind }) => kind === 'claimed'));
           }
           assert.equal(refused, 1);
+          assert.equal(behind.lists, undefined);
+
+          // A list that reveals the cluster must not be granted, because it could not be completed.
+          const [unaware, requests] = [redisClaims(proxied, { prefix: PREFIX }), [hashed(), hashed()]];
+          const withdrawn = { kind: 'inProgress', remainingMs: 0 };
+          assert.deepEqual(await unaware.lists.claim(requests), [withdrawn, withdrawn]);
+          assert.equal(unaware.lists, undefined);
+          for (const { key } of requests) await claimed(unaware, request({ key }));
         }));
 
       test('a failed batch rejects each call with a separate error object', () =>

@@ -132,7 +132,7 @@ export function claimListTests(subject: () => ClaimStoreUnderTest): void {
       lists().claim(requests.toReversed().map(({ key }) => request({ key }))),
     ]);
     for (const [index, { kind }] of forward.entries())
-      assert.deepEqual([kind, backward.at(-1 - index)?.kind].sort(), ['claimed', 'inProgress']);
+      assert.deepEqual(new Set([kind, backward.at(-1 - index)?.kind]), new Set(['claimed', 'inProgress']));
   });
 
   test('a record in an unknown format is not claimed in a list, and prevents its completion', async () => {
