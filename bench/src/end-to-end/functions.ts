@@ -33,6 +33,8 @@ export type Case = Readonly<{
   target: string;
   /** A hand-written function in `programs/`. The default is the packaged function. */
   program?: string;
+  /** The folder of other packaged functions, such as a release's. */
+  folder?: string;
   env?: Environment;
   attributes?: Attributes;
 }>;
@@ -93,8 +95,11 @@ export async function* subjects(
 
 export async function packageAndStartStack(): Promise<Stack> {
   await promisify(execFile)(process.execPath, ['--conditions=source', path('../../../packaging/src/cli.ts')]);
-  return startStack({ seed: seedFrom(SEED), appEngine: 'http://127.0.0.1:9' });
+  return startLocalStack();
 }
+
+export const startLocalStack = (): Promise<Stack> =>
+  startStack({ seed: seedFrom(SEED), appEngine: 'http://127.0.0.1:9' });
 
 export async function startSubject(each: Case, stack: Stack): Promise<Subject & AsyncDisposable> {
   const running = await start(each, stack);
@@ -107,10 +112,10 @@ export async function startSubject(each: Case, stack: Stack): Promise<Subject & 
   };
 }
 
-const start = ({ target, program, env }: Case, { addresses }: Stack): Promise<Started> =>
+const start = ({ target, program, folder, env }: Case, { addresses }: Stack): Promise<Started> =>
   started({
     target,
-    folder: path(program ? `../programs/${program}.ts` : '../../../build/functions'),
+    folder: folder ?? path(program ? `../programs/${program}.ts` : '../../../build/functions'),
     env: {
       NODE_ENV: 'production',
       GOOGLE_CLOUD_PROJECT: addresses.project,

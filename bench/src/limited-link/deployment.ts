@@ -1,5 +1,5 @@
 /**
- * Runs processes of the packaged `fifo` against their own local stack, with Firestore behind a link. The push
+ * Runs processes of a packaged function against their own local stack, with Firestore behind a link. The push
  * subscription, Cloud Run's routing and the wake queue come from the overload model, and run on real time.
  */
 import { seedFrom, startStack } from 'pubsub-guarantees-emulator';
@@ -18,7 +18,12 @@ import { taskQueue } from '../overload/task-queue.ts';
 import { type Link, startLink } from './link.ts';
 import { Output } from './output.ts';
 
-export type Size = Readonly<{ instances: number; callsPerSecond: number }>;
+export type Setup = Readonly<{
+  instances: number;
+  callsPerSecond: number;
+  seed: number;
+  isShuffled: boolean;
+}>;
 export type Deployment = AsyncDisposable &
   Readonly<{ link: Link; subscription: PushSubscription; output: Output; sweep(): void }>;
 
@@ -31,7 +36,7 @@ type CallRequest = Readonly<{
   }>;
 }>;
 
-export async function deploy(program: Program, size: Size, clock: Clock): Promise<Deployment> {
+export async function deploy(program: Program, setup: Setup, clock: Clock): Promise<Deployment> {
   await using resources = new AsyncDisposableStack();
   const queues = Object.values(TOPOLOGY.queues);
   const seed = seedFrom({ topics: TOPOLOGY.topics.map(({ name }) => name), queues });
@@ -40,17 +45,18 @@ export async function deploy(program: Program, size: Size, clock: Clock): Promis
   const tasks = createGrpcClient(stack.addresses.tasks, cloudTasksDefinition());
   for (const name of queues) await tasks.call('PauseQueue', { name });
   tasks.close();
-  const link = resources.use(await startLink(stack.addresses.firestore, size.callsPerSecond));
+  const link = resources.use(await startLink(stack.addresses.firestore, setup.callsPerSecond));
   const env = {
     ...stackEnvironment({ ...stack.addresses, firestore: link.address }),
     ...program.env,
     NODE_ENV: 'production',
   };
   const instances: Started[] = [];
-  while (instances.length < size.instances)
+  while (instances.length < setup.instances)
     instances.push(resources.adopt(await started({ ...program, env }), (each) => each.close()));
 
-  const scale = fullScale(randomFrom(1));
+  const random = randomFrom(setup.seed);
+  const scale = fullScale(random);
   const service = new CloudRun(clock, instances, scale);
   const post = (path: string, body: string, headers = {}): Reply =>
     service.request((instance) =>
@@ -88,6 +94,7 @@ export async function deploy(program: Program, size: Size, clock: Clock): Promis
     clock,
     (push) => post('/', JSON.stringify({ ...push, subscription: name })),
     scale,
+    setup.isShuffled ? random : undefined,
   );
   const owned = resources.move();
   return {

@@ -14,13 +14,19 @@ import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { status } from '@grpc/grpc-js';
+import { billed } from '../order-cost/billed-operations.ts';
 import { LATENCY_MS } from '../overload/limited-store.ts';
 
 export type Link = Disposable &
   Readonly<{
     address: string;
-    /** The calls that Firestore has performed, and those among them that lost to another write. */
-    counts: Readonly<{ calls: number; conflicts: number }>;
+    /**
+     * The calls that Firestore has performed, those among them that lost to another write, their billed documents and
+     * the bytes of their requests and responses.
+     */
+    counts: Readonly<
+      Record<'calls' | 'conflicts' | 'reads' | 'writes' | 'deletes' | 'sentBytes' | 'receivedBytes', number>
+    >;
     /** Returns the time that a new call would wait. */
     queueMs(): number;
   }>;
@@ -36,9 +42,21 @@ const CONFLICTS: ReadonlySet<number> = new Set([
 /** `address` is the local server's host and port. */
 export async function startLink(address: string, callsPerSecond: number): Promise<Link> {
   const target = connect(`http://${address}`);
-  const counts = { calls: 0, conflicts: 0 };
+  const counts = { calls: 0, conflicts: 0, reads: 0, writes: 0, deletes: 0, sentBytes: 0, receivedBytes: 0 };
   let idleAtMs = 0;
   const queueMs = (): number => Math.max(0, idleAtMs - performance.now());
+
+  function countWork(path: string, request: Buffer, response: Buffer): void {
+    const bill = billed(path);
+    bill.sent(request);
+    bill.answered(response);
+    const { reads, writes, deletes } = bill.operations();
+    counts.reads += reads;
+    counts.writes += writes;
+    counts.deletes += deletes;
+    counts.sentBytes += request.length;
+    counts.receivedBytes += response.length;
+  }
 
   async function serve(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): Promise<void> {
     const chunks: Buffer[] = [];
@@ -50,9 +68,11 @@ export async function startLink(address: string, callsPerSecond: number): Promis
     idleAtMs = performance.now() + waitMs + 1_000 / callsPerSecond;
     await sleep(waitMs + LATENCY_MS, undefined, { ref: false });
     const { 'grpc-timeout': _, ...withoutDeadline } = headers;
-    const { body, trailers } = await call(target, withoutDeadline, Buffer.concat(chunks));
+    const request = Buffer.concat(chunks);
+    const { body, trailers } = await call(target, withoutDeadline, request);
     counts.calls += 1;
     if (CONFLICTS.has(Number(trailers['grpc-status']))) counts.conflicts += 1;
+    countWork(headers[':path'] ?? '', request, body);
     if (stream.closed) return;
     stream.respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true });
     stream.once('wantTrailers', () => stream.sendTrailers(trailers)).end(body);

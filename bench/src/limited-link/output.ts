@@ -1,4 +1,4 @@
-/** Checks the messages that `fifo` publishes against the sequence numbers of their streams. */
+/** Checks the messages that a function publishes against the sequence numbers of their streams. */
 import type { Attributes } from '../../../shared/src/core/message.ts';
 
 export class Output {

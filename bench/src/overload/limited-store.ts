@@ -5,10 +5,19 @@ import type { Random } from '../../../shared/src/testing/engine/random.ts';
 import { isWithin, type Period } from './incidents.ts';
 import { REDUCED, type Scale } from './scale.ts';
 
-export type StoreLimit = Readonly<{ callsPerSecond: number; whenBusy: 'queues' | 'rejects' }>;
+export type StoreLimit = Readonly<{
+  callsPerSecond: number;
+  whenBusy: 'queues' | 'rejects';
+  /** Whether the bytes of held messages use capacity too (document-bytes.ts). */
+  chargesBytes?: boolean;
+}>;
 
 /** Runs `apply` when the store reaches the call. A write of several documents counts once for each of them. */
-export type StoreCall = <Value>(apply: () => Value | Promise<Value>, documents?: number) => Promise<Value>;
+export type StoreCall = (<Value>(apply: () => Value | Promise<Value>, documents?: number) => Promise<Value>) &
+  Readonly<{
+    /** Adds work that delays the later calls. Present if the store charges for bytes. */
+    addCalls?: (calls: number) => void;
+  }>;
 
 /** The latency of an idle Google service. */
 export const LATENCY_MS = 15;
@@ -29,8 +38,11 @@ export function limitedStore(
   const isRejecting = (): boolean =>
     (outage !== undefined && isWithin(outage, clock.monotonic() / 1_000)) ||
     (limit.whenBusy === 'rejects' && queueMs() > MAX_QUEUE_MS);
+  const addCalls = (calls: number): void => {
+    idleAtMs = clock.monotonic() + queueMs() + (calls * 1_000) / scale.load(limit.callsPerSecond);
+  };
 
-  return async (apply, documents = 1) => {
+  const call: StoreCall = async (apply, documents = 1) => {
     const deadlineMs = clock.monotonic() + CLIENT.deadlineMs;
     for (let retries = 0; isRejecting(); retries += 1) {
       await sleep(clock, LATENCY_MS + random.upTo(CLIENT.firstBackoffMs * CLIENT.backoffFactor ** retries));
@@ -41,8 +53,9 @@ export function limitedStore(
       throw storeUnavailable("The client's deadline passed while the call was queued.");
     }
     const waitMs = queueMs();
-    idleAtMs = clock.monotonic() + waitMs + (documents * 1_000) / scale.load(limit.callsPerSecond);
+    addCalls(documents);
     await sleep(clock, waitMs + LATENCY_MS);
     return apply();
   };
+  return limit.chargesBytes ? Object.assign(call, { addCalls }) : call;
 }

@@ -1,7 +1,7 @@
 /** Prints each workload's goodput after a burst on a store with a limited capacity, and the effect of fewer instances. */
 import { limits, type Limits } from '../limits.ts';
-import { type BurstResult, DRAIN_SECONDS, runSeeds, SEEDS } from './burst.ts';
-import { compareBusyStreams, sustainBusyStreams } from './busy-streams.ts';
+import { type BurstResult, DRAIN_SECONDS, runSeeds } from './burst.ts';
+import { BUSY_PARTS, compareBusyStreams, sustainBusyStreams } from './busy-streams.ts';
 import { MAX_INSTANCES } from './deployment.ts';
 import type { StoreLimit } from './limited-store.ts';
 import { formatRow, printHeader, printResults, type Print } from './table.ts';
@@ -15,7 +15,7 @@ const STORES: readonly StoreLimit[] = [
   { whenBusy: 'rejects', callsPerSecond: 125 },
   { whenBusy: 'rejects', callsPerSecond: 250 },
 ];
-/** The lowest goodput of the seeds in release 0.14.0, for each of `STORES`. Each message has its own key. */
+/** The lowest goodput of the default seeds in release 0.14.0, for each of `STORES`. Each message has its own key. */
 const BASELINE: readonly (readonly [WorkloadName, readonly number[]])[] = [
   ['dedup', [96, 98, 100, 87, 90, 94]],
   ['delay', [78, 95, 100, 76, 86, 94]],
@@ -29,30 +29,43 @@ const FIXED_TIMEOUTS = { HANDLER_TIMEOUT: '59s' };
 const REMEDY = { atSecond: 240, instances: 5 };
 const AFTER_REMEDY = { from: 300, to: 540 };
 
-export const OVERLOAD_PARTS: readonly string[] = ['own-keys', 'busy-streams', 'two-hours', 'remedy'];
+export const OVERLOAD_PARTS: readonly string[] = [
+  'own-keys',
+  ...Object.keys(BUSY_PARTS),
+  'two-hours',
+  'remedy',
+];
 
-export async function overload(print: Print, parts: readonly string[]): Promise<object> {
+export async function overload(
+  print: Print,
+  parts: readonly string[],
+  seeds: readonly number[],
+): Promise<object> {
   print("Goodput: distinct messages forwarded, as a share of the modeled store's capacity.");
-  print(`A cell has one figure for each of the seeds ${SEEDS.join(', ')}, or only for the first.`);
+  print(`A cell has one figure for each of the seeds ${seeds.join(', ')}, or only for the first.`);
   print(`The time to drain starts when the traffic ends. Infinity means over ${DRAIN_SECONDS.max} seconds.`);
   const judged = limits(print);
+  const stores = parts.includes('own-keys') ? await compareStores(print, judged, seeds) : [];
+  const busyStreams = [];
+  for (const [part, pricing] of Object.entries(BUSY_PARTS))
+    if (parts.includes(part)) busyStreams.push(...(await compareBusyStreams(print, judged, pricing, seeds)));
   const figures = {
-    stores: parts.includes('own-keys') ? await compareStores(print, judged) : [],
-    busyStreams: parts.includes('busy-streams') ? await compareBusyStreams(print, judged) : [],
-    twoHours: parts.includes('two-hours') ? await sustainBusyStreams(print, judged) : [],
-    remedy: parts.includes('remedy') ? await compareInstances(print) : [],
+    stores,
+    busyStreams,
+    twoHours: parts.includes('two-hours') ? await sustainBusyStreams(print, judged, seeds[0]) : [],
+    remedy: parts.includes('remedy') ? await compareInstances(print, seeds) : [],
   };
   if (judged.missed().length > 0) process.exitCode = 1;
   return { ...figures, missed: judged.missed() };
 }
 
-async function compareStores(print: Print, judged: Limits): Promise<object[]> {
+async function compareStores(print: Print, judged: Limits, seeds: readonly number[]): Promise<object[]> {
   const figures = [];
   for (const [column, limit] of STORES.entries()) {
     printHeader(print, limit);
     const pointsLost = [];
     for (const [name, baseline] of BASELINE) {
-      const row = printResults(print, name, await runSeeds(name, limit));
+      const row = printResults(print, name, await runSeeds(name, limit, seeds));
       pointsLost.push((baseline[column] ?? NaN) - Math.min(...row.goodput));
       figures.push({ name, ...limit, ...row });
     }
@@ -62,7 +75,7 @@ async function compareStores(print: Print, judged: Limits): Promise<object[]> {
   return figures;
 }
 
-async function compareInstances(print: Print): Promise<object[]> {
+async function compareInstances(print: Print, seeds: readonly number[]): Promise<object[]> {
   const figures = [];
   const limit = { whenBusy: 'queues', callsPerSecond: 125 } as const;
   const plan = { trafficSeconds: AFTER_REMEDY.to, variables: FIXED_TIMEOUTS };
@@ -73,8 +86,8 @@ async function compareInstances(print: Print): Promise<object[]> {
   );
   print(formatRow('function', `${MAX_INSTANCES} instances`, `${REMEDY.instances} instances`));
   for (const name of ['dedup', 'delay', 'fifo', 'pipeline'] as const) {
-    const control = goodputOf(await runSeeds(name, limit, plan));
-    const after = goodputOf(await runSeeds(name, limit, { ...plan, remedy: REMEDY }));
+    const control = goodputOf(await runSeeds(name, limit, seeds, plan));
+    const after = goodputOf(await runSeeds(name, limit, seeds, { ...plan, remedy: REMEDY }));
     print(formatRow(name, control, after));
     figures.push({ name, control, after });
   }

@@ -6,6 +6,8 @@ export type Traffic = Readonly<{
   /** The store calls that one message needs while the store is healthy. */
   callsPerMessage: number;
   attributesOf: (index: number) => Attributes;
+  /** Messages share their keys, so the model must run at full size. */
+  isBusy?: boolean;
 }>;
 
 const BUSY_STREAMS = 200;
@@ -20,6 +22,7 @@ const ownKey = (index: number): Attributes => ({
 export const inStreams =
   (streams: number) =>
   (index: number): Attributes => ({
+    dedupId: `m${index}`,
     sequenceKey: `stream-${index % streams}`,
     sequence: String(1 + Math.floor(index / streams)),
   });
@@ -31,14 +34,16 @@ const delay: Traffic = {
   callsPerMessage: 6,
   attributesOf: (index) => ({ scheduleKey: `m${index}`, delay: '5' }),
 };
-const busyStreams: Traffic = { ...fifo, attributesOf: inStreams(BUSY_STREAMS) };
+const pipeline: Traffic = { kind: 'pipeline', callsPerMessage: 5, attributesOf: ownKey };
+const busy = { attributesOf: inStreams(BUSY_STREAMS), isBusy: true };
 
 export const WORKLOADS = {
   dedup: [dedup],
   delay: [delay],
   fifo: [fifo],
-  pipeline: [{ kind: 'pipeline', callsPerMessage: 5, attributesOf: ownKey }],
-  'busy streams': [busyStreams],
+  pipeline: [pipeline],
+  'busy streams': [{ ...fifo, ...busy }],
+  'busy pipeline': [{ ...pipeline, ...busy }],
   'three functions': [dedup, delay, fifo],
   'by hand': [{ ...dedup, kind: 'by hand' }],
 } satisfies Record<string, readonly Traffic[]>;
