@@ -6,7 +6,6 @@
 import type { Firestore } from '@google-cloud/firestore';
 import { orderedDelivery } from 'pubsub-guarantees/order';
 import { firestoreStreams } from 'pubsub-guarantees/order/firestore';
-import { limits } from '../limits.ts';
 import { total } from '../order-cost/billed-operations.ts';
 import { type Counted, counted } from '../order-cost/counting-client.ts';
 import { all } from '../order-cost/streams.ts';
@@ -32,20 +31,11 @@ const TWENTY_INSTANCES: Spreads = {
 };
 const TRANSACTIONS = 200;
 
-/**
- * Measures 20 instances with the `fastHold` option off and on. The performance targets apply only with the option on.
- */
 export const scaleOut = (print: Print): Promise<object> =>
   withServer(async (server) => {
-    print('default hold:');
-    const byDefault = await measure(server, { fastHold: false }, print);
-    print(`p99 at 25 a second ÷ at 10 a second: ${slowdown(byDefault).toFixed(1)}`);
-    print('fastHold:');
-    const fastHold = await measure(server, { fastHold: true }, print);
-    const { atLeast, atMost, missed } = limits(print);
-    atMost('p99 at 25 a second ÷ at 10 a second', slowdown(fastHold), 10);
-    atLeast('rate ÷ bare transactions on one document', fastHold[UNPACED]?.ratio ?? NaN, 2);
-    return { byDefault, fastHold, missed: missed() };
+    const rows = await measure(server, print);
+    print(`p99 at 25 a second ÷ at 10 a second: ${slowdown(rows).toFixed(1)}`);
+    return rows;
   });
 
 const slowdown = (rows: Rows): number => (rows[BUSY]?.p99Ms ?? NaN) / (rows[CALM]?.p99Ms ?? NaN);
@@ -60,11 +50,7 @@ async function withServer(use: (server: Counted) => Promise<object>): Promise<ob
   }
 }
 
-async function measure(
-  { firestore, take }: Counted,
-  options: Readonly<{ fastHold: boolean }>,
-  print: Print,
-): Promise<Rows> {
+async function measure({ firestore, take }: Counted, print: Print): Promise<Rows> {
   const row = (name: string, cells: readonly string[]): void =>
     print(name.padEnd(34) + cells.map((cell) => cell.padStart(15)).join(''));
   row('instances × outstanding', ['messages/s', 'p99 ms', 'operations', 'transactions/s', 'ratio']);
@@ -76,7 +62,7 @@ async function measure(
     bareByInstances.set(spread.instances, bare);
     await take();
     const { perSecond, p99Ms } = await spreadOver(
-      () => orderedDelivery(firestoreStreams(firestore), options).middleware,
+      () => orderedDelivery(firestoreStreams(firestore)).middleware,
       spread,
     );
     const operations = total((await take()).operations) / spread.messages;

@@ -28,7 +28,6 @@ test('readConfig expands short names and applies defaults', () => {
       onPoison: 'block',
       onUnknownStale: 'deadLetter',
       scope: 'source',
-      fastHold: false,
       onGap: 'wait',
       gap: { timeout: '5m' },
     },

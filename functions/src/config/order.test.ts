@@ -12,7 +12,6 @@ test('by default, a stream waits at a gap and blocks at a poison message', () =>
     gap: { timeout: '5m' },
     onUnknownStale: 'deadLetter',
     scope: 'source',
-    fastHold: false,
   });
 });
 
@@ -26,7 +25,6 @@ test('orderConfig reads every ORDER_* variable', () => {
     ORDER_GAP_TIMEOUT: '1h',
     ORDER_ON_UNKNOWN_STALE: 'ack',
     ORDER_SCOPE: 'consumer',
-    ORDER_FAST_HOLD: 'on',
   };
   assert.deepEqual(orderConfig(environment), {
     lease: '5s',
@@ -37,7 +35,6 @@ test('orderConfig reads every ORDER_* variable', () => {
     gap: { timeout: '1h' },
     onUnknownStale: 'ack',
     scope: 'consumer',
-    fastHold: true,
   });
 });
 
@@ -60,7 +57,6 @@ test('orderConfig rejects an invalid value and names its variable', () => {
     ORDER_GAP_TIMEOUT: '10ms',
     ORDER_ON_UNKNOWN_STALE: 'drop',
     ORDER_SCOPE: 'topic',
-    ORDER_FAST_HOLD: 'yes',
   };
   for (const [variable, value] of Object.entries(wrong)) {
     assert.throws(() => orderConfig({ [variable]: value }), new RegExp(`${variable} is "?${value}`));

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { systemClock } from '../core/clock.ts';
 import { streamStoreContract } from '../contracts/order/store.ts';
 import { deliveryContract } from '../contracts/order/delivery.ts';
-import { made, withoutOptionalFeatures } from '../fixtures/stream-samples.ts';
+import { holdUnchecked, made, withoutOptionalFeatures } from '../fixtures/stream-samples.ts';
 import { memoryStreams } from './memory.ts';
 
 const close = async (): Promise<void> => undefined;
@@ -20,6 +20,6 @@ streamStoreContract('a store without the optional features', async () => ({
 test('a memory transaction that conflicts on every attempt rejects with STORE_UNAVAILABLE', async () => {
   const store = memoryStreams();
   const ref = await made(store);
-  const conflict = async () => store.hold(ref, { commit: 'other', readyAt: 0, create: [] });
+  const conflict = () => holdUnchecked(store, ref, []);
   await assert.rejects(store.transact(ref, conflict), { code: 'STORE_UNAVAILABLE' });
 });

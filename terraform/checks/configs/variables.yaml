@@ -30,7 +30,6 @@ functions:
       ORDER_ON_POISON: skip
       ORDER_ON_UNKNOWN_STALE: ack
       ORDER_SCOPE: consumer
-      ORDER_FAST_HOLD: "on"
       ORDER_START: counter
       OTEL_TRACES_SAMPLER_ARG: 0.25
       OUTBOX: 'on'

@@ -176,7 +176,7 @@ describe('terraform plan accepts valid module settings and rejects invalid setti
     const file = join(there!.folder, 'examples/minimal/main.tf');
     const text = await readFile(file, 'utf8');
     const settings = `function = "fifo"
-      order = { start = "counter", max_attempts = 5, on_poison = "skip", on_gap = "skip", gap_timeout_seconds = 120, on_unknown_stale = "ack", scope = "consumer", fast_hold = true }
+      order = { start = "counter", max_attempts = 5, on_poison = "skip", on_gap = "skip", gap_timeout_seconds = 120, on_unknown_stale = "ack", scope = "consumer" }
       outbox = { topics = ["orders", "orders-unique", "others"], shards = 32 }
       counter_scope = "shop"
       wake_queue = "projects/demo-project/locations/europe-west1/queues/wake"
@@ -203,7 +203,6 @@ describe('terraform plan accepts valid module settings and rejects invalid setti
         gap: { timeout: '120s' },
         onUnknownStale: 'ack',
         scope: 'consumer',
-        fastHold: true,
       });
       assert.deepEqual(
         [outbox, checkWindows, debug],

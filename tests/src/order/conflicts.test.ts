@@ -7,18 +7,15 @@ import { toStoreUnavailableError } from '#shared/firestore/errors.ts';
 import { bench, kindOf } from './bench.ts';
 import type { Store } from './faulty-store.ts';
 
-type Write = 'commit' | 'hold' | 'transact';
+type Write = 'commit' | 'transact';
 type Result = 'rejected' | 'aborted' | 'rerun' | 'unavailable';
 
 const CALL_MS = 2_000;
 const serverError = (code: number): Error => toStoreUnavailableError(Object.assign(new Error(), { code }));
 
 /** Holds a message while its writes have these results, in order. Returns the duration of each recorded conflict. */
-async function conflictsOf(
-  script: readonly (readonly [Write, Result])[],
-  fastHold = false,
-): Promise<number[]> {
-  const { clock, worker } = bench({ fastHold, lease: '60s' });
+async function conflictsOf(script: readonly (readonly [Write, Result])[]): Promise<number[]> {
+  const { clock, worker } = bench({ lease: '60s' });
   void worker({ handler: () => new Promise(() => {}) }).deliver(1);
   await clock.advance(100);
   const [remaining, durationsMs] = [[...script], [] as number[]];
@@ -41,7 +38,6 @@ async function conflictsOf(
         if (await nextResult('commit')) await worker().deliver(10 + remaining.length);
         return store.commit(...args);
       },
-      hold: (...args) => nextResult('hold').then(() => store.hold(...args)),
       transact: (ref, work) =>
         store.transact(ref, async (transaction) => {
           const result = await work(transaction);
@@ -55,15 +51,14 @@ async function conflictsOf(
 
 const REJECTED = ['commit', 'rejected'] as const;
 
-for (const [name, script, fastHold] of [
-  ['a rejected commit', [REJECTED], false],
-  ['an aborted commit', [['commit', 'aborted']], false],
-  ['an aborted fast hold', [REJECTED, ['hold', 'aborted']], true],
-  ['an aborted transaction', [REJECTED, REJECTED, ['transact', 'aborted']], false],
-  ['a rerun of a transaction', [REJECTED, REJECTED, ['transact', 'rerun']], false],
+for (const [name, script] of [
+  ['a rejected commit', [REJECTED]],
+  ['an aborted commit', [['commit', 'aborted']]],
+  ['an aborted transaction', [REJECTED, REJECTED, ['transact', 'aborted']]],
+  ['a rerun of a transaction', [REJECTED, REJECTED, ['transact', 'rerun']]],
 ] as const) {
   test(`${name} counts as a conflict`, async () => {
-    assert.deepEqual(await conflictsOf(script, fastHold), Array(script.length).fill(CALL_MS));
+    assert.deepEqual(await conflictsOf(script), Array(script.length).fill(CALL_MS));
   });
 }
 

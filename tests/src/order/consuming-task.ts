@@ -25,4 +25,4 @@ export type RunLine = Readonly<{
 }>;
 
 /** `takeover`: an expired lease was taken over. `swept`: a sweep took a stream. */
-export type ConsumingLine = RunLine | Readonly<{ what: 'takeover' | 'fast hold' | 'swept'; worker: string }>;
+export type ConsumingLine = RunLine | Readonly<{ what: 'takeover' | 'swept'; worker: string }>;

@@ -36,7 +36,7 @@ export function drawnFaults(
       // An update uses a transaction only after its commits have failed repeatedly.
       if (plan.crashSite === 'update: transact' && place === 'update: commit' && on())
         return { kind: 'refused' };
-      // A fast hold creates a leftover only if it arrives after the stream has passed its number.
+      // An unchecked hold creates a leftover only if it arrives after the stream has passed its number.
       if (plan.crashSite?.startsWith('leftovers') && place === 'hold' && on())
         return { kind: 'delayed', byMs: 20_000 };
       const isTarget = place === plan.crashSite && goesWrong(0.5);

@@ -18,13 +18,13 @@ const ROUNDING_MS = 2;
 test(`streams stay complete and in order when consumers and publishers are killed ${KILLS} times`, async (t) => {
   const found = await killWorkers(KILLS);
   const { lines, killed, committed, streams, leftBehind } = found;
-  const [takeovers, sweeps, fastHolds] = (['takeover', 'swept', 'fast hold'] as const).map(
+  const [takeovers, sweeps] = (['takeover', 'swept'] as const).map(
     (what) => lines.filter((line) => line.what === what).length,
   );
   const texts = [...committed.values()].flat();
   const repeats = [...committed].map(([key, ofKey]) => checkKey(found, key, ofKey));
   t.diagnostic(
-    `${killed.publisher} publishers and ${killed.consumer} consumers killed, ${texts.length} orders on ${committed.size} keys, ${fastHolds} fast holds; ` +
+    `${killed.publisher} publishers and ${killed.consumer} consumers killed, ${texts.length} orders on ${committed.size} keys; ` +
       `recovered: ${takeovers} takeovers, ${sweeps} streams taken by sweeps, ${leftBehind} rows left to the last relay; ` +
       `${repeats.reduce((sum, count) => sum + count, 0)} runs were repeats`,
   );

@@ -66,7 +66,6 @@ const ECHOING: Partial<Schedule> = {
   failing: 0,
   workers: 1,
 };
-const BURST: Partial<Schedule> = { ...CONFLICTING, spreadMs: 300, numbers: 4 };
 
 const searched: Readonly<Record<string, readonly [Mutation, Partial<Schedule>]>> = {
   'the stream advances and removes completed messages in separate commits': [
@@ -89,13 +88,10 @@ const searched: Readonly<Record<string, readonly [Mutation, Partial<Schedule>]>>
     mutations.countsElsewhere,
     { faultRate: 0, operated: false, failing: 0.5 },
   ],
-  'a fast hold does not mark its messages': [
+  'the mark of an unchecked message is ignored': [
     mutations.unmarkedHold,
     { ...CONFLICTING, spreadMs: 1_000, numbers: 8 },
   ],
-  'a fast hold schedules no visit': [mutations.holdWithoutVisit, RACING],
-  'a rejected fast hold is reported as applied': [mutations.rejectedHoldIgnored, BURST],
-  'a fast hold is acked without rereading the stream': [mutations.holdWithoutRead, BURST],
   'removing a stale held copy does not lower the held count': [
     mutations.leftoverStaysCounted,
     { ...CONFLICTING, spreadMs: 500 },
@@ -117,7 +113,7 @@ const searched: Readonly<Record<string, readonly [Mutation, Partial<Schedule>]>>
 const mutants = Object.entries(searched).map(([name, [mutation, plan]]) => ({ name, mutation, plan }));
 const runs = {
   numRuns: 400,
-  caughtBy: [1, 1, 1, 1, 1, 1, 2, 2, 1, 1, 1, 26, 2, 1, 214, 130, 7, 7, 38, 38, 1, 1, 1, 1, 1],
+  caughtBy: [1, 1, 1, 1, 1, 1, 2, 2, 1, 1, 1, 26, 130, 7, 7, 38, 38, 1, 1, 1, 1, 1],
 };
 const found = await findCatches(mutants, runs, ({ mutation, plan }, seed) =>
   breaksInvariant(mutation, { ...PLAN, ...plan, seed }),

@@ -41,7 +41,7 @@ const plans = (faultRate: fc.Arbitrary<number>): fc.Arbitrary<Schedule> =>
     woken: fc.boolean(),
     spreadMs: fc.constantFrom(1, 2_000, 60_000, 100_000),
     inTurn: fc.constantFrom(false, false, true),
-    fastHold: fc.constantFrom(0, 0.5, 1),
+    unchecked: fc.constantFrom(0, 0.5, 1),
   });
 
 // Thousands of errors are created and discarded here. Their stack traces would take longer than the schedules.
@@ -162,20 +162,20 @@ test('every message runs once if there are no faults', async () => {
   );
 });
 
-test("the ordering invariants hold when fastHold writes race with a stream's lease holder", async (context) => {
+test("the ordering invariants hold when unchecked holds race with a stream's lease holder", async (context) => {
   const total = { applied: 0, leftovers: 0 };
   await fc.assert(
     fc.asyncProperty(plans(fc.constantFrom(0, 0.03, 0.08)), async (drawn) => {
-      const { fatal, dropped, fastHold } = drawn;
-      const mixed = { fatal: fatal / 3, dropped: dropped / 3, fastHold: fastHold || 1 };
-      const { fastHolds } = (await checked({ ...drawn, ...RACING, ...mixed })).store;
-      total.applied += fastHolds.applied;
-      total.leftovers += fastHolds.leftovers;
+      const { fatal, dropped, unchecked } = drawn;
+      const mixed = { fatal: fatal / 3, dropped: dropped / 3, unchecked: unchecked || 1 };
+      const { uncheckedHolds } = (await checked({ ...drawn, ...RACING, ...mixed })).store;
+      total.applied += uncheckedHolds.applied;
+      total.leftovers += uncheckedHolds.leftovers;
     }),
     { numRuns: Math.ceil(RUNS / 2), seed: SEED },
   );
-  context.diagnostic(`${total.applied} fast holds, ${total.leftovers} leftovers`);
-  assert.ok(total.leftovers > 0, 'no fast hold landed after its number had passed');
+  context.diagnostic(`${total.applied} unchecked holds, ${total.leftovers} leftovers`);
+  assert.ok(total.leftovers > 0, 'no unchecked hold landed after its number had passed');
 });
 
 test('streams that an outage has blocked continue without an operator', async (context) => {

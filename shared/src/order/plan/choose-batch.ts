@@ -16,7 +16,6 @@ import type { Permit } from '../stream/permits.ts';
 import {
   hasLiveLease,
   isBlockedForGood,
-  isStreamActive,
   isSuspect,
   MAX_BATCH_SIZE,
   maxAttemptsOfSuspect,
@@ -57,9 +56,6 @@ export function chooseBatch(
   const hasForeignLease = state.lease !== null && !draft.isOwner;
   const takesOver = hasForeignLease && !hasLiveLease(state, nowMs) && visit !== undefined;
   if (hasForeignLease && !takesOver) return NO_BATCH;
-  // The process that received the next number starts it. If every holder tried, their transactions would deadlock.
-  const hasNextMessage = planInput.mailbox.some(({ arrival }) => arrival.number === state.last + 1);
-  if (planInput.mayHoldFast && !hasNextMessage && isStreamActive(state, nowMs)) return NO_BATCH;
 
   const startsAlone = takesOver || state.attempts > 0 || state.blocked !== null || isSuspect(state);
   // With a single attempt, a number must not share a batch with others that could crash the process.

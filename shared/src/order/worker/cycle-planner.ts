@@ -2,16 +2,15 @@
 import { retry } from '../../core/outcome.ts';
 import type { CommittedPlan, CycleCache, Snapshot } from './cycle-cache.ts';
 import type { PlanPrerequisite, PlanInput } from '../plan/draft.ts';
-import type { StoredMessages } from './fast-hold.ts';
+import type { CycleDeliveries } from './cycle-deliveries.ts';
+import { findLowestLeftovers, leftoverNumbers } from './leftovers.ts';
 import type { StreamPolicy } from '../stream/options.ts';
-import { type CompletePlan, isCommit, planCycle, type Plan } from '../plan/plan.ts';
+import { type CompletePlan, planCycle, type Plan } from '../plan/plan.ts';
 import {
   type StreamReads,
   heldCountMismatchError,
-  findLeftovers,
-  findLowestLeftovers,
   initialStreamState,
-  loadHeldPages,
+  readPages,
   requireHeldNumbers,
 } from './reads.ts';
 import { toStoredForm } from '../stream/stored-form.ts';
@@ -25,8 +24,8 @@ export type WorkerInputs = Pick<
 
 type AlreadyApplied = Readonly<{ kind: 'applied'; committed: CommittedPlan }>;
 type EncodeRequest = Extract<PlanPrerequisite, { kind: 'encode' }>;
-export type Leftovers = Readonly<{ kind: 'leftovers'; leftovers: readonly number[]; snapshot: Snapshot }>;
-/** `contended`: the stream changes faster than it can be read without a transaction. */
+type Leftovers = Readonly<{ kind: 'leftovers'; leftovers: readonly number[]; snapshot: Snapshot }>;
+/** `contended`: only a transaction can read the document and its held messages at one version. */
 type Decision = CompletePlan | AlreadyApplied | Leftovers | Readonly<{ kind: 'contended' }>;
 
 type CyclePlanner = Readonly<{
@@ -34,14 +33,13 @@ type CyclePlanner = Readonly<{
   decide(streamReads: StreamReads, getInputs: () => WorkerInputs): Promise<Decision>;
   /** Reads the stream's document into the cache. */
   refresh(streamReads: StreamReads): Promise<Snapshot>;
-  mayHoldFast(inputs: WorkerInputs): boolean;
 }>;
 
 type Options = Readonly<{
   policy: StreamPolicy;
   ref: StreamRef;
   cache: CycleCache;
-  stored: StoredMessages;
+  deliveries: CycleDeliveries;
   /** The access outside a transaction, whose reads can race with other commits. */
   direct: StreamReads;
 }>;
@@ -49,7 +47,7 @@ type Options = Readonly<{
 /** After this many reads that raced with other commits, the cycle continues in a transaction. */
 const MAX_READ_CONFLICTS = 3;
 
-export function cyclePlanner({ policy, ref, cache, stored, direct }: Options): CyclePlanner {
+export function cyclePlanner({ policy, ref, cache, deliveries, direct }: Options): CyclePlanner {
   async function decideCycle(streamReads: StreamReads, getInputs: () => WorkerInputs): Promise<Decision> {
     let isFresh = false;
     /** The versions at which the held messages differed from the document's count. */
@@ -64,12 +62,6 @@ export function cyclePlanner({ policy, ref, cache, stored, direct }: Options): C
         if (recoveredPlan !== undefined) return { kind: 'applied', committed: recoveredPlan };
         if (previousEntry.kind === 'rejected' && previousEntry.snapshot.version === freshSnapshot.version)
           rejectedHoldNumbers = previousEntry.create;
-        const possibleLeftoverPages = stored.confirm(freshSnapshot.state);
-        const leftovers =
-          possibleLeftoverPages.length > 0
-            ? await findLeftovers(streamReads, freshSnapshot.state, possibleLeftoverPages)
-            : [];
-        if (leftovers.length > 0) return { kind: 'leftovers', leftovers, snapshot: freshSnapshot };
       }
       const snapshot = cache.current();
       const planStep =
@@ -81,8 +73,13 @@ export function cyclePlanner({ policy, ref, cache, stored, direct }: Options): C
           cache.markStale();
           break;
         case 'readHeld': {
-          const foundLeftovers = await loadHeldPages(streamReads, snapshot, planStep.pages);
+          const pages = await readPages(streamReads, planStep.pages);
+          if (streamReads === direct && pages.flat().some(({ unchecked }) => unchecked !== undefined))
+            return { kind: 'contended' };
+          const foundLeftovers = leftoverNumbers(snapshot.state, pages.flat());
           if (foundLeftovers.length > 0) return { kind: 'leftovers', leftovers: foundLeftovers, snapshot };
+          for (const [index, page] of planStep.pages.entries())
+            snapshot.view.addPage(page, pages[index] ?? []);
           const isRejectionExplained =
             rejectedHoldNumbers.length === 0 ||
             rejectedHoldNumbers.some((number) => typeof snapshot.view.at(number) === 'object');
@@ -106,12 +103,8 @@ export function cyclePlanner({ policy, ref, cache, stored, direct }: Options): C
           await encodeDeliveries(planStep);
           streamReads.assertOpen();
           break;
-        case 'complete': {
-          // A commit, or a transaction, checks the version itself.
-          if (isCommit(planStep) || streamReads !== direct || !stored.addUnconfirmed(planStep, snapshot.view))
-            return planStep;
-          cache.markStale();
-        }
+        case 'complete':
+          return planStep;
       }
     }
   }
@@ -119,7 +112,7 @@ export function cyclePlanner({ policy, ref, cache, stored, direct }: Options): C
   /** On a shared stream the version changes between any two attempts, so an unchanged version cannot reveal a copy. */
   function planWithoutCopies(input: PlanInput): Plan {
     const plan = planCycle(input);
-    const possibleCopies = plan.kind === 'complete' ? stored.possibleCopies(plan, input.view) : [];
+    const possibleCopies = plan.kind === 'complete' ? deliveries.possibleCopies(plan, input.view) : [];
     return possibleCopies.length > 0 ? requireHeldNumbers(possibleCopies) : plan;
   }
 
@@ -131,9 +124,6 @@ export function cyclePlanner({ policy, ref, cache, stored, direct }: Options): C
     return cache.recordRead(previousEntry, document, state);
   }
 
-  const mayHoldFast = ({ progress, visit }: WorkerInputs): boolean =>
-    policy.fastHold && cache.contention !== 'none' && progress === undefined && visit === undefined;
-
   function buildPlanInput(
     { state, view, offsetMs }: Snapshot,
     isFresh: boolean,
@@ -141,23 +131,12 @@ export function cyclePlanner({ policy, ref, cache, stored, direct }: Options): C
   ): PlanInput {
     const monotonic = policy.clock.monotonic();
     const nowMs = monotonic + offsetMs;
-    const fastHoldInputs = { confirmed: stored.confirmed, mayHoldFast: mayHoldFast(inputs) };
-    return {
-      policy,
-      state,
-      view,
-      ...fastHoldInputs,
-      nowMs,
-      monotonic,
-      isFresh,
-      owner: policy.newId(),
-      ...inputs,
-    };
+    return { policy, state, view, nowMs, monotonic, isFresh, owner: policy.newId(), ...inputs };
   }
 
-  async function encodeDeliveries({ deliveries }: EncodeRequest): Promise<void> {
+  async function encodeDeliveries(request: EncodeRequest): Promise<void> {
     await Promise.all(
-      deliveries.map(async (delivery) => {
+      request.deliveries.map(async (delivery) => {
         try {
           delivery.setStoredForm(
             await toStoredForm(policy, ref, delivery.arrival, delivery.message, delivery.context),
@@ -170,5 +149,5 @@ export function cyclePlanner({ policy, ref, cache, stored, direct }: Options): C
     );
   }
 
-  return { decide: decideCycle, refresh: refreshSnapshot, mayHoldFast };
+  return { decide: decideCycle, refresh: refreshSnapshot };
 }

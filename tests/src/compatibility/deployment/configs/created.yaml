@@ -77,7 +77,6 @@ functions:
       LOG_LEVEL: debug
       MAX_BYTES_IN_FLIGHT: 20000000
       NODE_OPTIONS: --max-old-space-size=300
-      ORDER_FAST_HOLD: "on"
       ORDER_GAP_TIMEOUT: 10m
       ORDER_LEASE: 2m
       ORDER_MAX_ATTEMPTS: 5

@@ -135,7 +135,7 @@ export const fastHoldScenario: Scenario<Stores> = {
   outcome: 'an unchecked message runs in its turn, and a leftover does not run again',
   sinceFormat: 3,
 
-  // Calls the store's `hold` directly, because the `fastHold` path runs only if several processes contend for a stream.
+  // Writes the documents of `fastHold`, an option of the releases up to 0.15.0.
   async write({ firestore }, run) {
     const { clock } = run;
     const store = firestoreStreams(firestore, { clock });
@@ -151,7 +151,10 @@ export const fastHoldScenario: Scenario<Stores> = {
     assert(second && fifth);
     await streams.stop();
     const create = [second, fifth].map((held) => ({ ...held, unchecked: { epoch: 'epoch' } }));
-    assert(await store.hold(refOf('fast'), { commit: 'fast', readyAt: clock.now(), create }));
+    const { state, version } = await store.read(refOf('fast'));
+    assert(state);
+    const patch = { commit: 'fast', readyAt: clock.now(), held: state.held + create.length };
+    assert(await store.commit(refOf('fast'), { state, version }, { patch, create }));
   },
 
   async resume({ firestore }, run) {
