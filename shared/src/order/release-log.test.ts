@@ -4,9 +4,10 @@ import { contextFor } from '../core/context.ts';
 import { TransientError } from '../core/errors.ts';
 import { silent, withCountedLines } from '../core/log.ts';
 import { ack } from '../core/outcome.ts';
-import { batchForwarding } from '../publish/deferred.ts';
+import { forwardList } from '../publish/forward-list.ts';
+import { publishing } from '../publish/publishing.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
-import { orderedDelivery } from './in-order.ts';
+import { createOrderedDelivery } from './in-order.ts';
 import { memoryStreams } from './memory.ts';
 
 /**
@@ -22,13 +23,11 @@ async function releaseHeldMessages(log) {
     throw new TransientError('DOWN', 'down');
   };
   const publishBatch = (messages) => Promise.all(messages.map(publish));
-  const { publisher, allow } = batchForwarding({ publish, publishBatch }, 'target');
-  const order = orderedDelivery(memoryStreams({ clock }), { clock });
-  const forward = allow(async ({ id, data }) => {
-    if (id === '3') return ack('expired');
-    await publisher.publish({ topic: 'target', data, attributes: {} });
-    return ack();
-  });
+  const copy = async ({ id, data }) =>
+    id === '3' ? ack('expired') : ack('handled', [{ topic: 'target', data, attributes: {} }]);
+  const lists = { handler: forwardList(copy, publishBatch) };
+  const order = createOrderedDelivery(memoryStreams({ clock }), { clock }, { lists });
+  const forward = publishing({ publish })(copy);
   const handler = order.middleware(forward);
   const publishTime = new Date(clock.now());
   const deliver = (id) => {

@@ -14,7 +14,7 @@ export type Publisher = Readonly<{
   /**
    * Optional. Publishes messages with one topic and one ordering key in a single request, and resolves with one ID for
    * each. Rejects with PermanentError only if none of them was stored. After any other rejection, a prefix of them may
-   * have been stored. The `fifo` function calls it with at most 50 messages and 1 MB.
+   * have been stored. `fifo` and `pipeline` call it with at most 50 messages and about 1 MB.
    */
   publishBatch?: ((messages: readonly OutgoingMessage[]) => Promise<readonly string[]>) | undefined;
 }>;

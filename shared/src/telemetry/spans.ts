@@ -65,6 +65,17 @@ export function inSpan<Value>(
   return work(remoteParent === undefined ? NO_SPAN : trace.wrapSpanContext(remoteParent));
 }
 
+/** Starts a span that the caller must end. `within` runs work in the span. */
+export function openSpan(
+  spanParts: SpanParts,
+  remoteParent: SpanContext | undefined,
+): Readonly<{ span: Span; within<Value>(work: () => Value): Value }> {
+  let span: Span = NO_SPAN;
+  ignoreSdkErrors(() => void (span = startSpan(spanParts, remoteParent)));
+  const spanContext = trace.setSpan(tracedContext(), span);
+  return { span, within: (work) => contexts.with(spanContext, work) };
+}
+
 /** Returns true if a tracing SDK is registered. Until then, the API returns a proxy that has no delegate. */
 export function isTracing(): boolean {
   try {

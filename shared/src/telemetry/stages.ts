@@ -5,12 +5,21 @@
 import { isSpanContextValid, type Span, type SpanContext, SpanKind } from '@opentelemetry/api';
 import type { Clock } from '../core/clock.ts';
 import { faultOf } from '../core/errors.ts';
-import type { Handler } from '../core/handler.ts';
+import type { Context, Handler } from '../core/handler.ts';
+import type { ListedMessage } from '../core/list-handler.ts';
 import { type Log, withFields } from '../core/log.ts';
 import type { Message, OutgoingMessage } from '../core/message.ts';
 import { isOutcome, type Outcome, outcomeOf } from '../core/outcome.ts';
-import { ATTR, type Capability, count, isMeasured, record } from './instruments.ts';
-import { errorType, inSpan, isTracing, outcomeAttributes, setOutcome, type SpanParts } from './spans.ts';
+import { ATTR, type Capability, count, ignoreSdkErrors, isMeasured, record } from './instruments.ts';
+import {
+  errorType,
+  inSpan,
+  isTracing,
+  openSpan,
+  outcomeAttributes,
+  setOutcome,
+  type SpanParts,
+} from './spans.ts';
 import { withTraceContext, remoteContext } from './trace-context.ts';
 
 const SYSTEM_ATTRIBUTES = { 'messaging.system': 'gcp_pubsub' };
@@ -57,15 +66,80 @@ export function observeDelivery(
   });
 }
 
+type StageCapability = Exclude<Capability, 'delivery' | 'republish'>;
+
+/** The span of one message. Its outcome is also counted if it has a `capability`. */
+type MessageSpan = Readonly<{
+  parts: SpanParts;
+  remoteParent?: SpanContext | undefined;
+  capability?: StageCapability;
+}>;
+
+export const stageSpan = (capability: StageCapability, { consumer }: Context): MessageSpan => ({
+  parts: { name: capability.replace('_', ' '), attributes: { [ATTR.consumer]: consumer } },
+  capability,
+});
+
+/** A held message runs during another message's delivery. It continues its own trace and links to that delivery. */
+export const heldSpan = ({ id, attributes }: Message): MessageSpan => ({
+  parts: {
+    name: 'process held',
+    kind: SpanKind.CONSUMER,
+    attributes: { ...SYSTEM_ATTRIBUTES, 'messaging.message.id': id },
+  },
+  remoteParent: remoteContext(attributes),
+});
+
+export const publishSpan = ({ topic }: OutgoingMessage): MessageSpan => ({
+  parts: {
+    name: `send ${shortName(topic)}`,
+    kind: SpanKind.PRODUCER,
+    attributes: {
+      ...SYSTEM_ATTRIBUTES,
+      'messaging.operation.name': 'send',
+      'messaging.operation.type': 'send',
+      'messaging.destination.name': shortName(topic),
+    },
+  },
+});
+
+/** Gives the messages of a list their own spans, each in its own trace, while `handler` runs. */
+export async function observeList<Listed extends ListedMessage>(
+  list: readonly Listed[],
+  spanOf: (listed: Listed) => MessageSpan | undefined,
+  handler: (list: readonly Listed[]) => Promise<readonly Outcome[]>,
+): Promise<readonly Outcome[]> {
+  if (!isObserved()) return handler(list);
+  const spans = list.map((listed) => {
+    const messageSpan = spanOf(listed);
+    if (messageSpan === undefined) return undefined;
+    const { parts, remoteParent, capability } = messageSpan;
+    return {
+      ...listed.within(() => openSpan(parts, remoteParent)),
+      capability,
+      consumer: listed.context.consumer,
+    };
+  });
+  try {
+    const outcomes = await handler(
+      list.map((listed, index) => ({ ...listed, within: spans[index]?.within ?? listed.within })),
+    );
+    for (const [index, outcome] of outcomes.entries()) {
+      const opened = spans[index];
+      if (opened?.capability) recordOutcome(opened.span, opened.capability, opened.consumer, outcome);
+      else if (opened) setOutcome(opened.span, outcome);
+    }
+    return outcomes;
+  } finally {
+    for (const opened of spans) ignoreSdkErrors(() => opened?.span.end());
+  }
+}
+
 /** Wraps one middleware in a span and counts its outcomes. */
-export function observeStage(
-  capability: Exclude<Capability, 'delivery' | 'republish'>,
-  handler: Handler,
-): Handler {
-  const name = capability.replace('_', ' ');
+export function observeStage(capability: StageCapability, handler: Handler): Handler {
   const observedHandler: Handler = (message, context) =>
     inSpan(
-      () => ({ name, attributes: { [ATTR.consumer]: context.consumer } }),
+      () => stageSpan(capability, context).parts,
       undefined,
       async (span) => {
         try {
@@ -82,15 +156,17 @@ export function observeStage(
   return (message, context) => (isObserved() ? observedHandler : handler)(message, context);
 }
 
-/** A held message runs during another message's delivery. It continues its own trace and links to that delivery. */
 export function observeHeld(message: Message, work: () => Promise<Outcome>): Promise<Outcome> {
-  const attributes = { ...SYSTEM_ATTRIBUTES, 'messaging.message.id': message.id };
-  const spanParts = (): SpanParts => ({ name: 'process held', kind: SpanKind.CONSUMER, attributes });
-  return inSpan(spanParts, remoteContext(message.attributes), async (span) => {
-    const outcome = await work();
-    setOutcome(span, outcome);
-    return outcome;
-  });
+  const { parts, remoteParent } = heldSpan(message);
+  return inSpan(
+    () => parts,
+    remoteParent,
+    async (span) => {
+      const outcome = await work();
+      setOutcome(span, outcome);
+      return outcome;
+    },
+  );
 }
 
 /** Observes a republisher task. The span continues the delayed message's trace. */
@@ -119,18 +195,10 @@ export function observePublish(
   maxBytes: number,
   publish: (outgoing: OutgoingMessage) => Promise<string>,
 ): Promise<string> {
-  const spanParts = (): SpanParts => ({
-    name: `send ${shortName(outgoingMessage.topic)}`,
-    kind: SpanKind.PRODUCER,
-    attributes: {
-      ...SYSTEM_ATTRIBUTES,
-      'messaging.operation.name': 'send',
-      'messaging.operation.type': 'send',
-      'messaging.destination.name': shortName(outgoingMessage.topic),
-    },
-  });
-  return inSpan(spanParts, undefined, async () =>
-    publish(withTraceContext(outgoingMessage, receivedMessage.attributes, maxBytes)),
+  return inSpan(
+    () => publishSpan(outgoingMessage).parts,
+    undefined,
+    async () => publish(withTraceContext(outgoingMessage, receivedMessage.attributes, maxBytes)),
   );
 }
 

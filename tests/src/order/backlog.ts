@@ -7,12 +7,12 @@ import { silent } from '#shared/core/log.ts';
 import type { Message, OutgoingMessage } from '#shared/core/message.ts';
 import { ack } from '#shared/core/outcome.ts';
 import { patchOf } from '#shared/fixtures/stream-samples.ts';
-import { orderedDelivery } from '#shared/order/in-order.ts';
+import { createOrderedDelivery } from '#shared/order/in-order.ts';
 import type { StreamOptions } from '#shared/order/stream/options.ts';
 import { contentHash, messageIdentity, toStoredForm } from '#shared/order/stream/stored-form.ts';
 import { newStreamState } from '#shared/order/stream/stream-state.ts';
 import type { HeldMessage, StreamRef } from '#shared/order/stream/stream-store.ts';
-import { batchForwarding } from '#shared/publish/deferred.ts';
+import { forwardList } from '#shared/publish/forward-list.ts';
 import { publishing } from '#shared/publish/publishing.ts';
 import { virtualClock } from '#shared/testing/virtual-clock.ts';
 import { CONSUMER, messageOf, SOURCE, type Worker } from './bench.ts';
@@ -63,11 +63,12 @@ export function startForwarder(
     return numbers.map(String);
   }
   const publish = async (message: OutgoingMessage): Promise<string> => (await publishBatch([message])).join();
-  const { publisher, allow } = batchForwarding({ publish, publishBatch }, 'out');
   const forward: Handler = async ({ data, attributes }) =>
     ack('handled', [{ topic: 'out', data, attributes }]);
-  const handler = allow(compose(forward, [publishing(publisher)]));
-  const streams = orderedDelivery(store, options);
+  const handler = compose(forward, [publishing({ publish })]);
+  const streams = createOrderedDelivery(store, options, {
+    lists: { handler: forwardList(forward, publishBatch) },
+  });
   const [deliver, sweep] = [streams.middleware(handler), streams.sweep(handler)];
   const context = () => ({
     consumer: CONSUMER,

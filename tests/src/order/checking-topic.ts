@@ -6,10 +6,11 @@
 import { PermanentError, TransientError } from '#shared/core/errors.ts';
 import { compose } from '#shared/core/compose.ts';
 import type { Handler } from '#shared/core/handler.ts';
-import type { OutgoingMessage } from '#shared/core/message.ts';
+import type { ListForwarding } from '#shared/core/list-handler.ts';
+import type { Message, OutgoingMessage } from '#shared/core/message.ts';
 import { ack, retry } from '#shared/core/outcome.ts';
 import { isSkipped } from '#shared/order/stream/stream-state.ts';
-import { batchForwarding } from '#shared/publish/deferred.ts';
+import { forwardList } from '#shared/publish/forward-list.ts';
 import { publishing } from '#shared/publish/publishing.ts';
 import type { Process } from '#shared/testing/engine/process.ts';
 import type { Request } from './faulty-store.ts';
@@ -19,18 +20,17 @@ import type { World } from './world.ts';
 export type PublishBatch = (messages: readonly OutgoingMessage[]) => Promise<readonly string[]>;
 
 const TOPIC = 'out';
-/** The ordering key changes after this many numbers, so that a batch needs several requests. */
-const NUMBERS_PER_ORDERING_KEY = 5;
+/** Each multiple of this number stays out of the lists, so that a batch needs several requests. */
+const UNLISTED_EVERY = 6;
 
 export function forwardingHandler(
   world: World,
   process: Process<Request>,
-): Readonly<{ handler: Handler; allow(handler: Handler): Handler }> {
+): Readonly<{ handler: Handler; lists: ListForwarding }> {
   const { recording, traffic, mutation } = world;
   const topic = checkingTopic(world, process);
   const publishBatch = mutation.publishBatch?.(topic) ?? topic;
   const publish = async (message: OutgoingMessage): Promise<string> => (await topic([message])).join();
-  const { publisher, allow } = batchForwarding({ publish, publishBatch }, TOPIC);
   const forward: Handler = async ({ data }, { fencingToken = '0', deadline }) => {
     const content = data.toString();
     const { key, number } = parse(content);
@@ -46,10 +46,13 @@ export function forwardingHandler(
       return retry(new Error('never'));
     }
     const attributes = { token: fencingToken, deadline: String(deadline) };
-    const orderingKey = String(Math.floor(number / NUMBERS_PER_ORDERING_KEY));
-    return ack('handled', [{ topic: TOPIC, data, attributes, orderingKey }]);
+    return ack('handled', [{ topic: TOPIC, data, attributes, orderingKey: key }]);
   };
-  return { handler: allow(compose(forward, [publishing(publisher)])), allow };
+  const excludes = ({ data }: Message): boolean => parse(data.toString()).number % UNLISTED_EVERY === 0;
+  return {
+    handler: compose(forward, [publishing({ publish })]),
+    lists: { handler: forwardList(forward, publishBatch), excludes },
+  };
 }
 
 function checkingTopic(

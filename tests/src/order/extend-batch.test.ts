@@ -1,7 +1,6 @@
 /** Table tests for `extendBatch`. Each row changes one fact of a stream whose batch would grow to 1,000 messages. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Handler } from '#shared/core/handler.ts';
 import { ack } from '#shared/core/outcome.ts';
 import { heldAs } from '#shared/fixtures/stream-samples.ts';
 import { newDraft, type PlanInput } from '#shared/order/plan/draft.ts';
@@ -12,20 +11,18 @@ import { streamPolicy } from '#shared/order/stream/options.ts';
 import { newStreamState, type StreamState } from '#shared/order/stream/stream-state.ts';
 import type { HeldMessage } from '#shared/order/stream/stream-store.ts';
 import { payloadRef } from '#shared/payload/payload-store.ts';
-import { batchForwarding } from '#shared/publish/deferred.ts';
 import { range } from './backlog.ts';
 import { bench, messageOf } from './bench.ts';
 import { contextFor } from './schedule.ts';
 
 const LAST = 2_000;
-const { allow } = batchForwarding({ publish: async () => '', publishBatch: async () => [] }, 'out');
 
 type Given = Readonly<{
   input?: Partial<PlanInput>;
   state?: Partial<StreamState>;
   maxAttempts?: number;
   batchSize?: number;
-  next?: Handler;
+  hasLists?: boolean;
   hasHost?: boolean;
   /** How many held messages the worker has read. */
   read?: number;
@@ -35,19 +32,18 @@ type Given = Readonly<{
 
 /** Returns the size of the batch, or the kind of I/O that it needs first. */
 function extend(given: Given): number | string {
-  const {
-    maxAttempts = 3,
-    batchSize = 50,
-    next = allow(async () => ack()),
-    hasHost = true,
-    read = 1_001,
-  } = given;
+  const { maxAttempts = 3, batchSize = 50, hasLists = true, hasHost = true, read = 1_001 } = given;
   const { clock, store } = bench();
   const state = { ...newStreamState(LAST + 1), held: 1_001, ...given.state };
   const messages = range(1, read).map((nth) => ({ ...heldAs(LAST + nth), ...given.change?.(nth) }));
   const view = createHeldMessageCache(state);
   view.addPage({ from: LAST + 1, limit: read }, messages);
-  const parts = { context: contextFor(clock, 60_000), next, clock, permit: 'open' } as const;
+  const parts = {
+    context: contextFor(clock, 60_000),
+    next: async () => ack(),
+    clock,
+    permit: 'open',
+  } as const;
   const host = delivery(
     parts,
     { key: 'k', number: 9_000, hash: '', epoch: undefined },
@@ -55,7 +51,11 @@ function extend(given: Given): number | string {
     () => undefined,
   );
   const input: PlanInput = {
-    policy: streamPolicy(store, { clock, retry: { maxAttempts } }),
+    policy: streamPolicy(
+      store,
+      { clock, retry: { maxAttempts } },
+      hasLists ? { lists: { handler: async () => [] } } : {},
+    ),
     state,
     view,
     mailbox: [host],
@@ -92,7 +92,7 @@ const ROWS: readonly (readonly [string, Given, number])[] = [
   ['it was not full', { batchSize: 49 }, 49],
   ['a message has only two attempts', { maxAttempts: 2 }, 50],
   ['it has no host', { hasHost: false }, 50],
-  ['the handler does more than forward', { next: async () => ack() }, 50],
+  ['the handler does more than forward', { hasLists: false }, 50],
   ['no delivery is waiting', { input: { mailbox: [] } }, 50],
   ['the previous extension is unfinished', { state: { extension: { from: 1_500, to: LAST + 1 } } }, 50],
   ['the previous extension is finished', { state: { extension: { from: 1_500, to: LAST } } }, 1_000],

@@ -10,8 +10,8 @@ import { systemClock } from '#shared/core/clock.ts';
 import { silent } from '#shared/core/log.ts';
 import { guarded } from '#shared/guarded.ts';
 import { firestoreStreams } from '#shared/order/firestore/index.ts';
-import { orderedDelivery } from '#shared/order/in-order.ts';
-import { batchForwarding } from '#shared/publish/deferred.ts';
+import { createOrderedDelivery } from '#shared/order/in-order.ts';
+import { forwardList } from '#shared/publish/forward-list.ts';
 import { forward } from '#shared/publish/forward.ts';
 import { pubsubPublisher } from '#shared/publish/pubsub.ts';
 import { receive } from '#shared/receive/pubsub.ts';
@@ -43,14 +43,14 @@ const publishBatch: PublishBatch = async (messages) => {
   if (requests === 2 && task.dies === 'after') process.kill(process.pid, 'SIGKILL');
   return ids;
 };
-const { publisher, allow } = batchForwarding({ publish: real.publish, publishBatch }, 'target');
-const streams = orderedDelivery(firestoreStreams(firestore), { lease: '2s' });
+const lists = { handler: forwardList(forward('target'), publishBatch) };
+const streams = createOrderedDelivery(firestoreStreams(firestore), { lease: '2s' }, { lists });
 const handler = guarded(forward('target'), {
-  publisher,
+  publisher: real,
   deadLetterTopic: 'dead-letters',
-  inOrder: (next) => streams.middleware(allow(next)),
+  inOrder: streams.middleware,
 });
-const sweep = streams.sweep(allow(handler.inner));
+const sweep = streams.sweep(handler.inner);
 
 // Writes the compile cache for later processes: a killed process would not write it.
 flushCompileCache();

@@ -1,5 +1,5 @@
 /** Step 3 of the plan: chooses the numbers of the next batch, and the host for its held messages. Pure. */
-import type { BatchEntry } from '../batch/batch.ts';
+import type { BatchEntry } from '../batch/entry.ts';
 import {
   type DeliveryOutcome,
   type Draft,

@@ -1,10 +1,9 @@
 /**
- * Extends a full batch of `fifo` with further held messages. Pure.
+ * Extends a full batch of `fifo` or `pipeline` with further held messages. Pure.
  *
  * Processes that share a stream take turns on its document, so the lease's holder must run in one turn what all the
  * others hold in theirs. A lost lease repeats the whole batch, so only a stream that has fallen behind gets an extension.
  */
-import { isDeferrable } from '../../publish/deferred.ts';
 import type { Batch } from '../batch/batch.ts';
 import { type Draft, heldAt, type PlanInput, type PlanPrerequisite, requireHeldPage } from './draft.ts';
 import { MAX_LOADED_BYTES } from './held-message-cache.ts';
@@ -32,9 +31,9 @@ function mayExtend(
     state.held > BEHIND_THRESHOLD &&
     entries.length >= MAX_BATCH_SIZE &&
     policy.maxAttempts >= MIN_ATTEMPTS_TO_EXTEND &&
-    // Any other handler takes longer than the wait for a turn.
     host !== undefined &&
-    isDeferrable(host.next) &&
+    // Any other handler takes longer than the wait for a turn.
+    policy.lists !== undefined &&
     // A process that receives no more deliveries may be shutting down, and exit before its next turn.
     mailbox.length > 0 &&
     // After a crash or a failure, the rest of an extension runs in ordinary batches.

@@ -1,0 +1,159 @@
+/**
+ * Deduplicates a list of a stream's messages with one call for their claims and one for their records.
+ *
+ * The records are written atomically. After any failure, the next run therefore repeats either all of the list's
+ * messages or none. If one record could be lost by itself, its old message would repeat after later numbers, and a
+ * subscriber would keep that value.
+ */
+import { type Clock, type ClockReading, readClocks, systemClock } from '../core/clock.ts';
+import { leaseLost } from '../core/errors.ts';
+import type { ListedMessage, ListHandler } from '../core/list-handler.ts';
+import { ack, type Outcome, retry } from '../core/outcome.ts';
+import { admissionOf } from '../firestore/admission.ts';
+import { warnIfIdWasCopied } from '../publish/copy-warnings.ts';
+import { ATTR, count, isMeasured, record } from '../telemetry/instruments.ts';
+import { outcomeAttributes } from '../telemetry/spans.ts';
+import { observeList, stageSpan } from '../telemetry/stages.ts';
+import { yieldToAlternateRecord } from './alternate-record.ts';
+import type { ClaimAnswer, ClaimLists, ClaimRequest, ClaimStore } from './claim-store.ts';
+import { type GrantedClaim, newClaimRequest } from './claiming.ts';
+import { alternateKeyOf, identify } from './identity.ts';
+import { holdLease } from './lease.ts';
+import { measureClaims } from './measured-claims.ts';
+import { reasonNotToStart, recordSuccess, releaseClaim, unrecorded } from './run-claimed.ts';
+import { type DedupOptions, type DedupSettings, dedupSettings } from './settings.ts';
+
+type Parts = Readonly<{
+  store: ClaimStore;
+  lists: ClaimLists;
+  clock: Clock;
+  settings: DedupSettings;
+  next: ListHandler;
+}>;
+
+/** `answer` is undefined if the message needs the ordinary handler. */
+type Answered = ListedMessage & Readonly<{ answer: ClaimAnswer | undefined }>;
+type Granted = ListedMessage & Readonly<{ answer: GrantedClaim }>;
+
+const isGranted = (listed: Answered): listed is Granted => listed.answer?.kind === 'claimed';
+
+/** Returns undefined if the store cannot write several records atomically. */
+export function dedupList(
+  claims: ClaimStore,
+  options: DedupOptions,
+  next: ListHandler,
+): ListHandler | undefined {
+  const { clock = systemClock() } = options;
+  const store = measureClaims(claims, clock);
+  if (store.lists === undefined) return undefined;
+  const parts = { store, lists: store.lists, clock, settings: dedupSettings(options), next };
+  const admission = admissionOf(claims);
+  return async (list) => {
+    const [first] = list;
+    if (first === undefined) return [];
+    await admission?.admit(first.context, () => true, first.message.deliveryAttempt);
+    return observeList(
+      list,
+      ({ context }) => stageSpan('once', context),
+      (tracedList) => runOnce(parts, tracedList),
+    );
+  };
+}
+
+/** Ends before a conflict or a claim of another delivery. It never waits, because two streams could wait for each other. */
+async function runOnce(parts: Parts, list: readonly ListedMessage[]): Promise<Outcome[]> {
+  const sentAt = readClocks(parts.clock);
+  const answered = await claimEach(parts, list);
+  const end = answered.findIndex((listed) => !isGranted(listed) && listed.answer?.kind !== 'duplicate');
+  const [usual, rest] = end < 0 ? [answered, []] : [answered.slice(0, end), answered.slice(end)];
+  const [grantedOutcomes] = await Promise.all([
+    runGranted(parts, usual.filter(isGranted), sentAt),
+    releaseEach(parts, rest.filter(isGranted)),
+  ]);
+  const outcomes: Outcome[] = [];
+  for (const { message, context, answer } of usual) {
+    if (answer?.kind === 'duplicate' && answer.messageId !== message.id) warnIfIdWasCopied(message, context);
+    const outcome = answer?.kind === 'duplicate' ? ack('duplicate') : grantedOutcomes.shift();
+    if (outcome !== undefined) outcomes.push(outcome);
+    if (outcome?.kind !== 'ack') break;
+  }
+  return outcomes;
+}
+
+/** A copy within the list is a duplicate without a claim. It gets that outcome only after its original is done. */
+async function claimEach(
+  { store, lists, settings }: Parts,
+  list: readonly ListedMessage[],
+): Promise<Answered[]> {
+  const requests = list.map(({ message, context }) =>
+    newClaimRequest(settings, identify(message, context), message.id),
+  );
+  const originalOf = (request: ClaimRequest): ClaimRequest =>
+    requests.find(({ key }) => key === request.key) ?? request;
+  const originals = requests.filter((request) => originalOf(request) === request);
+  const answers = await lists.claim(originals);
+  return Promise.all(
+    list.map(async (listed, index): Promise<Answered> => {
+      const request = requests[index] as ClaimRequest;
+      const original = originalOf(request);
+      const answer = answers[originals.indexOf(original)];
+      if (request !== original) {
+        const isCopy = request.fingerprint === original.fingerprint;
+        return { ...listed, answer: isCopy ? { ...original, kind: 'duplicate' } : undefined };
+      }
+      const alternateKey = alternateKeyOf(listed.message, listed.context);
+      if (alternateKey === undefined || answer?.kind !== 'claimed') return { ...listed, answer };
+      const finalAnswer = await yieldToAlternateRecord(store, answer.held, alternateKey).then(
+        (alternateAnswer) => alternateAnswer ?? answer,
+        () => undefined,
+      );
+      return { ...listed, answer: finalAnswer };
+    }),
+  );
+}
+
+/** Runs the messages under their claims. Then records those that succeeded, and releases the others. */
+async function runGranted(parts: Parts, list: readonly Granted[], sentAt: ClockReading): Promise<Outcome[]> {
+  const { store, lists, clock, settings, next } = parts;
+  const [first] = list;
+  if (first === undefined) return [];
+  const { context } = first;
+  const skipReason = reasonNotToStart(clock, sentAt, context, settings);
+  if (skipReason !== undefined) {
+    await releaseEach(parts, list);
+    return [retry(leaseLost(`The handler was not started, because ${skipReason}.`))];
+  }
+  const attributes = { [ATTR.consumer]: context.consumer, [ATTR.capability]: 'once' };
+  for (const { answer } of list) if (answer.recovered) count('recoveries', attributes);
+  const leaseOptions = {
+    sentAt,
+    deliveryDeadline: context.deadline,
+    parent: context.signal,
+    log: context.log,
+  };
+  const leases = list.map(({ answer: { held } }) => holdLease(store, clock, { ...leaseOptions, held }));
+  const startedAt = clock.monotonic();
+  // The list's tokens are in no order. Its first is still above those of earlier numbers, and below those of later ones.
+  const { fencingToken } = first.answer;
+  const outcomes = await next(
+    list.map((listed) => ({ ...listed, context: { ...listed.context, fencingToken } })),
+  );
+  for (const outcome of isMeasured() ? outcomes : [])
+    record('handler', clock.monotonic() - startedAt, { ...attributes, ...outcomeAttributes(outcome) });
+  const held = await Promise.all(leases.map((lease) => lease.stop()));
+  const done = held.splice(0, outcomes.filter(({ kind }) => kind === 'ack').length);
+  await Promise.all(held.map((claim) => releaseClaim(store, claim, context)));
+  const [firstDone] = done;
+  if (firstDone === undefined) return [...outcomes];
+  try {
+    const result = await recordSuccess(clock, () => lists.complete(done), firstDone, context, settings);
+    if (result === 'completed') return [...outcomes];
+  } catch (error) {
+    return [unrecorded(first.message, context, error)];
+  }
+  await Promise.all(done.map((claim) => releaseClaim(store, claim, context)));
+  return [retry(leaseLost('Another delivery took over a claim before the messages were recorded.'))];
+}
+
+const releaseEach = ({ store }: Parts, list: readonly Granted[]): Promise<unknown> =>
+  Promise.all(list.map(({ answer, context }) => releaseClaim(store, answer.held, context)));

@@ -1,0 +1,1 @@
+export { dedupList } from '../../../dedup/dedup-list.ts';

@@ -1,1 +1,0 @@
-export * from '../../../publish/deferred.ts';
