@@ -221,7 +221,7 @@ test('an expired message is not forwarded with its list', async () => {
   await drain(world, 5, (number) => ({ ageMs: number === 3 ? 7_200_000 : 0 }));
   assert.deepEqual(
     world.requests.map((messages) =>
-      messages.map(({ topic, attributes }) => `${topic} ${attributes.sequence}`),
+      messages.map(({ topic, attributes }) => `${topic.split('/').at(-1)} ${attributes.sequence}`),
     ),
     [['out 1', 'out 2'], ['dead-letters 3'], ['out 4', 'out 5']],
   );
