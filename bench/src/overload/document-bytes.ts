@@ -21,9 +21,7 @@ const bytesOf = ({ message, hash, identity = '', source }: HeldMessage): number 
 const totalBytes = (messages: readonly HeldMessage[]): number =>
   messages.reduce((sum, held) => sum + bytesOf(held), 0);
 
-const inlineOf = (
-  state?: StreamState & Readonly<{ inline?: readonly HeldMessage[] }>,
-): readonly HeldMessage[] => state?.inline ?? [];
+const inlineOf = (state?: StreamState): readonly HeldMessage[] => state?.inline ?? [];
 
 /** `addCalls` receives the work that the bytes add to each call. */
 export function chargeForBytes(memory: MemoryStreams, addCalls: (calls: number) => void): MemoryStreams {
@@ -55,11 +53,6 @@ export function chargeForBytes(memory: MemoryStreams, addCalls: (calls: number) 
       return memory.read(ref);
     },
     held: (...args) => memory.held(...args).then(chargeRead),
-    async list(...args) {
-      const page = await memory.list(...args);
-      for (const { ref } of page.streams) chargeStreamRead(ref);
-      return page;
-    },
     async commit(ref, expected, change) {
       const version = await memory.commit(ref, expected, change);
       // A write whose condition fails only reads the document.

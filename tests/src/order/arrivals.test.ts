@@ -49,7 +49,7 @@ test('a delivery with an already aborted signal returns retry even if the store 
 });
 
 test('a delivery fails with UNREADABLE_STATE if its number is taken by a held message that reads omit', async () => {
-  const { clock, worker, state } = bench();
+  const { clock, worker, state } = bench({ holdsInline: false });
   let commits = 0;
   // Simulates a held message whose sequence number was changed by another program.
   const hidden = (store: Store): Store => ({

@@ -70,12 +70,12 @@ const ECHOING: Partial<Schedule> = {
 const searched: Readonly<Record<string, readonly [Mutation, Partial<Schedule>]>> = {
   'the stream advances and removes completed messages in separate commits': [
     mutations.twoCommits,
-    { faultRate: 0.2 },
+    { faultRate: 0.2, inline: 0 },
   ],
   'held messages are not counted': [mutations.uncountedHold, {}],
   'a lease schedules no visit for recovery after a crash': [mutations.leaseWithoutVisit, {}],
   'a stream is released as if it had no held messages': [mutations.blindRelease, { dropped: 0.2 }],
-  'queries return no held messages': [mutations.blindLook, {}],
+  'queries return no held messages': [mutations.blindLook, { inline: 0 }],
   'the held count is always read as 0': [mutations.unseen, {}],
   'the hashes of completed and started messages are dropped': [mutations.noIdentity, { conflicts: 0.3 }],
   'a commit ignores concurrent commits': [mutations.unconditional, {}],
@@ -108,12 +108,14 @@ const searched: Readonly<Record<string, readonly [Mutation, Partial<Schedule>]>>
     mutations.blockWithoutRetry,
     { outageMs: 120_000, operated: false },
   ],
+  'completed inline messages are not removed': [mutations.inlineIsKept, {}],
+  'inline messages are lost when they move to documents': [mutations.movedInlineIsLost, { inline: 0.5 }],
 };
 
 const mutants = Object.entries(searched).map(([name, [mutation, plan]]) => ({ name, mutation, plan }));
 const runs = {
   numRuns: 400,
-  caughtBy: [1, 1, 1, 1, 1, 1, 2, 2, 1, 1, 1, 26, 130, 7, 7, 38, 38, 1, 1, 1, 1, 1],
+  caughtBy: [1, 1, 1, 1, 1, 1, 2, 2, 1, 1, 1, 3, 130, 1, 1, 50, 50, 1, 1, 1, 1, 1, 1, 1],
 };
 const found = await findCatches(mutants, runs, ({ mutation, plan }, seed) =>
   breaksInvariant(mutation, { ...PLAN, ...plan, seed }),

@@ -42,6 +42,7 @@ const plans = (faultRate: fc.Arbitrary<number>): fc.Arbitrary<Schedule> =>
     spreadMs: fc.constantFrom(1, 2_000, 60_000, 100_000),
     inTurn: fc.constantFrom(false, false, true),
     unchecked: fc.constantFrom(0, 0.5, 1),
+    inline: fc.constantFrom(0, 0.5, 1, 1),
   });
 
 // Thousands of errors are created and discarded here. Their stack traces would take longer than the schedules.

@@ -28,7 +28,7 @@ test('P17: a delivery whose lease commit was never sent fails after one timeout'
 });
 
 test('a commit that records a message is sent again without its holds, even if early messages keep arriving', async () => {
-  const { clock, worker, state } = bench();
+  const { clock, worker, state } = bench({ holdsInline: false });
   const earlyOutcomes = [];
   const sendEarly = () => earlyOutcomes.length < 40 && earlyOutcomes.push(deliver(3 + earlyOutcomes.length));
   const wrap = (store: Store): Store => ({

@@ -41,7 +41,7 @@ export type Page = Readonly<{ from: number; limit: number }>;
  */
 export const MAX_LOADED_BYTES = 500_000;
 
-/** Creates an empty cache for this version of the document. */
+/** Creates the cache for this version of the document. It starts with the inline messages. */
 export function createHeldMessageCache(state: StreamState): HeldMessageCache {
   const messagesByNumber = new Map<number, HeldMessage>();
   /** The ranges that were read, including both ends. */
@@ -55,9 +55,11 @@ export function createHeldMessageCache(state: StreamState): HeldMessageCache {
   let fittingCount = Infinity;
 
   const cacheMessage = (message: HeldMessage): void => {
-    if (!messagesByNumber.has(message.number)) cachedBytes += message.message.length;
+    if (messagesByNumber.has(message.number)) return;
+    cachedBytes += message.message.length;
     messagesByNumber.set(message.number, message);
   };
+  state.inline?.forEach(cacheMessage);
   /** The first number from `number` on that the cache does not cover, or Infinity. */
   const firstUncoveredFrom = (number: number): number => {
     for (let next = Math.max(number, firstPossibleNumber); ; ) {

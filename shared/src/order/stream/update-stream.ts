@@ -6,6 +6,7 @@
  * the decision itself finds that its work is done.
  */
 import { TransientError } from '../../core/errors.ts';
+import { removeInline, withInline } from './inline-holds.ts';
 import type { StreamPolicy } from './options.ts';
 import type { StreamFields, StreamState } from './stream-state.ts';
 import type {
@@ -50,18 +51,18 @@ export async function updateStreamAtomically<Result>(
   ): Promise<PlannedChange> => {
     if (state === undefined) return { result: undefined };
     if (resultsByCommitId.has(state.commit)) return { result: resultsByCommitId.get(state.commit) };
-    const [first] = await readHeld(state.last + 1, 1);
+    const [first] = withInline(state, await readHeld(state.last + 1, 1), state.last + 1, 1);
     const { result, fields, remove } = decide({ state, nowMs, first });
     if (fields === undefined) return { result };
     const patch = { ...fields, commit: newId() };
     resultsByCommitId.set(patch.commit, result);
-    return { result, state, change: { patch, ...(remove !== undefined && { remove }) } };
+    return { result, state, change: removeInline(state, { patch, ...(remove !== undefined && { remove }) }) };
   };
 
   const tryConditionalCommit = async (): Promise<Readonly<{ done: boolean; result: Result | undefined }>> => {
     const document = await store.read(ref);
     const { result, state, change } = await planChange(document, (from, limit) =>
-      store.held(ref, from, limit),
+      store.held(ref, from, limit, 'documents'),
     );
     if (state === undefined || change === undefined) return { done: true, result };
     const version = await store.commit(ref, { version: document.version, state }, change);

@@ -7,6 +7,7 @@ import { PermanentError } from '../../core/errors.ts';
 import { estimatePageLimit, FIRST_PAGE_LIMIT } from '../../core/page-limit.ts';
 import { deadLetterPublisher, isDeadLettered, loadHeldOrPlaceholder } from '../batch/failure.ts';
 import { MAX_LOADED_BYTES } from '../plan/held-message-cache.ts';
+import { removeInline } from '../stream/inline-holds.ts';
 import type { VisitContext } from '../stream/mailbox.ts';
 import type { CounterStart, StreamPolicy } from '../stream/options.ts';
 import { releasePayloads, reserveMemory, withMemoryScope } from '../stream/stored-form.ts';
@@ -65,7 +66,8 @@ export async function advanceToStart(
       held: state.held - remove.length,
       ...(isLastPage && { last: start - 1, ...NO_GAP, readyAt: nowMs }),
     };
-    if ((await store.commit(ref, { version, state }, { patch, remove })) === undefined) continue;
+    if ((await store.commit(ref, { version, state }, removeInline(state, { patch, remove }))) === undefined)
+      continue;
     await releasePayloads(payloads, context, passed);
     if (isLastPage) break;
     limit = Math.min(pageSize, estimatePageLimit(passed, MAX_LOADED_BYTES));

@@ -26,7 +26,7 @@ import { type Clock, type ClockReading, readClocks } from '../../core/clock.ts';
 import { createHeldMessageCache, type HeldMessageCache } from '../plan/held-message-cache.ts';
 import { type CompletePlan, contentBytes } from '../plan/plan.ts';
 import { applyPatch, type StreamState } from '../stream/stream-state.ts';
-import type { HeldMessage, StreamDocument } from '../stream/stream-store.ts';
+import type { HeldMessage, StreamChange, StreamDocument } from '../stream/stream-store.ts';
 
 /** A plan whose commit is applied. */
 export type CommittedPlan = Readonly<{
@@ -141,7 +141,7 @@ export class CycleCache {
     this.#unconfirmedCommits.set(id, { plan, sentAt: readClocks(this.#clock), isCheckpoint });
   }
 
-  recordRejected(snapshot: Snapshot, { create }: CompletePlan): void {
+  recordRejected(snapshot: Snapshot, { create = [] }: StreamChange): void {
     this.markRejected(snapshot, numbersOf(create));
     this.#contention =
       this.#contention.level === 'none'
@@ -152,12 +152,12 @@ export class CycleCache {
   /** `version` is undefined after a transaction. */
   recordApplied(
     snapshot: Snapshot,
-    { fields, create, remove }: CompletePlan,
-    id: string,
+    { create, remove }: CompletePlan,
+    { patch }: StreamChange,
     version?: string,
   ): void {
     const nowMs = this.#clock.monotonic() + snapshot.offsetMs;
-    const state = applyPatch({ ...snapshot.state, commit: id }, fields, nowMs);
+    const state = applyPatch(snapshot.state, patch, nowMs);
     snapshot.view.changed(create, numbersOf(remove), state.last);
     this.#entry = {
       kind: version === undefined ? 'stale' : 'current',
@@ -165,7 +165,7 @@ export class CycleCache {
     };
     // The count includes leftovers, and only a cycle that reads the held messages again removes them.
     if (snapshot.view.contradictsCount()) this.clear();
-    this.#recordOwnCommit(id);
+    this.#recordOwnCommit(patch.commit);
   }
 
   /** Returns the commit that the document shows as applied, although its reply was lost. */

@@ -3,7 +3,8 @@ import { retry } from '../../core/outcome.ts';
 import type { CommittedPlan, CycleCache, Snapshot } from './cycle-cache.ts';
 import type { PlanPrerequisite, PlanInput } from '../plan/draft.ts';
 import type { CycleDeliveries } from './cycle-deliveries.ts';
-import { findLowestLeftovers, leftoverNumbers } from './leftovers.ts';
+import { findInlineCopies, findLowestLeftovers, leftoverNumbers } from './leftovers.ts';
+import { isHeldInline } from '../stream/inline-holds.ts';
 import type { StreamPolicy } from '../stream/options.ts';
 import { type CompletePlan, planCycle, type Plan } from '../plan/plan.ts';
 import {
@@ -62,6 +63,8 @@ export function cyclePlanner({ policy, ref, cache, deliveries, direct }: Options
         if (recoveredPlan !== undefined) return { kind: 'applied', committed: recoveredPlan };
         if (previousEntry.kind === 'rejected' && previousEntry.snapshot.version === freshSnapshot.version)
           rejectedHoldNumbers = previousEntry.create;
+        const copies = await findInlineCopies(streamReads, freshSnapshot.state);
+        if (copies.length > 0) return { kind: 'leftovers', leftovers: copies, snapshot: freshSnapshot };
       }
       const snapshot = cache.current();
       const planStep =
@@ -82,7 +85,10 @@ export function cyclePlanner({ policy, ref, cache, deliveries, direct }: Options
             snapshot.view.addPage(page, pages[index] ?? []);
           const isRejectionExplained =
             rejectedHoldNumbers.length === 0 ||
-            rejectedHoldNumbers.some((number) => typeof snapshot.view.at(number) === 'object');
+            rejectedHoldNumbers.some(
+              (number) =>
+                typeof snapshot.view.at(number) === 'object' && !isHeldInline(snapshot.state, number),
+            );
           if (isRejectionExplained && !snapshot.view.contradictsCount()) break;
           // The reads probably span two versions. If not, the count includes leftovers or the stream is damaged.
           const earlierMismatchCount = versionsWithCountMismatch.filter(
@@ -121,6 +127,7 @@ export function cyclePlanner({ policy, ref, cache, deliveries, direct }: Options
     const document = await streamReads.read();
     const state = document.state ?? (await initialStreamState(policy, ref));
     streamReads.assertOpen();
+    if (state.held < (state.inline?.length ?? 0)) throw heldCountMismatchError(ref);
     return cache.recordRead(previousEntry, document, state);
   }
 

@@ -7,6 +7,7 @@
  */
 import { estimatePageLimit, FIRST_PAGE_LIMIT } from '../../core/page-limit.ts';
 import { MAX_LOADED_BYTES, type Page } from '../plan/held-message-cache.ts';
+import { isHeldInline } from '../stream/inline-holds.ts';
 import type { StreamPolicy } from '../stream/options.ts';
 import { startedMessageHash, type StreamState } from '../stream/stream-state.ts';
 import type { HeldMessage, StreamChange, StreamRef } from '../stream/stream-store.ts';
@@ -17,11 +18,12 @@ const MAX_SEARCHED_MESSAGES = 50;
 /** One commit removes the result of a search, and deleted documents count toward Firestore's 10 MiB. */
 const MAX_LEFTOVER_BYTES = 6_000_000;
 
-/** True if the message's number has passed or started with other content, or if the stream was replaced. */
+/** True if the message's number has passed, is held inline or started with other content, or if the stream was replaced. */
 function isLeftover(state: StreamState, { number, hash, unchecked }: HeldMessage): boolean {
   if (unchecked === undefined) return false;
   const isOtherEpoch = unchecked.epoch !== null && unchecked.epoch !== state.epoch;
-  return number <= state.last || (startedMessageHash(state, number) ?? hash) !== hash || isOtherEpoch;
+  const isOtherContent = (startedMessageHash(state, number) ?? hash) !== hash;
+  return number <= state.last || isHeldInline(state, number) || isOtherContent || isOtherEpoch;
 }
 
 export const leftoverNumbers = (state: StreamState, messages: readonly HeldMessage[]): readonly number[] => [
@@ -37,6 +39,22 @@ export const leftoverRemoval = (
   patch: { commit, held: Math.max(0, state.held - remove.length) },
   remove,
 });
+
+/** Only an unchecked hold adds a document to a stream with inline messages, so other streams cost no read. */
+export async function findInlineCopies(reads: StreamReads, state: StreamState): Promise<readonly number[]> {
+  const { inline = [], held } = state;
+  if (held === inline.length) return [];
+  const copies: number[] = [];
+  let searchedTo = 0;
+  for (const { number } of inline.toSorted((left, right) => left.number - right.number)) {
+    if (number <= searchedTo) continue;
+    const page = await reads.held(number, 1);
+    reads.assertOpen();
+    copies.push(...leftoverNumbers(state, page));
+    searchedTo = page[0]?.number ?? Infinity;
+  }
+  return copies;
+}
 
 /** Searches the lowest numbers, because leftovers that the stream has passed come first. Keeps only one page at a time. */
 export async function findLowestLeftovers(
@@ -70,7 +88,7 @@ export async function removePassedLeftovers(
   { ref, state, version }: Readonly<{ ref: StreamRef; state: StreamState; version: string }>,
 ): Promise<void> {
   // Leftovers are rare and messages can be large, so one message is read first.
-  const [lowestHeld] = await store.held(ref, 0, 1);
+  const [lowestHeld] = await store.held(ref, 0, 1, 'documents');
   if (lowestHeld === undefined || leftoverNumbers(state, [lowestHeld]).length === 0) return;
   const numbersToRemove = await findLowestLeftovers(createDirectReads(store, ref), state);
   await store.commit(ref, { version, state }, leftoverRemoval(state, numbersToRemove, newId()));

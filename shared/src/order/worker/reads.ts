@@ -15,7 +15,7 @@ export type StreamReads = Pick<StreamTransaction, 'read' | 'held'> & Readonly<{ 
 /** The reads outside a transaction, which can race with other commits. */
 export const createDirectReads = (store: StreamStore, ref: StreamRef): StreamReads => ({
   read: () => store.read(ref),
-  held: (...page) => store.held(ref, ...page),
+  held: (from, limit) => store.held(ref, from, limit, 'documents'),
   assertOpen: () => undefined,
 });
 
