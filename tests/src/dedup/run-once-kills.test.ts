@@ -1,12 +1,9 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { startFirestore, systemClock, until } from 'pubsub-guarantees-emulator';
-import { needsPostgres, postgresBinaries, startPostgres } from '../support/postgres-server.ts';
+import { until } from 'pubsub-guarantees-emulator';
 import { startProxy, type TcpProxy } from '../support/proxy.ts';
-import { needsRedis, startRedis } from '../support/redis-server.ts';
-import { claimsDatabase } from './postgres-claims.ts';
+import { CLAIM_SERVERS, type Server } from './claim-servers.ts';
 import { type Run, type Settled, startWorker, type Work, type Worker } from './run-once-workers.ts';
-import type { StoreAddress } from './worker-store.ts';
 
 // Without this, the clients probe for Google's metadata server and log a warning.
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
@@ -15,44 +12,6 @@ const LEASE_MS = 2_000;
 /** A busy machine can cause any of these rejections, so a caller retries them as a trigger would. */
 const TRANSIENT_CODES = new Set<unknown>(['IN_PROGRESS_ELSEWHERE', 'STORE_UNAVAILABLE', 'LEASE_LOST']);
 const MAX_DELIVERIES = 60;
-
-type Server = Readonly<{ port: number; at(port: number): StoreAddress; close(): Promise<void> }>;
-type Store = Readonly<{ name: string; skip: string | false; start(): Promise<Server> }>;
-
-const STORES: readonly Store[] = [
-  {
-    name: 'Firestore',
-    skip: false,
-    async start() {
-      const server = await startFirestore({ clock: systemClock() });
-      return {
-        port: Number(server.address.split(':')[1]),
-        at: (port) => ({ kind: 'firestore', address: `127.0.0.1:${port}` }),
-        close: () => server.close(),
-      };
-    },
-  },
-  {
-    name: 'Redis',
-    ...needsRedis,
-    async start() {
-      const server = await startRedis();
-      return { port: server.port, at: (port) => ({ kind: 'redis', port }), close: () => server.close() };
-    },
-  },
-  {
-    name: 'Postgres',
-    ...needsPostgres,
-    async start() {
-      const [binaries] = postgresBinaries();
-      assert.ok(binaries !== undefined);
-      const server = await startPostgres(binaries);
-      const { close } = await claimsDatabase(server.config, () => server.close());
-      const at = (port: number): StoreAddress => ({ kind: 'postgres', config: { ...server.config, port } });
-      return { port: server.port, at, close };
-    },
-  },
-];
 
 /** Repeats a call until it starts the work or finds the key done. */
 async function deliver(worker: Worker, key: string, work?: Work): Promise<Settled> {
@@ -86,7 +45,7 @@ async function hold(worker: Worker, key: string): Promise<Readonly<{ finish(): P
 
 // The stores run concurrently, because their tests mostly wait for leases and timeouts.
 describe('runOnce in two processes', { concurrency: true }, () => {
-  for (const { name, skip, start } of STORES) {
+  for (const { name, skip, start } of CLAIM_SERVERS) {
     describe(`with ${name}`, { skip, concurrency: false }, () => {
       const runs: Run[] = [];
       let server: Server;

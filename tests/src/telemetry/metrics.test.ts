@@ -4,6 +4,8 @@ import { context, metrics, ROOT_CONTEXT, trace } from '@opentelemetry/api';
 import { sleep } from '#shared/core/clock.ts';
 import type { ClaimStore } from '#shared/dedup/claim-store.ts';
 import { dedup } from '#shared/dedup/dedup.ts';
+import { request } from '#shared/contracts/dedup/store.ts';
+import { measureClaims } from '#shared/dedup/measured-claims.ts';
 import { memoryClaims } from '#shared/dedup/memory.ts';
 import type { DedupOptions } from '#shared/dedup/settings.ts';
 import { aContext, aMessage } from '#shared/fixtures/deliveries.ts';
@@ -93,6 +95,18 @@ test('claim store calls are timed by operation and result', async (t) => {
       of('release', 'released'),
     ],
     [5, 1, 1, 4],
+  );
+});
+
+test('a list of claims is timed once for each key', async (t) => {
+  const { clock, values } = setUp(t);
+  const { lists } = measureClaims(memoryClaims({ clock }), clock);
+  const requests = [request(), request()];
+  await lists.complete((await lists.claim(requests)).map(({ held }) => held));
+  await lists.claim([...requests, request()]);
+  assert.deepEqual(
+    (await values('claim_store.duration')).map((point) => [point['pubsub_guarantees.answer'], point.value]),
+    [['claimed', 3], ['completed', 2], ['duplicate', 2]],
   );
 });
 
