@@ -37,25 +37,21 @@ type Granted = ListedMessage & Readonly<{ answer: GrantedClaim }>;
 
 const isGranted = (listed: Answered): listed is Granted => listed.answer?.kind === 'claimed';
 
-/** Returns undefined if the store cannot write several records atomically. */
-export function dedupList(
-  claims: ClaimStore,
-  options: DedupOptions,
-  next: ListHandler,
-): ListHandler | undefined {
+/** Starts no message while the store cannot write several records atomically. */
+export function dedupList(claims: ClaimStore, options: DedupOptions, next: ListHandler): ListHandler {
   const { clock = systemClock() } = options;
   const store = measureClaims(claims, clock);
-  if (store.lists === undefined) return undefined;
-  const parts = { store, lists: store.lists, clock, settings: dedupSettings(options), next };
+  const settings = dedupSettings(options);
   const admission = admissionOf(claims);
   return async (list) => {
     const [first] = list;
-    if (first === undefined) return [];
+    const { lists } = store;
+    if (first === undefined || lists === undefined) return [];
     await admission?.admit(first.context, () => true, first.message.deliveryAttempt);
     return observeList(
       list,
       ({ context }) => stageSpan('once', context),
-      (tracedList) => runOnce(parts, tracedList),
+      (tracedList) => runOnce({ store, lists, clock, settings, next }, tracedList),
     );
   };
 }
