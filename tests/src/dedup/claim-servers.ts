@@ -43,4 +43,3 @@ export const CLAIM_SERVERS: readonly Store[] = [
     },
   },
 ];
-

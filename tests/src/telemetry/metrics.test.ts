@@ -106,7 +106,11 @@ test('a list of claims is timed once for each key', async (t) => {
   await lists.claim([...requests, request()]);
   assert.deepEqual(
     (await values('claim_store.duration')).map((point) => [point['pubsub_guarantees.answer'], point.value]),
-    [['claimed', 3], ['completed', 2], ['duplicate', 2]],
+    [
+      ['claimed', 3],
+      ['completed', 2],
+      ['duplicate', 2],
+    ],
   );
 });
 

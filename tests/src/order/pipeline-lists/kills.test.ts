@@ -28,7 +28,11 @@ for (const { name, skip, start } of CLAIM_SERVERS) {
     timeout: 60_000 * KILL_POINTS.length,
   }, async (t) => {
     const clock = systemClock();
-    const [firestore, pubsub, claims] = await Promise.all([startFirestore({ clock }), startPubsub({ clock }), start()]);
+    const [firestore, pubsub, claims] = await Promise.all([
+      startFirestore({ clock }),
+      startPubsub({ clock }),
+      start(),
+    ]);
     const client = new PubSub({ projectId: 'demo-project', apiEndpoint: pubsub.address });
     const children: ChildProcess[] = [];
     let subscription: Subscription | undefined;
@@ -38,7 +42,10 @@ for (const { name, skip, start } of CLAIM_SERVERS) {
       await client.close();
       await Promise.all([firestore.close(), pubsub.close(), claims.close()]);
     });
-    const [[input], [output]] = await Promise.all([client.createTopic('source'), client.createTopic('target')]);
+    const [[input], [output]] = await Promise.all([
+      client.createTopic('source'),
+      client.createTopic('target'),
+    ]);
     await input.createSubscription('in-sub', { ackDeadlineSeconds: 10 });
     [subscription] = await output.createSubscription('out-sub', { enableMessageOrdering: true });
     // Keyed by message ID, so that redeliveries by the output subscription count once.
@@ -49,7 +56,11 @@ for (const { name, skip, start } of CLAIM_SERVERS) {
     });
     const acked = new Set<unknown>();
     const startWorker = (diesAfter?: KillPoint): ChildProcess => {
-      const addresses = { firestore: firestore.address, pubsub: pubsub.address, claims: claims.at(claims.port) };
+      const addresses = {
+        firestore: firestore.address,
+        pubsub: pubsub.address,
+        claims: claims.at(claims.port),
+      };
       const task: PipelineTask = { ...addresses, diesAfter };
       const child = fork(new URL('./worker.ts', import.meta.url), [JSON.stringify(task)]);
       children.push(child.on('message', (id) => acked.add(id)));
@@ -77,6 +88,9 @@ for (const { name, skip, start } of CLAIM_SERVERS) {
     assert.deepEqual(findViolations(LENGTH, forwarded), []);
     const repeats = forwarded.length - new Set(forwarded.map(({ sequence }) => sequence)).size;
     t.diagnostic(`${LENGTH} messages, ${repeats} repeats`);
-    assert.ok(repeats >= 2 && repeats <= MAX_REPEATS * ROUNDS, 'only a kill after the publish repeats its list');
+    assert.ok(
+      repeats >= 2 && repeats <= MAX_REPEATS * ROUNDS,
+      'only a kill after the publish repeats its list',
+    );
   });
 }

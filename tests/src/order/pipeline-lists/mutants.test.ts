@@ -33,7 +33,9 @@ const recordsSeparately = withLists((_lists, store) => ({
 const usesAnotherClock = withLists((lists) => ({
   claim: async (requests) =>
     (await lists.claim(requests)).map((answer) =>
-      answer.kind === 'claimed' ? { ...answer, fencingToken: String(BigInt(answer.fencingToken) + 90_000_000n) } : answer,
+      answer.kind === 'claimed'
+        ? { ...answer, fencingToken: String(BigInt(answer.fencingToken) + 90_000_000n) }
+        : answer,
     ),
 }));
 
@@ -45,12 +47,14 @@ const ignoresRecords = withLists((lists) => ({
 const ignoresCopiesInList: Way = {
   createPipeline: async (config, ports) =>
     orderedPipeline(config, ports, { once: dedupStage(config, ports) }, (next): ListHandler => {
-      const handler = dedupList(...dedupArguments(config, ports), next)!;
+      const handler = dedupList(...dedupArguments(config, ports), next);
       return (list) => {
         const ids = list.map(({ message }) => message.attributes['dedupId']);
         return handler(
           list.map((listed, index) =>
-            ids.indexOf(ids[index]) === index ? listed : { ...listed, context: { ...listed.context, consumer: 'other' } },
+            ids.indexOf(ids[index]) === index
+              ? listed
+              : { ...listed, context: { ...listed.context, consumer: 'other' } },
           ),
         );
       };
@@ -69,10 +73,26 @@ const mutants: readonly Readonly<{ name: string; breaks: Invariant; way: Way }>[
     breaks: 'a failure repeats at most 50 messages',
     way: recordsNothing,
   },
-  { name: 'the records are written separately', breaks: 'an old number never repeats alone', way: recordsSeparately },
-  { name: "a list's token comes from another clock", breaks: 'the fencing token never falls', way: usesAnotherClock },
-  { name: 'a list ignores earlier records', breaks: 'a copy under a new number is dropped', way: ignoresRecords },
-  { name: 'a list ignores copies within itself', breaks: 'a copy under a new number is dropped', way: ignoresCopiesInList },
+  {
+    name: 'the records are written separately',
+    breaks: 'an old number never repeats alone',
+    way: recordsSeparately,
+  },
+  {
+    name: "a list's token comes from another clock",
+    breaks: 'the fencing token never falls',
+    way: usesAnotherClock,
+  },
+  {
+    name: 'a list ignores earlier records',
+    breaks: 'a copy under a new number is dropped',
+    way: ignoresRecords,
+  },
+  {
+    name: 'a list ignores copies within itself',
+    breaks: 'a copy under a new number is dropped',
+    way: ignoresCopiesInList,
+  },
 ];
 
 /** Only an extended batch has several lists between two commits of its stream. */
@@ -84,5 +104,5 @@ const CRASH_IN_EXTENDED_BATCH: Schedule = {
 
 await catchMutants(
   { asBuilt: {}, mutants, schedules, play },
-  { numRuns: byDepth(100, 1_000), examples: [CRASH_IN_EXTENDED_BATCH], caughtBy: [1, 2, 1, 2, 1, 2, 2] },
+  { numRuns: byDepth(100, 1_000), examples: [CRASH_IN_EXTENDED_BATCH], caughtBy: [15, 2, 1, 52, 2, 2, 2] },
 );

@@ -57,10 +57,10 @@ export const schedules: fc.Arbitrary<Schedule> = fc.record({
   length: fc.constant(130),
   faults: fc
     .array(
-      fc.oneof(
-        fc.tuple(callOf('publish'), fc.constantFrom(...failures)),
-        { weight: 3, arbitrary: fc.tuple(callOf('claim', 'done', 'done', 'read', 'release'), storeFault) },
-      ),
+      fc.oneof(fc.tuple(callOf('publish'), fc.constantFrom(...failures)), {
+        weight: 3,
+        arbitrary: fc.tuple(callOf('claim', 'done', 'done', 'read', 'release'), storeFault),
+      }),
       { minLength: 1, maxLength: 3 },
     )
     .map(Object.fromEntries),
@@ -78,10 +78,14 @@ export async function play(way: Way, { length, faults, hasRival }: Schedule): Pr
     const process = startProcess(clock, {
       faultOf,
       lost: (request, description) =>
-        request === 'publish' ? new TransientError('PUBLISH_TIMEOUT', description) : storeUnavailable(description),
+        request === 'publish'
+          ? new TransientError('PUBLISH_TIMEOUT', description)
+          : storeUnavailable(description),
     });
     const send: PublishBatch = (messages) =>
-      process.call('publish', async () => messages.map(({ attributes }) => String(forwarded.push(attributes))));
+      process.call('publish', async () =>
+        messages.map(({ attributes }) => String(forwarded.push(attributes))),
+      );
     const faultyDocuments = through(process.call, documents, {
       create: (_key, { kind }) => kind,
       update: (_key, _revision, { kind }) => kind,
@@ -114,7 +118,13 @@ export async function play(way: Way, { length, faults, hasRival }: Schedule): Pr
       async deliver(message: Message): Promise<void> {
         if (inFlight.has(message)) return;
         inFlight.add(message);
-        const options = { consumer, source: SOURCE, clock: process.clock, log, handlerTimeout: config.timeout };
+        const options = {
+          consumer,
+          source: SOURCE,
+          clock: process.clock,
+          log,
+          handlerTimeout: config.timeout,
+        };
         if ((await deliver(pipeline.handler, message, options)).kind === 'ack') unacked.delete(message);
         inFlight.delete(message);
       },

@@ -34,7 +34,10 @@ function originalOf(number: number): number {
 export const streamOf = (length: number): readonly Readonly<{ data: Buffer; attributes: Attributes }>[] =>
   Array.from({ length }, (_, index) => {
     const dedupId = `event-${originalOf(index + 1)}`;
-    return { data: Buffer.from(dedupId), attributes: { sequenceKey: 'k', sequence: String(index + 1), dedupId } };
+    return {
+      data: Buffer.from(dedupId),
+      attributes: { sequenceKey: 'k', sequence: String(index + 1), dedupId },
+    };
   });
 
 /** `forwarded` has the attributes of each message that the target topic has stored, in that order. */

@@ -55,7 +55,10 @@ const { handler, sweeps } = await createPipeline(config, {
   clock,
   log,
   publisher: { publish, publishBatch: dieAfter('publish', publishBatch) },
-  claims: { ...claims, lists: { claim: dieAfter('claims', lists.claim), complete: dieAfter('record', lists.complete) } },
+  claims: {
+    ...claims,
+    lists: { claim: dieAfter('claims', lists.claim), complete: dieAfter('record', lists.complete) },
+  },
   streams: firestoreStreams(await firestoreAt(task.firestore)),
   // No message is delayed.
   tasks: memoryTasks({ clock }),
