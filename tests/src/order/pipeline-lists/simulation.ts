@@ -146,7 +146,7 @@ export async function play(way: Way, { length, faults, hasRival }: Schedule): Pr
   const unacked = new Set(messages);
   let instance = await startInstance();
   // The first message comes last, so that all others are held.
-  await clock.until(Promise.all(messages.slice(1).map(instance.deliver)));
+  await clock.until(Promise.all(messages.slice(1).map((message) => instance.deliver(message))));
   const isDrained = (): boolean =>
     unacked.size === 0 && streams.stateOf({ consumer, source: SOURCE, key: 'k' })?.last === length;
   while (!isDrained() && clock.monotonic() < TIME_LIMIT_MS) {
