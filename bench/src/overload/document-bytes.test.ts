@@ -19,3 +19,16 @@ test("a message's own document is charged when it is written, read and deleted",
 
   assert.deepEqual(charges.filter(Boolean), [100, 25, 100]);
 });
+
+test("each read and write of a stream's document is charged for its inline messages", async () => {
+  const charges: number[] = [];
+  const store = chargeForBytes(memoryStreams(), (calls) => charges.push(calls));
+  const [ref, state] = [newStream(), newStreamState(1)];
+  const inline = [{ number: 2, hash: '', source: '', message: new Uint8Array(8 * 1_024) }];
+
+  await store.commit(ref, { version: undefined, state }, { patch: patchOf({ held: 1, inline }) });
+  const { version } = await store.read(ref);
+  await store.commit(ref, { version, state }, { patch: patchOf({ attempts: 1 }) });
+
+  assert.deepEqual(charges, [8, 2, 8]);
+});
