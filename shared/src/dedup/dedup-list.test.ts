@@ -19,3 +19,11 @@ test('a list runs only while the store offers lists, which depends on its Redis 
   store.lists = undefined;
   assert.deepEqual(await run('3', '4'), []);
 });
+
+test('no list runs if messages may run without the store, because a rerun could repeat a part of it', async () => {
+  const clock = virtualClock();
+  const options = { clock, onStoreUnavailable: 'process' };
+  const handler = dedupList(memoryClaims({ clock }), options, async (list) => list.map(() => ack()));
+  const listed = (id) => ({ message: aMessage(id), context: aContext(clock), within: (work) => work() });
+  assert.deepEqual(await handler(['1', '2'].map(listed)), []);
+});

@@ -46,7 +46,8 @@ export function dedupList(claims: ClaimStore, options: DedupOptions, next: ListH
   return async (list) => {
     const [first] = list;
     const { lists } = store;
-    if (first === undefined || lists === undefined) return [];
+    // Without the store, a rerun would repeat a recorded list's first messages. It would drop the rest if the store returned.
+    if (first === undefined || lists === undefined || settings.onStoreUnavailable !== 'retry') return [];
     await admission?.admit(first.context, () => true, first.message.deliveryAttempt);
     return observeList(
       list,
