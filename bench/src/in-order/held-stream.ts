@@ -37,7 +37,7 @@ export async function heldStream(store: StreamStore, waiting: number): Promise<s
   let [version, held]: [string | undefined, number] = [undefined, 0];
   for (let from = 2; from <= waiting + 1; from += PART) {
     const numbers = Array.from({ length: Math.min(PART, waiting + 2 - from) }, (_, index) => from + index);
-    const memory = memoryStreams({ clock: systemClock() });
+    const memory = { ...memoryStreams({ clock: systemClock() }), holdsInline: false };
     const hold = orderedDelivery(memory, { maxAhead: waiting + 1 }).middleware(async () => ack());
     await inLanes(numbers, PART, () => async (number) => {
       const outcome = await hold(messageOf(ref.key, number), contextOf());

@@ -222,7 +222,7 @@ void test("the page's steps leave only the copies that it lists, and every messa
   const othersCopies = await findOthersCopies();
   const storedCopies = await operator.countCopies(ERASED);
   t.diagnostic(`before: ${JSON.stringify(storedCopies)}`);
-  for (const location of ['`dead-letters`', '`order-held`', '`schedules`'])
+  for (const location of ['`dead-letters`', '`order-streams`', '`schedules`'])
     assert.ok(location in storedCopies, `the search must find the copies in ${location}`);
 
   await followPage(operator, ids);

@@ -70,12 +70,12 @@ const ECHOING: Partial<Schedule> = {
 const searched: Readonly<Record<string, readonly [Mutation, Partial<Schedule>]>> = {
   'the stream advances and removes completed messages in separate commits': [
     mutations.twoCommits,
-    { faultRate: 0.2, inline: 0 },
+    { faultRate: 0.2 },
   ],
   'held messages are not counted': [mutations.uncountedHold, {}],
   'a lease schedules no visit for recovery after a crash': [mutations.leaseWithoutVisit, {}],
   'a stream is released as if it had no held messages': [mutations.blindRelease, { dropped: 0.2 }],
-  'queries return no held messages': [mutations.blindLook, { inline: 0 }],
+  'queries return no held messages': [mutations.blindLook, {}],
   'the held count is always read as 0': [mutations.unseen, {}],
   'the hashes of completed and started messages are dropped': [mutations.noIdentity, { conflicts: 0.3 }],
   'a commit ignores concurrent commits': [mutations.unconditional, {}],
