@@ -59,7 +59,9 @@ export function chooseBatch(
 
   const startsAlone = takesOver || state.attempts > 0 || state.blocked !== null || isSuspect(state);
   // With a single attempt, a number must not share a batch with others that could crash the process.
-  const maxEntries = startsAlone || policy.maxAttempts === 1 ? 1 : MAX_BATCH_SIZE;
+  const batchSize = startsAlone || policy.maxAttempts === 1 ? 1 : MAX_BATCH_SIZE;
+  // A slow cycle starts one number. It also looks up the second, to save that read while the lease is running.
+  const maxEntries = planInput.mayLoseLease ? Math.min(batchSize, 2) : batchSize;
   const entries: BatchEntry[] = [];
   let host: BatchChoice['host'];
   let heldBytes = 0;
@@ -90,6 +92,7 @@ export function chooseBatch(
     }
     entries.push({ number, hash: delivery.arrival.hash, delivery });
   }
+  if (planInput.mayLoseLease) entries.splice(1);
   if (entries.length === 0) return { ...NO_BATCH, takesOver };
   const startingHost = visit ?? entries[0]?.delivery;
   const currentPermit = startingHost?.permit ?? 'open';

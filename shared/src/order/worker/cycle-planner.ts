@@ -20,7 +20,15 @@ import type { StreamRef } from '../stream/stream-store.ts';
 /** The worker's state. It is fetched for each plan, so that the plan includes every delivery so far. */
 export type WorkerInputs = Pick<
   PlanInput,
-  'mailbox' | 'visit' | 'progress' | 'running' | 'isStopping' | 'mayStart' | 'isCongested' | 'extendUntil'
+  | 'mailbox'
+  | 'visit'
+  | 'progress'
+  | 'running'
+  | 'isStopping'
+  | 'mayStart'
+  | 'isCongested'
+  | 'extendUntil'
+  | 'mayLoseLease'
 >;
 
 type AlreadyApplied = Readonly<{ kind: 'applied'; committed: CommittedPlan }>;
