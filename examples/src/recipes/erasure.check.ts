@@ -143,6 +143,8 @@ async function publishFor({ shop, firestore }: Operator, customer: number): Prom
   // Number 1 is the failed outbox row, and number 3 is lost.
   await publish('parcels', 'held', { sequenceKey, sequence: '2' });
   await publish('parcels', 'held-large', { sequenceKey, sequence: '4' }, large);
+  // This stream holds only a small message, which is stored in the stream's document.
+  await publish('parcels', 'held-inline', { sequenceKey: `letter-${customer}`, sequence: '2' });
   await firestore.collection(`${PREFIX}outbox-rows`).add({
     topic: 'invalid',
     data: bodyOf(customer, 'row'),
@@ -191,7 +193,12 @@ async function followPage(operator: Operator, ids: ReadonlyMap<string, string>):
   assert.match(await run(next()), /parcel-17 +1 /);
   await run(next());
   const [skip, show] = [next(), next()];
-  for (const heldCount of [1, 0]) {
+  for (const [key, heldCount] of [
+    ['letter', 0],
+    ['parcel', 1],
+    ['parcel', 0],
+  ] as const) {
+    values['SEQUENCE_KEY'] = `${key}-${ERASED}`;
     assert.match(await run(skip), /Items +1 done/);
     await operator.shop.stack.clock.advance(MINUTE_MS);
     const stream = { key: values['SEQUENCE_KEY'], consumer: 'parcels' };
@@ -222,7 +229,7 @@ void test("the page's steps leave only the copies that it lists, and every messa
   const othersCopies = await findOthersCopies();
   const storedCopies = await operator.countCopies(ERASED);
   t.diagnostic(`before: ${JSON.stringify(storedCopies)}`);
-  for (const location of ['`dead-letters`', '`order-streams`', '`schedules`'])
+  for (const location of ['`dead-letters`', '`order-held`', '`order-streams`', '`schedules`'])
     assert.ok(location in storedCopies, `the search must find the copies in ${location}`);
 
   await followPage(operator, ids);

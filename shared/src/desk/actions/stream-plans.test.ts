@@ -66,6 +66,23 @@ test('streams skip skips only the gap that the dry run showed', async () => {
   assert.deepEqual(world.effects, ['b1', 'b2', 'a2']);
 });
 
+test("Desk shows, finds and releases the messages in a stream's own document", async () => {
+  const world = deskWorld();
+  for (const sequence of ['3', '2'])
+    await world.publish('shop', sequence, { sequenceKey: 'k', sequence, dedupId: `order-${sequence}` });
+  assert.partialDeepStrictEqual(await world.ask('streams show', { key: 'k' }), {
+    held: 2,
+    heldNumbers: [2, 3],
+  });
+  for (const q of ['k#3', 'order-3'])
+    assert.match(
+      (await world.ask<{ verdict: string }>('lookup', { q })).verdict,
+      /Message 3 of stream k is held/,
+    );
+  assert.equal(progressOf(await world.run('streams skip', { keys: 'k' })), '1 done');
+  assert.deepEqual(world.effects, ['2', '3']);
+});
+
 /** Message 1 of the stream `k` gets HTTP 403, which uses no attempt. */
 async function afterForbidden(failures: number) {
   const world = deskWorld();
