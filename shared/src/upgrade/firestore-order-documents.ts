@@ -4,7 +4,8 @@
  */
 import { type QueryDocumentSnapshot, Timestamp } from '@google-cloud/firestore';
 import { hashOf } from '../core/hash.ts';
-import { heldMessage, millisOf, toSortableTime, streamState } from '../order/firestore/documents.ts';
+import { heldMessage, streamState } from '../order/firestore/documents.ts';
+import { millisOf, toSortableTime } from '../order/firestore/times.ts';
 import type { StreamState } from '../order/stream/stream-state.ts';
 import type { HeldMessage } from '../order/stream/stream-store.ts';
 import { convert } from './firestore-run.ts';

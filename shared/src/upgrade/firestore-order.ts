@@ -20,7 +20,8 @@ import {
 } from '@google-cloud/firestore';
 import { forEachWithConcurrency } from '../async/pool.ts';
 import { hashOf } from '../core/hash.ts';
-import { heldFields, millisOf, newStreamFields } from '../order/firestore/documents.ts';
+import { heldFields, newStreamFields } from '../order/firestore/documents.ts';
+import { millisOf } from '../order/firestore/times.ts';
 import { shardOf } from '../order/firestore/lists.ts';
 import type { StreamState } from '../order/stream/stream-state.ts';
 import type { StreamRef } from '../order/stream/stream-store.ts';

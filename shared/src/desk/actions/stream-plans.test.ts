@@ -77,7 +77,7 @@ test("Desk shows, finds and releases the messages in a stream's own document", a
   for (const q of ['k#3', 'order-3'])
     assert.match(
       (await world.ask<{ verdict: string }>('lookup', { q })).verdict,
-      /Message 3 of stream k is held/,
+      /message 3 of stream k is held/,
     );
   assert.equal(progressOf(await world.run('streams skip', { keys: 'k' })), '1 done');
   assert.deepEqual(world.effects, ['2', '3']);
