@@ -143,8 +143,9 @@ async function publishFor({ shop, firestore }: Operator, customer: number): Prom
   // Number 1 is the failed outbox row, and number 3 is lost.
   await publish('parcels', 'held', { sequenceKey, sequence: '2' });
   await publish('parcels', 'held-large', { sequenceKey, sequence: '4' }, large);
-  // This stream holds only a small message, which is stored in the stream's document.
-  await publish('parcels', 'held-inline', { sequenceKey: `letter-${customer}`, sequence: '2' });
+  // A lone small message is held in the stream's document. Another customer's would move out during the test.
+  if (customer === ERASED)
+    await publish('parcels', 'held-inline', { sequenceKey: `letter-${customer}`, sequence: '2' });
   await firestore.collection(`${PREFIX}outbox-rows`).add({
     topic: 'invalid',
     data: bodyOf(customer, 'row'),
