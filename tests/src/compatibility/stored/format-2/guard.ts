@@ -63,6 +63,7 @@ export async function guardRecordings<Stores>(
     await t.test(`${name}: the current code writes every recorded field`, () =>
       withDatabase(undefined, async (database, run) => {
         await scenario.write(database.stores, run);
+        await database.prepareRollback?.();
         const inTransit = listInTransit({ messages: run.publisher.published, tasks: run.queue.created });
         const written = new Set(listFields({ ...(await database.records()), ...inTransit }));
         assert.notDeepEqual(recordedFields, []);

@@ -5,6 +5,7 @@
 import type { Firestore, Transaction } from '@google-cloud/firestore';
 import { systemClock } from 'pubsub-guarantees';
 import { firestoreClaims, firestoreInbox } from 'pubsub-guarantees/dedup/firestore';
+import { firestoreStreams } from 'pubsub-guarantees/order/firestore';
 import { firestoreOutbox } from 'pubsub-guarantees/outbox/firestore';
 import { firestoreSagas, firestoreStepRecords, firestoreTraces } from 'pubsub-guarantees/sagas/firestore';
 import { startFirestore } from 'pubsub-guarantees-emulator';
@@ -105,6 +106,24 @@ async function open(dump?: Dump): Promise<Database<Stores>> {
         (collections[path.split('/').at(-2) ?? ''] ??= []).push(JSON.parse(json));
       }
       return collections;
+    },
+    // Moves inline messages to their own documents, as the sweep does after five minutes.
+    async prepareRollback() {
+      const store = firestoreStreams(firestore, options);
+      for (const stream of (await firestore.collectionGroup('pubsub-guarantees-order-streams').get()).docs) {
+        const ref = {
+          consumer: stream.get('consumer'),
+          source: stream.get('source'),
+          key: stream.get('key'),
+        };
+        const { version, state } = await store.read(ref);
+        if (!state?.inline) continue;
+        await store.commit(
+          ref,
+          { version, state },
+          { patch: { commit: 'moved', inline: [] }, create: state.inline },
+        );
+      }
     },
     async close() {
       await firestore.terminate();
