@@ -1,9 +1,8 @@
 /** The part of the claim store contract that applies to a store with `lists`. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { ClaimLists, ClaimRequest, HeldClaim } from '../../dedup/claim-store.ts';
+import type { ClaimLists, ClaimRequest, ClaimStore, HeldClaim } from '../../dedup/claim-store.ts';
 import { claimed, request, SHORT_MS } from './requests.ts';
-import type { ClaimStoreUnderTest } from './store.ts';
 
 const MAX_LIST_LENGTH = 50;
 
@@ -11,7 +10,9 @@ const requestList = (length: number, fields: Partial<ClaimRequest> = {}): ClaimR
   Array.from({ length }, () => request(fields));
 
 /** Call it inside the suite. `subject` returns the store once it has started. */
-export function claimListTests(subject: () => ClaimStoreUnderTest): void {
+export function claimListTests(
+  subject: () => Readonly<{ store: ClaimStore; pass(milliseconds: number): Promise<void> }>,
+): void {
   const lists = (): ClaimLists => subject().store.lists ?? assert.fail('the store must offer lists');
   const claimAll = async (requests: readonly ClaimRequest[]): Promise<HeldClaim[]> =>
     (await lists().claim(requests)).map((answer) =>

@@ -11,7 +11,9 @@
  * matches too, which only suppresses a warning about a stolen claim.
  */
 import type { HeldClaim } from '../claim-store.ts';
-import type { KeyCall } from './calls.ts';
+
+/** The part of a script's call that belongs to one key. */
+export type KeyCall = Readonly<{ key: string; argument: string; record: Buffer | undefined }>;
 
 /** Matches a result of `hashOf`. Other values are stored in full, because they may differ only at the end. */
 const HASH_PATTERN = /^[\w-]{43}$/;
