@@ -1,9 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { sleep } from '../../core/clock.ts';
 import { compose } from '../../core/compose.ts';
 import { contextFor } from '../../core/context.ts';
 import { PermanentError } from '../../core/errors.ts';
 import { ack } from '../../core/outcome.ts';
+import { dedupList } from '../../dedup/dedup-list.ts';
+import { dedup } from '../../dedup/dedup.ts';
+import { memoryClaims } from '../../dedup/memory.ts';
 import { forwardList } from '../../publish/forward-list.ts';
 import { publishing } from '../../publish/publishing.ts';
 import { virtualClock } from '../../testing/virtual-clock.ts';
@@ -70,4 +74,37 @@ test('a message that cannot be forwarded fails after its predecessors are publis
     outcomes: [ack(), ack(), ack('held'), ack('held')],
     requests: ['1 2'],
   });
+});
+
+test('a message that is too large for a list is claimed early, but the first message of a list is not', async () => {
+  const clock = virtualClock();
+  const claims = memoryClaims({ clock });
+  const calls = [];
+  const store = {
+    ...claims,
+    claim(request) {
+      calls.push(`claim ${request.messageId}`);
+      return claims.claim(request);
+    },
+    async complete(held) {
+      await sleep(clock, 10);
+      calls.push(`recorded ${held.request.messageId}`);
+      return claims.complete(held);
+    },
+  };
+  const runList = async (list) => {
+    calls.push(`list ${list.map(({ message }) => message.id).join(' ')}`);
+    return list.map(() => ack());
+  };
+  const lists = { handler: dedupList(store, { clock }, runList) };
+  const streams = createOrderedDelivery(memoryStreams({ clock }), { clock }, { lists });
+  const handler = streams.middleware(dedup(store, { clock })(async () => ack()));
+  const outcomes = [2_000_000, 2_000_000, 1, 1].map((bytes, index) => {
+    const id = String(index + 1);
+    const attributes = { sequenceKey: 'k', sequence: id };
+    const message = { id, data: Buffer.alloc(bytes), attributes, publishTime: new Date(0) };
+    return handler(message, contextFor(clock, { consumer: 'c', timeout: '5m' }));
+  });
+  await clock.until(Promise.all(outcomes));
+  assert.deepEqual(calls, ['claim 1', 'claim 2', 'recorded 1', 'recorded 2', 'list 3 4']);
 });

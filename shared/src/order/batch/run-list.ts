@@ -91,7 +91,7 @@ export async function runList(
     );
   const result = await firstHost.within(() => withMemoryScope(ports, run));
   if (result.kind === 'hung') return [result];
-  // If the list has thrown, it has no outcomes. The ordinary handler then decides, for example about a store's outage.
+  // If the list has thrown, it has no outcomes. The ordinary handler then decides, for example about an invalid ID.
   return list.slice(0, outcomes.length).map(({ entry, message }, index) => ({
     ...result,
     outcome: outcomes[index] as Outcome,
