@@ -6,10 +6,10 @@
  * subscriber would keep that value.
  */
 import { type Clock, type ClockReading, readClocks, systemClock } from '../core/clock.ts';
-import { leaseLost } from '../core/errors.ts';
+import { codeOf, leaseLost } from '../core/errors.ts';
 import type { ListedMessage, ListHandler } from '../core/list-handler.ts';
 import { ack, type Outcome, retry } from '../core/outcome.ts';
-import { admissionOf } from '../firestore/admission.ts';
+import { type Admission, admissionOf } from '../firestore/admission.ts';
 import { warnIfIdWasCopied } from '../publish/copy-warnings.ts';
 import { ATTR, count, isMeasured, record } from '../telemetry/instruments.ts';
 import { outcomeAttributes } from '../telemetry/spans.ts';
@@ -20,7 +20,7 @@ import { type GrantedClaim, newClaimRequest } from './claiming.ts';
 import { alternateKeyOf, identify } from './identity.ts';
 import { holdLease } from './lease.ts';
 import { measureClaims } from './measured-claims.ts';
-import { reasonNotToStart, recordSuccess, releaseClaim, unrecorded } from './run-claimed.ts';
+import { reasonNotToStart, recordSuccess, releaseClaim, reportStolen, unrecorded } from './run-claimed.ts';
 import { type DedupOptions, type DedupSettings, dedupSettings } from './settings.ts';
 
 type Parts = Readonly<{
@@ -28,6 +28,7 @@ type Parts = Readonly<{
   lists: ClaimLists;
   clock: Clock;
   settings: DedupSettings;
+  admission: Admission | undefined;
   next: ListHandler;
 }>;
 
@@ -52,7 +53,7 @@ export function dedupList(claims: ClaimStore, options: DedupOptions, next: ListH
     return observeList(
       list,
       ({ context }) => stageSpan('once', context),
-      (tracedList) => runOnce({ store, lists, clock, settings, next }, tracedList),
+      (tracedList) => runOnce({ store, lists, clock, settings, admission, next }, tracedList),
     );
   };
 }
@@ -60,7 +61,14 @@ export function dedupList(claims: ClaimStore, options: DedupOptions, next: ListH
 /** Ends before a conflict or a claim of another delivery. It never waits, because two streams could wait for each other. */
 async function runOnce(parts: Parts, list: readonly ListedMessage[]): Promise<Outcome[]> {
   const sentAt = readClocks(parts.clock);
-  const answered = await claimEach(parts, list);
+  let answered: Answered[];
+  try {
+    answered = await claimEach(parts, list);
+  } catch (error) {
+    // The ordinary handler would wait for the store a second time, which can outlast the deliveries.
+    if (codeOf(error) === 'STORE_UNAVAILABLE') return [retry(error)];
+    throw error;
+  }
   const end = answered.findIndex((listed) => !isGranted(listed) && listed.answer?.kind !== 'duplicate');
   const [usual, rest] = end < 0 ? [answered, []] : [answered.slice(0, end), answered.slice(end)];
   const [grantedOutcomes] = await Promise.all([
@@ -111,7 +119,7 @@ async function claimEach(
 
 /** Runs the messages under their claims. Then records those that succeeded, and releases the others. */
 async function runGranted(parts: Parts, list: readonly Granted[], sentAt: ClockReading): Promise<Outcome[]> {
-  const { store, lists, clock, settings, next } = parts;
+  const { store, lists, clock, settings, admission, next } = parts;
   const [first] = list;
   if (first === undefined) return [];
   const { context } = first;
@@ -127,6 +135,7 @@ async function runGranted(parts: Parts, list: readonly Granted[], sentAt: ClockR
     deliveryDeadline: context.deadline,
     parent: context.signal,
     log: context.log,
+    defersRenewal: admission?.isSlow(),
   };
   const leases = list.map(({ answer: { held } }) => holdLease(store, clock, { ...leaseOptions, held }));
   const startedAt = clock.monotonic();
@@ -137,6 +146,7 @@ async function runGranted(parts: Parts, list: readonly Granted[], sentAt: ClockR
   );
   for (const outcome of isMeasured() ? outcomes : [])
     record('handler', clock.monotonic() - startedAt, { ...attributes, ...outcomeAttributes(outcome) });
+  for (const lease of leases) if (lease.isLost()) count('leasesLost', attributes);
   const held = await Promise.all(leases.map((lease) => lease.stop()));
   const done = held.splice(0, outcomes.filter(({ kind }) => kind === 'ack').length);
   await Promise.all(held.map((claim) => releaseClaim(store, claim, context)));
@@ -146,8 +156,13 @@ async function runGranted(parts: Parts, list: readonly Granted[], sentAt: ClockR
     const result = await recordSuccess(clock, () => lists.complete(done), firstDone, context, settings);
     if (result === 'completed') return [...outcomes];
   } catch (error) {
-    return [unrecorded(first.message, context, error)];
+    const failures = list
+      .slice(0, done.length)
+      .map((listed) => unrecorded(listed.message, listed.context, error));
+    return failures.slice(0, 1);
   }
+  // `recordSuccess` has reported the first message, and the others repeat with it.
+  for (const claim of done.slice(1)) reportStolen(claim, context);
   await Promise.all(done.map((claim) => releaseClaim(store, claim, context)));
   return [retry(leaseLost('Another delivery took over a claim before the messages were recorded.'))];
 }
