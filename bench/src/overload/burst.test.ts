@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runBurst } from './burst.ts';
-import { MAX_DRAIN_SECONDS, MIN_GOODPUT } from './busy-streams.ts';
+import { TARGET } from './busy-streams.ts';
 
 for (const [name, callsPerSecond, minGoodput] of [
   ['dedup', 125, 90],
@@ -16,10 +16,14 @@ for (const [name, callsPerSecond, minGoodput] of [
   });
 }
 
-test('busy streams: goodput is 60% after a burst, and the backlog drains within five minutes', async () => {
+test(`shuffled busy streams: goodput is ${TARGET.goodput}% after a burst, and the backlog drains within a minute`, async () => {
   const limit = { callsPerSecond: 60, whenBusy: 'queues' } as const;
-  const { goodput, drainSeconds, faults } = await runBurst('busy streams', limit);
-  assert.ok(goodput() >= MIN_GOODPUT, `The goodput is ${goodput()}%.`);
-  assert.ok(drainSeconds <= MAX_DRAIN_SECONDS, `The backlog drained after ${drainSeconds} virtual seconds.`);
+  const plan = { bytes: TARGET.bytes, isShuffled: true };
+  const { goodput, drainSeconds, faults } = await runBurst('busy streams', limit, plan);
+  assert.ok(goodput() >= TARGET.goodput, `The goodput is ${goodput()}%.`);
+  assert.ok(
+    drainSeconds <= TARGET.drainSeconds,
+    `The backlog drained after ${drainSeconds} virtual seconds.`,
+  );
   assert.deepEqual(faults, { left: 0, unacked: 0, repeats: 0, deadLetters: 0 });
 });

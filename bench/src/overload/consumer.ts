@@ -5,6 +5,7 @@ import type { Random } from '../../../shared/src/testing/engine/random.ts';
 import type { CloudRun } from './cloud-run.ts';
 import { type Instance, type Services, VARIABLES } from './deployment.ts';
 import { LATENCY_MS } from './limited-store.ts';
+import { indexOfEvent, orderEvent } from './order-events.ts';
 import { PushSubscription } from './push-subscription.ts';
 import type { Traffic } from './workloads.ts';
 
@@ -20,9 +21,6 @@ export type Consumer = Readonly<{
   send: (afterMs: number, bytes?: number) => void;
 }>;
 
-/** A message's data is its index, padded with spaces. */
-const MAX_INDEX_BYTES = 16;
-
 export async function deployConsumer(
   deploy: Deploy,
   attributesOf: Traffic['attributesOf'],
@@ -33,7 +31,7 @@ export async function deployConsumer(
   const forwardedAtSecond = new Map<number, number>();
   const counts = { sent: 0, repeats: 0, deadLetters: 0 };
   const record = (data: Uint8Array): void => {
-    const index = Number(Buffer.from(data.subarray(0, MAX_INDEX_BYTES)).toString());
+    const index = indexOfEvent(data);
     if (forwardedAtSecond.has(index)) counts.repeats += 1;
     else forwardedAtSecond.set(index, clock.monotonic() / 1_000);
   };
@@ -57,7 +55,7 @@ export async function deployConsumer(
   const send = (afterMs: number, bytes = 0): void => {
     const index = counts.sent;
     counts.sent += 1;
-    clock.after(afterMs, () => subscription.publish(String(index).padEnd(bytes), attributesOf(index)));
+    clock.after(afterMs, () => subscription.publish(orderEvent(index, bytes), attributesOf(index)));
   };
   return { service, subscription, forwardedAtSecond, counts, send };
 }

@@ -1,19 +1,21 @@
 /**
  * Charges the modeled store for the bytes of held messages.
  *
- * Google does not publish how a document's size affects Firestore's capacity. The model therefore borrows the units of
- * the Enterprise edition's price list, which measure the data that a call processes:
- * https://cloud.google.com/firestore/enterprise/pricing
+ * Google publishes no such figure for Firestore, so the model uses those of Spanner, on which Firestore runs. One node
+ * performs 3,500 single writes or 22,500 batched writes of 1 KB a second, so a kilobyte costs at most 1/6.4 of a call:
+ * https://cloud.google.com/spanner/docs/performance
+ * A byte that is read costs a quarter of that, as in https://cloud.google.com/firestore/enterprise/pricing
  *
  * The first call of a document covers its ordinary fields. Each read or write of a stream's document also pays for all
  * the messages that it holds, even if they do not change.
  */
+import { encodeInline } from '../../../shared/src/order/firestore/inline-field.ts';
 import type { MemoryStreams } from '../../../shared/src/order/memory.ts';
 import type { StreamState } from '../../../shared/src/order/stream/stream-state.ts';
 import type { HeldMessage, StreamChange, StreamRef } from '../../../shared/src/order/stream/stream-store.ts';
 
 /** A delete counts as a write. */
-export const BYTES_PER_CALL = { read: 4_096, write: 1_024 };
+export const BYTES_PER_CALL = { read: 25_600, write: 6_400 };
 
 const bytesOf = ({ message, hash, identity = '', source }: HeldMessage): number =>
   message.length + hash.length + identity.length + source.length;
@@ -23,6 +25,17 @@ const totalBytes = (messages: readonly HeldMessage[]): number =>
 
 const inlineOf = (state?: StreamState): readonly HeldMessage[] => state?.inline ?? [];
 
+/** Saves CPU time, because most calls do not change the messages. */
+const fieldBytes = new WeakMap<readonly HeldMessage[], number>();
+
+/** The size of the field that the Firestore adapter writes. */
+function inlineBytes(messages: readonly HeldMessage[]): number {
+  if (messages.length === 0) return 0;
+  const bytes = fieldBytes.get(messages) ?? encodeInline(messages).length;
+  fieldBytes.set(messages, bytes);
+  return bytes;
+}
+
 /** `addCalls` receives the work that the bytes add to each call. */
 export function chargeForBytes(memory: MemoryStreams, addCalls: (calls: number) => void): MemoryStreams {
   /** The sizes of the messages that have their own documents, by stream key and number. */
@@ -31,10 +44,11 @@ export function chargeForBytes(memory: MemoryStreams, addCalls: (calls: number) 
     addCalls(totalBytes(messages) / BYTES_PER_CALL.read);
     return messages;
   };
-  const chargeStreamRead = (ref: StreamRef): void => void chargeRead(inlineOf(memory.stateOf(ref)));
+  const chargeStreamRead = (ref: StreamRef): void =>
+    addCalls(inlineBytes(inlineOf(memory.stateOf(ref))) / BYTES_PER_CALL.read);
   const chargeWrite = (ref: StreamRef, { create = [], remove = [] }: StreamChange): void => {
     const inline = inlineOf(memory.stateOf(ref));
-    let bytes = totalBytes(inline);
+    let bytes = inlineBytes(inline);
     for (const number of remove) {
       bytes += documentBytes.get(`${ref.key} ${number}`) ?? 0;
       documentBytes.delete(`${ref.key} ${number}`);

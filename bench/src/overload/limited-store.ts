@@ -5,17 +5,12 @@ import type { Random } from '../../../shared/src/testing/engine/random.ts';
 import { isWithin, type Period } from './incidents.ts';
 import { REDUCED, type Scale } from './scale.ts';
 
-export type StoreLimit = Readonly<{
-  callsPerSecond: number;
-  whenBusy: 'queues' | 'rejects';
-  /** Whether the bytes of held messages use capacity too (document-bytes.ts). */
-  chargesBytes?: boolean;
-}>;
+export type StoreLimit = Readonly<{ callsPerSecond: number; whenBusy: 'queues' | 'rejects' }>;
 
 /** Runs `apply` when the store reaches the call. A write of several documents counts once for each of them. */
 export type StoreCall = (<Value>(apply: () => Value | Promise<Value>, documents?: number) => Promise<Value>) &
   Readonly<{
-    /** Adds work that delays the later calls. Present if the store charges for bytes. */
+    /** Adds work that delays the later calls (document-bytes.ts). Absent if the store's capacity is not modeled. */
     addCalls?: (calls: number) => void;
   }>;
 
@@ -57,5 +52,5 @@ export function limitedStore(
     await sleep(clock, waitMs + LATENCY_MS);
     return apply();
   };
-  return limit.chargesBytes ? Object.assign(call, { addCalls }) : call;
+  return Object.assign(call, { addCalls });
 }

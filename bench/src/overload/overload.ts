@@ -47,8 +47,8 @@ export async function overload(
   const judged = limits(print);
   const stores = parts.includes('own-keys') ? await compareStores(print, judged, seeds) : [];
   const busyStreams = [];
-  for (const [part, pricing] of Object.entries(BUSY_PARTS))
-    if (parts.includes(part)) busyStreams.push(...(await compareBusyStreams(print, judged, pricing, seeds)));
+  for (const [part, bytes] of Object.entries(BUSY_PARTS))
+    if (parts.includes(part)) busyStreams.push(...(await compareBusyStreams(print, judged, bytes, seeds)));
   const figures = {
     stores,
     busyStreams,

@@ -1,6 +1,5 @@
 /** Prints the results of the overload model, with one figure for each seed in a cell. */
 import type { BurstResult } from './burst.ts';
-import { BYTES_PER_CALL } from './document-bytes.ts';
 import type { StoreLimit } from './limited-store.ts';
 
 export type Print = (line: string) => void;
@@ -11,12 +10,8 @@ export type Row = Readonly<
 export const formatRow = (...cells: readonly (string | readonly number[])[]): string =>
   cells.map((cell) => (typeof cell === 'string' ? cell : cell.join(' ')).padEnd(19)).join('');
 
-export function printHeader(print: Print, { whenBusy, callsPerSecond, chargesBytes }: StoreLimit): void {
+export function printHeader(print: Print, { whenBusy, callsPerSecond }: StoreLimit): void {
   print(`\nThe store ${whenBusy} calls above ${callsPerSecond} a second.`);
-  if (chargesBytes)
-    print(
-      `Held messages add a call for every ${BYTES_PER_CALL.read} bytes read or ${BYTES_PER_CALL.write} written.`,
-    );
   print(
     formatRow(
       'workload',

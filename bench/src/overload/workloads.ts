@@ -1,5 +1,6 @@
 /** The traffic of the overload model. The functions of one workload share a database. */
 import type { Attributes } from '../../../shared/src/core/message.ts';
+import { uuidOf } from './order-events.ts';
 
 export type Traffic = Readonly<{
   kind: 'dedup' | 'delay' | 'fifo' | 'pipeline' | 'by hand';
@@ -22,7 +23,7 @@ const ownKey = (index: number): Attributes => ({
 export const inStreams =
   (streams: number) =>
   (index: number): Attributes => ({
-    dedupId: `m${index}`,
+    dedupId: uuidOf(`message ${index}`),
     sequenceKey: `stream-${index % streams}`,
     sequence: String(1 + Math.floor(index / streams)),
   });
