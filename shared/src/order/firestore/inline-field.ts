@@ -3,10 +3,14 @@
  * field's index exemption is missing.
  *
  * The layout is the header's length as four big-endian bytes, the header as JSON, and the messages in the header's order.
+ * The whole value is compressed with raw DEFLATE, because the messages of one stream repeat most of their metadata.
  */
+import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { HeldMessage } from '../stream/stream-store.ts';
 
 const PREFIX_BYTES = 4;
+/** Far above any valid value. It keeps a damaged value from filling the memory. */
+const MAX_INFLATED_BYTES = 1_000_000;
 
 type HeaderEntry = Pick<HeldMessage, 'number' | 'hash' | 'identity' | 'source'> & Readonly<{ bytes: number }>;
 
@@ -23,13 +27,13 @@ export function encodeInline(messages: readonly HeldMessage[]): Buffer {
   const header = Buffer.from(JSON.stringify(entries));
   const prefix = Buffer.alloc(PREFIX_BYTES);
   prefix.writeUInt32BE(header.length);
-  return Buffer.concat([prefix, header, ...messages.map(({ message }) => message)]);
+  return deflateRawSync(Buffer.concat([prefix, header, ...messages.map(({ message }) => message)]));
 }
 
 /** Returns undefined if the value has another format. */
 export function decodeInline(value: unknown): readonly HeldMessage[] | undefined {
-  if (!(value instanceof Uint8Array) || value.length < PREFIX_BYTES) return undefined;
-  const buffer = Buffer.from(value.buffer, value.byteOffset, value.length);
+  const buffer = value instanceof Uint8Array ? inflate(value) : undefined;
+  if (buffer === undefined || buffer.length < PREFIX_BYTES) return undefined;
   let offset = PREFIX_BYTES + buffer.readUInt32BE();
   const entries = parseHeader(buffer.toString('utf8', PREFIX_BYTES, offset));
   if (entries?.reduce((end, { bytes }) => end + bytes, offset) !== buffer.length) return undefined;
@@ -39,6 +43,14 @@ export function decodeInline(value: unknown): readonly HeldMessage[] | undefined
     offset += buffer.copy(message, 0, offset, offset + bytes);
     return { number, hash, ...(identity !== undefined && { identity }), source, message };
   });
+}
+
+function inflate(value: Uint8Array): Buffer | undefined {
+  try {
+    return inflateRawSync(value, { maxOutputLength: MAX_INFLATED_BYTES });
+  } catch {
+    return undefined;
+  }
 }
 
 function parseHeader(json: string): readonly HeaderEntry[] | undefined {

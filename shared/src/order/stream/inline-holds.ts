@@ -11,8 +11,8 @@ import type { StreamChange } from './stream-store.ts';
 /** Every read of the stream transfers its inline messages, and every change to them writes them all. */
 const MAX_INLINE_BYTES = 32_000;
 const MAX_MESSAGE_BYTES = 2_000;
-/** The number, hashes and source of one message. */
-const FIELDS_BYTES = 150;
+/** The number and hashes of one message. */
+const FIELDS_BYTES = 100;
 
 /**
  * Release 0.15.0 nacks the messages of a stream with inline messages, which uses up their delivery attempts. A stream
@@ -31,7 +31,9 @@ const isStalled = (state: StreamState, nowMs: number): boolean =>
 const fitInline = (messages: readonly HeldMessage[]): boolean =>
   messages.every(
     ({ number, message, payload }) => number > 0 && !payload && message.length <= MAX_MESSAGE_BYTES,
-  ) && messages.reduce((sum, { message }) => sum + message.length + FIELDS_BYTES, 0) <= MAX_INLINE_BYTES;
+  ) &&
+  messages.reduce((sum, { message, source }) => sum + message.length + source.length + FIELDS_BYTES, 0) <=
+    MAX_INLINE_BYTES;
 
 export const isHeldInline = ({ inline = [] }: StreamState, number: number): boolean =>
   inline.some((held) => held.number === number);
