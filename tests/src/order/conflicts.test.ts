@@ -1,8 +1,9 @@
-/** Tests that congestion control learns of each way in which Firestore reports a conflict. */
+/** Tests that congestion control learns of each way in which Firestore reports a conflict, and delays the loser. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '#shared/core/clock.ts';
-import { withAdmission } from '#shared/firestore/admission.ts';
+import { storeUnavailable } from '#shared/core/errors.ts';
+import { type Admission, withAdmission } from '#shared/firestore/admission.ts';
 import { toStoreUnavailableError } from '#shared/firestore/errors.ts';
 import { bench, kindOf } from './bench.ts';
 import type { Store } from './faulty-store.ts';
@@ -64,4 +65,40 @@ for (const [name, script] of [
 
 test('an unavailable store does not count as a conflict', async () => {
   assert.deepEqual(await conflictsOf([['commit', 'unavailable']]), []);
+});
+
+/** The worker's first write loses to a rival. From then on, only exempt work is admitted. */
+function losingInOverload() {
+  const { clock, worker } = bench();
+  let hasLost = false;
+  const admission: Admission = {
+    async admit(_context, isExempt) {
+      if (!hasLost || isExempt?.()) return;
+      await sleep(clock, 10_000);
+      if (!isExempt?.()) throw storeUnavailable('Not admitted.');
+    },
+    isSlow: () => false,
+    isCutOff: () => false,
+    recordConflict: () => void (hasLost = true),
+  };
+  const wrap = (store: Store): Store =>
+    withAdmission<Store>(admission, {
+      ...store,
+      async commit(...args) {
+        if (!hasLost) await worker().deliver(10);
+        return store.commit(...args);
+      },
+    });
+  return { clock, loser: worker({ wrap }) };
+}
+
+test('a message whose write has lost is nacked if it is not admitted again', async () => {
+  const { clock, loser } = losingInOverload();
+  assert.equal(kindOf(await clock.until(loser.deliver(3))), 'retry STORE_UNAVAILABLE');
+});
+
+test('messages that share a lost write need no further admission', async () => {
+  const { clock, loser } = losingInOverload();
+  const outcomes = await clock.until(Promise.all([loser.deliver(3), loser.deliver(4)]));
+  assert.deepEqual(outcomes.map(kindOf), ['ack held', 'ack held']);
 });
