@@ -24,12 +24,11 @@ test('a list runs only while the store offers lists, which depends on its Redis 
   assert.deepEqual(await run('3', '4'), []);
 });
 
-test('no list runs if messages may run without the store, because a rerun could repeat a part of it', async () => {
-  const clock = virtualClock();
-  const options = { clock, onStoreUnavailable: 'process' };
-  const handler = dedupList(memoryClaims({ clock }), options, async (list) => list.map(() => ack()));
-  const listed = (id) => ({ message: aMessage(id), context: aContext(clock), within: (work) => work() });
-  assert.deepEqual(await handler(['1', '2'].map(listed)), []);
+test('no list runs if messages may run without the store, because a rerun could repeat a part of it', () => {
+  assert.equal(
+    dedupList(memoryClaims(), { onStoreUnavailable: 'process' }, async () => []),
+    undefined,
+  );
 });
 
 /** Runs the messages 1 to 3 as one list. `change` returns the list operations that replace those of the store. */

@@ -38,17 +38,24 @@ type Granted = ListedMessage & Readonly<{ answer: GrantedClaim }>;
 
 const isGranted = (listed: Answered): listed is Granted => listed.answer?.kind === 'claimed';
 
-/** Starts no message while the store cannot write several records atomically. */
-export function dedupList(claims: ClaimStore, options: DedupOptions, next: ListHandler): ListHandler {
+/**
+ * The handler starts no message while the store cannot write several records atomically. There is no handler if
+ * messages may run without the store: a rerun could repeat a recorded list's first messages, and then drop the rest.
+ */
+export function dedupList(
+  claims: ClaimStore,
+  options: DedupOptions,
+  next: ListHandler,
+): ListHandler | undefined {
   const { clock = systemClock() } = options;
   const store = measureClaims(claims, clock);
   const settings = dedupSettings(options);
+  if (settings.onStoreUnavailable !== 'retry') return undefined;
   const admission = admissionOf(claims);
   return async (list) => {
     const [first] = list;
     const { lists } = store;
-    // Without the store, a rerun would repeat a recorded list's first messages. It would drop the rest if the store returned.
-    if (first === undefined || lists === undefined || settings.onStoreUnavailable !== 'retry') return [];
+    if (first === undefined || lists === undefined) return [];
     await admission?.admit(first.context, () => true, first.message.deliveryAttempt);
     return observeList(
       list,

@@ -3,7 +3,7 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type pg from 'pg';
-import type { ClaimStoreUnderTest } from '#shared/contracts/dedup/store.ts';
+import type { ClaimStoreUnderTest } from '#shared/contracts/dedup/requests.ts';
 import {
   migrateClaims,
   type PostgresClaims,

@@ -1,8 +1,8 @@
 /** The part of the claim store contract that applies to a store with `lists`. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { ClaimLists, ClaimRequest, ClaimStore, HeldClaim } from '../../dedup/claim-store.ts';
-import { claimed, request, SHORT_MS } from './requests.ts';
+import type { ClaimLists, ClaimRequest, HeldClaim } from '../../dedup/claim-store.ts';
+import { type ClaimStoreUnderTest, claimed, request, SHORT_MS } from './requests.ts';
 
 const MAX_LIST_LENGTH = 50;
 
@@ -10,9 +10,7 @@ const requestList = (length: number, fields: Partial<ClaimRequest> = {}): ClaimR
   Array.from({ length }, () => request(fields));
 
 /** Call it inside the suite. `subject` returns the store once it has started. */
-export function claimListTests(
-  subject: () => Readonly<{ store: ClaimStore; pass(milliseconds: number): Promise<void> }>,
-): void {
+export function claimListTests(subject: () => ClaimStoreUnderTest): void {
   const lists = (): ClaimLists => subject().store.lists ?? assert.fail('the store must offer lists');
   const claimAll = async (requests: readonly ClaimRequest[]): Promise<HeldClaim[]> =>
     (await lists().claim(requests)).map((answer) =>

@@ -1,6 +1,18 @@
-/** Claim requests for tests. */
+/** The store under test, and claim requests for it. */
 import assert from 'node:assert/strict';
 import type { ClaimAnswer, ClaimRequest, ClaimStore } from '../../dedup/claim-store.ts';
+
+export type ClaimStoreUnderTest = Readonly<{
+  store: ClaimStore;
+  /** Advances the store's clock. */
+  pass(milliseconds: number): Promise<void>;
+  /**
+   * Test cases for records in an unknown format. `plant` writes such a record under the given key, and `what` describes
+   * it.
+   */
+  plantUnrecognised?: readonly Readonly<{ what: string; plant(key: string): Promise<void> }>[];
+  close(): Promise<void>;
+}>;
 
 /** A lease or retention that is short enough to wait for on a real store, and long enough for a slow machine. */
 export const SHORT_MS = 150;

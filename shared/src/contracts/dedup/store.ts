@@ -6,21 +6,9 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import type { ClaimStore, HeldClaim } from '../../dedup/claim-store.ts';
 import { claimListTests } from './lists.ts';
-import { claimed, LONG_MS, newKey, request, SHORT_MS } from './requests.ts';
+import { type ClaimStoreUnderTest, claimed, LONG_MS, newKey, request, SHORT_MS } from './requests.ts';
 
 export { claimed, request };
-
-export type ClaimStoreUnderTest = Readonly<{
-  store: ClaimStore;
-  /** Advances the store's clock. */
-  pass(milliseconds: number): Promise<void>;
-  /**
-   * Test cases for records in an unknown format. `plant` writes such a record under the given key, and `what` describes
-   * it.
-   */
-  plantUnrecognised?: readonly Readonly<{ what: string; plant(key: string): Promise<void> }>[];
-  close(): Promise<void>;
-}>;
 
 export function claimStoreContract(
   name: string,
