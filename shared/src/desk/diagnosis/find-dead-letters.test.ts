@@ -84,3 +84,22 @@ test("a conflict's dead letter does not hide that its number is done", async () 
   for (const data of ['first', 'second']) await publish('shop', data, { sequenceKey: 'k', sequence: '1' });
   assert.match((await ask('lookup', { q: 'k#1' })).verdict, /^Number 1 is done at shop\..*SEQUENCE_CONFLICT/);
 });
+
+test("a dead letter's own ID finds its message", async () => {
+  const { publish, ask } = failingWorld();
+  await publish('plain', 'x', { dedupId: 'a' });
+  await publish('plain', 'y', { dedupId: 'b' });
+  const { deadLetters, verdict } = await ask('lookup', { q: 'a' });
+  const byId = await ask('lookup', { q: deadLetters[0].id });
+  assert.deepEqual([byId.verdict, byId.deadLetters], [verdict, deadLetters]);
+});
+
+test('the ID of an original or of its edited copy finds the result of the retry', async () => {
+  const { publish, ask, state } = failingWorld();
+  await publish('shop', 'wrong', { dedupId: 'a' });
+  const [original] = (await ask('lookup', { q: 'a' })).deadLetters;
+  state.refuse = () => undefined;
+  const copy = await ask('dead-letters fix', { id: original.id, data: btoa('right') });
+  for (const { id } of [original, copy])
+    assert.match((await ask('lookup', { q: id })).verdict, /^Done at shop after it was edited and retried/);
+});

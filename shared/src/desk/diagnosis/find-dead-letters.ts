@@ -5,8 +5,9 @@ import { hashOf, identifierHash } from '../../core/hash.ts';
 import { HASH_PATTERN } from '../../core/log.ts';
 import type { Desk } from '../core/desk.ts';
 import { rangeOf, type Records, type Stored } from '../core/records.ts';
-import { DEAD_LETTER_STATES, type DeadLetter } from '../dead-letters/dead-letter.ts';
+import { DEAD_LETTER_STATES, type DeadLetter, findDeadLetter } from '../dead-letters/dead-letter.ts';
 import { idLabelsOf, labelsOf, messageIdLabel, numberLabel } from '../dead-letters/labels.ts';
+import { findOtherVersions } from '../dead-letters/versions.ts';
 import {
   describeDeadLetter,
   type FoundDeadLetter,
@@ -29,6 +30,7 @@ const MAX_SCANNED_DEAD_LETTERS = 2_000;
 const SCAN_TIMEOUT_MS = 10_000;
 /** Each read transfers up to 512 KiB. */
 const MAX_CONCURRENT_READS = 20;
+const DEAD_LETTER_ID_PATTERN = /^[0-9a-f]{24}$/;
 
 const TOO_MANY_REMARK = `More than ${MAX_DEAD_LETTERS} dead letters match, so some may be missing here. Search for a message ID, or list the dead letters of the key.`;
 const SCAN_REMARK =
@@ -59,7 +61,8 @@ export async function findDeadLetters(
     identifiers.flatMap((each) => each.dedupId ?? each.scheduleKey ?? each.latestKey ?? []),
   );
   const streamKeys = new Set(identifiers.flatMap(({ sequenceKey }) => sequenceKey ?? []));
-  const [byKey, byLabel, ofStreams, unlabelled] = await Promise.all([
+  const [byOwnId, byKey, byLabel, ofStreams, unlabelled] = await Promise.all([
+    findByOwnId(records, keys),
     findByKey(records, keys, remarks),
     findByLabel(records, wantedLabels, remarks),
     findByKey(records, streamKeys, new Set()),
@@ -83,7 +86,8 @@ export async function findDeadLetters(
       if (origin !== undefined && description.publishedAt !== origin.publishedAt) return;
       found.set(letter.id, description);
       const isFoundById =
-        envelope && idLabelsOf(envelope, letter.edits).some((label) => wantedLabels.has(label));
+        keys.has(letter.id) ||
+        (envelope && idLabelsOf(envelope, letter.edits).some((label) => wantedLabels.has(label)));
       // An edited copy may have none of the IDs of its original.
       if (origin !== undefined || isFoundById)
         for (const id of [letter.id, ...(letter.versions ?? [])]) followedIds.add(id);
@@ -99,7 +103,7 @@ export async function findDeadLetters(
         await add([...(await findByLabel(records, labels, remarks)), ...matching(labels)], letter);
     }
   }
-  await add([...byKey, ...byLabel, ...matching(wantedLabels)]);
+  await add([...byOwnId, ...byKey, ...byLabel, ...matching(wantedLabels)]);
   const newestFirst = [...found.values()].toSorted(
     (a, b) => b.lastSeenAt.localeCompare(a.lastSeenAt) || a.id.localeCompare(b.id),
   );
@@ -113,6 +117,15 @@ function firstOfEach(
 ): readonly DeadLetter[] {
   if (pages.some(({ length }) => length > MAX_DEAD_LETTERS)) remarks.add(TOO_MANY_REMARK);
   return pages.flatMap((page) => page.slice(0, MAX_DEAD_LETTERS).map(({ value }) => value));
+}
+
+/** Includes the other versions of each dead letter, because only the newest has the message's current state. */
+async function findByOwnId(records: Records, texts: ReadonlySet<string>): Promise<readonly DeadLetter[]> {
+  const read = async (ids: readonly string[]): Promise<readonly DeadLetter[]> =>
+    (await Promise.all(ids.map((id) => findDeadLetter(records, id)))).flatMap((each) => each?.value ?? []);
+  const letters = await read([...texts].filter((text) => DEAD_LETTER_ID_PATTERN.test(text)));
+  const versionIds = await Promise.all(letters.map((letter) => findOtherVersions(records, letter)));
+  return [...letters, ...(await read(versionIds.flat()))];
 }
 
 async function findByKey(records: Records, keys: ReadonlySet<string>, remarks: Set<string>) {
