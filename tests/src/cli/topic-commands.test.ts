@@ -7,7 +7,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { freePort, startStack, until } from 'pubsub-guarantees-emulator';
+import { freePort, until } from 'pubsub-guarantees-emulator';
+import { openStack } from '../../../emulator/src/stack/open-stack.ts';
 import { isListening } from '#shared/cli/running-dev.ts';
 import { COMPILE_CACHE } from '../support/child-processes.ts';
 
@@ -15,7 +16,8 @@ const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', im
 
 /** A project folder with a running stack that has the topic `orders`. Commands run in a subfolder. */
 async function startProject(t: TestContext, { isHostExported = false } = {}) {
-  const stack = await startStack();
+  // Like `dev`, this stack closes its port before it ends a pull. Otherwise `tail` could still find the port open.
+  const stack = await openStack({ mayRestart: true });
   const folder = mkdtempSync(join(tmpdir(), 'project-'));
   t.after(async () => {
     await stack.close();
