@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { assertChartsOneDeadLetter } from './dead-letter-chart.ts';
 import { WITH_APIS } from './gcloud-project/failure-points.ts';
 import { withFakeGcloud } from './gcloud-project/user-project.ts';
 import { backlogReply } from './google/backlogs.ts';
@@ -21,16 +22,23 @@ async function openProject(t: TestContext, backlogs: Readonly<Record<string, num
   };
   const readEndpoint = () =>
     /^--push-endpoint=(.+)/m.exec(readFileSync(join(state, SUBSCRIPTION), 'utf8'))?.[1];
-  return { deploy, list, state, readEndpoint };
+  const assertCharted = (): void => {
+    const flags = readFileSync(join(state, 'dashboard pubsub-guarantees'), 'utf8');
+    const [, dashboard = ''] = /^--config=(.+)/m.exec(flags) ?? [];
+    assertChartsOneDeadLetter(dashboard, 'once-dead-letters', readEndpoint() !== undefined);
+  };
+  return { deploy, list, state, readEndpoint, assertCharted };
 }
 
-test('the key desk switches the dead-letter subscription and its alert between pull and push', async (t) => {
-  const { deploy, list, state, readEndpoint } = await openProject(t);
+test('the key desk switches the dead-letter subscription, its alert and its chart between pull and push', async (t) => {
+  const { deploy, list, state, readEndpoint, assertCharted } = await openProject(t);
   await deploy('desk: false');
   assert.equal(readEndpoint(), undefined);
+  assertCharted();
 
   assert.doesNotMatch(await deploy(), /stays paused/);
   assert.match(String(readEndpoint()), /desk-worker.*\/once$/);
+  assertCharted();
   assert.deepEqual(list().match(DEAD_LETTER_RESOURCES), [
     'alert pubsub-guarantees: backlog of once-dead-letters',
     'alert pubsub-guarantees: new dead letters',
