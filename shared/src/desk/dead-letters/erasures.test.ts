@@ -129,10 +129,34 @@ test('concurrent dead letters share one query, which lists no old plan a second 
   assert.deepEqual([pages.map((page) => page?.items.length), reads.mock.callCount()], [[0], 0]);
 });
 
+for (const [action, input, state] of [
+  ['discard', KEY, 'discarded'],
+  ['relaunch', { ...KEY, force: true }, 'settled'],
+] as const) {
+  test(`a failure from before Desk does not reopen a dead letter that failed again and is ${state}`, async () => {
+    const { fail, deliver, run, attempts } = createWorld();
+    const waitingCopy = await fail();
+    const storedCopy = await deliver(await fail());
+    await run(`dead-letters ${action}`, input);
+    assert.deepEqual(await attempts(state), [1]);
+    for (const copy of [waitingCopy, storedCopy]) await deliver(copy);
+    assert.deepEqual([await attempts(), await attempts(state)], [[], [1]]);
+  });
+}
+
+test("an earlier dead letter from Pub/Sub's own policy is stored, although an identical one is discarded", async () => {
+  const { fail, deliver, run, attempts } = createWorld();
+  const earlierTwin = await fail(POLICY_ATTRIBUTES);
+  await deliver(await fail(POLICY_ATTRIBUTES));
+  await run('dead-letters discard', { consumer: 'shop' });
+  await deliver(earlierTwin);
+  assert.deepEqual([await attempts(), await attempts('discarded')], [[1], [1]]);
+});
+
 test('a late second failure reopens a discarded dead letter whose list of copies is complete', async () => {
   const { fail, deliver, run, attempts } = createWorld();
-  const lateCopy = await fail();
   await deliver(await fail());
+  const lateCopy = await fail();
   await run('dead-letters discard', KEY);
   await deliver(lateCopy);
   assert.deepEqual(await attempts(), [2]);
