@@ -69,6 +69,14 @@ export const listGrants = (resources: Resources): readonly string[] =>
     ])
     .toSorted();
 
+/** Like `listGrants`, but with the name that Desk's push account has in the previous release. */
+export const listPreviousGrants = (resources: Resources): readonly string[] =>
+  [
+    ...new Set(
+      listGrants(resources).map((grant) => grant.replace(/\b(desk(?:-\w+)?)-worker-push@/, '$1-push@')),
+    ),
+  ].toSorted();
+
 /** Rejects if `update` deletes a topic, subscription, queue or database, even if it creates it again. */
 export async function assertKeepsData(apis: GoogleApis, update: () => Promise<unknown>): Promise<void> {
   assert.ok(

@@ -9,7 +9,7 @@ output "push" {
   description = "The worker's URL, and the account that may call it. Pass it as `desk` to the guarantee, subscriber and republisher modules."
   value = {
     url             = "https://${var.name}-worker-${var.project_number}.${var.region}.run.app"
-    service_account = google_service_account.push.email
+    service_account = google_service_account.worker_push.email
   }
 }
 

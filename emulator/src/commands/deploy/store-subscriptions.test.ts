@@ -4,11 +4,12 @@ import type { GoogleProject } from './google/google-project.ts';
 import { deleteStoreSubscriptions, findStoreSubscriptions } from './store-subscriptions.ts';
 
 const ID = 'once-dead-letters-store';
+const ACCOUNT = 'desk-push@shop.iam.gserviceaccount.com';
 
 type Sample = Readonly<{ count: number; ageMs: number }> | Error | undefined;
 
-/** Returns whether the subscription is deleted if Cloud Monitoring returns these samples, and then repeats the last. */
-async function isDeleted(...samples: Sample[]): Promise<boolean> {
+/** Returns the subscriptions and accounts that are deleted if Cloud Monitoring returns these samples, and then repeats the last. */
+async function listDeleted(...samples: Sample[]): Promise<readonly string[]> {
   const list = async () => {
     const sample = samples.length > 1 ? samples.shift() : samples[0];
     if (sample instanceof Error) throw sample;
@@ -19,19 +20,20 @@ async function isDeleted(...samples: Sample[]): Promise<boolean> {
   };
   const deleted: string[] = [];
   const google = { id: 'shop', list } as unknown as GoogleProject;
+  const remove = async (name: string) => deleted.push(name);
   await deleteStoreSubscriptions(
     google,
-    [ID],
-    async (id) => deleted.push(id),
+    { ids: [ID], accounts: [ACCOUNT] },
+    { deleteSubscription: remove, deleteAccount: remove },
     async () => undefined,
   );
-  return deleted.includes(ID);
+  return deleted;
 }
 
 const OLD_AND_EMPTY = { count: 0, ageMs: 120_000 };
 
-test('deletes a subscription after a new sample shows that it is empty', async () => {
-  assert.equal(await isDeleted({ count: 3, ageMs: 120_000 }, { count: 0, ageMs: 0 }), true);
+test('deletes a subscription and then its account after a new sample shows that it is empty', async () => {
+  assert.deepEqual(await listDeleted({ count: 3, ageMs: 120_000 }, { count: 0, ageMs: 0 }), [ID, ACCOUNT]);
 });
 
 for (const [title, samples] of Object.entries<Sample[]>({
@@ -40,18 +42,29 @@ for (const [title, samples] of Object.entries<Sample[]>({
   'it has no sample': [undefined],
   'its backlog cannot be read': [new Error('Permission denied.')],
 })) {
-  test(`keeps a subscription if ${title}`, async () => assert.equal(await isDeleted(...samples), false));
+  test(`keeps a subscription and its account if ${title}`, async () =>
+    assert.deepEqual(await listDeleted(...samples), []));
 }
 
+const pushedAs = (id: string, account: string) => ({
+  name: `projects/shop/subscriptions/${id}`,
+  pushConfig: { oidcToken: { serviceAccountEmail: `${account}@shop.iam.gserviceaccount.com` } },
+});
+
+test('finds the push account only if no other subscription uses it', () => {
+  const findAccounts = (otherAccount: string) =>
+    findStoreSubscriptions([pushedAs(ID, 'desk-push'), pushedAs('own', otherAccount)], ['once-dead-letters'])
+      .accounts;
+  assert.deepEqual([findAccounts('archive'), findAccounts('desk-push')], [[ACCOUNT], []]);
+});
+
 test("finds only this deployment's subscriptions that push as Desk's account", () => {
-  const pushedAs = (id: string, account: string) => ({
-    name: `projects/shop/subscriptions/${id}`,
-    pushConfig: { oidcToken: { serviceAccountEmail: `${account}@shop.iam.gserviceaccount.com` } },
-  });
   const subscriptions = [
     pushedAs(ID, 'desk-billing-push'),
     pushedAs('own-dead-letters-store', 'archive'),
     pushedAs('other-dead-letters-store', 'desk-push'),
   ];
-  assert.deepEqual(findStoreSubscriptions(subscriptions, ['once-dead-letters', 'own-dead-letters']), [ID]);
+  assert.deepEqual(findStoreSubscriptions(subscriptions, ['once-dead-letters', 'own-dead-letters']).ids, [
+    ID,
+  ]);
 });

@@ -23,7 +23,7 @@ const NEIGHBORS = {
   store: { firestore: {} },
   created_postgres: [{ postgres: { url_secret: 'postgres-url' } }],
   created_redis: [{ secrets: { url_secret: 'redis-url' } }],
-  desk: [{ push: { url: 'https://desk.example', service_account: 'desk-push' } }],
+  desk: [{ push: { url: 'https://desk.example', service_account: 'desk-worker-push' } }],
   queues: [{ ids: { delay: `${QUEUES}/delay` } }],
   wake_queue: [{ id: `${QUEUES}/wake` }],
   republisher: [

@@ -10,7 +10,8 @@ import { withFakeGcloud } from '../gcloud-project/user-project.ts';
 import { invalid, lastPart, objectOf, stringOf } from '../google/call.ts';
 import type { Resources } from '../google/cloud.ts';
 import { googleApis } from '../google/server.ts';
-import { deployPrevious } from '../upgrade.ts';
+import type { JsonObject } from '../module.ts';
+import { deployPrevious, listGrants } from '../upgrade.ts';
 import { isDeadLetterTopic, type Release, type Stage, withoutRepeats } from './stage.ts';
 
 /** A step at which a run of `deploy` fails. The same command then runs again. */
@@ -26,7 +27,7 @@ const REJECTION = 'The test rejected this call.';
 const WORKER = 'desk-worker';
 /** The subscription whose endpoint is rejected. Every config file has a function `orders`. */
 const REJECTED_SUBSCRIPTION = 'orders-dead-letters';
-/** Long enough for Terraform to set an endpoint meanwhile, unless it waits for the worker. */
+/** Long enough for Terraform to connect a subscription meanwhile, unless it waits for the worker. */
 const WORKER_RELEASE_MS = 3_000;
 
 function assertRun({ code, output }: Awaited<ReturnType<UserProject['deploy']>>, failure?: Failure): void {
@@ -40,6 +41,18 @@ const findWorker = (resources: Resources) =>
 const readWorkerSource = (resources: Resources): string | undefined =>
   JSON.stringify(objectOf(findWorker(resources)?.['buildConfig'])['source']);
 
+/** Cloud Run rejects a push whose account lacks this role, and Pub/Sub retries it. */
+function findAcceptedEndpoint(
+  resources: Resources,
+  { pushEndpoint, oidcToken }: JsonObject,
+): string | undefined {
+  const role = ` roles/run.invoker serviceAccount:${stringOf(objectOf(oidcToken)['serviceAccountEmail'])} `;
+  const mayCall = listGrants(resources).some(
+    (grant) => grant.includes(`/${WORKER}:`) && grant.includes(role),
+  );
+  return mayCall ? stringOf(pushEndpoint) : undefined;
+}
+
 function readStage(resources: Resources, previousSource: string | undefined): Stage {
   const service = objectOf(findWorker(resources)?.['serviceConfig']);
   const subscriptions = [...resources]
@@ -49,7 +62,7 @@ function readStage(resources: Resources, previousSource: string | undefined): St
       lastPart(key),
       {
         topic: lastPart(stringOf(topic)),
-        endpoint: stringOf(objectOf(pushConfig)['pushEndpoint']) || undefined,
+        endpoint: findAcceptedEndpoint(resources, objectOf(pushConfig)),
         retainsAcked: Boolean(
           retainAckedMessages || resources.get(`pubsub/${stringOf(topic)}`)?.['messageRetentionDuration'],
         ),

@@ -5,7 +5,7 @@ export type Release = 'previous' | 'current';
 
 type DeadLetterSubscription = Readonly<{
   topic: string;
-  /** Missing for a pull subscription. */
+  /** Missing if the messages wait: in a pull subscription, or because its push account may not call the worker. */
   endpoint?: string | undefined;
   /** Whether the subscription or its topic keeps acknowledged messages. */
   retainsAcked: boolean;

@@ -29,14 +29,22 @@ ${READER}
 `;
 
 const TOOLS = [
-  { name: 'gcloud', record: recordGcloudUpgrade, reader: READER, options: {} },
+  {
+    name: 'gcloud',
+    record: recordGcloudUpgrade,
+    reader: READER,
+    failures: ['worker', 'endpoint'],
+    options: {},
+  },
   {
     name: 'Terraform',
     record: recordTerraformUpgrade,
     reader: 'subscribers: { billing: { topic: unique } }',
+    // Terraform sets the endpoints first, as a team's own single apply does.
+    failures: ['endpoint', 'worker'],
     options: needsProvider,
   },
-];
+] as const;
 
 async function checkEveryPause(t: TestContext, history: History, stages: readonly Stage[]): Promise<void> {
   const replay = await prepareReplay(t, history, stages);
@@ -56,14 +64,14 @@ async function checkEarlyPushFails(t: TestContext, stages: readonly Stage[]): Pr
 
 // The cases run concurrently, because a deployment spends much of its time waiting. A case's replays share emulators.
 describe(`an upgrade from ${PREVIOUS.version}`, { concurrency: true }, () => {
-  for (const { name, record, reader, options } of TOOLS) {
+  for (const { name, record, reader, failures, options } of TOOLS) {
     const serial = { ...options, concurrency: false };
 
     test(
       `${name} finishes after a failed release of the worker and a rejected endpoint`,
       serial,
       async (t) => {
-        const stages = await record(t, withDesk(reader), ['worker', 'endpoint']);
+        const stages = await record(t, withDesk(reader), failures);
         await checkEveryPause(t, 'with Desk', stages);
         await checkEveryPause(t, 'with Desk added late', stages);
         await t.test('the replay fails if the previous worker receives the waiting copies', async (subtest) =>

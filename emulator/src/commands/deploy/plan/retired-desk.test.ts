@@ -8,7 +8,7 @@ const deletion = (module: string, type: string, name: string): ResourceChange =>
   change: { actions: ['delete'], before: { name }, after: null },
 });
 
-const DESK_ACCOUNT = deletion('desk[0]', 'google_service_account', 'push');
+const DESK_ACCOUNT = deletion('desk[0]', 'google_service_account', 'worker_push');
 const RETURN_RESOURCES = ['google_pubsub_topic', 'google_pubsub_subscription'].map((type) =>
   deletion('functions["once"]', type, 'return[0]'),
 );

@@ -8,7 +8,6 @@ import type { TerraformImport } from '../plan/existing-resources.ts';
 import type { GoogleProject } from '../google/google-project.ts';
 import { deleteRetiredMetrics } from './kept-metrics.ts';
 import { type Plan, riskyRemovals } from '../plan/plan.ts';
-import { pauseEarlyPushes } from '../plan/dead-letter-pushes.ts';
 import { retryTransient } from '../google/retry.ts';
 import type { Rollout } from './rollout.ts';
 import { applyWithRetries, requireApproved } from './terraform-retry.ts';
@@ -22,8 +21,7 @@ type Deployment = Readonly<{
   root: TerraformRoot;
   rollout: Rollout;
   kept: KeptSubscriptions;
-  /** `paused` adds to the kept subscriptions, only for this plan. */
-  runPlan: (newImports?: readonly TerraformImport[], paused?: KeptSubscriptions) => Promise<Plan>;
+  runPlan: (newImports?: readonly TerraformImport[]) => Promise<Plan>;
 }>;
 
 /** Applies only the changes to the resources at `addresses` and to their dependencies. */
@@ -48,11 +46,9 @@ export async function applyInPhases(
   { config, google, root, rollout, kept, runPlan }: Deployment,
   approvedPlan: Plan,
 ): Promise<void> {
-  let paused = pauseEarlyPushes(approvedPlan);
-  const hasPausedPushes = Object.keys(paused).length > 0;
   const planRemainingChanges = async (imports?: readonly TerraformImport[]): Promise<Plan> => {
     print('Planning the rest…');
-    return requireApproved(await retryTransient(async () => runPlan(imports, paused)), approvedPlan);
+    return requireApproved(await retryTransient(async () => runPlan(imports)), approvedPlan);
   };
   const retiredInstances = riskyRemovals(approvedPlan)
     .filter(isStoreInstance)
@@ -65,21 +61,16 @@ export async function applyInPhases(
   if (stale.length > 0) await root.forget((address) => stale.includes(address));
   const isPlanStale = await deleteRetiredMetrics(google, root, approvedPlan);
   const plan =
-    isPlanStale || hasPausedPushes || retiredInstances.length + imports.length > 0
+    isPlanStale || retiredInstances.length + imports.length > 0
       ? await planRemainingChanges(imports)
       : approvedPlan;
-  const operations = {
-    apply: async (each: Plan) => root.apply(each),
+  await applyWithRetries(plan, {
+    apply: async (each) => root.apply(each),
     planRemainingChanges,
     existingAccounts: accountLists(config)
       .flatMap(({ emails }) => emails)
       .concat(config.serviceAccount ?? []),
-  };
-  await applyWithRetries(plan, operations);
-  if (hasPausedPushes) {
-    paused = {};
-    await applyWithRetries(await planRemainingChanges(), operations);
-  }
+  });
   await removePendingLabels(google, plan);
   await retryTransient(async () => rollout.restartFailedRevisions(plan));
 }
