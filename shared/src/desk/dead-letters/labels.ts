@@ -6,9 +6,13 @@ import { ATTRIBUTE } from '../../core/attributes.ts';
 import { identifierHash } from '../../core/hash.ts';
 import type { Message } from '../../core/message.ts';
 import { idInDedupId } from '../../publish/position.ts';
+import { entryIdOf } from '../../schedules/cancellation.ts';
 import { applyEdit, type Edit } from './dead-letter.ts';
 
 export const messageIdLabel = (id: string): string => identifierHash(`messageId/${id}`);
+
+/** For a message that a schedule has published. */
+export const entryLabel = (entryId: string): string => identifierHash(`entry/${entryId}`);
 
 export const numberLabel = (sequenceKey: string, number: number | string): string =>
   identifierHash(`${sequenceKey}#${number}`);
@@ -20,18 +24,20 @@ function formsOf(message: Message, edits: readonly Edit[]): readonly Message[] {
   return forms;
 }
 
-/** Omits the keys that many messages share. */
+/** Omits the keys that many messages share, but includes the schedule that published the message. */
 export const idLabelsOf = (message: Message, edits: readonly Edit[]): readonly string[] =>
   formsOf(message, edits).flatMap((form) => {
     const { attributes } = form;
     const [dedupId, key, number] = [ATTRIBUTE.dedupId, ATTRIBUTE.sequenceKey, ATTRIBUTE.sequence].map(
       (name) => attributes[name],
     );
+    const entryId = entryIdOf(attributes);
     return [
       ...[form.id, attributes[ATTRIBUTE.originMessageId], idInDedupId(attributes)].flatMap((id) =>
         id ? messageIdLabel(id) : [],
       ),
       ...(dedupId ? [identifierHash(dedupId)] : []),
+      ...(entryId ? [entryLabel(entryId)] : []),
       ...(key && number ? [numberLabel(key, number)] : []),
     ];
   });

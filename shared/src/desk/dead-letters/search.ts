@@ -10,6 +10,7 @@ import {
   type DEAD_LETTER_FILTER,
   matchesFilter,
   readDeadLetterPage,
+  resolveFilter,
 } from './selection.ts';
 
 type Search = InputOf<typeof DEAD_LETTER_FILTER & typeof PAGINATION & { where: typeof WHERE_PARAMETER }> &
@@ -26,15 +27,13 @@ const MAX_READS = 10_000;
 const TIMEOUT_MS = 20_000;
 const MAX_BATCH_SIZE = 200;
 
-export async function searchDeadLetters(
-  { records, clock }: Desk,
-  input: Search,
-  actor: Actor,
-): Promise<SearchResult> {
+export async function searchDeadLetters(desk: Desk, input: Search, actor: Actor): Promise<SearchResult> {
+  const { records, clock } = desk;
   const { where, state, pageSize } = input;
   if (where.length > 0) assertCanSeeData(actor);
   const remarks = new Set<string>();
   const valueFilter = createValueFilter(where, (text) => remarks.add(text));
+  const filter = await resolveFilter(desk, input, (text) => remarks.add(text));
   const deadline = clock.monotonic() + TIMEOUT_MS;
   const found: DeadLetter[] = [];
   let uncertainId: string | undefined;
@@ -46,13 +45,13 @@ export async function searchDeadLetters(
       );
       break;
     }
-    const { items, next } = await readDeadLetterPage(records, state, input, {
+    const { items, next } = await readDeadLetterPage(records, state, filter, {
       limit,
       after,
       isDescending: true,
     });
     readCount += limit;
-    const letters = items.filter(({ value }) => matchesFilter(visibleTo(actor, value), input));
+    const letters = items.filter(({ value }) => matchesFilter(visibleTo(actor, value), filter));
     const comparisons = await compareDeadLetters(records, letters, valueFilter);
     const uncertainLetter = letters[comparisons.indexOf('uncertain')];
     uncertainId ??= uncertainLetter?.id;

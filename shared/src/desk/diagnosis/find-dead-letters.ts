@@ -6,7 +6,9 @@ import { HASH_PATTERN } from '../../core/log.ts';
 import type { Desk } from '../core/desk.ts';
 import { rangeOf, type Records, type Stored } from '../core/records.ts';
 import { DEAD_LETTER_STATES, type DeadLetter, findDeadLetter } from '../dead-letters/dead-letter.ts';
-import { idLabelsOf, labelsOf, messageIdLabel, numberLabel } from '../dead-letters/labels.ts';
+import { idLabelsOf, messageIdLabel, numberLabel } from '../dead-letters/labels.ts';
+import { readScheduleLabels } from '../dead-letters/other-keys.ts';
+import { MAX_CONCURRENT_READS, scanUnlabelled, withLabels } from '../dead-letters/unlabelled.ts';
 import { findOtherVersions } from '../dead-letters/versions.ts';
 import {
   describeDeadLetter,
@@ -26,15 +28,9 @@ type DeadLetterSearch = Readonly<{
 
 /** Per query. */
 const MAX_DEAD_LETTERS = 20;
-const MAX_SCANNED_DEAD_LETTERS = 2_000;
-const SCAN_TIMEOUT_MS = 10_000;
-/** Each read transfers up to 512 KiB. */
-const MAX_CONCURRENT_READS = 20;
 const DEAD_LETTER_ID_PATTERN = /^[0-9a-f]{24}$/;
 
 const TOO_MANY_REMARK = `More than ${MAX_DEAD_LETTERS} dead letters match, so some may be missing here. Search for a message ID, or list the dead letters of the key.`;
-const SCAN_REMARK =
-  'Desk searched only some of the dead letters that an older release stored. Also search for the key of the message.';
 
 /** In a shell, the `#` of a hash from the log starts a comment. */
 export const asLogHashes = (texts: readonly string[]): readonly string[] =>
@@ -56,7 +52,13 @@ export async function findDeadLetters(
 ): Promise<DeadLetterSearch> {
   const { records } = desk;
   const remarks = new Set<string>();
-  const wantedLabels = new Set(identifiers.flatMap(labelsFor));
+  // The status of a schedule already reports a ledger that fails.
+  const labelsBySchedule = await Promise.all(
+    identifiers.flatMap(({ scheduleKey }) =>
+      scheduleKey ? readScheduleLabels(desk, scheduleKey, new Set()) : [],
+    ),
+  );
+  const wantedLabels = new Set([...identifiers.flatMap(labelsFor), ...labelsBySchedule.flat()]);
   const keys = new Set(
     identifiers.flatMap((each) => each.dedupId ?? each.scheduleKey ?? each.latestKey ?? []),
   );
@@ -68,7 +70,11 @@ export async function findDeadLetters(
     findByKey(records, streamKeys, new Set()),
     scanUnlabelled(desk, remarks),
   ]);
-  const withoutIndex = await withLabels(desk, [...ofStreams, ...unlabelled], remarks);
+  const withoutIndex = await withLabels(
+    desk,
+    [...ofStreams, ...unlabelled.map(({ value }) => value)],
+    remarks,
+  );
   const matching = (labels: ReadonlySet<string>): readonly DeadLetter[] =>
     withoutIndex.filter((letter) => letter.labels?.some((label) => labels.has(label)));
 
@@ -148,39 +154,4 @@ async function findByLabel(records: Records, labels: ReadonlySet<string>, remark
     remarks.add(`Desk could search dead letters only by their keys. ${textOf(error)}`);
     return [];
   }
-}
-
-/**
- * Release 0.15.0 stored no labels. Its dead letters are the oldest of their state, or the newest while its worker still
- * runs. So the scan starts at both ends, and stops at a page that has none of them.
- */
-async function scanUnlabelled({ records }: Desk, remarks: Set<string>): Promise<readonly DeadLetter[]> {
-  const letters = new Map<string, DeadLetter>();
-  const scanFromEnd = async (state: DeadLetter['state'], isDescending: boolean): Promise<void> => {
-    let after: string | undefined;
-    for (let limit = 10; letters.size < MAX_SCANNED_DEAD_LETTERS; limit = 100) {
-      const query = { ...rangeOf('byTime', `${state}/`), limit, after, isDescending };
-      const { items, next } = await records.list<DeadLetter>('dead-letters', query);
-      const unseen = items.filter(({ id, value }) => value.labels === undefined && !letters.has(id));
-      for (const { id, value } of unseen) letters.set(id, value);
-      if (unseen.length === 0 || next === undefined) return;
-      after = next;
-    }
-    remarks.add(SCAN_REMARK);
-  };
-  for (const isDescending of [true, false])
-    await Promise.all(DEAD_LETTER_STATES.map((state) => scanFromEnd(state, isDescending)));
-  return [...letters.values()];
-}
-
-/** Computes the missing labels from the stored messages. */
-async function withLabels({ records, clock }: Desk, letters: readonly DeadLetter[], remarks: Set<string>) {
-  const deadline = clock.monotonic() + SCAN_TIMEOUT_MS;
-  const labelled: DeadLetter[] = [];
-  await forEachWithConcurrency(MAX_CONCURRENT_READS, letters, async (letter) => {
-    if (clock.monotonic() > deadline) return void remarks.add(SCAN_REMARK);
-    const envelope = letter.labels === undefined ? await readEnvelope(records, letter) : undefined;
-    labelled.push(envelope === undefined ? letter : { ...letter, labels: labelsOf(envelope, letter.edits) });
-  });
-  return labelled;
 }

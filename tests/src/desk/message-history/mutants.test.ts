@@ -60,5 +60,5 @@ await catchMutants(
     schedules: histories,
     play: async (way: WrapRecords, history) => (await playHistory(way, history)).violations,
   },
-  { numRuns: 60, caughtBy: [5, 7, 6, 5, 1, 1] },
+  { numRuns: 60, caughtBy: [5, 16, 17, 11, 1, 1] },
 );

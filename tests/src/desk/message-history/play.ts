@@ -28,6 +28,7 @@ export const STARTS = {
   forwarded: { consumer: 'pipeline', attributes: NUMBER },
   delayed: { consumer: 'delay', attributes: { delay: '5h' } },
   'delayed with claims': { consumer: 'pipeline', attributes: { delay: '5h' } },
+  'refused schedule': { consumer: 'pipeline', attributes: { scheduleKey: 'trial' }, isRefused: true },
   invalid: { consumer: 'delay', attributes: { delay: 'soon' } },
   'invalid in a stream': { consumer: 'fifo', attributes: { ...NUMBER, delay: 'soon' } },
   refused: { consumer: 'delay', isRefused: true },
@@ -107,6 +108,7 @@ class Player {
     if (isRefused) this.#deployment.refusals.add(DATA);
     const messageId = await this.#deployment.publish(consumer, DATA, { ...attributes, ...dedupId });
     this.#ids.push(messageId, ...Object.values(dedupId), ...('sequence' in attributes ? ['stream#1'] : []));
+    if ('scheduleKey' in attributes) this.#ids.push('trial');
   }
 
   async #letters(): Promise<readonly DeadLetter[]> {
