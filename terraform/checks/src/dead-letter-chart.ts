@@ -18,7 +18,7 @@ const seriesOf = (metric: string, id: string, points: Series['points'], response
 /** Asserts that the chart shows a bar if the subscription `id` pushes to Desk's worker, and a line if it is pulled. */
 export function assertChartsOneDeadLetter(dashboardJson: string, id: string, isPushed: boolean): void {
   const widgets = listOf(objectOf(at(JSON.parse(dashboardJson) as Json, 'gridLayout'))['widgets']);
-  const chart = widgets.find(({ title }) => text(title).startsWith('Dead letters'));
+  const chart = widgets.map(objectOf).find(({ title }) => text(title).startsWith('Dead letters'));
   const ownSeries = isPushed
     ? [
         // The worker stores the dead letter at the second push, before Pub/Sub samples the backlog.
@@ -32,10 +32,12 @@ export function assertChartsOneDeadLetter(dashboardJson: string, id: string, isP
     seriesOf('push_request_count', 'other-dead-letters', [7], 'ack'),
     seriesOf('num_undelivered_messages', 'other-dead-letters', [7]),
   ];
-  const marks = listOf(objectOf(chart?.['xyChart'])['dataSets']).flatMap((dataSet) =>
-    plottedValues(dataSet, series).flatMap((value) =>
-      value > 0 ? `${text(dataSet['plotType'])} ${value}` : [],
-    ),
-  );
+  const marks = listOf(objectOf(chart?.['xyChart'])['dataSets'])
+    .map(objectOf)
+    .flatMap((dataSet) =>
+      plottedValues(dataSet, series).flatMap((value) =>
+        value > 0 ? `${text(dataSet['plotType'])} ${value}` : [],
+      ),
+    );
   assert.deepEqual(marks, isPushed ? ['STACKED_BAR 1'] : ['LINE 1', 'LINE 1'], `the chart must show ${id}`);
 }
