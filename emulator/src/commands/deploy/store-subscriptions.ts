@@ -105,11 +105,16 @@ export async function deleteStoreSubscriptions(
         `Warning: the subscription ${id} stays. ${error.message}\nDeploy again later, or run this command when it is empty:\n  gcloud pubsub subscriptions delete ${id} --project=${google.id}`,
       );
     });
-  if (hasKeptSubscription) return;
+  const commandFor = (email: string): string =>
+    `gcloud iam service-accounts delete ${email} --project=${google.id}`;
+  // A later deployment finds an account only through its subscriptions.
   for (const email of accounts)
-    await deleteAccount(email).catch((error: Error) => {
-      print(
-        `Warning: the unused service account ${email} stays. ${error.message}\nTo delete it, run:\n  gcloud iam service-accounts delete ${email} --project=${google.id}`,
-      );
-    });
+    if (hasKeptSubscription)
+      print(`If you delete the last of these subscriptions yourself, also run:\n  ${commandFor(email)}`);
+    else
+      await deleteAccount(email).catch((error: Error) => {
+        print(
+          `Warning: the unused service account ${email} stays. ${error.message}\nTo delete it, run:\n  ${commandFor(email)}`,
+        );
+      });
 }
