@@ -114,6 +114,31 @@ test('a scheduleKey finds a dead letter that has neither labels nor the mark, as
   assert.equal((await ask('lookup', { q: 'trial' })).deadLetters.length, 1);
 });
 
+test('an erasure by scheduleKey keeps another schedule that copied the same first ID, and names it', async () => {
+  const { fail, ask, run, list, keys } = subscriberWorld();
+  for (const name of ['ann', 'bob'])
+    await fail({ scheduleKey: name, dedupId: `mail-${name}`, originMessageId: '500500' });
+  const [{ id }] = await list({ key: 'mail-bob' });
+  assert.match((await ask('dead-letters list', { key: 'ann' })).remarks.join(' '), new RegExp(`: ${id}\\.$`));
+  await run('dead-letters erase', { key: 'ann' });
+  assert.deepEqual(await keys(), ['mail-bob']);
+});
+
+test('only an erasure reads the messages that 0.15.0 stored for a key without a schedule', async (t) => {
+  const { desk, publish, keys, ask } = subscriberWorld();
+  const { records } = desk;
+  for (const dedupId of ['a', 'b']) await publish('dead', 'x', { dedupId });
+  const { items } = await records.list('dead-letters', { ...rangeOf('byTime', ''), limit: 2 });
+  for (const { value } of items)
+    await records.commit([
+      { ...deadLetterWrites({ ...value, labels: undefined }, 'present', 0)[0], labels: [] },
+    ]);
+  const reads = t.mock.method(records, 'bytes');
+  assert.deepEqual([await keys({ key: 'a' }), reads.mock.callCount()], [['a'], 0]);
+  await ask('dead-letters erase', { key: 'a' });
+  assert.equal(reads.mock.callCount(), 2);
+});
+
 test('a list and an erasure by key remark on a ledger or an index that fails', async () => {
   const { desk, ledger, ask } = subscriberWorld();
   const reject = () => Promise.reject(storeUnavailable('It is down.'));

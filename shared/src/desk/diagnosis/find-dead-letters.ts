@@ -7,7 +7,7 @@ import type { Desk } from '../core/desk.ts';
 import { rangeOf, type Records, type Stored } from '../core/records.ts';
 import { DEAD_LETTER_STATES, type DeadLetter, findDeadLetter } from '../dead-letters/dead-letter.ts';
 import { idLabelsOf, messageIdLabel, numberLabel } from '../dead-letters/labels.ts';
-import { readScheduleLabels } from '../dead-letters/other-keys.ts';
+import { readScheduleLinks } from '../dead-letters/other-keys.ts';
 import { MAX_CONCURRENT_READS, scanUnlabelled, withLabels } from '../dead-letters/unlabelled.ts';
 import { findOtherVersions } from '../dead-letters/versions.ts';
 import {
@@ -53,12 +53,15 @@ export async function findDeadLetters(
   const { records } = desk;
   const remarks = new Set<string>();
   // The status of a schedule already reports a ledger that fails.
-  const labelsBySchedule = await Promise.all(
+  const scheduleLinks = await Promise.all(
     identifiers.flatMap(({ scheduleKey }) =>
-      scheduleKey ? readScheduleLabels(desk, scheduleKey, new Set()) : [],
+      scheduleKey ? readScheduleLinks(desk, scheduleKey, new Set()) : [],
     ),
   );
-  const wantedLabels = new Set([...identifiers.flatMap(labelsFor), ...labelsBySchedule.flat()]);
+  const wantedLabels = new Set([
+    ...identifiers.flatMap(labelsFor),
+    ...scheduleLinks.flatMap(({ labels, inheritedLabels }) => labels.concat(inheritedLabels)),
+  ]);
   const keys = new Set(
     identifiers.flatMap((each) => each.dedupId ?? each.scheduleKey ?? each.latestKey ?? []),
   );
