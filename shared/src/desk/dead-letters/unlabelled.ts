@@ -2,8 +2,8 @@
 import { forEachWithConcurrency } from '../../async/pool.ts';
 import type { Desk } from '../core/desk.ts';
 import { rangeOf, type Stored } from '../core/records.ts';
-import { readEnvelope } from '../diagnosis/describe-dead-letter.ts';
 import { DEAD_LETTER_STATES, type DeadLetter } from './dead-letter.ts';
+import { readEnvelope } from './envelope.ts';
 import { labelsOf } from './labels.ts';
 
 const MAX_SCANNED_DEAD_LETTERS = 2_000;

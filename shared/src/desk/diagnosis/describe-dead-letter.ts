@@ -1,9 +1,7 @@
 /** The history of one dead letter, as Look up reports it. It has no message data. */
 import { ATTRIBUTE } from '../../core/attributes.ts';
-import { PermanentError } from '../../core/errors.ts';
 import { hashOf } from '../../core/hash.ts';
 import type { Message } from '../../core/message.ts';
-import { decodeMessage } from '../../core/stored-message.ts';
 import type { AuditRecord } from '../core/audit.ts';
 import { rangeOf, type Records } from '../core/records.ts';
 import {
@@ -13,6 +11,7 @@ import {
   isReplaced,
   type Send,
 } from '../dead-letters/dead-letter.ts';
+import { readEnvelope } from '../dead-letters/envelope.ts';
 import { findStandingSend, isAbandoned, readSends } from '../dead-letters/sends.ts';
 import type { Plan } from '../plans/plan.ts';
 import { type Identifier, publishTimeOf } from './lookup.ts';
@@ -45,17 +44,6 @@ export type FoundDeadLetter = Pick<
     /** Its IDs after its edits. Empty if it was never retried. */
     sentAs: readonly Identifier[];
   }>;
-
-/** Reads a stored message without its data, which needs only its first part. Returns undefined if that is damaged. */
-export async function readEnvelope(records: Records, { id }: DeadLetter): Promise<Message | undefined> {
-  const bytes = await records.bytes('dead-letters', id);
-  try {
-    return bytes && { ...decodeMessage(bytes), data: Buffer.alloc(0) };
-  } catch (error) {
-    if (error instanceof PermanentError) return undefined;
-    throw error;
-  }
-}
 
 function numberOf({ attributes }: Message): number | undefined {
   const text = attributes[ATTRIBUTE.sequence] ?? '';

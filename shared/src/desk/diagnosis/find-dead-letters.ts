@@ -6,16 +6,12 @@ import { HASH_PATTERN } from '../../core/log.ts';
 import type { Desk } from '../core/desk.ts';
 import { rangeOf, type Records, type Stored } from '../core/records.ts';
 import { DEAD_LETTER_STATES, type DeadLetter, findDeadLetter } from '../dead-letters/dead-letter.ts';
+import { readEnvelope } from '../dead-letters/envelope.ts';
 import { idLabelsOf, messageIdLabel, numberLabel } from '../dead-letters/labels.ts';
 import { readScheduleLinks } from '../dead-letters/other-keys.ts';
 import { MAX_CONCURRENT_READS, scanUnlabelled, withLabels } from '../dead-letters/unlabelled.ts';
 import { findOtherVersions } from '../dead-letters/versions.ts';
-import {
-  describeDeadLetter,
-  type FoundDeadLetter,
-  mergeEditedCopies,
-  readEnvelope,
-} from './describe-dead-letter.ts';
+import { describeDeadLetter, type FoundDeadLetter, mergeEditedCopies } from './describe-dead-letter.ts';
 import type { Identifier } from './lookup.ts';
 
 type DeadLetterSearch = Readonly<{
