@@ -20,10 +20,10 @@ import {
 } from '@google-cloud/firestore';
 import { forEachWithConcurrency } from '../async/pool.ts';
 import { hashOf } from '../core/hash.ts';
-import { heldFields, newStreamFields } from '../order/firestore/documents.ts';
+import { heldFields, newStreamFields, streamState } from '../order/firestore/documents.ts';
 import { millisOf } from '../order/firestore/times.ts';
 import { shardOf } from '../order/firestore/lists.ts';
-import type { StreamState } from '../order/stream/stream-state.ts';
+import { STREAM_FORMAT_VERSION, type StreamState } from '../order/stream/stream-state.ts';
 import type { StreamRef } from '../order/stream/stream-store.ts';
 import { selectFields } from '../firestore/select.ts';
 import { countMatches, dataOf, fieldOf } from '../firestore/values.ts';
@@ -65,6 +65,9 @@ export async function upgradeOrder(run: UpgradeRun, target: OrderTarget): Promis
 const heldCollectionOf = ({ collection }: MoveContext, stream: DocumentReference): CollectionReference =>
   stream.collection(`${collection}-held`);
 
+const heldDocumentOf = (context: MoveContext, stream: DocumentReference, number: number): DocumentReference =>
+  heldCollectionOf(context, stream).doc(hashOf(stream.id, String(number)));
+
 async function moveStream(
   context: MoveContext,
   consumerDocument: DocumentReference,
@@ -88,6 +91,7 @@ async function moveStream(
     const latestOldStream = await context.read('read of a stream', () => oldStream.ref.get());
     if (latestOldStream.get('v') === 'moved')
       return finishMove(context, latestOldStream as QueryDocumentSnapshot);
+    await moveInlineMessages(context, existingStream as QueryDocumentSnapshot);
     throw streamRestartedProblem(key, state.last, fieldOf(existingStream, 'last'), stream);
   }
 
@@ -113,6 +117,18 @@ async function moveStream(
   context.report.counts.heldMessages.upgraded += oldHeldCount;
   if (oldHeldCount > 0) await deleteOldHeld(context, oldStream.ref);
   return 'upgraded';
+}
+
+/** The remedy for a restarted stream deletes its document, which must then hold no message. */
+async function moveInlineMessages(context: MoveContext, stream: QueryDocumentSnapshot): Promise<void> {
+  if (!fieldOf(stream, 'inline')) return;
+  const { inline = [] } = streamState(stream);
+  await context.commit((batch) => {
+    for (const held of inline)
+      batch.create(heldDocumentOf(context, stream.ref, held.number), heldFields(held));
+    const fields = { inline: null, v: STREAM_FORMAT_VERSION };
+    return batch.update(stream.ref, fields, { lastUpdateTime: stream.updateTime });
+  });
 }
 
 function streamDocument(
@@ -176,9 +192,7 @@ const copyHeld = (
     context.scan(heldCollectionOf(context, oldStream), HELD_PAGE_SIZE),
     (document) => {
       const oldHeldMessage = decodeOldHeld(document);
-      const targetDocument = heldCollectionOf(context, stream).doc(
-        hashOf(stream.id, String(oldHeldMessage.number)),
-      );
+      const targetDocument = heldDocumentOf(context, stream, oldHeldMessage.number);
       return context.commit((batch) => batch.set(targetDocument, heldFields(oldHeldMessage)));
     },
   );
@@ -200,7 +214,7 @@ const streamRestartedProblem = (
 ): UpgradeProblem =>
   new UpgradeProblem(
     'STREAM_RESTARTED',
-    `The new release has already restarted stream ${JSON.stringify(key)}. The old stream is done up to number ${oldLast}, the new one up to ${String(newLast)}. Stop the consumer and choose one. ` +
+    `The new release has already restarted stream ${JSON.stringify(key)}. The old stream is done up to number ${oldLast}, the new one up to ${String(newLast)}. Stop the consumer, and run the command once more, which moves the new stream's held messages out of its document. Then choose one. ` +
       `To continue the old stream, delete only the document ${stream.path}, not its subcollection: the held messages of both streams are kept. ` +
       'To keep the new stream, delete this old document: its held messages are never delivered. Then run the command again.',
   );
