@@ -32,20 +32,17 @@ export function createInlinePass(
 
   return async (context, oldest) => {
     const { consumer, deadline, signal, log } = context;
-    const stalled = oldest.filter((stream) => waitedMsOf(stream) >= MAX_INLINE_WAIT_MS);
-    try {
-      for (const stream of stalled) await moveMessages(stream);
-      if (stalled.length < pageSize || !store.holdsInline) return;
-      await forEachStalledStream(
-        context,
-        () => signal.aborted || clock.monotonic() >= deadline,
-        moveMessages,
-      );
-    } catch (error) {
+    const warn = (error: unknown): void =>
       log.warn('Could not move the held messages of a waiting stream. The next sweep will try again.', {
         consumer,
         error: textOf(error),
       });
-    }
+    const isOver = (): boolean => signal.aborted || clock.monotonic() >= deadline;
+    // A damaged stream stays first in the list, and must not hold up the others.
+    const moveOrWarn = (stream: ListedStream): Promise<void> => moveMessages(stream).catch(warn);
+    const stalled = oldest.filter((stream) => waitedMsOf(stream) >= MAX_INLINE_WAIT_MS);
+    await Promise.all(stalled.map(moveOrWarn));
+    if (stalled.length < pageSize || !store.holdsInline) return;
+    await forEachStalledStream(context, isOver, moveOrWarn).catch(warn);
   };
 }
