@@ -74,6 +74,31 @@ test('I3: the sweep moves the messages of every stream that has waited for five 
   assert.deepEqual([keys.flatMap((key) => heldNumbers(key)), inline('recent')], [keys.map(() => 2), [2]]);
 });
 
+test('I3: a stream that cannot be read does not keep the sweep from moving the others', async () => {
+  const { clock, worker, deliver, inline } = await holding([]);
+  for (const key of ['damaged', 'sound']) await deliver(2, { key });
+  await clock.advance(5 * MINUTE_MS);
+  const wrap = (store: Store): Store => ({
+    ...store,
+    read: (ref) => (ref.key === 'damaged' ? Promise.reject(new Error('damaged')) : store.read(ref)),
+  });
+  await worker({ wrap }).sweep();
+  assert.deepEqual([inline('damaged'), inline('sound')], [[2], []]);
+});
+
+test("I3: an older release's write to one stream keeps a process from holding inline in any stream", async () => {
+  const { clock, store, state, deliver, inline } = await holding([]);
+  await deliver(1);
+  const { version, nowMs } = await store.read(REF);
+  const patch = patchOf({ inlineFrom: nowMs + 10 * MINUTE_MS });
+  await store.commit(REF, { version, state: state() }, { patch });
+  await deliver(2);
+  await deliver(2, { key: 'during' });
+  await clock.advance(10 * MINUTE_MS);
+  await deliver(2, { key: 'after' });
+  assert.deepEqual([inline('during'), inline('after')], [[], [2]]);
+});
+
 test('I3: a delivery holds nothing inline in a stream that has waited for five minutes', async () => {
   const { clock, deliver, inline, documents } = await holding([2]);
   await clock.advance(5 * MINUTE_MS);

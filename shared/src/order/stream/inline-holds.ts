@@ -1,12 +1,12 @@
 /**
  * Decides whether a stream's held messages are stored in its own document. Holding an inline message costs no further
- * write, and running it needs no query and no delete. Pure.
+ * write, and running it needs no query and no delete.
  *
  * A worker's commit leaves all held messages inline, or none. If they no longer fit, it moves them to their own
  * documents, so a large backlog does not make every read of the stream larger.
  */
 import { applyPatch, type HeldMessage, type StreamState, uncountedFailures } from './stream-state.ts';
-import type { StreamChange } from './stream-store.ts';
+import type { StreamChange, StreamStore } from './stream-store.ts';
 
 /** Every read of the stream transfers its inline messages, and every change to them writes them all. */
 const MAX_INLINE_BYTES = 32_000;
@@ -38,6 +38,20 @@ const fitInline = (messages: readonly HeldMessage[]): boolean =>
 export const isHeldInline = ({ inline = [] }: StreamState, number: number): boolean =>
   inline.some((held) => held.number === number);
 
+export type MayHoldInline = (state: StreamState, nowMs: number) => boolean;
+
+/**
+ * Call the returned function before each commit. An older release that writes one stream also gets messages of the
+ * others, so the latest `inlineFrom` applies to all streams of this process.
+ */
+export function createInlineGate({ holdsInline = false }: Pick<StreamStore, 'holdsInline'>): MayHoldInline {
+  let latestInlineFrom = 0;
+  return ({ inlineFrom = 0 }, nowMs) => {
+    latestInlineFrom = Math.max(latestInlineFrom, inlineFrom);
+    return holdsInline && nowMs >= latestInlineFrom;
+  };
+}
+
 /** Returns a worker's change as the store must write it. `nowMs` is on the store's clock. */
 export function placeHeld(
   state: StreamState,
@@ -52,7 +66,6 @@ export function placeHeld(
   const messages = [...(nextState.inline ?? []), ...create];
   const staysInline =
     holdsInline &&
-    nowMs >= (state.inlineFrom ?? 0) &&
     // Otherwise a message has its own document, and only a rejected `create` would reveal a copy of it.
     messages.length === nextState.held &&
     !isStalled(nextState, nowMs) &&
