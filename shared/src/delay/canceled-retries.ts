@@ -1,23 +1,18 @@
 /** Lets a cancellation stop the retries of a subscriber's schedule. schedules/cancellation.ts has the rule. */
-import { ATTRIBUTE, omitAttributes } from '../core/attributes.ts';
+import { ATTRIBUTE } from '../core/attributes.ts';
 import type { Clock } from '../core/clock.ts';
 import { stateOf } from '../core/delivery-state.ts';
 import { codeOf, libraryCodeOf, textOf } from '../core/errors.ts';
 import type { Context, Middleware } from '../core/handler.ts';
 import { logRoutine } from '../core/log.ts';
-import { fitsLimits, LIMITS, type Message } from '../core/message.ts';
+import type { Message } from '../core/message.ts';
 import { logAbout } from '../core/message-log.ts';
 import { ack, outcomeOf, type Outcome } from '../core/outcome.ts';
-import { SCHEDULE_MARK } from '../core/own-attributes.ts';
-import { outgoing } from '../publish/annotate.ts';
-import { entryIdOf, recordFailedRun, wasCanceled } from '../schedules/cancellation.ts';
+import { recordFailedRun, wasCanceled } from '../schedules/cancellation.ts';
 import type { Rule } from '../schedules/decide.ts';
 import { entryId } from '../schedules/entry.ts';
 import type { Ledger } from '../schedules/ledger.ts';
-
-/** The mark leaves this room for the attributes of a delay, a retry and a dead letter, which matter more. */
-const RESERVED_ATTRIBUTES = 16;
-const RESERVED_BYTES = 8_192;
+import { entryIdOf, hasSubscriberMark, withMark, withoutMark } from '../schedules/mark.ts';
 
 /** Wraps the stage `later` of a consumer that has a return subscription. A first delivery that succeeds makes no extra call. */
 export function withCanceledRetries(later: Middleware, ledger: Ledger, clock: Clock): Middleware {
@@ -39,25 +34,20 @@ export function withCanceledRetries(later: Middleware, ledger: Ledger, clock: Cl
     return (message, context) => {
       const id = context.isReturn ? entryIdOf(message.attributes) : undefined;
       return id === undefined
-        ? handle(withMark(message, context), context)
+        ? handle(markArrival(message, context), context)
         : handleReturn(message, context, id);
     };
   };
 }
 
-/** Marks a one-time schedule. Any other message that arrives with a mark, except a cancellation, has copied it. */
-function withMark(message: Message, { consumer, source }: Context): Message {
+/** Marks a schedule. Any other message that arrives with a subscriber's mark, except a cancellation, has copied it. */
+function markArrival(message: Message, { consumer, source }: Context): Message {
   const { attributes } = message;
   const key = attributes[ATTRIBUTE.scheduleKey];
-  if ((key ?? attributes[SCHEDULE_MARK]) === undefined || ATTRIBUTE.cancel in attributes) return message;
-  const unmarked = { ...message, attributes: omitAttributes(attributes, [SCHEDULE_MARK]) };
-  if (key === undefined || ATTRIBUTE.scheduleCron in attributes || !hasRoom(message)) return unmarked;
-  return { ...message, attributes: { ...attributes, [SCHEDULE_MARK]: entryId({ consumer, source, key }) } };
+  if (ATTRIBUTE.cancel in attributes) return message;
+  if (key !== undefined) return withMark(message, entryId({ consumer, source, key }));
+  return hasSubscriberMark(attributes) ? withoutMark(message) : message;
 }
-
-const hasRoom = (message: Message): boolean =>
-  Object.keys(message.attributes).length + RESERVED_ATTRIBUTES < LIMITS.attributes &&
-  fitsLimits(outgoing('-', message, message.attributes), LIMITS.messageBytes - RESERVED_BYTES);
 
 /** Desk checks its own retries before it sends them. */
 const isRetry = ({ attributes, deliveryAttempt = 1 }: Message, context: Context): boolean =>

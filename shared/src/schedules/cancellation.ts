@@ -5,7 +5,7 @@
  * own handler, which may end its schedule and then fail. Such a cancellation is recognized by its time, which lies within
  * a failed run. An app also marks it, because a relay can publish it after the run.
  */
-import { ATTRIBUTE, occurrenceMsOf } from '../core/attributes.ts';
+import { ATTRIBUTE } from '../core/attributes.ts';
 import type { Attributes, Message } from '../core/message.ts';
 import { SCHEDULE_MARK } from '../core/own-attributes.ts';
 import { firstPublishMsOf } from '../publish/origin.ts';
@@ -19,19 +19,11 @@ import {
   type Version,
 } from './entry.ts';
 import type { Ledger } from './ledger.ts';
+import { entryIdOf } from './mark.ts';
 
 export type ScheduleOwner = Pick<ScheduleRef, 'consumer' | 'source'>;
 
-const ENTRY_ID_PATTERN = /^[\w-]{43}$/;
 const MAX_FAILED_RUNS = 20;
-
-/** Returns the ID of the entry that published the message. An occurrence has it in its `dedupId`. */
-export function entryIdOf(attributes: Attributes): string | undefined {
-  const isOccurrence = occurrenceMsOf(attributes) !== undefined;
-  const id =
-    attributes[SCHEDULE_MARK] ?? (isOccurrence ? attributes[ATTRIBUTE.dedupId]?.split('/')[0] : undefined);
-  return id !== undefined && ENTRY_ID_PATTERN.test(id) ? id : undefined;
-}
 
 /** Marks `outgoing` if it cancels the schedule of one of the messages that `owner` is handling. */
 export function markOwnCancellation<Outgoing extends Readonly<{ attributes: Attributes }>>(

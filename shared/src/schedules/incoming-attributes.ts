@@ -2,7 +2,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { ATTRIBUTE } from '../core/attributes.ts';
 import type { Attributes, Message, OutgoingMessage } from '../core/message.ts';
-import { entryIdOf, markOwnCancellation, type ScheduleOwner } from './cancellation.ts';
+import { markOwnCancellation, type ScheduleOwner } from './cancellation.ts';
+import { entryIdOf } from './mark.ts';
 
 const scopes = new AsyncLocalStorage<Readonly<{ delayed: readonly Attributes[]; owner: ScheduleOwner }>>();
 

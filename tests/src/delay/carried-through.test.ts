@@ -53,7 +53,8 @@ for (const [name, way] of Object.entries(WAYS)) {
     assert.equal(target.published.length, 1);
     const { attributes, orderingKey, data: arrived } = target.published[0]!;
     assert.ok(Buffer.from(arrived).equals(data));
-    const { dedupId, deliveredAfter, originPublishTime, ...rest } = attributes;
+    const { dedupId, deliveredAfter, originPublishTime, pubsubGuaranteesSchedule, ...rest } = attributes;
+    assert.equal(pubsubGuaranteesSchedule === undefined, scheduleKey === undefined);
     assert.deepEqual(rest, { tenant: 'Łódź 日本 🚀', traceparent: TRACEPARENT });
     assert.equal(orderingKey, 'k1');
     assert.ok(dedupId && deliveredAfter && originPublishTime);

@@ -7,6 +7,7 @@ import { republish } from '#shared/delay/republish.ts';
 import { deadLettering } from '#shared/dead-letter/dead-lettering.ts';
 import { anEntry } from '#shared/contracts/schedules/store.ts';
 import { markDelivered } from '#shared/schedules/decide.ts';
+import { entryId } from '#shared/schedules/entry.ts';
 import { play, reasonOf, SOURCE, START, TOPIC } from './play.ts';
 import { refusal } from '#shared/fixtures/option-error.ts';
 
@@ -23,6 +24,7 @@ test('a scheduled message is published once at its due time, with a dedupId and 
     dedupId: `${SOURCE}/${received.id}`,
     deliveredAfter: '2030-01-01T00:01:00.000Z',
     originPublishTime: '2030-01-01T00:00:00.000Z',
+    pubsubGuaranteesSchedule: `from/${entryId(entry(KEY)!.ref)}`,
   });
   const { state, delayed } = entry(KEY)!;
   assert.deepEqual([state, delayed], ['delivered', undefined]);
@@ -95,6 +97,13 @@ test('the same schedule key on two sources gives two independent deliveries', as
   }
   await clock.advance(10_000);
   assert.deepEqual(published().toSorted(), ['one', 'two']);
+});
+
+test('the message of put names its ledger entry', async () => {
+  const { clock, memory, schedules, target, entry } = play();
+  await (await memory.transact((tx) => schedules.put(tx, KEY, { data: 'x', delay: '1s' }))).afterCommit();
+  await clock.advance(10_000);
+  assert.equal(target.published[0]?.attributes.pubsubGuaranteesSchedule, `from/${entryId(entry(KEY)!.ref)}`);
 });
 
 test('put takes the bytes of its message at the call', async () => {

@@ -6,7 +6,7 @@ import { ATTRIBUTE } from '../../core/attributes.ts';
 import { identifierHash } from '../../core/hash.ts';
 import type { Message } from '../../core/message.ts';
 import { idInDedupId } from '../../publish/position.ts';
-import { entryIdOf } from '../../schedules/cancellation.ts';
+import { publishingEntryIdOf } from '../../schedules/mark.ts';
 import { applyEdit, type Edit } from './dead-letter.ts';
 
 export const messageIdLabel = (id: string): string => identifierHash(`messageId/${id}`);
@@ -31,7 +31,7 @@ export const idLabelsOf = (message: Message, edits: readonly Edit[]): readonly s
     const [dedupId, key, number] = [ATTRIBUTE.dedupId, ATTRIBUTE.sequenceKey, ATTRIBUTE.sequence].map(
       (name) => attributes[name],
     );
-    const entryId = entryIdOf(attributes);
+    const entryId = publishingEntryIdOf(attributes);
     return [
       ...[form.id, attributes[ATTRIBUTE.originMessageId], idInDedupId(attributes)].flatMap((id) =>
         id ? messageIdLabel(id) : [],

@@ -13,6 +13,7 @@ import { deskWorld, EDITOR, topicOf } from '../../fixtures/desk-world.ts';
 import { guarded } from '../../guarded.ts';
 import { placeInTransaction } from '../../publish/position.ts';
 import { logOutcome } from '../../receive/deliver.ts';
+import { entryId } from '../../schedules/entry.ts';
 import { rangeOf } from '../core/records.ts';
 import { perform } from '../perform.ts';
 import { deadLetterWrites } from './dead-letter.ts';
@@ -74,6 +75,14 @@ test('an erasure by scheduleKey deletes its dead letters in every state, and no 
   await fail({ scheduleKey: 'other', dedupId: 'c' });
   await run('dead-letters erase', { key: 'trial' });
   assert.deepEqual([await keys(), await keys({ state: 'discarded' })], [['c'], []]);
+});
+
+test("a function's mark survives a subscriber's own delay, and a subscriber's copied mark does not", async () => {
+  const { fail, keys } = subscriberWorld();
+  const id = entryId({ consumer: 'shop', source: 'projects/p/subscriptions/shop', key: 'trial' });
+  await fail({ [SCHEDULE_MARK]: `from/${id}`, dedupId: 'forwarded' });
+  await fail({ [SCHEDULE_MARK]: id, dedupId: 'copied' });
+  assert.deepEqual(await keys({ key: 'trial' }), ['forwarded']);
 });
 
 test('the pages of a key have its occurrences and its invalid requests once each, newest first', async () => {
