@@ -60,7 +60,7 @@ export function chooseBatch(
   const startsAlone = takesOver || state.attempts > 0 || state.blocked !== null || isSuspect(state);
   // With a single attempt, a number must not share a batch with others that could crash the process.
   const batchSize = startsAlone || policy.maxAttempts === 1 ? 1 : MAX_BATCH_SIZE;
-  // A slow cycle starts one number. It also looks up the second, to save that read while the lease is running.
+  // A slow attempt starts one number. It also looks up the second, to save that read while the lease is running.
   const maxEntries = planInput.mayLoseLease ? Math.min(batchSize, 2) : batchSize;
   const entries: BatchEntry[] = [];
   let host: BatchChoice['host'];
