@@ -19,13 +19,13 @@
  *   reads first.
  * - `confirmed`: a second commit was rejected. Cycles now run in transactions, which the store queues.
  *
- * A read that shows this process's own last commit resets the level to `none`. A commit whose reply was lost is
- * recognized by its ID or its lease ID.
+ * A read that shows this process's own last commit resets the level to `none`, unless it confirms a commit on a busy
+ * stream. A commit whose reply was lost is recognized by its ID or its lease ID.
  */
 import { type Clock, type ClockReading, readClocks } from '../../core/clock.ts';
 import { createHeldMessageCache, type HeldMessageCache } from '../plan/held-message-cache.ts';
 import { type CompletePlan, contentBytes } from '../plan/plan.ts';
-import { applyPatch, type StreamState } from '../stream/stream-state.ts';
+import { applyPatch, MAX_BATCH_SIZE, type StreamState } from '../stream/stream-state.ts';
 import type { HeldMessage, StreamChange, StreamDocument } from '../stream/stream-store.ts';
 
 /** A plan whose commit is applied. */
@@ -65,13 +65,15 @@ const MAX_CACHE_AGE_MS = 60_000;
 
 export class CycleCache {
   readonly #clock: Clock;
+  readonly #isStoreSlow: () => boolean;
   #entry: CacheEntry = { kind: 'empty' };
   #contention: Contention = { level: 'none' };
   /** Commits that may have been applied, or may still be, by ID. */
   readonly #unconfirmedCommits = new Map<string, SentCommit>();
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, isStoreSlow: () => boolean) {
     this.#clock = clock;
+    this.#isStoreSlow = isStoreSlow;
   }
 
   get entry(): CacheEntry {
@@ -111,12 +113,10 @@ export class CycleCache {
 
   /** `before` is the entry at the start of the read. Its held messages are kept if the document has not changed. */
   recordRead(before: CacheEntry, { version, nowMs }: StreamDocument, state: StreamState): Snapshot {
-    // The read that confirms an extension follows its commit too closely to show that the other processes have left.
-    const confirmsExtension = this.#unconfirmedCommits.get(state.commit)?.plan.fields.extension !== undefined;
     if (
       this.#contention.level !== 'none' &&
       this.#contention.ownCommit === state.commit &&
-      !confirmsExtension
+      !this.#confirmsBusyCommit(state)
     )
       this.#contention = { level: 'none' };
     const previousSnapshot = before.kind === 'empty' ? undefined : before.snapshot;
@@ -208,6 +208,17 @@ export class CycleCache {
 
   heldMessages(): readonly HeldMessage[] {
     return this.#entry.kind === 'empty' ? [] : this.#entry.snapshot.view.messages();
+  }
+
+  /**
+   * The read that confirms a commit follows it too closely to show that the other processes have left. That matters if
+   * two more lost writes are expensive: after an extension, or if they could outlast the lease on a slow store. A stream
+   * without a backlog rarely loses them, so a transaction would only add a call.
+   */
+  #confirmsBusyCommit({ commit, held }: StreamState): boolean {
+    const plan = this.#unconfirmedCommits.get(commit)?.plan;
+    if (plan === undefined) return false;
+    return plan.fields.extension !== undefined || (held >= MAX_BATCH_SIZE && this.#isStoreSlow());
   }
 
   #recordOwnCommit(ownCommit: string): void {
