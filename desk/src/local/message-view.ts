@@ -25,6 +25,7 @@ const FORWARDING_ATTRIBUTES = new Set([
   'originMessageId',
   'deliveredAfter',
   'debounceTime',
+  'pubsubGuaranteesSchedule',
 ]);
 
 function attributeTags(attributes: Readonly<Record<string, string>>): Html {

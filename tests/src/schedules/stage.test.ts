@@ -2,12 +2,14 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { codeOf, PermanentError } from '#shared/core/errors.ts';
 import { decodeDelayed } from '#shared/tasks/task-body.ts';
+import { shortHash } from '#shared/core/hash.ts';
 import { silent } from '#shared/core/log.ts';
 import { republish } from '#shared/delay/republish.ts';
 import { deadLettering } from '#shared/dead-letter/dead-lettering.ts';
 import { anEntry } from '#shared/contracts/schedules/store.ts';
 import { markDelivered } from '#shared/schedules/decide.ts';
 import { entryId } from '#shared/schedules/entry.ts';
+import { publishingEntryIdOf } from '#shared/schedules/mark.ts';
 import { play, reasonOf, SOURCE, START, TOPIC } from './play.ts';
 import { refusal } from '#shared/fixtures/option-error.ts';
 
@@ -24,7 +26,7 @@ test('a scheduled message is published once at its due time, with a dedupId and 
     dedupId: `${SOURCE}/${received.id}`,
     deliveredAfter: '2030-01-01T00:01:00.000Z',
     originPublishTime: '2030-01-01T00:00:00.000Z',
-    pubsubGuaranteesSchedule: `from/${entryId(entry(KEY)!.ref)}`,
+    pubsubGuaranteesSchedule: `${entryId(entry(KEY)!.ref)}/${shortHash(`${SOURCE}/${received.id}`)}`,
   });
   const { state, delayed } = entry(KEY)!;
   assert.deepEqual([state, delayed], ['delivered', undefined]);
@@ -103,7 +105,7 @@ test('the message of put names its ledger entry', async () => {
   const { clock, memory, schedules, target, entry } = play();
   await (await memory.transact((tx) => schedules.put(tx, KEY, { data: 'x', delay: '1s' }))).afterCommit();
   await clock.advance(10_000);
-  assert.equal(target.published[0]?.attributes.pubsubGuaranteesSchedule, `from/${entryId(entry(KEY)!.ref)}`);
+  assert.equal(publishingEntryIdOf(target.published[0]!.attributes), entryId(entry(KEY)!.ref));
 });
 
 test('put takes the bytes of its message at the call', async () => {

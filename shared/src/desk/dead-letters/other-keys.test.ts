@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { omitAttributes } from '../../core/attributes.ts';
 import { storeUnavailable } from '../../core/errors.ts';
+import { shortHash } from '../../core/hash.ts';
 import { silent } from '../../core/log.ts';
 import { deadLetter } from '../../core/outcome.ts';
 import { SCHEDULE_MARK } from '../../core/own-attributes.ts';
@@ -77,11 +78,13 @@ test('an erasure by scheduleKey deletes its dead letters in every state, and no 
   assert.deepEqual([await keys(), await keys({ state: 'discarded' })], [['c'], []]);
 });
 
-test("a function's mark survives a subscriber's own delay, and a subscriber's copied mark does not", async () => {
+test("a function's mark survives a subscriber's own delay, and a copied mark selects nothing", async () => {
   const { fail, keys } = subscriberWorld();
   const id = entryId({ consumer: 'shop', source: 'projects/p/subscriptions/shop', key: 'trial' });
-  await fail({ [SCHEDULE_MARK]: `from/${id}`, dedupId: 'forwarded' });
-  await fail({ [SCHEDULE_MARK]: id, dedupId: 'copied' });
+  const mark = `${id}/${shortHash('forwarded')}`;
+  await fail({ [SCHEDULE_MARK]: mark, dedupId: 'forwarded' });
+  await fail({ [SCHEDULE_MARK]: mark, dedupId: 'copied from a function' });
+  await fail({ [SCHEDULE_MARK]: id, dedupId: 'copied from a subscriber' });
   assert.deepEqual(await keys({ key: 'trial' }), ['forwarded']);
 });
 
