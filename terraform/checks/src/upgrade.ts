@@ -110,7 +110,7 @@ export async function upgradeExample(commit: string, name: string): Promise<read
     outputOf(await applyPlan());
     await rm(join(there.folder, 'modules'), { recursive: true });
     await cp(join(TERRAFORM_FOLDER, 'modules'), join(there.folder, 'modules'), { recursive: true });
-    // The changelog tells the users of the desk module to connect it as this example does.
+    // docs/upgrades.md tells the users of the desk module to connect it as this example does.
     if (name === 'redis')
       await cp(join(TERRAFORM_FOLDER, example), join(there.folder, example), { recursive: true });
     outputOf(await there.run(example, 'init', '-no-color'));
