@@ -1,4 +1,6 @@
-/** Collects the `guarantees()` objects that this process creates while a project runs. */
+/** Connects a project with the `guarantees()` objects that this process creates while it runs. */
+import type { PubsubLook } from '../pubsub/inspector.ts';
+import type { Pushes } from './pushes.ts';
 
 /** The part of the library's `Runtime` that a project uses. shared/src/app/test-hooks.ts registers it. */
 type App = Readonly<{
@@ -13,25 +15,32 @@ type App = Readonly<{
   close(): Promise<void>;
 }>;
 
+/** The rest of `TestProject` in shared/src/app/test-project.ts. */
+type Delivery = Pick<Pushes, 'isPushed' | 'pushTo'> & Pick<PubsubLook, 'postponeRedelivery'>;
+
 export type Apps = Readonly<{
   /** The apps that have not been closed. */
   open(): readonly App[];
+  /** Call it before the stack's variables are set, because any later app can connect to the stack. */
+  startCollecting(delivery: Delivery): void;
   stopCollecting(): void;
 }>;
 
-const PROJECT_APPS = Symbol.for('pubsub-guarantees.project-apps');
+const TEST_PROJECT = Symbol.for('pubsub-guarantees.test-project');
 
 /** Throws if another project is running in this process. */
-export function collectApps(): Apps {
-  if (Reflect.has(globalThis, PROJECT_APPS)) {
+export function reserveApps(): Apps {
+  if (Reflect.has(globalThis, TEST_PROJECT)) {
     throw new Error(
       'A project is already running in this process, and process.env can describe only one. Close it first, or share it between the tests.',
     );
   }
   const apps = new Set<App>();
-  Reflect.set(globalThis, PROJECT_APPS, apps);
+  const add = (app: App): void => void apps.add(app);
+  Reflect.set(globalThis, TEST_PROJECT, undefined);
   return {
     open: () => [...apps].filter(({ closed }) => !closed.aborted),
-    stopCollecting: () => void Reflect.deleteProperty(globalThis, PROJECT_APPS),
+    startCollecting: (delivery) => void Reflect.set(globalThis, TEST_PROJECT, { ...delivery, add }),
+    stopCollecting: () => void Reflect.deleteProperty(globalThis, TEST_PROJECT),
   };
 }

@@ -1,5 +1,5 @@
 /**
- * Read-only access to the server's state, for inspection by a person. It consumes no message, lease or delivery attempt
+ * Direct access to the server's state, for a person or a test. It consumes no message, lease or delivery attempt
  * and sets no timer. It does not count as a client call, so it affects neither fault injection nor subscription expiry.
  */
 import type { Ended, DeliveryTotals } from './delivery/recent-deliveries.ts';
@@ -25,6 +25,11 @@ export type PubsubLook = Readonly<{
   totals(subscription: string): DeliveryTotals;
   /** The names of a topic's snapshots. */
   snapshots(topic: string): readonly string[];
+  /**
+   * Adds a wait to the backoff that follows a delivery's nack, and returns false if the ack ID is not valid. It is the only
+   * change that a view can make. With it, a test's subscriber waits on the stack's clock instead of in real time.
+   */
+  postponeRedelivery(subscription: string, ackId: string, waitMs: number): boolean;
 }>;
 
 export function createPubsubInspector(registry: Registry): PubsubLook {
@@ -45,5 +50,7 @@ export function createPubsubInspector(registry: Registry): PubsubLook {
     totals: (subscription) => registry.recent.totals(subscription),
     snapshots: (topic) =>
       registry.snapshots.list().flatMap((each) => (each.topic === topic ? [each.name] : [])),
+    postponeRedelivery: (subscription, ackId, waitMs) =>
+      registry.find(subscription)?.delivery.postponeRedelivery(ackId, waitMs) ?? false,
   };
 }

@@ -1,4 +1,4 @@
-/** Read-only views of the servers' state. */
+/** Views of the servers' state. */
 import type { TasksLook } from '../cloud-tasks/inspector.ts';
 import type { FirestoreLook } from '../firestore/inspector.ts';
 import type { PubsubLook } from '../pubsub/inspector.ts';

@@ -60,13 +60,15 @@ export function otherServiceOf({ service, runBy }: Placement, subscriber: string
   return owner === service?.name ? undefined : owner;
 }
 
-/** Throws ConfigError if the subscriber needs more than pushes, and this process has CPU only during requests. */
-export function assertCanReceive(placement: Placement, subscriber: string, handlerTimeout = '60s'): void {
-  if (!isBilledPerRequest(placement)) return;
-  if (!placement.runBy.has(subscriber)) {
-    const advice = `Add "${subscriber}" to services.${placement.service?.name}.subscribers in pubsub-guarantees.yaml.`;
-    throw noCpuError(placement, `pull the subscriber "${subscriber}"`, advice);
-  }
+/** Throws ConfigError if the subscriber gets no pushes, and this process has CPU only during requests. */
+export function assertCanReceive(placement: Placement, subscriber: string): void {
+  if (!isBilledPerRequest(placement) || placement.runBy.has(subscriber)) return;
+  const advice = `Add "${subscriber}" to services.${placement.service?.name}.subscribers in pubsub-guarantees.yaml.`;
+  throw noCpuError(placement, `pull the subscriber "${subscriber}"`, advice);
+}
+
+/** Throws ConfigError if a handler could outlast its push. */
+export function assertFitsInPush(handlerTimeout = '60s'): void {
   if (toMilliseconds(handlerTimeout) <= toMilliseconds(MAX_PUSHED_HANDLER_TIMEOUT)) return;
   const expectedValue = `at most ${MAX_PUSHED_HANDLER_TIMEOUT} for a pushed subscriber, or a service with "alwaysOn: true"`;
   throw optionError('handlerTimeout', handlerTimeout, expectedValue);

@@ -3,7 +3,7 @@ import { sleep, systemClock } from '../core/clock.ts';
 import { type StackClock, stackClock } from '../core/stack-clock.ts';
 import { bad, type Environment, isHttpUrl, optional } from '../environment/index.ts';
 
-/** How soon a waiting task notices that the stack's clock was moved. */
+/** How soon a waiting task notices that the stack's clock was moved, unless a `sync` shows that sooner. */
 const POLL_INTERVAL_MS = 500;
 
 export type AppClock = StackClock &
@@ -34,20 +34,28 @@ export function appClock(environment: Environment): AppClock {
   const localStackClock = stackClock(controlUrl, realClock);
   let latestPublishTimeMs = 0;
   const now = (): number => Math.max(localStackClock.now(), latestPublishTimeMs);
+  const sleepers = new Set<Readonly<{ atMs: number; dueController: AbortController }>>();
   return {
     ...localStackClock,
     isLocal: true,
     now,
+    async sync() {
+      await localStackClock.sync();
+      for (const { atMs, dueController } of sleepers) if (atMs <= now()) dueController.abort();
+    },
     observe(publishTime) {
       latestPublishTimeMs = Math.max(latestPublishTimeMs, publishTime.getTime());
     },
     async sleepUntil(atMs, signal) {
-      while (now() < atMs) {
-        await sleep(realClock, Math.min(atMs - now(), POLL_INTERVAL_MS), signal);
-        if (signal.aborted) return;
+      const sleeper = { atMs, dueController: new AbortController() };
+      const endSignal = AbortSignal.any([signal, sleeper.dueController.signal]);
+      sleepers.add(sleeper);
+      while (now() < atMs && !endSignal.aborted) {
+        await sleep(realClock, Math.min(atMs - now(), POLL_INTERVAL_MS), endSignal);
         // The work that follows the wait reports an unreachable stack.
-        await localStackClock.sync().catch(() => undefined);
+        if (!endSignal.aborted) await localStackClock.sync().catch(() => undefined);
       }
+      sleepers.delete(sleeper);
     },
   };
 }

@@ -30,6 +30,8 @@ export type Delivery = Readonly<{
    * same call.
    */
   modifyAckDeadlines(secondsByAckId: ReadonlyMap<string, number>): readonly string[];
+  /** Adds a wait to the backoff that follows the lease's nack. Returns false if the ID has no valid lease. */
+  postponeRedelivery(ackId: string, waitMs: number): boolean;
   /** Returns the leased messages to the backlog as if they had never been delivered. */
   takeBack(leases: readonly Lease[]): void;
   /** Returns all waiting and outstanding messages that are still within the retention period. */

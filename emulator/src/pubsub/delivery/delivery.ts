@@ -15,7 +15,7 @@ import type { Backlog, Entry, RedeliveryTime } from './backlog.ts';
 import { createAlarm, createDeadlines, type Deadlines } from './deadlines.ts';
 import type { BacklogFactory } from './fault-injecting-backlog.ts';
 import type { Consumer, Lease, LeaseEnd } from './lease.ts';
-import type { Waiting } from './waiting-message.ts';
+import { describeEntry, type Waiting } from './waiting-message.ts';
 import type { Ended } from './recent-deliveries.ts';
 import { createLeaseGrace } from './lease-grace.ts';
 import { createRetainedMessages, type StoredMessage } from './stored-messages.ts';
@@ -124,8 +124,8 @@ export function createDelivery(
       if (revokedLease !== undefined) releaseLease(revokedLease, 'revoked');
     }
   };
-  const redeliveryTimeAfter = (failures: number): RedeliveryTime | undefined => {
-    const delayMs = backoffMs(config(), failures);
+  const redeliveryTimeAfter = (failures: number, extraMs = 0): RedeliveryTime | undefined => {
+    const delayMs = backoffMs(config(), failures) + extraMs;
     return delayMs > 0 ? { at: clock.now() + delayMs, among: deadlines } : undefined;
   };
   /** If `countsAsAttempt` is true, the failure counts as a delivery attempt and increases the backoff. */
@@ -150,15 +150,16 @@ export function createDelivery(
   const nack = (nackedLeases: readonly Lease[]): void => {
     const sortedLeases = nackedLeases.toSorted((a, b) => a.entry.serial - b.entry.serial);
     for (const activeLease of nackedLeases) releaseLease(activeLease, 'failed');
-    const entriesToRequeue = sortedLeases
-      .filter((activeLease) => !countFailure(activeLease))
-      .map(({ entry }) => entry);
+    const leasesToRequeue = sortedLeases.filter((activeLease) => !countFailure(activeLease));
     // Puts the messages back last to first. Each ordering key then keeps its order, and waits for the backoff of its
     // first message.
-    for (const entry of entriesToRequeue.toReversed()) {
+    for (const { entry, extraBackoffMs } of leasesToRequeue.toReversed()) {
       putBack(
         entry,
-        redeliveryTimeAfter(entry.failures) ?? { at: realClock.now() + NACK_DELAY_MS, among: nackDelays },
+        redeliveryTimeAfter(entry.failures, extraBackoffMs) ?? {
+          at: realClock.now() + NACK_DELAY_MS,
+          among: nackDelays,
+        },
       );
     }
   };
@@ -177,23 +178,6 @@ export function createDelivery(
       else validLeases.push(activeLease);
     }
     return { found: validLeases, invalid: invalidIds };
-  };
-  const describeEntry = (entry: Entry): Waiting => {
-    const { message, publishTimeMs, failures, line } = entry;
-    const activeLease = leaseByEntry.get(entry);
-    const { alarm: backoffAlarm, setIn } = (line ?? entry).backoff ?? {};
-    const isFirst = line === undefined || (line.outstanding.size === 0 && line.waiting.peek() === entry);
-    const commonFields = { message, publishTimeMs, failures };
-    if (activeLease !== undefined)
-      return { ...commonFields, state: 'in flight', untilMs: activeLease.deadline.at };
-    if (!isFirst) return { ...commonFields, state: 'behind its key' };
-    if (backoffAlarm === undefined || backoffAlarm.index < 0) return { ...commonFields, state: 'ready' };
-    // The delay after a nack is in real time, so it has no `untilMs` on the stack's clock.
-    return {
-      ...commonFields,
-      state: 'backing off',
-      ...(setIn !== nackDelays && { untilMs: backoffAlarm.at }),
-    };
   };
   const dispatch = (): void => {
     // Delivering may publish a dead letter and re-enter this function. In that case, the loop below runs once more.
@@ -276,6 +260,11 @@ export function createDelivery(
       dispatch();
       return invalid;
     },
+    postponeRedelivery(ackId, waitMs) {
+      const activeLease = leases.get(ackId);
+      if (activeLease !== undefined) activeLease.extraBackoffMs = waitMs;
+      return activeLease !== undefined;
+    },
     takeBack(takenLeases) {
       for (const activeLease of takenLeases.toReversed()) {
         if (leases.get(activeLease.ackId) !== activeLease) continue;
@@ -296,7 +285,7 @@ export function createDelivery(
       const waitingMessages: Waiting[] = [];
       for (const entry of unackedEntries.values()) {
         if (waitingMessages.length >= limit) return waitingMessages;
-        if (!isStale(entry)) waitingMessages.push(describeEntry(entry));
+        if (!isStale(entry)) waitingMessages.push(describeEntry(entry, leaseByEntry.get(entry), nackDelays));
       }
       for (const { message, publishTimeMs } of pendingMessages.slice(0, limit - waitingMessages.length)) {
         waitingMessages.push({ message, publishTimeMs, state: 'ready', failures: 0 });

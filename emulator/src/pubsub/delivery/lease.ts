@@ -15,6 +15,8 @@ export type Lease = {
   since: Readonly<{ clockMs: number; realMs: number }>;
   /** The clock advance that was in progress when the lease was granted, if any. */
   readonly givenIn: Move | undefined;
+  /** Added to the backoff after a nack. */
+  extraBackoffMs?: number;
 };
 
 export type LeaseEnd = 'acked' | 'failed' | 'revoked';

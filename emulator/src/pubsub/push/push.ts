@@ -86,6 +86,7 @@ export function startPush(ports: PushPorts, subscription: () => Subscription, co
   };
   const recordFailure = (lease: Lease, reason: string): void => {
     log(`push of ${lease.entry.message.messageId} to ${config.pushEndpoint} failed: ${reason}`);
+    if (pushHolds?.maySlow(config.pushEndpoint) === false) return;
     failuresInARow += 1;
     if (!isStopped) backoff?.recordNack();
     concurrencyLimit = Math.max(1, Math.floor(concurrencyLimit * 0.75));
