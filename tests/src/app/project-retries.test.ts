@@ -152,3 +152,22 @@ test('a handler timeout that a push cannot have is rejected', (t) => {
   assert.throws(() => app.subscribe('pushed', () => {}, { handlerTimeout: '20m' }), /at most 570s/);
   app.subscribe('pulled', () => {}, { handlerTimeout: '20m' });
 });
+
+test('the last try is known without the role to read the subscription, as in a deployment', async (t) => {
+  const setFaults = (rules: readonly object[]) =>
+    fetch(`${process.env['LOCAL_STACK_CONTROL']}/faults`, {
+      method: 'POST',
+      body: JSON.stringify({ rules }),
+    });
+  const action = { type: 'fail', code: 'PERMISSION_DENIED' };
+  assert.ok((await setFaults([{ service: 'pubsub', method: 'GetSubscription', action }])).ok);
+  t.after(() => setFaults([]));
+  const lastTries: unknown[] = [];
+  startApp(t).subscribe('pushed', (_, { attempt, isLastTry }) => {
+    if (isLastTry) lastTries.push(attempt);
+    throw new Error('The card was declined.');
+  });
+  await project.publish('pushed', 1);
+  await project.advance('3h');
+  assert.deepEqual(lastTries, [20]);
+});
