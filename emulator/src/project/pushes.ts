@@ -9,13 +9,12 @@ import { buffer } from 'node:stream/consumers';
 import type { DevStack } from '../commands/dev/stack.ts';
 import { type Config, deriveTopology } from '../config-loader/index.ts';
 import { subscriptionName } from '../stack/toolkit/topology.ts';
-import { callPubsub } from './topics.ts';
 
 type Deliver = (request: Request) => Promise<Response>;
 
 export type Pushes = Readonly<{
   isPushed(subscription: string): boolean;
-  pushTo(subscription: string, deliver: Deliver): () => Promise<void>;
+  pushTo(subscription: string, deliver: Deliver): () => void;
   close(): Promise<void>;
 }>;
 
@@ -30,58 +29,40 @@ export async function startPushes(stack: DevStack, config: Config): Promise<Push
         ackDeadlineSeconds,
       ]),
   );
-  /** A target that is closing still gets the pushes that were sent before its subscription stopped pushing. */
-  const targets = new Set<{ readonly subscription: string; readonly deliver: Deliver; isClosing: boolean }>();
-  const targetsOf = (name: string | null) => [...targets].filter(({ subscription }) => subscription === name);
-  const isRead = (name: string): boolean => targetsOf(name).some(({ isClosing }) => !isClosing);
-  let requestCount = 0;
+  /** The apps of a subscription take turns, as the instances of a service do. The first gets the next push. */
+  const targets = new Map([...ackDeadlines.keys()].map((name) => [name, new Set<Deliver>()]));
 
   async function respond(incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> {
     const url = new URL(incoming.url ?? '/', origin);
-    const candidates = targetsOf(url.searchParams.get('subscription'));
-    // Several apps take turns, as the instances of a service do.
-    const target = candidates[(requestCount += 1) % candidates.length];
     const headers = incoming.headers as Record<string, string>;
-    const response = await target?.deliver(
-      new Request(url, { method: 'POST', headers, body: await buffer(incoming) }),
-    );
-    outgoing.writeHead(response?.status ?? 503).end();
+    const request = new Request(url, { method: 'POST', headers, body: await buffer(incoming) });
+    const candidates = targets.get(url.searchParams.get('subscription') ?? '') ?? new Set();
+    const [deliver] = candidates;
+    if (deliver === undefined) return void outgoing.writeHead(503).end();
+    candidates.delete(deliver);
+    candidates.add(deliver);
+    outgoing.writeHead((await deliver(request)).status).end();
   }
   const server = createServer({ keepAliveTimeout: 0 }, (incoming, outgoing) => {
     respond(incoming, outgoing).catch(() => outgoing.destroy());
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  stack.pushHolds.neverSlow(origin);
-
-  let updates = Promise.resolve();
-  /** Never rejects. The updates run in the order of the calls, so that the last one wins. */
-  function setPush(name: string, isOn: boolean): Promise<void> {
-    const pushConfig = isOn ? { pushEndpoint: `${origin}/?subscription=${encodeURIComponent(name)}` } : {};
-    const subscription = { pushConfig, ackDeadlineSeconds: ackDeadlines.get(name) };
-    updates = updates
-      .then(() =>
-        callPubsub(stack, 'PATCH', name, { subscription, updateMask: 'pushConfig,ackDeadlineSeconds' }),
-      )
-      .catch((error: Error) => void process.stderr.write(`Could not update ${name}: ${error.message}\n`));
-    return updates;
-  }
 
   return {
     isPushed: (subscription) => ackDeadlines.has(subscription),
     pushTo(subscription, deliver) {
-      if (!isRead(subscription)) void setPush(subscription, true);
-      const target = { subscription, deliver, isClosing: false };
-      targets.add(target);
-      return async () => {
-        target.isClosing = true;
-        if (!isRead(subscription)) await setPush(subscription, false);
-        targets.delete(target);
+      const [candidates, ackDeadlineSeconds] = [targets.get(subscription), ackDeadlines.get(subscription)];
+      if (candidates === undefined || ackDeadlineSeconds === undefined)
+        throw new Error(`The config file does not push ${subscription}.`);
+      const pushEndpoint = `${origin}/?subscription=${encodeURIComponent(subscription)}`;
+      if (candidates.add(deliver).size === 1)
+        stack.looks.pubsub?.setTestPush(subscription, { pushEndpoint, ackDeadlineSeconds });
+      return () => {
+        candidates.delete(deliver);
+        if (candidates.size === 0) stack.looks.pubsub?.setTestPush(subscription, undefined);
       };
     },
-    async close() {
-      await updates;
-      server.close().closeAllConnections();
-    },
+    close: async () => server.close().closeAllConnections(),
   };
 }

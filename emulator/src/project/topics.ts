@@ -13,33 +13,25 @@ export type DeadLetter = Readonly<{
 const REQUEST_TIMEOUT_MS = 60_000;
 const MAX_RETENTION = `${31 * 86_400}s`;
 
-/** Calls Pub/Sub's REST API on the stack. Rejects with the message of its error. */
-export async function callPubsub(stack: DevStack, method: string, path: string, body: object): Promise<void> {
-  const response = await fetch(`${stack.addresses.control}/v1/${path}`, {
-    method,
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify(body),
-    signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
-  });
-  const { error } = (await response.json()) as Readonly<{ error?: Readonly<{ message: string }> }>;
-  if (!response.ok) throw new Error(error?.message);
-}
-
 export async function publishUnchecked(
-  stack: DevStack,
+  { addresses, topology }: DevStack,
   topic: string,
   body: unknown,
   attributes: Readonly<Record<string, string>> = {},
 ): Promise<void> {
-  const topics = stack.topology.topics.map(({ name }) => name);
+  const topics = topology.topics.map(({ name }) => name);
   if (!topics.includes(topic))
     throw new Error(`The project has no topic ${JSON.stringify(topic)}. Its topics: ${topics.join(', ')}.`);
   const data = Buffer.from(body instanceof Uint8Array ? body : (JSON.stringify(body) ?? ''));
-  const path = `projects/${stack.topology.project}/topics/${encodeURIComponent(topic)}:publish`;
-  const messages = [{ data: data.toString('base64'), attributes }];
-  await callPubsub(stack, 'POST', path, { messages }).catch((cause: Error) => {
-    throw new Error(`Could not publish to "${topic}": ${cause.message}`, { cause });
+  const path = `projects/${topology.project}/topics/${encodeURIComponent(topic)}`;
+  const response = await fetch(`${addresses.control}/v1/${path}:publish`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ messages: [{ data: data.toString('base64'), attributes }] }),
+    signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
   });
+  const { error } = (await response.json()) as Readonly<{ error?: Readonly<{ message: string }> }>;
+  if (!response.ok) throw new Error(`Could not publish to "${topic}": ${error?.message}`);
 }
 
 const deadLetterOwnersOf = ({ topology }: DevStack) =>
@@ -55,13 +47,21 @@ const recordingSubscriptionOf = ({ topology, config }: DevStack, deadLetterTopic
 /** If Desk empties the dead-letter subscriptions, `listDeadLetters` reads a second subscription of each topic. */
 export async function recordDeadLetters(stack: DevStack): Promise<void> {
   if (stack.config.desk === false) return;
-  for (const { deadLetterTopic } of deadLetterOwnersOf(stack).values()) {
-    await callPubsub(stack, 'PUT', recordingSubscriptionOf(stack, deadLetterTopic), {
-      topic: `projects/${stack.topology.project}/topics/${deadLetterTopic}`,
-      messageRetentionDuration: MAX_RETENTION,
-      ...NO_EXPIRATION_POLICY,
+  const subscribe = async (topic: string): Promise<void> => {
+    const response = await fetch(`${stack.addresses.control}/v1/${recordingSubscriptionOf(stack, topic)}`, {
+      method: 'PUT',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({
+        topic: `projects/${stack.topology.project}/topics/${topic}`,
+        messageRetentionDuration: MAX_RETENTION,
+        ...NO_EXPIRATION_POLICY,
+      }),
+      signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
     });
-  }
+    const text = await response.text();
+    if (!response.ok) throw new Error(`Could not subscribe to "${topic}": ${text}`);
+  };
+  for (const { deadLetterTopic } of deadLetterOwnersOf(stack).values()) await subscribe(deadLetterTopic);
 }
 
 export function listDeadLetters(stack: DevStack, consumer: string): readonly DeadLetter[] {

@@ -23,6 +23,9 @@ export type ActiveSubscription = SubscriptionState & {
   readonly clock: Clock;
 };
 
+/** Pushes a subscription to a test's process. It is no part of the state, so it outlasts a reset or a load. */
+export type TestPush = Readonly<{ pushEndpoint: string; ackDeadlineSeconds: number }>;
+
 export type ActiveSubscriptionPorts = Readonly<{
   clock: Clock;
   log: (line: string) => void;
@@ -34,6 +37,8 @@ export type ActiveSubscriptionPorts = Readonly<{
   /** If true, one failed push pauses all pushes of the subscription for a while. */
   pushBackoff: boolean;
   pushHolds: PushHolds | undefined;
+  /** By subscription name. */
+  testPushes: ReadonlyMap<string, TestPush>;
   topics: Readonly<{ has(name: string): boolean }>;
   publish: (topic: string, messages: readonly PubsubMessage[]) => Readonly<{ deliver(): void }>;
   topicRetentionMs: (topic: string) => number;
@@ -96,13 +101,15 @@ export function createActiveSubscription(
 
 /** Starts, replaces or stops the push consumer to match the current configuration. */
 export function syncPushConsumer(
-  { log, identity, faults, remoteTargets, pushBackoff, pushHolds }: ActiveSubscriptionPorts,
+  { log, identity, faults, remoteTargets, pushBackoff, pushHolds, testPushes }: ActiveSubscriptionPorts,
   state: ActiveSubscription,
 ): void {
   const { clock, config, delivery, expiration } = state;
   state.push?.stop();
-  const { detached } = state.current;
-  const pushConfig = detached ? null : state.current.pushConfig;
+  const { name, detached } = state.current;
+  const testPush = testPushes.get(name);
+  const testConfig = testPush && { pushEndpoint: testPush.pushEndpoint, attributes: {} };
+  const pushConfig = detached ? null : (state.current.pushConfig ?? testConfig ?? null);
   state.push =
     pushConfig === null
       ? undefined
@@ -117,8 +124,9 @@ export function syncPushConsumer(
             pushHolds,
             delivery,
             pushed: expiration.used,
+            keepsFullRate: testPush !== undefined,
           },
-          config,
+          testPush ? () => ({ ...config(), ackDeadlineSeconds: testPush.ackDeadlineSeconds }) : config,
           pushConfig,
         );
 }

@@ -3,7 +3,7 @@
  * and sets no timer. It does not count as a client call, so it affects neither fault injection nor subscription expiry.
  */
 import type { Ended, DeliveryTotals } from './delivery/recent-deliveries.ts';
-import type { Registry } from './registry.ts';
+import type { Registry } from './registry-operations.ts';
 import type { Waiting } from './delivery/waiting-message.ts';
 import type { Subscription, Topic } from './wire.ts';
 
@@ -26,10 +26,11 @@ export type PubsubLook = Readonly<{
   /** The names of a topic's snapshots. */
   snapshots(topic: string): readonly string[];
   /**
-   * Adds a wait to the backoff that follows a delivery's nack, and returns false if the ack ID is not valid. It is the only
-   * change that a view can make. With it, a test's subscriber waits on the stack's clock instead of in real time.
+   * Adds a wait to the backoff that follows a delivery's nack, and returns false if the ack ID is not valid.
+   * With it, a test's subscriber waits on the stack's clock instead of in real time.
    */
   postponeRedelivery(subscription: string, ackId: string, waitMs: number): boolean;
+  setTestPush: Registry['setTestPush'];
 }>;
 
 export function createPubsubInspector(registry: Registry): PubsubLook {
@@ -50,6 +51,7 @@ export function createPubsubInspector(registry: Registry): PubsubLook {
     totals: (subscription) => registry.recent.totals(subscription),
     snapshots: (topic) =>
       registry.snapshots.list().flatMap((each) => (each.topic === topic ? [each.name] : [])),
+    setTestPush: registry.setTestPush,
     postponeRedelivery: (subscription, ackId, waitMs) =>
       registry.find(subscription)?.delivery.postponeRedelivery(ackId, waitMs) ?? false,
   };

@@ -13,8 +13,8 @@ export type TestProject = Readonly<{
   add(app: object): void;
   /** Whether a deployment of the config file pushes the subscription to a service. */
   isPushed(subscription: string): boolean;
-  /** Pushes the subscription's messages to `deliver`, until the returned function has resolved. */
-  pushTo(subscription: string, deliver: (request: Request) => Promise<Response>): () => Promise<void>;
+  /** Pushes the subscription's messages to `deliver`, until you call the returned function. */
+  pushTo(subscription: string, deliver: (request: Request) => Promise<Response>): () => void;
   /** Adds a wait on the project's clock to a delivery's redelivery. Returns false if the project has no such delivery. */
   postponeRedelivery(subscription: string, ackId: string, waitMs: number): boolean;
 }>;
@@ -50,10 +50,10 @@ export function receiveTestPushes(
     }),
   );
   return {
-    async close() {
+    close() {
       // A push to a closed receiver would use a delivery attempt.
-      await Promise.all(stopFunctions.map((stop) => stop()));
-      await receiver.close();
+      for (const stop of stopFunctions) stop();
+      return receiver.close();
     },
   };
 }

@@ -1,4 +1,5 @@
 /** The clock of `guarantees()`: the system clock, or the local stack's clock, which can be frozen and advanced. */
+import { onAbort } from '../async/on-abort.ts';
 import { sleep, systemClock } from '../core/clock.ts';
 import { type StackClock, stackClock } from '../core/stack-clock.ts';
 import { bad, type Environment, isHttpUrl, optional } from '../environment/index.ts';
@@ -34,28 +35,30 @@ export function appClock(environment: Environment): AppClock {
   const localStackClock = stackClock(controlUrl, realClock);
   let latestPublishTimeMs = 0;
   const now = (): number => Math.max(localStackClock.now(), latestPublishTimeMs);
-  const sleepers = new Set<Readonly<{ atMs: number; dueController: AbortController }>>();
+  const sleepers = new Set<Readonly<{ atMs: number; endController: AbortController }>>();
   return {
     ...localStackClock,
     isLocal: true,
     now,
     async sync() {
       await localStackClock.sync();
-      for (const { atMs, dueController } of sleepers) if (atMs <= now()) dueController.abort();
+      for (const { atMs, endController } of sleepers) if (atMs <= now()) endController.abort();
     },
     observe(publishTime) {
       latestPublishTimeMs = Math.max(latestPublishTimeMs, publishTime.getTime());
     },
     async sleepUntil(atMs, signal) {
-      const sleeper = { atMs, dueController: new AbortController() };
-      const endSignal = AbortSignal.any([signal, sleeper.dueController.signal]);
+      const sleeper = { atMs, endController: new AbortController() };
+      const endSignal = sleeper.endController.signal;
+      const removeListener = onAbort(signal, () => sleeper.endController.abort());
       sleepers.add(sleeper);
-      while (now() < atMs && !endSignal.aborted) {
+      while (now() < atMs && !endSignal.aborted && !signal.aborted) {
         await sleep(realClock, Math.min(atMs - now(), POLL_INTERVAL_MS), endSignal);
         // The work that follows the wait reports an unreachable stack.
         if (!endSignal.aborted) await localStackClock.sync().catch(() => undefined);
       }
       sleepers.delete(sleeper);
+      removeListener();
     },
   };
 }

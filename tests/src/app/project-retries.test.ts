@@ -32,6 +32,12 @@ after(async () => {
   rmSync(folder, { recursive: true });
 });
 
+async function control(path: string, body?: object) {
+  const request = { method: 'POST', body: JSON.stringify(body) };
+  assert.ok((await fetch(`${process.env['LOCAL_STACK_CONTROL']}${path}`, request)).ok);
+}
+const setFaults = (rules: readonly object[]) => control('/faults', { rules });
+
 function startApp(t: TestContext) {
   const app = guarantees({ log: memoryLog() });
   t.after(() => app.close());
@@ -154,13 +160,8 @@ test('a handler timeout that a push cannot have is rejected', (t) => {
 });
 
 test('the last try is known without the role to read the subscription, as in a deployment', async (t) => {
-  const setFaults = (rules: readonly object[]) =>
-    fetch(`${process.env['LOCAL_STACK_CONTROL']}/faults`, {
-      method: 'POST',
-      body: JSON.stringify({ rules }),
-    });
   const action = { type: 'fail', code: 'PERMISSION_DENIED' };
-  assert.ok((await setFaults([{ service: 'pubsub', method: 'GetSubscription', action }])).ok);
+  await setFaults([{ service: 'pubsub', method: 'GetSubscription', action }]);
   t.after(() => setFaults([]));
   const lastTries: unknown[] = [];
   startApp(t).subscribe('pushed', (_, { attempt, isLastTry }) => {
@@ -170,4 +171,29 @@ test('the last try is known without the role to read the subscription, as in a d
   await project.publish('pushed', 1);
   await project.advance('3h');
   assert.deepEqual(lastTries, [20]);
+});
+
+test('apps take turns for each of their subscribers', async (t) => {
+  const runs = [0, 0];
+  for (const index of [0, 1]) {
+    const app = startApp(t);
+    app.subscribe('pushed', () => void (runs[index] += 1));
+    app.subscribe('pushed-later', () => {});
+  }
+  for (const topic of ['pushed', 'pushed-later', 'pushed', 'pushed-later']) {
+    await project.publish(topic, 1);
+    await project.idle();
+  }
+  assert.deepEqual(runs, [1, 1]);
+});
+
+test('pushes start during an injected outage, and continue after a reset', async (t) => {
+  await setFaults([{ service: 'pubsub', action: { type: 'fail', code: 'UNAVAILABLE' } }]);
+  const received: unknown[] = [];
+  startApp(t).subscribe('pushed', (message) => void received.push(message.json()));
+  await control('/reset');
+  await setFaults([]);
+  await project.publish('pushed', 1);
+  await project.idle();
+  assert.deepEqual(received, [1]);
 });

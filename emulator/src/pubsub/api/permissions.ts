@@ -8,7 +8,7 @@ import {
   type MethodRequirements,
 } from '../../iam/guard.ts';
 import type { IamPorts } from '../../iam/methods.ts';
-import type { Registry } from '../registry.ts';
+import type { Registry } from '../registry-operations.ts';
 
 const SUBSCRIPTION_FIELD = 'subscription';
 const CONSUME_REQUIREMENTS = [requirePermission('pubsub.subscriptions.consume', SUBSCRIPTION_FIELD)];

@@ -6,7 +6,7 @@ import { unary, type Log } from '../../edge/unary.ts';
 import { projectPrefix } from '../names.ts';
 import { paginate } from '../paging.ts';
 import { assertPublishable } from '../publish-limits.ts';
-import type { Registry } from '../registry.ts';
+import type { Registry } from '../registry-operations.ts';
 import { assertSchemaExists, validateAndAnnotate } from '../schemas/topic-schema.ts';
 import { applyTopicUpdate, newTopic } from '../settings/topic-config.ts';
 import type { FieldMask, Paging, PubsubMessage, Topic } from '../wire.ts';

@@ -6,7 +6,7 @@
 import type { Clock } from '../../time/clock.ts';
 import { invalidArgument } from '../../edge/status.ts';
 import { toReceivedMessage, type Consumer } from '../delivery/lease.ts';
-import type { Registry } from '../registry.ts';
+import type { Registry } from '../registry-operations.ts';
 import { detachedError, removeCall, notPullableError } from '../subscription-state.ts';
 import type { ReceivedMessage, Subscription } from '../wire.ts';
 

@@ -6,7 +6,7 @@
 import { status } from '@grpc/grpc-js';
 import { invalidArgument, StatusError } from '../../edge/status.ts';
 import { assertAttached } from './pull.ts';
-import type { Registry } from '../registry.ts';
+import type { Registry } from '../registry-operations.ts';
 import { mergeInPublishOrder } from '../delivery/stored-messages.ts';
 import type { Timestamp } from '../wire.ts';
 

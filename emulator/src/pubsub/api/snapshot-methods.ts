@@ -8,7 +8,7 @@ import { paginate } from '../paging.ts';
 import { assertAttached } from './pull.ts';
 import { rejectUnsupportedFields } from '../settings/unsupported-fields.ts';
 import { notUpdatableError, resolveMask } from '../settings/update-mask.ts';
-import type { Registry } from '../registry.ts';
+import type { Registry } from '../registry-operations.ts';
 import { seek, type SeekRequest } from './seek.ts';
 import type { FieldMask, Paging, Snapshot } from '../wire.ts';
 

@@ -13,7 +13,7 @@ import type { DropsAck } from './dropped-acks.ts';
 import { acknowledgeInOrder, type RejectedAckIds } from './exactly-once.ts';
 import { toReceivedMessage, type Consumer, type Lease } from '../delivery/lease.ts';
 import { assertPullable, MAX_MESSAGES, MAX_RESPONSE_BYTES } from './pull.ts';
-import type { Registry } from '../registry.ts';
+import type { Registry } from '../registry-operations.ts';
 import { removeCall, type SubscriptionState } from '../subscription-state.ts';
 import type { Confirmation, StreamingPullRequest, StreamingPullResponse, Subscription } from '../wire.ts';
 

@@ -11,7 +11,7 @@ import { projectPrefix } from '../names.ts';
 import { paginate } from '../paging.ts';
 import { pull, type PullRequest, type PullResponse } from './pull.ts';
 import { envelopeVersion, parsePushConfig } from '../settings/push-config.ts';
-import type { Registry } from '../registry.ts';
+import type { Registry } from '../registry-operations.ts';
 import { snapshotMethods } from './snapshot-methods.ts';
 import { streamingPull, type StreamingPullCall } from './streaming-pull.ts';
 import {

@@ -12,9 +12,6 @@ export type PushHolds = Readonly<{
   hold(url: string): Promise<void>;
   release(url: string): void;
   isHeld(url: string): boolean;
-  /** Keeps the full rate of pushes to a program that always fails, because its test must not wait in real time. */
-  neverSlow(url: string): void;
-  maySlow(url: string): boolean;
   /** Returns a function that removes the pusher. */
   register(pusher: Pusher): () => void;
 }>;
@@ -24,7 +21,6 @@ const MAX_POLLS = 300;
 
 export function createPushHolds(): PushHolds {
   const heldOrigins = new Set<string>();
-  const fullRateOrigins = new Set<string>();
   const pushers = new Set<Pusher>();
   const originOf = (url: string): string => new URL(url).origin;
   const pushersTo = (url: string): Pusher[] => [...pushers].filter(({ origin }) => origin === originOf(url));
@@ -38,8 +34,6 @@ export function createPushHolds(): PushHolds {
       if (heldOrigins.delete(originOf(url))) for (const pusher of pushersTo(url)) pusher.resume();
     },
     isHeld: (url) => heldOrigins.size > 0 && heldOrigins.has(originOf(url)),
-    neverSlow: (url) => void fullRateOrigins.add(originOf(url)),
-    maySlow: (url) => !fullRateOrigins.has(originOf(url)),
     register(pusher) {
       pushers.add(pusher);
       return () => void pushers.delete(pusher);

@@ -53,6 +53,8 @@ export type PushPorts = Readonly<{
   /** If true, one failed push pauses all pushes of the subscription for a while. */
   pushBackoff: boolean;
   pushHolds: PushHolds | undefined;
+  /** If true, failures never slow the pushes, because a test must not wait in real time. */
+  keepsFullRate?: boolean;
 }>;
 
 export function startPush(ports: PushPorts, subscription: () => Subscription, config: PushConfig): Push {
@@ -86,7 +88,7 @@ export function startPush(ports: PushPorts, subscription: () => Subscription, co
   };
   const recordFailure = (lease: Lease, reason: string): void => {
     log(`push of ${lease.entry.message.messageId} to ${config.pushEndpoint} failed: ${reason}`);
-    if (pushHolds?.maySlow(config.pushEndpoint) === false) return;
+    if (ports.keepsFullRate) return;
     failuresInARow += 1;
     if (!isStopped) backoff?.recordNack();
     concurrencyLimit = Math.max(1, Math.floor(concurrencyLimit * 0.75));

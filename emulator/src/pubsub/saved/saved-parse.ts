@@ -18,7 +18,7 @@ import type { UnackedMessage } from '../delivery/backlog.ts';
 import { assertLabels } from '../settings/labels.ts';
 import { assertName, DELETED_TOPIC } from '../names.ts';
 import { messageBytes } from '../publish-limits.ts';
-import type { SavedSubscription } from '../registry.ts';
+import type { SavedSubscription } from '../registry-operations.ts';
 import type { StoredMessage } from '../delivery/stored-messages.ts';
 import { stateReader } from './saved-shape.ts';
 import { assertSavedSchemaExists, parseSchema, type ParsedSchema } from '../schemas/saved-schemas.ts';

@@ -37,7 +37,7 @@ import { savePolicy } from '../../iam/saved-policy.ts';
 import { mapSteps, type Steps } from '../../collections/steps.ts';
 import { largeMap } from '../../collections/large-map.ts';
 import type { Entry } from '../delivery/backlog.ts';
-import type { Registry } from '../registry.ts';
+import type { Registry } from '../registry-operations.ts';
 import { type ParsedPubsub, parsePubsub } from './saved-parse.ts';
 import type { StoredMessage } from '../delivery/stored-messages.ts';
 import { milliseconds, timestampMs } from '../wire.ts';

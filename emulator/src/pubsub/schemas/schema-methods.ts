@@ -4,7 +4,7 @@ import { invalidArgument } from '../../edge/status.ts';
 import { unary, type Log } from '../../edge/unary.ts';
 import { projectPrefix } from '../names.ts';
 import { paginate } from '../paging.ts';
-import type { Registry } from '../registry.ts';
+import type { Registry } from '../registry-operations.ts';
 import type { Paging } from '../wire.ts';
 import {
   validateDefinition,
