@@ -35,7 +35,7 @@ const RETENTION_MS = 8 * 86_400_000;
  */
 const clock = { ...systemClock(), after: (ms: number, run: () => void) => systemClock().after(ms * 20, run) };
 
-function deskOver(t: TestContext, store: string, secrets: object = {}) {
+function deskOver(t: TestContext, store: string, secrets: object = {}, deskClock = clock) {
   const environment = {
     DEDUP_STORE: store,
     SOURCE_SUBSCRIPTION: 'orders',
@@ -45,7 +45,7 @@ function deskOver(t: TestContext, store: string, secrets: object = {}) {
   const file = { version: 1, project, functions: [{ kind: 'dedup', sourceTopic: 'orders', environment }] };
   const desk = openDesk(parseDescription(JSON.stringify(file)), {
     environment: { FIRESTORE_EMULATOR_HOST: host, PUBSUB_EMULATOR_HOST: pubsub, ...secrets },
-    clock,
+    clock: deskClock,
   });
   t.after(desk.close);
   return desk;
@@ -150,6 +150,13 @@ test('lookup reports each state of a claim in Postgres', {
   const database = await claimsDatabase(config, close);
   t.after(database.close);
   await followLife(desk, database.open({ clock }), database.pass);
+
+  // The clock of `dev` can move, but that of Postgres cannot.
+  const movedClock = { ...clock, now: () => clock.now() + 20 * 86_400_000 };
+  const movedDesk = deskOver(t, 'postgres', { POSTGRES_URL: url }, movedClock);
+  const readExpiryMs = async (each: typeof desk) =>
+    Date.parse((await lookUp(each, { dedupId: 'order-1' })).answers[0]!.countsUntil!);
+  assert.ok(Math.abs((await readExpiryMs(movedDesk)) - (await readExpiryMs(desk))) < 60_000);
 
   await database.pool.query('create role stranger login');
   await assertSkipped(

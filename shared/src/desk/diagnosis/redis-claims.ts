@@ -1,5 +1,5 @@
 /** Reads claims, throttle records and server status from Redis. It never writes. */
-import type { Clock } from '../../core/clock.ts';
+import { type Clock, systemClock } from '../../core/clock.ts';
 import { createClaimTimeBudget } from '../../dedup/claim-budget.ts';
 import { redisCalls } from '../../dedup/redis/calls.ts';
 import { connectRedis } from '../../dedup/redis/connection.ts';
@@ -32,11 +32,11 @@ export function openRedis(url: string, clock: Clock) {
       ).map(String);
       if (recordKind === 'absent') return undefined;
       if (recordKind === 'unrecognised') throw unrecognisedRecordError(firstField);
-      const leftMs = Number(firstField);
+      const times = { leftMs: Number(firstField), readMs: systemClock().now() };
       if (recordKind === 'claimed')
-        return { state: 'claimed', leftMs, owner: secondField, fencingToken: thirdField };
+        return { state: 'claimed', ...times, owner: secondField, fencingToken: thirdField };
       const fingerprint = recordKind === 'packed' ? fingerprintOf(secondField) : secondField;
-      return { state: 'done', leftMs, fingerprint, messageId: thirdField };
+      return { state: 'done', ...times, fingerprint, messageId: thirdField };
     },
     async throttle(collectionPrefix: string, id: string) {
       const options = { prefix: throttlePrefixOf(collectionPrefix), clock };
