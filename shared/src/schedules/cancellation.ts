@@ -74,6 +74,10 @@ function withinLimit(runs: readonly FailedRun[]): readonly FailedRun[] {
 const isInFailedRun = ({ failedRuns = [] }: Entry, atMs: number): boolean =>
   failedRuns.some(({ fromMs, toMs }) => Math.floor(fromMs) <= atMs && atMs <= toMs);
 
+/** Whether the cancellation with this version's time stops the retries of the runs that the entry has recorded. */
+export const stopsRetries = (entry: Entry, atMs: number): boolean =>
+  entry.canceledMs === atMs && !isInFailedRun(entry, atMs);
+
 /** Returns the earliest start of a run that left no record, as after a crash, or Infinity if none is apparent. */
 function unrecordedSinceMs({ failedRuns = [] }: Entry, message: Message): number {
   const { attributes, deliveryAttempt = 1, publishTime } = message;

@@ -1,31 +1,67 @@
-/** Tests the retry of a dead letter whose schedule was canceled after it failed. */
+/** Tests the retry of a dead letter whose schedule was canceled or replaced after it failed, and its Look up. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { shortHash } from '../../core/hash.ts';
 import { SCHEDULE_MARK } from '../../core/own-attributes.ts';
 import { deskWorld } from '../../fixtures/desk-world.ts';
+import { recordFailedRun } from '../../schedules/cancellation.ts';
 import { entryId } from '../../schedules/entry.ts';
 
-const MARK = {
-  [SCHEDULE_MARK]: entryId({ consumer: 'shop', source: 'projects/p/subscriptions/shop', key: 'trial' }),
-};
+const OWNER = { consumer: 'shop', source: 'projects/p/subscriptions/shop' };
+const ID = entryId({ ...OWNER, key: 'trial' });
+const MARK = { [SCHEDULE_MARK]: ID };
+const FUNCTION_MARK = { [SCHEDULE_MARK]: `${ID}/${shortHash('d')}`, dedupId: 'd' };
 const CANCEL = { scheduleKey: 'trial', cancel: 'true' };
 const NEXT = { scheduleKey: 'trial', delay: '7d' };
 
-for (const [history, changes, expected] of [
-  ['a cancellation', [CANCEL], 'replaced'],
-  ['a cancellation and a new schedule', [CANCEL, NEXT], 'replaced'],
-  ['a new schedule', [NEXT], 'runs'],
-  ["its handler's own cancellation", [{ ...CANCEL, ...MARK }], 'runs'],
+for (const [history, mark, changes, expected] of [
+  ['no change', MARK, [], 'runs'],
+  ['a cancellation', MARK, [CANCEL], 'replaced'],
+  ['a cancellation and a new schedule', MARK, [CANCEL, NEXT], 'replaced'],
+  ['a new schedule', MARK, [NEXT], 'rescheduled'],
+  ["its handler's own cancellation", MARK, [{ ...CANCEL, ...MARK }], 'rescheduled'],
+  ['a new schedule at a function', FUNCTION_MARK, [NEXT], 'rescheduled'],
+  ['a cancellation at a function', FUNCTION_MARK, [CANCEL], 'rescheduled'],
 ] as const) {
-  test(`after ${history}, the case of a failed reminder is ${expected}, even with force`, async () => {
+  for (const force of [false, true]) {
+    test(`after ${history}, a failed reminder is ${expected} ${force ? 'with' : 'without'} force`, async () => {
+      const world = deskWorld();
+      const { desk, state, run, effects, clock } = world;
+      if (mark === MARK) Object.assign(desk.description.functions[0]!, { kind: 'subscriber' });
+      await world.publish('shop', 'first', NEXT);
+      state.refuse = () => 'BROKEN';
+      await world.publish('shop-return', 'reminder', mark);
+      state.refuse = () => undefined;
+      await clock.advance(1_000);
+      for (const attributes of changes) await world.publish('shop', '', attributes);
+      const { items } = await run('dead-letters relaunch', { consumer: 'shop', force });
+      const isSent = expected === 'runs' || (expected === 'rescheduled' && force);
+      assert.deepEqual([items[0]?.class, effects.length], [expected, Number(isSent)]);
+    });
+  }
+}
+
+for (const [hasFailed, verdict, stateName] of [
+  [true, /^Cancelled at shop: its handler failed at .* no retry runs/, 'cancelled after a failure'],
+  [false, /^Done at shop: .* A cancellation at .* came too late/, 'delivered'],
+] as const) {
+  test(`Look up names the cancellation of a published reminder that ${hasFailed ? 'failed' : 'succeeded'}`, async () => {
     const world = deskWorld();
-    const { desk, state, run, effects } = world;
-    Object.assign(desk.description.functions[0]!, { kind: 'subscriber' });
-    state.refuse = () => 'BROKEN';
-    await world.publish('shop-return', 'reminder', MARK);
-    state.refuse = () => undefined;
-    for (const attributes of changes) await world.publish('shop', '', attributes);
-    const { items } = await run('dead-letters relaunch', { consumer: 'shop', force: true });
-    assert.deepEqual([items[0]?.class, effects.length], [expected, expected === 'runs' ? 1 : 0]);
+    const { ledger, clock, ask } = world;
+    await world.publish('shop', 'reminder', { scheduleKey: 'trial', delay: '1m' });
+    await ledger.change(ID, (entry) => ({ answer: 0, entry: { ...entry!, state: 'delivered' } }));
+    await clock.advance(120_000);
+    const message = { id: '1', data: Buffer.alloc(0), attributes: {}, publishTime: new Date(clock.now()) };
+    if (hasFailed)
+      await ledger.change(
+        ID,
+        recordFailedRun(OWNER, message, () => 0),
+      );
+    await clock.advance(60_000);
+    await world.publish('shop', '', CANCEL);
+    const result = await ask('lookup', { q: 'trial' });
+    assert.match(result.verdict, verdict);
+    assert.doesNotMatch(JSON.stringify(result), /doneAt/);
+    assert.equal((await ask('schedules show', { key: 'trial' })).stateName, stateName);
   });
 }

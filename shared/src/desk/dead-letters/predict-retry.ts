@@ -11,6 +11,7 @@ import { RESEND_PREDICTIONS, predictResend } from './resend.ts';
 import { prepareForRetry } from './resend-message.ts';
 import { type DeadLetter } from './dead-letter.ts';
 import { needsBurst, selectForRetry } from './policies.ts';
+import { describeLaterChange } from './rescheduled.ts';
 import { EXCLUSION_TEXTS } from './selection.ts';
 import { findStandingSend, isAbandoned, readSends } from './sends.ts';
 import { TIED_WITH_NEWEST, tiesWithNewest } from './ties.ts';
@@ -42,6 +43,7 @@ export const PREDICTIONS = {
   ...RESEND_PREDICTIONS,
   unordered: 'Will be delivered without its sequence number, out of order.',
   'already-sent': 'May run twice: Desk has sent it before, and it has not returned to this dead letter.',
+  rescheduled: 'May be outdated: its scheduleKey was scheduled again or cancelled after this message.',
   'delayed-again': 'Has a delay, which would start again.',
   damaged: 'Cannot be retried: the message is lost, so its publisher must send it again.',
   'no-topic': 'Cannot be sent to its consumer only, because that consumer has no return topic.',
@@ -57,6 +59,7 @@ export const PREDICTIONS_WITH_ADVICE = {
   'beyond-records': `${RESEND_PREDICTIONS['beyond-records']} It needs "force" even if it is harmless.`,
   'already-sent': `${PREDICTIONS['already-sent']} Look it up before you use "force".`,
   tied: `${RESEND_PREDICTIONS.tied} With "force", this message wins.`,
+  rescheduled: `${PREDICTIONS.rescheduled} Discard it, or use "force" if it is still wanted, as in a series.`,
   'delayed-again': `${PREDICTIONS['delayed-again']} Set "delay" to original, restart or drop.`,
   'no-topic': `${PREDICTIONS['no-topic']} Name a "topic".`,
 } as const;
@@ -96,6 +99,7 @@ export const FORCEABLE_PREDICTIONS: readonly Prediction['class'][] = [
   'beyond-records',
   'already-sent',
   'tied',
+  'rescheduled',
 ];
 
 export const isIncluded = ({ class: name }: Prediction, { force }: RetryOptions): boolean =>
@@ -142,7 +146,13 @@ export async function predictRetry(
   const hasTie =
     TIEABLE_PREDICTIONS.includes(storePrediction.class) &&
     (await tiesWithNewest(desk, { topic, receiver }, letter, preparedMessage));
-  const resendPrediction = hasTie ? TIED_WITH_NEWEST : storePrediction;
+  const laterChange =
+    storePrediction.class === 'runs' || storePrediction.class === 'unknown'
+      ? await describeLaterChange(desk, letter.consumer, message)
+      : undefined;
+  const changePrediction: Prediction =
+    laterChange === undefined ? storePrediction : { class: 'rescheduled', note: laterChange };
+  const resendPrediction = hasTie ? TIED_WITH_NEWEST : changePrediction;
   // A consumer that acknowledges conflicts would drop it, although it has never run.
   if (recorded?.hasOtherData && letter.reason === 'DEDUP_CONFLICT' && options.force !== true)
     return { class: 'dedup-conflict' };
