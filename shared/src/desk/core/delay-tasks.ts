@@ -49,14 +49,16 @@ export function isTaskOf({ functions }: Description, consumer: DescribedFunction
 export const isRetry = ({ entry, attempt, lastError }: Delayed): boolean =>
   entry === undefined && (attempt > 0 || lastError !== undefined);
 
+/** Whether the task is a retry, a throttled message or a saga's timer. */
+export const isToolkitWait = (task: Delayed): boolean =>
+  isRetry(task) ||
+  ATTRIBUTE.throttleSlot in task.message.attributes ||
+  task.message.attributes[SAGA_ATTRIBUTE.sagaAction] === 'tick';
+
 /** Whether a publisher asked for this wait, and gave it no key. */
 export function isCancellable({ consumer, source }: DescribedFunction, task: Delayed): boolean {
   const { entry, message } = task;
-  const isToolkitWait =
-    isRetry(task) ||
-    ATTRIBUTE.throttleSlot in message.attributes ||
-    message.attributes[SAGA_ATTRIBUTE.sagaAction] === 'tick';
-  if (isToolkitWait) return false;
+  if (isToolkitWait(task)) return false;
   // Under `DELAY_LEDGER: all`, the entry is named after the message. Comparing the names spares a read for each task.
   return (
     entry === undefined ||
