@@ -103,6 +103,6 @@ async function readMetric(clients: Clients, { name, filter }: Chart): Promise<Re
 async function readDeskCount({ desk }: Clients): Promise<Reading> {
   const dedup = desk.description.functions.find(({ kind }) => kind === 'dedup');
   assert.ok(dedup !== undefined, 'The description has no dedup function.');
-  const droppedOf = await readDropped(desk, periodUntilNow(desk, '1h'));
+  const { countsOf: droppedOf } = await readDropped(desk, periodUntilNow(desk, '1h'));
   return { name: "Desk's duplicates", count: droppedOf(dedup.consumer, 'duplicate')?.total ?? 0 };
 }

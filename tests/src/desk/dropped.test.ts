@@ -116,12 +116,22 @@ test("the project's other log-based metrics neither add to the count nor hide it
   assert.partialDeepStrictEqual(overview.result, { functions: [{ droppedDuplicates: 2 }] });
 });
 
+for (const [condition, metrics, cause] of [
+  ['the metric is missing', {}, /no log-based metric/],
+  ['it may not list the metrics', 403, /No permission/],
+  ['it may not read the time series', { [GCLOUD]: 403 }, /No permission/],
+] as const) {
+  test(`the traffic page has no count of dropped messages, and names the cause if ${condition}`, async () => {
+    const { traffic, overview } = await readPages(metrics);
+    const { series: allSeries } = (traffic.result as Traffic).functions[0]!;
+    assert.match(allSeries.find(({ name }) => name === 'duplicate')?.unknown ?? '', cause);
+    assert.doesNotMatch(JSON.stringify(overview), /dropped[A-Z ]|read the metrics/);
+  });
+}
+
 for (const [condition, metrics] of [
-  ['the metric is missing', {}],
   ['the metric has no data', { [GCLOUD]: [] }],
   ['the metric was deleted after it was listed', { [GCLOUD]: 404 }],
-  ['it may not list the metrics', 403],
-  ['it may not read the time series', { [GCLOUD]: 403 }],
 ] as const) {
   test(`Desk shows no dropped messages and no error if ${condition}`, async () => {
     const { traffic, overview } = await readPages(metrics);
