@@ -30,25 +30,52 @@ test('a skip and a fill warn only if the backlog is overdue', async () => {
   assert.match(await readRemarks(), /backlog of shop/);
 });
 
-for (const [sequenceKey, remarkAfterFailure] of [
-  ['k', /outbox status/],
-  ['another', /^$/],
-] as const) {
-  test(`a skip and a fill of k warn of an overdue outbox row of ${sequenceKey}, but only of their own key's failure`, async () => {
-    const { world, readRemarks } = await withGap();
-    const { clock, outbox: store } = world;
-    const message = { topic: topicOf('shop'), data: Buffer.from('1'), attributes: {} };
-    await clock.until(
-      store.transact(async (transaction) =>
-        (await outbox(store).reserve(transaction, { sequenceKey })).add(message),
-      ),
-    );
-    assert.equal(await readRemarks(), '');
-    await clock.advance(120_000);
-    assert.match(await readRemarks(), /outbox status/);
-    const publisher = { publish: () => Promise.reject(new PermanentError('PUBLISH_REFUSED', 'schema')) };
-    await clock.until(relay(store, publisher, { clock, log: silent }).sweep(world.contextOf('shop')));
-    assert.equal((await store.listFailures(1)).streams.length, 1);
-    assert.match(await readRemarks(), remarkAfterFailure);
-  });
+async function addRow({ clock, outbox: store }: ReturnType<typeof deskWorld>, sequenceKey: string) {
+  const message = { topic: topicOf('shop'), data: Buffer.from('1'), attributes: {} };
+  await clock.until(
+    store.transact(async (transaction) =>
+      (await outbox(store).reserve(transaction, { sequenceKey })).add(message),
+    ),
+  );
 }
+
+test("a skip and a fill warn of another key's outbox row while it is overdue, but not of its failure", async () => {
+  const { world, readRemarks } = await withGap();
+  const { clock, outbox: store } = world;
+  await addRow(world, 'another');
+  assert.equal(await readRemarks(), '');
+  await clock.advance(120_000);
+  assert.match(await readRemarks(), /outbox status/);
+  const publisher = { publish: () => Promise.reject(new PermanentError('PUBLISH_REFUSED', 'schema')) };
+  await clock.until(relay(store, publisher, { clock, log: silent }).sweep(world.contextOf('shop')));
+  assert.equal((await store.listFailures(1)).streams.length, 1);
+  assert.equal(await readRemarks(), '');
+});
+
+const skipCaseOf = async ({ ask }: ReturnType<typeof deskWorld>, input = {}) =>
+  (await ask('streams skip', { keys: 'k', ...input })).items[0].class;
+
+test('a skip needs force while a missing number is unpublished in the outbox', async () => {
+  const { world } = await withGap();
+  const { clock, outbox: store } = world;
+  await addRow(world, 'k');
+  assert.deepEqual(
+    [await skipCaseOf(world), await skipCaseOf(world, { force: true })],
+    ['unpublished', 'gap'],
+  );
+  await clock.advance(120_000);
+  const publisher = { publish: async () => 'lost' };
+  await clock.until(relay(store, publisher, { clock, log: silent }).sweep(world.contextOf('shop')));
+  assert.equal(await skipCaseOf(world), 'gap');
+});
+
+test('a failed plain row stops a skip and a fill only if it has the missing number', async () => {
+  const { world } = await withGap();
+  const row = { id: 'r', code: 'PUBLISH_REFUSED', text: 'schema', key: 'k', number: 2 };
+  Object.assign(world.outbox, { listFailures: async () => ({ rows: [row], streams: [] }) });
+  const fill = () => world.ask('streams fill', { key: 'k', number: 2, set: ['lost=yes'] });
+  assert.equal(await skipCaseOf(world), 'unpublished');
+  await assert.rejects(fill(), /outbox skip/);
+  row.number = 4;
+  assert.deepEqual([await skipCaseOf(world), (await fill()).counts.pending], ['gap', 1]);
+});

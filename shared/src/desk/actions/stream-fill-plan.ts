@@ -9,7 +9,7 @@ import { changedResult, definePlanKind, type PlanRun } from '../plans/kind.ts';
 import { predictResend, type ResendReceipt, resendMessage, confirmResend } from '../dead-letters/resend.ts';
 import { withIdentityAttributes } from '../dead-letters/resend-message.ts';
 import { readGapWarnings } from './gap-warnings.ts';
-import { inspectOutboxRange } from './stream-outbox.ts';
+import { describeUnpublishedRow, inspectOutboxRange } from './stream-outbox.ts';
 import { openStream, STREAM_PLAN_DEFAULTS } from './stream-plans.ts';
 
 const FILL_PARAMETERS = {
@@ -42,6 +42,8 @@ async function buildFillMessage(
     return undefined;
   });
   if (rows?.skipped.length === 0) return `the outbox has the original message ${number}: use streams repair`;
+  const unpublished = await describeUnpublishedRow(run.desk, receiver, stream, range).catch(() => undefined);
+  if (unpublished !== undefined) return unpublished;
   const sequenceAttributes = { [ATTRIBUTE.sequenceKey]: key, [ATTRIBUTE.sequence]: String(number) };
   const attributes = { ...parameter.parseAttributes('set', set), ...sequenceAttributes };
   const draftMessage: Message = {
