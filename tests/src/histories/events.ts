@@ -52,7 +52,7 @@ const EVENTS: Readonly<Record<string, Event>> = {
     state.publish(`${name}R`, { data, attributes: { originPublishTime, ...Object.fromEntries(kept) } });
     delete state.deadLetters[name];
   },
-  /** An operator retries a dead letter in Desk, or discards it if the dry run shows it as a duplicate or replaced. */
+  /** An operator retries a dead letter in Desk, or discards it if the dry run shows it as a duplicate or outdated. */
   desk: (state, name, deployment) => retryInDesk(state, name, deployment, false),
   force: (state, name, deployment) => retryInDesk(state, name, deployment, true),
   move: async (_state, _, { desk }) => (await runPlan(desk, MOVE, { keys: ['k'], by: '5s' })).isIncluded,
@@ -83,7 +83,7 @@ async function retryInDesk(
   });
   step.prediction = item.class;
   delete state.deadLetters[name];
-  return item.isIncluded || item.class === 'duplicate' || item.class === 'replaced';
+  return item.isIncluded || ['duplicate', 'replaced', 'rescheduled'].includes(item.class);
 }
 
 async function runPlan(desk: object, kind: typeof MOVE, input: Parameters<typeof parseInput>[1]) {
