@@ -39,7 +39,8 @@ export async function terraform(options: Options = {}): Promise<Terraform | unde
   const folder = join(root, 'terraform');
   await copySources(folder);
   await mkdir(join(root, 'build'));
-  for (const name of ['functions', 'republisher']) await writeFile(join(root, 'build', `${name}.zip`), '');
+  for (const name of ['functions.zip', 'republisher.zip', 'terraform-step.cjs'])
+    await writeFile(join(root, 'build', name), '');
   // Stubs `sleep`, which the modules use to wait for IAM grants. Terraform's output still shows each call.
   await mkdir(join(root, 'bin'));
   await writeFile(join(root, 'bin/sleep'), '#!/bin/sh\n', { mode: 0o755 });
