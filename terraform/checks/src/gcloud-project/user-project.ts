@@ -5,7 +5,7 @@ import type { TestContext } from 'node:test';
 import { addSecret } from '../deploy-command/own-resources.ts';
 import { type UserProject, userProject } from '../deploy-command/user-project.ts';
 import type { Call, Reply } from '../google/call.ts';
-import { googleApis } from '../google/server.ts';
+import { type GoogleApis, googleApis } from '../google/server.ts';
 import type { JsonObject } from '../module.ts';
 import { WITH_APP } from './failure-points.ts';
 import { projects, STAND_IN } from './project.ts';
@@ -36,7 +36,7 @@ function listMonitoring(state: string, { api, method, path }: Call): Reply | und
 export async function withFakeGcloud(
   t: TestContext,
   intercept?: (call: Call) => Reply | undefined,
-): Promise<readonly [UserProject, list: () => string, state: string]> {
+): Promise<readonly [UserProject, list: () => string, state: string, apis: GoogleApis]> {
   const all = await projects();
   const state = await all.project(WITH_APP);
   // The preflight and the plan call the REST APIs themselves.
@@ -57,5 +57,5 @@ export async function withFakeGcloud(
     { ...sha256sum(), gcloud: '#!/usr/bin/env bash\ngcloud "$@"\n' },
   );
   t.after(async () => Promise.all([project.close(), all.close(), apis.close()]));
-  return [project, () => readdirSync(state).join('\n'), state];
+  return [project, () => readdirSync(state).join('\n'), state, apis];
 }

@@ -15,7 +15,7 @@ export type Call = Readonly<{
   origin: string;
 }>;
 
-export type Reply = readonly [status: number, body: JsonObject];
+export type Reply = readonly [status: number, body: JsonObject | readonly JsonObject[]];
 
 export const failure = (code: number, status: string, message: string, details?: Json): Reply => [
   code,

@@ -50,6 +50,8 @@ const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
   'pubsub.subscriptions.modifyPushConfig': ['pubsub.subscriptions.update'],
   'pubsub.subscriptions.seek': ['pubsub.subscriptions.consume', 'pubsub.snapshots.seek'],
   'pubsub.snapshots.create': ['pubsub.snapshots.create', 'pubsub.subscriptions.consume'],
+  'datastore.entities.runQuery': ['datastore.entities.get', 'datastore.entities.list'],
+  'datastore.entities.listCollectionIds': ['datastore.entities.list'],
   'datastore.databases.get': ['datastore.databases.getMetadata'],
 };
 

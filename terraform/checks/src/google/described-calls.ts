@@ -11,7 +11,10 @@ export function assertCallsDescribed(calls: GoogleApis['calls']): void {
     // A function's source goes to a signed URL, which is not part of an API.
     if (path === 'upload') continue;
     // The recorded path is decoded, but an object's name is one segment.
-    const encoded = path.replace(/(?<=^b\/[^/]+\/o\/).+/, encodeURIComponent);
+    const encoded = path
+      .replace(/(?<=^b\/[^/]+\/o\/).+/, encodeURIComponent)
+      // firestore.proto also binds these methods to the root, but the discovery document has only one path for each.
+      .replace(/\/documents(?=:(runQuery|listCollectionIds)$)/, '/documents/collection/document');
     const hasBody = upload === undefined && Object.keys(body).length > 0;
     try {
       assertRequestDescribed({ api, version, method, path: encoded, query, ...(hasBody && { body }) });

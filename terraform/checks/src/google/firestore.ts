@@ -1,4 +1,4 @@
-/** Firestore's REST API: databases, their backup schedules, the index and TTL settings of fields, and whole documents by name. */
+/** Firestore's REST API: databases, their backup schedules, the index and TTL settings of fields, whole documents by name, and ranges of a string field. */
 import {
   alreadyExists,
   failedPrecondition,
@@ -10,9 +10,28 @@ import {
   patched,
   stringOf,
 } from './call.ts';
-import type { Api } from './cloud.ts';
+import { at } from '../facts/values.ts';
+import type { JsonObject } from '../module.ts';
+import type { Api, Cloud, Request } from './cloud.ts';
 import { FIRESTORE_LOCATIONS } from './locations.ts';
-import { save } from './standard-methods.ts';
+import { listReply, save } from './standard-methods.ts';
+
+/** The response is an array. Without a match, its only element has no document. */
+function runQuery(cloud: Cloud, { key, body }: Request): readonly JsonObject[] {
+  const query = objectOf(body['structuredQuery']);
+  const matches = (document: JsonObject, { fieldFilter: filter }: JsonObject): boolean => {
+    const path = stringOf(at(filter, 'field', 'fieldPath')).replaceAll('.', '.mapValue.fields.');
+    const value = at(document, 'fields', ...path.split('.'), 'stringValue');
+    const bound = stringOf(at(filter, 'value', 'stringValue'));
+    return typeof value === 'string' && (at(filter, 'op') === 'LESS_THAN' ? value < bound : value >= bound);
+  };
+  const filters = listOf(objectOf(at(query, 'where', 'compositeFilter'))['filters']);
+  const documents = cloud
+    .children(`${key}/${stringOf(listOf(query['from'])[0]?.['collectionId'])}`)
+    .filter((document) => filters.every((filter) => matches(document, filter)));
+  const readTime = cloud.timestamp();
+  return documents.length === 0 ? [{ readTime }] : documents.map((document) => ({ document, readTime }));
+}
 
 export const firestore: Api = {
   hasOperations: true,
@@ -44,6 +63,11 @@ export const firestore: Api = {
       const schedule = { ...body, name: `${path}/${cloud.nextId()}` };
       cloud.resources.set(`firestore/${schedule.name}`, schedule);
       return [200, schedule];
+    }
+    if (action === 'runQuery') return [200, runQuery(cloud, request)];
+    if (action === 'listCollectionIds') {
+      const names = [...cloud.resources.keys()].filter((name) => name.startsWith(`${key}/`));
+      return listReply('collectionIds', [...new Set(names.map((name) => name.split('/')[6] ?? ''))]);
     }
     if (path.includes('/documents/')) {
       // A patch also inserts, and a delete needs no existing document. Neither starts an operation.

@@ -2,7 +2,7 @@
 import { shellWord } from '../../../input/index.js';
 import type { MessageLossRisk } from '../losses.ts';
 import { describeKeptPause, describeKeptRetention } from '../precautions.ts';
-import type { Plan, ResourceChange } from './plan.ts';
+import { isInForeignModule, type Plan, type ResourceChange } from './plan.ts';
 import { flatten } from './plan-attributes.ts';
 
 /** The `stack` module's variable `kept_subscriptions`. */
@@ -44,14 +44,6 @@ function resumeCommand(project: string, id: string, planned: Settings): string |
   return `gcloud pubsub subscriptions modify-push-config ${id} --push-endpoint=${shellWord(endpoint)} --push-auth-service-account=${account} --push-auth-token-audience=${audience} --project=${project}`;
 }
 
-/** A team's own module may also name a subscription `push`. It has no `kept_subscriptions` that could keep a setting. */
-function isInForeignModule({ configuration }: Plan, { address }: ResourceChange): boolean {
-  let module = configuration?.root_module;
-  for (const [, name = ''] of address.replaceAll(/\[".*?"\]/g, '').matchAll(/\bmodule\.([^.[]+)/g))
-    module = module?.module_calls?.[name]?.module;
-  return module !== undefined && module.variables?.['kept_subscriptions'] === undefined;
-}
-
 type Precaution = Readonly<{ id: string; entry: KeptSubscriptions[string]; planned: Settings }>;
 
 const secondsOf = (duration = ''): number => Number.parseFloat(duration);
@@ -59,8 +51,8 @@ const secondsOf = (duration = ''): number => Number.parseFloat(duration);
 function findPrecautions(plan: Plan, interrupted: KeptSubscriptions = {}): readonly Precaution[] {
   return (plan.resource_changes ?? []).flatMap((resource) => {
     const { before, after } = resource.change;
-    if (!after || !CONSUMER_SUBSCRIPTION.test(resource.address) || isInForeignModule(plan, resource))
-      return [];
+    if (!after || !CONSUMER_SUBSCRIPTION.test(resource.address)) return [];
+    if (isInForeignModule(plan, resource, 'kept_subscriptions')) return [];
     const [live, planned] = [new Map(flatten(before)), new Map(flatten(after))];
     const id = String(after['name']);
     const paused = before ? isPaused(resource, live, planned) : interrupted[id]?.paused === true;

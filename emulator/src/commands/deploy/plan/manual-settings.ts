@@ -1,5 +1,6 @@
 /** Finds the settings that an operator has changed outside Terraform. */
-import { describeResource, type Plan, type ResourceChange } from './plan.ts';
+import type { MessageLossRisk } from '../losses.ts';
+import { describeResource, isInForeignModule, nameOf, type Plan, type ResourceChange } from './plan.ts';
 import { flatten } from './plan-attributes.ts';
 
 /** Terraform has just read the database, and a failed read fails the plan. So a failure never turns recovery off. */
@@ -10,6 +11,24 @@ export function hasRecovery({ resource_changes: changes = [] }: Plan): boolean |
 
 export const isRecoveryOn = (database: Readonly<Record<string, unknown>>): boolean =>
   database['point_in_time_recovery_enablement'] === 'POINT_IN_TIME_RECOVERY_ENABLED';
+
+/** For a team's own Terraform, in which `deploy` cannot pass the database's current setting. */
+export const findEndedRecovery = (plan: Plan): readonly MessageLossRisk[] =>
+  (plan.resource_changes ?? []).flatMap((resource) => {
+    const { before, after } = resource.change;
+    const isOurs =
+      resource.type === 'google_firestore_database' &&
+      !isInForeignModule(plan, resource, 'collection_prefix');
+    if (!isOurs || !before || !after || !isRecoveryOn(before) || isRecoveryOn(after)) return [];
+    return {
+      name: 'stores/firestore',
+      option: 'accept',
+      harm: "discard the database's history",
+      problem: `The plan turns off the point-in-time recovery of the database ${nameOf(resource)}.`,
+      remedy:
+        'Set `point_in_time_recovery = true` in the module, and plan again. If you turn it off on purpose, skip this advice.',
+    };
+  });
 
 /** Returns a warning with each manual setting that the plan overwrites. It has no values, because they can be secret. */
 export function describeRevertedSettings(plan: Plan): readonly string[] {
