@@ -35,7 +35,7 @@ test('readConfig expands short names and applies defaults', () => {
     delay: {
       queues: ['projects/p/locations/us-central1/queues/later'],
       topic: 'projects/p/topics/source',
-      republisher: { service: 'default' },
+      republisher: { service: 'republisher' },
       ledger: 'keys',
       payloads: true,
     },

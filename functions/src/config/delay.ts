@@ -46,7 +46,8 @@ function readRepublisher(environment: Environment): DelayConfig['republisher'] {
   if (url === undefined) {
     if (account !== undefined)
       throw bad('REPUBLISHER_SERVICE_ACCOUNT', account, 'no value, unless REPUBLISHER_URL is set');
-    return { service: service ?? 'default' };
+    // The service of appengine/app.template.yaml. If the app lacks it, Cloud Tasks calls the service `default`.
+    return { service: service ?? 'republisher' };
   }
   if (service !== undefined)
     throw bad('REPUBLISHER_SERVICE', service, 'no value, because REPUBLISHER_URL is set');
