@@ -143,13 +143,13 @@ for (const [title, tool, deployment] of [
     const { apis, messaging, run } = await openProject(t, tool, file);
     await run(LIVE_SYSTEM);
     await run(create);
-    if (tool === 'terraform') {
-      if (!deployment)
-        assert.match(await run(dryRun, 1), /orders-once-push.*label it as in \S+#add-a-function-to-a-live/s);
-      await run(deployment ? label.replace('=true', `$&,pubsub-guarantees-deployment=${deployment}`) : label);
-    }
-    const plan = await run(dryRun);
-    assert.equal(/"orders-once-push" may belong to another program/.test(plan), tool === 'gcloud', plan);
+    const advice =
+      tool === 'gcloud'
+        ? /orders-once-push.*--update-labels=pubsub-guarantees-pending=true/s
+        : /orders-once-push.*label it as in \S+#add-a-function-to-a-live/s;
+    if (!deployment) assert.match(await run(dryRun, 1), advice);
+    await run(deployment ? label.replace('=true', `$&,pubsub-guarantees-deployment=${deployment}`) : label);
+    assert.doesNotMatch(await run(dryRun), /may belong to another program/);
 
     // The stopped workers leave a backlog that is older than the function's subscription, and have handled messages
     // that this subscription has too.
@@ -159,7 +159,8 @@ for (const [title, tool, deployment] of [
     await run(transfer);
     await run(deploy);
     const { labels = {} } = apis.resources.get(`pubsub/${FUNCTION_SUBSCRIPTION}`) ?? {};
-    assert.doesNotMatch(JSON.stringify(labels), /pending/);
+    // With gcloud, the label stays. It has no effect once the function exists.
+    if (tool === 'terraform') assert.doesNotMatch(JSON.stringify(labels), /pending/);
     await run(cleanUp);
 
     await until(

@@ -1,10 +1,10 @@
 /** Tests a second deployment after an edit, with the fake gcloud. gcloud-edits.check.ts tries many more edits. */
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { WITH_APIS } from './gcloud-project/failure-points.ts';
-import { addVersion, contents, projects } from './gcloud-project/project.ts';
+import { contents, projects } from './gcloud-project/project.ts';
 import { withFakeGcloud } from './gcloud-project/user-project.ts';
 
 const CHANNEL = 'projects/demo-project/notificationChannels/1';
@@ -84,20 +84,31 @@ test('the script only warns if it cannot read or extend a shared alert', async (
   }
 });
 
-test('the script names only the topics that the republisher stops allowing', async (t) => {
-  const all = await projects();
-  t.after(all.close);
-  const state = await all.project(WITH_APIS);
-  await addVersion(state, {
-    service: 'republisher',
-    id: 'live',
-    variables: ['DEAD_LETTER_TOPIC'],
-    serves: true,
+for (const platform of ['app-engine', 'cloud-run']) {
+  test(`on ${platform}, the republisher keeps the topic of a function that a run omits`, async (t) => {
+    const all = await projects();
+    t.after(all.close);
+    let state = await all.project(WITH_APIS);
+    const deploy = async (option: string, environment = {}): Promise<string | undefined> => {
+      const ran = await all.run([option, `--republisher=${platform}`, '--no-desk', '--no-monitoring'], {
+        state,
+        environment,
+      });
+      assert.equal(ran.code, 0, ran.err);
+      ({ state } = ran);
+      const file =
+        platform === 'cloud-run'
+          ? 'run republisher'
+          : `app version republisher ${readFileSync(join(state, 'app traffic republisher'), 'utf8').trim()}`;
+      return /ALLOWED_TOPICS(?:=|: ")([^;"]*)/.exec(readFileSync(join(state, file), 'utf8'))?.[1];
+    };
+    const later = '--function=later:delay:orders:due';
+    await deploy('--function=remind:delay:requests:reminders');
+    assert.equal(await deploy(later), 'due,reminders');
+    assert.equal(
+      await deploy(later, { GUARANTEES_CONFIG_CHECKED: '1' }),
+      'due',
+      '`deploy` retires the topic',
+    );
   });
-  writeFileSync(join(state, 'app version republisher live'), '  ALLOWED_TOPICS: "due,reminders"\n', {
-    flag: 'a',
-  });
-  const { code, err } = await all.run(['--function=later:delay:orders:due', '--no-monitoring'], { state });
-  assert.equal(code, 0, err);
-  assert.deepEqual(err.match(/(?<=rejects delayed messages for the topic )\w+/g), ['reminders']);
-});
+}

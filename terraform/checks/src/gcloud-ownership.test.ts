@@ -92,6 +92,7 @@ test('a removed account loses the roles that deploy granted', async (t) => {
 test("without a record, the plan revokes a removed account's database role and names its other roles", async (t) => {
   const { add, deploy } = await open(t);
   add('pubsub topics raw');
+  add('pubsub topics ledger-dead-letters');
   add('pubsub subscriptions ledger-push', '--topic=raw');
   for (const id of ['shop', 'contractor']) add(grantFile('pubsub topics on raw', 'pubsub.publisher', id));
   const title = 'title=guarantees-writers-database';

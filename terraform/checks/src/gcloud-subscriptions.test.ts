@@ -85,6 +85,22 @@ for (const [option, error] of [
   });
 }
 
+test("the script takes over a team's subscription only after the label that its error names", async () => {
+  const state = await all.project(WITH_APIS);
+  const file = join(state, 'pubsub subscriptions once');
+  const settings = '--topic=unique\n--enable-exactly-once-delivery\n';
+  writeFileSync(file, settings);
+  const { code, err, changes } = await all.run(ARGS, { state });
+  assert.deepEqual([code, changes], [1, []]);
+  assert.match(err, /subscription once exists.*:exactly-once/);
+  assert.equal((await all.run([...ARGS, '--destroy'], { state })).code, 0);
+
+  writeFileSync(file, `${settings}--labels=${/--update-labels=(\S+)/.exec(err)?.[1]}\n`);
+  const adopted = await all.run(['--subscription=once:unique:exactly-once'], { state });
+  assert.equal(adopted.code, 0, adopted.err);
+  assert.match((await contents(adopted.state))['pubsub subscriptions once']!, /--enable-exactly-once/);
+});
+
 test('deploy manages a file that has only subscriptions', async (t) => {
   const [project, list, state] = await withFakeGcloud(t);
   const fileOf = (id: string): string => join(state, `pubsub subscriptions ${id}`);

@@ -11,6 +11,7 @@ import {
 import { accountEmail, BUILD_ACCOUNT, REPUBLISHER_TASKS_ROLE } from './gcloud-names.ts';
 import type { GcloudProject } from './gcloud-project.ts';
 import { PAUSED_BY_DESTROY_DOUBLINGS } from '../plan/paused-queues.ts';
+import { PENDING_LABEL } from '../plan/plan.ts';
 
 type Config = DeployTarget['config'];
 type Action = 'deploy' | 'destroy';
@@ -21,7 +22,10 @@ const QUEUE_DOUBLINGS = { delay: 8, wake: 3 } as const;
 const NAME_REMEDY = 'Choose another function name, or deploy without --with gcloud.';
 const TERRAFORM_REMEDY = 'Deploy without --with gcloud, and set `deployment` if this is a second file.';
 
-/** Throws if a resource belongs to another program. Returns a warning for each resource whose owner is unclear. */
+/**
+ * Throws if a resource probably belongs to another program. Returns a warning for each resource that is probably ours,
+ * but unfinished or changed by an operator.
+ */
 export const checkOwnership = async (
   project: GcloudProject,
   config: Config,
@@ -29,8 +33,12 @@ export const checkOwnership = async (
   action: Action,
 ): Promise<readonly string[]> => [
   ...checkInventory(config, inventory, action),
-  ...(await checkQueues(project, config, inventory)),
+  ...(await checkQueues(project, config, inventory, action)),
 ];
+
+/** A deployment creates a function's dead-letter topic before its other resources, and a removal deletes it after them. */
+const wasDeployed = ({ topics, subscriptions }: Inventory, name: string): boolean =>
+  topics.has(`${name}-dead-letters`) || subscriptions.has(`${name}-dead-letters`);
 
 const hasDestination = ({ pushConfig, bigqueryConfig, cloudStorageConfig }: Subscription): boolean =>
   Boolean(pushConfig?.pushEndpoint || bigqueryConfig?.table || cloudStorageConfig?.bucket);
@@ -84,6 +92,14 @@ function checkInventory(config: Config, inventory: Inventory, action: Action): r
       `Warning: the ${resource} may belong to another program, and this deployment overwrites it. If it does, ${remedy}.`,
     );
   };
+  /** An unfinished deployment leaves a pull subscription, which looks like any other. */
+  const reportPullSubscription = (name: string, id: string): void => {
+    if (!wasDeployed(inventory, name))
+      throw new Error(
+        `${config.locate(['functions', name])}: the subscription "${id}" probably serves another program, so nothing was changed. Choose another function name. If the subscription is meant for the function, run: gcloud pubsub subscriptions update ${id} --project=${config.project} --update-labels=${PENDING_LABEL}=true`,
+      );
+    report(['functions', name], `subscription "${id}"`, true);
+  };
   /** In a deployment, the script's preflight reports a subscription of another topic. */
   const checkTopic = (keys: readonly string[], id: string): void => {
     if (action === 'destroy' && hasOtherTopic(subscriptions.get(id), id))
@@ -101,8 +117,10 @@ function checkInventory(config: Config, inventory: Inventory, action: Action): r
     const hasOurAccount = account === accountEmail(config.project, accountId);
     if (basename(builder) === accountEmail(config.project, BUILD_ACCOUNT)) return true;
     if (hasOurAccount && entryPoint === kind) return true;
-    const mayBeDamaged = entryPoint === kind && (!account || topics.has(`${name}-dead-letters`));
-    report(keys, `function "${name}"`, hasOurAccount || mayBeDamaged);
+    // A function whose first build failed has no account.
+    const isUnbuilt = entryPoint === kind && !account;
+    const mayBeDamaged = (entryPoint === kind || hasOurAccount) && wasDeployed(inventory, name);
+    report(keys, `function "${name}"`, isUnbuilt || mayBeDamaged);
     return false;
   };
   for (const each of functions) {
@@ -114,9 +132,8 @@ function checkInventory(config: Config, inventory: Inventory, action: Action): r
     for (const id of ids) {
       const found = subscriptions.get(id);
       if (found === undefined || pushesAs(found, config, `${name}-push`)) continue;
-      // An unfinished deployment leaves a pull subscription, which looks like any other.
-      const isPull = !hasDestination(found);
-      if (!isOurs || !isPull) report(['functions', name], `subscription "${id}"`, isOurs || isPull);
+      if (hasDestination(found)) report(['functions', name], `subscription "${id}"`, isOurs);
+      else if (!isOurs && found.labels?.[PENDING_LABEL] === undefined) reportPullSubscription(name, id);
     }
     for (const id of [...ids.slice(1), `${name}-dead-letters`]) checkTopic(['functions', name], id);
     // A deployment asks for --retire instead. A deployed function's source or filter may have been edited since.
@@ -136,9 +153,11 @@ function checkInventory(config: Config, inventory: Inventory, action: Action): r
 async function checkQueues(
   project: GcloudProject,
   config: Config,
-  { topics }: Inventory,
+  inventory: Inventory,
+  action: Action,
 ): Promise<readonly string[]> {
-  const { republisher, queues } = deriveTopology(config);
+  const { topics } = inventory;
+  const { functions, republisher, queues } = deriveTopology(config);
   const location = `--location=${config.region}`;
   /** Returns the queue's state, unless the queue is missing or has one of our marks. */
   const readUnmarked = async (id: keyof typeof QUEUE_DOUBLINGS): Promise<string | undefined> => {
@@ -158,9 +177,14 @@ async function checkQueues(
     throw new Error(
       `${config.locate(['functions'])}: the queue delay probably serves another program, so nothing was changed. To continue, remove the functions that delay messages, run deploy/gcloud.sh with --queues NAME, or use Terraform and set \`deployment\`. If the queue is meant for the toolkit, run: gcloud tasks queues update delay --project=${project.id} ${location} --max-doublings=${QUEUE_DOUBLINGS.delay}`,
     );
-  return queues.wake !== undefined && (await readUnmarked('wake'))
-    ? [
-        'Warning: the queue wake may belong to another program, and this deployment overwrites it. If it does, run deploy/gcloud.sh with --wake-queue NAME, or use Terraform and set `deployment`.',
-      ]
-    : [];
+  // A removal leaves the queue wake unchanged.
+  if (action === 'destroy' || queues.wake === undefined || !(await readUnmarked('wake'))) return [];
+  const remedy = 'run deploy/gcloud.sh with --wake-queue NAME, or use Terraform and set `deployment`';
+  if (!functions.some(({ name, variables }) => 'WAKE_QUEUE' in variables && wasDeployed(inventory, name)))
+    throw new Error(
+      `${config.locate(['functions'])}: the queue wake probably serves another program, so nothing was changed. To continue, ${remedy}. If the queue is meant for the toolkit, run: gcloud tasks queues update wake --project=${project.id} ${location} --max-doublings=${QUEUE_DOUBLINGS.wake}`,
+    );
+  return [
+    `Warning: the queue wake may belong to another program, and this deployment overwrites it. If it does, ${remedy}.`,
+  ];
 }
