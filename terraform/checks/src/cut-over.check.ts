@@ -166,7 +166,8 @@ for (const [title, tool, deployment] of [
     await until(
       async () => {
         await messaging.work('worker-2');
-        return messaging.isDrained();
+        // The backlog omits a message that is being pushed to the function.
+        return messaging.isDrained() && messaging.handled.length >= messaging.published.length - 2;
       },
       'every subscription is empty',
       50,
