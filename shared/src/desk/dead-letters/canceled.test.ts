@@ -65,3 +65,33 @@ for (const [hasFailed, verdict, stateName] of [
     assert.equal((await ask('schedules show', { key: 'trial' })).stateName, stateName);
   });
 }
+
+test('Look up does not call a reminder done while its handler fails', async () => {
+  const world = deskWorld();
+  const { ledger, clock, ask } = world;
+  await world.publish('shop', 'reminder', { scheduleKey: 'trial', delay: '1m' });
+  await ledger.change(ID, (entry) => ({ answer: 0, entry: { ...entry!, state: 'delivered' } }));
+  await clock.advance(120_000);
+  const message = { id: '1', data: Buffer.alloc(0), attributes: {}, publishTime: new Date(clock.now()) };
+  await ledger.change(
+    ID,
+    recordFailedRun(OWNER, message, () => 0),
+  );
+  assert.match((await ask('lookup', { q: 'trial' })).verdict, /^Unknown at shop: .* last failed at/);
+});
+
+test('a moved reminder is still rescheduled when it is older than the records', async () => {
+  const world = deskWorld();
+  const { desk, state, run, clock } = world;
+  Object.assign(desk.description.functions[0]!, { kind: 'subscriber' });
+  await world.publish('shop', 'first', NEXT);
+  state.refuse = () => 'BROKEN';
+  await world.publish('shop-return', 'reminder', { ...MARK, dedupId: 'd' });
+  state.refuse = () => undefined;
+  await clock.advance(1_000);
+  await world.publish('shop', '', { ...NEXT, delay: '20d' });
+  await clock.advance(9 * 86_400_000);
+  const [item] = (await run('dead-letters relaunch', { consumer: 'shop' })).items;
+  assert.equal(item?.class, 'rescheduled');
+  assert.match(item.note, /older than the records/);
+});

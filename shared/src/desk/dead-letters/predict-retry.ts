@@ -146,12 +146,12 @@ export async function predictRetry(
   const hasTie =
     TIEABLE_PREDICTIONS.includes(storePrediction.class) &&
     (await tiesWithNewest(desk, { topic, receiver }, letter, preparedMessage));
-  const laterChange =
-    storePrediction.class === 'runs' || storePrediction.class === 'unknown'
-      ? await describeLaterChange(desk, letter.consumer, message)
-      : undefined;
+  const laterChange = ['runs', 'unknown', 'beyond-records'].includes(storePrediction.class)
+    ? await describeLaterChange(desk, letter.consumer, message)
+    : undefined;
+  const repeatRisk = storePrediction.class === 'beyond-records' ? ', and it is older than the records' : '';
   const changePrediction: Prediction =
-    laterChange === undefined ? storePrediction : { class: 'rescheduled', note: laterChange };
+    laterChange === undefined ? storePrediction : { class: 'rescheduled', note: laterChange + repeatRisk };
   const resendPrediction = hasTie ? TIED_WITH_NEWEST : changePrediction;
   // A consumer that acknowledges conflicts would drop it, although it has never run.
   if (recorded?.hasOtherData && letter.reason === 'DEDUP_CONFLICT' && options.force !== true)
