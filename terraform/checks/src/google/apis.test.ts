@@ -133,7 +133,7 @@ test('a policy write fails for a new account, for a concurrent change and for an
   status(`POST iam ${P}/serviceAccounts`, { accountId: 'runner' });
   const [, read] = reply(`POST cloudresourcemanager ${P}:getIamPolicy`);
   const members = ['serviceAccount:runner@demo-project.iam.gserviceaccount.com'];
-  const policy = { ...read, bindings: [{ role: 'roles/viewer', members }] };
+  const policy = { ...(read as object), bindings: [{ role: 'roles/viewer', members }] };
   const write = () => status(`POST cloudresourcemanager ${P}:setIamPolicy`, { policy });
   assert.deepEqual([write(), write(), write(), write()], [400, 409, 200, 409]);
 });
