@@ -5,6 +5,7 @@ import { bytesInFlight } from '../receive/bytes-in-flight.ts';
 import { toErrorResponse } from '../receive/fetch-messages.ts';
 import type { Receiver } from '../receive/pubsub.ts';
 import type { Consumer } from './consumer.ts';
+import type { PostponeRedelivery } from './pubsub-transport.ts';
 import { PushReceiver } from './push-receiver.ts';
 import type { Services } from './services.ts';
 
@@ -15,8 +16,7 @@ export type TestProject = Readonly<{
   isPushed(subscription: string): boolean;
   /** Pushes the subscription's messages to `deliver`, until you call the returned function. */
   pushTo(subscription: string, deliver: (request: Request) => Promise<Response>): () => void;
-  /** Adds a wait on the project's clock to a delivery's redelivery. Returns false if the project has no such delivery. */
-  postponeRedelivery(subscription: string, ackId: string, waitMs: number): boolean;
+  postponeRedelivery: PostponeRedelivery;
 }>;
 
 /** The symbol is registered, because a test runner may load more than one copy of the library. */

@@ -8,7 +8,6 @@ import { highestVersion } from '../../schedules/entry.ts';
 import { publishingEntryIdOf } from '../../schedules/mark.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import type { Desk } from '../core/desk.ts';
-import { timeText } from '../diagnosis/status.ts';
 import { firstPublishMs } from './resend-message.ts';
 
 /** Returns a note about the change, or undefined if there is none. Rejects if a store fails. */
@@ -26,7 +25,7 @@ export async function describeLaterChange(
     const { atMs } = highestVersion(entry);
     if (atMs <= firstPublishMs(message)) return undefined;
     const isCanceled = entry.state === 'cancelled' || entry.floor !== undefined;
-    return `its key was ${isCanceled ? 'cancelled' : 'scheduled again'} at ${timeText(atMs)}`;
+    return `its key was ${isCanceled ? 'cancelled' : 'scheduled again'} at ${new Date(atMs).toISOString()}`;
   }
   return undefined;
 }
