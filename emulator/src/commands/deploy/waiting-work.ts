@@ -15,6 +15,7 @@ type QueryResults = readonly Readonly<{ document?: Readonly<{ fields?: Fields }>
 
 /** A stream that holds a message has one of these times. Unlike `held`, they have an index. */
 const STREAM_TIMES = ['waitingSince', 'readyAt', 'blocked.at'];
+const QUEUE_ADVICE = `${DRAIN_ADVICE} A canceled or moved schedule keeps its task until it is due, so skip this advice if "desk delayed list" and "desk schedules list" show that nothing waits.`;
 const MAX_DOCUMENTS = 100;
 /** The names of `--retire` for other components, such as `topics/orders`. */
 const NO_CONSUMER = /^desk$|\//;
@@ -35,7 +36,13 @@ export async function findWaitingWork(
   const queues = retired.delete('republisher') ? listDelayQueues(config) : [];
   const findings = await Promise.all([
     ...queues.map(async (id) =>
-      lossIf(hasTask(reader, config, id), `queues/${id}`, `The queue ${id}`, 'delayed messages'),
+      lossIf(
+        hasTask(reader, config, id),
+        `queues/${id}`,
+        `The queue ${id}`,
+        'delayed messages',
+        QUEUE_ADVICE,
+      ),
     ),
     ...[...retired]
       .filter(isRemoved)
@@ -52,10 +59,11 @@ async function lossIf(
   name: string,
   owner: string,
   work: string,
+  remedy = DRAIN_ADVICE,
 ): Promise<readonly MessageLossRisk[]> {
   try {
     if (!(await check)) return [];
-    return [{ name, option: 'accept', problem: `${owner} still has ${work}.`, remedy: DRAIN_ADVICE }];
+    return [{ name, option: 'accept', problem: `${owner} still has ${work}.`, remedy }];
   } catch (error) {
     const cause = (error as Error).message.replace(/^Cannot read \S+ |\n.*/gs, '');
     const problem = `${owner} may still have ${work}, which cannot be read. ${cause}`;
