@@ -5,7 +5,7 @@ import { WITH_APIS } from './gcloud-project/failure-points.ts';
 import { addVersion, contents, type Faults, projects, type Ran } from './gcloud-project/project.ts';
 
 const ARGS = ['--function=later:delay:orders:due', '--app-engine-service=default', '--no-monitoring'];
-const REPUBLISHER = ['ALLOWED_TOPICS', 'DEAD_LETTER_TOPIC'];
+const REPUBLISHER = ['ALLOWED_TOPICS=due', 'DEAD_LETTER_TOPIC'];
 const service = 'default';
 
 const all = await projects();

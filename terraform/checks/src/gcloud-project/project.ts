@@ -107,13 +107,17 @@ export async function addVersion(
   version: Readonly<{
     service: string;
     id: string;
+    /** `NAME=VALUE`, or a name if the value does not matter. */
     variables: readonly string[];
     age?: number;
     serves?: boolean;
   }>,
 ): Promise<void> {
   const { service, id, variables, age = 1, serves = false } = version;
-  const lines = [-age, ...variables.map((name) => `  ${name}: "1"`)];
+  const lines = [
+    -age,
+    ...variables.map((each) => each.split('=')).map(([name, value = '1']) => `  ${name}: "${value}"`),
+  ];
   await writeFile(join(state, `app version ${service} ${id}`), `${lines.join('\n')}\n`);
   if (serves) await writeFile(join(state, `app traffic ${service}`), `${id}\n`);
 }
