@@ -11,7 +11,8 @@
  */
 import { type Message, PubSub } from '@google-cloud/pubsub';
 
-const DEAD_LETTER_ATTRIBUTE = /^(deadLetter(Reason|Error|Consumer|Source)|CloudPubSubDeadLetter.*)$/;
+const DEAD_LETTER_ATTRIBUTE =
+  /^(retryChain|deadLetter(Reason|Error|Consumer|Source)|CloudPubSubDeadLetter.*)$/;
 
 const [subscription, topic] = process.argv.slice(2);
 if (subscription === undefined || topic === undefined)
