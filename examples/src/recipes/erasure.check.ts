@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { inflateRawSync } from 'node:zlib';
 import { type DocumentReference, FieldValue, Firestore, type Timestamp } from '@google-cloud/firestore';
 import { systemClock } from 'pubsub-guarantees';
 import { parseDescription, perform } from 'pubsub-guarantees/desk';
@@ -107,7 +108,9 @@ async function* searchDocuments(parent: Firestore | DocumentReference, text: str
     for (const reference of await collection.listDocuments()) {
       const document = await reference.get();
       const expiresAtMs = (document.get('expiresAt') as Timestamp | null)?.toMillis() ?? Infinity;
-      if (contains(document.data(), text))
+      // A stream's inline messages are compressed.
+      const inline = document.get('inline') as unknown;
+      if (contains([document.data(), Buffer.isBuffer(inline) && inflateRawSync(inline)], text))
         yield { location: `\`${collection.id.replace(PREFIX, '')}\``, name: reference.path, expiresAtMs };
       yield* searchDocuments(reference, text);
     }
