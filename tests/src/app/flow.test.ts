@@ -99,6 +99,8 @@ for (const delivery of ['pull', 'push'] as const) {
         'sync',
         (message) => (starts[message.json<{ account: 'busy' | 'quiet' }>().account] += 1),
       );
+      // The port opens after the check for eviction, and a frozen clock never retries a refused push.
+      await app.ready();
       for (const account of [...Array(6).fill('busy'), 'quiet']) await app.publish('events', { account });
       await settled(4);
       assert.deepEqual(starts, { busy: 2, quiet: 1 });
