@@ -169,6 +169,27 @@ for (const [name, open] of servers) {
       assert.equal((await store.listFailures(9)).rows.length, 1);
     });
 
+    test('the search for unpublished rows finds pending, retried and failed rows, but no sent row', async (t) => {
+      const { store, log, create, sweepAfter } = await setUp(t, open);
+      const add = (sequence: string, fields = {}) =>
+        create(sequence, { attributes: { sequenceKey: 'k', sequence }, ...fields });
+      await Promise.all([add('1', { pendingAt: undefined }), add('2', { topic: 'short' }), add('3')]);
+      const publish = () => Promise.reject(new TransientError('PUBLISH_FAILED', 'denied'));
+      await sweepAfter(WRITER_LEASE_MS + 1_000, relay(store, { publish }, { log }));
+      await Promise.all([add('4'), create('unnumbered')]);
+      const { rows, isComplete } = await store.listUnpublishedPlainRows!(4);
+      assert.equal(isComplete, true);
+      assert.deepEqual(
+        rows.toSorted((a, b) => a.number - b.number),
+        [
+          { key: 'k', number: 2, isFailed: true },
+          { key: 'k', number: 3, isFailed: false, topic: TOPIC },
+          { key: 'k', number: 4, isFailed: false, topic: TOPIC },
+        ],
+      );
+      assert.equal((await store.listUnpublishedPlainRows!(3)).isComplete, false);
+    });
+
     test('the error about a bare timestamp names the row, and its advice publishes the row', async (t) => {
       const { rows, store, log, create, sweepAfter } = await setUp(t, open);
       await create('a', { pendingAt: FieldValue.serverTimestamp() });
@@ -181,6 +202,18 @@ for (const [name, open] of servers) {
     });
   });
 }
+
+test('the search for unpublished rows reads every page, although the rows have one due time', async (t) => {
+  const { firestore, rows, store } = await setUp(t, openLocal);
+  const [batch, pendingAt] = [firestore.batch(), { s000: new Date() }];
+  for (let number = 1; number <= 501; number += 1) {
+    const attributes = { sequenceKey: 'k', sequence: String(number) };
+    batch.create(rows.doc(`event-${number}`), { topic: TOPIC, data: '', attributes, pendingAt });
+  }
+  await batch.commit();
+  const found = await store.listUnpublishedPlainRows!(1_000);
+  assert.deepEqual([found.rows.length, new Set(found.rows.map(({ number }) => number)).size], [501, 501]);
+});
 
 test('the upgrade leaves a plain row unchanged, and reports no problem', async (t) => {
   const { firestore, prefix, rows, create } = await setUp(t, openLocal);

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { mock, test } from 'node:test';
 import { PermanentError } from '../../core/errors.ts';
 import { silent } from '../../core/log.ts';
 import { deskWorld, topicOf } from '../../fixtures/desk-world.ts';
 import { outbox } from '../../outbox/outbox.ts';
+import type { UnpublishedPlainRow } from '../../outbox/outbox-store.ts';
 import { relay } from '../../outbox/relay.ts';
 
 async function withGap() {
@@ -69,13 +70,63 @@ test('a skip needs force while a missing number is unpublished in the outbox', a
   assert.equal(await skipCaseOf(world), 'gap');
 });
 
-test('a failed plain row stops a skip and a fill only if it has the missing number', async () => {
+/** The in-memory outbox has no plain rows. `state` is the result of the search. By default, its row has the missing number. */
+async function withPlainRow(fields: Partial<UnpublishedPlainRow> = {}) {
   const { world } = await withGap();
-  const row = { id: 'r', code: 'PUBLISH_REFUSED', text: 'schema', key: 'k', number: 2 };
-  Object.assign(world.outbox, { listFailures: async () => ({ rows: [row], streams: [] }) });
+  const row = { key: 'k', number: 2, topic: topicOf('shop'), isFailed: false, ...fields };
+  const state = { rows: [row], isComplete: true };
+  const search = mock.fn(async () => state);
+  Object.assign(world.outbox, { listUnpublishedPlainRows: search });
   const fill = () => world.ask('streams fill', { key: 'k', number: 2, set: ['lost=yes'] });
+  return { world, state, search, fill };
+}
+
+for (const [title, fields, advice] of [
+  ['a pending plain row', {}, /number 2 waits in the outbox.*outbox: true/],
+  ['a failed plain row', { isFailed: true }, /outbox skip/],
+  ['a failed plain row without a valid topic', { isFailed: true, topic: undefined }, /outbox skip/],
+] as const) {
+  test(`${title} stops a skip and a fill of its number`, async () => {
+    const { world, fill } = await withPlainRow(fields);
+    assert.equal(await skipCaseOf(world), 'unpublished');
+    await assert.rejects(fill(), advice);
+  });
+}
+
+for (const fields of [{ key: 'other' }, { number: 4 }, { topic: topicOf('other'), isFailed: true }]) {
+  test(`a plain row with ${JSON.stringify(fields)} stops neither a skip nor a fill`, async () => {
+    const { world, fill } = await withPlainRow(fields);
+    assert.deepEqual([await skipCaseOf(world), (await fill()).counts.pending], ['gap', 1]);
+  });
+}
+
+test("a plain row stops a skip if a function forwards its topic to the consumer's topic", async () => {
+  const { world } = await withPlainRow({ topic: topicOf('plain') });
+  Object.assign(world.desk.description.functions[1], { targetTopic: topicOf('shop') });
   assert.equal(await skipCaseOf(world), 'unpublished');
-  await assert.rejects(fill(), /outbox skip/);
-  row.number = 4;
-  assert.deepEqual([await skipCaseOf(world), (await fill()).counts.pending], ['gap', 1]);
+});
+
+test('an outbox that is too full to search stops a fill, and a skip without force', async () => {
+  const { world, state, fill } = await withPlainRow({ key: 'other' });
+  state.isComplete = false;
+  await assert.rejects(fill(), /over 10000 unpublished rows/);
+  assert.deepEqual(
+    [await skipCaseOf(world), await skipCaseOf(world, { force: true })],
+    ['unpublished', 'gap'],
+  );
+});
+
+test('a failed search for plain rows does not count as an empty outbox', async () => {
+  const { world, search, fill } = await withPlainRow();
+  search.mock.mockImplementation(() => Promise.reject(new PermanentError('NOT_READABLE', 'denied')));
+  await assert.rejects(fill(), /denied/);
+  await assert.rejects(skipCaseOf(world), /denied/);
+});
+
+test('a skip of several streams searches the plain rows once', async () => {
+  const { world, search } = await withPlainRow();
+  await world.publish('shop', '3', { sequenceKey: 'other', sequence: '3' });
+  const { items } = await world.ask('streams skip', { state: 'waiting' });
+  assert.deepEqual(items.map((item) => item.class).toSorted(), ['gap', 'unpublished']);
+  assert.equal(search.mock.callCount(), 1);
 });

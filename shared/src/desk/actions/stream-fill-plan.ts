@@ -9,8 +9,9 @@ import { changedResult, definePlanKind, type PlanRun } from '../plans/kind.ts';
 import { predictResend, type ResendReceipt, resendMessage, confirmResend } from '../dead-letters/resend.ts';
 import { withIdentityAttributes } from '../dead-letters/resend-message.ts';
 import { readGapWarnings } from './gap-warnings.ts';
-import { describeUnpublishedRow, inspectOutboxRange } from './stream-outbox.ts';
+import { inspectOutboxRange } from './stream-outbox.ts';
 import { openStream, STREAM_PLAN_DEFAULTS } from './stream-plans.ts';
+import { createUnpublishedRowCheck } from './unpublished-rows.ts';
 
 const FILL_PARAMETERS = {
   key: parameter.required(parameter.text('the sequenceKey of the stream')),
@@ -42,7 +43,7 @@ async function buildFillMessage(
     return undefined;
   });
   if (rows?.skipped.length === 0) return `the outbox has the original message ${number}: use streams repair`;
-  const unpublished = await describeUnpublishedRow(run.desk, receiver, stream, range).catch(() => undefined);
+  const unpublished = await createUnpublishedRowCheck(run.desk, receiver)(stream, range);
   if (unpublished !== undefined) return unpublished;
   const sequenceAttributes = { [ATTRIBUTE.sequenceKey]: key, [ATTRIBUTE.sequence]: String(number) };
   const attributes = { ...parameter.parseAttributes('set', set), ...sequenceAttributes };

@@ -11,11 +11,10 @@ import type { DescribedFunction } from '../core/description.ts';
 import type { Desk } from '../core/desk.ts';
 
 type OutboxStream = Readonly<{ outbox: RelayStore; ref: StreamRef }>;
-type NumberRange = Readonly<{ from: number; to: number }>;
+export type NumberRange = Readonly<{ from: number; to: number }>;
 
 /** The relay's page size. Each row may hold 1 MB. */
 const PAGE_SIZE = 25;
-export const MAX_READ_FAILURES = 1_000;
 
 /** Firestore and Postgres can both have the key, for example after a move. The stream's epoch then decides. */
 export async function findOutboxStream(
@@ -52,28 +51,6 @@ export async function inspectOutboxRange(
     lastNumber = rows.at(-1)?.place.number ?? to;
   }
   return { skipped, topics };
-}
-
-/** Describes a pending or failed row in the range. It cannot find a pending plain row, which no query selects by key. */
-export async function describeUnpublishedRow(
-  desk: Desk,
-  receiver: DescribedFunction,
-  details: StreamDetails,
-  { from, to }: NumberRange,
-): Promise<string | undefined> {
-  const { rows } = await desk.storesOf(receiver).outbox.listFailures(MAX_READ_FAILURES);
-  const failedRow = rows.find(
-    ({ key, number = -1 }) => key === details.key && number >= from && number <= to,
-  );
-  if (failedRow)
-    return `number ${failedRow.number} is a failed outbox row: use outbox reopen or outbox skip first`;
-  const stream = await findOutboxStream(desk, receiver, details);
-  if (stream === undefined) return undefined;
-  const sent = (await stream.outbox.readStream(stream.ref)).state?.sent ?? 0;
-  const [row] = await stream.outbox.after(stream.ref, Math.max(from - 1, sent), 1);
-  return row && !row.isSent && row.place.number <= to
-    ? `number ${row.place.number} waits in the outbox`
-    : undefined;
 }
 
 /** A deployed Desk cannot publish to a subscriber's own topic. A row of another topic must not bypass that topic. */
