@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
 import { fullOnly } from 'pubsub-guarantees/src/fixtures/depth.ts';
+import { taskTo } from './deploy-command/delay-task.ts';
 import { userProject } from './deploy-command/without-desk.ts';
 import { googleApis, needsProvider } from './google/server.ts';
 
@@ -57,6 +58,16 @@ describe('deploy with added queues', { skip: fullOnly.skip || needsProvider.skip
       assert.notEqual(code, 0);
       assert.match(output, /nothing was deployed.*falls from 3 .*30 days/s);
     }
+  });
+
+  test("--retire stops at a renamed subscriber's task in an added queue", async (t) => {
+    const task = 'cloudtasks/projects/demo-project/locations/europe-west1/queues/delay3-shop2/tasks/one';
+    apis.resources.set(task, taskTo('billing-return'));
+    t.after(() => apis.resources.delete(task));
+    const renamed = configOf(3).replace('"billing"', '"invoices"');
+    const { code, output } = await project.deploy(renamed, { dryRun: true, retire: ['billing'] });
+    assert.equal(code, 1, output);
+    assert.match(output, /"billing" still has delayed messages.*--retire billing --accept billing$/ms);
   });
 
   test('retiring the republisher keeps every queue', async () => {

@@ -1,7 +1,6 @@
 /**
  * Finds the acknowledged messages that `--retire` would strand: the republisher's tasks, and a removed consumer's held
- * messages and schedules. A delayed message without a schedule exists only as a task, and finding its consumer would
- * mean downloading every task.
+ * messages and schedules.
  */
 import { hash } from 'node:crypto';
 import { qualifyName } from '../../config-loader/index.ts';
@@ -54,7 +53,8 @@ export async function findWaitingWork(
   return findings.flat();
 }
 
-async function lossIf(
+/** A failed `check` is a loss too, so that it does not count as empty. */
+export async function lossIf(
   check: Promise<boolean>,
   name: string,
   owner: string,
@@ -72,7 +72,7 @@ async function lossIf(
 }
 
 /** The number of queues cannot fall, so the file names every deployed queue. */
-const listDelayQueues = (config: Config): readonly string[] =>
+export const listDelayQueues = (config: Config): readonly string[] =>
   Array.from({ length: config.republisher.queues ?? 1 }, (_, index) =>
     qualifyName(`delay${index === 0 ? '' : index + 1}`, config),
   );

@@ -13,7 +13,7 @@ const BACKOFFS_MS = [1_000, 4_000, 15_000, 45_000];
 
 /** A scan cannot be resumed, so it repeats a failed call until the monotonic `deadline`. */
 export async function* readQueue(
-  { cloud, clock }: Desk,
+  { cloud, clock }: Pick<Desk, 'cloud' | 'clock'>,
   queue: string,
   deadline: number,
 ): AsyncGenerator<TaskPage> {

@@ -1,16 +1,20 @@
 /** Tests that `--retire` and `--destroy` stop at stored work. Both tools make the same calls for that. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { scanDelayedTopics } from 'pubsub-guarantees/src/cli/deploy-tasks.ts';
 import { hashOf } from 'pubsub-guarantees/src/core/hash.ts';
 import { dueIndexKey } from 'pubsub-guarantees/src/core/shards.ts';
 import { toSortableTime } from 'pubsub-guarantees/src/order/firestore/times.ts';
 import { GoogleProject } from '../../../../emulator/src/commands/deploy/google/google-project.ts';
+import { compareLayouts, type DeploymentLayout } from '../../../../emulator/src/commands/deploy/losses.ts';
+import { findStrandedTasks } from '../../../../emulator/src/commands/deploy/stranded-tasks.ts';
 import { findWaitingWork } from '../../../../emulator/src/commands/deploy/waiting-work.ts';
 import { load } from '../../../../emulator/src/config-loader/config-fixture.ts';
 import { NO_DOCUMENTS } from '../../../../tests/src/desk/discovery.ts';
 import { failure } from '../google/call.ts';
 import { assertCallsDescribed } from '../google/described-calls.ts';
 import { googleApis } from '../google/server.ts';
+import { taskTo } from './delay-task.ts';
 import { withFakeGcloud } from './without-desk.ts';
 
 const DATABASE = 'firestore/projects/demo-project/databases/pubsub-guarantees';
@@ -26,6 +30,85 @@ const holding = (count: number, fields: object) => ({
 const SCHEDULE = `${DATABASE}/documents/pubsub-guarantees-schedules/one`;
 const scheduleOf = (consumer: string) => ({
   fields: { sweep: { stringValue: dueIndexKey('one', consumer, 1, 16) } },
+});
+
+test('a removal is checked for tasks if the republisher stays', async (t) => {
+  let isDenied = false;
+  const apis = await googleApis(() => (isDenied ? failure(403, 'PERMISSION_DENIED', 'Denied.') : undefined));
+  t.after(async () => apis.close());
+  const { origin } = new URL(apis.environment['GOOGLE_PUBSUB_CUSTOM_ENDPOINT']!);
+  const google = new GoogleProject('demo-project', {
+    getToken: async () => 'made-up-token',
+    customEndpoint: (api, version) => `${origin}/${api}/${version}/`,
+  });
+  const location = { project: 'demo-project', region: 'europe-west1' };
+  const config = {
+    ...load('republisher: { queues: 2 }\nfunctions: { kept: { kind: delay, from: raw, to: shared } }'),
+    ...location,
+  };
+  const after = {
+    ...location,
+    database: 'd',
+    prefix: 'p',
+    republisher: 'Cloud Run',
+    functions: {},
+    subscribers: {},
+  };
+  const before = {
+    ...after,
+    functions: {
+      once: { kind: 'dedup', from: 'raw', to: 'clean' },
+      renamed: { kind: 'delay', from: 'raw', to: 'shared' },
+      later: { kind: 'delay', from: 'raw', to: 'due' },
+      all: { kind: 'pipeline', from: 'events', to: 'clean' },
+      throttled: { kind: 'fifo', from: 'raw', to: 'clean', returns: true },
+    },
+    subscribers: { audit: { topic: 'raw' }, billing: { topic: 'raw', later: true } },
+  } as DeploymentLayout;
+  const find = async (...names: string[]) =>
+    (await findStrandedTasks(google, config, compareLayouts(before, after), names, scanDelayedTopics)).map(
+      ({ option, name, problem }) => `--${option} ${name}: ${problem}`,
+    );
+  const stranded = (name: string): string => `--accept ${name}: "${name}" still has delayed messages.`;
+
+  await t.test('a consumer without delays, or whose topic stays allowed, causes no read', async () => {
+    assert.deepEqual([await find(), await find('once', 'audit', 'renamed')], [[], []]);
+    assert.equal(apis.calls.length, 0);
+  });
+
+  await t.test("another topic's task, a schedule's task and a foreign task pass", async () => {
+    apis.resources.set(`${QUEUES}/delay/tasks/other`, taskTo('shared'));
+    apis.resources.set(
+      `${QUEUES}/delay/tasks/schedule`,
+      taskTo('due', { entry: { id: 'e', generation: 'g' } }),
+    );
+    apis.resources.set(`${QUEUES}/delay/tasks/foreign`, {});
+    assert.deepEqual(await find('later', 'all', 'throttled', 'billing'), []);
+  });
+
+  await t.test('each retired consumer with a task is named', async () => {
+    apis.resources.set(`${QUEUES}/delay/tasks/due`, taskTo('due'));
+    for (const id of ['events', 'throttled-return', 'billing-return'])
+      apis.resources.set(`${QUEUES}/delay2/tasks/${id}`, taskTo(id));
+    const names = ['later', 'all', 'throttled', 'billing'];
+    assert.deepEqual(await find(...names), names.map(stranded));
+  });
+
+  await t.test('the search ends at the first stranded task', async () => {
+    const callCount = apis.calls.length;
+    assert.deepEqual(await find('later'), [stranded('later')]);
+    assert.equal(apis.calls.length, callCount + 1);
+  });
+
+  await t.test('Google describes the calls', { skip: NO_DOCUMENTS }, () => assertCallsDescribed(apis.calls));
+
+  await t.test('a denied read does not count as empty', async () => {
+    isDenied = true;
+    assert.match(
+      (await find('later')).join(),
+      /^--accept later: .* may still have delayed messages, .*Denied\./,
+    );
+  });
 });
 
 test('a removal is checked for stored work', async (t) => {
@@ -102,7 +185,20 @@ subscriptions: { invoices: { topic: clean } }
     assert.equal(code, expectedCode, output);
     return output;
   };
-  await deploy(0, {}, ', later: { kind: delay, from: reminders, to: clean }');
+  const later = ', later: { kind: delay, from: reminders, to: clean }';
+  await deploy(0, {}, `${later}, nudges: { kind: delay, from: reminders, to: raw }`);
+
+  await t.test("--retire stops at the function's task although the republisher stays", async () => {
+    apis.resources.set(`${QUEUES}/delay/tasks/one`, taskTo('raw'));
+    const before = list();
+    assert.match(
+      await deploy(1, { retire: ['nudges'] }, later),
+      /"nudges" still has delayed messages.*--retire nudges --accept nudges$/ms,
+    );
+    assert.equal(list(), before);
+    await deploy(0, { retire: ['nudges'], accept: ['nudges'] }, later);
+    assert.doesNotMatch(list(), /^functions nudges$/m);
+  });
 
   await t.test('--retire stops at a schedule and a task', async () => {
     apis.resources.set(SCHEDULE, scheduleOf('later')).set(`${QUEUES}/delay/tasks/one`, {});

@@ -19,8 +19,10 @@ const CHECKOUT = join(import.meta.dirname, '../../../..');
 const programOf = (checkout: string): string => `
 import { readFileSync } from 'node:fs';
 import { runDeploy } from ${JSON.stringify(pathToFileURL(join(checkout, 'emulator/src/commands/deploy/index.ts')).href)};
+const scanDelayedTopics = async (...args) =>
+  (await import(${JSON.stringify(pathToFileURL(join(CHECKOUT, 'shared/src/cli/deploy-tasks.ts')).href)})).scanDelayedTopics(...args);
 const doctor = async (file) => (console.log('doctor:', JSON.parse(readFileSync(file)).project), 0);
-process.exitCode = await runDeploy({ ...JSON.parse(process.argv[1]), doctor }).catch((error) => {
+process.exitCode = await runDeploy({ ...JSON.parse(process.argv[1]), doctor, scanDelayedTopics }).catch((error) => {
   console.error('error:', error.message);
   return 1;
 });`;
