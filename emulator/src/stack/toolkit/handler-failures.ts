@@ -56,12 +56,13 @@ export function handlerFailures({
       ...inDelayQueue(consumer),
       ...subscriptions
         .flatMap((name) => pubsub?.waiting(name, MAX_MESSAGES) ?? [])
-        .flatMap(({ message: { messageId, attributes }, failures: failureCount }) => {
+        .flatMap(({ message: { messageId, attributes }, publishTimeMs, failures: failureCount }) => {
           const failure = failures.get(keyOf(consumer, messageId));
           // Report the error only if this message has failed at least once. Message IDs are reused after a reset, so
           // the error could belong to an older message.
           if (failure === undefined || failureCount === 0) return [];
-          return [{ messageId, dedupId: attributes['dedupId'], failures: failureCount, ...failure }];
+          const nacked = { attributes, publishTimeMs };
+          return [{ messageId, dedupId: attributes['dedupId'], nacked, failures: failureCount, ...failure }];
         }),
     ],
   };

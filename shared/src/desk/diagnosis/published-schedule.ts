@@ -1,6 +1,9 @@
 /** The status of a schedule whose message was published, and then failed or was canceled. */
-import { stopsRetries } from '../../schedules/cancellation.ts';
+import type { Message } from '../../core/message.ts';
+import { stopsRetries, wasCanceled } from '../../schedules/cancellation.ts';
 import type { Entry } from '../../schedules/entry.ts';
+import type { DescribedFunction } from '../core/description.ts';
+import type { Desk } from '../core/desk.ts';
 import { isoTime, type Status, timeText } from './status.ts';
 
 /** Returns undefined for any other entry. A cancellation overwrites the time of the publish, so there is no `doneAt`. */
@@ -11,7 +14,7 @@ export function statusAfterPublish(entry: Entry): Status | undefined {
   if (floor === undefined) {
     if (failedMs === undefined) return undefined;
     const text = `It was published, and its handler last failed at ${timeText(failedMs)}. To see whether a retry has succeeded, look up its dedupId or read your log.`;
-    return { state: 'unknown', text, since: isoTime(failedMs) };
+    return { state: 'unknown', text, since: isoTime(failedMs), publishedAt: isoTime(entry.version.atMs) };
   }
   const [since, canceledAt] = [isoTime(floor.atMs), timeText(floor.atMs)];
   if (failedMs === undefined) {
@@ -24,3 +27,31 @@ export function statusAfterPublish(entry: Entry): Status | undefined {
   const text = `Its handler failed at ${timeText(failedMs)}. It was cancelled at ${canceledAt}, ${effect}. Only your log shows whether a retry succeeded.`;
   return { state: 'cancelled', text, since };
 }
+
+export const CANCELED_RETRY_TEXT = 'Its schedule was cancelled after it failed, so no retry runs.';
+
+/**
+ * A cancellation leaves a retry in its queue or subscription. Returns whether the subscriber will drop `nextDelivery`, by
+ * the rule of delay/canceled-retries.ts. Rejects if the ledger fails.
+ */
+export async function isRetryCanceled(
+  desk: Desk,
+  consumerConfig: DescribedFunction,
+  nextDelivery: Message,
+): Promise<boolean> {
+  const { kind, delays, environment } = consumerConfig;
+  if (kind !== 'subscriber' || delays === undefined || environment['DEBOUNCE_KEY']) return false;
+  return wasCanceled(desk.storesOf(consumerConfig).ledger, consumerConfig, nextDelivery);
+}
+
+/**
+ * Whether the status is the unknown result of a failed reminder that has a dead letter. The ledger records neither that
+ * nor its retry, so the dead letter's history replaces the status. The first publish tells the reminders of a key apart.
+ */
+export const isExplainedByDeadLetter = (
+  { consumer, state, publishedAt }: Status & Readonly<{ consumer: string }>,
+  letters: readonly Readonly<{ consumer: string; publishedAt: string | undefined }>[],
+): boolean =>
+  state === 'unknown' &&
+  publishedAt !== undefined &&
+  letters.some((letter) => letter.consumer === consumer && letter.publishedAt === publishedAt);
