@@ -117,8 +117,9 @@ async function draftAndApplyPlan(
 
 /** Rejects if the retry would not send the message. Otherwise returns the input of its plan. */
 async function checkRetry(desk: Desk, letter: DeadLetter, message: Message, options: RetryOptions) {
-  const prediction: Prediction = await dryRunRetry(desk, letter, message, options);
-  if (!isIncluded(prediction, options))
+  const input: RetryOptions = { ...options, ids: [letter.id] };
+  const prediction: Prediction = await dryRunRetry(desk, letter, message, input);
+  if (!isIncluded(prediction, input))
     throw notPossibleError(`The message was not sent. ${predictionText(prediction)}`);
   return options;
 }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { shortHash } from '../../core/hash.ts';
 import { SCHEDULE_MARK } from '../../core/own-attributes.ts';
-import { deskWorld } from '../../fixtures/desk-world.ts';
+import { type DeskWorld, deskWorld } from '../../fixtures/desk-world.ts';
 import { recordFailedRun } from '../../schedules/cancellation.ts';
 import { entryId } from '../../schedules/entry.ts';
 
@@ -13,6 +13,8 @@ const MARK = { [SCHEDULE_MARK]: ID };
 const FUNCTION_MARK = { [SCHEDULE_MARK]: `${ID}/${shortHash('d')}`, dedupId: 'd' };
 const CANCEL = { scheduleKey: 'trial', cancel: 'true' };
 const NEXT = { scheduleKey: 'trial', delay: '7d' };
+
+const idsOf = async ({ list }: DeskWorld): Promise<string[]> => (await list()).map(({ id }) => id);
 
 for (const [history, mark, changes, expected] of [
   ['no change', MARK, [], 'runs'],
@@ -34,7 +36,7 @@ for (const [history, mark, changes, expected] of [
       state.refuse = () => undefined;
       await clock.advance(1_000);
       for (const attributes of changes) await world.publish('shop', '', attributes);
-      const { items } = await run('dead-letters relaunch', { consumer: 'shop', force });
+      const { items } = await run('dead-letters relaunch', { ids: await idsOf(world), force });
       const isSent = expected === 'runs' || (expected === 'rescheduled' && force);
       assert.deepEqual([items[0]?.class, effects.length], [expected, Number(isSent)]);
     });
@@ -80,6 +82,26 @@ test('Look up does not call a reminder done while its handler fails', async () =
   assert.match((await ask('lookup', { q: 'trial' })).verdict, /^Unknown at shop: .* last failed at/);
 });
 
+test('the local Look up reports the cancellation of a nacked reminder instead of its redelivery', async () => {
+  const world = deskWorld();
+  const { desk, clock, ledger, ask } = world;
+  Object.assign(desk.description.functions[0]!, { kind: 'subscriber' });
+  await world.publish('shop', 'first', NEXT);
+  const message = { id: '9', data: Buffer.alloc(0), attributes: MARK, publishTime: new Date(clock.now()) };
+  await ledger.change(
+    ID,
+    recordFailedRun(OWNER, message, () => 0),
+  );
+  const nacked = { attributes: MARK, publishTimeMs: clock.now() };
+  const failure = { messageId: '9', dedupId: 'd', nacked, failures: 1, code: 'Error', error: 'busy' };
+  Object.assign(desk.cloud, { failingMessages: async () => [failure] });
+  const verdict = async () => (await ask('lookup', { q: 'd', consumer: 'shop' })).verdict;
+  assert.match(await verdict(), /will be redelivered/);
+  await clock.advance(1_000);
+  await world.publish('shop', '', CANCEL);
+  assert.match(await verdict(), /^Cancelled at shop: .* no retry runs/);
+});
+
 test('a moved reminder is still rescheduled when it is older than the records', async () => {
   const world = deskWorld();
   const { desk, state, run, clock } = world;
@@ -94,4 +116,89 @@ test('a moved reminder is still rescheduled when it is older than the records', 
   const [item] = (await run('dead-letters relaunch', { consumer: 'shop' })).items;
   assert.equal(item?.class, 'rescheduled');
   assert.match(item.note, /older than the records/);
+});
+
+/** Dead-letters a reminder and another message. The reminder is then moved, and both outlive the consumer's records. */
+async function withMovedReminder(reason = 'BROKEN'): Promise<DeskWorld & { id: string }> {
+  const world = deskWorld();
+  const { desk, state, clock } = world;
+  Object.assign(desk.description.functions[0]!, { kind: 'subscriber' });
+  await world.publish('shop', 'first', NEXT);
+  state.refuse = () => reason;
+  await world.publish('shop-return', 'reminder', { ...MARK, dedupId: 'd' });
+  const [id = ''] = await idsOf(world);
+  await world.publish('shop', 'order', { dedupId: 'o' });
+  state.refuse = () => undefined;
+  await world.publish('shop', '', { ...NEXT, delay: '20d' });
+  await clock.advance(9 * 86_400_000);
+  return { ...world, id };
+}
+
+for (const reason of ['BROKEN', 'LIMIT_EXCEEDED']) {
+  for (const [selection, expectedEffects] of [
+    ['consumer', ['order']],
+    ['key', []],
+    ['ids', []],
+  ] as const) {
+    test(`no suggested retry of a selection by ${selection} sends a moved reminder that failed with ${reason}`, async () => {
+      const world = await withMovedReminder(reason);
+      const values = { consumer: 'shop', key: 'trial', ids: await idsOf(world) };
+      const { nextSteps } = await world.ask('dead-letters relaunch', { [selection]: values[selection] });
+      for (const { action, input } of nextSteps)
+        if (action === 'dead-letters relaunch') await world.run(action, input);
+      assert.deepEqual(world.effects, expectedEffects);
+    });
+  }
+}
+
+test('force leaves out a moved reminder that is selected by its key, and the plan says how to send it', async () => {
+  const { run, effects, id } = await withMovedReminder();
+  const { classes } = await run('dead-letters relaunch', { key: 'trial', force: true });
+  assert.partialDeepStrictEqual(classes, [{ name: 'rescheduled', isIncluded: false }]);
+  assert.match(classes[0]?.meaning ?? '', /relaunch ID --force/);
+  await run('dead-letters relaunch', { ids: id, force: true });
+  assert.deepEqual(effects, ['reminder']);
+});
+
+for (const [action, edit, effect] of [
+  ['dead-letters resolve', {}, 'reminder'],
+  ['dead-letters fix', { data: btoa('edited') }, 'edited'],
+] as const) {
+  test(`${action} sends a moved reminder only with force`, async () => {
+    const { ask, sweep, effects, id } = await withMovedReminder();
+    await assert.rejects(ask(action, { id, ...edit }), /May be outdated/);
+    await ask(action, { id, ...edit, force: true });
+    await sweep();
+    assert.deepEqual(effects, [effect]);
+  });
+}
+
+/** Dead-letters a reminder whose result no store records. */
+async function withFailedReminder(): Promise<DeskWorld & { ids: string[] }> {
+  const world = deskWorld();
+  Object.assign(world.desk.description.functions[0]!, { kind: 'subscriber', claims: undefined });
+  await world.publish('shop', 'first', NEXT);
+  world.state.refuse = () => 'BROKEN';
+  await world.publish('shop-return', 'reminder', MARK);
+  world.state.refuse = () => undefined;
+  return { ...world, ids: await idsOf(world) };
+}
+
+test('a moved reminder is still rescheduled if Desk has sent it before', async () => {
+  const world = await withFailedReminder();
+  const { run, ask, ids } = world;
+  await run('dead-letters relaunch', { ids });
+  await run('dead-letters restore', { ids, state: 'relaunched' });
+  await world.publish('shop', '', NEXT);
+  const [item] = (await ask('dead-letters relaunch', { ids })).items;
+  assert.equal(item?.class, 'rescheduled');
+  assert.match(item.note ?? '', /sent it before/);
+});
+
+test('force does not send a reminder that was moved after the dry run', async () => {
+  const world = await withFailedReminder();
+  const { ask, apply, effects, ids } = world;
+  const draft = await ask('dead-letters relaunch', { ids, force: true });
+  await world.publish('shop', '', NEXT);
+  assert.deepEqual([(await apply(draft)).counts.changed, effects], [1, []]);
 });

@@ -28,7 +28,9 @@ export const RETRY_OPTIONS = {
     parameter.flag('send a message without its sequence number if its stream has passed it'),
   ),
   force: parameter.advanced(
-    parameter.flag('also send messages that may fail again, run twice or overwrite newer data'),
+    parameter.flag(
+      'also send messages that may fail again, run twice or overwrite newer data, and rescheduled reminders that you select by ID',
+    ),
   ),
   topic: parameter.advanced(
     parameter.text(
@@ -36,7 +38,9 @@ export const RETRY_OPTIONS = {
     ),
   ),
 } as const;
-export type RetryOptions = Partial<parameter.InputOf<typeof RETRY_OPTIONS>>;
+/** `ids` is empty or absent if a filter has selected the dead letters. */
+export type RetryOptions = Partial<parameter.InputOf<typeof RETRY_OPTIONS>> &
+  Readonly<{ ids?: readonly string[] }>;
 
 /** What a retry would do with one dead letter. */
 export const PREDICTIONS = {
@@ -59,7 +63,7 @@ export const PREDICTIONS_WITH_ADVICE = {
   'beyond-records': `${RESEND_PREDICTIONS['beyond-records']} It needs "force" even if it is harmless.`,
   'already-sent': `${PREDICTIONS['already-sent']} Look it up before you use "force".`,
   tied: `${RESEND_PREDICTIONS.tied} With "force", this message wins.`,
-  rescheduled: `${PREDICTIONS.rescheduled} Discard it, or use "force" if it is still wanted, as in a series.`,
+  rescheduled: `${PREDICTIONS.rescheduled} If it is still wanted, as in a series, select it by its ID, as in "dead-letters relaunch ID --force". Otherwise discard it.`,
   'delayed-again': `${PREDICTIONS['delayed-again']} Set "delay" to original, restart or drop.`,
   'no-topic': `${PREDICTIONS['no-topic']} Name a "topic".`,
 } as const;
@@ -102,11 +106,24 @@ export const FORCEABLE_PREDICTIONS: readonly Prediction['class'][] = [
   'rescheduled',
 ];
 
-export const isIncluded = ({ class: name }: Prediction, { force }: RetryOptions): boolean =>
+/**
+ * Whether `force` applies to reminders that may be outdated. A filter, even a key, can match both wanted and outdated
+ * reminders, and an operator may have added `force` for another case.
+ */
+export const forcesRescheduled = ({ force, ids = [] }: RetryOptions): boolean =>
+  force === true && ids.length > 0;
+
+export const isIncluded = ({ class: name }: Prediction, options: RetryOptions): boolean =>
   name === 'runs' ||
   name === 'unordered' ||
   name === 'unknown' ||
-  (FORCEABLE_PREDICTIONS.includes(name) && force === true);
+  (name === 'rescheduled'
+    ? forcesRescheduled(options)
+    : FORCEABLE_PREDICTIONS.includes(name) && options.force === true);
+
+/** Whether some option would send the message, although the selection does not name it. */
+const isSendable = (prediction: Prediction): boolean =>
+  prediction.class === 'delayed-again' || isIncluded(prediction, { force: true });
 
 /** `receiver` is the dead letter's own consumer, if `topic` reaches it. */
 export function routeOf({ description }: Desk, { consumer }: DeadLetter, options: RetryOptions) {
@@ -127,7 +144,29 @@ export function routeOf({ description }: Desk, { consumer }: DeadLetter, options
 /** These predictions assume that the order of the key's messages is known. */
 const TIEABLE_PREDICTIONS: readonly Prediction['class'][] = ['runs', 'unknown', 'replaced', 'beyond-records'];
 
+/** `rescheduled` replaces every case that an option could send, so that no other case hides an outdated reminder. */
 export async function predictRetry(
+  desk: Desk,
+  letter: DeadLetter,
+  message: Message,
+  options: RetryOptions,
+  isUnordered: boolean,
+): Promise<Prediction> {
+  const prediction = await predictDelivery(desk, letter, message, options, isUnordered);
+  const change = isSendable(prediction)
+    ? await describeLaterChange(desk, letter.consumer, message)
+    : undefined;
+  if (change === undefined) return prediction;
+  const { class: name } = prediction;
+  if (name === 'runs' || name === 'unknown') return { class: 'rescheduled', note: change };
+  if (name === 'beyond-records')
+    return { class: 'rescheduled', note: `${change}, and it is older than the records` };
+  // After the operator has chosen the reminder, its other case decides how it is sent.
+  if (forcesRescheduled(options)) return prediction;
+  return { class: 'rescheduled', note: `${change}, and the case ${name} applies too` };
+}
+
+async function predictDelivery(
   desk: Desk,
   letter: DeadLetter,
   storedMessage: Message,
@@ -146,13 +185,7 @@ export async function predictRetry(
   const hasTie =
     TIEABLE_PREDICTIONS.includes(storePrediction.class) &&
     (await tiesWithNewest(desk, { topic, receiver }, letter, preparedMessage));
-  const laterChange = ['runs', 'unknown', 'beyond-records'].includes(storePrediction.class)
-    ? await describeLaterChange(desk, letter.consumer, message)
-    : undefined;
-  const repeatRisk = storePrediction.class === 'beyond-records' ? ', and it is older than the records' : '';
-  const changePrediction: Prediction =
-    laterChange === undefined ? storePrediction : { class: 'rescheduled', note: laterChange + repeatRisk };
-  const resendPrediction = hasTie ? TIED_WITH_NEWEST : changePrediction;
+  const resendPrediction: Prediction = hasTie ? TIED_WITH_NEWEST : storePrediction;
   // A consumer that acknowledges conflicts would drop it, although it has never run.
   if (recorded?.hasOtherData && letter.reason === 'DEDUP_CONFLICT' && options.force !== true)
     return { class: 'dedup-conflict' };
@@ -187,11 +220,13 @@ export async function dryRunRetry(
   const prediction = await predictFromStores(desk, letter, message, options);
   const { class: name } = prediction;
   // With `force`, any other class decides how the message is sent, or names a greater risk.
-  const maySend = options.force
-    ? name === 'runs' || name === 'unknown'
-    : name === 'delayed-again' || isIncluded(prediction, { force: true });
-  const send = maySend ? findStandingSend(letter, await readSends(desk.records, letter)) : undefined;
+  const maySend = options.force ? name === 'runs' || name === 'unknown' : isSendable(prediction);
+  const send =
+    maySend || name === 'rescheduled'
+      ? findStandingSend(letter, await readSends(desk.records, letter))
+      : undefined;
   if (send === undefined) return prediction;
+  if (name === 'rescheduled') return { class: name, note: `${prediction.note}, and Desk has sent it before` };
   // The consumer's store runs only one of two identical retries.
   if (name === 'runs' && isAbandoned(letter, send) && options.topic === undefined) return prediction;
   return { class: 'already-sent', note: send.plan && `plan ${send.plan} sent it` };
