@@ -1,39 +1,52 @@
 /**
- * A selected `dedupId` replaces the attribute. If the selector also reads that attribute, selecting again would give
- * each retry another identity.
+ * A selected `dedupId` replaces the attribute. If the selector also reads that attribute, it must see the publisher's
+ * value, and only once. Otherwise a delay, a retry or a replay would give the message another identity.
  */
 import { ATTRIBUTE, omitAttributes } from '../core/attributes.ts';
 import type { Message } from '../core/message.ts';
 import { attemptOf } from '../delay/reschedule.ts';
-import type { Selector } from './selector.ts';
+import { ifReadable, type ParsedSelector, readIfPresent, type Selector } from './selector.ts';
 
-/**
- * Whether a returning message must keep its `dedupId`. A message that returns from a delay is selected again, because
- * the stored records of delayed messages have that ID.
- */
+const withoutDedupId = (message: Message): Message => ({
+  ...message,
+  attributes: omitAttributes(message.attributes, [ATTRIBUTE.dedupId]),
+});
+
+const isRetry = (message: Message): boolean =>
+  attemptOf(message) > 0 || ATTRIBUTE.throttleSlot in message.attributes;
+
+/** Whether a returning message must keep its `dedupId`. */
 export function keepsSelectedId(selector: Selector | undefined, message: Message): boolean {
   const { attributes } = message;
   const dedupId = attributes[ATTRIBUTE.dedupId];
   if (dedupId === undefined) return false;
-  const isRetry = attemptOf(message) > 0 || ATTRIBUTE.throttleSlot in attributes;
-  if (typeof selector === 'function') {
-    // Pub/Sub's own dead letters have not passed the selector, and have no first ID.
-    const hasWaitedForClaim =
-      ATTRIBUTE.originMessageId in attributes && !(ATTRIBUTE.deliveredAfter in attributes);
-    return (isRetry || hasWaitedForClaim) && readsDedupId(selector, message);
-  }
   // The value of a list is a JSON array. Any other value has not been selected yet.
-  if (!Array.isArray(selector) || !selector.includes('attribute:dedupId') || !dedupId.startsWith('["'))
-    return false;
-  return isRetry || ATTRIBUTE.retryAttempt in attributes || !(ATTRIBUTE.deliveredAfter in attributes);
+  if (typeof selector !== 'function')
+    return Array.isArray(selector) && selector.includes('attribute:dedupId') && dedupId.startsWith('["');
+  // Pub/Sub's own dead letters have not passed the selector, and have none of these marks.
+  const hasPassed =
+    isRetry(message) || ATTRIBUTE.originMessageId in attributes || ATTRIBUTE.deliveredAfter in attributes;
+  return hasPassed && readsDedupId(selector, message);
 }
 
 function readsDedupId(selector: (message: Message) => unknown, message: Message): boolean {
-  const attributes = omitAttributes(message.attributes, [ATTRIBUTE.dedupId]);
   try {
-    return selector({ ...message, attributes }) !== selector(message);
+    return selector(withoutDedupId(message)) !== selector(message);
   } catch {
     // The selector needs the attribute, or rejects its own earlier result.
     return true;
   }
 }
+
+/** For a message whose `dedupId` Desk has generated. Returns the value that its first delivery got, if there was one. */
+export const selectWithoutId = (selector: ParsedSelector, message: Message): string | undefined =>
+  ifReadable(() => readIfPresent(selector, withoutDedupId(message)));
+
+/**
+ * Releases up to 0.15.0 select a message again when it returns from its delay. Returns the ID under which they have
+ * recorded a copy of this returning message.
+ */
+export const reselectedIdOf = (selector: ParsedSelector, message: Message): string | undefined =>
+  ATTRIBUTE.deliveredAfter in message.attributes && !isRetry(message)
+    ? ifReadable(() => readIfPresent(selector, message))
+    : undefined;

@@ -14,6 +14,9 @@ export function isGeneratedId(dedupId: unknown): boolean {
   return (idInDedupId(attributes) ?? occurrenceMsOf(attributes)) !== undefined;
 }
 
+/** Pub/Sub's own dead letter has lost its message ID, so Desk gives it such an ID. */
+export const isDeadLetterId = (dedupId: string): boolean => dedupId.startsWith('dead-letter/');
+
 /** Replaces an earlier suffix, so that repeated requeues do not lengthen the ID. */
 export const deriveId = (dedupId: string, contentHash: string): string =>
   `${withoutSuffix(dedupId)}/${hashOf(dedupId, contentHash)}`;

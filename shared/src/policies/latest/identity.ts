@@ -3,14 +3,14 @@ import { ATTRIBUTE } from '../../core/attributes.ts';
 import { shortHash } from '../../core/hash.ts';
 import type { Message } from '../../core/message.ts';
 import { ownAttributesOf } from '../../core/own-attributes.ts';
-import { isGeneratedId, withoutSuffix } from '../../publish/generated-id.ts';
+import { isDeadLetterId, isGeneratedId, withoutSuffix } from '../../publish/generated-id.ts';
 
 /** A UUID or a hash, which a transaction or a handler's publish gets if its publisher sets no `dedupId`. */
 const OPAQUE_ID_PATTERN = /^(?:[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|[\w-]{43})$/;
 
 /** Desk names a dead letter that has no ID, and derives a new ID by adding a suffix. */
 const isFromPublisher = (dedupId: string): boolean =>
-  !isGeneratedId(dedupId) && !dedupId.startsWith('dead-letter/') && withoutSuffix(dedupId) === dedupId;
+  !isGeneratedId(dedupId) && !isDeadLetterId(dedupId) && withoutSuffix(dedupId) === dedupId;
 
 /**
  * Returns hashes of which a copy shares at least one, or undefined if the message has no `dedupId` from its publisher.
