@@ -35,14 +35,14 @@ function subscriber(dedupId: Selector) {
     ids,
     handler,
     /** Publishes a message, and returns it after its delay as the republisher does. */
-    async deliver(attributes: Attributes) {
+    deliver: async (attributes: Attributes) => {
       const taskCount = world.queue.created.length;
       await world.publish('shop', 'a', attributes);
       await world.clock.advance(61_000);
       for (const { body } of world.queue.created.slice(taskCount))
         await world.publish('shop-return', 'a', decodeDelayed(body).message!.attributes);
     },
-    replayFirst() {
+    replayFirst: () => {
       const batch = world.published.slice(0, 1);
       Object.assign(world.desk, {
         async *retained() {
@@ -106,13 +106,13 @@ for (const [name, selector] of Object.entries(FALLING_BACK)) {
   });
 
   test(`a ${name} does not select the ID that Desk gives Pub/Sub's own dead letter`, async () => {
-    const { publish, retry, ids } = subscriber(selector);
-    await publish('dead', 'a', {
+    const world = subscriber(selector);
+    await world.publish('dead', 'a', {
       invoice: '17',
       CloudPubSubDeadLetterSourceSubscription: 'shop',
       CloudPubSubDeadLetterSourceTopicPublishTime: START,
     });
-    await retry();
-    assert.deepEqual(ids, ['17']);
+    await world.retry();
+    assert.deepEqual(world.ids, ['17']);
   });
 }
