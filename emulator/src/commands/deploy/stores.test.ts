@@ -11,7 +11,8 @@ import { gcloudArguments } from './gcloud/gcloud-arguments.ts';
 import { load } from '../../config-loader/config-fixture.ts';
 import { deployedLayout } from './gcloud/gcloud-inventory.ts';
 import { runDeploy } from './index.ts';
-import { compareLayouts, type DeploymentLayout, requireNoLoss } from './losses.ts';
+import { requireNoLoss } from './loss-refusal.ts';
+import { compareLayouts, type DeploymentLayout } from './losses.ts';
 import { resourceChecks } from './preflight/preflight-resources.ts';
 import { describeConnections, describeStores, storePrerequisites } from './stores.ts';
 

@@ -8,7 +8,7 @@ import { checkDeadLetterTopics } from '../../../../emulator/src/commands/deploy/
 import { checkGcloudSupport } from '../../../../emulator/src/commands/deploy/gcloud/gcloud-arguments.ts';
 import { GoogleProject } from '../../../../emulator/src/commands/deploy/google/google-project.ts';
 import { runDeploy } from '../../../../emulator/src/commands/deploy/index.ts';
-import { requireNoLoss } from '../../../../emulator/src/commands/deploy/losses.ts';
+import { requireNoLoss } from '../../../../emulator/src/commands/deploy/loss-refusal.ts';
 import { DEPLOYMENT_LABEL, type ResourceChange } from '../../../../emulator/src/commands/deploy/plan/plan.ts';
 import { runPreflight } from '../../../../emulator/src/commands/deploy/preflight/preflight.ts';
 import {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { basename } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { findBacklogLosses } from '../../../../emulator/src/commands/deploy/backlog-losses.ts';
-import { requireNoLoss } from '../../../../emulator/src/commands/deploy/losses.ts';
+import { requireNoLoss } from '../../../../emulator/src/commands/deploy/loss-refusal.ts';
 import { GoogleProject } from '../../../../emulator/src/commands/deploy/google/google-project.ts';
 import {
   subscribeEarly,

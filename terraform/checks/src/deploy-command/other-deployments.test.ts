@@ -5,7 +5,7 @@ import { findLeftovers } from '../../../../emulator/src/commands/deploy/plan/exi
 import { namesOf } from '../../../../emulator/src/commands/deploy/gcloud/gcloud-names.ts';
 import { EMPTY_INVENTORY } from '../../../../emulator/src/commands/deploy/gcloud/gcloud-inventory.ts';
 import { GoogleProject } from '../../../../emulator/src/commands/deploy/google/google-project.ts';
-import { requireNoLoss } from '../../../../emulator/src/commands/deploy/losses.ts';
+import { requireNoLoss } from '../../../../emulator/src/commands/deploy/loss-refusal.ts';
 import { findSharedResources } from '../../../../emulator/src/commands/deploy/terraform/other-deployments.ts';
 import { load } from '../../../../emulator/src/config-loader/config-fixture.ts';
 import { googleApis } from '../google/server.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { assertProblems, load } from '../../../config-loader/config-fixture.ts';
 import { checkGcloudSupport } from '../gcloud/gcloud-arguments.ts';
-import { requireNoLoss } from '../losses.ts';
+import { requireNoLoss } from '../loss-refusal.ts';
 import { findLosses, type Plan } from './plan.ts';
 
 function planOf(

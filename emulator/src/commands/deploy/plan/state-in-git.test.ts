@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { createProject } from '../../package/source/project-fixture.ts';
-import { requireNoLoss } from '../losses.ts';
+import { requireNoLoss } from '../loss-refusal.ts';
 import type { Plan } from './plan.ts';
 import { findExposedPasswords, ignoreState } from './state-in-git.ts';
 import { locateState } from './terraform-state.ts';
