@@ -208,21 +208,29 @@ test('two streams with the same dedupIds in opposite order forward each of them 
   );
 });
 
-test('an expired message is not forwarded with its list', async () => {
-  const world = startWorld({
-    seed: 3,
-    env: {
-      EXPIRE_AFTER: '1h',
-      RETURN_TOPIC: 'returns',
-      RETURN_SUBSCRIPTION: 'returns',
-      SOURCE_SUBSCRIPTION: 'source',
-    },
-  });
+const EXPIRING = {
+  EXPIRE_AFTER: '1h',
+  RETURN_TOPIC: 'returns',
+  RETURN_SUBSCRIPTION: 'returns',
+  SOURCE_SUBSCRIPTION: 'source',
+};
+
+test('an expired message of a backlog is dead-lettered in its turn', async () => {
+  const world = startWorld({ seed: 3, env: EXPIRING });
   await drain(world, 5, (number) => ({ ageMs: number === 3 ? 7_200_000 : 0 }));
   assert.deepEqual(
-    world.requests.map((messages) =>
-      messages.map(({ topic, attributes }) => `${topic.split('/').at(-1)} ${attributes.sequence}`),
-    ),
-    [['out 1', 'out 2'], ['dead-letters 3'], ['out 4', 'out 5']],
+    world.requests.flat().map(({ topic, attributes }) => `${topic.split('/').at(-1)} ${attributes.sequence}`),
+    ['out 1', 'out 2', 'dead-letters 3', 'out 4', 'out 5'],
   );
+});
+
+test('an old number does not repeat alone if its successors expire before the rerun', async () => {
+  for (const seed of range(1, SEEDS)) {
+    const world = startWorld({ seed, fault: 'publish', env: EXPIRING });
+    for (const number of range(2, 5)) void world.push(`a${number}`, number, { ageMs: 3_598_000 });
+    await world.clock.advance(1_000);
+    void world.push('a1', 1);
+    await world.sweepUntil(() => world.stateOf()?.last === 5);
+    assert.equal(world.numbers().at(-1), Math.max(...world.numbers()), `seed ${seed}`);
+  }
 });
