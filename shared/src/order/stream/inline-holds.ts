@@ -44,7 +44,8 @@ export type MayHoldInline = (state: StreamState, nowMs: number) => boolean;
  * Call the returned function before each commit. An older release that writes one stream also gets messages of the
  * others, so the latest `inlineFrom` applies to all streams of this process.
  */
-export function createInlineGate({ holdsInline = false }: Pick<StreamStore, 'holdsInline'>): MayHoldInline {
+export function createInlineGate(store: Pick<StreamStore, 'holdsInline' | 'commit'>): MayHoldInline {
+  const holdsInline = store.holdsInline === true || store.holdsInline === store.commit;
   let latestInlineFrom = 0;
   return ({ inlineFrom = 0 }, nowMs) => {
     latestInlineFrom = Math.max(latestInlineFrom, inlineFrom);
