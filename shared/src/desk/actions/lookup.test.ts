@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { deskWorld, EDITOR } from '../../fixtures/desk-world.ts';
+import { select } from '../../policies/select.ts';
 
 test('the lookup action tells a viewer why a message has not arrived, without showing its content', async () => {
   const world = deskWorld();
@@ -34,4 +35,12 @@ test("the lookup action reports a stream's missing message, and which message is
   assert.equal(warning, 'This cannot be undone.');
   await world.ask('plans apply', { id, reason: 'lost' });
   assert.match(await verdictOf('k#2'), /is next.*within a minute/);
+});
+
+test('the lookup action names the selector that has replaced the searched dedupId', async () => {
+  const dedupId = ['attribute:shop', 'attribute:dedupId'];
+  const world = deskWorld({ select: select({ dedupId }) }, { SELECT_DEDUP_ID: JSON.stringify(dedupId) });
+  await world.publish('shop', 'a', { shop: 'berlin', dedupId: '17' });
+  assert.match(JSON.stringify(await world.ask('lookup', { q: '17' })), /shop uses .*attribute:shop/);
+  assert.match((await world.ask<{ verdict: string }>('lookup', { q: '["berlin","17"]' })).verdict, /^Done/);
 });
