@@ -9,7 +9,7 @@ import { limits } from '../limits.ts';
 import { type Connect, overTls, withEmulatorVariables } from './connections.ts';
 import { runLoads } from './instance.ts';
 import { createLoad, type Load } from './loads.ts';
-import { packagePrograms, type Program, PROGRAMS } from './programs.ts';
+import { packagePrograms, type Program, PROGRAMS, releasedProgram } from './programs.ts';
 
 type Print = (line: string) => void;
 type Size = Readonly<{ count: number; bytes: number }>;
@@ -70,7 +70,7 @@ async function packageRelease(program: Program): Promise<Program> {
     RELEASE,
     dirname(program.folder),
   );
-  return { ...program, folder };
+  return releasedProgram(program, folder);
 }
 
 /** Each call of `measure` sends another load to the same process. */

@@ -119,3 +119,9 @@ export async function packagePrograms(): Promise<void> {
   for (const deployable of [...DEPLOYABLES, PROXY])
     await writePackage(await deployedFiles(ROOT, deployable), deployable.name, OUT);
 }
+
+/** An older release's build of `program`. It rejects today's default of `STRICT_ATTRIBUTES`, so it uses its own. */
+export function releasedProgram(program: Program, folder: string): Program {
+  const { STRICT_ATTRIBUTES: _, ...env } = program.env;
+  return { ...program, env, folder };
+}
