@@ -38,9 +38,16 @@ function readsDedupId(selector: (message: Message) => unknown, message: Message)
   }
 }
 
-/** For a message whose `dedupId` Desk has generated. Returns the value that its first delivery got, if there was one. */
-export const selectWithoutId = (selector: ParsedSelector, message: Message): string | undefined =>
-  ifReadable(() => readIfPresent(selector, withoutDedupId(message)));
+/**
+ * For a message whose `dedupId` Desk has generated. Returns the value that its first delivery got, if there was one. A
+ * value that depends on the message ID or the publish time is lost, and would differ each time that Desk sends it.
+ */
+export function selectWithoutId(selector: ParsedSelector, message: Message): string | undefined {
+  const read = (delivery: Message): string | undefined =>
+    ifReadable(() => readIfPresent(selector, withoutDedupId(delivery)));
+  const value = read(message);
+  return value === read({ ...message, id: `${message.id}0`, publishTime: new Date(0) }) ? value : undefined;
+}
 
 /**
  * Releases up to 0.15.0 select a message again when it returns from its delay. Returns the ID under which they have

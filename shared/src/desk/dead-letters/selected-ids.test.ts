@@ -116,3 +116,11 @@ for (const [name, selector] of Object.entries(FALLING_BACK)) {
     assert.deepEqual(world.ids, ['17']);
   });
 }
+
+test('a function that falls back to the message ID runs a message once in two replays', async () => {
+  const world = subscriber(({ id, attributes }) => attributes['dedupId'] ?? id);
+  await world.publish('missed', 'a');
+  await world.replayFirst();
+  await world.replayFirst();
+  assert.deepEqual(world.effects, ['a']);
+});
