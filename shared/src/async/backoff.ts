@@ -1,5 +1,6 @@
 /** Exponential backoff, shared by everything that retries. */
 import { type Clock, sleep } from '../core/clock.ts';
+import { isRehearsedOutage } from '../google/rehearsed-outage.ts';
 
 export type BackoffRange = Readonly<{ minMs: number; maxMs: number }>;
 
@@ -37,7 +38,7 @@ export async function retryTransient<Value>(
     } catch (error) {
       // 50% jitter, so that callers that failed together do not retry together.
       const delayMs = exponentialBackoffMs(failures, RETRY_BACKOFF) * (0.5 + random() / 2);
-      if (!isMomentary(error) || clock.monotonic() + delayMs > until) throw error;
+      if (!isMomentary(error) || isRehearsedOutage(error) || clock.monotonic() + delayMs > until) throw error;
       await sleep(clock, delayMs, signal);
       if (signal?.aborted === true) throw error;
     }

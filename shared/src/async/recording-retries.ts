@@ -5,6 +5,7 @@
 import { type Clock, sleep } from '../core/clock.ts';
 import { codeOf, textOf } from '../core/errors.ts';
 import type { Log, LogFields } from '../core/log.ts';
+import { isRehearsedOutage } from '../google/rehearsed-outage.ts';
 
 /** A single lost call is the most common failure, so even a caller that cannot wait gets these retries. */
 const PROMPT_RETRIES = 2;
@@ -57,6 +58,7 @@ export async function retryRecording<Value>(
     try {
       return await record();
     } catch (error) {
+      if (isRehearsedOutage(error)) throw error;
       const remainingMs = deadline() - clock.monotonic();
       const waitMs = mayWait && codeOf(error) === 'STORE_UNAVAILABLE' ? remainingMs : 0;
       const backoffMs = recordingBackoffMs(failureCount, clock.monotonic() - startedMs, waitMs);
