@@ -6,7 +6,7 @@ import { statSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { programPath } from '../assets.ts';
 import { policySettings } from '../model/index.js';
-import { findUndecidedDelays } from './attribute-rules.ts';
+import { findRefusedMessages } from './attribute-rules.ts';
 import type { Config, ConfigPath, ConfigProblem, Variables } from './config.ts';
 import { deriveTopology } from './derive.ts';
 import { findPlainPasswords } from './passwords.ts';
@@ -33,7 +33,7 @@ const PLACEHOLDER_URLS: Readonly<Record<string, Variables>> = {
  * start or has conflicting timeouts or retention periods.
  */
 export async function checkConfig(config: Config): Promise<void> {
-  const fileProblems = [findLossyCombinations, findUndecidedDelays, findPlainPasswords].flatMap((find) =>
+  const fileProblems = [findLossyCombinations, findRefusedMessages, findPlainPasswords].flatMap((find) =>
     find(config),
   );
   // A function's own check would repeat some of these.

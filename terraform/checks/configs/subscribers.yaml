@@ -2,7 +2,7 @@ project: demo-project
 region: europe-west1
 
 functions:
-  orders-once: { kind: dedup, from: orders, to: orders-unique, orderingKeys: true, env: { CHECK_WINDOWS: 'off', LOG_LEVEL: info } }
+  orders-once: { kind: dedup, from: orders, to: orders-unique, orderingKeys: true, env: { CHECK_WINDOWS: 'off', LOG_LEVEL: info, STRICT_ATTRIBUTES: harmful } }
   reminders: { kind: delay, from: reminders, to: reminders-due }
   # The quotes and placeholders must stay text in Terraform's templates, in Bash and in gcloud's flags.
   accounts:

@@ -17,7 +17,7 @@ topics:
   orders: { project: shop-core }
 
 functions:
-  tasks-once: { kind: dedup, from: tasks, to: tasks-unique, store: redis }
+  tasks-once: { kind: dedup, from: tasks, to: tasks-unique, store: redis, env: { STRICT_ATTRIBUTES: harmful } }
 
 subscribers:
   api.tasks: { topic: tasks, existing: true, subscription: Tasks_v2, once: true, later: true }
