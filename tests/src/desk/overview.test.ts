@@ -181,7 +181,9 @@ test('the overview reports a disabled App Engine application and links to the ru
 test("Desk's overview and timeout check pages link to the runbook for RETENTION_TOO_SHORT", async () => {
   const link = /<a href="\/desk\/docs\/incidents\/short-records\.md">/;
   await isToldAtOnce(/RETENTION_TOO_SHORT/, () =>
-    pubsub.subscription('dedup-in-sub').setMetadata({ messageRetentionDuration: 31 * 86_400 }),
+    pubsub
+      .subscription('dedup-in-sub')
+      .setMetadata({ messageRetentionDuration: 31 * 86_400, retainAckedMessages: true }),
   );
   assert.match(await follow(/RETENTION_TOO_SHORT/), link);
   assert.match(await read('windows?live=true'), link);

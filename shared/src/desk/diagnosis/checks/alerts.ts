@@ -7,19 +7,28 @@ const SET_RECIPIENT =
   'Set alerts.email or alerts.channels in the config file, or notification_channels in the monitoring module, and deploy again.';
 
 export const ALERT_CHECKS: Checks = {
-  async *alerts({ source }, { cloud, description }) {
+  async *alerts({ source, environment }, { cloud, description }) {
     if (description.alerts === false) return;
     const { alertPolicies = [] } = (await cloud.read('alerts', `projects/${description.project}`)) ?? {};
     // The name is quoted inside a filter string, so the quotes are escaped in the JSON.
-    const quotedSubscriptionId = `\\"${idOf(source)}\\"`;
-    const matchingPolicies = alertPolicies.filter(
-      ({ enabled, validity, conditions = [] }) =>
-        enabled === true && !validity?.code && JSON.stringify(conditions).includes(quotedSubscriptionId),
-    );
+    const policiesOn = (subscription: string): typeof alertPolicies =>
+      alertPolicies.filter(
+        ({ enabled, validity, conditions = [] }) =>
+          enabled === true &&
+          !validity?.code &&
+          JSON.stringify(conditions).includes(`\\"${idOf(subscription)}\\"`),
+      );
+    const matchingPolicies = policiesOn(source);
     if (matchingPolicies.length === 0)
       return yield warn(
         `No alert watches ${idOf(source)}.`,
         'Turn on alerts in the config file, or deploy the monitoring module.',
+      );
+    const returnSubscription = environment['RETURN_SUBSCRIPTION'];
+    if (returnSubscription !== undefined && policiesOn(returnSubscription).length === 0)
+      yield warn(
+        `No alert watches ${idOf(returnSubscription)}, in which due messages wait during an outage.`,
+        'Deploy again, or add it to subscriptions of the monitoring module.',
       );
     // A team's own policy on the same subscription must neither hide a broken channel nor fail a deployment.
     const ownPolicies = matchingPolicies.filter(({ displayName }) => displayName?.includes(': backlog of '));
