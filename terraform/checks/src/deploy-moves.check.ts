@@ -56,9 +56,9 @@ describe('deploy and a backlog', needsProvider, () => {
     assert.doesNotMatch(output, /billing-push would be deleted/);
   });
 
-  test("a hotfix keeps a pause and a raised retention, and raises an earlier release's seven days", async () => {
+  test("a hotfix keeps a pause, and raises an earlier release's seven days", async () => {
     const { pushConfig = {} } = read('billing-push');
-    change('billing-push', { pushConfig: {}, messageRetentionDuration: '2678400s' });
+    change('billing-push', { pushConfig: {} });
     change('invoices', {
       messageRetentionDuration: '604800s',
       labels: { 'pubsub-guarantees-declared': 'terraform' },

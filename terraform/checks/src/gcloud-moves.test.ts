@@ -18,7 +18,11 @@ subscriptions:
 const YES = { with: 'gcloud', yes: true } as const;
 const RETIRE = { ...YES, retire: ['billing'] };
 
-async function deployed(t: TestContext, backlogs: Readonly<Record<string, number>> = {}) {
+async function deployed(
+  t: TestContext,
+  backlogs: Readonly<Record<string, number>> = {},
+  config = configOf(),
+) {
   const [project, , state] = await withFakeGcloud(t, (call) => backlogReply(call, backlogs));
   const deploy = async (
     expectedCode: number,
@@ -28,7 +32,7 @@ async function deployed(t: TestContext, backlogs: Readonly<Record<string, number
     assert.equal(code, expectedCode, output);
     return output;
   };
-  await deploy(0, configOf(), YES);
+  await deploy(0, config, YES);
   const fileOf = (id: string): string => join(state, `pubsub subscriptions ${id}`);
   const read = (id: string): string => readFileSync(fileOf(id), 'utf8');
   const edit = (id: string, pattern: RegExp, text: string): void =>
@@ -95,10 +99,17 @@ test('--retire does not delete a subscription while messages wait in it', async 
 });
 
 test("a hotfix keeps a function's pause and its raised retention", async (t) => {
-  const { deploy, state, read, edit } = await deployed(t, { 'billing-push': 500 });
+  // Only a saga function keeps its messages for less than Pub/Sub's maximum.
+  const module = JSON.stringify(join(import.meta.dirname, '../../../examples/src/sagas/definitions.ts'));
+  const asSaga = (config: string): string =>
+    config.replace(
+      'dedup, from: orders, to: unique',
+      `saga, from: orders, steps: [unique], module: ${module}`,
+    );
+  const { deploy, state, read, edit } = await deployed(t, { 'billing-push': 500 }, asSaga(configOf()));
   edit('billing-push', /--push-endpoint=.*/, '--push-endpoint=');
   edit('billing-push', /604800s/, '2678400s');
-  const output = await deploy(0, configOf('maxInstances: 7'), YES);
+  const output = await deploy(0, asSaga(configOf('maxInstances: 7')), YES);
   assert.match(readFileSync(join(state, 'functions billing'), 'utf8'), /--max-instances=7/);
   assert.match(read('billing-push'), /--push-endpoint=$/m);
   assert.match(read('billing-push'), /retention-duration=2678400s/);
@@ -109,10 +120,19 @@ test("a hotfix keeps a function's pause and its raised retention", async (t) => 
   );
 });
 
-test('a subscription keeps its pause and its raised retention if the run that replaces it is killed', async (t) => {
+test('a pause that only the dead-letter policy of release 0.16.0 marks outlasts that policy', async (t) => {
+  const { deploy, read, edit } = await deployed(t);
+  edit('billing-push', /--push-endpoint=.*/, '--push-endpoint=');
+  edit('billing-push', /--max-retry-delay=.*/, '--dead-letter-topic=billing-dead-letters');
+  for (const run of ['first', 'second']) {
+    assert.match(await deploy(0, configOf(), YES), /billing-push stays paused/, run);
+    assert.doesNotMatch(read('billing-push'), /--push-endpoint=https|--dead-letter-topic/, run);
+  }
+});
+
+test('a subscription keeps its pause if the run that replaces it is killed', async (t) => {
   const { deploy, state, read, edit } = await deployed(t);
   edit('billing-push', /--push-endpoint=.*/, '--push-endpoint=');
-  edit('billing-push', /604800s/, '2678400s');
   const changed = configOf("filter: 'attributes:paid'");
   cpSync(state, `${state} before`, { recursive: true });
   for (const step of ['subscriptions delete', 'subscriptions create', 'snapshots delete']) {
@@ -122,7 +142,6 @@ test('a subscription keeps its pause and its raised retention if the run that re
       await deploy(1, changed, RETIRE, { KILL_AFTER: `pubsub ${step}` });
       assert.match(await deploy(0, changed, YES), /billing-push stays paused/);
       assert.match(read('billing-push'), /--message-filter=attributes:paid/);
-      assert.match(read('billing-push'), /retention-duration=2678400s/);
       assert.doesNotMatch(read('billing-push'), /--push-endpoint=https/);
     });
   }

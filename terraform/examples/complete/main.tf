@@ -114,11 +114,12 @@ module "republisher" {
   labels          = var.labels
   project_number  = var.project_number
   desk            = local.desk_push
-  # The topics that receive delayed messages and saga timers.
+  # The topics that receive delayed messages and saga timers. Only tasks of 0.16.0 and earlier name the pipeline's source.
   allowed_topics = concat(
     [google_pubsub_topic.topics["reminders-due"].name, google_pubsub_topic.topics["payments"].name],
     [for saga in values(local.sagas) : google_pubsub_topic.topics[saga.topic].name],
   )
+  return_topics   = ["payments-pipe-return"]
   queues          = module.queues.ids
   draining_queues = module.queues.draining_ids
   firestore       = module.store.firestore
@@ -153,6 +154,7 @@ module "guarantees" {
   network               = each.value.function == "dedup" ? var.redis_network : null
   delay                 = contains(["delay", "pipeline", "saga"], each.value.function) ? local.delay : null
   return_topic          = var.desk != null
+  republisher_returns   = module.republisher.returns
   desk                  = local.desk_push
   wake_queue            = contains(["fifo", "pipeline"], each.value.function) ? module.wake_queue.id : null
   build_service_account = module.project.build_account
@@ -211,6 +213,7 @@ module "monitoring" {
   sweeps                = concat([for sweep in module.sweeps : sweep.job.name], compact(module.desk[*].sweep))
   desk                  = one(module.desk[*].worker)
   functions             = { for name, guarantee in module.guarantees : name => { subscription = guarantee.subscription.name } }
+  subscriptions         = [for name, function in local.functions : "${name}-return" if var.desk != null || function.function == "pipeline"]
   dead_letter_subscriptions = merge(
     { for name, guarantee in module.guarantees : name => guarantee.dead_letter_subscription.name },
     { republisher = module.republisher.dead_letter_subscription.name },

@@ -2,6 +2,10 @@
 # plan before anything is created.
 
 locals {
+  # The variable `function` reports an unknown kind.
+  delivery = lookup(local.delivery_limits, var.function, local.delivery_limits.dedup)
+  limits   = merge(var.limits, { message_retention_seconds = coalesce(var.limits.message_retention_seconds, local.delivery.retention_seconds) })
+
   # The memory in bytes, and the message bytes that fit in it. An idle process needs 160 MiB, and each message byte
   # takes at most 5 bytes. shared/src/core/memory-limit.ts uses the same formula, and `npm run bench -- memory` measures
   # it.

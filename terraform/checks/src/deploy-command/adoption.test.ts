@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import {
   findAdopter,
+  findOwner,
+  readSubscription,
   prepareAdoption,
   reviewAdoption,
 } from '../../../../emulator/src/commands/deploy/plan/adoption.ts';
@@ -66,6 +68,16 @@ for (const [subject, fields, error] of [
     await assert.rejects(prepareAdoption(google, config, ['pushed'], []), error);
   });
 }
+
+test("a function's subscription belongs to its deployment, although it has no dead-letter policy", async () => {
+  const ownerOf = async (messageRetentionDuration: string) =>
+    findOwner(
+      { name: `${P}/subscriptions/other-push`, topic: 'orders', messageRetentionDuration },
+      async (id) => readSubscription(google, id),
+    );
+  assert.equal(await ownerOf('2678400s'), 'the deployment that created "other-dead-letters"');
+  assert.equal(await ownerOf('604800s'), undefined);
+});
 
 test('--adopt rejects an unknown name and a missing subscription', async () => {
   assert.throws(() => findAdopter(config, 'constructor'), /no subscriber has this name/);

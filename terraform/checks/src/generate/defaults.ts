@@ -14,7 +14,9 @@ type Defaults = Readonly<Record<string, string | boolean | object>>;
 
 const defaultOf = (name: keyof typeof ENV_KEYS): string => String(Reflect.get(ENV_KEYS[name], 'default'));
 
-const POLICY_DEFAULTS: Defaults = { limits: resolveLimits({}), service: resolveInstances({}) };
+// The default retention depends on the kind, so `policyModule` generates it.
+const { message_retention_seconds: _retention, ...limits } = resolveLimits({ kind: 'dedup', env: {} });
+const POLICY_DEFAULTS: Defaults = { limits, service: resolveInstances({}) };
 const GUARANTEE_DEFAULTS: Defaults = {
   ...POLICY_DEFAULTS,
   delay: { ledger: defaultOf('DELAY_LEDGER'), payloads: defaultOf('DELAY_PAYLOADS') === 'on' },
