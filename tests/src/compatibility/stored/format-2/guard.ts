@@ -63,9 +63,11 @@ export async function guardRecordings<Stores>(
     await t.test(`${name}: the current code writes every recorded field`, () =>
       withDatabase(undefined, async (database, run) => {
         await scenario.write(database.stores, run);
-        await database.prepareRollback?.();
         const inTransit = listInTransit({ messages: run.publisher.published, tasks: run.queue.created });
-        const written = new Set(listFields({ ...(await database.records()), ...inTransit }));
+        const inlineFields = listFields({ ...(await database.records()), ...inTransit });
+        // A held message has two stored forms, and a recording can have either.
+        await database.moveInlineMessages?.();
+        const written = new Set([...inlineFields, ...listFields(await database.records())]);
         assert.notDeepEqual(recordedFields, []);
         const missing = [...new Set(recordedFields)].filter(
           (field) => !written.has(field) && !REPLACED_FIELD.test(field),

@@ -83,8 +83,8 @@ export type Database<Stores> = Readonly<{
   /** The records of each table or collection, as JSON. */
   records(): Promise<object>;
   migrate?(): Promise<void>;
-  /** Does what the manual requires before a rollback to the previous release. */
-  prepareRollback?(): Promise<void>;
+  /** Gives each held message its own document, as a large backlog does. */
+  moveInlineMessages?(): Promise<void>;
   close(): Promise<void>;
 }>;
 

@@ -33,16 +33,15 @@ for (const release of releasesOf('mongodb')) {
   );
 }
 
-for (const release of releasesOf('postgres')) {
-  const format = `format ${release.format}`;
-
-  suite(`${format} in Postgres`, needsPostgres, () => {
+// Each test has its own server, and mostly waits for the relay's timers.
+suite('Postgres', { ...needsPostgres, concurrency: 2 }, () => {
+  for (const release of releasesOf('postgres')) {
     for (const binaries of installed) {
-      test(`the current code resumes unfinished work stored as ${format} in Postgres ${binaries.name}`, async (t) => {
+      test(`the current code resumes unfinished work stored as format ${release.format} in Postgres ${binaries.name}`, async (t) => {
         const server = await startPostgres(binaries);
         t.after(() => server.close());
         await guardRecordings(t, release, await postgresBackend(release, binaries, server));
       });
     }
-  });
-}
+  }
+});

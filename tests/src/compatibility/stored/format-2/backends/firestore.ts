@@ -22,7 +22,12 @@ import {
 import { appScenario, provisionalTimesScenario, transactionsScenario } from '../scenarios/app.ts';
 import { cancelledDelaysScenario } from '../scenarios/cancelled-delays.ts';
 import { claimsScenario, inboxScenario } from '../scenarios/claims.ts';
-import { emptyIdsScenario, erasureScenario, renamedRetryScenario } from '../scenarios/corrections.ts';
+import {
+  emptyIdsScenario,
+  erasureScenario,
+  forcedSkipScenario,
+  renamedRetryScenario,
+} from '../scenarios/corrections.ts';
 import { delaysScenario, recurringScenario, scheduleTiesScenario } from '../scenarios/delays.ts';
 import {
   deskScenario,
@@ -39,7 +44,7 @@ import {
   throttledMessagesScenario,
   throttleScenario,
 } from '../scenarios/flow-control.ts';
-import { outboxScenario } from '../scenarios/outbox.ts';
+import { outboxScenario, shardedBoundScenario } from '../scenarios/outbox.ts';
 import {
   debounceRetriesScenario,
   debounceScenario,
@@ -55,7 +60,7 @@ import {
   uncheckedWaitsScenario,
 } from '../scenarios/returns.ts';
 import { runOnceScenario } from '../scenarios/run-once.ts';
-import { sagasScenario, tracesScenario } from '../scenarios/sagas.ts';
+import { sagasScenario, tracesScenario, withdrawalsScenario } from '../scenarios/sagas.ts';
 import {
   busyCountersScenario,
   countersScenario,
@@ -67,6 +72,11 @@ import {
   streamsScenario,
   wakeUpsScenario,
 } from '../scenarios/streams.ts';
+import {
+  canceledRetriesScenario,
+  pipelineReturnsScenario,
+  renewedTasksScenario,
+} from '../scenarios/waiting-work.ts';
 
 const START_MS = Date.UTC(2026, 0, 1);
 /** Generous, so that a busy machine does not fail a scenario. */
@@ -107,8 +117,7 @@ async function open(dump?: Dump): Promise<Database<Stores>> {
       }
       return collections;
     },
-    // Moves inline messages to their own documents, as the sweep does after five minutes.
-    async prepareRollback() {
+    async moveInlineMessages() {
       const store = firestoreStreams(firestore, options);
       for (const stream of (await firestore.collectionGroup('pubsub-guarantees-order-streams').get()).docs) {
         const ref = {
@@ -182,6 +191,12 @@ export function firestoreBackend(): Backend<Stores> {
       erasureScenario,
       emptyIdsScenario,
       renamedRetryScenario,
+      pipelineReturnsScenario,
+      canceledRetriesScenario,
+      renewedTasksScenario,
+      withdrawalsScenario<Transaction>(),
+      forcedSkipScenario,
+      shardedBoundScenario,
     ],
     open,
   };

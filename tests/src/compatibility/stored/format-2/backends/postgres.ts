@@ -35,7 +35,7 @@ import { claimsScenario, inboxScenario } from '../scenarios/claims.ts';
 import { jobsScenario } from '../scenarios/jobs.ts';
 import { outboxScenario } from '../scenarios/outbox.ts';
 import { runOnceScenario } from '../scenarios/run-once.ts';
-import { sagasScenario, tracesScenario } from '../scenarios/sagas.ts';
+import { sagasScenario, tracesScenario, withdrawalsScenario } from '../scenarios/sagas.ts';
 import { sqlJobsScenario, sqlOutboxScenario } from '../scenarios/sql.ts';
 import { shiftTimes } from './shift-times.ts';
 
@@ -129,6 +129,7 @@ export async function postgresBackend(
       sqlJobsScenario,
       transactionsScenario,
       appJobsScenario,
+      withdrawalsScenario<PostgresTransaction>(),
     ],
     async open(dump) {
       const address = { ...config, database: `scenario_${(databases += 1)}` };

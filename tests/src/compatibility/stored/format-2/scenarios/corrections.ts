@@ -1,4 +1,4 @@
-/** Plans that erase dead letters or give them a new `dedupId`, and the retry of a renamed message. */
+/** Plans that erase dead letters or give them a new `dedupId`, a forced skip, and the retry of a renamed message. */
 import assert from 'node:assert/strict';
 import { ack, deadLetter, PermanentError } from 'pubsub-guarantees';
 import { deadLettering } from 'pubsub-guarantees/dead-letters';
@@ -6,8 +6,18 @@ import { type Desk, keepDeadLetters } from 'pubsub-guarantees/desk';
 import { sweepPlans } from 'pubsub-guarantees/internal/desk';
 import { select } from 'pubsub-guarantees/policies';
 import { memoryPublisher } from 'pubsub-guarantees/testing';
-import { CONSUMER, message, PROJECT, type Run, type Scenario, textOf, topic } from '../scenario.ts';
+import {
+  collectInto,
+  CONSUMER,
+  message,
+  PROJECT,
+  type Run,
+  type Scenario,
+  textOf,
+  topic,
+} from '../scenario.ts';
 import { act, listKeys, type Stores, withDesk } from './desk.ts';
+import { deliver, withStreams } from './streams.ts';
 
 type Plan = Readonly<{ id: string; state: string }>;
 
@@ -112,5 +122,23 @@ export const renamedRetryScenario: Scenario<Stores> = {
         run.context(),
       );
     assert.deepEqual(handled, [['by-hand', '{"id":17}']]);
+  },
+};
+
+export const forcedSkipScenario: Scenario<Stores> = {
+  name: 'forced-skip',
+  outcome: 'a drafted plan with `force` skips a missing number',
+  sinceFormat: 18,
+
+  async write(stores, run) {
+    await withStreams(stores, run, {}, (streams) => deliver(streams, run, async () => ack(), 'gap', 2));
+    await withDesk(stores, run, (desk) => act(desk, 'streams skip', { keys: ['gap'], force: true }), 'fifo');
+  },
+
+  async resume(stores, run) {
+    await withDesk(stores, run, async (desk) => apply(desk, run, await findPlan(desk, 'draft')), 'fifo');
+    const handled: string[] = [];
+    await withStreams(stores, run, {}, (streams) => streams.sweep(collectInto(handled))(run.context()));
+    assert.deepEqual(handled, ['gap 2']);
   },
 };

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
+import type { Firestore } from '@google-cloud/firestore';
 import { PermanentError, type Publisher, silent } from 'pubsub-guarantees';
 import { type Added, outbox, relay, type SlotOptions } from 'pubsub-guarantees/outbox';
+import { firestoreOutbox } from 'pubsub-guarantees/outbox/firestore';
 import { event, type Run, type Scenario, type TransactionalStores, textOf } from '../scenario.ts';
 
 export function outboxScenario<Tx extends object>(): Scenario<TransactionalStores<Tx>> {
@@ -63,3 +65,29 @@ export function outboxScenario<Tx extends object>(): Scenario<TransactionalStore
     },
   };
 }
+
+type FirestoreStores = Readonly<{ firestore: Firestore; advance(milliseconds: number): void }>;
+
+/** Adds a row and relays it, with a number of shards that has its own bound. */
+async function relayInShards({ firestore, advance }: FirestoreStores, run: Run, text: string): Promise<void> {
+  const { clock } = run;
+  const store = firestoreOutbox(firestore, { clock, callTimeout: '60s', shards: 4 });
+  await firestore.runTransaction((transaction) => outbox(store, { clock }).send(transaction, event(text)));
+  const { sweep } = relay(store, run.publisher, { clock, log: silent });
+  for (let pass = 0; pass < 2; pass += 1) {
+    advance(3_600_000);
+    await sweep(run.context());
+  }
+}
+
+export const shardedBoundScenario: Scenario<FirestoreStores> = {
+  name: 'sharded-bound',
+  outcome: 'a relay with four shards continues from its recorded bound',
+  sinceFormat: 18,
+  write: (stores, run) => relayInShards(stores, run, 'before'),
+
+  async resume(stores, run) {
+    await relayInShards(stores, run, 'after');
+    assert.deepEqual(run.publisher.published.map(textOf), ['after']);
+  },
+};

@@ -177,3 +177,34 @@ export function tracesScenario<Tx>(): Scenario<TransactionalStores<Tx>> {
     },
   };
 }
+
+export function withdrawalsScenario<Tx>(): Scenario<TransactionalStores<Tx>> {
+  return {
+    name: 'withdrawals',
+    outcome: 'a step that is being withdrawn is undone with its reply',
+    sinceFormat: 18,
+
+    // The saga is canceled after its step has run, and the step's reply is lost.
+    async write(stores, run) {
+      const { clock, publisher } = run;
+      const deliver = connect(stores, run, []);
+      await deliver(defineOrder().start('canceled', { total: 5 }, { topic: SAGAS }));
+      await deliver(publisher.published.findLast((sent) => !isTimer(sent))!);
+      const direct = { publish: (sent: OutgoingMessage) => deliver(sent).then(() => '1') };
+      const operator = sagas(stores.sagas, { consumer: 'sagas', topic: SAGAS, publisher: direct, clock });
+      await operator.cancel('order', 'canceled');
+    },
+
+    async resume(stores, run, { messages }) {
+      const { clock, publisher } = run;
+      const effects: string[] = [];
+      const deliver = connect(stores, run, effects);
+      // The withdrawal, its reply, the undo and its reply.
+      for (let count = 0; count < 4; count += 1)
+        await deliver([...messages, ...publisher.published].findLast((sent) => !isTimer(sent))!);
+      assert.deepEqual(effects, ['release canceled {"shelf":7} after {"shelf":7}']);
+      const listed = await sagas(stores.sagas, { consumer: 'sagas', topic: SAGAS, publisher, clock }).list();
+      assert.partialDeepStrictEqual(listed.sagas, [{ id: 'canceled', state: 'compensated' }]);
+    },
+  };
+}

@@ -1,0 +1,28 @@
+SELECT pg_catalog.set_config('search_path', '', false);
+SET check_function_bodies = false;
+
+INSERT INTO jobs.job (id, v, role, kind, payload, key, state, priority, run_at, attempts, crashes, max_attempts, token, owner, call, claimed_at, lease_until, cancel_asked, error, traceparent, created_at, limit_key, uncounted_failures) OVERRIDING SYSTEM VALUE VALUES (4, 1, 'mail', 'crashed', '{"for": "crashed"}', NULL, 1, 5, '2027-01-08 21:28:37.538029+00', 1, 0, 3, 1799443717665186, '22777d86-1a18-40ad-bb1d-8854ea5903d1', 1, '2027-01-08 21:28:37.665186+00', '2027-01-08 21:29:07.665186+00', false, NULL, NULL, '2027-01-08 21:28:37.538029+00', NULL, 0);
+INSERT INTO jobs.job (id, v, role, kind, payload, key, state, priority, run_at, attempts, crashes, max_attempts, token, owner, call, claimed_at, lease_until, cancel_asked, error, traceparent, created_at, limit_key, uncounted_failures) OVERRIDING SYSTEM VALUE VALUES (2, 1, 'mail', 'failed', '{"for": "failed"}', NULL, 2, 5, '2027-01-08 21:31:26.963917+00', 1, 0, 3, 1799443717665131, '22777d86-1a18-40ad-bb1d-8854ea5903d1', 1, '2027-01-08 21:28:37.665132+00', '2027-01-08 21:29:07.665133+00', false, '{"code": "MAIL_DOWN", "text": "The mail server is down."}', NULL, '2027-01-08 21:28:37.538024+00', NULL, 0);
+INSERT INTO jobs.job (id, v, role, kind, payload, key, state, priority, run_at, attempts, crashes, max_attempts, token, owner, call, claimed_at, lease_until, cancel_asked, error, traceparent, created_at, limit_key, uncounted_failures) OVERRIDING SYSTEM VALUE VALUES (5, 1, 'print', 'normal', '{"for": "normal"}', NULL, 0, 5, '2027-01-08 21:28:37.730504+00', 0, 0, 3, 0, NULL, NULL, NULL, NULL, false, NULL, NULL, '2027-01-08 21:28:37.730504+00', NULL, 0);
+INSERT INTO jobs.job (id, v, role, kind, payload, key, state, priority, run_at, attempts, crashes, max_attempts, token, owner, call, claimed_at, lease_until, cancel_asked, error, traceparent, created_at, limit_key, uncounted_failures) OVERRIDING SYSTEM VALUE VALUES (6, 1, 'print', 'urgent', '{"for": "urgent"}', '\x2677d5ef43d18f526e071ca19656e02a9dbdc2dfa2cbc1b9745e976361bb0945', 0, 9, '2027-01-08 21:28:37.731069+00', 0, 0, 3, 0, NULL, NULL, NULL, NULL, false, NULL, NULL, '2027-01-08 21:28:37.731069+00', NULL, 0);
+INSERT INTO jobs.job (id, v, role, kind, payload, key, state, priority, run_at, attempts, crashes, max_attempts, token, owner, call, claimed_at, lease_until, cancel_asked, error, traceparent, created_at, limit_key, uncounted_failures) OVERRIDING SYSTEM VALUE VALUES (7, 1, 'print', 'delayed', '{"for": "delayed"}', NULL, 2, 0, '2027-01-08 21:31:37.731077+00', 0, 0, 3, 0, NULL, NULL, NULL, NULL, false, NULL, NULL, '2027-01-08 21:28:37.738439+00', NULL, 0);
+INSERT INTO jobs.job (id, v, role, kind, payload, key, state, priority, run_at, attempts, crashes, max_attempts, token, owner, call, claimed_at, lease_until, cancel_asked, error, traceparent, created_at, limit_key, uncounted_failures) OVERRIDING SYSTEM VALUE VALUES (8, 1, 'print', 'future', '{"for": "future"}', NULL, 2, 5, '2027-02-07 21:28:37.731081+00', 0, 0, 3, 0, NULL, NULL, NULL, NULL, false, NULL, NULL, '2027-01-08 21:28:37.738447+00', NULL, 0);
+
+INSERT INTO jobs.job_dead (id, role, code, text, died_at, job) VALUES (3, 'mail', 'NO_ADDRESS', 'The address is unknown.', '2027-01-08 21:28:37.698755+00', '{"v": 1, "id": 3, "key": null, "call": 1, "kind": "dead", "role": "mail", "error": null, "owner": "22777d86-1a18-40ad-bb1d-8854ea5903d1", "state": 1, "token": 1799443717665166, "run_at": "2027-01-08T21:28:37.538027+00:00", "crashes": 0, "payload": {"for": "dead"}, "attempts": 1, "priority": 5, "limit_key": null, "claimed_at": "2027-01-08T21:28:37.665166+00:00", "created_at": "2027-01-08T21:28:37.538027+00:00", "lease_until": "2027-01-08T21:29:07.665166+00:00", "traceparent": null, "cancel_asked": false, "max_attempts": 3, "uncounted_failures": 0}');
+
+INSERT INTO jobs.job_key (key, role, fingerprint, job_id, expires_at) VALUES ('\x5aaf1dc9a54f3f0ad8d10c0cac545c086f3ec5e6d130fd6220de0741d52c0261', 'mail', '\x06578b07690292632a203d7b8b9803b85a19ed9e8276a0e289431facdeb4b57a', 1, '2027-01-15 21:28:37.69859+00');
+INSERT INTO jobs.job_key (key, role, fingerprint, job_id, expires_at) VALUES ('\x2677d5ef43d18f526e071ca19656e02a9dbdc2dfa2cbc1b9745e976361bb0945', 'print', '\xe205b4d6a596022b2c608b8ab2a8e9dc68cb81349edc1a67314d078b4c8e03a8', 6, NULL);
+
+INSERT INTO jobs.job_log (id, role, kind, outcome, key, token, attempts, crashes, picked_up_ms, ran_ms, created_at, finished_at) VALUES (1, 'mail', 'done', 'done', '\x5aaf1dc9a54f3f0ad8d10c0cac545c086f3ec5e6d130fd6220de0741d52c0261', 1799443717664710, 1, 0, 127, 35, '2027-01-08 21:28:37.538014+00', '2027-01-08 21:28:37.69931+00');
+INSERT INTO jobs.job_log (id, role, kind, outcome, key, token, attempts, crashes, picked_up_ms, ran_ms, created_at, finished_at) VALUES (3, 'mail', 'dead', 'dead', NULL, 1799443717665166, 1, 0, 127, 34, '2027-01-08 21:28:37.538027+00', '2027-01-08 21:28:37.699646+00');
+
+INSERT INTO jobs.job_recurrence (role, name, cron, made_at) VALUES ('cron', 'tick', '* * * * * UTC', '2027-01-08 21:28:37.636+00');
+
+INSERT INTO jobs.job_start (role, limit_key, n, at, expires_at) VALUES ('mail', NULL, 3, '2027-01-08 21:28:37.665286+00', '2027-01-08 22:28:37.665286+00');
+INSERT INTO jobs.job_start (role, limit_key, n, at, expires_at) VALUES ('mail', 'tenant', 1, '2027-01-08 21:28:37.665494+00', '2027-01-08 22:28:37.665494+00');
+
+SELECT pg_catalog.setval('inbox.inbox_revision', 1799443711351682, true);
+
+SELECT pg_catalog.setval('jobs.job_id_seq', 8, true);
+
+SELECT pg_catalog.setval('outbox.outbox_write', 1, false);
