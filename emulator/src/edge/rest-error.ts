@@ -18,16 +18,24 @@ const HTTP_STATUS: Readonly<Record<number, number>> = {
   [status.ALREADY_EXISTS]: 409,
   [status.ABORTED]: 409,
   [status.RESOURCE_EXHAUSTED]: 429,
+  [status.INTERNAL]: 500,
   [status.UNIMPLEMENTED]: 501,
   [status.UNAVAILABLE]: 503,
   [status.DEADLINE_EXCEEDED]: 504,
 };
 
+export const httpStatusOf = (code: number): number => HTTP_STATUS[code] ?? 500;
+
+/** An injected outage can have an HTTP status as its code (faults/outage-error.ts). */
+const grpcCodeOf = (code: number): number =>
+  Number(Object.keys(HTTP_STATUS).find((key) => HTTP_STATUS[Number(key)] === code) ?? code);
+
 /** Converts a thrown error to a REST response. An error without a status code becomes INTERNAL. */
 export function restError(error: unknown): RestResponse {
-  const { code = status.INTERNAL, details = String(error), metadata } = error as Partial<ServiceError>;
+  const { code: rawCode, details = String(error), metadata } = error as Partial<ServiceError>;
+  const code = grpcCodeOf(rawCode ?? status.INTERNAL);
   const errorDetails = errorDetailsOf(metadata);
-  const httpStatus = HTTP_STATUS[code] ?? 500;
+  const httpStatus = httpStatusOf(code);
   return {
     status: httpStatus,
     body: {

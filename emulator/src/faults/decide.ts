@@ -20,6 +20,10 @@ export function ruleFires(seed: number, index: number, rule: Rule, call: Call): 
   return createHash('sha256').update(text).digest().readUInt32BE(0) / 2 ** 32 < rule.share;
 }
 
+/** An outage is a rule that fails every matching call, so that no retry can succeed. */
+export const isOutage = ({ action, nth, share = 1, times }: Rule): boolean =>
+  action.type === 'fail' && nth === undefined && share === 1 && times === undefined;
+
 /**
  * Matches a pattern in which `*` stands for any characters. A regular expression with many stars would backtrack for
  * too long.

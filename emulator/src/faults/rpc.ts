@@ -23,6 +23,7 @@ import {
   streamClosedError,
 } from './injected-error.ts';
 import { type Method, resourceOf, rpcMethod } from './methods.ts';
+import { toOutageError } from './outage-error.ts';
 import type { Action, Service } from './plan.ts';
 import { cutAfter, failStream, discardResponses, onFirstRequest } from './streams.ts';
 
@@ -102,6 +103,16 @@ const withStatusReport =
       callback(error, ...response);
     });
 
+/** A client reopens a bidirectional stream in the background, and would give it up for good after an outage's error. */
+function failureOf(
+  { method }: MethodContext,
+  fault: Fault,
+  action: Extract<Action, { type: 'fail' }>,
+): Error {
+  const error = injectedFailureError(fault, action);
+  return fault.isOutage && method.kind !== 'bidiStream' ? toOutageError(error) : error;
+}
+
 function killCaller({ faults }: MethodContext, onKilled: () => void): void {
   void Promise.resolve(faults.caller()?.kill()).then(onKilled, onKilled);
 }
@@ -135,7 +146,7 @@ function applyUnaryFault(
   };
   switch (action.type) {
     case 'fail':
-      return callback(injectedFailureError(fault, action));
+      return callback(failureOf(context, fault, action));
     case 'lose-reply':
       return handler(call, () => callback(lostReplyError(fault, action)));
     case 'delay':
@@ -204,7 +215,7 @@ function applyStreamFault(
   };
   switch (action.type) {
     case 'fail':
-      return failStream(call, injectedFailureError(fault, action));
+      return failStream(call, failureOf(context, fault, action));
     case 'lose-reply':
       discardResponses(call, lostReplyError(fault, action));
       return runHandler();

@@ -24,6 +24,8 @@ export type Apps = Readonly<{
   /** Call it before the stack's variables are set, because any later app can connect to the stack. */
   startCollecting(delivery: Delivery): void;
   stopCollecting(): void;
+  /** While `work` runs, the apps sweep only when `sweep` is called, and not on their own timers. */
+  withoutSweepTimers(work: () => Promise<void>): Promise<void>;
 }>;
 
 const TEST_PROJECT = Symbol.for('pubsub-guarantees.test-project');
@@ -37,10 +39,17 @@ export function reserveApps(): Apps {
   }
   const apps = new Set<App>();
   const add = (app: App): void => void apps.add(app);
+  let advanceCount = 0;
+  const runsSweeps = (): boolean => advanceCount > 0;
   Reflect.set(globalThis, TEST_PROJECT, undefined);
   return {
     open: () => [...apps].filter(({ closed }) => !closed.aborted),
-    startCollecting: (delivery) => void Reflect.set(globalThis, TEST_PROJECT, { ...delivery, add }),
+    startCollecting: (delivery) =>
+      void Reflect.set(globalThis, TEST_PROJECT, { ...delivery, add, runsSweeps }),
     stopCollecting: () => void Reflect.deleteProperty(globalThis, TEST_PROJECT),
+    withoutSweepTimers(work) {
+      advanceCount += 1;
+      return work().finally(() => (advanceCount -= 1));
+    },
   };
 }

@@ -1,5 +1,6 @@
 /** The interface through which the toolkit adds its own programs to a stack. */
 import type { RestHandler } from '../edge/rest.ts';
+import type { Faults } from '../faults/index.ts';
 import type { PushHolds } from '../pubsub/push/push-holds.ts';
 import type { Closers } from '../lifecycle/closers.ts';
 import type { OpenDesk } from './desk.ts';
@@ -36,8 +37,15 @@ export type Extension = Readonly<{
   ): Promise<RunningExtension>;
 }>;
 
-/** Read-only access to the servers' state and the stack's time. `reopenDesk` makes Desk read its description again. */
-export type StackView = Readonly<{ looks: Looks; now(): number; reopenDesk(): Promise<void> }>;
+/** Internal access to the servers' state and the stack's time. `reopenDesk` makes Desk read its description again. */
+export type StackView = Pick<Faults, 'whileSkippingTime'> &
+  Readonly<{
+    looks: Looks;
+    now(): number;
+    reopenDesk(): Promise<void>;
+    /** Like `clock.advance`, but does not await `afterMove`. */
+    advanceWithoutSweeps(milliseconds: number): Promise<unknown>;
+  }>;
 
 export type RunningExtension = Readonly<{
   /** Handles the extension's own routes of the control API. */

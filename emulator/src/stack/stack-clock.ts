@@ -1,4 +1,5 @@
 /** The clock that all of a stack's services share. It follows real time until you freeze or move it. */
+import type { Faults } from '../faults/index.ts';
 import type { MovableClock } from '../time/movable-clock.ts';
 import { MAX_CLOCK_MS } from './saved-stack.ts';
 import { UnsupportedError } from '../services.ts';
@@ -21,19 +22,20 @@ export type StackClock = Readonly<{
 }>;
 
 /** Creates the stack's public clock. `advance` and `runUntilIdle` await `afterMove` before they resolve. */
-export function stackClock(clock: MovableClock, afterMove: () => Promise<void>): StackClock {
-  const finishMove = async (move: Promise<number>): Promise<number> => {
-    const firedCount = await move;
-    await afterMove();
-    return firedCount;
-  };
+export function stackClock(clock: MovableClock, faults: Faults, afterMove: () => Promise<void>): StackClock {
+  const runMove = (move: (milliseconds: number) => Promise<number>, milliseconds: number): Promise<number> =>
+    faults.whileSkippingTime(async () => {
+      const firedCount = await move(checkMoveInRange(clock, milliseconds));
+      await afterMove();
+      return firedCount;
+    });
   return {
     now: clock.now,
     isFrozen: clock.isFrozen,
     freeze: clock.freeze,
     resume: clock.resume,
-    advance: async (milliseconds) => finishMove(clock.advance(checkMoveInRange(clock, milliseconds))),
-    runUntilIdle: async (limitMs) => finishMove(clock.runUntilIdle(checkMoveInRange(clock, limitMs))),
+    advance: (milliseconds) => runMove(clock.advance, milliseconds),
+    runUntilIdle: (limitMs) => runMove(clock.runUntilIdle, limitMs),
   };
 }
 

@@ -17,6 +17,8 @@ export type TestProject = Readonly<{
   /** Pushes the subscription's messages to `deliver`, until you call the returned function. */
   pushTo(subscription: string, deliver: (request: Request) => Promise<Response>): () => void;
   postponeRedelivery: PostponeRedelivery;
+  /** Whether the project is moving its clock, and so decides when the apps sweep. */
+  runsSweeps(): boolean;
 }>;
 
 /** The symbol is registered, because a test runner may load more than one copy of the library. */
