@@ -1,10 +1,8 @@
 /**
  * The stored form of a compensable step that is being withdrawn.
  *
- * Release 0.15.0 waits for the status `withdrawing` only on a pivot, and would end the saga without undoing any other
- * such step. The step is therefore stored as an undo that has not been sent: `undoing` with attempt 0. That release
- * keeps the saga open, ignores the withdrawal's reply, and sends the undo if it handles the step's timeout. This raises
- * the attempt, which ends the withdrawal for both releases.
+ * Such a step is stored as an undo that has not been sent: `undoing` with attempt 0. If release 0.15.0 has handled the
+ * step's timeout, it has sent the undo and raised the attempt, which ended the withdrawal.
  */
 import { type Instance, mapSteps, type StepState } from './instance.ts';
 import { BODY_NOT_STORED } from './size.ts';

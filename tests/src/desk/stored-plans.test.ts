@@ -12,7 +12,7 @@ const RELEASED_KEYS: Readonly<Record<string, string>> = {
   'dead-letters discard': 'consumer ids rate state',
   'dead-letters restore': 'consumer ids rate state',
   'streams resume': 'keys maxLateness maxLiveAge rate',
-  'streams skip': 'keys rate',
+  'streams skip': 'force keys rate',
   'streams repair': 'keys maxLateness maxLiveAge rate',
   'streams fill': 'data key maxLateness maxLiveAge number rate set',
   'schedules move': 'again earlierBy keys rate',

@@ -154,14 +154,12 @@ test('a redelivery retries a blocked message that is too large to hold', async (
   assert.deepEqual([kindOf(await worker().deliver(1)), state().blocked], ['ack handled', null]);
 });
 
-test('a running process restores, within an hour, a due time that an older release has cleared', async () => {
+test('a new process restores a due time that an older release has cleared', async () => {
   const made = bench(TWO_ATTEMPTS);
-  const healthy = made.worker();
-  await healthy.sweep();
   await block(made);
   await rewrite(made, { readyAt: null });
   await made.clock.advance(HOUR);
-  await healthy.sweep();
+  await made.worker().sweep();
   assert.equal(made.state().last, 2);
 });
 
@@ -198,7 +196,7 @@ for (const [name, error, isOutage] of [
   ['a wrong number of parameters', serverError('08P01', 'ERROR'), false],
   ['a unique violation', serverError('23505', 'ERROR'), false],
 ] as const) {
-  test(`with onPoison "skip", ${name} ${isOutage ? 'uses no attempt' : 'uses an attempt'}`, async () => {
+  test(`${name} ${isOutage ? 'uses no attempt' : 'uses an attempt'}`, async () => {
     const { worker, state } = bench({ onPoison: 'skip', deadLetters, retry: { maxAttempts: 1 } });
     await worker({ handler: throwing(error) }).deliver(1);
     assert.equal(state().skipped.length, isOutage ? 0 : 1);

@@ -1,7 +1,7 @@
 /** Tests the held messages that are stored in their stream's document. See rules I1 to I6 in tests/RULES.md. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { deadLetter, retry } from '#shared/core/outcome.ts';
+import { deadLetter } from '#shared/core/outcome.ts';
 import { deadLettering } from '#shared/dead-letter/index.ts';
 import { heldAs, holdUnchecked, patchOf } from '#shared/fixtures/stream-samples.ts';
 import { memoryPublisher } from '#shared/testing/memory-publisher.ts';
@@ -59,70 +59,23 @@ test('I2: messages that outgrow the document all move out, and a drained stream 
   assert.deepEqual([runs, inline(), await documents()], [ranAs(range(1, 200)), [202], []]);
 });
 
-test('I3: the sweep moves the messages of every stream that has waited for five minutes', async () => {
-  const { clock, worker, deliver, inline, heldNumbers } = await holding([]);
-  const keys = range(1, 25).map(String);
-  for (const key of keys) await deliver(2, { key });
-  await clock.advance(4 * MINUTE_MS);
-  await deliver(2, { key: 'recent' });
-  await clock.advance(MINUTE_MS);
+test('I3: a stream that has waited for an hour keeps its messages inline', async () => {
+  const { clock, worker, deliver, inline, documents } = await holding([2]);
+  await clock.advance(60 * MINUTE_MS);
   await worker().sweep();
-  assert.deepEqual(
-    keys.flatMap((key) => inline(key)),
-    [],
-  );
-  assert.deepEqual([keys.flatMap((key) => heldNumbers(key)), inline('recent')], [keys.map(() => 2), [2]]);
-});
-
-test('I3: a stream that cannot be read does not keep the sweep from moving the others', async () => {
-  const { clock, worker, deliver, inline } = await holding([]);
-  for (const key of ['damaged', 'sound']) await deliver(2, { key });
-  await clock.advance(5 * MINUTE_MS);
-  const wrap = (store: Store): Store => ({
-    ...store,
-    read: (ref) => (ref.key === 'damaged' ? Promise.reject(new Error('damaged')) : store.read(ref)),
-  });
-  await worker({ wrap }).sweep();
-  assert.deepEqual([inline('damaged'), inline('sound')], [[2], []]);
-});
-
-test("I3: an older release's write to one stream keeps a process from holding inline in any stream", async () => {
-  const { clock, store, state, deliver, inline } = await holding([]);
-  await deliver(1);
-  const { version, nowMs } = await store.read(REF);
-  const patch = patchOf({ inlineFrom: nowMs + 10 * MINUTE_MS });
-  await store.commit(REF, { version, state: state() }, { patch });
-  await deliver(2);
-  await deliver(2, { key: 'during' });
-  await clock.advance(10 * MINUTE_MS);
-  await deliver(2, { key: 'after' });
-  assert.deepEqual([inline('during'), inline('after')], [[], [2]]);
-});
-
-test('I3: a delivery holds nothing inline in a stream that has waited for five minutes', async () => {
-  const { clock, deliver, inline, documents } = await holding([2]);
-  await clock.advance(5 * MINUTE_MS);
   await deliver(3);
-  assert.deepEqual([inline(), await documents()], [[], [2, 3]]);
+  assert.deepEqual([inline(), await documents()], [[2, 3], []]);
 });
 
-for (const [name, options, outcome, sweeps] of [
-  ['is blocked', {}, deadLetter(new Error('poison')), 0],
-  ['has failed five times', {}, retry(new Error('down')), 4],
-  ['pauses for an hour', { retry: { min: '1h', max: '1h' } }, retry(new Error('down')), 0],
-] as const) {
-  test(`I3: a stream that ${name} holds nothing inline`, async () => {
-    const { clock, worker, inline, documents } = await holding([2], options);
-    const { deliver, sweep } = worker({ handler: async () => outcome });
-    await deliver(1);
-    for (let count = 0; count < sweeps; count += 1) {
-      assert.deepEqual(inline(), [2, 1]);
-      await clock.advance(MINUTE_MS);
-      await sweep();
-    }
-    assert.deepEqual([inline(), await documents()], [[], [1, 2]]);
-  });
-}
+test('I3: a blocked stream keeps its messages inline, and runs them after a resume', async () => {
+  const { worker, runs, inline, documents } = await holding([2]);
+  await worker({ handler: async () => deadLetter(new Error('poison')) }).deliver(1);
+  assert.deepEqual([inline(), await documents()], [[2, 1], []]);
+  const { streams, sweep } = worker();
+  await streams.resume(REF);
+  await sweep();
+  assert.deepEqual([runs.slice(-2), inline()], [ranAs([1, 2]), []]);
+});
 
 for (const trigger of ['sweep', 'delivery'] as const) {
   test(`I4: a ${trigger} removes an unchecked copy of an inline message, and the first content runs`, async () => {

@@ -1,8 +1,6 @@
 /**
- * The sweep's pass over blocked streams, which schedules their missing retries. A release without such retries blocks a
- * stream without a due time, and clears the due time of any blocked stream that it touches.
- *
- * The pass runs at the start and then hourly, because each blocked stream costs a read.
+ * The sweep's pass over blocked streams, which schedules their missing retries. Releases up to 0.15.0 stored a blocked
+ * stream without a due time. Each blocked stream costs a read, so a process completes the pass only once.
  */
 import { textOf } from '../../core/errors.ts';
 import type { VisitContext } from '../stream/mailbox.ts';
@@ -11,21 +9,17 @@ import type { StreamFields, StreamState } from '../stream/stream-state.ts';
 import { updateStreamAtomically } from '../stream/update-stream.ts';
 import { createPass } from './sweep-pages.ts';
 
-const PASS_INTERVAL_MS = 3_600_000;
-
 /** The returned function never rejects. The next sweep continues a pass that fails or runs out of time. */
 export function createBlockedPass(
   policy: StreamPolicy,
 ): (context: VisitContext, isOver: () => boolean) => Promise<void> {
-  const { clock, maxAttempts } = policy;
+  const { maxAttempts } = policy;
   const forEachBlockedStream = createPass(policy, { state: 'blocked' }, () => undefined);
-  /** By consumer, the monotonic time at which the latest complete pass began. */
-  const passTimes = new Map<string, number>();
+  const checkedConsumers = new Set<string>();
 
   return async (context, isOver) => {
     const { consumer, log } = context;
-    const beganAt = clock.monotonic();
-    if (beganAt - (passTimes.get(consumer) ?? -Infinity) < PASS_INTERVAL_MS) return;
+    if (checkedConsumers.has(consumer)) return;
     try {
       await forEachBlockedStream(context, isOver, async (stream) => {
         if (!('state' in stream) || missingRetry(stream.state, maxAttempts, stream.nowMs) === undefined)
@@ -35,7 +29,7 @@ export function createBlockedPass(
           return { result: undefined, ...(fields && first?.number === state.last + 1 && { fields }) };
         });
       });
-      if (!isOver()) passTimes.set(consumer, beganAt);
+      if (!isOver()) checkedConsumers.add(consumer);
     } catch (error) {
       log.warn('Could not check the blocked streams. The next sweep will try again.', {
         consumer,
