@@ -178,6 +178,9 @@ export function tracesScenario<Tx>(): Scenario<TransactionalStores<Tx>> {
   };
 }
 
+const lastOf = (messages: readonly OutgoingMessage[]): OutgoingMessage =>
+  messages.findLast((sent) => !isTimer(sent)) ?? assert.fail('No message was published.');
+
 export function withdrawalsScenario<Tx>(): Scenario<TransactionalStores<Tx>> {
   return {
     name: 'withdrawals',
@@ -189,7 +192,7 @@ export function withdrawalsScenario<Tx>(): Scenario<TransactionalStores<Tx>> {
       const { clock, publisher } = run;
       const deliver = connect(stores, run, []);
       await deliver(defineOrder().start('canceled', { total: 5 }, { topic: SAGAS }));
-      await deliver(publisher.published.findLast((sent) => !isTimer(sent))!);
+      await deliver(lastOf(publisher.published));
       const direct = { publish: (sent: OutgoingMessage) => deliver(sent).then(() => '1') };
       const operator = sagas(stores.sagas, { consumer: 'sagas', topic: SAGAS, publisher: direct, clock });
       await operator.cancel('order', 'canceled');
@@ -200,8 +203,7 @@ export function withdrawalsScenario<Tx>(): Scenario<TransactionalStores<Tx>> {
       const effects: string[] = [];
       const deliver = connect(stores, run, effects);
       // The withdrawal, its reply, the undo and its reply.
-      for (let count = 0; count < 4; count += 1)
-        await deliver([...messages, ...publisher.published].findLast((sent) => !isTimer(sent))!);
+      for (let count = 0; count < 4; count += 1) await deliver(lastOf([...messages, ...publisher.published]));
       assert.deepEqual(effects, ['release canceled {"shelf":7} after {"shelf":7}']);
       const listed = await sagas(stores.sagas, { consumer: 'sagas', topic: SAGAS, publisher, clock }).list();
       assert.partialDeepStrictEqual(listed.sagas, [{ id: 'canceled', state: 'compensated' }]);

@@ -133,7 +133,9 @@ export const renewedTasksScenario: Scenario<Stores> = {
     const handle = pipeline(stores, run, RETURN_TOPIC, async () => ack());
     await handle(message(run, 'failing', { delay: '1h' }), run.context());
     stores.advance(2 * DAY_MS);
-    await republisher(stores, run, REJECTING)({ body: run.queue.created[0]!.body, retryCount: 50 });
+    const [task] = run.queue.created;
+    assert(task);
+    await republisher(stores, run, REJECTING)({ body: task.body, retryCount: 50 });
     assert.equal(run.queue.created.length, 2);
   },
 
