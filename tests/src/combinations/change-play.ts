@@ -1,6 +1,11 @@
 /** Simulates a config edit and its rollback on the same stores. Each phase begins with random faults. */
 import { reloadWarnings, withLeftovers } from '../../../emulator/src/commands/dev/reload.ts';
-import { type Config, deriveTopology, findRiskyEdits } from '../../../emulator/src/config-loader/index.ts';
+import {
+  type Config,
+  type DerivedFunction,
+  deriveTopology,
+  findRiskyEdits,
+} from '../../../emulator/src/config-loader/index.ts';
 import type { Message } from '#shared/core/message.ts';
 import { settle } from '#shared/receive/settle.ts';
 import { Broker } from './broker.ts';
@@ -23,16 +28,23 @@ export const isRejected = (before: Config, after: Config): boolean =>
 const settingsOf = (config: Config) => config.subscribers[CONSUMER] ?? config.functions[CONSUMER] ?? {};
 const idOf = ({ data }: Pick<Message, 'data'>): string => JSON.parse(String(data)).id;
 
-function programOf(config: Config) {
+function programOf(config: Config, alter = (derived: DerivedFunction): DerivedFunction => derived) {
   const topology = deriveTopology(config);
   const [derived] = topology.functions;
-  return derived ? functionProgram(derived) : subscriberProgram(topology, CONSUMER, false);
+  return derived ? functionProgram(alter(derived)) : subscriberProgram(topology, CONSUMER, false);
 }
 
 /** The returned function resolves with the harmed probes. If `deploy` rejects the rollback, the new config restarts. */
-export function changePlayer({ before, after }: ConfigEdit): (seed: number) => Promise<readonly Probe[]> {
+export function changePlayer(
+  { before, after }: ConfigEdit,
+  alterFirst?: (derived: DerivedFunction) => DerivedFunction,
+): (seed: number) => Promise<readonly Probe[]> {
   const topology = withLeftovers(deriveTopology(after), deriveTopology(before));
-  const programs = [before, after, isRejected(after, before) ? after : before].map(programOf);
+  const programs = [
+    programOf(before, alterFirst),
+    programOf(after),
+    programOf(isRejected(after, before) ? after : before),
+  ];
   const probes = probesFor(settingsOf(before), settingsOf(after));
 
   return async (seed) => {
@@ -73,9 +85,10 @@ export function changePlayer({ before, after }: ConfigEdit): (seed: number) => P
           recordRun(message);
         });
       });
-      for (const { name, deadLetter } of topology.subscriptions) {
+      for (const { name, retry } of topology.subscriptions) {
         broker.subscribe(name, async (message) => {
-          if (deadLetter === undefined) return 'ack';
+          // Only a dead-letter subscription has no retry policy.
+          if (retry === undefined) return 'ack';
           const outcome = await service.request((run) => run(message));
           return outcome === undefined ? 'nack' : settle(outcome);
         });

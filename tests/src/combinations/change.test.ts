@@ -8,6 +8,7 @@ import { byDepth, SEED } from '#shared/fixtures/depth.ts';
 import { type ConfigEdit, generateEdits } from './change-cases.ts';
 import { changePlayer, isRejected } from './change-play.ts';
 import type { Harm } from './change-traffic.ts';
+import { withoutReturnTopic } from './programs.ts';
 
 const SCHEDULES = byDepth(1, 20);
 const EDITS = generateEdits();
@@ -54,19 +55,20 @@ test("the model declares exactly the subscriber's edits that deploy can reject",
   }
 });
 
-for (const [name, harm] of [
+// A new selector harms only the stored work that does not return through the return topic.
+for (const [name, harm, alterFirst] of [
   ['plain: change latest.version', 'update lost'],
   ['plain: add inOrder', 'stream stopped'],
   ['later: change select.dedupId', 'copy ran'],
   ['later: change select.scheduleKey', 'cancellation lost'],
   ['inOrder: change select.sequenceKey', 'stream stopped'],
-  ['pipeline: add select.delay', 'schedule lost'],
-  ['pipeline: add select.scheduleKey', 'schedule lost'],
+  ['pipeline: add select.delay', 'schedule lost', withoutReturnTopic],
+  ['pipeline: add select.scheduleKey', 'schedule lost', withoutReturnTopic],
   ['pipeline: add env.ORDER_SCOPE', 'stream stopped'],
   ['delay: add env.DELAY_LEDGER', 'cancellation lost'],
 ] as const) {
   test(`the warning for "${name}" is needed: ${harm}`, async () => {
-    const harmed = await changePlayer(EDITS.find((edit) => edit.name === name)!)(1);
+    const harmed = await changePlayer(EDITS.find((edit) => edit.name === name)!, alterFirst)(1);
     assert.ok(harmed.some((probe) => probe.harm === harm));
   });
 }

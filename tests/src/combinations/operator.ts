@@ -1,6 +1,6 @@
 /**
  * Runs Desk on a simulation's stores, and simulates an operator who retries every dead letter that Desk's dry run
- * selects.
+ * selects. The operator adds `force` only for a dead letter that has left its ordering key.
  */
 import type { Topology } from '../../../emulator/src/config-loader/index.ts';
 import { contextFor } from '#shared/core/context.ts';
@@ -10,6 +10,7 @@ import type { Desk, Stores } from '#shared/desk/core/desk.ts';
 import { parseInput } from '#shared/desk/core/parameters.ts';
 import { readEditedMessage, readDeadLetter } from '#shared/desk/dead-letters/dead-letter.ts';
 import { keepDeadLetters } from '#shared/desk/dead-letters/store-dead-letters.ts';
+import { OVERTAKEN_TEXT } from '#shared/desk/dead-letters/ordering-key.ts';
 import { relaunch } from '#shared/desk/dead-letters/relaunch.ts';
 import type { Item } from '#shared/desk/plans/plan.ts';
 import { memoryRecords } from '#shared/fixtures/desk-records.ts';
@@ -23,11 +24,12 @@ const RETRY_ALL = { from: '2000-01-01 00:00:00 UTC', unordered: true, delay: 'or
 const CLAIM_RETENTION_MS = 8 * 86_400_000;
 
 export function describe({ project, functions, app }: Topology): Description {
-  const entries = functions.map(({ kind, variables, from, returnTopic }) => ({
+  const entries = functions.map(({ kind, variables, from, returnTopic, orderingKeys }) => ({
     kind,
     environment: variables,
     sourceTopic: from,
     returnTopic,
+    subscription: { orderingKeys },
   }));
   return parseDescription(JSON.stringify({ version: 1, project, functions: entries, app }));
 }
@@ -68,21 +70,26 @@ export function startDesk(
 
   let plans = 0;
   return async () => {
-    const run = {
+    const plan = String((plans += 1));
+    const runWith = (more: object) => ({
       desk,
-      plan: String((plans += 1)),
-      input: parseInput(relaunch.parameters, { ...RETRY_ALL, ...options }),
-    };
+      plan,
+      input: parseInput(relaunch.parameters, { ...RETRY_ALL, ...options, ...more }),
+    });
     let sent = 0;
-    for await (const candidate of relaunch.candidates(run, () => {})) {
+    for await (const candidate of relaunch.candidates(runWith({}), () => {})) {
       const { value: letter } = await readDeadLetter(records, candidate.id);
       const about = {
         consumer: letter.consumer,
         change: changeIdOf((await readEditedMessage(records, letter)).data),
       };
       record({ kind: 'predicted', ...about, detail: candidate.class });
-      if (!candidate.isIncluded) continue;
-      const { status } = await relaunch.act(run, { ...candidate, status: 'started' } as Item);
+      const force = candidate.class === 'beyond-records' && candidate.note?.includes(OVERTAKEN_TEXT) === true;
+      if (!candidate.isIncluded && !force) continue;
+      const { status } = await relaunch.act(runWith(force ? { force } : {}), {
+        ...candidate,
+        status: 'started',
+      } as Item);
       if (status !== 'sent') continue;
       record({ kind: 'resent', ...about, detail: candidate.class });
       sent += 1;

@@ -7,14 +7,13 @@ import { encodeDelayed } from '#shared/tasks/task-body.ts';
 import { MAX_TASK_BYTES } from '#shared/tasks/task-options.ts';
 import { Broker } from './broker.ts';
 import { topologyOf } from './cases.ts';
-import { functionProgram, republisherProgram } from './programs.ts';
+import { functionProgram, republisherProgram, withoutReturnTopic } from './programs.ts';
 import { Service } from './service.ts';
 import { createWorld } from './world.ts';
 
 const MINUTE_MS = 60_000;
 const topology = topologyOf({ functions: { all: { kind: 'pipeline', from: 'orders', to: 'done' } } });
 const deployed = topology.functions[0]!;
-const { RETURN_TOPIC: _topic, RETURN_SUBSCRIPTION: _subscription, ...oldVariables } = deployed.variables;
 const EVERY_TEN_MINUTES = { scheduleKey: 'report', scheduleCron: '*/10 * * * *' };
 
 /** `confirmMs` delays the republisher after a publish, so that the occurrence arrives while its entry is firing. */
@@ -33,7 +32,7 @@ async function start({ seed = 1, hasFaults = false, confirmMs = 0 } = {}) {
     if (topic === 'orders' && publisher !== 'publisher') seen.returned.push(text);
     if (topic.endsWith('dead-letters')) seen.dead += 1;
   });
-  const [oldRelease, newRelease] = [{ ...deployed, variables: oldVariables }, deployed].map(
+  const [oldRelease, newRelease] = [withoutReturnTopic(deployed), deployed].map(
     (each) => new Service(world, broker, { name: 'all', instances: 1 }, functionProgram(each)),
   );
   const releases = { oldRelease: [oldRelease!], both: [oldRelease!, newRelease!], newRelease: [newRelease!] };

@@ -36,6 +36,7 @@ const EXPECTED_FACTS = [
   'nacked: process is dead',
   'predicted: duplicate',
   'predicted: replaced',
+  'resent: beyond-records',
   'resent: runs',
   'resent: unknown',
   'resent: unordered',
