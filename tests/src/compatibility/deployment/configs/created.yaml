@@ -4,7 +4,7 @@ region: europe-west1
 ingress: internal-and-cloud-load-balancing
 republisher: { createApp: true, service: timers, queues: 2, maxInstances: 4 }
 desk: { users: [on-call@example.com] }
-alerts: { channels: [projects/demo-project/notificationChannels/123], queueDepth: 5000000 }
+alerts: { channels: [projects/demo-project/notificationChannels/123], email: on-call@example.com, queueDepth: 5000000 }
 build: { command: node build.mjs, env: { SITE: shop.example.com } }
 stores:
   postgres: { create: { tier: db-custom-1-3840, standby: false }, migrate: true }
@@ -95,7 +95,7 @@ functions:
   order-sagas: { kind: saga, from: saga, steps: [stock, couriers], module: ./sagas.ts }
 
 subscribers:
-  billing: { topic: invoices, inbox: true, store: postgres, filter: attributes.type = "paid", orderingKeys: true }
+  billing: { topic: invoices, inbox: { retention: 30d }, store: postgres, filter: attributes.type = "paid", orderingKeys: true }
   accounts: { topic: entries, inOrder: true, select: { sequence: *number, sequenceKey: *key, onMissing: continue } }
   mail:
     topic: mails

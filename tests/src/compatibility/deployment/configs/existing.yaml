@@ -4,11 +4,11 @@ project: demo-project
 deployment: billing
 alerts: { channels: [] }
 serviceAccount: worker@demo-project.iam.gserviceaccount.com
-database: { name: shop, existing: true, prefix: shop }
+database: { name: shop, existing: true, prefix: shop, backups: true }
 republisher: { platform: cloud-run, image: example.com/republisher }
 stores:
   postgres: { secret: postgres-url, instance: "demo-project:europe-west1:main" }
-  redis: { secret: redis-url }
+  redis: { secret: redis-url, allowEviction: true }
   network: shared
   hostProject: my-networks
 
