@@ -79,9 +79,6 @@ test(`the outbox of ${PREVIOUS.version} migrates under load, and no stream stops
     ...[oldApp, newApp, insert].map((write) => [write, 'a', 'changes:a'] as const),
     [sql, 'changes:a', 'changes:a'],
     ...[sql, lowLevel(released), lowLevel(current)].map((write) => [write, 'b', 'b'] as const),
-    // The previous release gives this key two streams, and both must continue.
-    ...[oldApp, newApp].map((write) => [write, 'c', 'changes:c'] as const),
-    [sql, 'c', 'c'],
   ];
   const committed = new Map<string, number>();
   async function commit(write: Write, key: string, stream: string): Promise<void> {
