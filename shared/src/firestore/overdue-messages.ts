@@ -19,12 +19,17 @@ const AVERAGED_MESSAGES = 30;
 
 /** Call the returned function once for each message that asks for admission in an overload. */
 export function createOverdueCheck(now: () => number): (message: AdmittedMessage) => boolean {
-  let [meanMs, deviationMs] = [0, 0];
+  let [meanMs, deviationMs, count, latestMs] = [0, 0, 0, -Infinity];
   return ({ publishTime, deliveryAttempt }) => {
     if (deliveryAttempt !== undefined) return deliveryAttempt > MAX_DELAYED_ATTEMPT;
-    const ageMs = now() - publishTime.getTime();
+    const nowMs = now();
+    // After a pause such as an outage, every message stands out until the averages have caught up.
+    count = nowMs - latestMs < MIN_OVERDUE_AGE_MS ? count + 1 : 1;
+    latestMs = nowMs;
+    const ageMs = nowMs - publishTime.getTime();
     const excessMs = ageMs - meanMs;
-    const isOverdue = ageMs >= MIN_OVERDUE_AGE_MS && excessMs > MIN_DEVIATIONS * deviationMs;
+    const isOverdue =
+      count > AVERAGED_MESSAGES && ageMs >= MIN_OVERDUE_AGE_MS && excessMs > MIN_DEVIATIONS * deviationMs;
     meanMs += excessMs / AVERAGED_MESSAGES;
     deviationMs += (Math.abs(excessMs) - deviationMs) / AVERAGED_MESSAGES;
     return isOverdue;
