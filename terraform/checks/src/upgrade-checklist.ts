@@ -25,7 +25,8 @@ const CREATE_CHANNEL = `gcloud beta monitoring channels create --type=email --di
 
 /** The backups and `mailer` have retentions that `deploy` never chooses, so that a reset shows. */
 const MANUAL_COMMANDS = `
-gcloud firestore backups schedules create --database=pubsub-guarantees --recurrence=daily --retention=14w
+schedule=$(gcloud firestore backups schedules list --database=pubsub-guarantees --format='value(name.basename())')
+gcloud firestore backups schedules update --database=pubsub-guarantees --backup-schedule="$schedule" --retention=14w
 gcloud firestore databases update --database=pubsub-guarantees --enable-pitr
 gcloud pubsub topics update orders --message-retention-duration=7d
 gcloud pubsub subscriptions update invoices --retain-acked-messages
@@ -34,7 +35,7 @@ gcloud pubsub subscriptions update mailer --message-retention-duration=14d`;
 const MANUAL_SETTINGS = {
   [DATABASE]: { pointInTimeRecoveryEnablement: 'POINT_IN_TIME_RECOVERY_ENABLED' },
   [`pubsub/${P}/topics/orders`]: { messageRetentionDuration: '604800s' },
-  [`pubsub/${P}/subscriptions/invoices`]: { messageRetentionDuration: '604800s', retainAckedMessages: true },
+  [`pubsub/${P}/subscriptions/invoices`]: { messageRetentionDuration: '2678400s', retainAckedMessages: true },
   [`pubsub/${P}/subscriptions/mailer`]: { messageRetentionDuration: '1209600s' },
 };
 

@@ -17,29 +17,31 @@ import { type Terraform, TERRAFORM_FOLDER } from './terraform.ts';
 /** The keys of the resources that hold messages or records. */
 const HOLDS_DATA = /\/(topics|subscriptions|queues|databases|instances)\/[^/:]+$/;
 
-let previousCheckout: string | undefined;
+/** The last release whose deployment `deploy` must migrate: Desk had its own subscriptions and push account. */
+export const BEFORE_DESK_MIGRATION = { version: '0.15.0', commit: 'bd9aff21' } as const;
 
-/** Returns the folder of the previous release, whose code imports its own library. */
-export function checkOutPrevious(): string {
-  if (previousCheckout === undefined) {
-    previousCheckout = checkOutRelease(PREVIOUS.commit, ['.']);
-    mkdirSync(join(previousCheckout, 'node_modules'));
-    symlinkSync(
-      join(previousCheckout, 'shared'),
-      join(previousCheckout, 'node_modules/pubsub-guarantees'),
-      'junction',
-    );
+const checkouts = new Map<string, string>();
+
+/** Returns the folder of a release, whose code imports its own library. */
+export function checkOutPrevious(commit: string = PREVIOUS.commit): string {
+  let folder = checkouts.get(commit);
+  if (folder === undefined) {
+    folder = checkOutRelease(commit, ['.']);
+    mkdirSync(join(folder, 'node_modules'));
+    symlinkSync(join(folder, 'shared'), join(folder, 'node_modules/pubsub-guarantees'), 'junction');
+    checkouts.set(commit, folder);
   }
-  return previousCheckout;
+  return folder;
 }
 
-/** Runs the previous release's own `deploy`. Rejects if it fails. */
+/** Runs a release's own `deploy`. Rejects if it fails. */
 export async function deployPrevious(
   project: UserProject,
   config: string,
   tool?: Readonly<{ with: 'gcloud' }>,
+  commit?: string,
 ): Promise<void> {
-  const options = { ...tool, yes: true, checkout: checkOutPrevious() } as const;
+  const options = { ...tool, yes: true, checkout: checkOutPrevious(commit) } as const;
   // The release must neither use nor replace the build that the other tests share.
   const { code, output } = await project.deploy(config, options, { TEST_DEPLOYABLES: undefined });
   assert.equal(code, 0, output);
@@ -69,13 +71,23 @@ export const listGrants = (resources: Resources): readonly string[] =>
     ])
     .toSorted();
 
-/** Like `listGrants`, but with the name that Desk's push account has in the previous release. */
-export const listPreviousGrants = (resources: Resources): readonly string[] =>
-  [
-    ...new Set(
-      listGrants(resources).map((grant) => grant.replace(/\b(desk(?:-\w+)?)-worker-push@/, '$1-push@')),
-    ),
-  ].toSorted();
+/** Throws unless the grants differ from `before` only as docs/upgrades.md announces. */
+export function assertAnnouncedGrants(resources: Resources, before: readonly string[]): void {
+  // Pub/Sub's service agent loses the roles with which it forwarded a function's dead letters.
+  const isUnused = (grant: string): boolean => {
+    const [, name] =
+      /\/([\w-]+)-(?:push|return|dead-letters):\S* roles\/pubsub\.\S+ \S+@gcp-sa-pubsub\./.exec(grant) ?? [];
+    const subscription = resources.get(`pubsub/projects/demo-project/subscriptions/${name}-push`);
+    return subscription !== undefined && subscription['deadLetterPolicy'] === undefined;
+  };
+  // The republisher may publish to a pipeline's return topic.
+  const isNew = (grant: string): boolean =>
+    !before.includes(grant) && /-return:\S* roles\/pubsub\.publisher \S+:republisher[\w-]*-run@/.test(grant);
+  assert.deepEqual(
+    listGrants(resources).filter((grant) => !isNew(grant)),
+    before.filter((grant) => !isUnused(grant)),
+  );
+}
 
 /** Rejects if `update` deletes a topic, subscription, queue or database, even if it creates it again. */
 export async function assertKeepsData(apis: GoogleApis, update: () => Promise<unknown>): Promise<void> {
@@ -110,10 +122,13 @@ export async function upgradeExample(commit: string, name: string): Promise<read
     outputOf(await applyPlan());
     await rm(join(there.folder, 'modules'), { recursive: true });
     await cp(join(TERRAFORM_FOLDER, 'modules'), join(there.folder, 'modules'), { recursive: true });
-    // docs/upgrades.md tells the users of the desk module to connect it as this example does.
-    if (name === 'redis')
-      await cp(join(TERRAFORM_FOLDER, example), join(there.folder, example), { recursive: true });
     outputOf(await there.run(example, 'init', '-no-color'));
+    // This example has a pipeline. Its plan fails until the team connects the return topic, as today's example does.
+    if (name === 'redis') {
+      const refused = await runPlan(there, name);
+      assert.throws(() => outputOf(refused), /payments-pipe-return\s+to\s+return_topics/);
+      await cp(join(TERRAFORM_FOLDER, example), join(there.folder, example), { recursive: true });
+    }
     const plan = JSON.parse(await showPlan(there, name)) as ShownPlan;
     assert.deepEqual(lost(plan), []);
     await assertKeepsData(there.apis, async () => outputOf(await applyPlan()));
