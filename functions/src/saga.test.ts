@@ -155,9 +155,15 @@ async function running(between: (inbox: Inbox) => Inbox = (inbox) => inbox, more
       signal: new AbortController().signal,
       log: silent,
     });
-  const deliver = ({ data, attributes }: OutgoingMessage, id: string) =>
+  const deliver = ({ data, attributes }: OutgoingMessage, id: string, deliveryAttempt?: number) =>
     handler(
-      { id, data: Buffer.from(data ?? ''), attributes: attributes ?? {}, publishTime: new Date(clock.now()) },
+      {
+        id,
+        deliveryAttempt,
+        data: Buffer.from(data ?? ''),
+        attributes: attributes ?? {},
+        publishTime: new Date(clock.now()),
+      },
       { ...context(), source: 'projects/p/subscriptions/saga-sub' },
     );
   return { clock, published, tasks, sweeps, context, deliver };
@@ -194,6 +200,28 @@ test('the sweep wakes a saga whose timer was lost, and an invalid saga event is 
   const strange = { topic: 'saga', data: Buffer.from('{}'), attributes: { saga: 'trip' } };
   assert.equal((await deliver(strange, 'm9')).kind, 'deadLetter');
   assert.equal(published.at(-1)?.topic, 'projects/p/topics/dead');
+});
+
+test('the saga function dead-letters its own failure in every 20th delivery, but not an outage', async () => {
+  let error;
+  const { deliver } = await running((inbox) => ({ ...inbox, transact: () => Promise.reject(error) }));
+  const start = trip.start('t1', { city: 'Ulm' }, { topic: 'saga' });
+  const kindsAfter = async (failure) => {
+    error = failure;
+    const kinds = [];
+    for (const delivery of [19, 20, 21, 40]) kinds.push((await deliver(start, 'm1', delivery)).kind);
+    return kinds;
+  };
+  assert.deepEqual(await kindsAfter(new TypeError('No city.')), [
+    'retry',
+    'deadLetter',
+    'retry',
+    'deadLetter',
+  ]);
+  assert.deepEqual(
+    await kindsAfter(new TransientError('STORE_UNAVAILABLE', 'Down.')),
+    Array(4).fill('retry'),
+  );
 });
 
 test('an event that meets transaction contention is rescheduled instead of nacked', async () => {

@@ -22,17 +22,8 @@ const CLIENT_CODES: ReadonlySet<unknown> = new Set([
 const PG_TEXT =
   /^(?:Connection terminated (?:unexpectedly|due to connection timeout)|timeout expired$|timeout exceeded when trying to connect|Client has encountered a connection error)/;
 
-/** A chain of causes can be circular. */
-const MAX_CAUSES = 8;
-
-/** Also reads the error's causes, because an ORM or the handler may wrap the client's error. */
-export function isPostgresConnectionError(error: unknown): boolean {
-  for (let depth = 0; depth <= MAX_CAUSES && error !== undefined; depth += 1) {
-    if (reportsNoConnection(error) || reportsNoConnection(driverErrorOf(error))) return true;
-    error = propertyOf(error, 'cause');
-  }
-  return false;
-}
+export const isPostgresConnectionError = (error: unknown): boolean =>
+  reportsNoConnection(error) || reportsNoConnection(driverErrorOf(error));
 
 function reportsNoConnection(error: unknown): boolean {
   const [code, severity, message] = ['code', 'severity', 'message'].map((name) => propertyOf(error, name));

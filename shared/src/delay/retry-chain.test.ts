@@ -16,7 +16,7 @@ const THROWS = retry(new Error('Unknown address'));
 const WAITS = [retry(new ThrottledError('1/1', 1_000)), retry(inProgressElsewhere('Held.'))] as const;
 
 /** `deliver` sends a message through the return subscription, and the handler returns `outcome`. */
-function setUp(options: Partial<RetryLaterOptions> = {}, maxDeliveries?: number) {
+function setUp(options: Partial<RetryLaterOptions> = {}) {
   let tasks!: ReturnType<typeof memoryTasks>;
   let nextOutcome: Outcome;
   const seen: Attributes[] = [];
@@ -25,10 +25,7 @@ function setUp(options: Partial<RetryLaterOptions> = {}, maxDeliveries?: number)
       tasks = memoryTasks({ clock });
       const all = { topic: 'projects/p/topics/return', clock, inProgress: '30s', ...options } as const;
       return {
-        retryLater: retryLaterWithBackoff(tasks, all, [], {
-          hasReturnRoute: true,
-          ...(maxDeliveries && { maxDeliveries }),
-        }),
+        retryLater: retryLaterWithBackoff(tasks, all, [], { hasReturnRoute: true }),
       };
     },
     async ({ attributes }) => {
@@ -112,13 +109,13 @@ test('a message with no room for the chain is still rescheduled', async () => {
 });
 
 test('failed deliveries add up across waits, and the last failure is the dead letter', async () => {
-  const { deliver, newest, published } = setUp({}, 5);
-  await deliver(WAITS[0], {}, { deliveryAttempt: 3 });
+  const { deliver, newest, published } = setUp();
+  await deliver(WAITS[0], {}, { deliveryAttempt: 98 });
   for (const wait of [...WAITS, ...WAITS]) await deliver(wait, newest(), { deliveryAttempt: 1 });
   await deliver(WAITS[1], newest(), { deliveryAttempt: 2 });
   assert.equal(await deliver(THROWS, newest(), { deliveryAttempt: 1 }), 'Error');
   assert.equal(await deliver(THROWS, newest(), { deliveryAttempt: 2 }), 'RETRIES_EXHAUSTED');
-  assert.match(published[0]!.attributes['deadLetterError']!, /failed 5 times.*Unknown address/);
+  assert.match(published[0]!.attributes['deadLetterError']!, /failed 100 times.*Unknown address/);
 });
 
 test('under an unknown policy, a message runs after 99 crashes but not after 100', async () => {

@@ -10,6 +10,7 @@ import {
 import { Slots } from '#shared/async/slots.ts';
 import { wakeConcurrency } from '#shared/config/index.ts';
 import { type Clock, sleep } from '#shared/core/clock.ts';
+import { storeUnavailable } from '#shared/core/errors.ts';
 import { type Log, silent } from '#shared/core/log.ts';
 import { bytesFor } from '#shared/core/memory-limit.ts';
 import type { Attributes, Message } from '#shared/core/message.ts';
@@ -73,8 +74,13 @@ export function deploy(given: DeploymentOptions) {
     /** The stream's count of attempts, each time that a held message did not fit the byte limit. */
     attemptsAtFullMemory: [] as unknown[],
     deadLetters: 0,
+    deadLetterErrors: [] as (string | undefined)[],
     longestMs: { delivery: 0, wake: 0, sweep: 0 },
   };
+  /** A test sets these to start an outage. A service that is down rejects its pushes. */
+  const isDown = { store: false, queue: false, service: false };
+  const isRejected = (request: string): boolean =>
+    request !== 'publish' && (request === 'create task' ? isDown.queue : isDown.store);
   const log: Log = given.log ?? {
     ...silent,
     error(text, fields) {
@@ -86,9 +92,10 @@ export function deploy(given: DeploymentOptions) {
   function startClients() {
     const { promise: died, resolve } = Promise.withResolvers<'nack'>();
     const process = startProcess(clock, {
-      faultOf: () => ({ kind: 'none', beforeMs: STORE_CALL_MS }),
+      faultOf: (request) =>
+        isRejected(request) ? { kind: 'refused' } : { kind: 'none', beforeMs: STORE_CALL_MS },
       died: () => resolve('nack'),
-      lost: () => new Error('No request fails.'),
+      lost: (request) => storeUnavailable(`${request} failed.`),
     });
     const clients = connect(world, broker, 'worker', process);
     const limit = Math.floor(MAX_BYTES_IN_FLIGHT / byteScale);
@@ -128,6 +135,7 @@ export function deploy(given: DeploymentOptions) {
     kind: keyof typeof seen.longestMs,
     run: (instance: ReturnType<typeof startInstance>) => Promise<Result>,
   ): Promise<Result | 'nack'> {
+    if (isDown.service) return 'nack';
     const fewest = Math.min(...instances.map(({ open }) => open));
     const instance = random.pick(instances.filter(({ open }) => open === fewest));
     const startMs = clock.monotonic();
@@ -155,7 +163,10 @@ export function deploy(given: DeploymentOptions) {
     for (const name of [other.subscription, other.returnSubscription ?? []].flat())
       broker.subscribe(name, async (message) => ((await receive(message)) === 'ack' ? 'ack' : 'nack'));
   }
-  broker.subscribe(subscriber.deadLetterTopic, async () => ((seen.deadLetters += 1), 'ack'));
+  broker.subscribe(subscriber.deadLetterTopic, async ({ attributes }) => {
+    seen.deadLetters = seen.deadLetterErrors.push(attributes['deadLetterError']);
+    return 'ack';
+  });
   wakeQueue.dispatchTo(
     limited(wakeConcurrency([count]), async ({ body }) => {
       await request('wake', ({ runtime, consumer, byteBudget }) =>
@@ -184,11 +195,15 @@ export function deploy(given: DeploymentOptions) {
   return {
     clock,
     seen,
+    isDown,
     wakeQueue,
     readStream: (key: string) =>
       world.stores.streams.read({ consumer: 'reader', source: subscriber.subscription, key }),
-    publish: (data: string, attributes: Attributes = {}, topic = 'source') =>
-      broker.publish({ topic, data: Buffer.from(data), attributes }, 'publisher'),
+    publish: (data: string, attributes: Attributes = {}, topic = 'source', orderingKey?: string) =>
+      broker.publish(
+        { topic, data: Buffer.from(data), attributes, ...(orderingKey && { orderingKey }) },
+        'publisher',
+      ),
     /** Kills and replaces every instance. */
     crash: (): void => {
       for (const { process } of instances) process.crash();

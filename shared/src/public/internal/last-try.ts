@@ -1,0 +1,1 @@
+export { endAfterLastTry, trackRun } from '../../delay/last-try.ts';
