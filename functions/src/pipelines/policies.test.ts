@@ -49,12 +49,12 @@ async function setUp(
     payloads: undefined,
     subscriptionWindows: async () => undefined,
   });
-  const send = async (id: string, text: string, dedupId = 'order-7'): Promise<'ack' | 'nack'> => {
+  const send = async (id: string, text: string, dedupId = 'order-7', ageMs = 0): Promise<'ack' | 'nack'> => {
     const message: Message = {
       id,
       data: Buffer.from(text),
       attributes: { dedupId },
-      publishTime: new Date(clock.now()),
+      publishTime: new Date(clock.now() - ageMs),
       subscription: 'projects/p/subscriptions/in',
     };
     const options = { consumer: 'c', clock, log: silent, handlerTimeout: '60s' } as const;
@@ -63,6 +63,11 @@ async function setUp(
   const topics = (): string[] => published.map(({ topic }) => topic);
   return { send, published, topics };
 }
+
+test('onExpired "ack" drops an old message, although a function gets no delivery count', async () => {
+  const { send, topics } = await setUp('dedup', { EXPIRE_AFTER: '10m', EXPIRE_ON_EXPIRED: 'ack' });
+  assert.deepEqual([await send('17', 'A', 'order-7', 3_600_000), topics()], ['ack', []]);
+});
 
 for (const target of ['dedup', 'pipeline'] as const) {
   test(`${target}: a reused dedupId with different data is dead-lettered with both message IDs`, async () => {
