@@ -3,7 +3,7 @@
  * subscriber are both readers of their topic, and follow the same rules. Whether a delayed message should wait or pass is
  * the user's decision, so any explicit setting is accepted. So is any filter, which may exclude those messages.
  */
-import { DELAYING_KINDS, ORDERING_KINDS, usesQueue } from '../model/index.js';
+import { DELAYING_KINDS, ORDERING_KINDS, type Selector, usesQueue } from '../model/index.js';
 import type { Config, ConfigPath, ConfigProblem, FunctionConfig, SubscriberConfig } from './config.ts';
 
 type Reader = Readonly<
@@ -143,14 +143,18 @@ const needsNumbers = ({ kind, settings }: Reader): boolean =>
   (kind === 'subscriber' ? settings.inOrder === true : kind === 'fifo') &&
   (settings.select?.sequence ?? settings.select?.sequenceKey) === undefined;
 
-/** Whether a selector gives every message a due time or a `scheduleKey`. A constant is never missing. */
-function delaysEveryMessage({ settings: { select } }: Reader): boolean {
-  const isAlwaysPresent = (selector: unknown): boolean =>
-    select?.onMissing !== 'continue' || /^"value:|^\{.*[^\\]"value:/.test(JSON.stringify(selector));
-  return [select?.delay, select?.deliverAt, select?.scheduleKey].some(
-    (selector) => selector !== undefined && isAlwaysPresent(selector),
-  );
+const isConstant = (source: string): boolean => source.startsWith('value:');
+
+function isNeverMissing(selector: Selector<never>): boolean {
+  if (typeof selector === 'string') return isConstant(selector);
+  return 'firstOf' in selector ? selector.firstOf.some(isConstant) : selector.every(isConstant);
 }
+
+/** Whether a selector gives every message a due time or a `scheduleKey`. */
+const delaysEveryMessage = ({ settings: { select } }: Reader): boolean =>
+  [select?.delay, select?.deliverAt, select?.scheduleKey].some(
+    (selector) => selector !== undefined && (select?.onMissing !== 'continue' || isNeverMissing(selector)),
+  );
 
 function describeDelayedNumber(reader: Reader, readers: readonly Reader[]): string | undefined {
   const { topic, settings } = reader;
