@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { assertProblems, FOLDER, load } from './config-fixture.ts';
@@ -38,10 +38,10 @@ test('a fifo function behind a delay function needs STRICT_ATTRIBUTES or a selec
 const SORTER = '  sorter: { kind: fifo, from: orders, to: sorted }\n';
 const SURVEYS = '  surveys: { kind: delay, from: orders, to: due, select: { delay: "value:10m" } }\n';
 
-test('a function that cannot delay must decide too, whichever reader of its topic delays messages', async () => {
+test('a function that cannot delay must decide too, whichever function on its topic delays messages', async () => {
   const saga = DELAY.replace('kind: delay', 'kind: saga').replace('to: due', 'steps: [stock], module: s.ts');
   writeFileSync(join(FOLDER, 's.ts'), '');
-  for (const delaying of [DELAY, DELAY.replace('delay', 'pipeline'), saga, `${MAILER}functions:\n`]) {
+  for (const delaying of [DELAY, DELAY.replace('delay', 'pipeline'), saga]) {
     for (const kind of ['dedup', 'fifo']) {
       const file = `${delaying}  other: { kind: ${kind}, from: orders, to: copies }`;
       await assertProblems(file, /other would dead-letter each message of orders that .* STRICT_ATTRIBUTES/);
@@ -49,6 +49,11 @@ test('a function that cannot delay must decide too, whichever reader of its topi
       if (kind === 'dedup') await accept(file.replace('to: copies', "$&, filter: 'NOT attributes:delay'"));
     }
   }
+});
+
+test("the reference's first file, with a function beside a subscriber that has `later`, is accepted", async () => {
+  const page = readFileSync(new URL('../../../docs/reference/config-file.md', import.meta.url), 'utf8');
+  await accept(/```yaml\n(.*?)```/s.exec(page)[1]);
 });
 
 test('a reader behind a function that forwards delayed messages at once must decide too', async () => {

@@ -87,7 +87,9 @@ const describeExclusion = ({ kind, settings }: Reader, ...attributes: readonly s
 function describeUndecidedDelay(reader: Reader, readers: readonly Reader[]): string | undefined {
   const { kind, topic, settings } = reader;
   if (!isUndecided(reader) || settings.filter !== undefined) return undefined;
-  const delaying = findDelayingReader(readers, topic, (target) =>
+  // A subscriber may have `later` only for its retries, which is too little reason to reject a function beside it.
+  const candidates = readers.filter((each) => kind === 'subscriber' || each.kind !== 'subscriber');
+  const delaying = findDelayingReader(candidates, topic, (target) =>
     readers.filter((each) => forwardsDelays(each) && targetOf(each) === target).map((each) => each.topic),
   );
   if (delaying === undefined) return undefined;

@@ -13,7 +13,8 @@ function startInstance(name = 'fifo') {
   return async (id, ageMs, ...outcomes) => {
     const handler = stage(async () => (outcomes.length > 1 ? outcomes.shift() : outcomes[0]));
     const { signal } = new AbortController();
-    return (await handler({ id, publishTime: new Date(0) }, { now: () => ageMs, signal })).kind;
+    const attributes = id === 'unnumbered' ? {} : { sequence: '1' };
+    return (await handler({ id, attributes, publishTime: new Date(0) }, { now: () => ageMs, signal })).kind;
   };
 }
 
@@ -49,9 +50,10 @@ test('neither an outage nor an overload ends a message', async () => {
     assert.equal(await countDeadLetters(deliver, 60 * HOUR, outcome), 0, outcome.error.code);
 });
 
-test('broken records count as an outage until the instance has processed a message', async () => {
+test('broken records count as an outage until the instance has processed a message of their kind', async () => {
   const deliver = startInstance('pipeline');
   await deliver('rescheduled', 0, ack('scheduled'));
+  await deliver('unnumbered', 0, ack());
   assert.equal(await countDeadLetters(deliver, 60 * HOUR, NO_COUNTER), 0);
   await deliver('healthy', 0, ack());
   assert.equal(await countDeadLetters(deliver, 60 * HOUR, NO_COUNTER), 100);

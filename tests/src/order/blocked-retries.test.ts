@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { stateOf } from '#shared/core/delivery-state.ts';
-import { PermanentError } from '#shared/core/errors.ts';
+import { PermanentError, TransientError } from '#shared/core/errors.ts';
 import type { Handler, Middleware } from '#shared/core/handler.ts';
 import { ack } from '#shared/core/outcome.ts';
 import type { StreamFields } from '#shared/order/stream/stream-state.ts';
@@ -193,6 +193,11 @@ for (const [name, error, isOutage] of [
   ['a connection that PgBouncer ended', serverError('08P01'), true],
   ['a closed connection', new Error('Connection terminated unexpectedly'), true],
   ['a wrapped connection error', new Error('Failed query', { cause: serverError('57P01') }), true],
+  [
+    "the handler's own TransientError for a lost connection",
+    new TransientError('DB_DOWN', 'Down.', { cause: serverError('57P03') }),
+    true,
+  ],
   ['a wrong number of parameters', serverError('08P01', 'ERROR'), false],
   ['a unique violation', serverError('23505', 'ERROR'), false],
 ] as const) {
