@@ -10,7 +10,7 @@ import { env, installOrSkip, ROOT, run, tarballs, temporaryFolder } from './proj
 
 const page = readFileSync(join(ROOT, 'docs/incidents/crashing-message.md'), 'utf8');
 const [config = '', worker = '', crash = '', isolate = '', reject = ''] = [
-  ...page.matchAll(/^```\w+\n(.*?)^```/gms),
+  ...page.slice(page.indexOf('## Rehearse it')).matchAll(/^```\w+\n(.*?)^```/gms),
 ].map(([, code]) => code);
 const retry = `npx pubsub-guarantees ${/`(desk dead-letters relaunch .*?)`/.exec(page)?.[1]} --yes --reason crash`;
 
@@ -18,7 +18,7 @@ const SCENES = {
   'as printed': { variables: {}, between: '' },
   'after all five photos have become dead letters': {
     variables: { TEST_COUNT_ALL_ATTEMPTS: '1' },
-    between: `for n in $(seq 19); do wait_for_redelivery; node worker.mjs; done; wait_for_redelivery
+    between: `for n in $(seq 99); do wait_for_redelivery; node worker.mjs; done; wait_for_redelivery
       for n in $(seq 20); do npx pubsub-guarantees desk dead-letters groups | grep -E '(^| )5 .*MAX_DELIVERY|MAX_DELIVERY.* 5 ' && break; done
       ${retry} || exit`,
   },
