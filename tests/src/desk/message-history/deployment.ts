@@ -54,7 +54,7 @@ export async function deploy(wrapRecords: WrapRecords) {
   const endedTasks = new Set<string>();
   const waitingTasks = () => queue.created.filter(({ name }) => !endedTasks.has(name));
   const findTask = (path: string) => waitingTasks().find(({ name }) => path === `${QUEUE}/tasks/${name}`);
-  const allowedTopics = ['out', 'pipeline'].map(topicOf);
+  const allowedTopics = ['out', 'pipeline-return'].map(topicOf);
   const runTask = republish(
     { queue, deadLetters, publisher },
     { clock, log: silent, allowedTopics, ledger, payloads },
