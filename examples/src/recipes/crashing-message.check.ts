@@ -194,7 +194,7 @@ for (const settings of ['kind: dedup, orderingKeys: true', 'kind: fifo']) {
     await publish('bad', 3);
     await rest.runTraffic(16);
     await rest.assertHealthyKeysAreComplete();
-    // The local Pub/Sub redelivers these two together each time.
+    // The healthy message is in flight at the first crash, so both have the same backoff.
     const together = [messageOf('retried', 1, 'crash on arrival'), messageOf('beside', 1)];
     await rest.publishReturns(together.map((message) => ({ ...message, orderingKey: '' })));
     await rest.runTraffic(16);
