@@ -107,7 +107,7 @@ test('a message delayed by 45 days arrives after advance() on a clock that is no
 test("the toolkit's own subscriptions never expire, even if a loaded state gives them a ttl", async () => {
   const saved = stack.save() as unknown as { pubsub: { subscriptions: object[] } };
   const { subscriptions } = saved.pubsub;
-  assert.equal(subscriptions.length, 10);
+  assert.equal(subscriptions.length, 11);
   for (const each of subscriptions) assert.deepEqual(Reflect.get(each, 'expirationPolicy'), {});
   const expiring = subscriptions.map((each) => ({ ...each, expirationPolicy: { ttl: '2678400s' } }));
   await stack.load({ ...saved, pubsub: { ...saved.pubsub, subscriptions: expiring } });

@@ -85,7 +85,7 @@ const CASES: Readonly<Record<string, Case>> = {
 const ROUTES = [
   { name: 'delay', route: 'delay', back: 'delay-out', attributes: {} },
   { name: 'delay with a scheduleKey', route: 'delay', back: 'delay-out', attributes: { scheduleKey: 'k' } },
-  { name: 'pipeline with deduplication', route: 'pipeline', back: 'pipeline-in', attributes: {} },
+  { name: 'pipeline with deduplication', route: 'pipeline', back: 'pipeline-return', attributes: {} },
 ] as const;
 type Route = (typeof ROUTES)[number];
 

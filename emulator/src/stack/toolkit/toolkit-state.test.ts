@@ -68,7 +68,7 @@ test('reset discards the messages that the functions are handling, along with th
   assert.deepEqual(await arrived(first, 'pipeline-out'), []);
   const { pubsub, firestore } = held(first);
   // The one document is the outbox relay's scan position, written after the reset.
-  assert.deepEqual([pubsub.backlog, pubsub.topics, firestore.documents], [0, 10, 1]);
+  assert.deepEqual([pubsub.backlog, pubsub.topics, firestore.documents], [0, 11, 1]);
   await publish(first, 'dedup-in', ['order-1']);
   assert.deepEqual(await arrived(first, 'dedup-out', 1), ['order-1'], 'not remembered from before');
 });
@@ -89,5 +89,5 @@ test('a state saved by one toolkit is handled by the functions of the toolkit th
   await first.functions.start();
   assert.deepEqual(await arrived(first, 'dedup-out', 1), ['saved'], 'its own message is its own');
   await second.reset();
-  assert.equal(held(second).pubsub.topics, 10);
+  assert.equal(held(second).pubsub.topics, 11);
 });

@@ -219,7 +219,7 @@ test("GET /state returns the stack's addresses and resource counts", async () =>
   const response = await fetch(`${stack.addresses.control}/state`);
   const state = (await response.json()) as { addresses: unknown; pubsub: { topics: number } };
   assert.deepEqual(state.addresses, stack.addresses);
-  assert.equal(state.pubsub.topics, 10);
+  assert.equal(state.pubsub.topics, 11);
 });
 
 test('publishing over REST delivers the message and rejects invalid requests', async () => {
