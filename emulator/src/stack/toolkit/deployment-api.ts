@@ -162,6 +162,8 @@ const formatDuration = (duration: Duration | null | undefined): string | undefin
 
 const toRestSubscription = (config: Subscription, topicRetention: Duration | null | undefined): object => ({
   ...config,
+  // Google omits a field that is not set.
+  deadLetterPolicy: config.deadLetterPolicy ?? undefined,
   messageRetentionDuration: formatDuration(config.messageRetentionDuration),
   topicMessageRetentionDuration: formatDuration(topicRetention),
   expirationPolicy: config.expirationPolicy
