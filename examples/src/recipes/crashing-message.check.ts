@@ -66,7 +66,7 @@ async function startFront(t: TestContext, functionUrl: string) {
   t.after(() => server.close().closeAllConnections());
   return {
     pushEndpoint: `http://127.0.0.1:${(server.address() as AddressInfo).port}/`,
-    update(command = ''): void {
+    update: (command = ''): void => {
       limits.concurrency = Number(
         /^gcloud run services update \$name --concurrency=(\d+) /.exec(command)?.[1],
       );
@@ -157,7 +157,7 @@ async function startFunction(t: TestContext, settings: string) {
         ),
       ]),
     /** Returns the block's standard output. */
-    async run(block = '', values: Record<string, string> = {}): Promise<string> {
+    run: async (block = '', values: Record<string, string> = {}): Promise<string> => {
       const placeholders = { NAME, PROJECT_ID: project, PROJECT_NUMBER: '123456789', ...values };
       const script = `${setNames}${block}`.replaceAll(
         /\b[A-Z_]{2,}\b/g,

@@ -80,7 +80,10 @@ for (const [outage, rule, kinds] of [
     await project.advance('30m');
     assert.deepEqual(handled, []);
     await recover();
-    assert.deepEqual(handled.toSorted(), names);
+    assert.deepEqual(
+      handled.toSorted((left, right) => left.localeCompare(right)),
+      names,
+    );
     assert.deepEqual(names.flatMap(project.deadLetters), []);
   });
 }

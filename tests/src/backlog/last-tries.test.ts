@@ -24,18 +24,18 @@ function deployFailing(entry, isPushed, run, options) {
 
 for (const isPushed of [false, true]) {
   const route = isPushed ? 'pushed' : 'pulled';
-  for (const [name, entry, options] of [
-    ['no guarantee', {}],
-    ['once', { once: true }],
-    ['once and later', { once: true, later: true }],
-    ['an inbox', { inbox: true }],
-    ['inOrder but no number', { once: true, inOrder: true }],
-    ['a batch', { once: true }, { batch: { maxMessages: 10, maxWait: '1s' } }],
-  ])
-    for (const [failure, run, error] of [
-      ['throws', THROWS, /failed 20 times.*The template is broken/],
-      ['times out', HANGS, /failed 20 times.*(longer than|within) 60/],
-    ])
+  for (const [name, [entry, options]] of Object.entries({
+    'no guarantee': [{}],
+    once: [{ once: true }],
+    'once and later': [{ once: true, later: true }],
+    'an inbox': [{ inbox: true }],
+    'inOrder but no number': [{ once: true, inOrder: true }],
+    'a batch': [{ once: true }, { batch: { maxMessages: 10, maxWait: '1s' } }],
+  }))
+    for (const [failure, [run, error]] of Object.entries({
+      throws: [THROWS, /failed 20 times.*The template is broken/],
+      'times out': [HANGS, /failed 20 times.*(longer than|within) 60/],
+    }))
       test(`a ${route} handler with ${name} that always ${failure} runs 20 times`, async () => {
         const { clock, publish, seen, lastTries } = deployFailing(entry, isPushed, run, options);
         publish('a');

@@ -35,7 +35,7 @@ export async function startDatabase(t: TestContext) {
       await query.finally(() => queries.delete(query));
     },
     /** Queries take real time, so the clock waits for them after each step. */
-    async advance(clock: Readonly<{ advance(ms: number): Promise<void> }>, durationMs: number) {
+    advance: async (clock: Readonly<{ advance(ms: number): Promise<void> }>, durationMs: number) => {
       for (let elapsedMs = 0; elapsedMs < durationMs; elapsedMs += STEP_MS) {
         await clock.advance(STEP_MS);
         await Promise.allSettled(queries);

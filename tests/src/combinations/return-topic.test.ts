@@ -65,7 +65,7 @@ async function start({ seed = 1, hasFaults = false, confirmMs = 0 } = {}) {
     seen,
     publish: (text: string, attributes: Record<string, string>) =>
       broker.publish({ topic: 'orders', data: Buffer.from(text), attributes }, 'publisher'),
-    async run(release: keyof typeof releases, minutes: number): Promise<void> {
+    run: async (release: keyof typeof releases, minutes: number): Promise<void> => {
       serving = releases[release];
       for (let step = 0; step < minutes * 4; step += 1) {
         for (const service of [...serving, republisher]) await service.replenish();

@@ -45,7 +45,7 @@ async function start(consumer: object, attributes: Attributes = {}, orderingKey 
     ...(orderingKey && { orderingKey }),
   });
   await world.clock.advance(50);
-  const [{ id = '' } = {}] = await world.list();
+  const [{ id }] = await world.list();
   return { ...world, id };
 }
 

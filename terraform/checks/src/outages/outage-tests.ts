@@ -175,7 +175,7 @@ async function playOutage(
 /** Registers a test for each outage. They share one stack. */
 export function outageTests(hours: number, names = Object.keys(OUTAGES) as (keyof typeof OUTAGES)[]): void {
   const skip = !hasRedisServer() && 'needs redis-server on this machine';
-  describe(`${hours} hours under traffic`, { skip }, () => {
+  void describe(`${hours} hours under traffic`, { skip }, () => {
     let stack: DevStack;
     let folder: string;
     before(async () => {
@@ -192,7 +192,7 @@ export function outageTests(hours: number, names = Object.keys(OUTAGES) as (keyo
       rmSync(folder, { recursive: true });
     });
     for (const name of names)
-      test(`after an outage of ${name}, every message arrives once, in order and within 15 minutes`, () =>
+      void test(`after an outage of ${name}, every message arrives once, in order and within 15 minutes`, () =>
         playOutage(stack, name, OUTAGES[name], hours));
   });
 }
