@@ -107,6 +107,14 @@ const REFUSED: Readonly<Record<string, readonly [settings: object, says: RegExp]
     },
     /Add orders-once-return to return_topics of the republisher/,
   ],
+  'unconnected-pipeline': [
+    {
+      name: 'pay',
+      function: 'pipeline',
+      delay: { queues: { a: 'projects/p/locations/l/queues/a' }, republisher: { app_engine_service: 'r' } },
+    },
+    /through the topic pay-return.* Add pay-return to return_topics of the republisher/,
+  ],
   'cloud-run-without-number': [
     {
       source: '../modules/republisher',
