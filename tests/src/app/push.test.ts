@@ -74,7 +74,7 @@ for (const policy of ['later: true, once: true', 'debounce: { key: body:/id, wai
     const timesMs: number[] = [];
     app.subscribe('billing', (_message, context) => {
       timesMs.push(context.now());
-      throw Object.assign(new Error('down'), { status: 503 });
+      throw new Error('The template is broken.');
     });
     await app.publish('orders', { id: 1 });
     await clock.advance(6 * 3_600_000);
