@@ -67,6 +67,7 @@ export function toolkitTopology(profile: ToolkitProfile): LocalTopology {
     ...derivedTopology,
     topics: derivedTopology.topics.filter(({ name }) => subscriptions.some(({ topic }) => topic === name)),
     subscriptions,
+    changeSubscriptions: [],
     deskSubscriptions: keepDeadLetters ? [{ ...deskSubscription, ...retry }] : [],
     functions,
     ...(republisher && { republisher: { ...republisher, variables: withoutLimits(republisher.variables) } }),
