@@ -198,7 +198,7 @@ test('a stored schedule keeps running, even if a new request with its values is 
 
 test('a message that does not recur keeps its own scheduleUntil, and is delivered after that time', async () => {
   const stage = setUp();
-  await stage.set({ ...HOURLY, delay: '1h', scheduleUntil: '2020-01-01' });
+  await stage.set({ ...HOURLY, scheduleCron: 'nightly', delay: '1h', scheduleUntil: '2020-01-01' });
   await stage.clock.advance(DAY_MS);
   assert.deepEqual(
     stage.target.published.map(({ attributes }) => attributes['scheduleUntil']),

@@ -258,6 +258,16 @@ test('after a moved occurrence, the schedule continues with its first later time
   assert.deepEqual(world.hours(), [38, 60, 84]);
 });
 
+test('the page of a schedule shows its start, which outlasts an occurrence that is delivered early', async () => {
+  const world = await everyNoon({ deliverAt: '2030-01-02T00:00:00Z' });
+  await world.run('schedules deliver', { keys: ['k'] });
+  await world.sweepAndWait(0.1);
+  await world.set();
+  const { repeatsFrom } = await world.ask<{ repeatsFrom: Date }>('schedules show', { key: 'k' });
+  await world.sweepAndWait(3);
+  assert.deepEqual([repeatsFrom, world.hours()], [new Date('2030-01-02T00:00:00Z'), [0, 60]]);
+});
+
 test('the page of a schedule shows its end, and predicts no occurrence after it', async () => {
   const world = await everyNoon({ scheduleUntil: '2030-01-02' });
   type Shown = { scheduleUntil: Date; nextTimes: Date[] };
