@@ -117,9 +117,45 @@ test('a consumer without `later` never runs a schedule or its cancellation', asy
 });
 
 test('a cron expression that would run only once is a dead letter', async () => {
-  for (const more of [{}, { scheduleKey: 'k', delay: '1' }])
+  for (const more of [{}, { delay: '1' }])
     assert.equal(await send(aFunction('delay'), { scheduleCron: '0 9 * * *', ...more }), 'ATTRIBUTE_REFUSED');
 });
+
+test("a recurring schedule's misspelled start is a dead letter, unless a selector reads it", async () => {
+  const request = { scheduleKey: 'k', scheduleCron: '*/10 * * * *', deliver_at: IN_AN_HOUR };
+  assert.equal(await send(aFunction('delay'), request), 'ATTRIBUTE_REFUSED');
+  const select = { deliverAt: 'attribute:deliver_at' };
+  const { clock, publish, seen } = await deploy(aFunction('delay', { select }));
+  publish('a', request);
+  await clock.advance(HOUR_MS + 60_000);
+  assert.deepEqual(
+    seen.runs.map(({ atMs }) => Math.floor(atMs / HOUR_MS)),
+    [1],
+  );
+});
+
+for (const setup of [
+  aSubscriber({ later: true }),
+  aFunction('delay', { env: { STRICT_ATTRIBUTES: 'on' } }),
+  aFunction('pipeline', { select: { dedupId: 'attribute:id', scheduleKey: 'attribute:cart' } }),
+]) {
+  test(`a cancellation ignores the times of its reminder in the ${setup.kind} ${JSON.stringify(setup.entry)}`, async () => {
+    const { clock, publish, seen } = await deploy(setup);
+    const times: readonly Attributes[] = [
+      { deliverAt: IN_AN_HOUR },
+      { delay: '1h', deliverAt: 'None' },
+      { deliver_at: IN_AN_HOUR },
+      { scheduleCron: '0 25 * * *', scheduleTimeZone: 'BST', scheduleUntil: '0001-01-01' },
+    ];
+    for (const key of ['kept', ...times.keys()].map(String))
+      publish(key, { scheduleKey: key, cart: key, id: key, deliverAt: IN_AN_HOUR });
+    await clock.advance(60_000);
+    for (const [key, time] of times.entries())
+      publish('-', { scheduleKey: String(key), cancel: 'True', ...time });
+    await clock.advance(2 * HOUR_MS);
+    assert.deepEqual([seen.runs.length, seen.deadLetters], [1, []]);
+  });
+}
 
 test('a misspelled time without an offset is a dead letter until it has passed in every zone', async () => {
   assert.equal(
