@@ -4,8 +4,9 @@
  */
 import { type Clock, systemClock } from '../core/clock.ts';
 import { optionError, TransientError } from '../core/errors.ts';
-import { type Entry, expiresAtMs, type LedgerTimes, sweepAtMs } from './entry.ts';
+import { type Entry, expiresAtMs, type LedgerTimes, type Notice, sweepAtMs } from './entry.ts';
 import { type EntryRead, LEDGER_TIMES, type Page, type TransactionalLedger } from './ledger.ts';
+import { withNotice } from './notices.ts';
 import { propertyOf } from '../core/format-value.ts';
 import { DEFAULT_SHARDS, shardCount } from '../core/shards.ts';
 import { dueRange, matchesDueFilter, listRange, pendingRange, type Range, sortKeys } from './sort-keys.ts';
@@ -59,6 +60,7 @@ export function memoryLedger(options: MemoryLedgerOptions = {}): MemoryLedger {
   const { clock = systemClock(), times: timeOverrides = {}, shards = DEFAULT_SHARDS } = options;
   const times = { ...LEDGER_TIMES, ...timeOverrides };
   const rows = new Map<string, LedgerRow>();
+  const noticesById = new Map<string, Readonly<{ notices: readonly Notice[]; expiresMs: number }>>();
   let lastRevision = 0;
 
   const findUnexpiredRow = (id: string): LedgerRow | undefined => {
@@ -73,6 +75,11 @@ export function memoryLedger(options: MemoryLedgerOptions = {}): MemoryLedger {
     rows.set(id, { entry, revision: lastRevision });
   };
   const readEntry = (id: string): EntryRead => ({ entry: findUnexpiredRow(id)?.entry, nowMs: clock.now() });
+
+  const readNotices = (id: string): readonly Notice[] => {
+    const { notices = [], expiresMs = 0 } = noticesById.get(id) ?? {};
+    return expiresMs > clock.now() ? notices : [];
+  };
 
   /** Sorts by bytes, as Firestore sorts strings. */
   const queryRange = ({ field, from, to }: Range, limit: number, after = ''): Page<[string, LedgerRow]> => {
@@ -98,15 +105,20 @@ export function memoryLedger(options: MemoryLedgerOptions = {}): MemoryLedger {
   return {
     times,
     entries: () => new Map([...rows.keys()].flatMap((id) => toMapEntries(id, findUnexpiredRow(id)))),
-    async change(id, rule) {
+    async change(id, rule, readsNotices) {
       const { entry, nowMs } = readEntry(id);
-      const decision = rule(entry, nowMs);
+      const decision = rule(entry, nowMs, readsNotices ? readNotices(id) : undefined);
       if (decision.entry !== undefined) writeEntry(id, decision.entry);
       return decision;
     },
     async read(id) {
       return readEntry(id);
     },
+    async addNotice(id, notice) {
+      const expiresMs = clock.now() + times.endedRetentionMs;
+      noticesById.set(id, { notices: withNotice(readNotices(id), notice), expiresMs });
+    },
+    readNotices: async (id) => readNotices(id),
     shards,
     async due(consumer, shard, limit, after) {
       const { items, ...rest } = queryRange(dueRange(consumer, shard, clock.now()), limit, after);

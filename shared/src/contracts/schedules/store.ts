@@ -45,7 +45,7 @@ export function ledgerContract<Transaction>(
         { ...full, state: 'unscheduled' },
         { ...full, state: 'unscheduled', tried: { times: 2, atMs: 1_900_000_000_789 } },
         { ...full, state: 'firing', firing: { token: 't', untilMs: 1_900_000_000_123 } },
-        { ...full, repeat: { cron: '0 9 * * *', timeZone: 'UTC', sinceMs: 4 }, lastDueMs: 5 },
+        { ...full, repeat: { cron: '0 9 * * *', timeZone: 'UTC', sinceMs: 4, startMs: 5 }, lastDueMs: 5 },
         { ...rest, state: 'cancelled', lastDueMs: 5 },
         {
           ...rest,
@@ -75,6 +75,25 @@ export function ledgerContract<Transaction>(
       const { answer } = await ledger.change(id, (entry) => ({ answer: entry }));
       assert.equal(answer, undefined);
       assert.equal((await ledger.read(id)).entry, undefined);
+    });
+
+    test("a key's notices stay apart from its entry, and a change can read both", async () => {
+      const { id } = await scheduled();
+      const { entry } = await ledger.read(id);
+      const notice = { atMs: 1, originMs: 2, when: '0 9 * * * UTC', startMs: 3, endMs: 4 };
+      for (const copy of [notice, notice]) await ledger.addNotice?.(id, copy);
+      const readBoth: Rule<unknown> = (stored, _nowMs, notices) => ({ answer: [stored, notices] });
+      assert.deepEqual((await ledger.change(id, readBoth, true)).answer, [entry, [notice]]);
+      assert.deepEqual((await ledger.change(id, readBoth)).answer, [entry, undefined]);
+      assert.deepEqual(await ledger.readNotices?.(randomUUID()), []);
+    });
+
+    test('a busy key keeps its 50 newest notices, and forgets its oldest', async () => {
+      const id = randomUUID();
+      for (let atMs = 1; atMs <= 300; atMs += 1)
+        await ledger.addNotice?.(id, { atMs, originMs: atMs, when: 'never' });
+      const times = (await ledger.readNotices?.(id))?.map(({ atMs }) => atMs) ?? [];
+      assert.deepEqual([times.filter((atMs) => atMs > 250).length, times.includes(1)], [50, false]);
     });
 
     test('only one of sixteen concurrent tasks fires a schedule', async () => {
