@@ -64,6 +64,25 @@ test('a schedule ends at its scheduleUntil in a subscriber, through the outbox a
   assert.deepEqual(received.splice(0).toSorted(), [...daily, ...daily].toSorted());
 });
 
+test('one set of options starts a schedule later at each startup and cancels it, on every route', async () => {
+  const scheduleCron = `0 ${(new Date().getUTCHours() + 12) % 24} * * *`;
+  const publishAll = async (cancel: boolean): Promise<void> => {
+    const options = { scheduleCron, delay: '1d', cancel } as const;
+    for (const topic of ['digests', 'timer-in', 'all-in'])
+      await app.publish(topic, { id: 'g' }, { ...options, scheduleKey: 'g' });
+    await app.transaction((transaction) =>
+      app.publish('digests', { id: 'h' }, { ...options, transaction, scheduleKey: 'h' }),
+    );
+  };
+  const days: string[][] = [];
+  for (const cancel of [false, false, true]) {
+    await publishAll(cancel);
+    await project.advance('1d');
+    days.push(received.splice(0).toSorted());
+  }
+  assert.deepEqual(days, [[], ['digests g', 'digests h', 'piped g', 'timed g'], []]);
+});
+
 test('publish rejects an invalid expression or time zone, also in a transaction', async () => {
   const options = { scheduleKey: 'bad', scheduleCron: '0 9 * * MOM' };
   await assert.rejects(app.publish('digests', {}, options), /in the day-of-week field, "MOM"/);
