@@ -14,6 +14,8 @@ locals {
 
   # A splat would depend on the whole module, which is a cycle.
   desk_push = var.desk == null ? null : module.desk[0].push
+
+  scheduling_functions = [for name, function in local.functions : name if var.desk != null && contains(["delay", "pipeline"], function.function)]
 }
 
 module "desk" {
@@ -39,4 +41,38 @@ module "desk" {
   }
 
   depends_on = [module.project]
+}
+
+# Pushes each change of a schedule to Desk's worker, so that a canceled reminder stays canceled while its function is down.
+resource "google_pubsub_subscription" "schedule_changes" {
+  for_each = toset(local.scheduling_functions)
+
+  project                    = var.project_id
+  name                       = "${each.key}-schedule-changes"
+  topic                      = module.guarantees[each.key].subscription.topic
+  labels                     = var.labels
+  filter                     = "attributes:scheduleKey"
+  ack_deadline_seconds       = 90
+  message_retention_duration = "604800s"
+
+  push_config {
+    push_endpoint = "${local.desk_push.url}/${each.key}"
+
+    oidc_token {
+      service_account_email = local.desk_push.service_account
+      audience              = local.desk_push.url
+    }
+  }
+
+  retry_policy {
+    minimum_backoff = "10s"
+    maximum_backoff = "10s"
+  }
+
+  expiration_policy {
+    ttl = ""
+  }
+
+  # The worker must be up to date first, and must get no change that the function does not get.
+  depends_on = [module.desk, module.guarantees]
 }

@@ -213,7 +213,7 @@ module "monitoring" {
   sweeps                = concat([for sweep in module.sweeps : sweep.job.name], compact(module.desk[*].sweep))
   desk                  = one(module.desk[*].worker)
   functions             = { for name, guarantee in module.guarantees : name => { subscription = guarantee.subscription.name } }
-  subscriptions         = [for name, function in local.functions : "${name}-return" if var.desk != null || function.function == "pipeline"]
+  subscriptions         = concat([for name, function in local.functions : "${name}-return" if var.desk != null || function.function == "pipeline"], formatlist("%s-schedule-changes", local.scheduling_functions))
   dead_letter_subscriptions = merge(
     { for name, guarantee in module.guarantees : name => guarantee.dead_letter_subscription.name },
     { republisher = module.republisher.dead_letter_subscription.name },

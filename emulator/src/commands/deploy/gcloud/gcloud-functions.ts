@@ -3,11 +3,12 @@ import { basename } from 'node:path';
 import { settingsFromVariables, type Topology } from '../../../config-loader/index.ts';
 import { findEditLosses, type MessageLossRisk } from '../losses.ts';
 import { findUnreadOutputs } from '../unread-outputs.ts';
+import { listChangeSubscriptions } from './gcloud-changes.ts';
 import { declaredSubscriptions, type Inventory, variablesOf } from './gcloud-inventory.ts';
 
 /** `listReaders` also finds the subscriptions of other projects, which the inventory lacks. */
 export async function findFunctionLosses(
-  { project, functions, subscriptions: planned }: Topology,
+  { project, functions, subscriptions: readers, changeSubscriptions }: Topology,
   { functions: deployed, subscriptions, topics }: Omit<Inventory, 'otherFunctions'>,
   listReaders: (topic: string) => Promise<readonly string[]>,
 ): Promise<readonly MessageLossRisk[]> {
@@ -23,7 +24,9 @@ export async function findFunctionLosses(
   const attached = [...subscriptions]
     .filter(([, { topicPath, detached }]) => !detached && topicPath?.startsWith(`projects/${project}/`))
     .map(([id, { topic }]) => ({ id, topic }));
+  const planned = [...readers, ...changeSubscriptions];
   const ownIds = new Set([
+    ...listChangeSubscriptions({ subscriptions }, [...before.keys()]),
     ...declaredSubscriptions({ subscriptions }).keys(),
     ...[...before.keys()].map((name) => `${name}-push`),
   ]);

@@ -1,6 +1,7 @@
 /** Checks who owns the resources that a deployment overwrites or removes. deploy/ownership.bash has the same rules. */
 import { basename } from 'node:path';
 import { deriveTopology, type Topology } from '../../../config-loader/index.ts';
+import { isChangeSubscription } from '../../../model/index.js';
 import type { DeployTarget } from '../deployer.ts';
 import {
   assertNotManagedByTerraform,
@@ -75,7 +76,7 @@ export function findForeignSubscriptions(
 }
 
 function checkInventory(config: Config, inventory: Inventory, action: Action): readonly string[] {
-  const { functions, republisher } = deriveTopology(config);
+  const { functions, republisher, changeSubscriptions } = deriveTopology(config);
   const { subscriptions, topics } = inventory;
   const warnings: string[] = [];
   const report = (keys: readonly string[], resource: string, isUnclear: boolean): void => {
@@ -141,6 +142,11 @@ function checkInventory(config: Config, inventory: Inventory, action: Action): r
     if (action === 'deploy' || !source || isOurs || subscriptions.has(`${name}-dead-letters`)) continue;
     if (hasOtherTopic(source, from) || (filter !== undefined && source.filter !== filter))
       report(['functions', name], `subscription "${name}-push"`, false);
+  }
+  for (const { name, consumer } of changeSubscriptions) {
+    const found = subscriptions.get(name);
+    if (found && !isChangeSubscription(found))
+      report(['functions', consumer], `subscription "${name}"`, false);
   }
   if (config.desk) checkFunction(['desk'], 'desk-worker', 'dead-letters', 'desk-worker');
   if (republisher) {

@@ -2,9 +2,11 @@
  * Compares a Terraform plan with the project's existing resources. This finds conflicts that Terraform would only
  * report halfway through an apply.
  */
+import { isChangeSubscription } from '../../../model/index.js';
 import { warnAboutAccounts } from '../google/quotas.ts';
 import type { Api, GoogleProject } from '../google/google-project.ts';
 import {
+  changeConsumerOf,
   DEPLOYMENT_LABEL,
   plannedCreations,
   nameOf,
@@ -19,6 +21,7 @@ export type TerraformImport = Readonly<{ address: string; id: string }>;
 type ExistingResource = Readonly<{
   retryConfig?: Readonly<{ maxAttempts?: number }>;
   deleted?: boolean;
+  filter?: string;
   labels?: Readonly<Record<string, string>>;
 }>;
 
@@ -37,13 +40,24 @@ const inCollection = (collection: string) => (resource: ResourceChange) =>
   `${collection}/${encodeURIComponent(nameOf(resource))}`;
 const inLocation = (collection: string) => (resource: ResourceChange) =>
   `locations/${plannedAttribute(resource, 'location')}/${collection}/${nameOf(resource)}`;
-const isPending = ({ labels = {} }: ExistingResource, { change }: ResourceChange): boolean =>
-  PENDING_LABEL in labels &&
+const hasSameDeployment = ({ labels = {} }: ExistingResource, { change }: ResourceChange): boolean =>
   labels[DEPLOYMENT_LABEL] ===
-    (change.after?.['effective_labels'] as ExistingResource['labels'])?.[DEPLOYMENT_LABEL];
+  (change.after?.['effective_labels'] as ExistingResource['labels'])?.[DEPLOYMENT_LABEL];
+const isPending = (existing: ExistingResource, resource: ResourceChange): boolean =>
+  PENDING_LABEL in (existing.labels ?? {}) && hasSameDeployment(existing, resource);
+/** Terraform itself creates NAME-schedule-changes, and may be stopped before it saves the state. */
+const isLeftoverSubscription = (existing: ExistingResource, resource: ResourceChange): boolean =>
+  changeConsumerOf(resource) === undefined
+    ? isPending(existing, resource)
+    : isChangeSubscription({ name: nameOf(resource), filter: existing.filter }) &&
+      hasSameDeployment(existing, resource);
 
 const RESOURCE_KINDS: Readonly<Record<string, ResourceKind>> = {
-  google_pubsub_subscription: { api: 'pubsub', path: inCollection('subscriptions'), isLeftover: isPending },
+  google_pubsub_subscription: {
+    api: 'pubsub',
+    path: inCollection('subscriptions'),
+    isLeftover: isLeftoverSubscription,
+  },
   google_pubsub_topic: { api: 'pubsub', path: inCollection('topics'), isLeftover: isPending },
   google_firestore_database: { api: 'firestore', path: inCollection('databases') },
   google_cloud_tasks_queue: {

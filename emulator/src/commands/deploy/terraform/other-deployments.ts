@@ -4,7 +4,13 @@ import { qualifyName } from '../../../config-loader/index.ts';
 import type { DeployTarget } from '../deployer.ts';
 import type { GoogleProject } from '../google/google-project.ts';
 import type { MessageLossRisk } from '../losses.ts';
-import { nameOf, type Plan, plannedCreations, riskyRemovals } from '../plan/plan.ts';
+import {
+  changeSubscriptionRemovals,
+  nameOf,
+  type Plan,
+  plannedCreations,
+  riskyRemovals,
+} from '../plan/plan.ts';
 import { isToolkitRange, ownRange } from './terraform-stores.ts';
 
 type Config = DeployTarget['config'];
@@ -128,7 +134,7 @@ export async function withOtherSubscriptions(
   plan: Plan,
   losses: readonly MessageLossRisk[],
 ): Promise<readonly MessageLossRisk[]> {
-  const deleted = riskyRemovals(plan)
+  const deleted = [...riskyRemovals(plan), ...changeSubscriptionRemovals(plan)]
     .filter(({ type }) => type === 'google_pubsub_subscription')
     .map(nameOf);
   return Promise.all(
