@@ -2,10 +2,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { shortHash } from '../../core/hash.ts';
+import type { Attributes } from '../../core/message.ts';
 import { SCHEDULE_MARK } from '../../core/own-attributes.ts';
 import { type DeskWorld, deskWorld } from '../../fixtures/desk-world.ts';
+import { select } from '../../policies/select.ts';
 import { recordFailedRun } from '../../schedules/cancellation.ts';
 import { entryId } from '../../schedules/entry.ts';
+import type { SearchResult } from '../diagnosis/search.ts';
 
 const OWNER = { consumer: 'shop', source: 'projects/p/subscriptions/shop' };
 const ID = entryId({ ...OWNER, key: 'trial' });
@@ -202,3 +205,74 @@ test('force does not send a reminder that was moved after the dry run', async ()
   await world.publish('shop', '', NEXT);
   assert.deepEqual([(await apply(draft)).counts.changed, effects], [1, []]);
 });
+
+const HOUR_MS = 3_600_000;
+
+/**
+ * Pub/Sub gives up a reminder that was due after an hour, and a change of its key that was published after `changeMs`. The
+ * subscriber has never seen the change.
+ */
+async function withFailedChange(change: Attributes, changeMs: number, world = deskWorld()) {
+  const { clock, desk, ledger } = world;
+  Object.assign(desk.description.functions[0]!, { kind: 'subscriber' });
+  const startMs = clock.now();
+  const timeOf = (ms: number): string => new Date(startMs + ms).toISOString();
+  await world.publish('shop', 'first', { ...NEXT, key: 'trial', delay: '1h' });
+  await ledger.change(ID, (entry) => ({ answer: 0, entry: { ...entry!, state: 'delivered' } }));
+  await clock.advance(20 * HOUR_MS);
+  const giveUp = (data: string, attributes: Attributes, publishMs: number) =>
+    world.publish('dead', data, {
+      ...attributes,
+      CloudPubSubDeadLetterSourceSubscription: 'shop',
+      CloudPubSubDeadLetterSourceTopicPublishTime: timeOf(publishMs),
+    });
+  const times = { originPublishTime: timeOf(0), deliveredAfter: timeOf(HOUR_MS) };
+  await giveUp('reminder', { ...MARK, ...times, dedupId: 'd' }, HOUR_MS);
+  const [id = ''] = await idsOf(world);
+  await giveUp('change', change, changeMs);
+  return { ...world, id };
+}
+
+for (const [history, change, changeMs, expected] of [
+  ['a cancellation before its due time', CANCEL, 60_000, 'replaced'],
+  ['a cancellation after its due time', CANCEL, 2 * HOUR_MS, 'rescheduled'],
+  ['a move before its due time', NEXT, 60_000, 'rescheduled'],
+  ['the next reminder of its series', NEXT, 2 * HOUR_MS, 'runs'],
+  ['an invalid move', { ...NEXT, delay: 'soon' }, 60_000, 'runs'],
+  ["another key's cancellation", { ...CANCEL, scheduleKey: 'other' }, 60_000, 'runs'],
+] as const) {
+  test(`a failed reminder has the case ${expected} if ${history} is a dead letter too`, async () => {
+    const { ask, run, effects, id } = await withFailedChange(change, changeMs);
+    assert.equal((await ask('dead-letters relaunch', { ids: id })).items[0]?.class, expected);
+    await run('dead-letters relaunch', { consumer: 'shop', delay: 'original' });
+    assert.deepEqual(effects, expected === 'runs' ? ['reminder'] : []);
+  });
+}
+
+test('a retry pairs a reminder with a cancellation whose key a selector finds', async () => {
+  const world = deskWorld(
+    { select: select({ scheduleKey: 'attribute:key' }, { onMissing: 'continue' }) },
+    { SELECT_SCHEDULE_KEY: 'attribute:key', SELECT_ON_MISSING: 'continue' },
+  );
+  const { run, effects } = await withFailedChange({ key: 'trial', cancel: 'true' }, 60_000, world);
+  const { items } = await run('dead-letters relaunch', { consumer: 'shop' });
+  assert.deepEqual([items.map((item) => item.class), effects], [['runs', 'replaced'], []]);
+});
+
+test('a reminder is sent after its cancellation was discarded', async () => {
+  const world = await withFailedChange(CANCEL, 60_000);
+  const ids = (await idsOf(world)).filter((id) => id !== world.id);
+  await world.run('dead-letters discard', { ids });
+  await world.run('dead-letters relaunch', { consumer: 'shop' });
+  assert.deepEqual(world.effects, ['reminder']);
+});
+
+for (const changeMs of [60_000, 2 * HOUR_MS]) {
+  test(`Look up does not call a dead letter's cancellation late that was published after ${changeMs} ms`, async () => {
+    const { run, ask } = await withFailedChange(CANCEL, changeMs);
+    await run('dead-letters relaunch', { consumer: 'shop' });
+    const { answers } = await ask<SearchResult>('lookup', { scheduleKey: 'trial' });
+    assert.partialDeepStrictEqual(answers, [{ state: 'cancelled' }]);
+    assert.doesNotMatch(JSON.stringify(answers), /late/);
+  });
+}

@@ -4,6 +4,7 @@ import { stopsRetries, wasCanceled } from '../../schedules/cancellation.ts';
 import type { Entry } from '../../schedules/entry.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import type { Desk } from '../core/desk.ts';
+import type { FoundDeadLetter } from './describe-dead-letter.ts';
 import { isoTime, type Status, timeText } from './status.ts';
 
 /** Returns undefined for any other entry. A cancellation overwrites the time of the publish, so there is no `doneAt`. */
@@ -18,8 +19,11 @@ export function statusAfterPublish(entry: Entry): Status | undefined {
   }
   const [since, canceledAt] = [isoTime(floor.atMs), timeText(floor.atMs)];
   if (failedMs === undefined) {
-    const text = `Its delay has ended, and it was published. A cancellation at ${canceledAt} came too late, unless a throttle still held the message.`;
-    return { state: 'done', text, since };
+    const text =
+      floor.atMs < dueTimeMs
+        ? `It was cancelled at ${canceledAt}, before it was due, but it was published before its consumer applied the cancellation.`
+        : `Its delay has ended, and it was published. A cancellation at ${canceledAt} came too late, unless a throttle still held the message.`;
+    return { state: 'done', text, since, cancelledAt: since, publishedAt: isoTime(entry.version.atMs) };
   }
   const effect = stopsRetries(entry, floor.atMs)
     ? 'so no retry runs after that'
@@ -45,13 +49,18 @@ export async function isRetryCanceled(
 }
 
 /**
- * Whether the status is the unknown result of a failed reminder that has a dead letter. The ledger records neither that
- * nor its retry, so the dead letter's history replaces the status. The first publish tells the reminders of a key apart.
+ * The ledger records neither a reminder's dead letter nor its retry. The dead letter's history therefore replaces an
+ * unknown result, and a cancellation of a dead letter is not late. The first publish tells the reminders of a key apart.
  */
-export const isExplainedByDeadLetter = (
-  { consumer, state, publishedAt }: Status & Readonly<{ consumer: string }>,
-  letters: readonly Readonly<{ consumer: string; publishedAt: string | undefined }>[],
-): boolean =>
-  state === 'unknown' &&
-  publishedAt !== undefined &&
-  letters.some((letter) => letter.consumer === consumer && letter.publishedAt === publishedAt);
+export function applyDeadLetters<Answer extends Status & Readonly<{ consumer: string }>>(
+  status: Answer,
+  letters: readonly Pick<FoundDeadLetter, 'consumer' | 'publishedAt' | 'isSent'>[],
+): readonly Answer[] {
+  const { consumer, state, publishedAt, cancelledAt } = status;
+  const letter = letters.find((each) => each.consumer === consumer && each.publishedAt === publishedAt);
+  if (publishedAt === undefined || letter === undefined) return [status];
+  if (state === 'unknown') return [];
+  if (cancelledAt === undefined || letter.isSent) return [status];
+  const text = `Its key was cancelled at ${timeText(Date.parse(cancelledAt))}, and its message is a dead letter.`;
+  return [{ ...status, state: 'cancelled', text }];
+}
