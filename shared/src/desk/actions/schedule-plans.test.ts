@@ -1,49 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { republish } from '../../delay/republish.ts';
 import { storeUnavailable } from '../../core/errors.ts';
-import { silent } from '../../core/log.ts';
 import type { Ledger } from '../../schedules/ledger.ts';
-import { sweepSchedules } from '../../schedules/sweep.ts';
+import { scheduling } from '../../fixtures/desk-schedules.ts';
 import { deskWorld, topicOf } from '../../fixtures/desk-world.ts';
 import { progressOf, readItems, readPlan } from '../plans/plan.ts';
 
 const DAY_MS = 86_400_000;
-
-/** Creates a test Desk whose task queue dispatches to a republisher. */
-function scheduling() {
-  const world = deskWorld();
-  const { clock, queue, ledger, payloads, deadLetters } = world;
-  const delivered: { data: string; atMs: number; after: string | undefined }[] = [];
-  const run = republish(
-    {
-      queue,
-      deadLetters,
-      publisher: {
-        publish: async ({ data, attributes }) =>
-          String(
-            delivered.push({
-              data: Buffer.from(data).toString(),
-              atMs: clock.now(),
-              after: attributes['deliveredAfter'],
-            }),
-          ),
-      },
-    },
-    { clock, log: silent, allowedTopics: [topicOf('shop')], ledger, payloads },
-  );
-  queue.dispatchTo(({ body, scheduleTimeMs: etaMs }, retryCount) => run({ body, etaMs, retryCount }));
-  return {
-    ...world,
-    delivered,
-    schedule: (scheduleKey: string, dueMs: number, data = scheduleKey) =>
-      world.publish('shop', data, { scheduleKey, deliverAt: new Date(dueMs).toISOString() }),
-    async sweepAndWait(days: number) {
-      await clock.until(sweepSchedules(ledger, queue, { clock })(world.contextOf('shop')));
-      await clock.advance(days * DAY_MS);
-    },
-  };
-}
 
 test('moving 3,000 schedules while 100 become due delivers each once, at the time the plan reports', async () => {
   const world = scheduling();
@@ -96,7 +59,8 @@ test('schedules deliver and cancel skip a schedule that was replaced after the d
     await world.ask('schedules cancel', { keys: ['never', 'replaced', 'unheard of'] }),
   ];
   await world.schedule('replaced', dueMs, 'newer');
-  for (const draft of drafts) assert.equal(progressOf(await world.apply(draft)), '1 done, 1 changed');
+  for (const draft of drafts)
+    assert.equal(progressOf(await world.applyWithSweeps(draft)), '1 done, 1 changed');
   await world.sweepAndWait(2);
   assert.deepEqual(
     world.delivered.map(({ data, atMs }) => [data, atMs < dueMs]),
@@ -234,9 +198,11 @@ test('the pages of a recurring schedule show its expression, its time zone and t
 
 test('an occurrence that is delivered now does not run again, even if its schedule is set again', async () => {
   const world = await everyNoon();
-  await world.run('schedules deliver', { keys: ['k'] });
+  const { id } = await world.ask('schedules deliver', { keys: ['k'] });
+  await world.ask('plans apply', { id, reason: 'now' });
   await world.set();
-  await world.sweepAndWait(0.1);
+  await world.sweepAndWait(0);
+  assert.equal(progressOf(await world.finish(id)), '1 done');
   await world.set();
   await world.sweepAndWait(3);
   assert.deepEqual(world.hours(), [0, 36, 60]);
@@ -244,7 +210,7 @@ test('an occurrence that is delivered now does not run again, even if its schedu
 
 test('a new expression starts immediately after an occurrence was delivered early', async () => {
   const world = await everyNoon();
-  await world.run('schedules deliver', { keys: ['k'] });
+  await world.applyWithSweeps(await world.ask('schedules deliver', { keys: ['k'] }));
   await world.sweepAndWait(0.1);
   await world.set('0 6 * * *');
   await world.sweepAndWait(1);
@@ -260,7 +226,7 @@ test('after a moved occurrence, the schedule continues with its first later time
 
 test('the page of a schedule shows its start, which outlasts an occurrence that is delivered early', async () => {
   const world = await everyNoon({ deliverAt: '2030-01-02T00:00:00Z' });
-  await world.run('schedules deliver', { keys: ['k'] });
+  await world.applyWithSweeps(await world.ask('schedules deliver', { keys: ['k'] }));
   await world.sweepAndWait(0.1);
   await world.set();
   const { repeatsFrom } = await world.ask<{ repeatsFrom: Date }>('schedules show', { key: 'k' });
@@ -285,7 +251,7 @@ test('an occurrence that is moved past the end is delivered, even if its schedul
 
 test('delivering the last occurrence now ends its schedule', async () => {
   const world = await everyNoon({ scheduleUntil: '2030-01-01' });
-  await world.run('schedules deliver', { keys: ['k'] });
+  await world.applyWithSweeps(await world.ask('schedules deliver', { keys: ['k'] }));
   await world.sweepAndWait(3);
   assert.deepEqual(world.hours(), [0]);
 });
