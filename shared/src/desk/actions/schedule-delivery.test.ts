@@ -57,6 +57,12 @@ test('"Deliver now" stops after its wait if the republisher is down, and the mes
   assert.equal(world.delivered.length, 1);
 });
 
+test('"Deliver now" waits for a sweep that runs every five minutes', async () => {
+  const world = await startDelivery(ONCE);
+  world.clock.after(300_000, () => void world.sweepLedger());
+  assert.equal(progressOf(await world.result()), '1 done');
+});
+
 test('"Deliver now" names a cancellation whose notice arrives after the move', async () => {
   const world = await startDelivery(ONCE);
   const originPublishTime = new Date(world.report.draftedAtMs - 10).toISOString();

@@ -190,9 +190,9 @@ function createRoundRunner(desk: Desk, kind: PlanKind, plan: Plan, initialItems:
       if (startMs > atMs) return { ...item, sent: { atMs, waitFromMs: startMs, receipt } };
     }
     const isLastCheck = isOverdue || (state === 'stopped' && waitedMs < 0);
-    if (!isLastCheck && clock.monotonic() < (nextCheckAt.get(item.id) ?? 0)) return item;
+    if (!isLastCheck && clock.now() < (nextCheckAt.get(item.id) ?? 0)) return item;
     // Each check is a billed read, so the interval grows with the time waited.
-    nextCheckAt.set(item.id, clock.monotonic() + ageMs / 2);
+    nextCheckAt.set(item.id, clock.now() + (waitedMs < 0 ? ageMs : waitedMs) / 2);
     const mayEndUnconfirmed = Math.max(0, waitedMs) >= toMilliseconds(configuredWait ?? unconfirmedWait);
     const confirmation = await kind.confirm?.(planRun, item, { receipt, isOverdue, mayEndUnconfirmed });
     if (confirmation !== undefined) return withResult(item, confirmation);
