@@ -27,7 +27,7 @@ test('the acceptance run passes with the real gcloud and reports that it did not
   assert.equal(code, 0, `${report}\n${output.slice(-3_000)}`);
   t.diagnostic(report);
   assert.match(report, /^# Acceptance run: PASSED against local stand-ins, NOT on Google Cloud\n/);
-  assert.equal(report.match(/\| passed \|/g)?.length, 16);
+  assert.equal(report.match(/\| passed \|/g)?.length, 17);
   assert.match(report, /Ran "gcloud app create .* Retries: 0/);
   for (const guarantee of ['once', 'later', 'in order'])
     assert.match(
@@ -41,6 +41,7 @@ test('the acceptance run passes with the real gcloud and reports that it did not
   assert.match(report, /outbox row \| passed \|.* after \d+ s\. All 5 messages arrived once and in order/);
   assert.match(report, /between publishers \| passed \|.* on one counter at \d+\.\d messages\/s/);
   assert.match(report, /put it back \| passed \|.* arrived once/);
+  assert.match(report, /function is paused \| passed \|.* was held during the pause/);
   assert.match(report, /Erase a dead letter \| passed \|.* stored a dead letter, and erased it/);
   assert.match(report, /--destroy \| passed \|.* No snapshot is left\./);
   assert.deepEqual([created.length, deleted], [1, created]);

@@ -58,7 +58,7 @@ export async function checkCancellation(clients: Clients, signal: AbortSignal): 
 }
 
 /** The returned map grows by the publish time of each message with this `dedupId`. A redelivery has the same key. */
-async function watchTopic(
+export async function watchTopic(
   pubsub: PubSub,
   topic: string,
   dedupId: string,

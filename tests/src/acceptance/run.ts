@@ -3,6 +3,7 @@ import { ASSUMPTIONS, checkAssumption, titleOf } from './assumptions/index.ts';
 import { createTestQueue } from './assumptions/cloud-tasks.ts';
 import { checkBackups } from './backups.ts';
 import { checkCancellation } from './cancel-delayed.ts';
+import { checkPausedCancellation } from './cancel-while-paused.ts';
 import { type Clients, connect } from './clients.ts';
 import { checkAbandonedRow, measureCounter } from './counter.ts';
 import { checkDeclaredSubscription } from './declared-subscription.ts';
@@ -28,6 +29,7 @@ const STEPS = {
   abandon: 'Abandon a numbered outbox row',
   counter: 'Share one counter between publishers',
   cancel: 'Cancel a delayed message and put it back',
+  paused: 'Cancel a reminder while its function is paused',
   erase: 'Erase a dead letter',
   assumptions: 'Check the assumptions',
   secret: 'Rotate a secret',
@@ -79,6 +81,7 @@ export async function runAcceptance(run: Run): Promise<Results> {
     await step('abandon', async () => checkAbandonedRow(connected, signal));
     await step('counter', async () => measureCounter(connected, signal));
     await step('cancel', async () => checkCancellation(connected, signal));
+    await step('paused', async () => checkPausedCancellation(connected, signal));
     await step('erase', async () => checkErasure(connected, signal));
     await step('assumptions', async () =>
       checkAssumptions({ ...connected, second: second.clients }, run, results),
