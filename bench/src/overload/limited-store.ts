@@ -7,7 +7,7 @@ import { REDUCED, type Scale } from './scale.ts';
 
 export type StoreLimit = Readonly<{ callsPerSecond: number; whenBusy: 'queues' | 'rejects' }>;
 
-/** Runs `apply` when the store reaches the call. A write of several documents counts once for each of them. */
+/** Runs `apply` when the store reaches the call. A call for several documents counts once for each of them. */
 export type StoreCall = (<Value>(apply: () => Value | Promise<Value>, documents?: number) => Promise<Value>) &
   Readonly<{
     /** Adds work that delays the later calls (document-bytes.ts). Absent if the store's capacity is not modeled. */
