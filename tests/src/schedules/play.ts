@@ -5,7 +5,7 @@
 import { deadLettering } from '#shared/dead-letter/dead-lettering.ts';
 import { delay } from '#shared/delay/delay.ts';
 import { type MemoryTasks, memoryTasks } from '#shared/tasks/memory.ts';
-import { republish, type RepublishOptions } from '#shared/delay/republish.ts';
+import { createRepublish, republish, type RepublishOptions } from '#shared/delay/republish.ts';
 import type { Task, TaskQueue } from '#shared/tasks/task-queue.ts';
 import { compose } from '#shared/core/compose.ts';
 import type { Context, Handler } from '#shared/core/handler.ts';
@@ -40,6 +40,8 @@ export type PlayOptions = Readonly<{
   wrapFiring?: (ledger: MemoryLedger) => Ledger;
   wrapQueue?: (queue: MemoryTasks) => TaskQueue;
   republisher?: Partial<RepublishOptions>;
+  /** Uses the deployed republisher, which reads notices, instead of the library's. */
+  isDeployed?: boolean;
   /** The clock skew of the middleware and the republisher. */
   skewMs?: number;
   /** Whether tasks are dispatched when they fall due. Default true. */
@@ -76,7 +78,8 @@ export function play(options: PlayOptions = {}) {
       return target.publish(message);
     },
   };
-  const fire = republish(
+  const create: typeof republish = options.isDeployed ? (...args) => createRepublish(...args, 0) : republish;
+  const fire = create(
     { publisher, queue, deadLetters: deadLettering(dead, 'dead') },
     {
       allowedTopics: [TOPIC],
