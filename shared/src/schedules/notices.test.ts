@@ -69,3 +69,27 @@ for (const [cause, [code, isStored]] of Object.entries({
     await (isStored ? handled : assert.rejects(handled, /failed/));
     assert.equal(keepDeadLetter.mock.callCount(), Number(isStored));
   });
+
+for (const [history, [changes, expectedHours]] of Object.entries({
+  'a pause and a resume': [
+    [CANCEL, HOURLY],
+    [2, 3, 4],
+  ],
+  'an edit that keeps some of its times': [[{ ...HOURLY, scheduleCron: '0 */2 * * *' }], [2, 4]],
+}))
+  test(`a series keeps its wanted occurrences through ${history} while its consumer is down`, async () => {
+    const world = scheduling();
+    const { clock, delivered } = world;
+    const midnightMs = Math.ceil(clock.now() / (24 * HOUR_MS)) * 24 * HOUR_MS;
+    await clock.advance(midnightMs + 60_000 - clock.now());
+    await world.publish('shop', 'digest', HOURLY);
+    for (const attributes of changes) {
+      await world.publishPastConsumer(attributes);
+      await clock.advance(HOUR_MS);
+    }
+    await clock.advance(midnightMs + 4.5 * HOUR_MS - clock.now());
+    assert.deepEqual(
+      delivered.map(({ atMs }) => Math.round((atMs - midnightMs) / 60_000) / 60),
+      expectedHours,
+    );
+  });

@@ -1,6 +1,7 @@
 /** Mutants that each remove one rule of notices, by changing what the worker receives or what the republisher reads. */
 import { omitAttributes } from '#shared/core/attributes.ts';
 import type { Attributes, Message } from '#shared/core/message.ts';
+import type { Decision } from '#shared/schedules/decide.ts';
 import type { Entry, Notice } from '#shared/schedules/entry.ts';
 import { NEVER } from '#shared/schedules/notices.ts';
 import { catchMutants } from '../engine/catch-mutants.ts';
@@ -40,21 +41,25 @@ const reading = (edit: (notices: readonly Notice[], entry: Entry) => readonly No
 const readingEach = (edit: (notice: Notice, entry: Entry) => Partial<Notice>): Way =>
   reading((notices, entry) => notices.map((notice) => ({ ...notice, ...edit(notice, entry) })));
 
-/** Replaces the store's time if the decision at the real time is `answer`. */
-const decidingAt = (answer: string, timeOf: (dueTimeMs: number) => number): Way => ({
+type Decide = (nowMs: number) => Decision<unknown>;
+
+/** Replaces each decision of the republisher. */
+const deciding = (
+  edit: (decision: Decision<unknown>, decide: Decide, dueTimeMs: number) => Decision<unknown>,
+): Way => ({
   wrapLedger: (ledger) => ({
     ...ledger,
     change: (id, rule, readsNotices) =>
       ledger.change(
         id,
-        (entry, nowMs, notices) => {
-          const decision = rule(entry, nowMs, notices);
-          return decision.answer === answer ? rule(entry, timeOf(entry?.dueTimeMs ?? 0), notices) : decision;
-        },
+        (entry, nowMs, notices) =>
+          edit(rule(entry, nowMs, notices), (atMs) => rule(entry, atMs, notices), entry?.dueTimeMs ?? 0),
         readsNotices,
       ),
   }),
 });
+
+const isHold = ({ answer }: Decision<unknown>): boolean => Object.hasOwn(Object(answer), 'recheckMs');
 
 const mutants: readonly Readonly<{ name: string; breaks: Invariant; way: Way }>[] = [
   { name: 'a republisher that reads no notices', breaks: OUTDATED, way: reading(() => []) },
@@ -143,12 +148,16 @@ const mutants: readonly Readonly<{ name: string; breaks: Invariant; way: Way }>[
   {
     name: 'a notice that ends the schedule instead of holding it',
     breaks: LOST,
-    way: decidingAt('hold', (dueTimeMs) => dueTimeMs + WEEK_MS),
+    way: deciding((decision, decide, dueTimeMs) =>
+      isHold(decision) ? decide(dueTimeMs + WEEK_MS) : decision,
+    ),
   },
   {
     name: 'a hold that outlasts its notice',
     breaks: OUTDATED,
-    way: decidingAt('drop', (dueTimeMs) => dueTimeMs),
+    way: deciding((decision, decide, dueTimeMs) =>
+      decision.answer === 'drop' ? decide(dueTimeMs) : decision,
+    ),
   },
   {
     name: 'a series that is published again takes over its held occurrence',
@@ -156,22 +165,23 @@ const mutants: readonly Readonly<{ name: string; breaks: Invariant; way: Way }>[
     way: { wrapConsumerLedger: (ledger) => ({ ...ledger, change: (id, rule) => ledger.change(id, rule) }) },
   },
   {
+    name: 'a held series that waits for the sweep',
+    breaks: LATE,
+    way: deciding((decision) => (isHold(decision) ? { answer: { recheckMs: undefined } } : decision)),
+  },
+  {
+    name: 'another expression holds an occurrence that it contains',
+    breaks: LOST,
+    way: readingEach(({ when }, { repeat }) =>
+      repeat && when.startsWith('*') && !when.startsWith(repeat.cron) ? { when: NEVER } : {},
+    ),
+  },
+  {
     name: 'a republisher that does not record its publish',
     breaks: 'no reminder is repeated',
-    way: {
-      wrapLedger: (ledger) => ({
-        ...ledger,
-        change: (id, rule, readsNotices) =>
-          ledger.change(
-            id,
-            (entry, nowMs, notices) => {
-              const decision = rule(entry, nowMs, notices);
-              return decision.entry?.state === 'delivered' ? { answer: decision.answer } : decision;
-            },
-            readsNotices,
-          ),
-      }),
-    },
+    way: deciding((decision) =>
+      decision.entry?.state === 'delivered' ? { answer: decision.answer } : decision,
+    ),
   },
 ];
 
@@ -186,6 +196,6 @@ await catchMutants(
   },
   {
     numRuns: 500,
-    caughtBy: [9, 9, 31, 9, 14, 1, 231, 9, 130, 125, 48, 14, 106, 4, 9, 34, 14, 9, 34, 475, 1],
+    caughtBy: [14, 24, 31, 9, 14, 1, 231, 40, 130, 125, 48, 205, 125, 4, 9, 34, 24, 14, 34, 475, 98, 98, 1],
   },
 );

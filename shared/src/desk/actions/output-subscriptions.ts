@@ -2,6 +2,7 @@
  * The subscriptions through which users' own programs read the functions' output topics. A backlog there is shown, but
  * is never a problem, because a nightly reader leaves messages waiting on purpose.
  */
+import { NAME_SUFFIXES } from '../../config/names.ts';
 import { STALLED_AFTER_MS } from '../../core/stall.ts';
 import { isTailSubscription } from '../../core/tail-subscription.ts';
 import type { Deployment } from '../core/deployment.ts';
@@ -30,7 +31,9 @@ export const shortNameOf = ({ project }: Description, name: string): string =>
 export async function readOutputs(deployment: Deployment, consumers: readonly DescribedFunction[]) {
   const { clock, cloud, description } = deployment;
   const isUsersOwn = (source: string): boolean =>
-    !isTailSubscription(source) && !description.functions.some((each) => each.source === source);
+    !isTailSubscription(source) &&
+    !source.endsWith(NAME_SUFFIXES.changesSubscription) &&
+    !description.functions.some((each) => each.source === source);
   const listOutputs = async (topic: string) =>
     ((await cloud.read('subscriptions', topic))?.subscriptions ?? []).filter(isUsersOwn).map((source) => ({
       source,

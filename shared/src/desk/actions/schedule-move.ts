@@ -5,6 +5,7 @@ import type { Message } from '../../core/message.ts';
 import { encodeMessage } from '../../core/stored-message.ts';
 import type { PayloadStore } from '../../payload/payload-store.ts';
 import { type ChangeResult, move, MOVED_PREFIX, type Rule } from '../../schedules/decide.ts';
+import { importCronerFor } from '../../schedules/notices.ts';
 import { loadPayload } from '../../tasks/claim-check.ts';
 import { type Delayed, payloadOwnerOf } from '../../tasks/task-body.ts';
 import { findHoldAfterMove } from '../diagnosis/held-schedule.ts';
@@ -43,8 +44,9 @@ export async function moveSchedule(
     : (entry?.dueTimeMs ?? 0);
   const delayed =
     previousDelayed && (await withNewDueTime(previousDelayed, dueMs, { id, generation }, payloads));
+  const croner = await importCronerFor(previousDelayed);
   const moveUnlessHeld: Rule<ChangeResult<'moved'> | Hold> = (current, nowMs, notices) => {
-    const hold = current?.generation === item.version && findHoldAfterMove(current, notices);
+    const hold = current?.generation === item.version && findHoldAfterMove(current, notices, croner);
     return hold
       ? { answer: hold }
       : move({ from: item.version, generation, delayed }, ledger.times)(current, nowMs);

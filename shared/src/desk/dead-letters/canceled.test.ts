@@ -212,7 +212,12 @@ const HOUR_MS = 3_600_000;
  * Pub/Sub gives up a reminder that was due after an hour, and a change of its key that was published after `changeMs`. The
  * subscriber has never seen the change.
  */
-async function withFailedChange(change: Attributes, changeMs: number, world = deskWorld()) {
+async function withFailedChange(
+  change: Attributes,
+  changeMs: number,
+  world = deskWorld(),
+  isOccurrence = false,
+) {
   const { clock, desk, ledger } = world;
   Object.assign(desk.description.functions[0]!, { kind: 'subscriber' });
   const startMs = clock.now();
@@ -227,10 +232,11 @@ async function withFailedChange(change: Attributes, changeMs: number, world = de
       CloudPubSubDeadLetterSourceTopicPublishTime: timeOf(publishMs),
     });
   const times = { originPublishTime: timeOf(0), deliveredAfter: timeOf(HOUR_MS) };
-  await giveUp('reminder', { ...MARK, ...times, dedupId: 'd' }, HOUR_MS);
+  const occurrence = { dedupId: `${ID}/${timeOf(HOUR_MS)}`, originPublishTime: timeOf(HOUR_MS) };
+  await giveUp('reminder', { ...MARK, ...times, dedupId: 'd', ...(isOccurrence && occurrence) }, HOUR_MS);
   const [id = ''] = await idsOf(world);
   await giveUp('change', change, changeMs);
-  return { ...world, id };
+  return { ...world, id, giveUp };
 }
 
 for (const [history, change, changeMs, expected] of [
@@ -248,6 +254,14 @@ for (const [history, change, changeMs, expected] of [
     assert.deepEqual(effects, expected === 'runs' ? ['reminder'] : []);
   });
 }
+
+test('a failed occurrence is in doubt after a pause, and runs if a resume is a dead letter too', async () => {
+  const { ask, id, giveUp } = await withFailedChange(CANCEL, 60_000, deskWorld(), true);
+  const predict = async () => (await ask('dead-letters relaunch', { ids: id })).items[0]?.class;
+  assert.equal(await predict(), 'rescheduled');
+  await giveUp('resume', { scheduleKey: 'trial', scheduleCron: '0 * * * *' }, 120_000);
+  assert.equal(await predict(), 'runs');
+});
 
 test('a retry pairs a reminder with a cancellation whose key a selector finds', async () => {
   const world = deskWorld(

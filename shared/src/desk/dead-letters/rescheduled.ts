@@ -69,7 +69,7 @@ async function findFailedChange(
   if (key === undefined) return undefined;
   const versionMs = highestVersion(entry).atMs;
   const dueMs = dueMsOf(message) ?? entry.dueTimeMs ?? 0;
-  let doubt: LaterChange | undefined;
+  const changes: (LaterChange & Readonly<{ isCancel: boolean; atMs: number }>)[] = [];
   const letters = await desk.records.withLabel<DeadLetter>(identifierHash(key), MAX_KEY_LETTERS);
   for (const { value: letter } of letters) {
     const isWaiting = letter.state === 'open' || letter.state === 'relaunched';
@@ -77,12 +77,19 @@ async function findFailedChange(
     const change = await readChange(desk, owner, letter);
     if (change?.key !== key) continue;
     const { isCancel, atMs } = change;
-    const note = `${noteOf(isCancel, atMs)}, by dead letter ${letter.id}`;
-    const isBeforeDue = versionMs < atMs && atMs < dueMs;
-    if (isCancel && isBeforeDue) return { note, isCertain: true };
-    if (isCancel ? atMs >= versionMs : isBeforeDue && !isOccurrence(message)) doubt ??= { note };
+    changes.push({ isCancel, atMs, note: `${noteOf(isCancel, atMs)}, by dead letter ${letter.id}` });
   }
-  return doubt;
+  const earlier = changes.filter(({ atMs }) => versionMs < atMs && atMs < dueMs);
+  const lateCancel = changes.find(
+    (each) => each.isCancel && each.atMs >= versionMs && !earlier.includes(each),
+  );
+  if (isOccurrence(message)) {
+    // A series can be resumed, also by a change that is still in the backlog.
+    const last = earlier.toSorted((left, right) => left.atMs - right.atMs).at(-1);
+    return last?.isCancel ? last : lateCancel;
+  }
+  const cancel = earlier.find(({ isCancel }) => isCancel);
+  return cancel ? { ...cancel, isCertain: true } : (earlier[0] ?? lateCancel);
 }
 
 /** Returns undefined if the consumer would reject the message again, because that leaves the schedule as it is. */
