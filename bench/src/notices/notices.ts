@@ -18,8 +18,8 @@ const MAX_OUTDATED_PERCENT: Readonly<Record<Fault, number>> = {
   behind: 0,
   firestore: 3,
 };
-/** The threshold of the backlog alerts in terraform/modules/monitoring. */
-const ALERT_SECONDS = 600;
+/** The thresholds of the backlog alerts in terraform/modules/monitoring. */
+const ALERT_SECONDS = { consumer: 600, changes: 7_200 };
 const IMPORTED_SCHEDULES = 1_000_000;
 
 type Limits = ReturnType<typeof limits>;
@@ -86,11 +86,10 @@ async function measureImport(print: Print, { atMost }: Limits, size: number) {
     rows.push({ store, ...result, without });
     atMost(`import, ${store}: refused sweeps`, result.refusedSweeps, 0);
     atMost(`import, ${store}: seconds to store a dead letter`, result.oldestDeadLetterSeconds, 60);
+    atMost(`import, ${store}: oldest notice`, result.oldestNoticeSeconds, ALERT_SECONDS.changes);
     // If Firestore is the limit, the consumer's own backlog opens an alert, with or without notices.
-    if (callsPerSecond === Infinity) {
-      const oldestSeconds = Math.max(result.oldestScheduleSeconds, result.oldestNoticeSeconds);
-      atMost(`import, ${store}: seconds in a backlog`, oldestSeconds, ALERT_SECONDS);
-    }
+    if (callsPerSecond === Infinity)
+      atMost(`import, ${store}: oldest schedule`, result.oldestScheduleSeconds, ALERT_SECONDS.consumer);
   }
   return rows;
 }

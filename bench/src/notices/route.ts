@@ -4,7 +4,7 @@
  */
 import type { Subscription, Topology } from '../../../emulator/src/config-loader/index.ts';
 import { findSubscriber, readSettings } from '../../../shared/src/app/settings.ts';
-import { subscriberConsumer } from '../../../shared/src/app/subscribe.ts';
+import { type AppHandler, subscriberConsumer } from '../../../shared/src/app/subscribe.ts';
 import { exponentialBackoffMs } from '../../../shared/src/async/backoff.ts';
 import { Slots } from '../../../shared/src/async/slots.ts';
 import { sleep } from '../../../shared/src/core/clock.ts';
@@ -156,7 +156,8 @@ async function startConsumer(
   const settings = readSettings({ PUBSUB_GUARANTEES: JSON.stringify({ ...app, service }) }, {});
   const runtime = simulatedRuntime(settings, clients);
   const subscriber = findSubscriber(settings, CONSUMER);
-  const consumer = subscriberConsumer(runtime, subscriber, async (message) => handle(message.text()), {});
+  const handler: AppHandler = (message) => handle(message.text());
+  const consumer = subscriberConsumer(runtime, subscriber, handler, {});
   for (const sweep of consumer.sweeps) runtime.background.repeat(sweep);
   const budget = bytesInFlight({ limit: 100_000_000, clock: clients.clock, log, capability: 'delivery' });
   return service ? pushTo(runtime, consumer, budget) : pullBy(runtime, consumer);
