@@ -14,7 +14,7 @@ const P = 'projects/demo-project';
 const WORKER = `cloudfunctions/${P}/locations/europe-west1/functions/desk-worker`;
 const CHANGES = `pubsub/${P}/subscriptions/remind-schedule-changes`;
 const REAL_CALLS =
-  '^(functions (list|describe|deploy|delete)|iam service-accounts (create|list|describe)|pubsub [a-z]+ (create|delete|describe|list|modify-push-config|seek|update)) ';
+  '^(functions|app|iam service-accounts|pubsub [a-z]+ (create|delete|describe|list|modify-push-config|seek|update)) ';
 
 const configOf = (name: string, keys: string): string => `project: demo-project
 region: europe-west1
