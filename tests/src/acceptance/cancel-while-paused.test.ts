@@ -7,7 +7,7 @@ import { WAITS } from './poll.ts';
 test("the step that cancels during a pause passes only with the notices of Desk's worker", async (t) => {
   const waits = { ...WAITS };
   t.after(() => Object.assign(WAITS, waits));
-  Object.assign(WAITS, { cancelMs: 16_000, settleMs: 1_000 });
+  Object.assign(WAITS, { cancelMs: 30_000, settleMs: 1_000 });
   const [withNotices, withoutNotices] = await Promise.all([startDelay(t, true), startDelay(t)]);
   const [details] = await Promise.all([
     checkPausedCancellation(withNotices, t.signal),

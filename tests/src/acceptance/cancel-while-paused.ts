@@ -26,18 +26,21 @@ export async function checkPausedCancellation(clients: Clients, signal: AbortSig
     (await ledger.read(entryId({ consumer, source, key }))).entry?.state;
   const limits = { limitMs: WAITS.cancelMs + WAITS.deliveryMs, signal };
 
-  for (const key of [canceled, wanted]) {
+  const earliestDueMs = performance.now() + WAITS.cancelMs;
+  const remainingMs = (): number => Math.max(earliestDueMs - performance.now(), 0);
+  for (const key of [canceled, wanted])
     await publish({ scheduleKey: key, dedupId: key, delay: String(WAITS.cancelMs / 1_000) });
+  for (const key of [canceled, wanted])
     await poll('the function to store a reminder.', async () => readState(key), limits);
-  }
 
   const subscription = pubsub.subscription(source);
   const [{ pushConfig }] = await subscription.getMetadata();
   await subscription.modifyPushConfig({ pushEndpoint: '' });
   try {
     // Pub/Sub may keep pushing for a while.
-    await sleep(WAITS.cancelMs / 2, undefined, { signal });
+    await sleep(remainingMs() / 2, undefined, { signal });
     await publish({ scheduleKey: canceled, cancel: 'true' });
+    assert.ok(remainingMs() > 0, 'The function stored the reminder too late for a cancellation.');
     await poll('the wanted reminder to arrive.', () => wantedOutputs.size > 0, limits);
     await sleep(WAITS.settleMs, undefined, { signal });
     assert.equal(canceledOutputs.size, 0, 'The canceled reminder arrived while its function was paused.');
