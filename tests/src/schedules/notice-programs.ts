@@ -9,13 +9,13 @@ export const MINUTE_MS = 60_000;
 export const LAST_MINUTE = 240;
 export const KEYS = ['a', 'b'] as const;
 
-export type Request =
+type Request =
   | Readonly<{ kind: 'set'; due: number }>
   | Readonly<{ kind: 'cancel' }>
   | Readonly<{ kind: 'repeat'; every: number; start: number | undefined; end: number }>;
 
 /** The worker can recognize each of these flaws, except `unforeseen`, which only the consumer's own code rejects. */
-export type Flaw = 'oversized' | 'invalid' | 'misspelled' | 'unforeseen';
+type Flaw = 'oversized' | 'invalid' | 'misspelled' | 'unforeseen';
 
 export type Change = Readonly<{
   key: string;
