@@ -20,6 +20,8 @@ test("under dev, NAME-schedule-changes has its consumer's topic and filter, or d
     return read();
   };
   assert.deepEqual(read(), ['carts: attributes:scheduleKey']);
+  const doctorPage = await clientOf(stack.environment).request('desk/doctor?all=true');
+  assert.match(doctorPage, /mail-schedule-changes pushes to Desk/);
   assert.deepEqual(await reload('topic: carts, later: true, filter: attributes:a'), [
     'carts: attributes:scheduleKey AND (attributes:a)',
   ]);

@@ -13,7 +13,7 @@ const PUSHED = `subscribers:
   billing: { topic: orders, once: true, later: true }
   unique: { topic: unique }
 functions:
-  filter: { kind: dedup, from: orders, to: unique }
+  filter: { kind: dedup, from: orders, to: unique, env: { STRICT_ATTRIBUTES: harmful } }
 services:
   worker: { command: node --conditions=source worker.mjs, subscribers: [billing] }
 `;
