@@ -159,6 +159,13 @@ test("Desk's planned roles let every page read, and only the worker and the oper
     checkCancellation(['draining']),
   );
 
+  await t.test("the worker records a schedule's change, and stores no dead letter for it", async () => {
+    assert.ok(plan.some(({ values }) => values['name'] === `${CONSUMER}-schedule-changes`));
+    await deployment.publish('reminders', 'paid', { scheduleKey: 'cart', cancel: 'true' });
+    await deployment.until(deployment.isDrained);
+    assert.deepEqual(await listKeys(), []);
+  });
+
   for (const [dedupId, customer] of Object.entries({ ann: 17, 'ann-large': 17, bob: 18 })) {
     const note = ''.padEnd(dedupId === 'ann-large' ? 2_000_000 : 0);
     await deployment.publish('reminders', JSON.stringify({ customer, note }), { dedupId, delay: 'invalid' });
