@@ -4,7 +4,6 @@ import { stopsRetries, wasCanceled } from '../../schedules/cancellation.ts';
 import type { Entry } from '../../schedules/entry.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import type { Desk } from '../core/desk.ts';
-import type { FoundDeadLetter } from './describe-dead-letter.ts';
 import { isoTime, type Status, timeText } from './status.ts';
 
 /** Returns undefined for any other entry. A cancellation overwrites the time of the publish, so there is no `doneAt`. */
@@ -54,7 +53,11 @@ export async function isRetryCanceled(
  */
 export function applyDeadLetters<Answer extends Status & Readonly<{ consumer: string }>>(
   status: Answer,
-  letters: readonly Pick<FoundDeadLetter, 'consumer' | 'publishedAt' | 'isSent'>[],
+  letters: readonly Readonly<{
+    consumer: string;
+    publishedAt: string | undefined;
+    isSent?: boolean | undefined;
+  }>[],
 ): readonly Answer[] {
   const { consumer, state, publishedAt, cancelledAt } = status;
   const letter = letters.find((each) => each.consumer === consumer && each.publishedAt === publishedAt);
