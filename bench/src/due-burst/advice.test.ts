@@ -40,8 +40,8 @@ test('the page prints the expressions that these tests use', () => {
 });
 
 test('a late burst of plain messages drains, and the next burst is on time if it is spread', async () => {
-  // Fewer than 1,000 users would not fill the 1,000 seconds.
-  const reminders = await startReminders(0.01, Infinity);
+  // Fewer than 1,200 users would not fill the 1,200 seconds.
+  const reminders = await startReminders(0.012, Infinity);
   reminders.publishAt(LAST_NIGHT_MS, plain());
   const late = await reminders.measure(NINE_MS);
   assert.ok(late.otherLateSeconds > ALERT_SECONDS);

@@ -2,7 +2,7 @@
 import { type Burst, DAY_MS, HOUR_MS, NINE_MS, type Reminder, startReminders } from './reminders.ts';
 
 /** The advice of docs/deploy/republisher.md#spread-a-burst. */
-export const SPREAD = { seconds: 1_000, minutes: 17 };
+export const SPREAD = { seconds: 1_200, minutes: 20 };
 
 export const plain =
   (seconds = 1, atMs = NINE_MS): Reminder =>
