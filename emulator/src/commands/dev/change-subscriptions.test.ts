@@ -5,7 +5,7 @@ import { load } from '../../config-loader/config-fixture.ts';
 import { clientOf } from './fixture.ts';
 import { startDevStack } from './stack.ts';
 
-const fileWith = (keys: string, rest = '') => load(`subscribers: { mail: { ${keys} } }\n${rest}`);
+const fileWith = (keys: string) => load(`subscribers: { mail: { ${keys} } }`);
 
 test("under dev, NAME-schedule-changes has its consumer's topic and filter, or does not exist", async (t) => {
   let stack = await startDevStack(fileWith('topic: carts, later: true'), { services: {}, log: () => {} });
@@ -25,7 +25,7 @@ test("under dev, NAME-schedule-changes has its consumer's topic and filter, or d
   assert.deepEqual(await reload('topic: carts, later: true, filter: attributes:a'), [
     'carts: attributes:scheduleKey AND (attributes:a)',
   ]);
-  assert.deepEqual(await reload('topic: carts, later: true', 'desk: false'), []);
+  assert.deepEqual(await reload('topic: carts, later: true, select: { scheduleKey: attribute:cart }'), []);
   assert.deepEqual(await reload('topic: visits, later: true'), ['visits: attributes:scheduleKey']);
 
   await clientOf(stack.environment).publish('visits', 'waiting');
