@@ -8,7 +8,8 @@ test("the step that cancels during a pause passes only with the notices of Desk'
   const waits = { ...WAITS };
   t.after(() => Object.assign(WAITS, waits));
   Object.assign(WAITS, { cancelMs: 30_000, settleMs: 1_000 });
-  const [withNotices, withoutNotices] = await Promise.all([startDelay(t, true), startDelay(t)]);
+  const [withNotices, withoutNotices] = await Promise.all([startDelay(t), startDelay(t)]);
+  await withoutNotices.pubsub.subscription('reminders-schedule-changes').delete();
   const [details] = await Promise.all([
     checkPausedCancellation(withNotices, t.signal),
     assert.rejects(

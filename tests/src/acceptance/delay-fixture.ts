@@ -13,7 +13,7 @@ import type { Clients } from './clients.ts';
 import { Deployment } from './deployment.ts';
 
 /** Starts only the delay function. */
-export async function startDelay(t: TestContext, hasDesk = false): Promise<Clients> {
+export async function startDelay(t: TestContext): Promise<Clients> {
   const resources = new AsyncDisposableStack();
   t.after(async () => resources.disposeAsync());
   const { path: folder } = resources.use(await mkdtempDisposable(join(tmpdir(), 'desk-steps-')));
@@ -22,10 +22,7 @@ export async function startDelay(t: TestContext, hasDesk = false): Promise<Clien
   const functions = {
     reminders: config.functions['reminders'] ?? assert.fail('The run has no delay function.'),
   };
-  const stack = await startDevStack(
-    { ...config, desk: hasDesk, functions, subscriptions: {} },
-    { log: () => {} },
-  );
+  const stack = await startDevStack({ ...config, functions, subscriptions: {} }, { log: () => {} });
   resources.defer(async () => stack.close());
   const { addresses } = stack;
   const pubsub = pubsubClient({ projectId: config.project, emulatorHost: addresses.pubsub });
