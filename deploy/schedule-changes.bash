@@ -4,7 +4,7 @@
 
 # By function: the topic and the filter of that subscription, if the function gets one.
 declare -A change_topics=() change_filters=()
-scheduling_functions=() change_subscriptions=()
+scheduling_functions=() change_subscriptions=() change_notes=()
 
 for function in "${functions[@]}"; do
   IFS=: read -r name kind source _ <<<"$function"
@@ -19,10 +19,17 @@ for function in "${functions[@]}"; do
     [[ " ${declared_ids[*]} " != *" $name-schedule-changes "* ]] || stop "--subscription: the deployment reserves the ID $name-schedule-changes. Choose another ID."
     change_topics[$name]=$source change_filters[$name]=$change_filter
     change_subscriptions+=("$name-schedule-changes")
-  elif [ -z "$destroy$describe${GUARANTEES_CONFIG_CHECKED:-}" ]; then
-    printf '# While %s is down or behind, a reminder that was canceled or moved can still arrive. It has no subscription for the changes to its schedules, because %s.\n' "$name" "$obstacle"
+  else
+    change_notes+=("While $name is down or behind, a reminder that was canceled or moved can still arrive. It has no subscription for the changes to its schedules, because $obstacle.")
   fi
 done
+
+# `pubsub-guarantees deploy` has these notes in its plan.
+print_change_notes() {
+  local note
+  [ -z "$destroy$describe${GUARANTEES_CONFIG_CHECKED:-}" ] || return 0
+  for note in "${change_notes[@]}"; do printf '# %s\n' "$note"; done
+}
 
 # Leaves "TOPIC|FILTER" in $output. Returns 1 if there is no such subscription.
 read_change_subscription() { # function
