@@ -51,6 +51,8 @@ const NAMED_IN_PLAN: readonly (readonly [difference: RegExp, text: string])[] = 
   [/^extra .*desk-worker(?:-sweep)?$/, 'keep +function desk-worker'],
   // Desk retries a dead letter through this subscription.
   [/^extra pubsub subscriptions \w+-return$/, 'keep +function desk-worker .*subscriptions'],
+  [/^extra alert backlog of subscription \w+-return$/, 'keep +function desk-worker .*subscriptions.*alerts'],
+  [/^missing chart of \w+-return$/, 'keep +the dashboard, .*stored dead letters'],
   [/^extra app .*$/, 'keep +App Engine service'],
   [/^extra pubsub subscriptions republisher-dead-letters$/, 'keep +App Engine service'],
   [/^extra alert dead letters of republisher$/, 'keep +App Engine service'],
