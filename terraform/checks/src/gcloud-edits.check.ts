@@ -47,12 +47,11 @@ const EDITS: readonly (readonly [title: string, before: string, after: string, .
 const NAMED_IN_PLAN: readonly (readonly [difference: RegExp, text: string])[] = [
   [/^missing chart of (?:pubsub_guarantees_)?(held|lateness)\w*$/, 'keep +the dashboard, .*$1'],
   [/^missing chart of (?:delay|republisher-dead-letters)$/, 'keep +the dashboard, .*delayed messages'],
-  [/^missing chart of (\w+)(?:-push|-dead-letters)?$/, 'keep +the dashboard, .*$1'],
+  [/^missing chart of (\w+)(?:-push|-return|-dead-letters)?$/, 'keep +the dashboard, .*$1'],
   [/^extra .*desk-worker(?:-sweep)?$/, 'keep +function desk-worker'],
   // Desk retries a dead letter through this subscription.
   [/^extra pubsub subscriptions \w+-return$/, 'keep +function desk-worker .*subscriptions'],
   [/^extra alert backlog of subscription \w+-return$/, 'keep +function desk-worker .*subscriptions.*alerts'],
-  [/^missing chart of \w+-return$/, 'keep +the dashboard, .*stored dead letters'],
   [/^extra app .*$/, 'keep +App Engine service'],
   [/^extra pubsub subscriptions republisher-dead-letters$/, 'keep +App Engine service'],
   [/^extra alert dead letters of republisher$/, 'keep +App Engine service'],
