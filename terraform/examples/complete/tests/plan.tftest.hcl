@@ -20,7 +20,7 @@ run "is_planned" {
   }
 
   assert {
-    condition     = length(module.monitoring.alerts) == 33
+    condition     = length(module.monitoring.alerts) == 34
     error_message = "an alert is missing"
   }
 }
