@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { sleep } from '../core/clock.ts';
 import { ack } from '../core/outcome.ts';
 import { withScheduleChanges } from '../desk/schedule-changes.ts';
 import { scheduling } from '../fixtures/desk-schedules.ts';
@@ -93,3 +94,22 @@ for (const [history, [changes, expectedHours]] of Object.entries({
       expectedHours,
     );
   });
+
+test('a burst of due schedules reads the notices of at most 40 keys at once', async (t) => {
+  const world = scheduling();
+  const { clock, ledger, delivered } = world;
+  const dueMs = clock.now() + HOUR_MS;
+  for (let index = 0; index < 80; index += 1) await world.schedule(`k${index}`, dueMs);
+  const change = ledger.change.bind(ledger);
+  const reads = { running: 0, max: 0 };
+  t.mock.method(ledger, 'change', async (id, rule, readsNotices) => {
+    if (readsNotices) {
+      reads.max = Math.max(reads.max, (reads.running += 1));
+      await sleep(clock, 1_000);
+      reads.running -= 1;
+    }
+    return change(id, rule, readsNotices);
+  });
+  await clock.advance(HOUR_MS + 5_000);
+  assert.deepEqual([reads.max, delivered.length], [40, 80]);
+});
