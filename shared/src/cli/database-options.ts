@@ -1,5 +1,5 @@
 /** The options that locate a Postgres or MongoDB database. Errors never show a URL, which may contain a password. */
-import { withDefault } from '../desk/core/parameters.ts';
+import { withDefault } from '../core/parameters.ts';
 import { type Environment, optional } from '../environment/index.ts';
 import { IDENTIFIER_RULE, isIdentifier } from '../postgres/names.ts';
 import { describePostgres, parsePostgresUrl, POSTGRES_URL_FORMS } from '../postgres/url.ts';

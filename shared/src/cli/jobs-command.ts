@@ -1,5 +1,5 @@
 /** The `jobs` commands. */
-import { choice, required } from '../desk/core/parameters.ts';
+import { choice, required } from '../core/parameters.ts';
 import { isJobId } from '../jobs/job.ts';
 import { closeAfter } from './close-after.ts';
 import { type Command, commandGroup } from './command.ts';

@@ -1,5 +1,5 @@
 /** The `migrate` commands with plain grants: one for each store that has a Postgres schema, and one for all schemas. */
-import { flag } from '../desk/core/parameters.ts';
+import { flag } from '../core/parameters.ts';
 import { optional } from '../environment/index.ts';
 import { type Command, command } from './command.ts';
 import { checkPostgresUrl, parseIdentifier, readDatabase, schemaParameter } from './database-options.ts';

@@ -1,5 +1,5 @@
 /** The `outbox relay` command. */
-import { flag, required } from '../desk/core/parameters.ts';
+import { flag, required } from '../core/parameters.ts';
 import { emulators, project } from '../environment/index.ts';
 import { command } from './command.ts';
 import { checkPostgresUrl, readDatabase, schemaParameter } from './database-options.ts';

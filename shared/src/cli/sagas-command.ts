@@ -1,5 +1,5 @@
 /** The `sagas` commands. */
-import { choice, flag, required, withDefault } from '../desk/core/parameters.ts';
+import { choice, flag, required, withDefault } from '../core/parameters.ts';
 import { fullName } from '../environment/index.ts';
 import { decodeJson } from '../input/json.ts';
 import { type Command, commandGroup } from './command.ts';

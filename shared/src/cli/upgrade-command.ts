@@ -1,5 +1,5 @@
 /** The `upgrade` command. */
-import { flag } from '../desk/core/parameters.ts';
+import { flag } from '../core/parameters.ts';
 import { fullName } from '../environment/index.ts';
 import { type Command, command, toOptionName } from './command.ts';
 import * as p from './parameters.ts';

@@ -1,7 +1,7 @@
 /** The action that repairs a publisher's counter. */
 import { action } from '../core/action.ts';
 import { type Desk, notFound, notPossibleError, streamRefOf } from '../core/desk.ts';
-import * as parameter from '../core/parameters.ts';
+import * as parameter from '../../core/parameters.ts';
 import { CHANGE_DEFAULTS, type ChangeResult, consumer, key, reason } from './outbox-change.ts';
 import { firestoreOwnerFor } from './outbox-selection.ts';
 

@@ -9,7 +9,7 @@ import { PermanentError, describedOptionError } from '../../core/errors.ts';
 import type { Message } from '../../core/message.ts';
 import { type Action, action, type Actor, canSeeData } from '../core/action.ts';
 import { type Desk, notPossibleError } from '../core/desk.ts';
-import * as parameter from '../core/parameters.ts';
+import * as parameter from '../../core/parameters.ts';
 import type { Stored } from '../core/records.ts';
 import { storeParts } from '../core/stored-messages.ts';
 import { link, links } from '../core/view.ts';

@@ -7,7 +7,7 @@ import type { JobError } from '../../jobs/job.ts';
 import type { DeadJob } from '../../jobs/job-store.ts';
 import type { OverviewCheck } from '../core/action.ts';
 import { type Desk, notFound } from '../core/desk.ts';
-import * as parameter from '../core/parameters.ts';
+import * as parameter from '../../core/parameters.ts';
 import {
   type Candidate,
   changedResult,

@@ -1,5 +1,5 @@
 /** The parameters and the result that the changes to an outbox or a counter share. */
-import * as parameter from '../core/parameters.ts';
+import * as parameter from '../../core/parameters.ts';
 import type { View } from '../core/view.ts';
 
 export const consumer = parameter.text(

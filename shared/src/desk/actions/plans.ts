@@ -3,7 +3,7 @@ import { PermanentError } from '../../core/errors.ts';
 import { findBlindSpots } from '../blind-spots/blind-spots.ts';
 import { type Action, action, type Actor, hasRole } from '../core/action.ts';
 import { type Desk, notPossibleError } from '../core/desk.ts';
-import * as parameter from '../core/parameters.ts';
+import * as parameter from '../../core/parameters.ts';
 import { rangeOf } from '../core/records.ts';
 import { link, links, nextPage } from '../core/view.ts';
 import { draftPlan } from '../plans/draft.ts';

@@ -8,7 +8,7 @@ import { CONSUMER_PARAMETER, consumerLinks } from '../core/consumers.ts';
 import { idOf } from '../core/deployment.ts';
 import { type Desk, selectConsumer, notFound } from '../core/desk.ts';
 import { fillPage } from '../core/fill-page.ts';
-import * as parameter from '../core/parameters.ts';
+import * as parameter from '../../core/parameters.ts';
 import { type Block, type Cell, link, links, nextPage, pageQualifier } from '../core/view.ts';
 import { jsonPreview } from './json-preview.ts';
 import { sagaTimeline } from './saga-timeline.ts';

@@ -4,7 +4,7 @@ import { describedOptionError, textOf } from '../../core/errors.ts';
 import type { Message } from '../../core/message.ts';
 import { CONSUMER_PARAMETER } from '../core/consumers.ts';
 import { notPossibleError } from '../core/desk.ts';
-import * as parameter from '../core/parameters.ts';
+import * as parameter from '../../core/parameters.ts';
 import { changedResult, definePlanKind, type PlanRun } from '../plans/kind.ts';
 import { predictResend, type ResendReceipt, resendMessage, confirmResend } from '../dead-letters/resend.ts';
 import { withIdentityAttributes } from '../dead-letters/resend-message.ts';

@@ -1,7 +1,7 @@
 /** Explains an empty result by a filter that was probably mistyped. It never corrects one, because that would be a guess. */
 import type { Action } from '../core/action.ts';
 import type { Description } from '../core/description.ts';
-import type { InputOf, Parameters } from '../core/parameters.ts';
+import type { InputOf, Parameters } from '../../core/parameters.ts';
 
 /** The consumer of a dead letter whose task names none. */
 export const REPUBLISHER = 'republisher';

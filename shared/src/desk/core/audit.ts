@@ -11,7 +11,7 @@ import { hashOf } from '../../core/hash.ts';
 import { action, type Actor, canSeeData } from './action.ts';
 import type { Desk } from './desk.ts';
 import { fillPage } from './fill-page.ts';
-import * as parameter from './parameters.ts';
+import * as parameter from '../../core/parameters.ts';
 import { timeSortKey, rangeOf, type Write } from './records.ts';
 import { link, links, nextPage, pageQualifier } from './view.ts';
 

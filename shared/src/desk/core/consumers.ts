@@ -1,7 +1,7 @@
 /** Selects the consumer for a list or a plan from the consumers that keep streams or schedules. */
 import type { DescribedFunction } from './description.ts';
 import { type Desk, selectConsumer, notFound } from './desk.ts';
-import * as parameter from './parameters.ts';
+import * as parameter from '../../core/parameters.ts';
 import { type Block, link, type Values } from './view.ts';
 
 export const CONSUMER_PARAMETER = parameter.text(

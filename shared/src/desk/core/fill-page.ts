@@ -1,6 +1,6 @@
 /** Fills one page of a list whose filter no index covers, so that a page is empty only if nothing matches. */
 import type { Desk } from './desk.ts';
-import type { InputOf, PAGINATION } from './parameters.ts';
+import type { InputOf, PAGINATION } from '../../core/parameters.ts';
 
 /** The matches among the rows that one call has read. */
 type Matches<Row> = Readonly<{ items: readonly Row[]; next?: string | undefined }>;

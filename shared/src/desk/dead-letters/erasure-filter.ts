@@ -6,7 +6,7 @@ import { entryId } from '../../schedules/entry.ts';
 import { publishingEntryIdOf } from '../../schedules/mark.ts';
 import type { DescribedFunction, Description } from '../core/description.ts';
 import { transactionStreamKey } from '../core/desk.ts';
-import * as parameter from '../core/parameters.ts';
+import * as parameter from '../../core/parameters.ts';
 import { type Comparison, createValueFilter, type ValueFilter, WHERE_PARAMETER } from '../core/where.ts';
 import { applySelectors } from './policies.ts';
 

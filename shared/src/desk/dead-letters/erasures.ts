@@ -12,7 +12,7 @@ import { firstPublishMsOf } from '../../publish/origin.ts';
 import type { AuditRecord } from '../core/audit.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import type { Desk } from '../core/desk.ts';
-import { parseInput } from '../core/parameters.ts';
+import { parseInput } from '../../core/parameters.ts';
 import { rangeOf } from '../core/records.ts';
 import { createErasureFilter, ERASURE_ACTION, ERASURE_FILTER, type ErasureFilter } from './erasure-filter.ts';
 import { readAllPages } from '../plans/kind.ts';

@@ -3,7 +3,7 @@ import { type Actor, assertCanSeeData } from '../core/action.ts';
 import type { Desk } from '../core/desk.ts';
 import { visibleTo } from '../core/error-lists.ts';
 import { fillPage } from '../core/fill-page.ts';
-import type { InputOf, PAGINATION } from '../core/parameters.ts';
+import type { InputOf, PAGINATION } from '../../core/parameters.ts';
 import { createValueFilter, type WHERE_PARAMETER } from '../core/where.ts';
 import { type DeadLetter, summarizeDeadLetter } from './dead-letter.ts';
 import {

@@ -7,7 +7,7 @@ import { firstIdOf } from '../../publish/position.ts';
 import { loadPayload } from '../../tasks/claim-check.ts';
 import type { Delayed } from '../../tasks/task-body.ts';
 import { CONSUMER_PARAMETER } from '../core/consumers.ts';
-import * as parameter from '../core/parameters.ts';
+import * as parameter from '../../core/parameters.ts';
 import { createValueFilter, WHERE_PARAMETER } from '../core/where.ts';
 import { firstPublishMs } from '../dead-letters/resend-message.ts';
 

@@ -6,7 +6,7 @@ import { textOf } from '../../core/errors.ts';
 import type { Message } from '../../core/message.ts';
 import { isNotReadable } from '../core/deployment.ts';
 import type { Desk } from '../core/desk.ts';
-import * as parameter from '../core/parameters.ts';
+import * as parameter from '../../core/parameters.ts';
 import { link } from '../core/view.ts';
 import { findDeadLetter, findEditedMessage } from '../dead-letters/dead-letter.ts';
 import { deleteDeadLetter } from '../dead-letters/erase.ts';

@@ -1,7 +1,7 @@
 /** The places in which other plans keep messages. */
 import { storeUnavailable } from '../../core/errors.ts';
 import type { Desk } from '../core/desk.ts';
-import { parseAttributes } from '../core/parameters.ts';
+import { parseAttributes } from '../../core/parameters.ts';
 import { rangeOf } from '../core/records.ts';
 import { findReplayCopy, isReplayCopyId, planIdOfCopy } from '../replays/copies.ts';
 import { readAllPages } from '../plans/kind.ts';

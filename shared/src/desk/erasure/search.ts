@@ -6,7 +6,7 @@ import type { Message } from '../../core/message.ts';
 import type { PayloadRef } from '../../payload/payload-store.ts';
 import { describeBacklogs } from '../blind-spots/blind-spots.ts';
 import { idOf } from '../core/deployment.ts';
-import { parseInput } from '../core/parameters.ts';
+import { parseInput } from '../../core/parameters.ts';
 import { type Scan, startScan } from '../core/scan.ts';
 import type { Comparison } from '../core/where.ts';
 import { findEditedMessage } from '../dead-letters/dead-letter.ts';

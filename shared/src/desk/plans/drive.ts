@@ -15,7 +15,7 @@ import { codeOf, PermanentError, textOf } from '../../core/errors.ts';
 import type { SweepContext } from '../../core/handler.ts';
 import { auditWrite } from '../core/audit.ts';
 import type { Desk } from '../core/desk.ts';
-import { parseInput } from '../core/parameters.ts';
+import { parseInput } from '../../core/parameters.ts';
 import type { Write } from '../core/records.ts';
 import { advancePlan, isLimitedByCanaryStep } from './decide.ts';
 import { truncateNote } from './draft.ts';

@@ -2,11 +2,11 @@
  * Declares and parses action parameters. Forms, queries and command lines supply strings, and JSON supplies any type.
  * The same parser reads strings and JSON values, so pages, the API and commands accept the same input.
  */
-import { ConfigError } from '../../core/errors.ts';
-import { byteLength } from '../../core/message.ts';
-import * as is from '../../core/options.ts';
-import { formatValue } from '../../core/format-value.ts';
-import { readBoolean, readInteger, readTime, toDuration } from '../../core/printed-values.ts';
+import { ConfigError } from './errors.ts';
+import { byteLength } from './message.ts';
+import * as is from './options.ts';
+import { formatValue } from './format-value.ts';
+import { readBoolean, readInteger, readTime, toDuration } from './printed-values.ts';
 
 /** One input of an action. */
 export type Parameter<Value = unknown> = Readonly<{
