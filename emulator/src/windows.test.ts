@@ -77,6 +77,6 @@ test('on Windows, a program stops if its parent exits, but not if the parent was
 for (const [tool, advice] of Object.entries({ bash: 'WSL', gcloud: 'WSL', terraform: 'Install Terraform' })) {
   test(`on Windows, the error for a missing ${tool} contains "${advice}"`, async (t) => {
     const code = `await subject.runTool('${tool}', [], { env: process.env }).catch((error) => console.log(error.message));`;
-    assert.match(await runAsWindows(t, './commands/deploy/run-tool.ts', code), new RegExp(advice));
+    assert.match(await runAsWindows(t, '../../deploy/src/deploy/run-tool.ts', code), new RegExp(advice));
   });
 }

@@ -4,9 +4,9 @@
  */
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { describeZip } from '../../emulator/src/commands/package/artifacts.ts';
-import type { Files } from '../../emulator/src/commands/package/files.ts';
-import { DEFINITIONS_FILE, packDefinitions } from '../../emulator/src/commands/package/saga-definitions.ts';
+import { describeZip } from '../../deploy/src/package/artifacts.ts';
+import type { Files } from '../../deploy/src/package/files.ts';
+import { DEFINITIONS_FILE, packDefinitions } from '../../deploy/src/package/saga-definitions.ts';
 import { DEPLOYABLES, DESK } from './deployables.ts';
 import { deployedFiles, writePackage } from './package.ts';
 

@@ -6,7 +6,7 @@ import { after, before, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { DEPLOYABLES } from './deployables.ts';
 import { deployedFiles, writePackage } from './package.ts';
-import { DEFINITIONS_FILE, packDefinitions } from '../../emulator/src/commands/package/saga-definitions.ts';
+import { DEFINITIONS_FILE, packDefinitions } from '../../deploy/src/package/saga-definitions.ts';
 import { type Started, started } from './start-packaged.ts';
 import { type Servers, push, startServers } from './local-servers.ts';
 

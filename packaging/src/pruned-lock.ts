@@ -4,7 +4,7 @@
  *
  * Packages keep their paths under node_modules, so each still resolves the same dependencies.
  */
-import { lockedPath } from '../../emulator/src/commands/package/locked-path.ts';
+import { lockedPath } from '../../deploy/src/package/locked-path.ts';
 
 export type Entry = Readonly<{
   version?: string;

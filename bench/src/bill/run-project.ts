@@ -4,7 +4,7 @@ import { PubSub } from '@google-cloud/pubsub';
 import { until } from 'pubsub-guarantees-emulator';
 import { runServices } from '../../../emulator/src/commands/dev/services.ts';
 import { type DevStack, startDevStack } from '../../../emulator/src/commands/dev/stack.ts';
-import { loadConfig } from '../../../emulator/src/config-loader/index.ts';
+import { loadConfig } from '../../../deploy/src/config/index.ts';
 import { fieldSettings } from '../../../shared/src/config/index.ts';
 import { type Counts, startMeter } from './meter.ts';
 

@@ -7,7 +7,7 @@ import {
   loadConfig,
   serviceSettings,
   type Topology,
-} from '../../../emulator/src/config-loader/index.ts';
+} from '../../../deploy/src/config/index.ts';
 import { DEPLOYABLES, PROXY } from '../../../packaging/src/deployables.ts';
 import { PLATFORM_HEAP } from '../../../packaging/src/deployed/planned-programs.ts';
 import { deployedFiles, writePackage } from '../../../packaging/src/package.ts';

@@ -2,7 +2,7 @@
  * Deploys one consumer of reminders from a config file, with its real stages and receiver, the real republisher and
  * Desk's worker. Pub/Sub and Cloud Tasks back off as deployed.
  */
-import type { Subscription, Topology } from '../../../emulator/src/config-loader/index.ts';
+import type { Subscription, Topology } from '../../../deploy/src/config/index.ts';
 import { findSubscriber, readSettings } from '../../../shared/src/app/settings.ts';
 import { type AppHandler, subscriberConsumer } from '../../../shared/src/app/subscribe.ts';
 import { exponentialBackoffMs } from '../../../shared/src/async/backoff.ts';

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { load } from '../config-loader/config-fixture.ts';
-import { type Config, deriveTopology, findRiskyEdits } from '../config-loader/index.ts';
-import { findFunctionLosses } from './deploy/gcloud/gcloud-functions.ts';
-import { EMPTY_INVENTORY } from './deploy/gcloud/gcloud-inventory.ts';
-import type { MessageLossRisk } from './deploy/losses.ts';
-import { findLosses } from './deploy/plan/plan.ts';
+import { load } from '../../../deploy/src/config/config-fixture.ts';
+import { type Config, deriveTopology, findRiskyEdits } from '../../../deploy/src/config/index.ts';
+import { findFunctionLosses } from '../../../deploy/src/deploy/gcloud/gcloud-functions.ts';
+import { EMPTY_INVENTORY } from '../../../deploy/src/deploy/gcloud/gcloud-inventory.ts';
+import type { MessageLossRisk } from '../../../deploy/src/deploy/losses.ts';
+import { findLosses } from '../../../deploy/src/deploy/plan/plan.ts';
 import { reloadWarnings } from './dev/reload.ts';
 
 const subscriber = (keys = '', name = 'copy'): Config =>

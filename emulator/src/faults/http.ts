@@ -8,7 +8,7 @@
  */
 import { bodyToUtf8 } from '../edge/json-body.ts';
 import type { RestResponse } from '../edge/rest-error.ts';
-import { parseJsonDocument } from '../input/index.js';
+import { parseJsonDocument } from '../../../shared/src/input/index.ts';
 import { expectOneOf, rejectUnknownFields, PlanError, expectInteger } from './validators.ts';
 import type { Faults } from './faults.ts';
 import { parseRestart } from './parse-plan.ts';

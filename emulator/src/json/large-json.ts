@@ -4,7 +4,7 @@
  * The iterator yields undefined for a skipped item, which lets a chunk end at that point.
  */
 import { isObject } from '../edge/proto-json.ts';
-import { checkJsonDepth, MAX_DOCUMENT_DEPTH } from '../input/index.js';
+import { checkJsonDepth, MAX_DOCUMENT_DEPTH } from '../../../shared/src/input/index.ts';
 import type { Steps } from '../collections/steps.ts';
 
 /**

@@ -1,6 +1,6 @@
 import { withOnlyProxies } from '../commands/dev/services.ts';
-import type { Config } from '../config-loader/index.ts';
-import { millisecondsOf, PROXY_RULES } from '../model/index.js';
+import type { Config } from '../../../deploy/src/config/index.ts';
+import { millisecondsOf, PROXY_RULES } from '../../../shared/src/config/index.ts';
 
 const MAX_SECONDS = PROXY_RULES.maxTimeoutSeconds.pushed;
 

@@ -7,7 +7,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import type { DevStack } from '../commands/dev/stack.ts';
-import { type Config, deriveTopology } from '../config-loader/index.ts';
+import { type Config, deriveTopology } from '../../../deploy/src/config/index.ts';
 import { subscriptionName } from '../stack/toolkit/topology.ts';
 
 type Deliver = (request: Request) => Promise<Response>;

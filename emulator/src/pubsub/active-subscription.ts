@@ -8,7 +8,7 @@ import type { Identity } from '../identity.ts';
 import { forwardToDeadLetterTopic } from './delivery/dead-letter.ts';
 import { createDelivery } from './delivery/delivery.ts';
 import { createBacklogFactory } from './delivery/fault-injecting-backlog.ts';
-import { parseFilter } from '../model/index.js';
+import { parseFilter } from '../../../shared/src/config/index.ts';
 import { startPush, type Push } from './push/push.ts';
 import type { PushHolds } from './push/push-holds.ts';
 import { expiration } from './expiration.ts';

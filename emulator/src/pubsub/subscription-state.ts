@@ -3,7 +3,7 @@ import { status } from '@grpc/grpc-js';
 import { StatusError } from '../edge/status.ts';
 import type { Delivery } from './delivery/delivery-operations.ts';
 import type { Expiration } from './expiration.ts';
-import type { Filter } from '../model/index.js';
+import type { Filter } from '../../../shared/src/config/index.ts';
 import type { Consumer } from './delivery/lease.ts';
 import type { Subscription } from './wire.ts';
 

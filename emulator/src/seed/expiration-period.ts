@@ -2,7 +2,7 @@
  * Converts a seed's `expirationPeriod` to Google's `expirationPolicy`. The value is `never` or a duration, as in
  * gcloud's `--expiration-period`. The server checks the minimum.
  */
-import { parseDuration } from '../input/index.js';
+import { parseDuration } from '../../../shared/src/input/index.ts';
 import { type Options, type Path, type FormatLocation, SeedError } from './seed-parts.ts';
 
 /**

@@ -1,5 +1,5 @@
 /** Parses a seed from the text of a YAML or JSON file. */
-import { parseYamlOrJson } from '../input/index.js';
+import { parseYamlOrJson } from '../../../shared/src/input/index.ts';
 import type { Path } from './seed-parts.ts';
 import { type Seed, seedFrom, type SeedDescription } from './seed.ts';
 

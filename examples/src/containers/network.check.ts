@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { symlinkSync, writeFileSync } from 'node:fs';
 import { test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { libraryCommand } from '../../../emulator/src/assets.ts';
+import { libraryCommand } from '../../../deploy/src/assets.ts';
 import { CLI, folder } from '../../../emulator/src/stack/cli-fixture.ts';
 import { ROOT } from '../quotes.ts';
 import { canCreateNamespaces, createNetwork } from './namespaces.ts';

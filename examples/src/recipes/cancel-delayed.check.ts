@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { suite, test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { until } from 'pubsub-guarantees-emulator';
-import { deriveTopology } from '../../../emulator/src/config-loader/index.ts';
+import { deriveTopology } from '../../../deploy/src/config/index.ts';
 import { blocksRunBy } from '../code-blocks.ts';
 import { type Program, type Shop, startShop } from './shop-fixture.ts';
 import { MINUTE_MS, publishMessages } from './subscriber-fixture.ts';

@@ -14,7 +14,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { until } from 'pubsub-guarantees-emulator';
 import { startDevStack } from '../../../emulator/src/commands/dev/stack.ts';
-import { loadConfig } from '../../../emulator/src/config-loader/index.ts';
+import { loadConfig } from '../../../deploy/src/config/index.ts';
 import { isPortListening } from '../../../emulator/src/stack/child.ts';
 import { folder } from '../../../emulator/src/stack/cli-fixture.ts';
 import { blocksRunBy } from '../code-blocks.ts';

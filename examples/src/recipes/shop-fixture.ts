@@ -6,7 +6,7 @@ import { writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { TestContext } from 'node:test';
 import { type DevStack, startDevStack } from '../../../emulator/src/commands/dev/stack.ts';
-import { loadConfig } from '../../../emulator/src/config-loader/index.ts';
+import { loadConfig } from '../../../deploy/src/config/index.ts';
 import { folder } from '../../../emulator/src/stack/cli-fixture.ts';
 import { blocksRunBy, codeBlocks } from '../code-blocks.ts';
 import type { Command } from './language-tests.ts';

@@ -11,7 +11,7 @@ import { parseDescription } from 'pubsub-guarantees/desk';
 import { type OpenedDesk, openDesk } from 'pubsub-guarantees/desk/firestore';
 import { until } from 'pubsub-guarantees-emulator';
 import { type DevStack, startDevStack } from '../../../emulator/src/commands/dev/stack.ts';
-import { loadConfig } from '../../../emulator/src/config-loader/index.ts';
+import { loadConfig } from '../../../deploy/src/config/index.ts';
 import { folder } from '../../../emulator/src/stack/cli-fixture.ts';
 import { forEachWithConcurrency } from '../../../shared/src/async/pool.ts';
 import { runDesk } from '../../../shared/src/cli/run-desk.ts';

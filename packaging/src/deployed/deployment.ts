@@ -5,7 +5,7 @@ import { basename } from 'node:path';
 import { type StackFaults, startStack, until } from 'pubsub-guarantees-emulator';
 import { createGrpcClient } from '../../../emulator/src/edge/grpc-call.ts';
 import { definitionOf } from '../../../emulator/src/edge/protos.ts';
-import type { Planned } from '../../../terraform/checks/src/plans.ts';
+import type { Planned } from '../../../deploy/checks/src/plans.ts';
 import { AccessTokens } from '../../../tests/src/deployed/access-tokens.ts';
 import { type FrontOptions, startFront } from '../../../tests/src/deployed/front.ts';
 import { forward, KEEP_ALIVE, listenOnLoopback } from '../../../tests/src/deployed/loopback-server.ts';

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { until } from 'pubsub-guarantees-emulator';
 import type { PlanReport } from '../../../shared/src/desk/actions/plan-report.ts';
-import { needsProvider } from '../../../terraform/checks/src/google/server.ts';
-import { type Planned, record } from '../../../terraform/checks/src/plans.ts';
+import { needsProvider } from '../../../deploy/checks/src/google/server.ts';
+import { type Planned, record } from '../../../deploy/checks/src/plans.ts';
 import { needsOpenssl } from '../../../tests/src/deployed/certificates.ts';
 import { openOutbox } from '../../../tests/src/outbox/postgres-fixture.ts';
 import {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { readPlan } from '../../../terraform/checks/src/plans.ts';
+import { readPlan } from '../../../deploy/checks/src/plans.ts';
 import { needsOpenssl } from '../../../tests/src/deployed/certificates.ts';
 import { type Deployment, startDeployment } from './deployment.ts';
 import { writePackages } from './packages.ts';

@@ -1,7 +1,7 @@
 /** Reads a program's account and variables from a Terraform plan, and adds the variables that its platform sets. */
-import { at, text } from '../../../terraform/checks/src/facts/values.ts';
-import { accountOf, environmentOf } from '../../../terraform/checks/src/planned-functions.ts';
-import type { Planned } from '../../../terraform/checks/src/plans.ts';
+import { at, text } from '../../../deploy/checks/src/facts/values.ts';
+import { accountOf, environmentOf } from '../../../deploy/checks/src/planned-functions.ts';
+import type { Planned } from '../../../deploy/checks/src/plans.ts';
 
 type Variables = Readonly<Record<string, string>>;
 export type PlannedProgram = Readonly<{ account: string; env: Variables; target?: string }>;

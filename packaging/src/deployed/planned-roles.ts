@@ -1,8 +1,8 @@
 /** Decides from a Terraform plan's grants whether an account has a permission. */
 import { permissionsOf } from '../../../emulator/src/iam/roles.ts';
-import { at, last, text } from '../../../terraform/checks/src/facts/values.ts';
-import { listOf } from '../../../terraform/checks/src/module.ts';
-import type { Planned } from '../../../terraform/checks/src/plans.ts';
+import { at, last, text } from '../../../deploy/checks/src/facts/values.ts';
+import { listOf } from '../../../deploy/checks/src/module.ts';
+import type { Planned } from '../../../deploy/checks/src/plans.ts';
 import type { IsAllowed } from '../../../tests/src/deployed/call-rules.ts';
 
 /** The checked permissions of the roles that the emulators do not define. */

@@ -1,8 +1,8 @@
 /** Converts a Terraform plan's topics, subscriptions and queues to a seed for the local stack. */
 import { type Seed, seedFrom } from 'pubsub-guarantees-emulator';
-import { at, last, text } from '../../../terraform/checks/src/facts/values.ts';
-import type { JsonObject } from '../../../terraform/checks/src/module.ts';
-import type { Planned } from '../../../terraform/checks/src/plans.ts';
+import { at, last, text } from '../../../deploy/checks/src/facts/values.ts';
+import type { JsonObject } from '../../../deploy/checks/src/module.ts';
+import type { Planned } from '../../../deploy/checks/src/plans.ts';
 
 export function readSeed(plan: readonly Planned[], toLocalUrl: (url: string) => string): Seed {
   const list = (wanted: string): JsonObject[] =>

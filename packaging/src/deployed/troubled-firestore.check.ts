@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { readPlan } from '../../../terraform/checks/src/plans.ts';
+import { readPlan } from '../../../deploy/checks/src/plans.ts';
 import type { Call, Rejection } from '../../../tests/src/deployed/call-rules.ts';
 import { needsOpenssl } from '../../../tests/src/deployed/certificates.ts';
 import { type Deployment, startDeployment } from './deployment.ts';

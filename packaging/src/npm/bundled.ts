@@ -1,13 +1,13 @@
 /**
  * Builds the emulator package's `dist/bundled` folder, which holds the programs and assets that an installed package
- * needs. In a git clone, emulator/src/assets.ts uses their source files instead.
+ * needs. In a git clone, deploy/src/assets.ts uses their source files instead.
  */
 import { readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { brotliCompressSync, constants } from 'node:zlib';
-import { COPIED_ASSETS, PREBUILT_DEPLOYABLES, PROGRAM_SOURCES } from '../../../emulator/src/assets.ts';
-import { type Files, inFolder, readFolder } from '../../../emulator/src/commands/package/files.ts';
-import { writeFiles } from '../../../emulator/src/commands/package/output-folder.ts';
+import { COPIED_ASSETS, PREBUILT_DEPLOYABLES, PROGRAM_SOURCES } from '../../../deploy/src/assets.ts';
+import { type Files, inFolder, readFolder } from '../../../deploy/src/package/files.ts';
+import { writeFiles } from '../../../deploy/src/package/output-folder.ts';
 import { bundle } from '../bundle.ts';
 import { DESK } from '../deployables.ts';
 import { buildDeployables } from '../package.ts';

@@ -5,7 +5,7 @@ import { basename, join } from 'node:path';
 import { suite, test, type TestContext } from 'node:test';
 import { freePort, until } from 'pubsub-guarantees-emulator';
 import { startDevStack } from '../../../emulator/src/commands/dev/stack.ts';
-import { CONFIG_FILE, loadConfig } from '../../../emulator/src/config-loader/index.ts';
+import { CONFIG_FILE, loadConfig } from '../../../deploy/src/config/index.ts';
 import { isPortListening } from '../../../emulator/src/stack/child.ts';
 import { fullOnly } from '../../../shared/src/fixtures/depth.ts';
 import { postDuringShutdown } from '../in-flight.ts';

@@ -1,6 +1,6 @@
 /**
  * The subscription NAME-schedule-changes, which pushes each change of a consumer's schedules to Desk's worker. The
- * deployments, `dev` and the doctor take its rule from here. deploy/schedule-changes.bash repeats it for a run by hand.
+ * deployments, `dev` and the doctor take its rule from here. deploy/gcloud/schedule-changes.bash repeats it for a run by hand.
  */
 import { NAME_SUFFIXES } from './names.ts';
 

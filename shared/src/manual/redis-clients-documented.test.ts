@@ -7,7 +7,7 @@ const ROOT = join(import.meta.dirname, '../../..');
 const PRINTED = [
   '{docs,terraform/modules}/**/*.md',
   '{.,*}/README.md',
-  '{shared,emulator}/src/**/!(*.test).ts',
+  '{shared,deploy,emulator}/src/**/!(*.test).ts',
 ];
 
 test('every Redis client in the manual, a doc comment or a message has a socketTimeout', () => {

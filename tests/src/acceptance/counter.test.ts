@@ -9,7 +9,7 @@ import { until } from 'pubsub-guarantees-emulator';
 import { parseDescription } from '#shared/desk/core/description.ts';
 import { pubsubClient } from '#shared/publish/pubsub.ts';
 import { startDevStack } from '../../../emulator/src/commands/dev/stack.ts';
-import { loadConfig } from '../../../emulator/src/config-loader/index.ts';
+import { loadConfig } from '../../../deploy/src/config/index.ts';
 import { checkAbandonedRow, measureCounter } from './counter.ts';
 import { DECLARED, Deployment } from './deployment.ts';
 

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
-import { type Config, CONFIG_FILE, loadConfig } from '../../../emulator/src/config-loader/index.ts';
+import { type Config, CONFIG_FILE, loadConfig } from '../../../deploy/src/config/index.ts';
 import { type Description, parseDescription } from '#shared/desk/core/description.ts';
 import { MINUTE_MS } from './poll.ts';
 

@@ -1,6 +1,6 @@
 /** Calls Google's REST APIs, or their local fake, and records every host that the run uses. */
 import { googleAuthLibrary } from 'google-gax';
-import { findDefaultCredentials } from '../../../emulator/src/commands/deploy/google/credentials.ts';
+import { findDefaultCredentials } from '../../../deploy/src/deploy/google/credentials.ts';
 
 const { gaxios, GoogleAuth } = googleAuthLibrary;
 

@@ -4,8 +4,8 @@
  */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { checkConfig } from '../../../emulator/src/config-loader/index.ts';
-import { checkRegion } from '../../../emulator/src/commands/deploy/regions.ts';
+import { checkConfig } from '../../../deploy/src/config/index.ts';
+import { checkRegion } from '../../../deploy/src/deploy/regions.ts';
 import type { Deployment } from './deployment.ts';
 import { ApiError, type Google } from './google.ts';
 

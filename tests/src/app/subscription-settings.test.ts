@@ -7,7 +7,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { PermanentError } from 'pubsub-guarantees/app';
 import { freePort, until } from 'pubsub-guarantees-emulator';
 import { type DevStack, startDevStack } from '../../../emulator/src/commands/dev/stack.ts';
-import { loadConfig } from '../../../emulator/src/config-loader/index.ts';
+import { loadConfig } from '../../../deploy/src/config/index.ts';
 import { startPushStack } from './push-stack.ts';
 import { open } from './suite.ts';
 

@@ -30,7 +30,7 @@ test('a subscriber on a new topic keeps its records, schedules, streams and dead
   await until(() => oldApp.problems.some((line) => line.includes('dead-lettered')));
   await oldApp.close();
 
-  // terraform/checks/src/topic-change.check.ts shows that `deploy` replaces only this subscription.
+  // deploy/checks/src/topic-change.check.ts shows that `deploy` replaces only this subscription.
   await pubsub.subscription('billing').delete();
   await pubsub.topic('orders-v2').createSubscription('billing');
 

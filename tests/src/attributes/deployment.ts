@@ -1,5 +1,5 @@
 /** One consumer of any kind on virtual time, with its broker, stores and republisher. */
-import type { Topology } from '../../../emulator/src/config-loader/index.ts';
+import type { Topology } from '../../../deploy/src/config/index.ts';
 import type { Consumer } from '#shared/app/consumer.ts';
 import { findOrchestrator, SagaConsumers } from '#shared/app/saga-consumers.ts';
 import { readSettings } from '#shared/app/settings.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { test } from 'node:test';
-import { libraryCommand } from '../../../emulator/src/assets.ts';
+import { libraryCommand } from '../../../deploy/src/assets.ts';
 import { project } from '../../../emulator/src/commands/dev/fixture.ts';
 import { COMPILE_CACHE } from '../support/child-processes.ts';
 

@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { deriveTopology, loadConfig, type Topology } from '../../../emulator/src/config-loader/index.ts';
+import { deriveTopology, loadConfig, type Topology } from '../../../deploy/src/config/index.ts';
 import {
   CHAIN_LOSS_RULES,
   CHAIN_WARNINGS,

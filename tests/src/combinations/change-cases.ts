@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type Config, loadConfig } from '../../../emulator/src/config-loader/index.ts';
+import { type Config, loadConfig } from '../../../deploy/src/config/index.ts';
 import {
   type Edit,
   flattenKeys,

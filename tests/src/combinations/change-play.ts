@@ -5,7 +5,7 @@ import {
   type DerivedFunction,
   deriveTopology,
   findRiskyEdits,
-} from '../../../emulator/src/config-loader/index.ts';
+} from '../../../deploy/src/config/index.ts';
 import type { Message } from '#shared/core/message.ts';
 import { settle } from '#shared/receive/settle.ts';
 import { Broker } from './broker.ts';

@@ -2,7 +2,7 @@
  * Runs Desk on a simulation's stores, and simulates an operator who retries every dead letter that Desk's dry run
  * selects. The operator adds `force` only for a dead letter that has left its ordering key.
  */
-import type { Topology } from '../../../emulator/src/config-loader/index.ts';
+import type { Topology } from '../../../deploy/src/config/index.ts';
 import { contextFor } from '#shared/core/context.ts';
 import { silent } from '#shared/core/log.ts';
 import { type Description, parseDescription } from '#shared/desk/core/description.ts';

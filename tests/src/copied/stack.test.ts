@@ -11,7 +11,7 @@ import type { Attributes } from '#shared/core/message.ts';
 import { RECEIVED_MARK } from '#shared/core/own-attributes.ts';
 import { memoryLog } from '#shared/fixtures/deliveries.ts';
 import { startDevStack } from '../../../emulator/src/commands/dev/stack.ts';
-import { loadConfig } from '../../../emulator/src/config-loader/index.ts';
+import { loadConfig } from '../../../deploy/src/config/index.ts';
 
 const CONFIG = `
 functions:

@@ -3,7 +3,7 @@ import type { TestContext } from 'node:test';
 import { until } from 'pubsub-guarantees-emulator';
 import { clientOf, project } from '../../../emulator/src/commands/dev/fixture.ts';
 import { type DevStack, startDevStack } from '../../../emulator/src/commands/dev/stack.ts';
-import { loadConfig } from '../../../emulator/src/config-loader/index.ts';
+import { loadConfig } from '../../../deploy/src/config/index.ts';
 
 type OrderedDedup = Readonly<{
   stack: DevStack;

@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import { PubSub } from '@google-cloud/pubsub';
 import { until } from 'pubsub-guarantees-emulator';
 import { startDevStack } from '../../../emulator/src/commands/dev/stack.ts';
-import { loadConfig } from '../../../emulator/src/config-loader/index.ts';
+import { loadConfig } from '../../../deploy/src/config/index.ts';
 import { folder } from '../../../emulator/src/stack/cli-fixture.ts';
 import { systemClock } from '#shared/core/clock.ts';
 import { sweepPlans } from '#shared/desk/actions/plan-engine.ts';

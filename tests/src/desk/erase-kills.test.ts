@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { Firestore } from '@google-cloud/firestore';
 import { startDevStack } from '../../../emulator/src/commands/dev/stack.ts';
-import { loadConfig } from '../../../emulator/src/config-loader/index.ts';
+import { loadConfig } from '../../../deploy/src/config/index.ts';
 import { folder } from '../../../emulator/src/stack/cli-fixture.ts';
 import { systemClock } from '#shared/core/clock.ts';
 import { contextFor } from '#shared/core/context.ts';

@@ -6,7 +6,7 @@ import { Firestore } from '@google-cloud/firestore';
 import { Pool } from 'pg';
 import { guarantees } from 'pubsub-guarantees/app';
 import { type DevStack, startDevStack } from '../../../emulator/src/commands/dev/stack.ts';
-import { loadConfig } from '../../../emulator/src/config-loader/index.ts';
+import { loadConfig } from '../../../deploy/src/config/index.ts';
 import { folder } from '../../../emulator/src/stack/cli-fixture.ts';
 import { markedBody } from '../../../examples/src/recipes/marker-search.ts';
 import { firestoreOutbox } from '#shared/outbox/firestore/index.ts';

@@ -8,7 +8,7 @@ import type { TestContext } from 'node:test';
 import { Firestore } from '@google-cloud/firestore';
 import { until } from 'pubsub-guarantees-emulator';
 import { startDevStack } from '../../../emulator/src/commands/dev/stack.ts';
-import { loadConfig } from '../../../emulator/src/config-loader/index.ts';
+import { loadConfig } from '../../../deploy/src/config/index.ts';
 import { folder } from '../../../emulator/src/stack/cli-fixture.ts';
 import { systemClock } from '#shared/core/clock.ts';
 import { contextFor } from '#shared/core/context.ts';

@@ -3,7 +3,7 @@
  * account. Its user is an editor, so Desk's own role checks reject nothing.
  *
  * The local stack enforces IAM policies for Pub/Sub but not for Firestore, so fault rules simulate
- * `roles/datastore.viewer`. terraform/checks/src/desk.test.ts checks that the deployed account has only read-only
+ * `roles/datastore.viewer`. deploy/checks/src/desk.test.ts checks that the deployed account has only read-only
  * roles, and no secret.
  */
 import assert from 'node:assert/strict';

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { environmentOf, startStack } from 'pubsub-guarantees-emulator';
-import { libraryCommand } from '../../../emulator/src/assets.ts';
+import { libraryCommand } from '../../../deploy/src/assets.ts';
 import { project } from '../../../emulator/src/commands/dev/fixture.ts';
 import { COMPILE_CACHE } from '../support/child-processes.ts';
 import { descriptionOf, healthyWorld } from './google-responses.ts';

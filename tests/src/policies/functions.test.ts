@@ -10,7 +10,7 @@ import { after, before, type TestContext, test } from 'node:test';
 import { type Message, PubSub } from '@google-cloud/pubsub';
 import fc from 'fast-check';
 import { until } from 'pubsub-guarantees-emulator';
-import { loadConfig } from '../../../emulator/src/config-loader/index.ts';
+import { loadConfig } from '../../../deploy/src/config/index.ts';
 import { type DevStack, startDevStack } from '../../../emulator/src/commands/dev/stack.ts';
 
 const CONFIG = `

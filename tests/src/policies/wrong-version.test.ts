@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 import { guarantees, PermanentError } from 'pubsub-guarantees/app';
 import { startProject } from 'pubsub-guarantees-emulator';
 import { memoryLog } from '#shared/fixtures/deliveries.ts';
-import { libraryCommand } from '../../../emulator/src/assets.ts';
+import { libraryCommand } from '../../../deploy/src/assets.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'wrong-version-'));
 const config = join(folder, 'pubsub-guarantees.yaml');

@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { freePort, until } from 'pubsub-guarantees-emulator';
-import { programPath } from '../../../emulator/src/assets.ts';
+import { programPath } from '../../../deploy/src/assets.ts';
 import { project } from '../../../emulator/src/commands/dev/fixture.ts';
 import { type DevStack, startDevStack } from '../../../emulator/src/commands/dev/stack.ts';
-import { loadConfig } from '../../../emulator/src/config-loader/index.ts';
+import { loadConfig } from '../../../deploy/src/config/index.ts';
 import { isPortListening } from '../../../emulator/src/stack/child.ts';
 import { end, NODE, type Program, startProgram } from '../support/child-processes.ts';
 

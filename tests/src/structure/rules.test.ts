@@ -32,7 +32,7 @@ test("every rule in tests/RULES.md links to a file that has a test with the rule
 
 test('every rule ID in a test title is described exactly once in tests/RULES.md', () => {
   const files = globSync(
-    ['*/src/**/*.test.ts', 'shared/src/contracts/**/*.ts', 'terraform/checks/src/**/*.test.ts'],
+    ['*/src/**/*.test.ts', 'shared/src/contracts/**/*.ts', 'deploy/checks/src/**/*.test.ts'],
     { cwd: ROOT },
   );
   const tested = new Set(files.flatMap(rulesTestedIn));

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { basename } from 'node:path/posix';
 import { test } from 'node:test';
-import { load } from '../../config-loader/config-fixture.ts';
+import { load } from '../../../../deploy/src/config/config-fixture.ts';
 import { clientOf } from './fixture.ts';
 import { startDevStack } from './stack.ts';
 

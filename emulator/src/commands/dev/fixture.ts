@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import type { TestContext } from 'node:test';
 import { parseEnv } from 'node:util';
-import { libraryCommand } from '../../assets.ts';
+import { libraryCommand } from '../../../../deploy/src/assets.ts';
 import { folder, type Run } from '../../stack/cli-fixture.ts';
 import { until } from '../../until.ts';
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { appendFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { test } from 'node:test';
-import { libraryCommand } from '../../assets.ts';
+import { libraryCommand } from '../../../../deploy/src/assets.ts';
 import { postgresBinaries } from '../../postgres/postgres-server.ts';
 import { startProject } from '../../project/start-project.ts';
 import { outputReader, project, save } from './fixture.ts';

@@ -8,7 +8,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
-import { libraryCommand } from '../../assets.ts';
+import { libraryCommand } from '../../../../deploy/src/assets.ts';
 import { startDatabase } from '../../postgres/jobs-database.ts';
 import { postgresBinaries } from '../../postgres/postgres-server.ts';
 import { isPortListening } from '../../stack/child.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { programPath } from '../../assets.ts';
+import { programPath } from '../../../../deploy/src/assets.ts';
 import { until } from '../../until.ts';
 import { APP_PRELUDE, clientOf, outputReader, project, save } from './fixture.ts';
 

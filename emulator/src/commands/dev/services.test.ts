@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, symlinkSync } from 'node:fs';
 import { test } from 'node:test';
-import { libraryCommand } from '../../assets.ts';
+import { libraryCommand } from '../../../../deploy/src/assets.ts';
 import { allFree, freeBase } from '../../stack/cli-fixture.ts';
 import { until } from '../../until.ts';
 import { APP_PRELUDE, clientOf, outputReader, project, save } from './fixture.ts';

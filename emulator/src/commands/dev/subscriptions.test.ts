@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { load } from '../../config-loader/config-fixture.ts';
-import { deriveTopology } from '../../config-loader/index.ts';
+import { load } from '../../../../deploy/src/config/config-fixture.ts';
+import { deriveTopology } from '../../../../deploy/src/config/index.ts';
 import { devSummary } from './summary.ts';
 import { clientOf, outputReader, project, save } from './fixture.ts';
 

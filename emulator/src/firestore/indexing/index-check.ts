@@ -4,7 +4,7 @@
  */
 import { status } from '@grpc/grpc-js';
 import { StatusError } from '../../edge/status.ts';
-import { shellWord } from '../../input/index.js';
+import { shellWord } from '../../../../shared/src/input/index.ts';
 import type { FieldPath } from '../values/field-path.ts';
 import type { WireFilter } from '../query/filters.ts';
 import type { IndexDefinitions, VectorIndex } from './index-definitions.ts';

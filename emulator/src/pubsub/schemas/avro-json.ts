@@ -7,7 +7,7 @@
  * messages match those of the real Pub/Sub service if its wording is known.
  */
 import type avsc from 'avsc';
-import { checkJsonDepth } from '../../input/index.js';
+import { checkJsonDepth } from '../../../../shared/src/input/index.ts';
 import { type Json, findFirstViolation, isObject } from './json.ts';
 
 /** Returns undefined if the JSON is a valid value of the type. */

@@ -4,7 +4,7 @@
  */
 import { createRequire } from 'node:module';
 import type avsc from 'avsc';
-import { checkJsonDepth } from '../../input/index.js';
+import { checkJsonDepth } from '../../../../shared/src/input/index.ts';
 import { binaryViolation } from './avro-binary.ts';
 import { jsonViolation } from './avro-json.ts';
 import { isObject } from './json.ts';

@@ -4,7 +4,7 @@
  * parsers, it rejects unknown fields.
  */
 import protobuf from 'protobufjs';
-import { checkJsonDepth } from '../../input/index.js';
+import { checkJsonDepth } from '../../../../shared/src/input/index.ts';
 import { findFirstViolation, isObject } from './json.ts';
 
 export function jsonViolation(type: protobuf.Type, data: Buffer): string | undefined {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Message } from '@google-cloud/pubsub';
-import { parseFilter } from '../../model/index.js';
+import { parseFilter } from '../../../../shared/src/config/index.ts';
 import { subscriptionName, testServer, topicName, until } from '../test-server.ts';
 
 const keysOf = (filter: string, messages: Record<string, Record<string, string>>): string =>

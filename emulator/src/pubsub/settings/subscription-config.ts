@@ -3,7 +3,7 @@
  * defaults come from google/pubsub/v1/pubsub.proto.
  */
 import { invalidArgument } from '../../edge/status.ts';
-import { parseFilter } from '../../model/index.js';
+import { parseFilter } from '../../../../shared/src/config/index.ts';
 import { assertLabels } from './labels.ts';
 import { assertName, generatedName, projectOf } from '../names.ts';
 import { parsePushConfig } from './push-config.ts';

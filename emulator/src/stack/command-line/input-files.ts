@@ -15,7 +15,7 @@ import {
   readBytes,
   readText,
   toUtf8,
-} from '../../input/index.js';
+} from '../../../../shared/src/input/index.ts';
 import { parseLargeJson } from '../../json/large-json.ts';
 import type { Seed } from '../../seed/seed.ts';
 import { parseSeed } from '../../seed/seed-file.ts';

@@ -1,7 +1,7 @@
 /** The control API's clock routes, which the package's README lists. Every response contains the resulting time. */
 import { parseJsonBody } from '../../edge/json-body.ts';
 import type { RestResponse } from '../../edge/rest-error.ts';
-import { parseDuration, UNIT_MS } from '../../input/index.js';
+import { parseDuration, UNIT_MS } from '../../../../shared/src/input/index.ts';
 import { UnsupportedError } from '../../services.ts';
 import type { StackClock } from '../stack-clock.ts';
 

@@ -1,8 +1,8 @@
 /** Keeps each NAME-schedule-changes in step with its consumer's subscription, in the same order as a deployment. */
 import { basename } from 'node:path/posix';
-import type { ChangeSubscription } from '../../config-loader/index.ts';
+import type { ChangeSubscription } from '../../../../deploy/src/config/index.ts';
 import type { GrpcClient } from '../../edge/grpc-call.ts';
-import { isChangeSubscription } from '../../model/index.js';
+import { isChangeSubscription } from '../../../../shared/src/config/index.ts';
 import type { SubscriptionLook } from '../../pubsub/inspector.ts';
 import { type LocalTopology, subscriptionName } from './topology.ts';
 

@@ -2,8 +2,8 @@
  * Builds the command line and environment of each child process. A child gets the same environment variables as a
  * deployed instance, but with local addresses.
  */
-import { functionsFrameworkPath, programPath } from '../../assets.ts';
-import type { DerivedFunction, Topology } from '../../config-loader/index.ts';
+import { functionsFrameworkPath, programPath } from '../../../../deploy/src/assets.ts';
+import type { DerivedFunction, Topology } from '../../../../deploy/src/config/index.ts';
 import { type Child, createChild } from '../child.ts';
 import { shouldShowLine } from '../log-line.ts';
 import { type LocalTopology, type ProgramUrls, urlOfFunction } from './topology.ts';

@@ -5,7 +5,7 @@
  */
 import { basename } from 'node:path/posix';
 import type { TasksLook } from '../../cloud-tasks/inspector.ts';
-import { decodeJson } from '../../input/index.js';
+import { decodeJson } from '../../../../shared/src/input/index.ts';
 import type { PubsubLook } from '../../pubsub/inspector.ts';
 
 type Failure = Readonly<{ code: string; error: string }>;

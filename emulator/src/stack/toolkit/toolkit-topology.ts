@@ -3,13 +3,13 @@
  * dead-letter topic, fast and unlimited retries, and a subscription on each output topic. Programs and saved states
  * depend on these names and settings.
  */
-import { assetPath } from '../../assets.ts';
+import { assetPath } from '../../../../deploy/src/assets.ts';
 import {
   type DerivedFunction,
   deriveTopology,
   loadConfig,
   type ResourceNaming,
-} from '../../config-loader/index.ts';
+} from '../../../../deploy/src/config/index.ts';
 import type { LocalSubscription, LocalTopology } from './topology.ts';
 
 export const DEAD_LETTER_TOPIC = 'dead-letters';

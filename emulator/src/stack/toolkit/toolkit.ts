@@ -1,7 +1,7 @@
 /** The stack of `npm start`: the topology of toolkit.yaml, with a choice of stores. */
 import { randomUUID } from 'node:crypto';
-import { programPath } from '../../assets.ts';
-import type { FunctionKind } from '../../config-loader/index.ts';
+import { programPath } from '../../../../deploy/src/assets.ts';
+import type { FunctionKind } from '../../../../deploy/src/config/index.ts';
 import { type JobsDatabase, runMigrations, startDatabase } from '../../postgres/jobs-database.ts';
 import type { FunctionControl } from './programs.ts';
 import { assertRedisReachable } from './redis-check.ts';

@@ -1,1 +1,0 @@
-export * from '../../../shared/src/input/index.ts';

@@ -1,1 +1,0 @@
-export * from '../../../shared/src/config/index.ts';
