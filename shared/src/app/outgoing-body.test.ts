@@ -62,6 +62,21 @@ const DECLARED: Readonly<Record<string, Case>> = {
     ),
     { a: 20 },
   ],
+  // The next two schemas have no JSON Schema, and return the same output without the field or with an invalid value.
+  'a dropped optional field of any type with valibot': [
+    v.pipe(
+      v.object({ id: v.number(), hash: v.optional(v.unknown()) }),
+      v.transform(({ id }) => ({ id })),
+    ),
+    row,
+  ],
+  'a renamed field that equals its fallback with valibot': [
+    v.pipe(
+      v.object({ plan_name: v.fallback(v.picklist(['free', 'paid']), 'free') }),
+      v.transform((body) => ({ plan: body.plan_name })),
+    ),
+    { plan_name: 'free' },
+  ],
   'a dropped field with arktype': [type({ '+': 'delete', a: 'number' }).pipe(() => ({})), { a: 1 }],
   'an object that is moved unread': [z.unknown().transform((body) => ({ body })), row],
   'a record that becomes a Map': [Prices.transform((all) => new Map(Object.entries(all))), { tea: 3 }],

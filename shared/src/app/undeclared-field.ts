@@ -4,6 +4,9 @@
  * Standard Schema does not describe its fields, and a transformation can also drop or rename a declared field. So if the
  * output lacks a field, the schema runs again on an input that records its reads. A field that it reads by name is
  * declared. A field that it only reads by listing all fields, as a record or a copy does, is declared if it has an effect.
+ *
+ * Results cannot replace the reads. A schema that drops an optional field of any type returns the same results as a
+ * schema without that field, and valibot, zod/mini and zod 3 do not implement Standard JSON Schema.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { BodySchema } from '../body-schema.ts';
