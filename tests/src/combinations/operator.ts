@@ -7,7 +7,7 @@ import { contextFor } from '#shared/core/context.ts';
 import { silent } from '#shared/core/log.ts';
 import { type Description, parseDescription } from '#shared/desk/core/description.ts';
 import type { Desk, Stores } from '#shared/desk/core/desk.ts';
-import { parseInput } from '#shared/desk/core/parameters.ts';
+import { parseInput } from '#shared/core/parameters.ts';
 import { readEditedMessage, readDeadLetter } from '#shared/desk/dead-letters/dead-letter.ts';
 import { keepDeadLetters } from '#shared/desk/dead-letters/store-dead-letters.ts';
 import { OVERTAKEN_TEXT } from '#shared/desk/dead-letters/ordering-key.ts';

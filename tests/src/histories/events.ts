@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { SCHEDULE_PLAN_KINDS } from '#shared/desk/actions/schedule-plans.ts';
 import type { Desk } from '#shared/desk/core/desk.ts';
-import { parseInput } from '#shared/desk/core/parameters.ts';
+import { parseInput } from '#shared/core/parameters.ts';
 import { relaunch } from '#shared/desk/dead-letters/relaunch.ts';
 import { keepDeadLetters } from '#shared/desk/dead-letters/store-dead-letters.ts';
 import { memoryRecords } from '#shared/fixtures/desk-records.ts';
