@@ -1,5 +1,6 @@
 /**
- * Revokes the roles of accounts that have left `readers` or `publishers`. deploy/gcloud/declared.bash makes the grants.
+ * Revokes the roles of accounts that have left `readers` or `publishers`. deploy/gcloud/declared.bash makes the
+ * grants.
  *
  * Pub/Sub's policies have no conditions, so only the record shows which of their grants are ours. A grant on the
  * database is recognized by the title of its condition.
@@ -74,8 +75,8 @@ export async function planAccess(
     !accounts.has(BUILD_ACCOUNT) &&
     !hasSubscriptions(inventory, config) &&
     declaredSubscriptions(inventory).size === 0;
-  const record = await readRecord(project, config).catch((error: Error) => error);
-  const known = record instanceof Error ? undefined : record;
+  const stored = await readRecord(project, config);
+  const known = stored.kind === 'found' ? stored.record : undefined;
   const removed = (known?.grants ?? []).filter(
     (each) => isUnwanted(each) && inventory[each.collection].has(each.id),
   );
@@ -87,7 +88,7 @@ export async function planAccess(
   const isDatabaseForeign = known?.isDatabaseForeign ?? (isNew && (await hasDatabase(project, config)));
   /** A record that could not be read is not replaced, because it may list grants that are still to be revoked. */
   const store = async (grants: OwnershipRecord['grants']): Promise<void> => {
-    if (!(record instanceof Error)) await writeRecord(project, config, { grants, isDatabaseForeign });
+    if (stored.kind !== 'unreadable') await writeRecord(project, config, { grants, isDatabaseForeign });
   };
   return {
     summary: [
@@ -97,7 +98,7 @@ export async function planAccess(
           `  keep    ${ROLES[each.collection]} on ${each.id} for ${each.email}, which the file does not list. To revoke it, run: gcloud ${toRevocation(each).command.join(' ')} --project=${project.id}`,
       ),
     ],
-    notes: record instanceof Error ? [describeRecordFailure('read', record)] : [],
+    notes: stored.kind === 'unreadable' ? [describeRecordFailure('read', stored.error)] : [],
     async around(deploy) {
       // A run that fails or is killed may already have made a grant. The first run has no database until its script has run.
       const storePending = async (): Promise<void> => store([...wanted, ...removed]).catch(() => {});

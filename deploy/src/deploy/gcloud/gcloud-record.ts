@@ -22,17 +22,23 @@ export type OwnershipRecord = Readonly<{
 const documentOf = (project: GcloudProject, config: Config): string =>
   deploymentDocument(project.id, config, 'gcloud');
 
-/** Resolves to undefined if there is no record. Releases before 0.16.0 wrote none. */
-export async function readRecord(
-  project: GcloudProject,
-  config: Config,
-): Promise<OwnershipRecord | undefined> {
-  const google = project.restClient().forOptionalCalls();
-  const text = (await google.get<Document>('firestore', documentOf(project, config)))?.fields?.json
-    ?.stringValue;
-  if (text === undefined) return undefined;
-  const { grants = [], isDatabaseForeign = false } = JSON.parse(text) as Partial<OwnershipRecord>;
-  return { grants, isDatabaseForeign };
+/** Releases before 0.16.0 wrote no record. */
+export type StoredRecord =
+  | Readonly<{ kind: 'found'; record: OwnershipRecord }>
+  | Readonly<{ kind: 'absent' }>
+  | Readonly<{ kind: 'unreadable'; error: Error }>;
+
+export async function readRecord(project: GcloudProject, config: Config): Promise<StoredRecord> {
+  try {
+    const google = project.restClient().forOptionalCalls();
+    const document = await google.get<Document>('firestore', documentOf(project, config));
+    const text = document?.fields?.json?.stringValue;
+    if (text === undefined) return { kind: 'absent' };
+    const { grants = [], isDatabaseForeign = false } = JSON.parse(text) as Partial<OwnershipRecord>;
+    return { kind: 'found', record: { grants, isDatabaseForeign } };
+  } catch (error) {
+    return { kind: 'unreadable', error: error as Error };
+  }
 }
 
 /** Does nothing if the database does not exist. */
@@ -54,6 +60,7 @@ export async function writeRecord(
 
 /** Forgets the grants of a removed deployment whose database stays. The next deployment must still know its owner. */
 export async function clearGrants(project: GcloudProject, config: Config): Promise<void> {
-  const record = await readRecord(project, config);
-  if (record !== undefined) await writeRecord(project, config, { ...record, grants: [] });
+  const stored = await readRecord(project, config);
+  if (stored.kind === 'unreadable') throw stored.error;
+  if (stored.kind === 'found') await writeRecord(project, config, { ...stored.record, grants: [] });
 }

@@ -51,11 +51,10 @@ export async function findDatabase(
   const { name, existing } = config.database;
   const existingIds = await project.ids('firestore', 'firestore', 'databases', 'list');
   if (!existingIds.includes(name)) return { deleted: undefined, kept: [] };
-  const mayBeForeign = async (): Promise<boolean> =>
-    readRecord(project, config).then(
-      (record) => record?.isDatabaseForeign === true,
-      () => true,
-    );
+  const mayBeForeign = async (): Promise<boolean> => {
+    const stored = await readRecord(project, config);
+    return stored.kind === 'found' ? stored.record.isDatabaseForeign : stored.kind === 'unreadable';
+  };
   return name !== PRODUCT_NAME || existing || (await mayBeForeign())
     ? { deleted: undefined, kept: [RETAINED_DESCRIPTIONS.database(name)] }
     : { deleted: name, kept: [] };
