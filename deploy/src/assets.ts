@@ -1,7 +1,6 @@
 /**
- * Locates the files that this package runs or copies but does not import. In a repository checkout, they are source
- * files in the other workspaces. In an installed package, they are in `dist/bundled`, which
- * packaging/src/npm/bundled.ts writes.
+ * Locates the files that the deployer and the emulator run or copy but do not import. In a repository checkout, they are
+ * source files. In an installed package, they are in `dist/bundled`, which packaging/src/npm/bundled.ts writes.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -9,8 +8,9 @@ import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { brotliDecompressSync } from 'node:zlib';
 
+// The build puts this module into a chunk in `emulator/dist`, which is as deep in the repository as `deploy/src`.
 const REPOSITORY_ROOT = resolve(fileURLToPath(new URL('../../', import.meta.url)));
-const BUNDLED_DIR = fileURLToPath(new URL('../dist/bundled/', import.meta.url));
+const BUNDLED_DIR = fileURLToPath(new URL('bundled/', import.meta.url));
 const PACKAGING_SCRIPT = join(REPOSITORY_ROOT, 'packaging/src/package.ts');
 const IS_SOURCE_CHECKOUT = existsSync(PACKAGING_SCRIPT);
 const LIBRARY_COMMAND = 'bin/pubsub-guarantees.js';
@@ -30,19 +30,30 @@ export const PROGRAM_SOURCES = {
   desk: 'desk/src/index.ts',
   /** A module whose default export is the list of example sagas. */
   exampleSagas: 'examples/src/sagas/definitions.ts',
+  /** A module that exports `runStep`. `package` bundles it for the Terraform modules. */
+  terraformStep: 'deploy/src/deploy/terraform/terraform-step.ts',
+  /** Preloaded into each program of the local stack. */
+  childPreload: 'emulator/src/stack/child-preload.ts',
+  /** Preloaded into each service that `dev` runs. */
+  servicePreload: 'emulator/src/commands/dev/service-preload.ts',
+  /** Stops a local Postgres server if its parent dies. */
+  postgresGuard: 'emulator/src/postgres/guard.ts',
 } as const;
 
 /** Files and folders that are copied unchanged, relative to the repository. */
 export const COPIED_ASSETS = {
   terraformModules: 'terraform/modules',
-  deployScripts: 'deploy',
+  gcloudScript: 'deploy/gcloud.sh',
+  /** The files that the script loads. */
+  gcloudParts: 'deploy/gcloud',
   /** The config file that defines the functions and topics for `npm start`. */
   toolkitConfig: 'emulator/src/stack/toolkit/toolkit.yaml',
 } as const;
 
-/** The JSON Schema of pubsub-guarantees.yaml. It is in the package's root folder, where editors find it. */
-export const CONFIG_SCHEMA = fileURLToPath(
-  new URL('../../emulator/pubsub-guarantees.schema.json', import.meta.url),
+/** The JSON Schema of pubsub-guarantees.yaml. It is in the root folder of the emulator's package, where editors find it. */
+export const CONFIG_SCHEMA = join(
+  IS_SOURCE_CHECKOUT ? join(REPOSITORY_ROOT, 'emulator') : dirname(import.meta.dirname),
+  'pubsub-guarantees.schema.json',
 );
 
 /** The Node flags for running the programs in `PROGRAM_SOURCES`. */
@@ -66,7 +77,7 @@ export function functionsFrameworkPath(): string {
 
 /** The folder of the library package. Throws if it is not installed. */
 export function libraryFolder(): string {
-  // In a repository checkout or an install from git, the library's folder is next to this package's folder.
+  // In a repository checkout or an install from git, the library's folder is next to the emulator's folder.
   const siblingFolder = join(REPOSITORY_ROOT, 'shared');
   if (existsSync(join(siblingFolder, LIBRARY_COMMAND))) return siblingFolder;
   return join(dirname(resolveOrExplain('pubsub-guarantees', 'This option')), '../..');

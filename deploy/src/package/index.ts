@@ -1,5 +1,5 @@
 /** `pubsub-guarantees package`: writes the deployables, the Terraform modules and the gcloud script to a folder. */
-import { existsSync, statSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { assetPath, type DeployableName, loadDeployables } from '../assets.ts';
 import { type Config, CONFIG_FILE, loadConfig } from '../config/index.ts';
@@ -86,7 +86,8 @@ export async function writeDeployment(options: DeploymentOptions): Promise<Deplo
       ...desk.files,
       ...buildFiles,
       ...inFolder('modules', readFolder(assetPath('terraformModules'))),
-      ...inFolder('deploy', readFolder(assetPath('deployScripts'))),
+      ['deploy/gcloud.sh', readFileSync(assetPath('gcloudScript'))],
+      ...inFolder('deploy/gcloud', readFolder(assetPath('gcloudParts'))),
     ]),
   );
   return {

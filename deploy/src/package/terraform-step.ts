@@ -1,17 +1,18 @@
 /** Bundles the script that the Terraform modules run, so that `terraform apply` needs Node but no `node_modules`. */
 import { dirname } from 'node:path';
-import { runStep, STEP_MODULE } from '../deploy/terraform/terraform-step.ts';
+import { programPath } from '../assets.ts';
 
 export const TERRAFORM_STEP_FILE = 'terraform-step.cjs';
 
 export async function bundleTerraformStep(): Promise<Uint8Array> {
   const { build } = await import('esbuild');
+  const step = programPath('terraformStep');
   const { outputFiles } = await build({
     stdin: {
-      contents: `import { ${runStep.name} as run } from ${JSON.stringify(STEP_MODULE)};\nrun().then((code) => (process.exitCode = code));`,
-      resolveDir: dirname(STEP_MODULE),
+      contents: `import { runStep } from ${JSON.stringify(step)};\nrunStep().then((code) => (process.exitCode = code));`,
+      resolveDir: dirname(step),
     },
-    absWorkingDir: dirname(STEP_MODULE),
+    absWorkingDir: dirname(step),
     write: false,
     bundle: true,
     format: 'cjs',

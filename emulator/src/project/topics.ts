@@ -2,13 +2,7 @@
 import type { DevStack } from '../commands/dev/stack.ts';
 import { NO_EXPIRATION_POLICY } from '../stack/toolkit/provision.ts';
 import { subscriptionName } from '../stack/toolkit/topology.ts';
-
-export type DeadLetter = Readonly<{
-  /** The data, decoded as UTF-8. */
-  text: string;
-  /** The message's attributes, with `deadLetterReason` and the other details of the failure. */
-  attributes: Readonly<Record<string, string>>;
-}>;
+import type { DeadLetter } from './dead-letter.ts';
 
 const REQUEST_TIMEOUT_MS = 60_000;
 const MAX_RETENTION = `${31 * 86_400}s`;

@@ -3,7 +3,6 @@ import { status } from '@grpc/grpc-js';
 import { StatusError } from '../edge/status.ts';
 import type { Delivery } from './delivery/delivery-operations.ts';
 import type { Expiration } from './expiration.ts';
-import type { Filter } from '../../../shared/src/config/index.ts';
 import type { Consumer } from './delivery/lease.ts';
 import type { Subscription } from './wire.ts';
 
@@ -11,7 +10,7 @@ export type SubscriptionState = Readonly<{
   config(): Subscription;
   delivery: Delivery;
   expiration: Expiration;
-  matches: Filter;
+  matches: (attributes: Readonly<Record<string, string>>) => boolean;
   /** Counts the pushes that are waiting for a response. */
   pushing(): number;
   /** Open streams and waiting pulls, each with a function that fails it with an error. */

@@ -60,3 +60,13 @@ export type Stack<S extends Service = Service> = Readonly<{
   /** Stops the stack. You can call it at any time and more than once. */
   close(): Promise<void>;
 }>;
+
+export type FunctionControl<Name extends string = string> = Readonly<{
+  /**
+   * Sends SIGKILL to the named functions, or to all of them, and resolves when they have exited. Without `isolate`, the
+   * functions share a process, so they stop and start together.
+   */
+  kill(...names: readonly Name[]): Promise<void>;
+  /** Restarts the named functions, or all of them, on the same ports. Resolves when they are ready. */
+  start(...names: readonly Name[]): Promise<void>;
+}>;

@@ -15,8 +15,7 @@ import { readWorkspaces } from '../workspaces.ts';
 
 const VARIANTS = [[], ['--postgres'], ['--mongodb'], ['--postgres', '--mongodb']];
 
-/** Replaces `dist/bundled` in `emulator`, a folder that holds the emulator package. */
-export async function writeBundled(root: string, emulator: string): Promise<void> {
+export async function writeBundled(root: string): Promise<void> {
   const programs = await bundle(root, await readWorkspaces(root), PROGRAM_SOURCES);
   // Desk finds its files in the parent of its code's folder, as it does when it is deployed.
   const copied = [
@@ -28,7 +27,7 @@ export async function writeBundled(root: string, emulator: string): Promise<void
     ...copied.flatMap(([to, from]) => [...readCopy(join(root, from), to)]),
     [PREBUILT_DEPLOYABLES, await compressDeployables(root)],
   ]);
-  const out = join(emulator, 'dist/bundled');
+  const out = join(root, 'emulator/dist/bundled');
   rmSync(out, { recursive: true, force: true });
   writeFiles(out, files);
 }

@@ -1,10 +1,10 @@
 /**
  * Builds the library's JavaScript as shared chunks, because Node takes longer to load hundreds of small files than to
- * run them. The compiler writes only the declaration files. `node packaging/src/npm/library.ts` builds `shared/dist`.
+ * run them. The compiler writes only the declaration files.
  */
 import { globSync, rmSync } from 'node:fs';
 import { isAbsolute, join, resolve } from 'node:path';
-import { build, type ChunkingContext } from 'rolldown';
+import { build, type ChunkingContext, type InputOptions } from 'rolldown';
 import { listExports } from '../entry-points.ts';
 
 /** The programs that are started by their path, relative to `src`. */
@@ -13,22 +13,27 @@ export const LIBRARY_PROGRAMS = ['cli', 'testing/stack/service-main'] as const;
 /** The entry points whose load time every cold start pays. The smaller one comes first. */
 const STARTUP_ENTRIES = ['index', 'app'] as const;
 
+/** The options that the library's and the emulator's builds share. */
+export const BUILD_OPTIONS: InputOptions = {
+  external: isPackage,
+  platform: 'node',
+  tsconfig: false,
+  // The oldest supported runtime.
+  transform: { target: 'node22', typescript: { onlyRemoveTypeImports: true } },
+};
+
 /** Replaces the JavaScript in `library`, a folder that has the library's `package.json` and `src`. */
-export async function writeLibrary(library: string, exports = listExports(library)): Promise<void> {
+export async function writeLibrary(library: string): Promise<void> {
   for (const file of globSync('dist/**/*.{js,js.map}', { cwd: library })) rmSync(join(library, file));
-  const names = Object.values(exports).flatMap(
+  const names = Object.values(listExports(library)).flatMap(
     (conditions) => /^\.\/src\/(.+)\.ts$/.exec(conditions?.['source'] ?? '')?.[1] ?? [],
   );
   const sourceOf = (name: string): string => resolve(library, `src/${name}.ts`);
   // One build for all entry points, so that each class and each piece of module state exists once.
   await build({
+    ...BUILD_OPTIONS,
     cwd: library,
     input: Object.fromEntries([...names, ...LIBRARY_PROGRAMS].map((name) => [name, sourceOf(name)])),
-    external: isPackage,
-    platform: 'node',
-    tsconfig: false,
-    // The oldest supported runtime.
-    transform: { target: 'node22', typescript: { onlyRemoveTypeImports: true } },
     // The groups below require this. packed.test.ts checks that no entry point has gained an export.
     preserveEntrySignatures: 'allow-extension',
     output: {
@@ -80,5 +85,3 @@ function staticImports(file: string, context: ChunkingContext): ReadonlySet<stri
     for (const next of context.getModuleInfo(id)?.importedIds ?? []) reached.add(next);
   return reached;
 }
-
-if (import.meta.main) await writeLibrary(join(import.meta.dirname, '../../../shared'));

@@ -14,8 +14,7 @@ const SOURCE_MAP = /^\/\/# sourceMappingURL=(.+)$/gm;
 
 /**
  * Starts at the package's exports, its bins and `entries`, and follows imports, type imports and source maps. A
- * declaration file counts as one unit with its source or, in a package without sources, with its compiled module. Paths
- * are relative to `folder`.
+ * declaration file also leads to its source, if the package has that. Paths are relative to `folder`.
  */
 export function checkReachability(folder: string, entries: readonly string[]): Reachability {
   const read = (file: string): string => readFileSync(join(folder, file), 'utf8');
@@ -28,12 +27,12 @@ export function checkReachability(folder: string, entries: readonly string[]): R
   const exported = Object.values(exports).flatMap((conditions) => Object.values(conditions));
   const roots = [...METADATA, ...exported, ...Object.values(bin), ...entries];
   const reached = new Set(roots.map((path) => join(path)));
-  const hasSources = files.has('src/index.ts');
   // Iteration over a Set also visits the items that are added on the way.
   for (const file of reached) {
     if (!files.has(file)) continue;
-    for (const next of [...listReferences(file, read(file)), ...partnerOf(file, hasSources)])
-      reached.add(next);
+    for (const next of listReferences(file, read(file))) reached.add(next);
+    const source = file.replace(/^dist(.+)\.d\.ts$/, 'src$1.ts');
+    if (files.has(source)) reached.add(source);
   }
   return {
     unreachable: [...files].filter((file) => !reached.has(file) && !BUNDLED_DATA.test(file)).toSorted(),
@@ -50,10 +49,4 @@ function listReferences(file: string, text: string): readonly string[] {
   // A declaration file's imports end in `.ts` or `.js`, and mean another declaration file.
   if (file.endsWith('.d.ts')) return imports.map((path) => path.replace(/\.[jt]s$/, '.d.ts'));
   return [...imports, ...[...text.matchAll(SOURCE_MAP)].map(([, path]) => resolve(path))];
-}
-
-function partnerOf(file: string, hasSources: boolean): readonly string[] {
-  const [, folder, name, extension] = /^(dist|src)\/(?!bundled\/)(.+?)\.(d\.ts|ts|js)$/.exec(file) ?? [];
-  if (extension === 'd.ts') return [hasSources ? `src/${name}.ts` : `dist/${name}.js`];
-  return folder === (hasSources ? 'src' : 'dist') ? [`dist/${name}.d.ts`] : [];
 }

@@ -37,7 +37,13 @@ export function deriveRootFields(library: Manifest, emulator: Manifest): Manifes
     version: library.version,
     engines: library['engines'],
     bin: { ...prefixValues('shared', library.bin), ...prefixValues('emulator', emulator.bin) },
-    files: [...filesOf('shared', library), ...filesOf('emulator', emulator), MANUAL_PAGES],
+    // The root package does not export the emulator, so it needs none of its declarations.
+    files: [
+      ...filesOf('shared', library),
+      ...filesOf('emulator', emulator),
+      '!emulator/**/*.d.ts',
+      MANUAL_PAGES,
+    ],
     exports: Object.fromEntries(exports),
     typesVersions: { '*': { '*': [posix.join('shared', entryPoints['./*']?.['types'] ?? '')] } },
     dependencies: sortKeys(Object.fromEntries(dependencies)),

@@ -1,8 +1,8 @@
 /**
  * Reads everything that people write: text files, JSON and YAML. Input is read exactly or rejected with its place.
  *
- * The emulator package compiles this folder into its own build (emulator/tsconfig.input.json), so that neither package
- * depends on the other. Files here must not import anything from the rest of the library.
+ * The emulator's package bundles its own copy of this folder, so that neither package depends on the
+ * other. Files here must not import anything from the rest of the library.
  */
 export { compressJson, parseCompressible } from './compressed.ts';
 export { type Document, lineOfError, MAX_DOCUMENT_DEPTH } from './document.ts';

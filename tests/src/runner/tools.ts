@@ -71,9 +71,8 @@ const TOOLS = {
   shellcheck: { probe: 'shellcheck --version' },
   site: { setUp: 'npm ci --prefix site --prefer-offline; tsc -p site' },
   tarballs: {
-    // The tests get a copy, because the acceptance run's test packs again. The flag skips `prepack`, which builds the
-    // package for a git install.
-    setUp: 'npm run pack --ignore-scripts; rm -rf "$TEST_TARBALLS"; cp -r build/npm "$TEST_TARBALLS"',
+    // The tests get a copy, because the acceptance run's test packs again.
+    setUp: 'npm run pack; rm -rf "$TEST_TARBALLS"; cp -r build/npm "$TEST_TARBALLS"',
     env: (root) => ({ TEST_TARBALLS: join(root, 'build/test-tarballs') }),
   },
   terraform: {

@@ -24,9 +24,6 @@ type Build = Readonly<{
   logUrl?: string;
 }>;
 
-/** The path of this module, for bundling. */
-export const STEP_MODULE: string = import.meta.filename;
-
 const UNFINISHED_STATUSES = new Set(['STATUS_UNKNOWN', 'PENDING', 'QUEUED', 'WORKING', undefined]);
 
 /** Runs the step that the variable `STEP` describes, and resolves to an exit code. */

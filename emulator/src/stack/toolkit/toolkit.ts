@@ -1,18 +1,17 @@
 /** The stack of `npm start`: the topology of toolkit.yaml, with a choice of stores. */
 import { randomUUID } from 'node:crypto';
 import { programPath } from '../../../../deploy/src/assets.ts';
-import type { FunctionKind } from '../../../../deploy/src/config/index.ts';
 import { type JobsDatabase, runMigrations, startDatabase } from '../../postgres/jobs-database.ts';
-import type { FunctionControl } from './programs.ts';
 import { assertRedisReachable } from './redis-check.ts';
 import type { CommandOptions, StackOptions } from '../stack-options.ts';
-import type { Stack, StackAddresses } from '../stack-types.ts';
+import type { FunctionControl, Stack, StackAddresses } from '../stack-types.ts';
 import { startTopology } from './start-topology.ts';
 import { toolkitTopology } from './toolkit-topology.ts';
 import { portCount, urlOfFunction } from './topology.ts';
 
 /** The toolkit has one function of each kind, named after its kind. */
-type FunctionName = FunctionKind;
+/** The functions of toolkit.yaml. */
+type FunctionName = 'dedup' | 'delay' | 'fifo' | 'pipeline' | 'saga';
 
 export const TOOLKIT_PORT_COUNT = portCount(5);
 
