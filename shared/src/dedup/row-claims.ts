@@ -9,6 +9,7 @@ import type { Clock } from '../core/clock.ts';
 import { storeUnavailable, TransientError } from '../core/errors.ts';
 import { createClaimTimeBudget } from './claim-budget.ts';
 import type { ClaimAnswer, ClaimLists, ClaimRequest, ClaimStore, HeldClaim } from './claim-store.ts';
+import { classifyRepeat } from './classify-repeat.ts';
 
 /** Format of the rows. */
 export const ROW_VERSION = 1;
@@ -137,8 +138,7 @@ function explainFailedClaim(observedRow: ObservedRow, request: ClaimRequest): Cl
     return isTakeoverForbidden ? { kind: 'inProgress', remainingMs: 0 } : undefined;
   }
   if (state === 'done') {
-    const kind = fingerprint === request.fingerprint ? 'duplicate' : 'conflict';
-    return { kind, fingerprint, messageId };
+    return { kind: classifyRepeat(request.fingerprint, fingerprint), fingerprint, messageId };
   }
   return owner === request.owner
     ? toClaimedResult(request, token, true)

@@ -9,6 +9,7 @@ import { exponentialBackoffMs } from '../async/backoff.ts';
 import { resultOrTimeout } from '../async/time-limit.ts';
 import { type Clock, type ClockReading, readClocks, sleep } from '../core/clock.ts';
 import type { ClaimAnswer, ClaimRequest, ClaimStore } from './claim-store.ts';
+import { classifyRepeat } from './classify-repeat.ts';
 
 export type PollResult = Readonly<{
   answer: ClaimAnswer;
@@ -108,5 +109,5 @@ export function sharedPolls(store: ClaimStore, clock: Clock): SharedPolls {
 export function adaptClaimResult(answer: ClaimAnswer, { fingerprint, leaseMs }: ClaimRequest): ClaimAnswer {
   if (answer.kind === 'claimed') return { kind: 'inProgress', remainingMs: leaseMs };
   if (answer.kind !== 'duplicate' && answer.kind !== 'conflict') return answer;
-  return { ...answer, kind: fingerprint.startsWith(answer.fingerprint) ? 'duplicate' : 'conflict' };
+  return { ...answer, kind: classifyRepeat(fingerprint, answer.fingerprint) };
 }

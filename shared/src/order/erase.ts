@@ -6,6 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { PermanentError, TransientError } from '../core/errors.ts';
 import { identifierHash } from '../core/hash.ts';
 import { takeoverFields } from './plan/batch-start.ts';
+import { matchesEpoch } from './plan/classify-arrival.ts';
 import {
   erasedAt,
   erasureReceipts,
@@ -14,7 +15,7 @@ import {
   withErased,
 } from './stream/erased-numbers.ts';
 import { removeInline, withInline } from './stream/inline-holds.ts';
-import { isInOpenPage, isInStoredPage } from './stream/receipts.ts';
+import { hasReceipt } from './stream/receipts.ts';
 import {
   applyPatch,
   beganAfterZero,
@@ -92,16 +93,10 @@ export async function wasErased(
   state: StreamState,
   message: NumberedMessage & Readonly<{ identity?: string | undefined }>,
 ): Promise<boolean> {
-  if (state.erased === undefined || !isSameEpoch(state, message)) return false;
+  if (state.erased === undefined || !matchesEpoch(state.epoch, message)) return false;
   if (isErasedCopy(state, message)) return true;
-  if (message.number > state.last) return false;
-  for (const receipt of erasureReceipts(message))
-    if (isInOpenPage(state, receipt) || (await isInStoredPage(store, ref, receipt))) return true;
-  return false;
+  return message.number <= state.last && hasReceipt(store, ref, state, erasureReceipts(message));
 }
-
-const isSameEpoch = (state: StreamState, { epoch }: NumberedMessage): boolean =>
-  state.epoch === null || epoch === undefined || epoch === state.epoch;
 
 /** Returns undefined if the number must be erased now. */
 function outcomeWithoutErasure(
@@ -111,7 +106,7 @@ function outcomeWithoutErasure(
   mayStart: boolean,
 ): Erasure | undefined {
   const { number, hash } = message;
-  if (!isSameEpoch(state, message)) return 'taken';
+  if (!matchesEpoch(state.epoch, message)) return 'taken';
   if (held?.hash === hash) return undefined;
   if (isErasedCopy(state, message)) return 'erased';
   // A stream that has not started may still turn out to start at 0.

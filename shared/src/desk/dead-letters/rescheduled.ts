@@ -18,7 +18,7 @@ import { PREDICTION_BY_REASON } from './reasons.ts';
 import { findValidationError, firstPublishMs } from './resend-message.ts';
 
 /** `isCertain`: the key was canceled before the message was due, so nobody wants that message. */
-type LaterChange = Readonly<{ note: string; isCertain?: boolean }>;
+export type LaterChange = Readonly<{ note: string; isCertain?: boolean }>;
 
 /** The dead letters of one key, in any state. Their index has no order. */
 const MAX_KEY_LETTERS = 500;
@@ -111,7 +111,7 @@ export function selectedKeyLabelsOf(
   cause: Pick<DeadLetter, 'reason' | 'hasReturned'>,
   message: Message,
 ): readonly string[] {
-  if (!receiver?.environment['SELECT_SCHEDULE_KEY'] || !needsSelectors(cause, message)) return [];
+  if (!receiver?.settings.policies.select?.scheduleKey || !needsSelectors(cause, message)) return [];
   try {
     const key = applySelectors(receiver, message, true).message.attributes[ATTRIBUTE.scheduleKey];
     return key === undefined ? [] : [identifierHash(key)];

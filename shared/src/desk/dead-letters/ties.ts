@@ -7,8 +7,6 @@ import type { KeyVersion } from '../../core/delivery-rules.ts';
 import { hashOf } from '../../core/hash.ts';
 import type { Message } from '../../core/message.ts';
 import { arrivalOf } from '../../policies/debounce/arrival.ts';
-import { findTie } from '../../policies/latest/claims.ts';
-import { latestRecordId } from '../../policies/latest/store.ts';
 import { tieOf } from '../../policies/latest/tie.ts';
 import { forcedId, isStandInId } from '../../publish/position.ts';
 import { type Arrival, compareWithNewest, hasUnknownOrder } from '../../schedules/burst-order.ts';
@@ -26,20 +24,16 @@ type Contender = Readonly<{ key: string; arrival: Arrival; version: KeyVersion |
 function contenderOf(receiver: DescribedFunction, message: Message): Contender | undefined {
   if (ATTRIBUTE.scheduleKey in message.attributes) return undefined;
   const keyVersion = readKeyVersion(receiver, message);
-  const tie = receiver.environment['LATEST_ON_TIE'] === 'lastPublished' ? tieOf(message) : undefined;
-  const key = readSelectedValue(receiver, 'DEBOUNCE_KEY', message) ?? (tie && keyVersion?.key);
+  const tie = receiver.settings.policies.latest?.onTie === 'lastPublished' ? tieOf(message) : undefined;
+  const key = readSelectedValue(receiver, 'debounce.key', message) ?? (tie && keyVersion?.key);
   if (key === undefined) return undefined;
   const version = keyVersion?.key === key ? { key, ...keyVersion.version, tie } : undefined;
   return { key, version, arrival: arrivalOf(message, version, true) };
 }
 
-export const TIED_WITH_NEWEST = {
-  class: 'tied',
-  note: 'it ties with the newest message of its key',
-} as const;
 export const TIED_IN_PLAN = { class: 'tied', note: 'it ties with another dead letter of this plan' } as const;
 
-/** Whether a retry ties with the newest message that the consumer has for its key. */
+/** Whether a retry ties with the newest message of its debounce key. */
 export async function tiesWithNewest(
   desk: Desk,
   route: Parameters<typeof selectForRetry>[0],
@@ -59,26 +53,14 @@ export async function tiesWithNewest(
 
 async function isTied(desk: Desk, receiver: DescribedFunction, message: Message): Promise<boolean> {
   const contender = contenderOf(receiver, message);
-  if (contender === undefined) return false;
+  if (contender === undefined || !receiver.settings.policies.debounce) return false;
   const { key, arrival } = contender;
-  if (!receiver.environment['DEBOUNCE_KEY']) return tiesWithStartedVersion(desk, receiver, message);
   const { consumer, source } = receiver;
   const { entry } = await desk.storesOf(receiver).ledger.read(entryId({ consumer, source, key }));
   if (entry?.burst === undefined) return false;
   if (arrival.rank?.by !== 'version' && isSuperseded(entry, arrival)) return false;
   // The retry has no message ID yet.
   return compareWithNewest(arrival, { atMs: arrival.firstPublishMs, id: '' }, entry).isGuess;
-}
-
-async function tiesWithStartedVersion(
-  desk: Desk,
-  receiver: DescribedFunction,
-  message: Message,
-): Promise<boolean> {
-  const keyVersion = readKeyVersion(receiver, message);
-  if (keyVersion === undefined) return false;
-  const found = await desk.storesOf(receiver).latest?.read(latestRecordId(receiver.consumer, keyVersion.key));
-  return (found && findTie(found, keyVersion.version, tieOf(message))?.isGuess) === true;
 }
 
 /**

@@ -1,15 +1,20 @@
 /** Applies the `start` option to a stream whose document was created without it. Pure. */
 import { hasOnlyErasures } from '../stream/erased-numbers.ts';
-import { isUnstarted, NO_GAP } from '../stream/stream-state.ts';
-import { addToCommit, type Draft, type PlanInput } from './draft.ts';
+import { isUnstarted, NO_GAP, type StreamFields, type StreamState } from '../stream/stream-state.ts';
 
-export function applyStart(input: PlanInput, draft: Draft): void {
-  if (input.initialState !== undefined && hasOnlyErasures(draft.state)) {
-    const { last, skipped, opening, epoch } = input.initialState;
-    if (opening !== undefined) addToCommit(draft, { last, skipped, opening, epoch }, input.nowMs);
-    else if (last > 0) addToCommit(draft, { last }, input.nowMs);
+/** `initial` is the state of a new stream. Returns undefined if the document needs no change. */
+export function startFields(
+  start: number,
+  state: StreamState,
+  initial?: StreamState,
+): StreamFields | undefined {
+  if (initial !== undefined && hasOnlyErasures(state)) {
+    const { last, skipped, opening, epoch } = initial;
+    if (opening !== undefined) return { last, skipped, opening, epoch };
+    if (last > 0) return { last };
   }
   // The stream was created under a start of 1, and can still run number 0 first.
-  if (input.policy.start === 0 && draft.state.last === 0 && isUnstarted(draft.state))
-    addToCommit(draft, { last: -1, zero: 'first', ...NO_GAP }, input.nowMs);
+  return start === 0 && state.last === 0 && isUnstarted(state)
+    ? { last: -1, zero: 'first', ...NO_GAP }
+    : undefined;
 }
