@@ -13,6 +13,7 @@ import type { ClaimStore } from '#shared/dedup/claim-store.ts';
 import { claimed, request } from '#shared/contracts/dedup/store.ts';
 import { connectRedis } from '#shared/dedup/redis/connection.ts';
 import { evictionWarning, redisClaims } from '#shared/dedup/redis/index.ts';
+import { parseFunctionSettings } from '#shared/desk/core/consumer-settings.ts';
 import type { DescribedFunction } from '#shared/desk/core/description.ts';
 import { openRedis } from '#shared/desk/diagnosis/redis-claims.ts';
 import { startProxy } from '../support/proxy.ts';
@@ -125,7 +126,9 @@ suite('a Redis URL that names one node of a three-node cluster gives access to a
     t.after(() => client.disconnect());
     const desk = openRedis(url(), systemClock());
     t.after(desk.close);
-    const described = { environment: { REDIS_PREFIX: 'desk:' } } as unknown as DescribedFunction;
+    const described = {
+      settings: parseFunctionSettings({ REDIS_PREFIX: 'desk:' }, 'shop', false),
+    } as DescribedFunction;
     assert.equal((await desk.state(described)).info['maxmemory_policy'], 'noeviction');
     const store = redisClaims(client, { prefix: 'desk:', callTimeout: '60s' });
     for (let index = 0; index < 30; index += 1) {

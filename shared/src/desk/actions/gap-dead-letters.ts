@@ -90,7 +90,7 @@ async function readNumber(
   });
   if (storedMessage === undefined) return undefined;
   const { attributes, orderingKey } =
-    'environment' in receiver
+    'settings' in receiver
       ? selectForRetry({ topic: receiver.returnTopic ?? '', receiver }, letter, storedMessage).message
       : storedMessage;
   const key = attributes[ATTRIBUTE.sequenceKey] ?? orderingKey;

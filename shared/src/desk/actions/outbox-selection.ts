@@ -6,8 +6,8 @@ import { type Desk, notFound, selectConsumer } from '../core/desk.ts';
 /** A Firestore outbox is named by the first consumer that uses it. The Postgres outbox has no consumer. */
 export type OutboxName = Readonly<{ consumer?: string }>;
 
-const storageLocationOf = ({ firestore, environment }: DescribedFunction): string =>
-  JSON.stringify([firestore, environment['COUNTER_SCOPE']]);
+const storageLocationOf = ({ firestore, settings }: DescribedFunction): string =>
+  JSON.stringify([firestore, settings.outbox.counterScope]);
 
 /** The description does not record whether a subscriber's program uses `app.transaction` or `app.saga`. */
 const mayUseOutbox = ({ hasOutbox, kind }: DescribedFunction): boolean => hasOutbox || kind === 'subscriber';

@@ -24,7 +24,13 @@ export type ConsumerSettings = Readonly<{
   /** The platform's request timeout, if the deployment declares it. */
   functionTimeout: Duration | undefined;
   declaredWindows: ReturnType<typeof variable.declaredWindows>;
-  dedup: Readonly<{ lease: Duration; retention: Duration; onConflict: 'deadLetter' | 'ack' | 'process' }>;
+  dedup: Readonly<{
+    lease: Duration;
+    retention: Duration;
+    /** The variable or key that sets `retention`. */
+    retentionName: string;
+    onConflict: 'deadLetter' | 'ack' | 'process';
+  }>;
   order: Readonly<{
     /** Undefined if Desk cannot know it. A subscriber sets its start in code, unless it is a proxy. */
     start: number | 'counter' | 'lowest' | undefined;
@@ -81,6 +87,7 @@ export function parseFunctionSettings(
     dedup: {
       lease: duration('DEDUP_LEASE'),
       retention: duration('DEDUP_RETENTION'),
+      retentionName: 'DEDUP_RETENTION',
       onConflict: readChoice(ENV_KEYS.DEDUP_ON_CONFLICT, text('DEDUP_ON_CONFLICT')),
     },
     order: {
@@ -133,13 +140,14 @@ export function parseSubscriberSettings(
   const errors: string[] = [];
   const { retention = inboxOptionsOf(subscriber).retention, onConflict } =
     typeof subscriber.once === 'object' ? subscriber.once : {};
-  const retentionKey = `${subscriber.inbox ? 'inbox' : 'once'}.retention`;
+  const retentionName = `${subscriber.inbox ? 'inbox' : 'once'}.retention`;
   return {
     ...defaults,
     handlerTimeout: readDuration(errors, 'HANDLER_TIMEOUT', proxy?.handlerTimeout) ?? defaults.handlerTimeout,
     dedup: {
       ...defaults.dedup,
-      retention: readDuration(errors, retentionKey, retention) ?? defaults.dedup.retention,
+      retention: readDuration(errors, retentionName, retention) ?? defaults.dedup.retention,
+      retentionName,
       onConflict: readChoice(ENV_KEYS.DEDUP_ON_CONFLICT, onConflict),
     },
     order: { ...defaults.order, start: proxy && readStart(proxy.orderStart) },
@@ -151,7 +159,7 @@ export function parseSubscriberSettings(
     republisher: republisher ?? defaults.republisher,
     origins: {
       ...defaults.origins,
-      'record lifetime': originOf(retentionKey, retention),
+      'record lifetime': originOf(retentionName, retention),
       'handler timeout': originOf('HANDLER_TIMEOUT', proxy),
     },
     errors,

@@ -13,7 +13,6 @@ import {
   notReadableError,
   type ReadStores,
   type ObservedClaim,
-  settingOf,
   unrecognisedRecordError,
 } from '../core/deployment.ts';
 
@@ -86,7 +85,7 @@ async function readFirestoreClaim(
     return {
       ...claimFields,
       doneAtMs: sinceMs,
-      leftMs: toMilliseconds(settingOf(consumerConfig, 'DEDUP_RETENTION')) - ageMs,
+      leftMs: toMilliseconds(consumerConfig.settings.dedup.retention) - ageMs,
     };
   }
   // The token is the revision that the claim wrote, and a renewal writes another.

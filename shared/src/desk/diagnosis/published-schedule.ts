@@ -50,8 +50,8 @@ export async function isRetryCanceled(
   consumerConfig: DescribedFunction,
   nextDelivery: Message,
 ): Promise<boolean> {
-  const { kind, delays, environment } = consumerConfig;
-  if (kind !== 'subscriber' || delays === undefined || environment['DEBOUNCE_KEY']) return false;
+  const { kind, delays, settings } = consumerConfig;
+  if (kind !== 'subscriber' || delays === undefined || settings.policies.debounce) return false;
   return wasCanceled(desk.storesOf(consumerConfig).ledger, consumerConfig, nextDelivery);
 }
 

@@ -6,7 +6,6 @@ import { connectRedis } from '../../dedup/redis/connection.ts';
 import { readInfo } from '../../dedup/redis/info.ts';
 import { fingerprintOf, recordKey } from '../../dedup/redis/records.ts';
 import { INSPECT_SCRIPT } from '../../dedup/redis/scripts.ts';
-import { redisNames } from '../../environment/index.ts';
 import { redisThrottleWithTime, throttlePrefixOf } from '../../policies/throttle/redis.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import {
@@ -24,9 +23,9 @@ export function openRedis(url: string, clock: Clock) {
     onError: () => undefined,
   });
   return {
-    async claim({ environment }: DescribedFunction, key: string): Promise<ObservedClaim | undefined> {
+    async claim({ settings }: DescribedFunction, key: string): Promise<ObservedClaim | undefined> {
       const { callScript } = redisCalls(await connection.client(), clock, CLAIM_READ_TIMEOUT_MS);
-      const reply = await callScript(INSPECT_SCRIPT, [], recordKey(redisNames(environment).prefix, key), '');
+      const reply = await callScript(INSPECT_SCRIPT, [], recordKey(settings.redis.prefix, key), '');
       const [recordKind, firstField = '', secondField = '', thirdField = ''] = (
         reply as readonly unknown[]
       ).map(String);
@@ -43,11 +42,11 @@ export function openRedis(url: string, clock: Clock) {
       // Under the local stack, the record has the stack's time instead of the server's.
       return redisThrottleWithTime(await connection.client(), options, () => clock.now()).read(id);
     },
-    async state({ environment }: DescribedFunction): Promise<RedisState> {
+    async state({ settings }: DescribedFunction): Promise<RedisState> {
       const redis = await connection.client();
       const withinTimeout = createClaimTimeBudget(clock, CLAIM_READ_TIMEOUT_MS, 'Redis');
       const [info, markerValue] = await withinTimeout(() =>
-        Promise.all([readInfo(redis, 'default'), redis.get(redisNames(environment).marker)]),
+        Promise.all([readInfo(redis, 'default'), redis.get(settings.redis.marker)]),
       );
       return {
         info,

@@ -7,7 +7,7 @@ const SET_RECIPIENT =
   'Set alerts.email or alerts.channels in the config file, or notification_channels in the monitoring module, and deploy again.';
 
 export const ALERT_CHECKS: Checks = {
-  async *alerts({ source, environment }, { cloud, description }) {
+  async *alerts({ source, settings }, { cloud, description }) {
     if (description.alerts === false) return;
     const { alertPolicies = [] } = (await cloud.read('alerts', `projects/${description.project}`)) ?? {};
     // The name is quoted inside a filter string, so the quotes are escaped in the JSON.
@@ -24,7 +24,7 @@ export const ALERT_CHECKS: Checks = {
         `No alert watches ${idOf(source)}.`,
         'Turn on alerts in the config file, or deploy the monitoring module.',
       );
-    const returnSubscription = environment['RETURN_SUBSCRIPTION'];
+    const returnSubscription = settings.dueSubscription;
     if (returnSubscription !== undefined && policiesOn(returnSubscription).length === 0)
       yield warn(
         `No alert watches ${idOf(returnSubscription)}, in which due messages wait during an outage.`,

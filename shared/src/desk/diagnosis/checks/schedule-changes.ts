@@ -2,6 +2,7 @@
 import {
   type ChangeRoute,
   decideChangeRoute,
+  policyVariables,
   describeChangeObstacle,
   isChangeSubscription,
   NAME_SUFFIXES,
@@ -69,14 +70,14 @@ export const SCHEDULE_CHANGE_CHECKS: Checks = {
 };
 
 const routeOf = (
-  { kind, delays, environment, existing = false }: DescribedFunction,
+  { kind, delays, settings, existing = false }: DescribedFunction,
   filter: string | undefined,
   hasWorker: boolean,
 ): ChangeRoute | undefined =>
   decideChangeRoute({
     kind,
     hasLedger: delays !== undefined && delays.ledger !== 'off',
-    variables: environment,
+    variables: policyVariables(settings.policies),
     filter,
     isExisting: existing,
     hasWorker,
