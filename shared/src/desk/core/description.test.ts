@@ -56,7 +56,7 @@ test('parseDescription ignores unknown keys at every level, for forward compatib
   const app = { ...added, firestore: { database: 'data', prefix: 'shop', ...added }, subscribers };
   const orchestrators = [{ consumer: 'trips', topic: 'saga', schema: 'sagas', ...added }];
   const file = { version: 1, project: 'shop', functions: [], app, orchestrators, ...added };
-  assert.equal(parseDescription(JSON.stringify(file)).functions[0]?.environment['EXPIRE_AFTER'], '5m');
+  assert.equal(parseDescription(JSON.stringify(file)).functions[0]?.settings.policies.expire?.after, '5m');
 });
 
 test('an orchestrator entry must name exactly one store, and its topic is expanded to a full name', () => {

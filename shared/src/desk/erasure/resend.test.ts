@@ -93,7 +93,7 @@ test('a copy of an erased message is a duplicate, before and after its stream pa
 test('the work for each message does not grow with the number of erasures', async () => {
   const world = erasureWorld();
   const receivers = world.desk.description.functions.slice(0, 1);
-  receivers[0].environment.SELECT_DEDUP_ID = 'body:/name';
+  receivers[0].settings.policies.select = { dedupId: 'body:/name' };
   const messageWith = (customer, name) => messageOf(world, bodyOf(customer, name), {});
   const [other, ...erased] = [messageWith(170, 'other'), messageWith(3, 'other'), messageWith(170, 'k3')];
   const erasures = new Erasures(world.desk);
