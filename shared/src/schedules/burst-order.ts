@@ -52,15 +52,6 @@ export function compareWithNewest(arrival: Arrival, version: Version, entry: Ent
   return { isNewer: isHigher || (isGuess && isForcedId(arrival.position.id)), isGuess };
 }
 
-/** Whether the key's newest message has another rank than a dead letter, and is certainly newer. */
-export function isOutranked(entry: Entry | undefined, arrival: Arrival): boolean {
-  const newestRank = entry?.burst?.rank;
-  if (entry === undefined || newestRank === undefined || newestRank.value === arrival.rank?.value)
-    return false;
-  const { isNewer, isGuess } = compareWithNewest(arrival, { atMs: arrival.firstPublishMs, id: '' }, entry);
-  return !isNewer && !isGuess;
-}
-
 /**
  * Once a burst has left, newest wins compares the versions. It has its own retention, and an operator can reset it. A
  * version that never ran must not block the messages that were published after its burst had ended.

@@ -3,11 +3,8 @@
  * and Pub/Sub's own dead letters have also lost their message ID.
  */
 import { ATTRIBUTE } from '../../core/attributes.ts';
-import type { KeyVersion } from '../../core/delivery-rules.ts';
 import { hashOf } from '../../core/hash.ts';
 import type { Message } from '../../core/message.ts';
-import { arrivalOf } from '../../policies/debounce/arrival.ts';
-import { tieOf } from '../../policies/latest/tie.ts';
 import { forcedId, isStandInId } from '../../publish/position.ts';
 import { type Arrival, compareWithNewest, hasUnknownOrder } from '../../schedules/burst-order.ts';
 import { isSuperseded } from '../../schedules/burst.ts';
@@ -15,20 +12,19 @@ import { entryId } from '../../schedules/entry.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import type { Desk } from '../core/desk.ts';
 import { type DeadLetter, readOriginalMessage } from './dead-letter.ts';
-import { readKeyVersion, readSelectedValue, selectForRetry } from './policies.ts';
+import { arrivalAt, readKeyVersion, readSelectedValue, selectForRetry } from './policies.ts';
 import { prepareForRetry } from './resend-message.ts';
 
-type Contender = Readonly<{ key: string; arrival: Arrival; version: KeyVersion | undefined }>;
+type Contender = Readonly<{ key: string; arrival: Arrival }>;
 
 /** Returns undefined unless the consumer orders the message by its time. */
 function contenderOf(receiver: DescribedFunction, message: Message): Contender | undefined {
   if (ATTRIBUTE.scheduleKey in message.attributes) return undefined;
-  const keyVersion = readKeyVersion(receiver, message);
-  const tie = receiver.settings.policies.latest?.onTie === 'lastPublished' ? tieOf(message) : undefined;
-  const key = readSelectedValue(receiver, 'debounce.key', message) ?? (tie && keyVersion?.key);
-  if (key === undefined) return undefined;
-  const version = keyVersion?.key === key ? { key, ...keyVersion.version, tie } : undefined;
-  return { key, version, arrival: arrivalOf(message, version, true) };
+  const breaksTies = receiver.settings.policies.latest?.onTie === 'lastPublished';
+  const key =
+    readSelectedValue(receiver, 'debounce.key', message) ??
+    (breaksTies ? readKeyVersion(receiver, message)?.key : undefined);
+  return key === undefined ? undefined : { key, arrival: arrivalAt(receiver, key, message) };
 }
 
 export const TIED_IN_PLAN = { class: 'tied', note: 'it ties with another dead letter of this plan' } as const;
