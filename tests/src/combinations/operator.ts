@@ -7,6 +7,7 @@ import { contextFor } from '#shared/core/context.ts';
 import { silent } from '#shared/core/log.ts';
 import { type Description, parseDescription } from '#shared/desk/core/description.ts';
 import type { Desk, Stores } from '#shared/desk/core/desk.ts';
+import type { Services } from '#shared/desk/core/services.ts';
 import { parseInput } from '#shared/core/parameters.ts';
 import { readEditedMessage, readDeadLetter } from '#shared/desk/dead-letters/dead-letter.ts';
 import { keepDeadLetters } from '#shared/desk/dead-letters/store-dead-letters.ts';
@@ -23,7 +24,7 @@ import type { World } from './world.ts';
 const RETRY_ALL = { from: '2000-01-01 00:00:00 UTC', unordered: true, delay: 'original' };
 const CLAIM_RETENTION_MS = 8 * 86_400_000;
 
-export function describe({ project, functions, app }: Topology): Description {
+export function describe({ project, functions, app }: Topology, services?: Services): Description {
   const entries = functions.map(({ kind, variables, from, returnTopic, orderingKeys }) => ({
     kind,
     environment: variables,
@@ -31,17 +32,11 @@ export function describe({ project, functions, app }: Topology): Description {
     returnTopic,
     subscription: { orderingKeys },
   }));
-  return parseDescription(JSON.stringify({ version: 1, project, functions: entries, app }));
+  return parseDescription(JSON.stringify({ version: 1, project, functions: entries, app, services }));
 }
 
-/** Starts storing dead letters. The returned function retries them, and resolves with the number that it sent. */
-export function startDesk(
-  world: World,
-  broker: Broker,
-  description: Description,
-  options: object = {},
-): () => Promise<number> {
-  const { clock, stores, record } = world;
+/** Opens Desk on the world's stores, and starts storing dead letters. */
+export function openDesk({ clock, stores }: World, broker: Broker, description: Description): Desk {
   const claim: Stores['claim'] = async (key) => {
     const found = await stores.claims.read(key);
     if (found.kind !== 'found') return undefined;
@@ -67,7 +62,19 @@ export function startDesk(
       keep(message, contextFor(clock, { consumer })).then(settle, () => 'nack'),
     );
   }
+  return desk;
+}
 
+/** Starts storing dead letters. The returned function retries them, and resolves with the number that it sent. */
+export function startDesk(
+  world: World,
+  broker: Broker,
+  description: Description,
+  options: object = {},
+): () => Promise<number> {
+  const { record } = world;
+  const desk = openDesk(world, broker, description);
+  const { records } = desk;
   let plans = 0;
   return async () => {
     const plan = String((plans += 1));
