@@ -43,7 +43,7 @@ services:
     expected: {
       functions: [
         { consumer: 'audit', existing: true },
-        { consumer: 'billing', environment: { HANDLER_TIMEOUT: '30s', ORDER_START: 'lowest' } },
+        { consumer: 'billing', settings: { handlerTimeout: '30s', order: { start: 'lowest' } } },
       ],
       services: { 'billing-in': { proxy: { origin: 'https://billing.example.com' } } },
     },
