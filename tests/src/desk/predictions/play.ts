@@ -17,13 +17,15 @@ import { Service } from '../../combinations/service.ts';
 import { createWorld } from '../../combinations/world.ts';
 import type { Consumer, Drawn, History } from './cases.ts';
 
-export type Result = 'runs' | 'dropped' | `dead letter ${string}`;
+type Result = 'runs' | 'dropped' | `dead letter ${string}`;
 export type Played = Readonly<{ prediction: string; note: string; result: Result }>;
 
 const RETRY = { from: '2000-01-01 00:00:00 UTC', delay: 'original' };
 /** Longer than any history, so that a schedule is still pending at the retry. */
 const DELAY_MS = 360_000;
 const LAST_NUMBER = 105;
+/** The data of the messages that close a stream's gaps. */
+const FILLER = 'filler';
 /** Marks the message that becomes the dead letter. */
 const MARK = 'isWatched';
 
@@ -129,7 +131,7 @@ export function player(consumer: Consumer): (history: History) => Promise<Played
     const fillStream = async (last: number): Promise<void> => {
       for (let number = 0; number <= last; number += 1) {
         const attributes = { dedupId: `filler ${number}`, sequenceKey: 'k', sequence: String(number) };
-        broker.publish({ topic: 'source', data: Buffer.from('filler'), attributes }, 'publisher');
+        broker.publish({ topic: 'source', data: Buffer.from(FILLER), attributes }, 'publisher');
       }
       await clock.advance(5_000);
     };
@@ -160,13 +162,14 @@ export function player(consumer: Consumer): (history: History) => Promise<Played
     await clock.advance(1_000);
     if (consumer.features.includes('numbers')) await fillStream(3);
     await clock.advance(consumer.features.includes('schedules') ? DELAY_MS : 40_000);
-    return { item, effects: effects.toSorted(), reason: reasons[0] };
+    const ownEffects = effects.filter((text) => text !== FILLER).toSorted();
+    return { item, effects: ownEffects, reason: reasons[0], hasRunAny: effects.length > 0 };
   };
 
   // An acknowledgement does not show whether a waiting message is new, so the same history also runs without the retry.
   return async (history) => {
-    const { item, effects, reason } = await run(history, true);
-    const control = effects.length === 0 ? { effects, reason: undefined } : await run(history, false);
+    const { item, effects, reason, hasRunAny } = await run(history, true);
+    const control = hasRunAny ? await run(history, false) : { effects, reason: undefined };
     const otherResult = isDeepStrictEqual(effects, control.effects) ? 'dropped' : 'runs';
     const result: Result =
       reason === undefined || reason === control.reason ? otherResult : `dead letter ${reason}`;
@@ -206,6 +209,8 @@ async function retryRegardless(desk: Desk, item: Item): Promise<void> {
 export function isRight({ prediction, note, result }: Played): boolean {
   switch (prediction) {
     case 'runs':
+      // Desk states this condition, because it cannot read the start in a subscriber's code.
+      if (note.includes('start admits')) return result === 'dead letter SEQUENCE_TOO_FAR_AHEAD';
       return result === (note.includes('only continues its stream') ? 'dropped' : 'runs');
     case 'unknown':
     case 'beyond-records':
