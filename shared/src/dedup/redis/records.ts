@@ -11,16 +11,13 @@
  * matches too, which only suppresses a warning about a stolen claim.
  */
 import type { HeldClaim } from '../claim-store.ts';
+import { HASH_PATTERN, SHORT_FINGERPRINT_LENGTH } from '../classify-repeat.ts';
 
 /** The part of a script's call that belongs to one key. */
 export type KeyCall = Readonly<{ key: string; argument: string; record: Buffer | undefined }>;
 
-/** Matches a result of `hashOf`. Other values are stored in full, because they may differ only at the end. */
-const HASH_PATTERN = /^[\w-]{43}$/;
 /** The stored length of a hashed key, which is 132 bits. */
 const KEY_LENGTH = 22;
-/** The stored length of a hashed fingerprint, which is 72 bits. */
-const FINGERPRINT_LENGTH = 12;
 /** The size of a packed record's format byte, token and fingerprint. */
 const HEADER_BYTES = 12;
 
@@ -63,7 +60,7 @@ function recordOf(owner: string, token: string, fingerprint: string, messageId: 
 function writeHeader(record: Buffer, format: number, token: string, fingerprint: string): void {
   record.writeUInt8(format, 2);
   record.writeUInt16BE(Number(token) % 65_536, 3);
-  record.write(fingerprint.slice(0, FINGERPRINT_LENGTH), 5, 'base64url');
+  record.write(fingerprint.slice(0, SHORT_FINGERPRINT_LENGTH), 5, 'base64url');
 }
 
 function withLengthPrefix(text: string): Buffer {

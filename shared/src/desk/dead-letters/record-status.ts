@@ -159,7 +159,7 @@ async function readClaimStatus(
   for (const key of claimKeys) {
     const claim = await desk.storesOf(receiver).claim(key);
     if (claim?.state !== 'done' || claim.leftMs <= 0) continue;
-    const hasOtherData = classifyRepeat(fingerprint, claim.fingerprint ?? '') === 'conflict';
+    const hasOtherData = classifyRepeat(fingerprint, claim.fingerprint ?? fingerprint) === 'conflict';
     const recorded = { messageId: claim.messageId, hasOtherData };
     if (!hasOtherData) return { class: 'duplicate', recorded };
     const name = CLASS_BY_ON_CONFLICT[settings.dedup.onConflict];
