@@ -69,7 +69,7 @@ export function deploy(code: Deployed, { onConflict, hasSelector }: Settings) {
   };
   /** Also deploys the consumer again, with the present members of `code`. */
   function setOnConflict(policy: OnConflict): void {
-    Object.assign(receiver.environment, { DEDUP_ON_CONFLICT: policy });
+    Object.assign(receiver.settings.dedup, { onConflict: policy });
     const handler = code.guarded(handle, {
       publisher,
       deadLetterTopic: topicOf('dead'),
