@@ -25,7 +25,7 @@ import {
 } from '../core/options.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import type { OperatorAction } from './attributes.ts';
-import { type Instance, isEnded, type SagaState } from './instance.ts';
+import { type Instance, isEnded, SAGA_STATES, type SagaState } from './instance.ts';
 import { sagaJsonOf } from './json.ts';
 import { operatorMessage } from './messages.ts';
 import { checkSettleSize, type OperatorResult, type SettledOutcome } from './operations.ts';
@@ -126,12 +126,6 @@ export type Sagas = Readonly<{
 const DEFAULT_PAGE_SIZE = 100;
 const MAX_PAGE_SIZE = 500;
 const POLL_BACKOFF: BackoffRange = { minMs: 100, maxMs: 2_000 };
-const SAGA_STATES = [
-  'running',
-  'compensating',
-  'completed',
-  'compensated',
-] as const satisfies readonly SagaState[];
 
 /**
  * Creates the operator API for one orchestrator's instances. Throws ConfigError `INVALID_OPTION` for an invalid option.
