@@ -70,3 +70,11 @@ export async function readForUpdate<Value>(
   await statementIn(tx, what, lockSql, [`${scope} ${id}`]);
   return readRow();
 }
+
+/** Parses the cursor `TIME/ID` that ends a page. Without a cursor, the result sorts before every row. */
+export function cursorOf(after: string | undefined): readonly [timeMs: number, id: string] {
+  const slashIndex = after?.indexOf('/') ?? -1;
+  return after === undefined || slashIndex < 0
+    ? [-1, '']
+    : [Number(after.slice(0, slashIndex)), after.slice(slashIndex + 1)];
+}

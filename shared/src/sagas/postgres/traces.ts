@@ -4,7 +4,7 @@
  */
 import { TransientError } from '../../core/errors.ts';
 import { jsonOf, type PostgresPool } from '../../postgres/connection.ts';
-import { readForUpdate, sendInTransaction } from '../../postgres/statements.ts';
+import { cursorOf, readForUpdate, sendInTransaction } from '../../postgres/statements.ts';
 import { asciiJson, storableText } from '../../postgres/text.ts';
 import type { PostgresTransaction } from '../../postgres/transaction.ts';
 import { type PostgresSagasOptions, setUpSagaStore } from './store-setup.ts';
@@ -121,14 +121,6 @@ export function postgresTraces(
       return { items, next: `${lastRow.head.beganMs}/${lastRow.id}` };
     },
   };
-}
-
-/** Parses a page token. */
-function cursorOf(after: string | undefined): readonly [began: number, id: string] {
-  const slashIndex = after?.indexOf('/') ?? -1;
-  return after === undefined || slashIndex < 0
-    ? [-1, '']
-    : [Number(after.slice(0, slashIndex)), after.slice(slashIndex + 1)];
 }
 
 function headOf({ v, correlationId, beganMs, endedMs, ending }: StoredTraceHead): TraceHead {
