@@ -7,7 +7,7 @@ import { ack, deadLetter, type Outcome, retry } from '../core/outcome.ts';
 import { policyConsumer, RETURN } from '../fixtures/policy-consumer.ts';
 import { decodeDelayed } from '../tasks/task-body.ts';
 import { memoryPayloads, memoryTasks } from '../testing/index.ts';
-import { loadTask } from '../tasks/claim-check.ts';
+import { loadPayload } from '../tasks/claim-check.ts';
 import { retryLaterWithBackoff, type RetryLaterOptions } from './retry-later.ts';
 import { ThrottledError } from './throttled.ts';
 
@@ -57,10 +57,10 @@ test('copies of a return with a stored payload create one next task', async () =
   const { deliver, created } = setUp({ payloads });
   const data = Buffer.alloc(200_000);
   await deliver(FAILS, {}, { data });
-  const { attributes } = (await loadTask(created[0]!.body, payloads)).message;
+  const { attributes } = (await loadPayload(decodeDelayed(created[0]!.body), payloads)).message;
   for (const id of ['one', 'other']) await deliver(FAILS, attributes, { id, data });
   assert.equal(created.length, 2);
-  assert.deepEqual((await loadTask(created[1]!.body, payloads)).message.data, data);
+  assert.deepEqual((await loadPayload(decodeDelayed(created[1]!.body), payloads)).message.data, data);
 });
 
 test('a copy that had to wait ends at its next failure', async () => {

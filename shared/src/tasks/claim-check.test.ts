@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { Message } from '../core/message.ts';
 import { memoryPayloads } from '../payload/memory.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
-import { loadPayload, encodeTask, type TaskEncoding, offload, loadTask } from './claim-check.ts';
+import { loadPayload, encodeTask, type TaskEncoding, offload } from './claim-check.ts';
 import { type Delayed, decodeDelayed, encodeDelayed, taskFor } from './task-body.ts';
 
 const START = Date.UTC(2030, 0, 1);
@@ -60,7 +60,7 @@ test('encodeTask drops the trace context instead of storing a payload if the mes
   assert.equal(payloads.calls(), 0);
 });
 
-test('loadTask restores an offloaded message exactly, with the trace context of the task', async () => {
+test('loadPayload restores an offloaded message exactly, with the trace context of the task', async () => {
   const payloads = payloadStore();
   const data = Buffer.alloc(50_000, Buffer.from([0x00, 0xff, 0xfe, 0x80, 0xc3, 0x28]));
   const plain = delayedOf(data, {
@@ -71,7 +71,7 @@ test('loadTask restores an offloaded message exactly, with the trace context of 
   });
   const task = await encodeTask(withTrace(plain), encoding({ payloads, plain: plain.message }));
   assert.ok(task.body.length + queue.overheadBytes <= 2_000);
-  const { payload: _payload, message, ...rest } = await loadTask(task.body, payloads);
+  const { payload: _payload, message, ...rest } = await loadPayload(decodeDelayed(task.body), payloads);
   const { message: given, ...others } = plain;
   assert.deepEqual(rest, others);
   const attributes = { ...plain.message.attributes, ...TRACE };
@@ -111,7 +111,7 @@ test('a follow-up task of a long delay reuses the stored payload instead of stor
   const { payloads, one, options, ready } = await offloaded();
   const calls = payloads.calls();
   const hop = { ...decodeDelayed((await encodeTask(ready, options)).body), hop: 1 };
-  assert.deepEqual((await loadTask(taskFor(hop).body, payloads)).message, one.message);
+  assert.deepEqual((await loadPayload(decodeDelayed(taskFor(hop).body), payloads)).message, one.message);
   assert.equal(payloads.calls(), calls + 1);
 });
 
@@ -134,12 +134,12 @@ test('an unavailable or missing payload store causes a TransientError', async ()
   });
 });
 
-test('loadTask omits the trace context if the message already has 100 attributes', async () => {
+test('loadPayload omits the trace context if the message already has 100 attributes', async () => {
   const payloads = payloadStore();
   const attributes = Object.fromEntries(Array.from({ length: 100 }, (_, n) => [`key${n}`, 'v']));
   const plain = delayedOf(Buffer.alloc(50_000), attributes);
   const message: Message = { ...plain.message, attributes: { ...TRACE, dedupId: 'd' } };
   const options = encoding({ payloads, plain: plain.message });
   const task = await encodeTask({ ...plain, message }, options);
-  assert.deepEqual((await loadTask(task.body, payloads)).message.attributes, attributes);
+  assert.deepEqual((await loadPayload(decodeDelayed(task.body), payloads)).message.attributes, attributes);
 });

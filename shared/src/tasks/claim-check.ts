@@ -10,7 +10,7 @@ import { PermanentError, TransientError } from '../core/errors.ts';
 import { type Attributes, LIMITS, type Message, messageBytes } from '../core/message.ts';
 import { payloadRef, type PayloadRef, type PayloadStore } from '../payload/payload-store.ts';
 import { decodeMessage, encodeMessage } from '../core/stored-message.ts';
-import { type Delayed, decodeDelayed, payloadOwnerOf, encodeDelayed, taskFor } from './task-body.ts';
+import { type Delayed, payloadOwnerOf, encodeDelayed, taskFor } from './task-body.ts';
 import { checkMessage } from './task-body-fields.ts';
 import type { Task, TaskQueue } from './task-queue.ts';
 
@@ -55,11 +55,6 @@ export async function loadPayload(delayed: Delayed, payloads: PayloadStore | und
   }
   const fullMessage = checkMessage(decodeMessage(await payloads.get(payload)));
   return { ...delayed, message: { ...fullMessage, attributes: withTrace(fullMessage, message.attributes) } };
-}
-
-/** Decodes a task body and loads its full message. */
-export async function loadTask(body: Uint8Array, payloads?: PayloadStore): Promise<Delayed> {
-  return loadPayload(decodeDelayed(body), payloads);
 }
 
 /** Returns `delayed`, without its trace context if necessary, or undefined if it needs a payload. */
