@@ -2,7 +2,7 @@
  * Read-only views of jobs in Postgres, for operators. Each call is one statement with a 30 s timeout. A filter on a
  * rare role or state may scan many rows.
  */
-import { type Clock, systemClock } from '../../core/clock.ts';
+import { systemClock } from '../../core/clock.ts';
 import { connectionsOf, jsonOf, type PostgresPool } from '../../postgres/connection.ts';
 import { quote } from '../../postgres/names.ts';
 import type { FinishedJob, JobDetails, JobEnd, JobView, JobViews, UnfinishedState } from '../job-views.ts';
@@ -22,9 +22,9 @@ const JOB_COLUMNS_SQL = `'id', t.id::text, 'role', t.role, 'kind', t.kind, 'prio
   'runMs', ${epochMillisecondsSql(CLAMPED_RUN_AT_SQL)}`;
 
 /** `schema` must already be validated. */
-export function postgresJobViews(pool: PostgresPool, schema: string, clock: Clock = systemClock()): JobViews {
+export function postgresJobViews(pool: PostgresPool, schema: string): JobViews {
   const quotedSchema = quote(schema);
-  const { query } = connectionsOf(pool, clock, QUERY_TIMEOUT_MS);
+  const { query } = connectionsOf(pool, systemClock(), QUERY_TIMEOUT_MS);
   return {
     async list({ role, state, pageSize, pageToken }) {
       const text = `select json_build_object(${JOB_COLUMNS_SQL}, 'state', ${STATE_NAME_SQL}, 'error', t.error)::text as job
