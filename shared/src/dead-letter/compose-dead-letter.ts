@@ -8,7 +8,7 @@
 import { ATTRIBUTE, omitAttributes } from '../core/attributes.ts';
 import { codeOf, shortTextOf } from '../core/errors.ts';
 import { type Attributes, byteLength, LIMITS } from '../core/message.ts';
-import { type Annotated, annotate } from '../publish/annotate.ts';
+import { type Annotated, annotate, outgoing } from '../publish/annotate.ts';
 import { withoutReservedAttributes, withoutRetryChain } from '../publish/identity.ts';
 import { schemaAttributes } from '../publish/schema.ts';
 import { truncateText } from './truncate-text.ts';
@@ -28,7 +28,7 @@ export type DeadLetterParts = Readonly<{
 }>;
 
 export function composeDeadLetter(parts: DeadLetterParts): Annotated {
-  const { topic, data, orderingKey, error, from, origin = {}, maxBytes = LIMITS.messageBytes } = parts;
+  const { topic, error, from, origin = {}, maxBytes = LIMITS.messageBytes } = parts;
   // A retried dead letter that fails again gets a new reason.
   // A replay must not reuse the names of finished retry tasks.
   const originalAttributes = omitAttributes(withoutReservedAttributes(withoutRetryChain(parts).attributes), [
@@ -36,12 +36,7 @@ export function composeDeadLetter(parts: DeadLetterParts): Annotated {
     ...REASON_ATTRIBUTES,
   ]);
   const { consumer, source } = from ?? {};
-  const message = {
-    topic,
-    data,
-    attributes: originalAttributes,
-    ...(orderingKey !== undefined && { orderingKey }),
-  };
+  const message = outgoing(topic, parts, originalAttributes);
   const missingOriginAttributes = Object.entries(origin).filter(
     ([name]) => !Object.hasOwn(originalAttributes, name),
   );

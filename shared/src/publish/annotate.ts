@@ -1,5 +1,5 @@
 /** Adds as many of the toolkit's attributes as fit on a message. The publisher's own attributes are never dropped. */
-import { type Attributes, fitsLimits, LIMITS, type Message, type OutgoingMessage } from '../core/message.ts';
+import { type Attributes, fitsLimits, LIMITS, type OutgoingMessage } from '../core/message.ts';
 
 export type Annotated = Readonly<{
   message: OutgoingMessage;
@@ -40,6 +40,6 @@ export const annotateIfRoom = (...args: Parameters<typeof annotate>): OutgoingMe
 /** Addresses a received message to `topic`, with new attributes. */
 export const outgoing = (
   topic: string,
-  { data, orderingKey }: Pick<Message, 'data' | 'orderingKey'>,
+  { data, orderingKey }: Pick<OutgoingMessage, 'data' | 'orderingKey'>,
   attributes: Attributes,
 ): OutgoingMessage => ({ topic, data, attributes, ...(orderingKey !== undefined && { orderingKey }) });
