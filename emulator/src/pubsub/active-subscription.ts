@@ -3,14 +3,11 @@
  * subscription is removed, its open calls fail and its outstanding messages can no longer be acked or nacked.
  */
 import type { Clock } from '../time/clock.ts';
-import type { Faults } from '../faults/faults.ts';
-import type { Identity } from '../identity.ts';
 import { forwardToDeadLetterTopic } from './delivery/dead-letter.ts';
 import { createDelivery } from './delivery/delivery.ts';
 import { createBacklogFactory } from './delivery/fault-injecting-backlog.ts';
 import { parseFilter } from '../../../shared/src/config/index.ts';
-import { startPush, type Push } from './push/push.ts';
-import type { PushHolds } from './push/push-holds.ts';
+import { startPush, type Push, type PushSettings } from './push/push.ts';
 import { expiration } from './expiration.ts';
 import type { RecentDeliveries } from './delivery/recent-deliveries.ts';
 import { endCalls, type SubscriptionState } from './subscription-state.ts';
@@ -26,26 +23,18 @@ export type ActiveSubscription = SubscriptionState & {
 /** Pushes a subscription to a test's process. It is no part of the state, so it outlasts a reset or a load. */
 export type TestPush = Readonly<{ pushEndpoint: string; ackDeadlineSeconds: number }>;
 
-export type ActiveSubscriptionPorts = Readonly<{
-  clock: Clock;
-  log: (line: string) => void;
-  /** Signs the tokens of authenticated pushes. */
-  identity: Identity | undefined;
-  faults: Faults | undefined;
-  /** Whether pushes may go to addresses on other machines. */
-  remoteTargets: boolean;
-  /** If true, one failed push pauses all pushes of the subscription for a while. */
-  pushBackoff: boolean;
-  pushHolds: PushHolds | undefined;
-  /** By subscription name. */
-  testPushes: ReadonlyMap<string, TestPush>;
-  topics: Readonly<{ has(name: string): boolean }>;
-  publish: (topic: string, messages: readonly PubsubMessage[]) => Readonly<{ deliver(): void }>;
-  topicRetentionMs: (topic: string) => number;
-  recent: RecentDeliveries;
-  /** Returns false if the subscription has expired, and deletes it in that case. */
-  lives: (activeSubscription: ActiveSubscription) => boolean;
-}>;
+export type ActiveSubscriptionPorts = PushSettings &
+  Readonly<{
+    clock: Clock;
+    /** By subscription name. */
+    testPushes: ReadonlyMap<string, TestPush>;
+    topics: Readonly<{ has(name: string): boolean }>;
+    publish: (topic: string, messages: readonly PubsubMessage[]) => Readonly<{ deliver(): void }>;
+    topicRetentionMs: (topic: string) => number;
+    recent: RecentDeliveries;
+    /** Returns false if the subscription has expired, and deletes it in that case. */
+    lives: (activeSubscription: ActiveSubscription) => boolean;
+  }>;
 
 /** Creates the runtime state. Pushing does not start until `syncPushConsumer` is called. */
 export function createActiveSubscription(
@@ -100,32 +89,18 @@ export function createActiveSubscription(
 }
 
 /** Starts, replaces or stops the push consumer to match the current configuration. */
-export function syncPushConsumer(
-  { log, identity, faults, remoteTargets, pushBackoff, pushHolds, testPushes }: ActiveSubscriptionPorts,
-  state: ActiveSubscription,
-): void {
+export function syncPushConsumer(ports: ActiveSubscriptionPorts, state: ActiveSubscription): void {
   const { clock, config, delivery, expiration } = state;
   state.push?.stop();
   const { name, detached } = state.current;
-  const testPush = testPushes.get(name);
+  const testPush = ports.testPushes.get(name);
   const testConfig = testPush && { pushEndpoint: testPush.pushEndpoint, attributes: {} };
   const pushConfig = detached ? null : (state.current.pushConfig ?? testConfig ?? null);
   state.push =
     pushConfig === null
       ? undefined
       : startPush(
-          {
-            clock,
-            log,
-            identity,
-            faults,
-            remoteTargets,
-            pushBackoff,
-            pushHolds,
-            delivery,
-            pushed: expiration.used,
-            keepsFullRate: testPush !== undefined,
-          },
+          { ...ports, clock, delivery, pushed: expiration.used, keepsFullRate: testPush !== undefined },
           testPush ? () => ({ ...config(), ackDeadlineSeconds: testPush.ackDeadlineSeconds }) : config,
           pushConfig,
         );

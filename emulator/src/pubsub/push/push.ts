@@ -40,12 +40,10 @@ const MAX_IN_FLIGHT = 256;
 const FAILURES_UNTIL_DOWN = 20;
 const DOWN_RETRY_INTERVAL_MS = 100;
 
-export type PushPorts = Readonly<{
-  clock: Clock;
-  delivery: Delivery;
-  /** Called for each push that was acknowledged. */
-  pushed: () => void;
+/** The same for every subscription of a server. */
+export type PushSettings = Readonly<{
   log: (line: string) => void;
+  /** Signs the tokens of authenticated pushes. */
   identity: Identity | undefined;
   faults: Faults | undefined;
   /** Whether the endpoint may be on another machine. */
@@ -53,9 +51,17 @@ export type PushPorts = Readonly<{
   /** If true, one failed push pauses all pushes of the subscription for a while. */
   pushBackoff: boolean;
   pushHolds: PushHolds | undefined;
-  /** If true, failures never slow the pushes, because a test must not wait in real time. */
-  keepsFullRate?: boolean;
 }>;
+
+export type PushPorts = PushSettings &
+  Readonly<{
+    clock: Clock;
+    delivery: Delivery;
+    /** Called for each push that was acknowledged. */
+    pushed: () => void;
+    /** If true, failures never slow the pushes, because a test must not wait in real time. */
+    keepsFullRate?: boolean;
+  }>;
 
 export function startPush(ports: PushPorts, subscription: () => Subscription, config: PushConfig): Push {
   const { clock, delivery, pushed, log, identity, faults, remoteTargets, pushHolds } = ports;
