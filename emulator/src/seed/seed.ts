@@ -89,13 +89,8 @@ export function seedFrom(description: SeedDescription, locate: FormatLocation = 
     name.startsWith('projects/') ? name : `projects/${project}/${kind}/${name}`;
   const firestore = readObject(seedRoot['firestore'] ?? {}, ['firestore'], locate, FIRESTORE_KEYS);
 
-  const parseRequest = (type: protobuf.Type, json: object, path: Path): object => {
-    try {
-      return fromJson(type, json);
-    } catch (error) {
-      throw new SeedError(locate(path), error instanceof Error ? error.message : String(error));
-    }
-  };
+  const parseRequest = (type: protobuf.Type, json: object, path: Path): object =>
+    checkAt(path, locate, () => fromJson(type, json));
   const toSubscriptionStep = ({ name, options, path }: NamedItem, parentTopic?: string): SeedStep => {
     const { topic, deadLetterPolicy, ...otherOptions } = withExpirationPolicy(options, path, locate);
     if (parentTopic !== undefined && topic !== undefined) {
@@ -159,13 +154,18 @@ export function seedFrom(description: SeedDescription, locate: FormatLocation = 
   };
 }
 
+/** Runs `check`, and rethrows its error as a SeedError with the location of `path`. */
+function checkAt<Value>(path: Path, locate: FormatLocation, check: () => Value): Value {
+  try {
+    return check();
+  } catch (error) {
+    throw new SeedError(locate(path), error instanceof Error ? error.message : String(error));
+  }
+}
+
 function readProject({ project }: Options, locate: FormatLocation): string {
   const projectId = readOptionalString(project, ['project'], locate) ?? DEFAULT_PROJECT;
-  try {
-    return validateProjectId(projectId, 'it');
-  } catch (error) {
-    throw new SeedError(locate(['project']), error instanceof Error ? error.message : String(error));
-  }
+  return checkAt(['project'], locate, () => validateProjectId(projectId, 'it'));
 }
 
 function withFullDeadLetterTopic(
@@ -180,12 +180,8 @@ function withFullDeadLetterTopic(
 function readIndexes({ indexes, fieldOverrides }: Options, locate: FormatLocation): object | undefined {
   if (indexes === undefined && fieldOverrides === undefined) return undefined;
   const definitions = { indexes: indexes ?? [], fieldOverrides: fieldOverrides ?? [] };
-  try {
-    parseDefinitions(definitions, 'firestore');
-  } catch (error) {
-    const path = ['firestore', indexes === undefined ? 'fieldOverrides' : 'indexes'];
-    throw new SeedError(locate(path), error instanceof Error ? error.message : String(error));
-  }
+  const path = ['firestore', indexes === undefined ? 'fieldOverrides' : 'indexes'];
+  checkAt(path, locate, () => parseDefinitions(definitions, 'firestore'));
   return definitions;
 }
 
@@ -194,11 +190,7 @@ function readTriggers(value: unknown, locate: FormatLocation): readonly Trigger[
     ([collection, url]) => {
       const path = ['firestore', 'triggers', collection];
       const trigger = { collection, url: readOptionalString(url, path, locate) ?? '' };
-      try {
-        checkTriggers([trigger]);
-      } catch (error) {
-        throw new SeedError(locate(path), error instanceof Error ? error.message : String(error));
-      }
+      checkAt(path, locate, () => checkTriggers([trigger]));
       return trigger;
     },
   );
