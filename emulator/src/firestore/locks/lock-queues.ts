@@ -6,6 +6,7 @@
  */
 import type { LockOwner, LockRequest } from './lock-types.ts';
 import { createWaitsForCheck } from './wait-graph.ts';
+import { firstNotBefore } from '../storage/entries.ts';
 
 export type DocumentQueues = Readonly<{
   /** Moves the request from its current queues to the queues of these documents. */
@@ -116,15 +117,8 @@ function nearestAhead(
 }
 
 /** Returns the index of the first request whose arrival number is at least `arrivalNumber`. */
-function lowerBound(queue: readonly LockRequest[], arrivalNumber: number): number {
-  let [low, high] = [0, queue.length];
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if ((queue[middle]?.number ?? Number.POSITIVE_INFINITY) < arrivalNumber) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-}
+const lowerBound = (queue: readonly LockRequest[], arrivalNumber: number): number =>
+  firstNotBefore(queue, (request) => request.number < arrivalNumber);
 
 function insertRequest(queue: LockRequest[], request: LockRequest): void {
   queue.splice(lowerBound(queue, request.number), 0, request);
