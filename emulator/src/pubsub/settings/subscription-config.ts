@@ -221,7 +221,7 @@ function validateFilter(value: string): string {
   }
 }
 
-function assertWithin(field: string, value: number, min: number, max: number): void {
+export function assertWithin(field: string, value: number, min: number, max: number): void {
   if (!(value >= min && value <= max)) {
     throw invalidArgument(`Invalid ${field}: ${value}. It must be between ${min} and ${max}.`);
   }
