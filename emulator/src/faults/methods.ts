@@ -113,11 +113,17 @@ const TASK_NAME_PATTERN = /^(projects\/[^/]+\/locations\/[^/]+\/queues\/[^/]+)\/
 /** Returns the resource that a request refers to, or '' if it names none. A task maps to its queue. */
 export function resourceOf(method: Method, message: unknown): string {
   for (const path of method.about) {
-    let value: unknown = message;
-    for (const segment of path.split('.')) {
-      value = typeof value === 'object' && value !== null ? Reflect.get(value, segment) : undefined;
-    }
-    if (typeof value === 'string' && value !== '') return TASK_NAME_PATTERN.exec(value)?.[1] ?? value;
+    const value = stringAt(message, path);
+    if (value !== '') return TASK_NAME_PATTERN.exec(value)?.[1] ?? value;
   }
   return '';
+}
+
+/** Returns the string at a dotted path, or '' if there is none. */
+export function stringAt(request: unknown, path: string): string {
+  let value: unknown = request;
+  for (const segment of path.split('.')) {
+    value = typeof value === 'object' && value !== null ? Reflect.get(value, segment) : undefined;
+  }
+  return typeof value === 'string' ? value : '';
 }

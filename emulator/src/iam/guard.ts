@@ -3,6 +3,7 @@
  * project-level calls, such as listing or creating topics, are always allowed.
  */
 import type { sendUnaryData, ServerDuplexStream, ServerUnaryCall, UntypedHandleCall } from '@grpc/grpc-js';
+import { stringAt } from '../faults/methods.ts';
 import { failStream, onFirstRequest } from '../faults/streams.ts';
 import type { Intercept } from '../edge/grpc-server.ts';
 import { isPermitted } from './access.ts';
@@ -37,7 +38,7 @@ export function createPermissionCheck({
     const member = caller();
     if (member === undefined) return undefined;
     for (const { permission, path } of needs[method] ?? []) {
-      const name = owner(valueAt(request, path), permission);
+      const name = owner(stringAt(request, path), permission);
       const policyHolder = name === '' ? undefined : tryFindHolder(() => resource(name).holder);
       // A missing resource passes this check, so that the method's handler can report it as not found.
       if (policyHolder !== undefined && !isPermitted(policies.get(policyHolder), member, permission)) {
@@ -54,14 +55,6 @@ function tryFindHolder(findHolder: () => object): object | undefined {
   } catch {
     return undefined;
   }
-}
-
-function valueAt(request: unknown, path: string): string {
-  let value: unknown = request;
-  for (const segment of path.split('.')) {
-    value = typeof value === 'object' && value !== null ? Reflect.get(value, segment) : undefined;
-  }
-  return typeof value === 'string' ? value : '';
 }
 
 /**
