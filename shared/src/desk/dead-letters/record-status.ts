@@ -81,12 +81,15 @@ function belongsToAnotherMessage(
 const STATUS_BY_VERDICT: Readonly<Record<Exclude<Verdict, 'copy'>, (number: number) => RecordStatus>> = {
   new: () => ({ class: 'runs' }),
   heldCopy: () => ({ class: 'duplicate' }),
+  // The stream only assumes that it is a copy, so Desk must not advise discarding it.
   assumedCopy: (number) => ({
-    class: 'duplicate',
+    class: 'late',
     mayHaveRun: true,
-    note: `number ${number} is done, and ORDER_ON_UNKNOWN_STALE counts this message as a copy`,
+    note: `number ${number} is done, and ORDER_ON_UNKNOWN_STALE drops this message as a copy`,
+    isOpen: false,
   }),
-  belowStart: () => ({ class: 'late', note: 'its number is below ORDER_START', isOpen: false }),
+  // The start may have been raised since the number ran.
+  belowStart: () => ({ class: 'late', mayHaveRun: true, note: 'its number is below ORDER_START' }),
   otherEpoch: () => ({ class: 'late', note: 'its stream has another epoch' }),
   skipped: (number) => ({ class: 'late', note: `number ${number} was skipped` }),
   mayBeSkipped: (number) => ({
