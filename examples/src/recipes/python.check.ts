@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { startToolkit } from 'pubsub-guarantees-emulator';
+import { testClinicPages } from './clinic-tests.ts';
 import { Examples, testExamples } from './language-tests.ts';
 import { testBusyProcesses } from './publisher-call-tests.ts';
 import { PublisherShop } from './publisher-fixture.ts';
@@ -34,6 +35,7 @@ testPlainRowPublisher(
 );
 testBusyProcesses('python', [PYTHON, join(import.meta.dirname, 'drivers/driver.py')], options);
 testPythonPage(PYTHON, options);
+testClinicPages(PYTHON, options);
 testMoveOfLiveStream(PYTHON, options);
 
 /**
