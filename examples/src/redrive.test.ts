@@ -1,4 +1,4 @@
-/** Runs `redrive.ts`, the script that docs/operations.md links to. */
+/** Runs `redrive.ts`, the script that republishes dead letters without Desk. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -117,7 +117,7 @@ for (const [subscription, topic] of [
 void test('the runbook gives up every failed row that has a number, whatever its key', {
   skip: spawnSync('which', ['jq']).status !== 0 && 'jq is not installed',
 }, async (t) => {
-  const [skipAll = ''] = blocksOf('docs/operations.md');
+  const [skipAll = ''] = blocksOf('docs/incidents/outbox-failures.md');
   const { shop, firestore } = await PublisherShop.start(t);
   const rows = firestore.collection('pubsub-guarantees-outbox-rows');
   const keys = ['parcels:7', `-O'Neil "a b" $HOME`];
