@@ -158,65 +158,65 @@ if [ -n "$monitoring" ]; then
     # A query on a user-defined metric must name its resource type.
     on_workers='{monitored_resource="generic_task"}'
     query_alert 'backlog of jobs' 'The job backlog averaged more than 100 over the last hour' "max(${of_jobs}backlog_mean$on_workers) > 100" ERROR \
-      'Jobs are being enqueued faster than workers finish them. Run npx pubsub-guarantees jobs health --url URL. See docs/operations.md#waiting-or-dead-jobs.'
+      'Jobs are being enqueued faster than workers finish them. Run npx pubsub-guarantees jobs health --url URL. See docs/incidents/waiting-or-dead-jobs.md.'
     query_alert 'pick-up of jobs' 'More than 5% of jobs in the last hour waited over 5 s to start' \
-      "max(${of_jobs}pick_up_percentile$on_workers) > 5" WARNING 'Jobs wait too long for a worker. Run npx pubsub-guarantees jobs health --url URL. See docs/operations.md#waiting-or-dead-jobs.'
+      "max(${of_jobs}pick_up_percentile$on_workers) > 5" WARNING 'Jobs wait too long for a worker. Run npx pubsub-guarantees jobs health --url URL. See docs/incidents/waiting-or-dead-jobs.md.'
     query_alert 'workers of jobs' 'No job worker has exported metrics for 15 minutes' "absent_over_time(${of_jobs}backlog${on_workers}[15m])" ERROR \
-      'Either no worker is running or no worker exports metrics. See docs/operations.md#waiting-or-dead-jobs.'
+      'Either no worker is running or no worker exports metrics. See docs/incidents/waiting-or-dead-jobs.md.'
     log_alert 'dead jobs' 'A job is dead' "jsonPayload.event = \"job_dead\" AND $own_lines" ERROR 604800s \
-      'Run npx pubsub-guarantees jobs dead --url URL, fix the cause, then relaunch or discard the jobs. See docs/operations.md#waiting-or-dead-jobs.'
+      'Run npx pubsub-guarantees jobs dead --url URL, fix the cause, then relaunch or discard the jobs. See docs/incidents/waiting-or-dead-jobs.md.'
   fi
   on_run='resource.type = "cloud_run_revision" AND resource.labels.service_name ='
   if [ ${#streams[@]} -gt 0 ]; then
     mapfile -t streams < <(printf '%s\n' "${streams[@]}" | LC_ALL=C sort)
     shared_alert 'blocked streams' 'A stream is blocked by a failed message' \
       "$on_run" "${streams[*]}" "jsonPayload.event = $(either order_blocked)" ERROR 604800s \
-      'Later messages with the same key are held. If the log line has nextTryAt, the stream retries at that time, and continues by itself when the message succeeds. Otherwise fix the cause and resume the stream, or skip the message. See docs/operations.md#blocked-streams.'
+      'Later messages with the same key are held. If the log line has nextTryAt, the stream retries at that time, and continues by itself when the message succeeds. Otherwise fix the cause and resume the stream, or skip the message. See docs/incidents/blocked-streams.md.'
     shared_alert gaps 'A stream has waited for a missing number for longer than ORDER_GAP_TIMEOUT' \
       "$on_run" "${streams[*]}" "jsonPayload.event = $(either order_gap_old)" WARNING 3600s \
-      'Later messages with the same key are held. After an outage, the missing message may still be in the backlog of the subscription, so first wait until that is empty. Then send the missing message again, or skip it if it is lost. A skip cannot be undone. See docs/operations.md#blocked-streams.'
+      'Later messages with the same key are held. After an outage, the missing message may still be in the backlog of the subscription, so first wait until that is empty. Then send the missing message again, or skip it if it is lost. A skip cannot be undone. See docs/incidents/stream-gap.md.'
   fi
   if [ ${#outbox[@]} -gt 0 ]; then
     mapfile -t relays < <(printf '%s\n' "${!outbox[@]}" | LC_ALL=C sort)
     shared_alert outbox 'An outbox row could not be published' \
       "$on_run" "${relays[*]}" "jsonPayload.event = $(either outbox_blocked outbox_failed)" ERROR 604800s \
-      'Run npx pubsub-guarantees outbox list --config FILE to see the errors, and fix their cause. If a release causes them, roll it back first. If the list shows a ROW, run outbox reopen ROW --config FILE, or desk outbox reopen --all --reason TEXT --config FILE for all such rows. For a KEY without a ROW, run outbox resume KEY --config FILE. To give up a numbered message, do not delete its row. Run outbox skip KEY NUMBER --config FILE, and then desk streams skip KEY --consumer NAME --config FILE for each consumer, and apply its plan. See docs/operations.md#outbox-failures.'
+      'Run npx pubsub-guarantees outbox list --config FILE to see the errors, and fix their cause. If a release causes them, roll it back first. If the list shows a ROW, run outbox reopen ROW --config FILE, or desk outbox reopen --all --reason TEXT --config FILE for all such rows. For a KEY without a ROW, run outbox resume KEY --config FILE. To give up a numbered message, do not delete its row. Run outbox skip KEY NUMBER --config FILE, and then desk streams skip KEY --consumer NAME --config FILE for each consumer, and apply its plan. See docs/incidents/outbox-failures.md.'
   fi
   if [ ${#sagas[@]} -gt 0 ]; then
     mapfile -t sagas < <(printf '%s\n' "${sagas[@]}" | LC_ALL=C sort)
     shared_alert 'parked sagas' 'A saga instance is parked and needs an operator' \
       "$on_run" "${sagas[*]}" "jsonPayload.event = $(either saga_parked saga_late_success)" ERROR 604800s \
-      'Run npx pubsub-guarantees sagas list --parked --consumer NAME --config FILE, fix the cause, then retry or settle the instance. See docs/operations.md#parked-sagas.'
+      'Run npx pubsub-guarantees sagas list --parked --consumer NAME --config FILE, fix the cause, then retry or settle the instance. See docs/incidents/parked-sagas.md.'
   fi
   if [ -n "$delayed" ]; then
     on_republisher=("$on_run" republisher)
     [ "$republisher" = cloud-run ] || on_republisher=('resource.type = "gae_app" AND resource.labels.module_id =' "$service")
     shared_alert 'memory of the republisher' 'The republisher is rejecting tasks because too many bytes are in flight' \
       "${on_republisher[@]}" "jsonPayload.event = $(either memory_full)" WARNING 3600s \
-      'Delayed messages are late. Only the republisher module of Terraform can raise the memory. A deployment with gcloud resets it. See docs/operations.md#memory-limit.'
+      'Delayed messages are late. Only the republisher module of Terraform can raise the memory. A deployment with gcloud resets it. See docs/incidents/memory-limit.md.'
     [ "$republisher" = cloud-run ] ||
       log_alert 'App Engine application' 'The App Engine application was changed and may be disabled' \
         "resource.type = \"gae_app\" AND protoPayload.serviceName = \"appengine.googleapis.com\" AND protoPayload.methodName = $(either google.appengine.v1.Applications.UpdateApplication google.appengine.v1beta.Applications.UpdateApplication)" \
-        WARNING 1800s 'If the application is disabled, delayed messages are stuck in their queue until you enable it. See docs/operations.md#late-delayed-messages.'
+        WARNING 1800s 'If the application is disabled, delayed messages are stuck in their queue until you enable it. See docs/incidents/app-engine-disabled.md.'
     shared_alert 'refused tasks' 'The republisher rejected a task because its topic or caller is not allowed' \
       "${on_republisher[@]}" "jsonPayload.event = $(either topic_not_allowed caller_refused)" ERROR 3600s \
-      'Delayed messages are late until the republisher allows the logged topic or caller. Deploy again with the function that created the task. See docs/operations.md#late-delayed-messages.'
+      'Delayed messages are late until the republisher allows the logged topic or caller. Deploy again with the function that created the task. See docs/incidents/late-delayed-messages.md.'
   fi
   mapfile -t every < <(unique "${names[@]}" | LC_ALL=C sort)
   [ ${#every[@]} -eq 0 ] || shared_alert memory 'A function is rejecting deliveries because too many bytes are in flight' \
     "$on_run" "${every[*]}" "jsonPayload.event = $(either memory_full)" WARNING 3600s \
-    'Pub/Sub redelivers the rejected messages, so they are late. Raise the memory key of the function in the config file, or pass --memory to the script. See docs/operations.md#memory-limit.'
+    'Pub/Sub redelivers the rejected messages, so they are late. Raise the memory key of the function in the config file, or pass --memory to the script. See docs/incidents/memory-limit.md.'
   # Your own programs run anywhere, so these two filters name no resource.
   not_functions=''
   [ ${#every[@]} -eq 0 ] || printf -v not_functions ' AND NOT resource.labels.service_name = "%s"' "${every[@]}"
   log_alert 'blocked subscribers' "A subscriber's stream, outbox or saga needs an operator" \
     "jsonPayload.event = $(either order_blocked order_gap_old outbox_blocked outbox_failed saga_parked saga_late_success) AND $own_lines$not_functions" ERROR 604800s \
-    'The log line names the stream or the saga. If it has nextTryAt, the stream retries at that time. Run npx pubsub-guarantees desk overview --config FILE. See docs/operations.md#alerts.'
+    'The log line names the stream or the saga. If it has nextTryAt, the stream retries at that time. Run npx pubsub-guarantees desk overview --config FILE. Depending on the logged event, see docs/incidents/blocked-streams.md, docs/incidents/stream-gap.md, docs/incidents/outbox-failures.md or docs/incidents/parked-sagas.md.'
   stall_events=(work_stalled outbox_stalled outbox_relay_failed outbox_write_failed outbox_event_refused schedule_refused deployment_fault receiver_stopped)
   [ -n "$jobs" ] || stall_events+=(job_dead)
   log_alert 'stalled work' 'A message, stream, outbox row, schedule, saga or job has stopped moving' \
     "jsonPayload.event = $(either "${stall_events[@]}") AND $own_lines" ERROR 3600s \
-    'The log line names the work and its last error. Run npx pubsub-guarantees desk overview --config FILE. See docs/operations.md#stalled-work.'
+    'The log line names the work and its last error. Run npx pubsub-guarantees desk overview --config FILE. See docs/incidents/stalled-work.md.'
   swept=()
   for name in "${every[@]}"; do
     ! is_swept "$name" || swept+=("$name-sweep")
@@ -225,23 +225,23 @@ if [ -n "$monitoring" ]; then
   if [ -n "$desk" ]; then
     log_alert 'new dead letters' 'Desk stored a new dead letter' \
       "$on_run $(either desk-worker) AND jsonPayload.event = $(either dead_letter_stored)" ERROR 604800s \
-      'Open Dead letters in Desk, fix the cause, then retry or discard the messages. See docs/operations.md#dead-letters.'
+      'Open Dead letters in Desk, fix the cause, then retry or discard the messages. See docs/incidents/dead-letters.md.'
   fi
   if [ ${#swept[@]} -gt 0 ]; then
     shared_alert 'failing sweeps' 'Cloud Scheduler could not call a sweep, or the sweep failed' \
       'resource.type = "cloud_scheduler_job" AND resource.labels.job_id =' "${swept[*]}" 'severity = "ERROR"' ERROR 1800s \
-      'Stream retries, recovery of lost tasks, outbox rows and gap alerts wait until a sweep succeeds. See docs/operations.md#failing-sweeps.'
+      'Stream retries, recovery of lost tasks, outbox rows and gap alerts wait until a sweep succeeds. See docs/incidents/failing-sweeps.md.'
     for name in "${swept[@]}"; do
       alert "no $name" 'The sweep has not run for 15 minutes' \
         "resource.type = \"cloud_scheduler_job\" AND resource.labels.job_id = \"$name\" AND metric.type = \"logging.googleapis.com/log_entry_count\" AND metric.labels.severity = \"INFO\"" \
-        absent 900s ALIGN_SUM "The Cloud Scheduler job $name is paused or deleted. Resume it, or deploy again. See docs/operations.md#failing-sweeps."
+        absent 900s ALIGN_SUM "The Cloud Scheduler job $name is paused or deleted. Resume it, or deploy again. See docs/incidents/failing-sweeps.md."
     done
   fi
   subscription='resource.type = "pubsub_subscription" AND resource.labels.subscription_id ='
   backlog_alert() { # name in the title, subscription, optional threshold in seconds
     alert "backlog of $1" "The oldest message is older than ${3:-600} s" \
       "$subscription \"$2\" AND metric.type = \"pubsub.googleapis.com/subscription/oldest_unacked_message_age\"" \
-      "${3:-600}" 120s ALIGN_MAX "Messages in $2 are failing, or are arriving faster than they are handled. See docs/operations.md#backlog."
+      "${3:-600}" 120s ALIGN_MAX "Messages in $2 are failing, or are arriving faster than they are handled. See docs/incidents/backlog.md."
   }
   for name in "${names[@]}"; do backlog_alert "$name" "$name-push"; done
   other_subscriptions=("${declared_ids[@]}")
@@ -257,26 +257,26 @@ if [ -n "$monitoring" ]; then
     fi
     alert "dead letters of $name" 'There are dead letters' \
       "$subscription \"$name-dead-letters\" AND metric.type = \"pubsub.googleapis.com/subscription/num_undelivered_messages\"" \
-      0 0s ALIGN_MAX "The subscription $name-dead-letters keeps failed messages for 31 days. Fix the cause, then publish them again. See docs/operations.md#dead-letters."
+      0 0s ALIGN_MAX "The subscription $name-dead-letters keeps failed messages for 31 days. Fix the cause, then publish them again. See docs/incidents/dead-letters.md."
   done
   if [ -n "$delayed" ]; then
     for queue in ${queues//,/ }; do
       tasks="resource.type = \"cloud_tasks_queue\" AND resource.labels.queue_id = \"$queue\" AND resource.labels.location = \"$region\" AND metric.type ="
       failed_attempts="$tasks \"cloudtasks.googleapis.com/queue/task_attempt_count\" AND metric.labels.response_code != \"ok\""
       alert "failing calls of $queue" 'Task attempts have been failing for 5 minutes' "$failed_attempts" \
-        0 300s ALIGN_SUM "Requests from the queue $queue to the republisher are failing, so delayed messages are late. See docs/operations.md#late-delayed-messages."
+        0 300s ALIGN_SUM "Requests from the queue $queue to the republisher are failing, so delayed messages are late. See docs/incidents/late-delayed-messages.md."
       # stuck-tasks.tf in the monitoring module explains these windows.
-      stuck_text="Requests from the queue $queue to the republisher keep failing. A running republisher keeps each message until it is 31 days overdue, and then dead-letters it. If the republisher is stopped or the queue is paused, messages can be lost after eight days. See docs/operations.md#late-delayed-messages."
+      stuck_text="Requests from the queue $queue to the republisher keep failing. A running republisher keeps each message until it is 31 days overdue, and then dead-letters it. If the republisher is stopped or the queue is paused, messages can be lost after eight days. See docs/incidents/late-delayed-messages.md."
       alert "stuck tasks of $queue" 'Task attempts have been failing for 90 minutes' "$failed_attempts" 0 5400s ALIGN_SUM "$stuck_text" 480s
       alert "stuck slow tasks of $queue" 'Task attempts have been failing for 12 hours' "$failed_attempts" 0 43200s ALIGN_SUM "$stuck_text" 1020s
       log_alert "pause of $queue" 'The queue was paused' \
         "protoPayload.serviceName = \"cloudtasks.googleapis.com\" AND protoPayload.methodName : \".CloudTasks.PauseQueue\" AND protoPayload.resourceName =~ \"/locations/$region/queues/$queue\$\"" \
-        ERROR 604800s "Delayed messages and retries wait until you resume the queue, and can be lost after eight days. Close this incident after you resume the queue $queue. See docs/operations.md#late-delayed-messages."
+        ERROR 604800s "Delayed messages and retries wait until you resume the queue, and can be lost after eight days. Close this incident after you resume the queue $queue. See docs/incidents/pause.md#pause-the-delay-queues."
       alert "depth of $queue" 'The queue has more than 100000 tasks' "$tasks \"cloudtasks.googleapis.com/queue/depth\"" \
-        100000 300s ALIGN_MAX "The queue $queue has more tasks than expected. Check that it is not paused and that the republisher is running. See docs/operations.md#late-delayed-messages."
+        100000 300s ALIGN_MAX "The queue $queue has more tasks than expected. Check that it is not paused and that the republisher is running. See docs/incidents/late-delayed-messages.md."
       alert "lateness of $queue" 'More than 1% of tasks are dispatched over 60 s late' \
         "$tasks \"cloudtasks.googleapis.com/queue/task_attempt_delays\"" \
-        60000 300s ALIGN_PERCENTILE_99 "The queue $queue dispatches tasks late, so delayed messages are late. If many messages were due together, wait for the queue to drain, and spread their due times in future. More queues do not help messages that already wait. For steady traffic above 500 tasks a second, add a queue to the list in --queues of the script. The config file can add queues only with Terraform. See docs/operations.md#late-delayed-messages."
+        60000 300s ALIGN_PERCENTILE_99 "The queue $queue dispatches tasks late, so delayed messages are late. If many messages were due together, wait for the queue to drain, and spread their due times in future. More queues do not help messages that already wait. For steady traffic above 500 tasks a second, add a queue to the list in --queues of the script. The config file can add queues only with Terraform. See docs/incidents/late-delayed-messages.md."
     done
   fi
   module=$here/../terraform/modules/monitoring charts=''

@@ -65,8 +65,8 @@ const ANNOUNCED_CHANGES: readonly RegExp[] = [
   /\.(function|worker|web\["operate"]) GUARANTEES_SECRET_VERSIONS$/,
   // The waits for a new database and a new push account run once.
   /\.terraform_data\.(database\[0]|worker_push)$/,
-  // Two alerts describe the new limits.
-  /\.google_monitoring_alert_policy\.(log\["memory"]|pushes\[\S+]) content$/,
+  // The alerts link directly to their runbooks, and two alerts describe the new limits.
+  /\.google_monitoring_alert_policy\..+ content$/,
 ];
 
 /** The output of a `terraform_data` repeats its input, and the plan prints all of it if one key changes. */

@@ -33,6 +33,6 @@ resource "google_monitoring_alert_policy" "paused" {
 
   documentation {
     mime_type = "text/markdown"
-    content   = "Delayed messages and retries wait until you resume the queue, and can be lost after eight days. The log entry names the queue. Run `gcloud tasks queues resume QUEUE --location=${each.value.location} --project=${var.project_id}`, and close this incident. See docs/operations.md#late-delayed-messages."
+    content   = "Delayed messages and retries wait until you resume the queue, and can be lost after eight days. The log entry names the queue. Run `gcloud tasks queues resume QUEUE --location=${each.value.location} --project=${var.project_id}`, and close this incident. See docs/incidents/pause.md#pause-the-delay-queues."
   }
 }

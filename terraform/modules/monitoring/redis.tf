@@ -30,6 +30,6 @@ resource "google_monitoring_alert_policy" "redis_memory" {
 
   documentation {
     mime_type = "text/markdown"
-    content   = "When Redis is full, messages fail and can become dead letters. Raise `stores.redis.create.memoryGb` in the config file, or `memory_size_gb` in the store-redis module. Resizing briefly drops connections. See docs/operations.md#redis-memory."
+    content   = "When Redis is full, messages fail and can become dead letters. Raise `stores.redis.create.memoryGb` in the config file, or `memory_size_gb` in the store-redis module. Resizing briefly drops connections. See docs/incidents/redis-memory.md."
   }
 }
