@@ -33,6 +33,8 @@ export const changesPage = (): string =>
     ...warningRows(),
     '| `republisher.queues` | raise | A delayed message that is redelivered during the change can arrive twice. | Give its consumer `once` first. |',
     '',
+    'After you add `latest`, waiting messages without a key or version run unchecked. So do existing recurring schedules, unless their time is the version.',
+    '',
     'Options that you pass in code are not compared. If you run Terraform yourself, `deploy --check-plan` finds the same edits.',
     '',
     '`npm run generate` writes this page from the [config model](../../shared/src/config/changes.ts).',
