@@ -4,14 +4,8 @@ import type { DescribedFunction, Description } from '../core/description.ts';
 import { serviceOf } from '../core/services.ts';
 import { type Cell, type Link, link, type Table, type Values, type View } from '../core/view.ts';
 import { MAX_UNFOLDED } from '../core/many-consumers.ts';
-import {
-  backlogText,
-  laggingOf,
-  type OutputBacklog,
-  type OutputSubscription,
-  shortNameOf,
-  waitingTable,
-} from './output-subscriptions.ts';
+import { laggingOf, type OutputBacklog, type OutputSubscription, shortNameOf } from '../core/outputs.ts';
+import { backlogText, waitingTable } from './output-subscriptions.ts';
 import { type Count, type Counts, countText } from './overview-counts.ts';
 
 export function routeOf(description: Description, consumerConfig: DescribedFunction) {

@@ -75,3 +75,16 @@ test('the command says so if it cannot check for a backlog', async () => {
   assert.equal(exitCode, 0);
   assert.match(printed, /could not check for a backlog.*No permission to read the metrics/);
 });
+
+test("the command names a backlog that waits for the user's own program", async () => {
+  const world = erasureWorld();
+  const { cloud, clock } = world.desk;
+  const { read } = cloud;
+  const subscriptions = ['invoices', 'audit'].map((id) => `projects/p/subscriptions/${id}`);
+  cloud.read = async (kind, name) =>
+    kind === 'subscriptions' && name.endsWith('/out') ? { subscriptions } : read(kind, name);
+  cloud.series = async (_series, name) => [[clock.now(), name.endsWith('/invoices') ? 3_600 : 0]];
+  const { exitCode, printed } = await world.command(ERASE);
+  assert.equal(exitCode, 0);
+  assert.match(printed, /wait for your own programs in invoices, and may/);
+});

@@ -5,6 +5,7 @@ import { hashOf } from '../../core/hash.ts';
 import type { Message } from '../../core/message.ts';
 import type { PayloadRef } from '../../payload/payload-store.ts';
 import { describeBacklogs } from '../blind-spots/blind-spots.ts';
+import { laggingOf, readOutputs } from '../core/outputs.ts';
 import { idOf } from '../core/deployment.ts';
 import { parseInput } from '../../core/parameters.ts';
 import { type Scan, startScan } from '../core/scan.ts';
@@ -179,6 +180,12 @@ export async function* searchEverywhere(request: Omit<DryRun, 'locations'>): Asy
   for (const text of warnings) yield unread('backlog', text);
   // No erasure reaches a backlog, so missing metrics leave nothing unerased that could have been erased.
   if (errors.length > 0) addRemark(`Desk could not check for a backlog. ${textOf(errors[0])}`);
+  // This does not fail the erasure, because a nightly reader always has a backlog.
+  const waiting = laggingOf((await readOutputs(desk, desk.description.functions)).outputBacklogs);
+  if (waiting.length > 0)
+    addRemark(
+      `Messages wait for your own programs in ${waiting.map(({ subscription }) => subscription).join(', ')}, and may include those to erase. Your programs will still receive them, so erase their own records after those backlogs have drained.`,
+    );
   for (const place of PLACES)
     for (const source of place.sources(desk))
       yield* guard(place.plural, source, (scan) => searchPlace(run, place, source, scan));
