@@ -31,21 +31,20 @@ export type ToolkitProfile = Readonly<{
   /** The absolute path of the saga definitions. */
   sagas: string;
   keepDeadLetters: boolean;
-  /**
-   * Whether push subscriptions get a retry policy. With a policy, Google's emulator (0.8.20) stops pushing a message
-   * after it has failed for a few seconds. Without one, it retries every second.
-   */
-  hasRetryPolicy: boolean;
+  /** Whether Pub/Sub runs on Google's emulator. */
+  isGoogleEmulator: boolean;
   /** The variables that select the claim store of `dedup` and `pipeline`. */
   claimStore: Readonly<Record<string, string>>;
 }>;
 
 export function toolkitTopology(profile: ToolkitProfile): LocalTopology {
-  const { keepDeadLetters, hasRetryPolicy } = profile;
+  const { keepDeadLetters, isGoogleEmulator } = profile;
   const config = loadConfig(assetPath('toolkitConfig'));
   const derivedTopology = deriveTopology({ ...config, desk: keepDeadLetters }, RESOURCE_NAMING);
   const functions = derivedTopology.functions.map((each) => localFunction(each, profile));
-  const retry = hasRetryPolicy ? { retry: FAST_RETRY } : {};
+  // Google's emulator (0.8.20) rejects a retention above seven days. With a retry policy, it stops pushing a message that
+  // has failed for a few seconds. Without one, it retries every second.
+  const pushSettings = isGoogleEmulator ? { retentionSeconds: RETENTION_SECONDS } : { retry: FAST_RETRY };
   const deskSubscription = {
     ...pullSubscription(DEAD_LETTER_TOPIC, false),
     name: `${DEAD_LETTER_TOPIC}-desk`,
@@ -57,7 +56,7 @@ export function toolkitTopology(profile: ToolkitProfile): LocalTopology {
       .map(({ deadLetter: _policy, retry: _retry, ...pushSubscription }) => ({
         ...pushSubscription,
         name: subscriptionNameFor(pushSubscription.topic),
-        ...retry,
+        ...pushSettings,
       })),
     ...functions.flatMap(({ targets }) => targets).map((topic) => pullSubscription(topic, true)),
     pullSubscription(DEAD_LETTER_TOPIC, false),
@@ -68,7 +67,7 @@ export function toolkitTopology(profile: ToolkitProfile): LocalTopology {
     topics: derivedTopology.topics.filter(({ name }) => subscriptions.some(({ topic }) => topic === name)),
     subscriptions,
     changeSubscriptions: [],
-    deskSubscriptions: keepDeadLetters ? [{ ...deskSubscription, ...retry }] : [],
+    deskSubscriptions: keepDeadLetters ? [{ ...deskSubscription, ...pushSettings }] : [],
     functions,
     ...(republisher && { republisher: { ...republisher, variables: withoutLimits(republisher.variables) } }),
   };

@@ -112,7 +112,7 @@ async function startWithStores(
   const topology = toolkitTopology({
     sagas,
     keepDeadLetters,
-    hasRetryPolicy: options.official !== true && options.external?.pubsub === undefined,
+    isGoogleEmulator: options.official === true || options.external?.pubsub !== undefined,
     claimStore: { ...claimStore?.variables, ...claimStore?.secrets },
   });
   const unsavableReason = claimStore?.where ?? (database && 'the jobs are in Postgres');
