@@ -15,25 +15,31 @@ export type Task = Readonly<{
 /** The part of a job that a run selected. */
 export type Selected = Readonly<{ name: string; job: Job; files: readonly string[] }>;
 
-/** It exceeds the time that the `until` helper waits on a busy machine. */
-const TIMEOUT_MS = 300_000;
-const LONG_TIMEOUT_MS = 1_200_000;
-const FULL_TIMEOUT_MS = 7_200_000;
-/** It only stops hangs, and early enough that the gate still reports them. The runner's own test shortens it. */
-const PROCESS_TIMEOUT_MS = Number(process.env['TEST_PROCESS_TIMEOUT_MS'] ?? 1_500_000);
+/**
+ * These only stop hangs. `test` exceeds the time that the `until` helper waits on a busy machine. The gate's limits are
+ * short enough that it still reports a hang. In a release run, a check of many deployments gets a fraction of a core.
+ */
+const TIMEOUTS_MS = {
+  gate: { test: 300_000, longTest: 1_200_000, process: 1_500_000 },
+  release: { test: 300_000, longTest: 3_600_000, process: 4_200_000 },
+  full: { test: 7_200_000, longTest: 7_200_000, process: 43_200_000 },
+} as const;
+/** The runner's own test sets it. */
+const PROCESS_TIMEOUT_MS = process.env['TEST_PROCESS_TIMEOUT_MS'];
 
 export function planTasks(
   root: string,
   { name, job, files }: Selected,
   env: NodeJS.ProcessEnv,
-  isFull: boolean,
+  run: keyof typeof TIMEOUTS_MS,
 ): readonly Task[] {
+  const timeouts = TIMEOUTS_MS[name === 'quick' && run === 'release' ? 'gate' : run];
   const toTask = (unit: Unit, isLong: boolean): Task => ({
     job: name,
     unit,
     env,
-    timeoutMs: isFull ? FULL_TIMEOUT_MS : isLong ? LONG_TIMEOUT_MS : TIMEOUT_MS,
-    processTimeoutMs: isFull ? 6 * FULL_TIMEOUT_MS : PROCESS_TIMEOUT_MS,
+    timeoutMs: isLong ? timeouts.longTest : timeouts.test,
+    processTimeoutMs: Number(PROCESS_TIMEOUT_MS ?? timeouts.process),
     queue: job.schedule ?? (unit.kind === 'children' ? 'system' : 'background'),
   });
   const { checks = [], tests = [] } = Object.groupBy(files, (file) =>
