@@ -1,4 +1,5 @@
 /** How Pub/Sub retries the messages of a function or a subscriber. The deployments and `dev` take these values from here. */
+import { DEFAULT_MAX_ATTEMPTS, defaultWaitMs, MAX_RETRY_WAIT_MS } from '../core/retry-budget.ts';
 import type { FunctionKind } from './key.ts';
 
 const DAY_SECONDS = 86_400;
@@ -6,7 +7,10 @@ const DAY_SECONDS = 86_400;
 /** Pub/Sub's maximum. */
 export const MAX_RETENTION_SECONDS = 31 * DAY_SECONDS;
 
-export const RETRY_POLICY = { minimumBackoffSeconds: 10, maximumBackoffSeconds: 600 } as const;
+export const RETRY_POLICY = {
+  minimumBackoffSeconds: defaultWaitMs(1) / 1_000,
+  maximumBackoffSeconds: MAX_RETRY_WAIT_MS / 1_000,
+} as const;
 
 export type DeliveryLimits = Readonly<{
   retentionSeconds: number;
@@ -21,5 +25,5 @@ export type DeliveryLimits = Readonly<{
  */
 export const deliveryLimitsOf = (kind: FunctionKind | 'subscriber'): DeliveryLimits =>
   kind === 'subscriber' || kind === 'saga'
-    ? { retentionSeconds: 7 * DAY_SECONDS, maxDeliveryAttempts: 100 }
+    ? { retentionSeconds: 7 * DAY_SECONDS, maxDeliveryAttempts: DEFAULT_MAX_ATTEMPTS }
     : { retentionSeconds: MAX_RETENTION_SECONDS };

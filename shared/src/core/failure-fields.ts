@@ -4,6 +4,7 @@ import { innerErrors, MAX_ERRORS } from './error-text.ts';
 import {
   codeOf,
   ConfigError,
+  countsAsAttempt,
   EndpointError,
   faultOf,
   libraryCodeOf,
@@ -59,7 +60,7 @@ function stacksOf(error: unknown): readonly string[] {
 
 /** The cause of an outage or of invalid data comes from one of the library's clients or parsers. */
 const canWrapUserError = (error: unknown): boolean =>
-  ['message', 'process'].includes(faultOf(error)) && codeOf(error) !== 'INVALID_DATA';
+  (countsAsAttempt(error) || faultOf(error) === 'process') && codeOf(error) !== 'INVALID_DATA';
 
 function maskedStack(error: Error, isCause: boolean): string {
   // A quoted value can have lines that look like frames, so the message is removed first.

@@ -26,3 +26,11 @@ export const defaultWaitMs = (failures: number): number =>
  */
 export const minWaitMs = (failures: number): number =>
   failures < PROMPT_ATTEMPTS ? 0 : defaultWaitMs(failures - PROMPT_ATTEMPTS + 1);
+
+/** The sum of the waits after the failures from `first` up to, but not including, `end`. */
+export function totalWaitMs(first: number, end: number, waitMs = defaultWaitMs): number {
+  let totalMs = 0;
+  for (let failures = first; failures < Math.min(end, first + DEFAULT_MAX_ATTEMPTS); failures += 1)
+    totalMs += waitMs(failures);
+  return totalMs;
+}

@@ -4,7 +4,7 @@
  */
 import { isSpanContextValid, type Span, type SpanContext, SpanKind } from '@opentelemetry/api';
 import type { Clock } from '../core/clock.ts';
-import { faultOf } from '../core/errors.ts';
+import { countsAsAttempt, faultOf } from '../core/errors.ts';
 import type { Context, Handler } from '../core/handler.ts';
 import type { ListedMessage } from '../core/list-handler.ts';
 import { type Log, withFields } from '../core/log.ts';
@@ -213,7 +213,7 @@ function recordOutcome(span: Span, capability: Capability, consumer: string, out
 function recordFault(consumer: string, outcome: Outcome): void {
   if (outcome.kind === 'ack') return;
   const fault = faultOf(outcome.error);
-  if (fault === 'message' || fault === 'process') return;
+  if (countsAsAttempt(outcome.error) || fault === 'process') return;
   count('faults', {
     [ATTR.consumer]: consumer,
     [ATTR.fault]: fault,
