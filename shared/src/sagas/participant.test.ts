@@ -309,10 +309,10 @@ test("a step's returned outcome is the command's outcome, and its writes are dis
   assert.deepEqual(await Promise.all([3, 2, 1].map((run) => ground.read(`account-${run}`))), [0, 0, 1]);
 });
 
-test('a call or a refund that returns a permanent failure is a dead letter', async () => {
-  const results = [new Response(null, { status: 402 }), done()];
+test('a failure that a call or a refund returns is the outcome of its command', async () => {
+  const results = [new Response(null, { status: 402 }), deadLetter('no'), done()];
   const { ask } = outside({ call: async () => results.shift(), refund: async () => deadLetter('no') });
   const kind = 'compensable';
-  assert.deepEqual([await ask({ kind }), await ask({ kind })], ['deadLetter', 'done']);
+  for (const expected of ['retry', 'deadLetter', 'done']) assert.equal(await ask({ kind }), expected);
   assert.equal(await ask({ kind, ...UNDO }), 'deadLetter');
 });
