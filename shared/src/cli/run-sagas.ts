@@ -2,7 +2,7 @@
 import { PermanentError } from '../core/errors.ts';
 import type { SettledOutcome } from '../sagas/operations.ts';
 import type { CallAnswer, SagaListOptions, Sagas } from '../sagas/sagas.ts';
-import { type SagaStepView, type SagaView, stepNote } from '../sagas/view.ts';
+import { describeUnanswered, type SagaStepView, type SagaView, stepNote } from '../sagas/view.ts';
 import { formatColumns, type CommandOutput, escapeForTerminal } from './usage.ts';
 
 type SagaCall = Readonly<{ saga: string; id: string; call?: string }>;
@@ -102,6 +102,7 @@ function detailLines(view: SagaView): readonly string[] {
       ['STEP', 'KIND', 'STATUS', 'ATTEMPT', 'SENT', ''],
       ...view.steps.map((step) => stepRow(step, step.problem ?? stepNote(view, step) ?? '')),
     ]),
+    ...describeUnanswered(view),
     '',
     ...history.map(({ atMs, event, answer }) =>
       [new Date(atMs).toISOString(), escapeForTerminal(event), answer]

@@ -22,7 +22,12 @@ const placeOrder = defineSaga<Order>('place-order', { version: 1, deadline: '10m
     replied: (order, { limit }: { limit: number }) => ({ ...order, limit }),
     replyTimeout: '10s',
   })
-  .pivot('charge', { topic: 'payments', do: ({ id, limit }) => ({ id, limit }), replyTimeout: '30s' })
+  .pivot('charge', {
+    topic: 'payments',
+    do: ({ id, limit }) => ({ id, limit }),
+    replyTimeout: '30s',
+    maxAttempts: 3,
+  })
   .retriable('ship', { topic: 'shipping', do: body, replyTimeout: '5m' });
 
 /** A saga without a pivot: one step, then three parallel steps, then a retriable step. */

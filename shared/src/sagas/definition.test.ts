@@ -37,7 +37,7 @@ test("a definition's plan lists its steps in order, with their kinds, groups and
   );
   const [, credit, courier] = placeOrder.plan;
   assert.deepEqual([credit?.timeoutMs, credit?.attempts], [10_000, 2]);
-  assert.deepEqual([courier?.timeoutMs, courier?.attempts], [60_000, 3]);
+  assert.deepEqual([courier?.timeoutMs, courier?.attempts], [60_000, 100]);
   assert.deepEqual(
     [placeOrder.name, placeOrder.version, placeOrder.deadlineMs],
     ['place-order', 3, 1_800_000],

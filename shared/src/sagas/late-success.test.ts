@@ -7,7 +7,7 @@ import { isParked, problemsOf } from './instance.ts';
 import type { SettledOutcome } from './operations.ts';
 import { stepNote, viewOf } from './view.ts';
 
-const charge = { topic: 'payments', do: () => ({}) };
+const charge = { topic: 'payments', do: () => ({}), maxAttempts: 3 };
 const saga = defineSaga('order', { version: 1 });
 const withPivot = saga.pivot('charge', charge);
 const withUndo = saga.compensable('charge', { ...charge, undo: (_data, reply) => reply });

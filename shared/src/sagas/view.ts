@@ -10,6 +10,7 @@ import {
   type StepKind,
   type StepStatus,
   stepOf,
+  UNANSWERED,
   wasSettledAs,
 } from './instance.ts';
 import { parsePrintableJson } from './json.ts';
@@ -40,7 +41,7 @@ export type SagaView = Readonly<{
   version: number;
   state: SagaState;
   isEnded: boolean;
-  /** Whether the instance needs an operator. The orchestrator keeps retrying it. */
+  /** Whether the instance needs an operator's attention. It is still retried, and continues if a retry succeeds. */
   isParked: boolean;
   problems: readonly string[];
   /** Whether the deadline passed after the point of no return. */
@@ -81,6 +82,15 @@ export function stepNote({ reason = '', history }: SagaView, step: SagaStepView)
   if (wasSettledAs(history, name, 'refused')) return 'settled as refused';
   return isAbortedByReply(reason, name) && reason !== `${name}: withdrawn` ? 'rejected' : 'withdrawn';
 }
+
+/** Explains each step that is parked only because its reply is overdue, for the command line and Desk. */
+export const describeUnanswered = ({ steps }: SagaView): readonly string[] =>
+  steps
+    .filter(({ problem }) => problem === UNANSWERED)
+    .map(
+      ({ name }) =>
+        `Step ${name} has not replied, and is still retried. The saga continues by itself after a reply. Check the participant's log and backlog.`,
+    );
 
 export function viewOf(storedInstance: Instance): SagaView {
   const instance = decodeWithdrawals(storedInstance);

@@ -7,6 +7,7 @@ import { byDepth } from '#shared/fixtures/depth.ts';
 import * as Harness from '#shared/fixtures/saga-harness.ts';
 import type { Ground } from '#shared/fixtures/saga-stores.ts';
 import { defineSaga, type SagaDefinition } from '#shared/sagas/definition.ts';
+import type * as Definition from '#shared/sagas/definition.ts';
 import { isEnded, problemsOf } from '#shared/sagas/instance.ts';
 import type * as FirestoreInbox from '#shared/inbox/firestore/index.ts';
 import type * as FirestoreSagas from '#shared/sagas/firestore/index.ts';
@@ -22,6 +23,7 @@ import { postgresGround } from './postgres-ground.ts';
 const root = checkOutRelease(PREVIOUS.commit, ['shared/src', 'shared/package.json']);
 const importReleased = <Module>(path: string): Promise<Module> => import(join(root, 'shared/src', path));
 const released = await importReleased<typeof Harness>('fixtures/saga-harness.ts');
+const releasedDefinition = await importReleased<typeof Definition>('sagas/definition.ts');
 
 const BITS = byDepth(3, 5);
 
@@ -93,10 +95,62 @@ async function compensate<Tx>(
   return undos;
 }
 
+/** Starts a saga with default options whose participant is down. `tick` fires its timer in one of the releases. */
+async function startInOutage<Tx>({ current, previous }: Grounds<Tx>, starter: 'current' | 'previous') {
+  const id = randomUUID();
+  const [order, oldOrder] = [defineSaga, releasedDefinition.defineSaga].map((define) =>
+    define<Trip>('order', { version: 1 }).compensable('stock', step('stock')),
+  );
+  const play = Harness.stage(current, [order!]);
+  const releases = { current: play, previous: released.stage(previous, [oldOrder!], play.consumer) };
+  const runIn = async (release: typeof starter, work: (stage: typeof play) => Promise<unknown>) => {
+    const stage = releases[release];
+    if (stage !== play) stage.posted.push(...play.posted.splice(0));
+    await work(stage);
+    if (stage !== play) play.posted.push(...stage.posted.splice(0));
+    return play.instance('order', id);
+  };
+  play.start(order!, id);
+  await runIn(starter, (stage) => stage.deliver('start'));
+  return {
+    waiting: play.waiting,
+    tick: (release: typeof starter) =>
+      runIn(release, async (stage) => {
+        // A timer can fire just before the step is due, and then only sets the next timer.
+        const sentCount = stage.waiting().length;
+        while (stage.waiting().length === sentCount) await stage.tick();
+      }),
+    recover: (release: typeof starter) => runIn(release, (stage) => stage.flow()),
+    effect: () => play.effect('stock', id),
+  };
+}
+
 function mixedReleases<Tx>(open: () => Promise<Grounds<Tx>>): void {
   let grounds: Grounds<Tx>;
   before(async () => void (grounds = await open()));
   after(() => grounds.current.close());
+
+  test('a saga of the previous release keeps its three attempts, and is then compensated', async () => {
+    const order = await startInOutage(grounds, 'previous');
+    for (const release of ['current', 'previous', 'current'] as const) await order.tick(release);
+    assert.deepEqual(order.waiting(), ['do stock #1', 'do stock #2', 'do stock #3', 'withdraw stock #1']);
+    assert.deepEqual([(await order.recover('current')).state, await order.effect()], ['compensated', 0]);
+  });
+
+  for (const [starter, ticks] of [
+    ['previous', 2],
+    ['current', 12],
+  ] as const) {
+    for (const finisher of ['current', 'previous'] as const) {
+      test(`the ${finisher} release completes a saga of the ${starter} release after ${ticks} resends`, async () => {
+        const order = await startInOutage(grounds, starter);
+        for (let tick = 1; tick < ticks; tick += 1) await order.tick(tick % 2 ? 'current' : 'previous');
+        const problems = problemsOf(await order.tick('previous'));
+        assert.deepEqual(problems, starter === 'current' ? ['stock: UNANSWERED'] : []);
+        assert.deepEqual([(await order.recover(finisher)).state, await order.effect()], ['completed', 1]);
+      });
+    }
+  }
 
   for (const reply of ['late', 'lost'] as const) {
     test(`this tree undoes a step of the previous release with its ${reply} reply`, async () => {

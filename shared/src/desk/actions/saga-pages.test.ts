@@ -50,6 +50,15 @@ test("a parked instance's page links to its participant's dead letters", async (
   );
 });
 
+test("an unanswered step's page says that the saga continues by itself, until the step replies", async () => {
+  const { sagas, show } = await withSilentParticipant();
+  const note = /Step flight has not replied, and is still retried/;
+  assert.match(JSON.stringify((await show()).view), note);
+  await sagas.deliver('do flight #1');
+  await sagas.deliver('flight done');
+  assert.doesNotMatch(JSON.stringify((await show()).view), note);
+});
+
 test("the overview and the instance's page show a late success until its step is settled as undone", async () => {
   const { ask, run, sagas, show, linksOfPage } = await withSilentParticipant();
   const overview = async () => JSON.stringify(await ask('overview'));

@@ -2,7 +2,7 @@
 import { optionError } from '../../core/errors.ts';
 import { awaitedActionOf, hasLateSuccess } from '../../sagas/instance.ts';
 import { SAGA_TIMES } from '../../sagas/saga-store.ts';
-import { type SagaStepView, type SagaView, stepNote } from '../../sagas/view.ts';
+import { describeUnanswered, type SagaStepView, type SagaView, stepNote } from '../../sagas/view.ts';
 import { type Action, action, canSeeData } from '../core/action.ts';
 import { CONSUMER_PARAMETER, consumerLinks } from '../core/consumers.ts';
 import { idOf } from '../core/deployment.ts';
@@ -181,7 +181,7 @@ const lateSuccessWarning = ({ name }: SagaStepView): Block => ({
   },
 });
 
-/** A participant that fails sends no reply, so only its dead letters have the error. */
+/** A participant that fails sends no reply, so only its log and its dead letters have the error. */
 function findParticipants({ description }: Desk, { steps }: SagaView): readonly string[] {
   const topics = steps
     .filter((step) => step.problem !== undefined && awaitedActionOf(step) !== undefined)
@@ -232,6 +232,7 @@ const showAction = action({
       ],
     },
     ...instance.steps.filter(hasLateSuccess).map(lateSuccessWarning),
+    ...describeUnanswered(instance).map((text): Block => ({ kind: 'text', text })),
     changeLinks(consumer, instance),
     links(
       ...participants.map((participant) =>
