@@ -3,7 +3,8 @@
  * continues that work.
  *
  * The recorder runs `write` with an earlier release of the library. The tests run both functions with the current
- * library. Import the library only by its public entry points, because the recorder redirects them to the release.
+ * library. Import the library only by its public entry points or with `importSource`, because the recorder redirects
+ * them to the release.
  */
 import {
   ack,
@@ -144,3 +145,7 @@ export function collectInto(handled: string[]): Handler {
     return ack();
   };
 }
+
+/** Imports a file of `shared/src` that has no entry point, from the release that runs the scenario. */
+export const importSource = <Module>(path: string): Promise<Module> =>
+  import(new URL(`../${path}`, import.meta.resolve('pubsub-guarantees')).href) as Promise<Module>;

@@ -23,10 +23,13 @@ import { appScenario, provisionalTimesScenario, transactionsScenario } from '../
 import { cancelledDelaysScenario } from '../scenarios/cancelled-delays.ts';
 import { claimsScenario, inboxScenario } from '../scenarios/claims.ts';
 import {
+  discardedRetryScenario,
   emptyIdsScenario,
+  erasurePlanScenario,
   erasureScenario,
   forcedSkipScenario,
   renamedRetryScenario,
+  replacedDataScenario,
 } from '../scenarios/corrections.ts';
 import { delaysScenario, recurringScenario, scheduleTiesScenario } from '../scenarios/delays.ts';
 import {
@@ -37,6 +40,7 @@ import {
   listedErrorsScenario,
   throttledPlanScenario,
 } from '../scenarios/desk.ts';
+import { erasedNumbersScenario, erasedPayloadsScenario, erasedRowsScenario } from '../scenarios/erased.ts';
 import { extendedBatchScenario } from '../scenarios/extended-batch.ts';
 import {
   openFirestoreThrottle,
@@ -44,6 +48,8 @@ import {
   throttledMessagesScenario,
   throttleScenario,
 } from '../scenarios/flow-control.ts';
+import { openingsScenario, receiptPagesScenario } from '../scenarios/long-streams.ts';
+import { laterStartsScenario, noticesScenario } from '../scenarios/notices.ts';
 import { outboxScenario, shardedBoundScenario } from '../scenarios/outbox.ts';
 import {
   debounceRetriesScenario,
@@ -60,7 +66,12 @@ import {
   uncheckedWaitsScenario,
 } from '../scenarios/returns.ts';
 import { runOnceScenario } from '../scenarios/run-once.ts';
-import { sagasScenario, tracesScenario, withdrawalsScenario } from '../scenarios/sagas.ts';
+import {
+  lateSuccessScenario,
+  sagasScenario,
+  tracesScenario,
+  withdrawalsScenario,
+} from '../scenarios/sagas.ts';
 import {
   busyCountersScenario,
   countersScenario,
@@ -197,6 +208,17 @@ export function firestoreBackend(): Backend<Stores> {
       withdrawalsScenario<Transaction>(),
       forcedSkipScenario,
       shardedBoundScenario,
+      noticesScenario,
+      laterStartsScenario,
+      erasedNumbersScenario,
+      erasedPayloadsScenario,
+      erasedRowsScenario<Transaction>(),
+      erasurePlanScenario,
+      discardedRetryScenario,
+      replacedDataScenario,
+      receiptPagesScenario,
+      openingsScenario,
+      lateSuccessScenario<Transaction>(),
     ],
     open,
   };

@@ -16,6 +16,7 @@ import { migrateMongodbJobs, mongodbJobs } from 'pubsub-guarantees/jobs/mongodb'
 import { startMongodb } from '../../../../support/mongodb-server.ts';
 import { type Release, readRecording, recordScenarios, writeRecording } from '../recordings.ts';
 import type { Backend } from '../scenario.ts';
+import { failedJobsScenario } from '../scenarios/failed-jobs.ts';
 import { jobsScenario } from '../scenarios/jobs.ts';
 import { shiftTimes } from './shift-times.ts';
 
@@ -47,7 +48,7 @@ export function mongodbBackend(
   return {
     name: 'mongodb',
     extension: 'json',
-    scenarios: [jobsScenario<ClientSession>()],
+    scenarios: [jobsScenario<ClientSession>(), failedJobsScenario<ClientSession>()],
     async open(dump) {
       const db = client.db(`scenario_${(databases += 1)}`);
       await loadCollections(

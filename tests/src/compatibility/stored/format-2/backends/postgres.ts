@@ -32,10 +32,17 @@ import { type Release, readRecording, recordScenarios, writeRecording } from '..
 import { type Backend, PROJECT, type TransactionalStores } from '../scenario.ts';
 import { appJobsScenario, transactionsScenario } from '../scenarios/app.ts';
 import { claimsScenario, inboxScenario } from '../scenarios/claims.ts';
+import { erasedRowsScenario } from '../scenarios/erased.ts';
+import { failedJobsScenario } from '../scenarios/failed-jobs.ts';
 import { jobsScenario } from '../scenarios/jobs.ts';
 import { outboxScenario } from '../scenarios/outbox.ts';
 import { runOnceScenario } from '../scenarios/run-once.ts';
-import { sagasScenario, tracesScenario, withdrawalsScenario } from '../scenarios/sagas.ts';
+import {
+  lateSuccessScenario,
+  sagasScenario,
+  tracesScenario,
+  withdrawalsScenario,
+} from '../scenarios/sagas.ts';
 import { sqlJobsScenario, sqlOutboxScenario } from '../scenarios/sql.ts';
 import { shiftTimes } from './shift-times.ts';
 
@@ -130,6 +137,9 @@ export async function postgresBackend(
       transactionsScenario,
       appJobsScenario,
       withdrawalsScenario<PostgresTransaction>(),
+      erasedRowsScenario<PostgresTransaction>(),
+      failedJobsScenario<PostgresTransaction>(),
+      lateSuccessScenario<PostgresTransaction>(),
     ],
     async open(dump) {
       const address = { ...config, database: `scenario_${(databases += 1)}` };

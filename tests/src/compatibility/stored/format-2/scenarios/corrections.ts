@@ -142,3 +142,85 @@ export const forcedSkipScenario: Scenario<Stores> = {
     assert.deepEqual(handled, ['gap 2']);
   },
 };
+
+export const erasurePlanScenario: Scenario<Stores> = {
+  name: 'erasure-plan',
+  outcome: "a drafted plan of `erase` finds its customer's copy by the stored address",
+  sinceFormat: 19,
+
+  write: (stores, run) =>
+    withDesk(stores, run, async (desk) => {
+      await storeDeadLetter(desk, run, '1', 'a', { customer: 17 });
+      await storeDeadLetter(desk, run, '2', 'b', { customer: 18 });
+      await act(desk, 'erase', { where: ['body:/customer=17'] });
+    }),
+
+  resume: (stores, run) =>
+    withDesk(stores, run, async (desk) => {
+      await apply(desk, run, await findPlan(desk, 'draft'));
+      assert.deepEqual(await listKeys(desk, 'open'), ['b']);
+    }),
+};
+
+export const discardedRetryScenario: Scenario<Stores> = {
+  name: 'discarded-retry',
+  outcome: 'a plan that has sent a discarded dead letter reopens it if no result arrives',
+  sinceFormat: 19,
+
+  write: (stores, run) =>
+    withDesk(stores, run, async (desk) => {
+      for (const key of ['a', 'b']) await storeDeadLetter(desk, run, key, key, { key });
+      await apply(desk, run, await act(desk, 'dead-letters discard', { key: 'a' }));
+      const { id } = await act<Plan>(desk, 'dead-letters relaunch', {
+        consumer: CONSUMER,
+        state: 'discarded',
+      });
+
+      // The process stops after it has stored the item's receipt.
+      const stopped = Promise.withResolvers<void>();
+      const commit: Desk['records']['commit'] = async (writes) => {
+        const result = await desk.records.commit(writes);
+        if (!JSON.stringify(writes).includes('receipt')) return result;
+        stopped.resolve();
+        return new Promise(() => {});
+      };
+      const dying = {
+        ...desk,
+        clock: { ...desk.clock, monotonic: () => 0 },
+        records: { ...desk.records, commit },
+      };
+      await Promise.race([
+        stopped.promise,
+        act(dying, 'plans apply', { id, reason: 'Discarded by mistake' }),
+      ]);
+      assert.deepEqual(run.publisher.published.map(textOf), ['{"key":"a"}']);
+    }),
+
+  resume: (stores, run) =>
+    withDesk(stores, run, async (desk) => {
+      assert.partialDeepStrictEqual(await sweepPlans(desk, run.context()), { due: 1, done: 1, failed: 0 });
+      assert.deepEqual(run.publisher.published, []);
+      assert.deepEqual(await listKeys(desk, 'open'), ['a', 'b']);
+    }),
+};
+
+export const replacedDataScenario: Scenario<Stores> = {
+  name: 'replaced-data',
+  outcome: 'the erasure of a dead letter includes the copy in which an operator has replaced its data',
+  sinceFormat: 19,
+
+  write: (stores, run) =>
+    withDesk(stores, run, async (desk) => {
+      await storeDeadLetter(desk, run, '1', 'a', { customer: 17 });
+      const { deadLetters } = await act<{ deadLetters: { id: string }[] }>(desk, 'dead-letters list');
+      await act(desk, 'dead-letters fix', { id: deadLetters[0]?.id, data: btoa('{"customerId":17}') });
+    }),
+
+  resume: (stores, run) =>
+    withDesk(stores, run, async (desk) => {
+      const listBoth = async () => [await listKeys(desk, 'discarded'), await listKeys(desk, 'relaunched')];
+      assert.deepEqual(await listBoth(), [['a'], ['a']]);
+      await apply(desk, run, await act(desk, 'dead-letters erase', { where: ['body:/customer=17'] }));
+      assert.deepEqual(await listBoth(), [[], []]);
+    }),
+};

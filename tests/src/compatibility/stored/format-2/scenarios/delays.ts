@@ -9,14 +9,14 @@ import { firestoreLedger } from 'pubsub-guarantees/schedules/firestore';
 import type { Task } from 'pubsub-guarantees/tasks';
 import { CONSUMER, message, type Run, type Scenario, SOURCE, textOf, topic } from '../scenario.ts';
 
-type Stores = Readonly<{ firestore: Firestore; advance(milliseconds: number): void }>;
+export type Stores = Readonly<{ firestore: Firestore; advance(milliseconds: number): void }>;
 
 const TOPIC = topic('events');
 const DAY_MS = 86_400_000;
 /** Too large for the task, so it goes to the payload store. */
 const LARGE = 'large '.repeat(250);
 
-function connect(
+export function connect(
   { firestore }: Stores,
   run: Run,
   publisher: Pick<Run['publisher'], 'publish'> = run.publisher,

@@ -9,6 +9,7 @@ import {
   outsideParticipant,
   participant,
   refused,
+  type SagaDefinition,
   sagas,
   sagaTraces,
   sweepSagas,
@@ -18,17 +19,17 @@ import { event, message, type Run, type Scenario, type TransactionalStores, topi
 
 const SAGAS = topic('sagas');
 
-const defineOrder = () =>
+const defineOrder = (charge: Readonly<{ replied?: () => never }> = {}) =>
   defineSaga<{ total: number }>('order', { version: 1, deadline: '1d' })
     .compensable('reserve', { topic: topic('stock'), do: (data) => data, undo: (_data, reply) => reply })
-    .pivot('charge', { topic: topic('payments'), do: (data) => data });
+    .pivot('charge', { topic: topic('payments'), do: (data) => data, ...charge });
 
 /** Returns a function that delivers a message to the orchestrator or to a participant. */
 function connect<Tx>(
   stores: TransactionalStores<Tx>,
   run: Run,
   effects: string[],
-  hang?: () => Promise<never>,
+  { hang, order = defineOrder() }: Readonly<{ hang?: () => Promise<never>; order?: SagaDefinition }> = {},
 ) {
   const { clock, publisher } = run;
   const transactional = inbox(stores.inbox, { clock, publisher });
@@ -60,7 +61,7 @@ function connect<Tx>(
     },
   });
   const handlers: Readonly<Record<string, Handler>> = {
-    sagas: transactional(orchestrator(stores.sagas, [defineOrder()], { topic: SAGAS })),
+    sagas: transactional(orchestrator(stores.sagas, [order], { topic: SAGAS })),
     stock: transactional(stock),
     payments,
   };
@@ -96,7 +97,7 @@ export function sagasScenario<Tx>(): Scenario<TransactionalStores<Tx>> {
       await start('reply-lost', 2);
       await start('declined', 3);
       const charge = await start('charging', 3);
-      await run.interrupt((hang) => connect(stores, run, [], hang)(charge));
+      await run.interrupt((hang) => connect(stores, run, [], { hang })(charge));
     },
 
     async resume(stores, run, { messages }) {
@@ -207,6 +208,49 @@ export function withdrawalsScenario<Tx>(): Scenario<TransactionalStores<Tx>> {
       assert.deepEqual(effects, ['release canceled {"shelf":7} after {"shelf":7}']);
       const listed = await sagas(stores.sagas, { consumer: 'sagas', topic: SAGAS, publisher, clock }).list();
       assert.partialDeepStrictEqual(listed.sagas, [{ id: 'canceled', state: 'compensated' }]);
+    },
+  };
+}
+
+export function lateSuccessScenario<Tx>(): Scenario<TransactionalStores<Tx>> {
+  function operatorOf(stores: TransactionalStores<Tx>, run: Run) {
+    const deliver = connect(stores, run, []);
+    const publisher = { publish: (sent: OutgoingMessage) => deliver(sent).then(() => '1') };
+    return sagas(stores.sagas, { consumer: 'sagas', topic: SAGAS, publisher, clock: run.clock });
+  }
+
+  return {
+    name: 'late-success',
+    outcome:
+      'a pivot that succeeded after it was settled as refused keeps its saga parked until it is settled again',
+    sinceFormat: 19,
+
+    // A bug in `replied` parks the saga. The participant replies again after an operator has settled the step.
+    async write(stores, run) {
+      const { published } = run.publisher;
+      const order = defineOrder({ replied: () => assert.fail('The reply has no receipt.') });
+      const deliver = connect(stores, run, [], { order });
+      const operator = operatorOf(stores, run);
+      await deliver(order.start('late', { total: 5 }, { topic: SAGAS }));
+      for (let count = 0; count < 3; count += 1) await deliver(lastOf(published));
+      const success = lastOf(published);
+      await deliver(success);
+      await operator.settle('order', 'late', 'charge', {
+        outcome: 'refused',
+        reason: 'No charge was found.',
+      });
+      // The undo of the first step, and its reply.
+      for (let count = 0; count < 2; count += 1) await deliver(lastOf(published));
+      await deliver({ ...success, attributes: { ...success.attributes, dedupId: 'second reply' } });
+    },
+
+    async resume(stores, run) {
+      const operator = operatorOf(stores, run);
+      const parked = (await operator.list({ parked: true })).sagas;
+      assert.partialDeepStrictEqual(parked, [{ id: 'late', state: 'compensating' }]);
+      assert.match(String(parked[0]?.problems), /^charge: LATE_SUCCESS/);
+      await operator.settle('order', 'late', 'charge', { outcome: 'undone', reason: 'Refunded by hand.' });
+      assert.partialDeepStrictEqual((await operator.list()).sagas, [{ id: 'late', state: 'compensated' }]);
     },
   };
 }

@@ -5,8 +5,10 @@ import { ack, guarded, type Handler, type Publisher, retry, silent } from 'pubsu
 import { deadLettering } from 'pubsub-guarantees/dead-letters';
 import { delay, republish, retryLater } from 'pubsub-guarantees/delay';
 import { firestoreLedger } from 'pubsub-guarantees/schedules/firestore';
+import type * as CanceledRetries from '#shared/delay/canceled-retries.ts';
 import {
   collectInto,
+  importSource,
   message,
   PROJECT,
   type Run,
@@ -88,8 +90,7 @@ export const pipelineReturnsScenario: Scenario<Stores> = {
 
 async function subscriber({ firestore }: Stores, run: Run, handler: Handler): Promise<Handler> {
   // Only `guarantees()` exposes this stage, and it needs a queue on a server.
-  const source = new URL('../delay/canceled-retries.ts', import.meta.resolve('pubsub-guarantees'));
-  const { withCanceledRetries } = await import(source.href);
+  const { withCanceledRetries } = await importSource<typeof CanceledRetries>('delay/canceled-retries.ts');
   const { clock, queue } = run;
   const ledger = firestoreLedger(firestore, { clock });
   return guard(run, handler, {

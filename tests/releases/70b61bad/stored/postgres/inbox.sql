@@ -1,0 +1,15 @@
+SELECT pg_catalog.set_config('search_path', '', false);
+SET check_function_bodies = false;
+
+INSERT INTO inbox.inbox_message (key, v, state, owner, fingerprint, message_id, lease_ms, retention_ms, nonce, since_ms, expires_ms, revision) VALUES ('3Tnnq43CcuFNP2mlZTE1RwiNPgTsRrEw6uGdnCgNLSM', 1, 1, 'a15ca938-2f86-4967-9776-6ebb3e8f1806', 'QhpLvMheOe2OswWz23f5K1glAbUL9gWw3QLC7TB4c-c', 'done', 30000, 691200000, 0, 1799566309921, 1800261109909, 1799566308532219);
+INSERT INTO inbox.inbox_message (key, v, state, owner, fingerprint, message_id, lease_ms, retention_ms, nonce, since_ms, expires_ms, revision) VALUES ('G_ZK5OfrnFq_Ogsfs1Jzw2gjzg20lqn9IeGYMRyYVs4', 1, 1, '0fe4011c-2432-46b3-91c1-ebccb10d78c4', '_jv4pPQnSbfAJx03mFUe-8jAojhsbUFxGtN2v4Ts5Ak', 'committed', 30000, 691200000, 0, 1799566309938, 1800261109935, 1799566308532221);
+INSERT INTO inbox.inbox_message (key, v, state, owner, fingerprint, message_id, lease_ms, retention_ms, nonce, since_ms, expires_ms, revision) VALUES ('HsfXKXx2J4jR-bFS09WzgaYtFR5YF5QMSNXg72cAimw', 1, 0, '6a281ded-de95-47d8-88a9-0cd429f2da21', 'x9iWLXrD3sfT1bHyYAIjK7iKaG3argUcGd2kQflvxfI', 'uncommitted', 30000, 691200000, 0, 1799566309942, 1800261109942, 1799566308532222);
+
+INSERT INTO outbox.outbox_row (id, topic, message, key, epoch, number, after, payload, slot_group, slot_count, shard, state, created_ms, due_ms, owner, until_ms, attempts, next_try_ms, failure, sent_ms, version) VALUES ('G_ZK5OfrnFq_Ogsfs1Jzw2gjzg20lqn9IeGYMRyYVs4.62t4tFUVIh.000000', 'projects/test-project/topics/events', '\x01000000ab7b226964223a22475f5a4b354f66726e46715f4f67736673314a7a7732676a7a6732306c716e39496547594d5279595673342e363274347446555649682e303030303030222c227075626c69736854696d654d73223a313739393536363330393933372c2261747472696275746573223a7b2264656475704964223a2247335478666677503932584d4f6e78595f706d684c7a6e5a4d48684d394e444e736a7633322d56554c7573227d7d6669727374', NULL, NULL, NULL, NULL, NULL, 'G_ZK5OfrnFq_Ogsfs1Jzw2gjzg20lqn9IeGYMRyYVs4.62t4tFUVIh', 2, 3, 0, 1799566309940, 1799566309940, 'writer/0fe4011c-2432-46b3-91c1-ebccb10d78c4', 1799566339940, 0, 0, NULL, NULL, 2);
+INSERT INTO outbox.outbox_row (id, topic, message, key, epoch, number, after, payload, slot_group, slot_count, shard, state, created_ms, due_ms, owner, until_ms, attempts, next_try_ms, failure, sent_ms, version) VALUES ('G_ZK5OfrnFq_Ogsfs1Jzw2gjzg20lqn9IeGYMRyYVs4.62t4tFUVIh.000001', 'projects/test-project/topics/events', '\x01000000ab7b226964223a22475f5a4b354f66726e46715f4f67736673314a7a7732676a7a6732306c716e39496547594d5279595673342e363274347446555649682e303030303031222c227075626c69736854696d654d73223a313739393536363330393933372c2261747472696275746573223a7b2264656475704964223a226c48534762547548384a2d4f427544347a6e424f56357467355f796b7a656c4e6d75326959343649353077227d7d7365636f6e64', NULL, NULL, NULL, NULL, NULL, 'G_ZK5OfrnFq_Ogsfs1Jzw2gjzg20lqn9IeGYMRyYVs4.62t4tFUVIh', 2, 3, 0, 1799566309940, NULL, NULL, 0, 0, 0, NULL, NULL, 3);
+
+SELECT pg_catalog.setval('inbox.inbox_revision', 1799566308532222, true);
+
+SELECT pg_catalog.setval('jobs.job_id_seq', 1, false);
+
+SELECT pg_catalog.setval('outbox.outbox_write', 3, true);

@@ -1,0 +1,28 @@
+SELECT pg_catalog.set_config('search_path', '', false);
+SET check_function_bodies = false;
+
+INSERT INTO jobs.job (id, v, role, kind, payload, key, state, priority, run_at, attempts, crashes, max_attempts, token, owner, call, claimed_at, lease_until, cancel_asked, error, traceparent, created_at, limit_key, uncounted_failures) OVERRIDING SYSTEM VALUE VALUES (4, 1, 'mail', 'crashed', '{"for": "crashed"}', NULL, 1, 5, '2027-01-10 07:31:51.673634+00', 1, 0, 3, 1799566311805490, '5ec33e03-e906-444c-9e48-415fe67ee702', 1, '2027-01-10 07:31:51.805491+00', '2027-01-10 07:32:21.805491+00', false, NULL, NULL, '2027-01-10 07:31:51.673634+00', NULL, 0);
+INSERT INTO jobs.job (id, v, role, kind, payload, key, state, priority, run_at, attempts, crashes, max_attempts, token, owner, call, claimed_at, lease_until, cancel_asked, error, traceparent, created_at, limit_key, uncounted_failures) OVERRIDING SYSTEM VALUE VALUES (2, 1, 'mail', 'failed', '{"for": "failed"}', NULL, 2, 5, '2027-01-10 07:34:01.539251+00', 1, 0, 3, 1799566311805410, '5ec33e03-e906-444c-9e48-415fe67ee702', 1, '2027-01-10 07:31:51.805411+00', '2027-01-10 07:32:21.805411+00', false, '{"code": "MAIL_DOWN", "text": "The mail server is down."}', NULL, '2027-01-10 07:31:51.673626+00', NULL, 0);
+INSERT INTO jobs.job (id, v, role, kind, payload, key, state, priority, run_at, attempts, crashes, max_attempts, token, owner, call, claimed_at, lease_until, cancel_asked, error, traceparent, created_at, limit_key, uncounted_failures) OVERRIDING SYSTEM VALUE VALUES (5, 1, 'print', 'normal', '{"for": "normal"}', NULL, 0, 5, '2027-01-10 07:31:51.882667+00', 0, 0, 3, 0, NULL, NULL, NULL, NULL, false, NULL, NULL, '2027-01-10 07:31:51.882667+00', NULL, 0);
+INSERT INTO jobs.job (id, v, role, kind, payload, key, state, priority, run_at, attempts, crashes, max_attempts, token, owner, call, claimed_at, lease_until, cancel_asked, error, traceparent, created_at, limit_key, uncounted_failures) OVERRIDING SYSTEM VALUE VALUES (6, 1, 'print', 'urgent', '{"for": "urgent"}', '\x2677d5ef43d18f526e071ca19656e02a9dbdc2dfa2cbc1b9745e976361bb0945', 0, 9, '2027-01-10 07:31:51.883212+00', 0, 0, 3, 0, NULL, NULL, NULL, NULL, false, NULL, NULL, '2027-01-10 07:31:51.883212+00', NULL, 0);
+INSERT INTO jobs.job (id, v, role, kind, payload, key, state, priority, run_at, attempts, crashes, max_attempts, token, owner, call, claimed_at, lease_until, cancel_asked, error, traceparent, created_at, limit_key, uncounted_failures) OVERRIDING SYSTEM VALUE VALUES (7, 1, 'print', 'delayed', '{"for": "delayed"}', NULL, 2, 0, '2027-01-10 07:34:51.883222+00', 0, 0, 3, 0, NULL, NULL, NULL, NULL, false, NULL, NULL, '2027-01-10 07:31:51.892964+00', NULL, 0);
+INSERT INTO jobs.job (id, v, role, kind, payload, key, state, priority, run_at, attempts, crashes, max_attempts, token, owner, call, claimed_at, lease_until, cancel_asked, error, traceparent, created_at, limit_key, uncounted_failures) OVERRIDING SYSTEM VALUE VALUES (8, 1, 'print', 'future', '{"for": "future"}', NULL, 2, 5, '2027-02-09 07:31:51.88323+00', 0, 0, 3, 0, NULL, NULL, NULL, NULL, false, NULL, NULL, '2027-01-10 07:31:51.892993+00', NULL, 0);
+
+INSERT INTO jobs.job_dead (id, role, code, text, died_at, job) VALUES (3, 'mail', 'NO_ADDRESS', 'The address is unknown.', '2027-01-10 07:31:51.840682+00', '{"v": 1, "id": 3, "key": null, "call": 1, "kind": "dead", "role": "mail", "error": null, "owner": "5ec33e03-e906-444c-9e48-415fe67ee702", "state": 1, "token": 1799566311805455, "run_at": "2027-01-10T07:31:51.67363+00:00", "crashes": 0, "payload": {"for": "dead"}, "attempts": 1, "priority": 5, "limit_key": null, "claimed_at": "2027-01-10T07:31:51.805455+00:00", "created_at": "2027-01-10T07:31:51.67363+00:00", "lease_until": "2027-01-10T07:32:21.805455+00:00", "traceparent": null, "cancel_asked": false, "max_attempts": 3, "uncounted_failures": 0}');
+
+INSERT INTO jobs.job_key (key, role, fingerprint, job_id, expires_at) VALUES ('\x5aaf1dc9a54f3f0ad8d10c0cac545c086f3ec5e6d130fd6220de0741d52c0261', 'mail', '\x06578b07690292632a203d7b8b9803b85a19ed9e8276a0e289431facdeb4b57a', 1, '2027-01-17 07:31:51.840552+00');
+INSERT INTO jobs.job_key (key, role, fingerprint, job_id, expires_at) VALUES ('\x2677d5ef43d18f526e071ca19656e02a9dbdc2dfa2cbc1b9745e976361bb0945', 'print', '\xe205b4d6a596022b2c608b8ab2a8e9dc68cb81349edc1a67314d078b4c8e03a8', 6, NULL);
+
+INSERT INTO jobs.job_log (id, role, kind, outcome, key, token, attempts, crashes, picked_up_ms, ran_ms, created_at, finished_at) VALUES (1, 'mail', 'done', 'done', '\x5aaf1dc9a54f3f0ad8d10c0cac545c086f3ec5e6d130fd6220de0741d52c0261', 1799566311804972, 1, 0, 131, 36, '2027-01-10 07:31:51.673613+00', '2027-01-10 07:31:51.841171+00');
+INSERT INTO jobs.job_log (id, role, kind, outcome, key, token, attempts, crashes, picked_up_ms, ran_ms, created_at, finished_at) VALUES (3, 'mail', 'dead', 'dead', NULL, 1799566311805455, 1, 0, 132, 36, '2027-01-10 07:31:51.67363+00', '2027-01-10 07:31:51.841498+00');
+
+INSERT INTO jobs.job_recurrence (role, name, cron, made_at) VALUES ('cron', 'tick', '* * * * * UTC', '2027-01-10 07:31:51.777+00');
+
+INSERT INTO jobs.job_start (role, limit_key, n, at, expires_at) VALUES ('mail', NULL, 3, '2027-01-10 07:31:51.805587+00', '2027-01-10 08:31:51.805587+00');
+INSERT INTO jobs.job_start (role, limit_key, n, at, expires_at) VALUES ('mail', 'tenant', 1, '2027-01-10 07:31:51.805778+00', '2027-01-10 08:31:51.805778+00');
+
+SELECT pg_catalog.setval('inbox.inbox_revision', 1799566308532217, true);
+
+SELECT pg_catalog.setval('jobs.job_id_seq', 8, true);
+
+SELECT pg_catalog.setval('outbox.outbox_write', 1, false);
