@@ -4,5 +4,5 @@ import type { CreateSubscriptionOptions } from '@google-cloud/pubsub';
 export const withRetries = (deadLetterTopic: string): CreateSubscriptionOptions => ({
   ackDeadlineSeconds: 90,
   retryPolicy: { minimumBackoff: { seconds: 10 }, maximumBackoff: { seconds: 600 } },
-  deadLetterPolicy: { deadLetterTopic, maxDeliveryAttempts: 20 },
+  deadLetterPolicy: { deadLetterTopic, maxDeliveryAttempts: 100 },
 });
