@@ -202,20 +202,20 @@ test('the sweep wakes a saga whose timer was lost, and an invalid saga event is 
   assert.equal(published.at(-1)?.topic, 'projects/p/topics/dead');
 });
 
-test('the saga function dead-letters its own failure in every 20th delivery, but not an outage', async () => {
+test('the saga function dead-letters its own failure from delivery 90 on, but not an outage', async () => {
   let error;
   const { deliver } = await running((inbox) => ({ ...inbox, transact: () => Promise.reject(error) }));
   const start = trip.start('t1', { city: 'Ulm' }, { topic: 'saga' });
   const kindsAfter = async (failure) => {
     error = failure;
     const kinds = [];
-    for (const delivery of [19, 20, 21, 40]) kinds.push((await deliver(start, 'm1', delivery)).kind);
+    for (const delivery of [20, 89, 90, 91]) kinds.push((await deliver(start, 'm1', delivery)).kind);
     return kinds;
   };
   assert.deepEqual(await kindsAfter(new TypeError('No city.')), [
     'retry',
-    'deadLetter',
     'retry',
+    'deadLetter',
     'deadLetter',
   ]);
   assert.deepEqual(

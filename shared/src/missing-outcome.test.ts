@@ -45,7 +45,7 @@ test('a returned failure keeps its meaning, and does not count toward stopping a
   const error = new Error('down');
   const returning = (value) => run(() => compose(async () => value, []));
   assert.deepEqual(await returning(error), { kind: 'retry', error });
-  const refusal = await returning(new Response(null, { status: 404 }));
+  const refusal = await returning(['sent', error]);
   backoff.failed('refused', refusal, 60_000);
   assert.deepEqual([refusal.kind, backoff.noOutcomes('refused')], ['deadLetter', 0]);
 });

@@ -35,13 +35,13 @@ test("streamLimits queues messages beyond its concurrency, and frees a hung hand
   assert.deepEqual(starts, { a: 0, delayed: 0, hung: 1_000, b: 3_000, c: 51_000, d: 52_000 });
 });
 
-test('streamLimits aborts a handler after handlerTimeout, and the retry does not count as an attempt', async () => {
+test('streamLimits aborts a handler after handlerTimeout, which uses an attempt', async () => {
   const { clock, run } = setUp(async (_message, { signal }) => {
     await sleep(clock, 50_000, signal);
     throw new Error('The request was aborted.');
   });
-  assert.ok(isUncountedRetry(await clock.until(run('a'))));
-  assert.equal(clock.monotonic(), 2_000);
+  const { kind, error } = await clock.until(run('a'));
+  assert.deepEqual([kind, countsAsAttempt(error), clock.monotonic()], ['retry', true, 2_000]);
 });
 
 test('streamLimits does not start a queued message after its signal aborts or stop() is called', async () => {

@@ -4,19 +4,25 @@ import { outcomeToEnding } from '../jobs/outcome.ts';
 import { virtualClock } from '../testing/index.ts';
 import { compose } from './compose.ts';
 import { contextFor } from './context.ts';
-import { isOutage } from './errors.ts';
+import { ConfigError as LibraryConfigError, countsAsAttempt } from './errors.ts';
 import type { Handler } from './handler.ts';
 import { ack, retry } from './outcome.ts';
-import { TransientError } from './user-errors.ts';
+import { ConfigError, TransientError } from './user-errors.ts';
 
 const storeError = () => new TransientError('STORE_UNAVAILABLE', 'down');
 const message = { id: '1', data: Buffer.from(''), attributes: {}, publishTime: new Date(0) };
 const endsInOutage = async (handler: Handler): Promise<boolean> =>
-  isOutage((await handler(message, contextFor(virtualClock(), { consumer: 'billing' }))).error);
+  !countsAsAttempt((await handler(message, contextFor(virtualClock(), { consumer: 'billing' }))).error);
 
-test("a handler's own code shows no outage, also as the cause of another error", async () => {
-  for (const error of [storeError(), new Error('wrapped', { cause: storeError() })])
+test("a handler's own error uses an attempt, whatever its class and code", async () => {
+  for (const error of [storeError(), new ConfigError('STORE_DENIED', 'denied')])
     assert.equal(await endsInOutage(compose(() => Promise.reject(error), [])), false);
+});
+
+test("instanceof recognizes the library's ConfigError, which uses no attempt", async () => {
+  const error = new LibraryConfigError('STORE_DENIED', 'denied');
+  assert.ok(error instanceof ConfigError);
+  assert.equal(await endsInOutage(compose(() => Promise.reject(error), [])), true);
 });
 
 test("a user's store can report an outage from inside a middleware", async () => {

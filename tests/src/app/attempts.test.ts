@@ -1,21 +1,22 @@
 /** `context.attempt`, `context.isLastTry` and `message.ownAttributes` on every route, on virtual time. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { storeUnavailable } from '#shared/core/errors.ts';
 import { retry } from '#shared/core/outcome.ts';
 import { deploy } from '../backlog/deployment.ts';
 
+const HOUR = 3_600_000;
 const NUMBERED = { sequenceKey: 'order-17', sequence: '1' };
 const SCHEDULE = { after: ['1m', '1m'] };
 const THROTTLE = { limit: 1, per: '1m' };
-const unavailable = () => Object.assign(new Error('The supplier is down.'), { status: 503 });
 
-/** `first` replaces the plain error of the first two runs. */
+/** `first` replaces the plain error of the first two runs. Without `tries`, the delay queue or the subscription sets the limit. */
 const ROUTES = {
-  'plain retries': { entry: {}, tries: 20 },
-  once: { entry: { once: true }, tries: 20 },
-  later: { entry: { later: true }, tries: 20 },
-  'a delayed message': { entry: { later: true }, attributes: { delay: '5m' }, tries: 20 },
-  'a scheduled message': { entry: { later: true }, attributes: { delay: '5m', scheduleKey: 'a' }, tries: 20 },
+  'plain retries': { entry: {} },
+  once: { entry: { once: true } },
+  later: { entry: { later: true } },
+  'a delayed message': { entry: { later: true }, attributes: { delay: '5m' } },
+  'a scheduled message': { entry: { later: true }, attributes: { delay: '5m', scheduleKey: 'a' } },
   retry: { entry: { retry: SCHEDULE }, tries: 3 },
   'retry after requested delays': {
     entry: { retry: SCHEDULE },
@@ -23,59 +24,61 @@ const ROUTES = {
     tries: 3,
   },
   'retry with a copied count': { entry: { retry: SCHEDULE }, attributes: { retryAttempt: '2' }, tries: 3 },
-  throttle: { entry: { throttle: THROTTLE }, tries: 20 },
+  throttle: { entry: { throttle: THROTTLE } },
   'throttle and retry': { entry: { throttle: THROTTLE, retry: { after: ['1s', '1s'] } }, tries: 3 },
-  debounce: { entry: { debounce: { key: 'value:a', wait: '1s', maxWait: '5s' } }, tries: 20 },
+  debounce: { entry: { debounce: { key: 'value:a', wait: '1s', maxWait: '5s' } } },
   'a stream': {
     entry: { inOrder: true, once: true, later: true },
     attributes: NUMBERED,
-    tries: 10,
+    tries: 100,
     blocks: true,
   },
   'a stream that skips': {
     entry: { inOrder: true },
     options: { onPoison: 'skip' },
     attributes: NUMBERED,
-    tries: 10,
+    tries: 100,
   },
   'a stream after an outage': {
     entry: { inOrder: true },
     attributes: NUMBERED,
-    first: () => retry(unavailable()),
-    tries: 12,
+    first: () => retry(storeUnavailable('Down.')),
+    tries: 102,
     blocks: true,
   },
-  "an ordered subscriber's unnumbered message": { entry: { inOrder: true, later: true }, tries: 20 },
-  'the inbox': { entry: { inbox: true }, tries: 20 },
+  "an ordered subscriber's unnumbered message": { entry: { inOrder: true, later: true } },
+  'the inbox': { entry: { inbox: true } },
   'the inbox and retry': { entry: { inbox: true, retry: SCHEDULE }, tries: 3 },
   'the inbox in a stream': {
     entry: { inbox: true, inOrder: true },
     attributes: NUMBERED,
-    tries: 10,
+    tries: 100,
     blocks: true,
   },
 };
 
 for (const isPushed of [false, true]) {
   describe(isPushed ? 'under push' : 'under pull', () => {
-    for (const [name, { attributes, first, tries, blocks = false, ...route }] of Object.entries(ROUTES)) {
+    for (const [name, { attributes, first, blocks = false, ...route }] of Object.entries(ROUTES)) {
+      const { later, throttle, debounce } = route.entry;
+      const { tries = isPushed && (later || throttle || debounce) ? 100 : 20 } = route;
       test(`with ${name}, the attempts count to ${tries}, and only that attempt is the last try`, async () => {
         const runs = [];
         const handler = ({ ownAttributes }, { attempt, isLastTry }) => {
           if (runs.push([attempt, isLastTry, ownAttributes]) <= 2 && first) return first();
           throw new Error('The card was declined.');
         };
-        const { clock, publish, seen, readStream } = deploy({ ...route, isPushed, handler: () => handler });
+        const { clock, publish, seen, readStream } = deploy({
+          ...route,
+          isPushed,
+          maxDeliveries: 30,
+          handler: () => handler,
+        });
         publish('17', { ...attributes, tenant: 'acme' });
-        await clock.advance(tries * 600_000);
-        assert.equal(runs.length > tries, blocks, 'only a blocked stream retries after the last try');
+        await clock.advance(tries * 720_000);
         assert.deepEqual(
           runs,
-          Array.from({ length: blocks ? runs.length : tries }, (_, index) => [
-            index + 1,
-            index + 1 === tries,
-            { tenant: 'acme' },
-          ]),
+          Array.from({ length: tries }, (_, index) => [index + 1, index + 1 === tries, { tenant: 'acme' }]),
         );
         const { state } = await readStream(NUMBERED.sequenceKey);
         assert.deepEqual([seen.deadLetters, Boolean(state?.blocked)], [blocks ? 0 : 1, blocks]);
@@ -83,6 +86,14 @@ for (const isPushed of [false, true]) {
     }
   });
 }
+
+test('a blocked stream outlasts a weekend if its handler does not read isLastTry', async () => {
+  const handler = (clock) => () => clock.monotonic() < 60 * HOUR && Promise.reject(new Error('Down.'));
+  const { clock, publish, readStream } = deploy({ entry: { inOrder: true }, isPushed: false, handler });
+  publish('17', NUMBERED);
+  await clock.advance(60 * HOUR + 660_000);
+  assert.equal((await readStream(NUMBERED.sequenceKey)).state.last, 1);
+});
 
 async function firstCallOf(options) {
   const { promise, resolve } = Promise.withResolvers();

@@ -52,12 +52,13 @@ const RETRIED = { runs: 2, deadLetters: 0 };
 const DEAD = { runs: 1, deadLetters: 1 };
 
 for (const [name, route] of Object.entries(ROUTES)) {
-  test(`with ${name}, a returned failure that can pass is retried`, async () => {
+  test(`with ${name}, a returned failure is retried`, async () => {
     for (const respond of [
       failure,
-      () => response(408),
-      () => response(429),
+      () => response(401),
+      () => response(404),
       () => response(503),
+      () => [response(503), failure()],
       () => retry,
       () => retry(failure(), `${NaN}s`),
       () => asking(NaN),
@@ -78,7 +79,6 @@ for (const [name, route] of Object.entries(ROUTES)) {
 
   test(`with ${name}, a result that cannot be applied is one dead letter that names the remedy`, async () => {
     for (const [respond, text] of [
-      [() => response(404), /status 404.*return nothing/],
       [() => ['sent', failure()], /list.*Throw to retry.*supplier is down/],
       [() => [[ack(), deadLetter('no')]], /list/],
       [() => [response(204), response(503)], /list/],
@@ -156,11 +156,11 @@ test('a delay that the subscriber can wait for is retried when it is due', async
 });
 
 test('a batch that fails after it has acknowledged every message is retried', async () => {
-  for (const fail of [() => Promise.reject(failure()), failure]) {
+  for (const fail of [() => Promise.reject(failure()), failure, () => response(400)]) {
     const { counts } = await run(([message]) => (message.settle(ack()), fail()), BATCH);
     assert.deepEqual(counts, RETRIED, String(fail));
   }
-  const { counts } = await run(([message]) => (message.settle(ack()), response(400)), BATCH);
+  const { counts } = await run(([message]) => (message.settle(ack()), ['sent', failure()]), BATCH);
   assert.deepEqual(counts, DEAD);
 });
 

@@ -40,6 +40,8 @@ export type DeploymentOptions = Readonly<{
   byteScale?: number;
   /** Lowers the subscription's longest backoff. */
   maxBackoffMs?: number;
+  /** Lowers the limit of the dead-letter policies. */
+  maxDeliveries?: number;
   seed?: number;
   log?: Log;
   /** Replaces the clock of each of the subscriber's instances. */
@@ -62,6 +64,11 @@ export function deploy(given: DeploymentOptions) {
   const { otherHandler, byteScale = 1, maxBackoffMs = Infinity } = given;
   const others = otherHandler && { other: { topic: 'other', later: true } };
   const topology = topologyOf({ subscribers: { reader: { topic: 'source', ...entry }, ...others } });
+  const setMaxDeliveries = (maxDeliveryAttempts: number): void => {
+    for (const { deadLetter } of topology.subscriptions)
+      Object.assign(deadLetter ?? {}, { maxDeliveryAttempts });
+  };
+  if (given.maxDeliveries) setMaxDeliveries(given.maxDeliveries);
   const service = isPushed ? { name: 'worker' } : undefined;
   const settings = readSettings({ PUBSUB_GUARANTEES: JSON.stringify({ ...topology.app, service }) }, {});
   const subscriber = findSubscriber(settings, 'reader');
@@ -201,6 +208,7 @@ export function deploy(given: DeploymentOptions) {
     seen,
     isDown,
     wakeQueue,
+    setMaxDeliveries,
     readStream: (key: string) =>
       world.stores.streams.read({ consumer: 'reader', source: subscriber.subscription, key }),
     publish: (data: string, attributes: Attributes = {}, topic = 'source', orderingKey?: string) =>

@@ -1,4 +1,4 @@
-/** A handler's own failures end its message, under the dead-letter policy of a deployment. */
+/** A handler's own failures end its message ten deliveries before the limit of a deployment's dead-letter policy. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { retry } from 'pubsub-guarantees/app';
@@ -10,19 +10,20 @@ const fail = (error) => () => Promise.reject(error);
 const THROWS = fail(new Error('The template is broken.'));
 const HANGS = () => new Promise(() => {});
 const STOPS = (_message, { signal }, clock) => sleep(clock, HOUR, signal).then(THROWS);
-/** A hung run keeps its claim, so five of the early redeliveries only wait. With `later`, such a wait is no try. */
-const runsOf = (entry, run) => (run === HANGS && entry.once && !entry.later ? 15 : 20);
+/** A hung run keeps its claim, so five of the early redeliveries only wait. */
+const runsOf = (entry, run) => (run === HANGS && entry.once ? 15 : 20);
 const REFUSED = new TypeError('fetch failed', {
   cause: Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' }),
 });
 
-function deployFailing(entry, isPushed, run, options) {
+/** The default limit of 30 deliveries keeps the tests short. */
+function deployFailing(entry, isPushed, run, options, maxDeliveries = 30) {
   const lastTries = [];
   const handler = (clock) => (message, context) => {
     lastTries.push(context.isLastTry);
     return run(message, context, clock);
   };
-  return { ...deploy({ entry, isPushed, handler, options }), lastTries };
+  return { ...deploy({ entry, isPushed, handler, options, maxDeliveries }), lastTries };
 }
 
 for (const isPushed of [false, true]) {
@@ -39,28 +40,87 @@ for (const isPushed of [false, true]) {
       throws: [THROWS, /failed 20 times.*The template is broken/],
       'times out': [STOPS, /failed 20 times.*(longer than|within) 60/],
       hangs: [HANGS, /failed 20 times.*(longer than|within) 60/],
-    }))
+    })) {
+      // These failures return through the delay queue, so the policy does not count them.
+      if (entry.later && (run === HANGS || (isPushed && run === THROWS))) continue;
       test(`a ${route} handler with ${name} that always ${failure} runs ${runsOf(entry, run)} times`, async () => {
         const { clock, publish, seen, lastTries } = deployFailing(entry, isPushed, run, options);
         publish('a');
-        await clock.advance(4 * HOUR);
+        await clock.advance(7 * HOUR);
         assert.deepEqual([lastTries.length, seen.deadLetters], [runsOf(entry, run), 1]);
         assert.match(seen.deadLetterErrors[0], error);
         if (run === THROWS && !options) assert.equal(lastTries.indexOf(true), 19);
       });
+    }
 
-  test(`a ${route} handler whose URL stays unreachable ends after 100 runs, with its error`, async () => {
-    const { clock, publish, seen, lastTries } = deployFailing({ later: true }, isPushed, fail(REFUSED));
+  test(`under the default limit, a ${route} handler is not run again after it has been told of its last try`, async () => {
+    const { clock, publish, seen, lastTries } = deployFailing(
+      { later: true },
+      isPushed,
+      fail(REFUSED),
+      {},
+      100,
+    );
     publish('a');
-    await clock.advance(18 * HOUR);
-    assert.deepEqual([lastTries.length, seen.deadLetters], [100, 1]);
+    await clock.advance(14 * HOUR);
+    assert.deepEqual([lastTries.includes(true), seen.deadLetters], [false, 0]);
+    await clock.advance(4 * HOUR);
+    const tries = isPushed ? 100 : 90;
+    assert.deepEqual([lastTries.length, lastTries.indexOf(true) + 1, seen.deadLetters], [tries, tries, 1]);
     assert.match(seen.deadLetterErrors[0], /ECONNREFUSED/);
+  });
+
+  test(`a ${route} handler with once and later that always hangs runs 90 times`, async () => {
+    const options = { handlerTimeout: '6s' };
+    const { clock, publish, seen, lastTries } = deployFailing(
+      { once: true, later: true },
+      isPushed,
+      HANGS,
+      options,
+      100,
+    );
+    publish('a');
+    await clock.advance(12 * HOUR);
+    assert.equal(seen.deadLetters, 0);
+    await clock.advance(6 * HOUR);
+    assert.deepEqual([lastTries.length, seen.deadLetters], [90, 1]);
+  });
+
+  for (const [failure, run] of Object.entries({ throws: THROWS, 'times out': STOPS }))
+    test(`a slow throttle does not shorten the retries of a ${route} handler that ${failure}`, async () => {
+      const entry = { throttle: { limit: 1, per: '90s' } };
+      const { clock, publish, seen } = deployFailing(entry, isPushed, run, {}, 100);
+      publish('a');
+      await clock.advance(80 * MINUTE);
+      assert.match(String(seen.errors), /failing for an hour/);
+      await clock.advance(11 * HOUR);
+      assert.equal(seen.deadLetters, 0);
+      await clock.advance(8 * HOUR);
+      assert.equal(seen.deadLetters, 1);
+    });
+
+  test(`a lowered limit frees the ordering key of a ${route} poison message`, async () => {
+    const run = (message) => (message.text() === 'poison' ? THROWS() : void done.push(message.text()));
+    const done = [];
+    const { clock, publish, seen, lastTries, setMaxDeliveries } = deployFailing(
+      { orderingKeys: true },
+      isPushed,
+      run,
+      {},
+      100,
+    );
+    for (const text of ['poison', 'next']) publish(text, {}, 'source', 'account-4');
+    await clock.advance(3 * HOUR);
+    setMaxDeliveries(lastTries.length + 10);
+    await clock.advance(12 * MINUTE);
+    assert.deepEqual([done, seen.deadLetters], [['next'], 1]);
+    assert.match(seen.deadLetterErrors[0], /The template is broken/);
   });
 }
 
 test('a handler that fails once after an outage gets a second try', async () => {
   const run = () => (lastTries.length === 1 ? THROWS() : undefined);
-  const { clock, publish, seen, isDown, lastTries } = deployFailing({}, true, run);
+  const { clock, publish, seen, isDown, lastTries } = deployFailing({}, true, run, {}, 100);
   isDown.service = true;
   publish('a');
   await clock.advance(5 * HOUR);

@@ -17,7 +17,9 @@ import { deploy, type DeploymentOptions } from './deployment.ts';
 const [SECOND, MINUTE, HOUR] = [1_000, 60_000, 3_600_000];
 const hang = (): Promise<never> => new Promise(() => {});
 
-type Subscriber = Pick<DeploymentOptions, 'entry' | 'options'> & { attributes?: Record<string, string> };
+type Subscriber = Pick<DeploymentOptions, 'entry' | 'options' | 'maxDeliveries'> & {
+  attributes?: Record<string, string>;
+};
 
 /** Publishes one message. Its first `slowRuns` runs call `work`, and later runs succeed at once. */
 function start(subscriber: Subscriber, isPushed: boolean, work: (clock: Clock) => unknown, slowRuns = 1) {
@@ -73,24 +75,37 @@ for (const isPushed of [false, true]) {
     });
   }
 
-  test(`a ${route} handler with a long timeout that always hangs ends at its first last try`, async () => {
-    const subscriber = { ...ONCE, options: { handlerTimeout: '5m' } } as const;
+  test(`a ${route} handler with a long timeout that always hangs ends at its last try`, async () => {
+    const subscriber = { ...ONCE, options: { handlerTimeout: '5m' }, maxDeliveries: 30 } as const;
     const { clock, seen } = start(subscriber, isPushed, hang, Infinity);
     await clock.advance(5 * HOUR);
-    assert.match(String(seen.deadLetterErrors), /failed 20 times.*(longer than|within) (5m|300)/);
+    assert.match(String(seen.deadLetterErrors), /failed 2[01] times.*(longer than|within) (5m|300)/);
+  });
+
+  test(`a ${route} handler that hangs once runs again before a policy of five attempts ends`, async () => {
+    const { clock, starts, seen } = start({ ...ONCE, maxDeliveries: 5 }, isPushed, hang);
+    await clock.advance(HOUR);
+    assert.deepEqual([starts.length, seen.deadLetters], [2, 0]);
+  });
+
+  test(`a slow ${route} handler with later keeps its claim under a policy of five attempts`, async () => {
+    const subscriber = { entry: { once: true, later: true }, maxDeliveries: 5 };
+    const { clock, starts, seen } = start(subscriber, isPushed, (own) => sleep(own, 8 * MINUTE));
+    await clock.advance(HOUR);
+    assert.deepEqual([starts.length, seen.deadLetters], [1, 0]);
   });
 
   test(`a ${route} last try that only finds the claim of a slow handler is no dead letter`, async () => {
     let runs = 0;
     const handler = (clock: Clock) => async () => {
-      if ((runs += 1) < 19) throw new Error('The template is broken.');
+      if ((runs += 1) < 89) throw new Error('The template is broken.');
       await sleep(clock, 9 * MINUTE);
     };
     const { clock, publish, seen } = deploy({ ...ONCE, isPushed, handler, maxBackoffMs: MINUTE });
     publish('a');
-    await clock.advance(2 * HOUR);
-    assert.ok(seen.replies.length > 20, 'Delivery 20 must have found the claim held.');
-    assert.deepEqual([runs, seen.deadLetters, seen.replies.at(-1)], [19, 0, 'ack']);
+    await clock.advance(4 * HOUR);
+    assert.ok(seen.replies.length > 90, 'Delivery 90 must have found the claim held.');
+    assert.deepEqual([runs, seen.deadLetters, seen.replies.at(-1)], [89, 0, 'ack']);
   });
 }
 

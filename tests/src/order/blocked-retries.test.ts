@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { stateOf } from '#shared/core/delivery-state.ts';
-import { PermanentError, TransientError } from '#shared/core/errors.ts';
-import type { Handler, Middleware } from '#shared/core/handler.ts';
+import { PermanentError } from '#shared/core/errors.ts';
+import type { Handler } from '#shared/core/handler.ts';
 import { ack } from '#shared/core/outcome.ts';
 import type { StreamFields } from '#shared/order/stream/stream-state.ts';
 import { describeStream } from '#shared/desk/diagnosis/stream-text.ts';
@@ -47,7 +47,7 @@ async function crashInRetry({ clock, state, worker }: Bench): Promise<void> {
   await clock.advance(2 * LEASE_MS);
 }
 
-test('the pause of a blocked stream grows from a minute to an hour, and a success continues the stream', async () => {
+test('the pause of a blocked stream grows from one to ten minutes, and a success continues the stream', async () => {
   const made = bench(TWO_ATTEMPTS);
   const { clock, state, runs, wakes } = made;
   const failing = await block(made);
@@ -58,7 +58,7 @@ test('the pause of a blocked stream grows from a minute to an hour, and a succes
     assert.equal(wakes.at(-1)?.atMs, state().nextTryAt);
     await retryIn(made, failing);
   }
-  assert.deepEqual([pauses[0], pauses.at(-1), state().blocked?.atMs], [MINUTE, HOUR, blockedAt]);
+  assert.deepEqual([pauses[0], pauses.at(-1), state().blocked?.atMs], [MINUTE, 10 * MINUTE, blockedAt]);
   assert.deepEqual(
     pauses,
     pauses.toSorted((left, right) => left - right),
@@ -150,12 +150,12 @@ test("a stream that stays blocked alerts again after the alert's hour, and at th
   assert.deepEqual([new Date(blockedAt).getUTCHours(), alertHours], [10, [11, 23, 23]]);
 });
 
-test('only the attempt that blocks a stream is its last try', async () => {
+test('the attempt that blocks a stream is no last try, because retries follow it', async () => {
   const made = bench(TWO_ATTEMPTS);
   await retryIn(made, await block(made));
   assert.deepEqual(
-    made.contexts.map((context) => stateOf(context).attempt),
-    [1, 2, 3].map((number) => ({ number, isLast: number === 2 })),
+    made.contexts.map((context) => stateOf(context).attempt?.isLast),
+    [false, false, false],
   );
 });
 
@@ -220,30 +220,5 @@ for (const [code, attempts, last] of [
     });
     await made.worker().sweep();
     assert.equal(made.state().last, last);
-  });
-}
-
-const serverError = (code: string, severity = 'FATAL'): Error =>
-  Object.assign(new Error('no'), { code, severity });
-const deadLetters: Middleware = () => async () => ({ kind: 'deadLetter', error: 'skipped', published: true });
-
-for (const [name, error, isOutage] of [
-  ['a server that is starting', serverError('57P03'), true],
-  ['a server that is full', serverError('53300'), true],
-  ['a connection that PgBouncer ended', serverError('08P01'), true],
-  ['a closed connection', new Error('Connection terminated unexpectedly'), true],
-  ['a wrapped connection error', new Error('Failed query', { cause: serverError('57P01') }), true],
-  [
-    "the handler's own TransientError for a lost connection",
-    new TransientError('DB_DOWN', 'Down.', { cause: serverError('57P03') }),
-    true,
-  ],
-  ['a wrong number of parameters', serverError('08P01', 'ERROR'), false],
-  ['a unique violation', serverError('23505', 'ERROR'), false],
-] as const) {
-  test(`${name} ${isOutage ? 'uses no attempt' : 'uses an attempt'}`, async () => {
-    const { worker, state } = bench({ onPoison: 'skip', deadLetters, retry: { maxAttempts: 1 } });
-    await worker({ handler: throwing(error) }).deliver(1);
-    assert.equal(state().skipped.length, isOutage ? 0 : 1);
   });
 }

@@ -50,13 +50,8 @@ const plans: fc.Arbitrary<Schedule> = fc
 
 const DEPLOYMENT_FAULT = 'publishes to a missing topic';
 const FAULTS: Readonly<Record<string, (clock: Clock, signal: AbortSignal) => Promise<never>>> = {
-  async 'fails as fetch does'() {
-    const cause = Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' });
-    throw new TypeError('fetch failed', { cause });
-  },
   'finds the memory full': () => Promise.reject(new TransientError('MEMORY_FULL', 'full')),
   [DEPLOYMENT_FAULT]: () => Promise.reject(new TransientError('TOPIC_NOT_FOUND', 'missing')),
-  'gets a 403 from its own client': () => Promise.reject(Object.assign(new Error('denied'), { status: 403 })),
   async 'times out'(clock, signal) {
     await sleep(clock, 3_600_000, signal);
     throw new Error('The target did not respond.');

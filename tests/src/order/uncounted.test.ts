@@ -5,6 +5,7 @@ import { ack, compose, contextFor, type Handler, silent } from 'pubsub-guarantee
 import { inbox } from 'pubsub-guarantees/dedup';
 import { orderedDelivery, type StreamOptions } from 'pubsub-guarantees/order';
 import { memoryInbox, memoryStreams, virtualClock } from 'pubsub-guarantees/testing';
+import { TransientError } from '#shared/core/errors.ts';
 
 const deadLetters =
   (next: Handler): Handler =>
@@ -37,14 +38,14 @@ function setUp(options: StreamOptions) {
   };
 }
 
-test("the backoff grows while a handler's downstream service returns 503, and resets for the next message", async () => {
+test("the backoff grows while the library's publish fails, and resets for the next message", async () => {
   const { clock, errors, deliver, sweep, inspect } = setUp({
     retry: { min: '1s', max: '8s', maxAttempts: 2 },
   });
   const starts: number[] = [];
   const down: Handler = async () => {
     starts.push(clock.monotonic() / 1_000);
-    throw Object.assign(new Error('Service Unavailable'), { status: 503 });
+    throw new TransientError('PUBSUB_UNAVAILABLE', 'Down.');
   };
   await deliver(down);
   await sweep(down, 24, 1_000);
@@ -74,41 +75,32 @@ for (const [onPoison, status, last] of [
   });
 }
 
-const refused = Object.assign(new Error('connect'), { code: 'ECONNREFUSED' });
-const failedFetch = new TypeError('fetch failed', { cause: refused });
-const failedQuery = new Error('Failed query', { cause: refused });
-const failWith =
-  (error: Error): Handler =>
-  () =>
-    Promise.reject(error);
-const TEN_MINUTES_MS = 600_000;
+const failing: Handler = () => Promise.reject(Object.assign(new Error('Down.'), { status: 503 }));
+const MINUTE_MS = 60_000;
 
-for (const [condition, error, maxAttempts, retries] of [
-  ['a fetch has failed for an hour', failedFetch, 3, 6],
-  ['a wrapped fetch has failed for an hour', new Error('No callback.', { cause: failedFetch }), 3, 6],
-  ['a fetch has failed as often as allowed', failedFetch, 10, 9],
-] as const) {
-  test(`onPoison: skip passes each message only when ${condition}`, async () => {
-    const { deliver, sweep, inspect } = setUp({ retry: { maxAttempts }, onPoison: 'skip', deadLetters });
-    for (const sequence of [1, 2]) {
-      await deliver(failWith(error), String(sequence));
-      await sweep(failWith(error), retries - 1, TEN_MINUTES_MS);
-      assert.equal((await inspect())?.last, sequence - 1);
-      await sweep(failWith(error), 1, TEN_MINUTES_MS);
-      assert.equal((await inspect())?.last, sequence);
-    }
-  });
-}
+test('onPoison: skip blocks the stream through an outage, and skips the message after 100 attempts', async () => {
+  const { deliver, sweep, inspect } = setUp({ onPoison: 'skip', deadLetters });
+  await deliver(failing);
+  await sweep(failing, 12 * 60, MINUTE_MS);
+  assert.partialDeepStrictEqual(await inspect(), { status: 'blocked', last: 0 });
+  await sweep(failing, 3 * 60, MINUTE_MS);
+  assert.partialDeepStrictEqual(await inspect(), { status: 'idle', last: 1 });
+});
 
-for (const [onPoison, outage, error] of [
-  ['block', 'failed fetches', failedFetch],
-  ['skip', 'a database outage', failedQuery],
-] as const) {
-  test(`onPoison: ${onPoison} retries a failed fetch after hours of ${outage}`, async () => {
-    const { deliver, sweep, inspect } = setUp({ retry: { maxAttempts: 3 }, onPoison, deadLetters });
-    await deliver(failWith(error));
-    await sweep(failWith(error), 12, TEN_MINUTES_MS);
-    await sweep(failWith(failedFetch), 4, TEN_MINUTES_MS);
-    assert.partialDeepStrictEqual(await inspect(), { status: 'retrying', last: 0 });
-  });
-}
+test("onPoison: skip counts every failure toward the user's own limit", async () => {
+  const { deliver, sweep, inspect } = setUp({ retry: { maxAttempts: 3 }, onPoison: 'skip', deadLetters });
+  await deliver(failing);
+  await sweep(failing, 1, MINUTE_MS);
+  assert.equal((await inspect())?.last, 0);
+  await sweep(failing, 1, MINUTE_MS);
+  assert.equal((await inspect())?.last, 1);
+});
+
+test('onPoison: skip ends a message after ten hangs in a row, even after many errors', async () => {
+  const { deliver, sweep, inspect } = setUp({ onPoison: 'skip', deadLetters });
+  await deliver(failing);
+  await sweep(failing, 60, MINUTE_MS);
+  let starts = 0;
+  await sweep(() => new Promise(() => (starts += 1)), 40, 2 * MINUTE_MS);
+  assert.deepEqual([starts, (await inspect())?.last], [10, 1]);
+});

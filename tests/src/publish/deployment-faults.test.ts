@@ -91,8 +91,6 @@ for (const status of [400, 404]) {
         await createTask(tasksClient({ authClient, ...transport })),
         'deployment TASK_QUEUE_FORBIDDEN',
       );
-    const handlersOwnCall = tasksClient({ authClient, sslCreds }).getQueue({ name: QUEUE });
-    assert.equal(await handlersOwnCall.catch(faultOf), 'deployment');
   });
 }
 

@@ -138,5 +138,5 @@ test('failed messages that occupy slots under a dead-letter policy cause one war
   await redeliver();
   await redeliver();
   assert.equal(warnings.length, 1);
-  assert.match(warnings[0], /dead-letter policy.*Set "retry"/);
+  assert.match(warnings[0], /dead-letter policy.*100 delivery attempts.*set "retry"/);
 });

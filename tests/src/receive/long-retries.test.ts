@@ -63,7 +63,7 @@ async function settlementsOf(name: string, concurrency: number, ids: readonly st
       },
     });
   for (const id of ids) send(id, 1);
-  await clock.advance(60_000);
+  await clock.advance(240_000);
   const result = [...settlements];
   await receiver.close();
   return result;
@@ -81,7 +81,7 @@ test("large messages leave a fifth of the client's flow control to other message
 
 for (const [source, name, limit, expectedLimit] of [
   ['a readable policy', 'deployed', 8, 8],
-  ["an unreadable policy of the config file's subscription", 'deployed', undefined, 20],
+  ["an unreadable policy of the config file's subscription", 'deployed', undefined, 100],
   ['an unreadable policy of another subscription', 'own', undefined, 5],
 ] as const) {
   test(`early nacks stop when one delivery attempt is left under ${source}`, async () => {
