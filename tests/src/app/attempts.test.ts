@@ -24,7 +24,7 @@ const ROUTES = {
     tries: 3,
   },
   'retry with a copied count': { entry: { retry: SCHEDULE }, attributes: { retryAttempt: '2' }, tries: 3 },
-  throttle: { entry: { throttle: THROTTLE } },
+  throttle: { entry: { throttle: THROTTLE }, maxDeliveries: 100 },
   'throttle and retry': { entry: { throttle: THROTTLE, retry: { after: ['1s', '1s'] } }, tries: 3 },
   debounce: { entry: { debounce: { key: 'value:a', wait: '1s', maxWait: '5s' } } },
   'a stream': {
@@ -61,7 +61,10 @@ for (const isPushed of [false, true]) {
   describe(isPushed ? 'under push' : 'under pull', () => {
     for (const [name, { attributes, first, blocks = false, ...route }] of Object.entries(ROUTES)) {
       const { later, throttle, debounce } = route.entry;
-      const { tries = isPushed && (later || throttle || debounce) ? 100 : 20 } = route;
+      const {
+        maxDeliveries = 30,
+        tries = isPushed && (later || throttle || debounce) ? 100 : maxDeliveries - 10,
+      } = route;
       test(`with ${name}, the attempts count to ${tries}, and only that attempt is the last try`, async () => {
         const runs = [];
         const handler = ({ ownAttributes }, { attempt, isLastTry }) => {
