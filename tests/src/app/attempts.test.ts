@@ -74,7 +74,7 @@ for (const isPushed of [false, true]) {
         const { clock, publish, seen, readStream } = deploy({
           ...route,
           isPushed,
-          maxDeliveries: 30,
+          maxDeliveries,
           handler: () => handler,
         });
         publish('17', { ...attributes, tenant: 'acme' });
