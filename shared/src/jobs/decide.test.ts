@@ -53,7 +53,7 @@ test('T27: a low-priority job is claimed first once it has waited an extra agein
       const [first] = chooseJobs([high, head], { ...QUERY, ageingMs });
       if (laterMs > levels * ageingMs) assert.equal(first, head);
       if (laterMs < levels * ageingMs) assert.equal(first, high);
-      assert.equal(rankOf(head, ageingMs) < rankOf(high, ageingMs), first === head);
+      assert.equal(rankOf(head, { ageingMs }) < rankOf(high, { ageingMs }), first === head);
     }),
   );
 });

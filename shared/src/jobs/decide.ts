@@ -14,6 +14,7 @@ import {
   type Json,
   MAX_CRASHES,
   type Priority,
+  PROMPT_RUNS,
 } from './job.ts';
 
 export type JobRecord = Readonly<{
@@ -33,6 +34,10 @@ export type JobRecord = Readonly<{
   crashes: number;
   /** Consecutive failed runs that used no attempt. Absent or undefined means 0. */
   uncountedFailures?: number | undefined;
+  /** Runs that exceeded `runTimeout`. Absent or undefined means 0. */
+  timeouts?: number | undefined;
+  /** When its failures began. Absent or undefined if it has not failed, or if its handler is polling. */
+  failingSinceMs?: number | undefined;
   maxAttempts: number;
   /** 0 before the first claim. */
   token: number;
@@ -113,7 +118,7 @@ function applyEnding(record: JobRecord, ending: Ending, nowMs: number): JobChang
       return { kind: 'kept', record: { ...record, state: 'ready', attempts } };
     }
     case 'failed': {
-      const { error, delayMs, counts } = ending;
+      const { error, delayMs, counts, failingForMs } = ending;
       if (record.cancelAsked) return { kind: 'ended', state: 'cancelled', record, reason: error };
       if (counts && record.attempts >= record.maxAttempts) {
         return { kind: 'ended', state: 'dead', record, reason: error };
@@ -121,8 +126,13 @@ function applyEnding(record: JobRecord, ending: Ending, nowMs: number): JobChang
       const attempts = record.attempts - (counts ? 0 : 1);
       const runAtMs = nowMs + delayMs;
       const state = delayMs > 0 ? 'waiting' : 'ready';
-      const uncountedFailures = counts ? undefined : (record.uncountedFailures ?? 0) + 1;
-      return { kind: 'kept', record: { ...record, state, attempts, uncountedFailures, error, runAtMs } };
+      const failures = {
+        uncountedFailures: counts ? undefined : (record.uncountedFailures ?? 0) + 1,
+        timeouts: error.code === 'RUN_TOO_LONG' ? (record.timeouts ?? 0) + 1 : record.timeouts,
+        failingSinceMs:
+          failingForMs === undefined ? undefined : (record.failingSinceMs ?? nowMs - failingForMs),
+      };
+      return { kind: 'kept', record: { ...record, ...failures, state, attempts, error, runAtMs } };
     }
   }
 }
@@ -156,6 +166,8 @@ export const relaunch = (record: JobRecord, nowMs: number): JobRecord => ({
   attempts: 0,
   crashes: 0,
   uncountedFailures: undefined,
+  timeouts: undefined,
+  failingSinceMs: undefined,
   owner: undefined,
   call: undefined,
   cancelAsked: false,
@@ -210,33 +222,56 @@ export const claimedJob = (record: JobRecord): ClaimedJob => ({
   token: String(record.token),
   claimedMs: record.claimedMs,
   traceparent: record.traceparent ?? null,
-  ...(record.uncountedFailures !== undefined && { uncountedFailures: record.uncountedFailures }),
+  ...(record.uncountedFailures ? { uncountedFailures: record.uncountedFailures } : {}),
+  ...(record.timeouts !== undefined && { timeouts: record.timeouts }),
 });
 
+/** Whether a job that is not running gives way to other jobs. Suspects have their own rule. */
+export const givesWay = ({ failingSinceMs, crashes, attempts, uncountedFailures = 0 }: JobRecord): boolean =>
+  failingSinceMs !== undefined && crashes === 0 && attempts + uncountedFailures >= PROMPT_RUNS;
+
 /** Lower ranks are claimed first. Each priority level is worth `ageingMs` of waiting. */
-export const rankOf = ({ priority, runAtMs }: Pick<JobRecord, 'priority' | 'runAtMs'>, ageingMs: number) =>
-  runAtMs - priority * Math.min(ageingMs, STRICT_AGEING_MS);
+export function rankOf(
+  record: JobRecord | undefined,
+  { ageingMs, lastRetryMs = -Infinity }: Pick<ClaimQuery, 'ageingMs' | 'lastRetryMs'>,
+): number {
+  if (record === undefined) return Infinity;
+  const queuedMs = givesWay(record) ? Math.max(record.runAtMs, lastRetryMs) : record.runAtMs;
+  return queuedMs - record.priority * Math.min(ageingMs, STRICT_AGEING_MS);
+}
+
+/**
+ * Orders ready jobs by the rank of their level's oldest job, and by time within a level. The jobs that give way have
+ * separate levels.
+ */
+export function orderByLevel(
+  records: readonly JobRecord[],
+  query: ClaimQuery,
+  levelOf: (record: JobRecord) => string,
+): readonly JobRecord[] {
+  const levels = Map.groupBy(records, (record) => `${givesWay(record)} ${levelOf(record)}`);
+  return [...levels.values()]
+    .map((level) => level.toSorted((a, b) => a.runAtMs - b.runAtMs || a.id - b.id))
+    .toSorted(([a], [b]) => rankOf(a, query) - rankOf(b, query) || (a?.runAtMs ?? 0) - (b?.runAtMs ?? 0))
+    .flat();
+}
 
 /** About 31 years per priority level, which makes priorities strict. */
 export const STRICT_AGEING_MS = 1e12;
 
 /**
- * Chooses the jobs for a claim. A level is one role and priority. Levels are ordered by the rank of their oldest job,
- * and jobs within a level by time. If the query allows a suspect, one is included if it ranks first or a slot is left.
+ * Chooses the jobs for a claim. A level is one role and priority. If the query allows a suspect, one is included if it
+ * ranks first or a slot is left.
  */
 export function chooseJobs(records: Iterable<JobRecord>, query: ClaimQuery): readonly JobRecord[] {
   const roles = new Set(query.roles.map(({ role }) => role));
   const readyJobs = [...records].filter(({ state, role }) => state === 'ready' && roles.has(role));
-  const byTime = (a: JobRecord, b: JobRecord): number => a.runAtMs - b.runAtMs || a.id - b.id;
-  const priorityGroups = [
-    ...Map.groupBy(
-      readyJobs.filter(({ crashes }) => crashes === 0),
-      ({ role, priority }) => `${role} ${priority}`,
-    ).values(),
-  ].map((level) => level.toSorted(byTime));
-  const rank = (record: JobRecord | undefined): number =>
-    record === undefined ? Infinity : rankOf(record, query.ageingMs);
-  const regularJobs = priorityGroups.toSorted((a, b) => rank(a[0]) - rank(b[0])).flat();
+  const rank = (record: JobRecord | undefined): number => rankOf(record, query);
+  const regularJobs = orderByLevel(
+    readyJobs.filter(({ crashes }) => crashes === 0),
+    query,
+    ({ role, priority }) => `${role} ${priority}`,
+  );
   const suspect = query.suspect
     ? readyJobs.filter(({ crashes }) => crashes > 0).toSorted((a, b) => rank(a) - rank(b))[0]
     : undefined;

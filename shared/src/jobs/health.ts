@@ -25,16 +25,26 @@ export type Vitals = Readonly<{
    */
   pickUpP95Ms: number | undefined;
   dead: number;
-  /** Unfinished jobs whose last 5 or more runs failed without using an attempt. Absent means 0. */
+  /**
+   * Jobs that are still retried after 5 failures, or after failing for an hour. A handler that polls with its own delay
+   * does not count. Absent means 0.
+   */
   failing?: number;
+  /** @internal The failing jobs that have been failing for an hour, or 5 times in a row without using an attempt. */
+  stalled?: number;
   /** Undefined if there is no open snapshot or the store does not track snapshots. */
   snapshot: Snapshot | undefined;
   /** The information that the database account is not allowed to read. Problems there go undetected. */
   unseen: readonly string[];
 }>;
 
-/** A job counts towards `Vitals.failing` from this many consecutive uncounted failures. */
-export const CONSECUTIVE_FAILURE_THRESHOLD = 5;
+/** A job counts towards `Vitals.failing` from this many failures. */
+export const FAILURE_THRESHOLD = 5;
+
+export const failureCounts = (failing: number, stalled: number): Pick<Vitals, 'failing' | 'stalled'> => ({
+  ...(failing > 0 && { failing }),
+  ...(stalled > 0 && { stalled }),
+});
 
 export const SAMPLE_INTERVAL_MS = 60_000;
 export const SAMPLE_RETENTION_MS = 86_400_000;
@@ -128,7 +138,7 @@ export function evaluateHealth(vitals: Vitals, thresholds: Thresholds): Health {
     problems.push({ code: 'OLD_SNAPSHOT', text });
   }
   if (failing > 0) {
-    const text = `${failing} ${failing === 1 ? 'job has' : 'jobs have'} failed at least ${CONSECUTIVE_FAILURE_THRESHOLD} times in a row without using an attempt. Run "jobs list" to see the errors.`;
+    const text = `${failing} ${failing === 1 ? 'job keeps' : 'jobs keep'} failing. Run "jobs list --state waiting" to see the errors.`;
     problems.push({ code: 'FAILING', text });
   }
   return { ok: problems.length === 0, problems, vitals };

@@ -8,7 +8,7 @@
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { optionError } from '../core/errors.ts';
 import { type Check, checkOptions, durationFrom, required, objectOf, integer } from '../core/options.ts';
-import { type JobRecord, rankOf } from './decide.ts';
+import { givesWay, type JobRecord, orderByLevel, rankOf } from './decide.ts';
 import type { ClaimLimits, ClaimQuery } from './job-store.ts';
 
 type Rate = Readonly<{
@@ -84,6 +84,16 @@ export function toClaimLimits({ running, runningPerKey, starts, startsPerKey }: 
   };
 }
 
+/** The limits for a job that keeps failing. It leaves one start of each period to other jobs, unless there is only one. */
+export function limitsForRetries({ starts, startsPerKey, ...limits }: ClaimLimits): ClaimLimits {
+  const reduce = ({ most, perMs }: NonNullable<typeof starts>) => ({ most: Math.max(most - 1, 1), perMs });
+  return {
+    ...limits,
+    ...(starts && { starts: reduce(starts) }),
+    ...(startsPerKey && { startsPerKey: reduce(startsPerKey) }),
+  };
+}
+
 /** Current usage, for a role or one of its limit keys. */
 export type Usage = Readonly<{
   running(role: string, key?: string): number;
@@ -96,37 +106,33 @@ export type Usage = Readonly<{
  */
 export function chooseWithinLimits(
   records: Iterable<JobRecord>,
-  { roles, limit, suspect, ageingMs }: ClaimQuery,
+  query: ClaimQuery,
   usage: Usage,
 ): readonly JobRecord[] {
+  const { roles, limit, suspect } = query;
   const limits = new Map(roles.map((role) => [role.role, role.limits ?? {}]));
   const capacities = new Map<string, number>();
-  const capacityOf = (role: string, key?: string): number => {
-    const name = JSON.stringify([role, key]);
-    const capacity = capacities.get(name) ?? remainingCapacity(limits.get(role) ?? {}, usage, role, key);
+  const capacityOf = (isRetry: boolean, role: string, key: string | undefined): number => {
+    const name = JSON.stringify([isRetry, role, key]);
+    const roleLimits = limits.get(role) ?? {};
+    const capacity =
+      capacities.get(name) ??
+      remainingCapacity(isRetry ? limitsForRetries(roleLimits) : roleLimits, usage, role, key);
     capacities.set(name, capacity);
     return capacity;
   };
-  const hasCapacity = ({ role, limitKey }: JobRecord): boolean =>
-    capacityOf(role) > 0 && (limitKey === undefined || capacityOf(role, limitKey) > 0);
+  const hasCapacity = (record: JobRecord): boolean =>
+    [undefined, record.limitKey].every((key) => capacityOf(givesWay(record), record.role, key) > 0);
 
   const readyJobs = [...records].filter(
     (record) => record.state === 'ready' && limits.has(record.role) && hasCapacity(record),
   );
-  const rank = (record: JobRecord | undefined): number =>
-    record === undefined ? Infinity : rankOf(record, ageingMs);
-  const priorityGroups = Map.groupBy(
+  const rank = (record: JobRecord | undefined): number => rankOf(record, query);
+  const regularJobs = orderByLevel(
     readyJobs.filter(({ crashes }) => crashes === 0),
+    query,
     ({ role, priority, limitKey }) => JSON.stringify([role, priority, limitKey]),
   );
-  const regularJobs = [...priorityGroups.values()]
-    .map((level) =>
-      level.toSorted(
-        (record, otherRecord) => record.runAtMs - otherRecord.runAtMs || record.id - otherRecord.id,
-      ),
-    )
-    .toSorted(([record], [otherRecord]) => rank(record) - rank(otherRecord))
-    .flat();
   const suspects = readyJobs.filter(({ crashes }) => crashes > 0);
   const [firstSuspect] = suspect
     ? suspects.toSorted((record, otherRecord) => rank(record) - rank(otherRecord))
@@ -143,12 +149,12 @@ export function chooseWithinLimits(
   for (const record of candidates) {
     if (chosenJobs.length >= limit || !hasCapacity(record)) continue;
     chosenJobs.push(record);
-    capacities.set(JSON.stringify([record.role, undefined]), capacityOf(record.role) - 1);
-    if (record.limitKey === undefined) continue;
-    capacities.set(
-      JSON.stringify([record.role, record.limitKey]),
-      capacityOf(record.role, record.limitKey) - 1,
-    );
+    for (const key of new Set([undefined, record.limitKey]))
+      for (const isRetry of [false, true])
+        capacities.set(
+          JSON.stringify([isRetry, record.role, key]),
+          capacityOf(isRetry, record.role, key) - 1,
+        );
   }
   return chosenJobs;
 }

@@ -99,11 +99,10 @@ export async function runMaintenance<Tx>(
     if (clock.monotonic() < nextStallCheckMs) return;
     nextStallCheckMs = clock.monotonic() + STALLED_AFTER_MS;
     const thresholds = thresholdsOf({});
-    const { problems } = evaluateHealth(
-      await withTimeout(() => store.vitals(thresholds.backlogForMs)),
-      thresholds,
-    );
-    for (const { code, text } of problems.filter(isStall)) reportStall(log, 'job', text, { code });
+    const vitals = await withTimeout(() => store.vitals(thresholds.backlogForMs));
+    // A short outage makes jobs fail too, and needs no operator.
+    for (const { code, text } of evaluateHealth(vitals, thresholds).problems.filter(isStall))
+      if (code !== 'FAILING' || (vitals.stalled ?? 0) > 0) reportStall(log, 'job', text, { code });
   };
 
   const enqueueRecurringJobs = async (): Promise<void> => {

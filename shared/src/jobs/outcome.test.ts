@@ -31,9 +31,7 @@ test('a job accepts a computed delay or a printed time', () => {
   assert.partialDeepStrictEqual(end(retry(asking(1), '599.5s')), { ending: { delayMs: 599_500 } });
 });
 
-test('a job whose handler returns a permanent failure or an unclear delay is dead', async () => {
-  for (const result of [new Response(null, { status: 404 }), retry(new Error('busy'), 30 as never)]) {
-    const conclusion = end(await outcomeOfRun(async () => result));
-    assert.partialDeepStrictEqual(conclusion, { ending: { kind: 'dead', error: { code: 'NO_OUTCOME' } } });
-  }
+test('a job whose handler returns an unclear delay is dead', async () => {
+  const conclusion = end(await outcomeOfRun(async () => retry(new Error('busy'), 30 as never)));
+  assert.partialDeepStrictEqual(conclusion, { ending: { kind: 'dead', error: { code: 'NO_OUTCOME' } } });
 });

@@ -1,4 +1,4 @@
-/** Tests a worker whose store hangs or is unreachable, or whose handlers call failing services. */
+/** Tests a worker whose store hangs or is unreachable. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '../core/clock.ts';
@@ -18,7 +18,6 @@ import type { RoleOptions } from './worker-options.ts';
 type Store = JobStore<MemoryJobTransaction>;
 
 const never = (): Promise<never> => new Promise(() => {});
-const unavailable = (status: number): Error => Object.assign(new Error('Service Unavailable'), { status });
 
 function setUp() {
   const clock = virtualClock();
@@ -133,12 +132,12 @@ test("after a store outage, a crashed worker's job is logged as dead only after 
   );
 });
 
-test('a job that keeps getting HTTP 503 backs off exponentially, and health reports FAILING', async () => {
+test('a job whose failures use no attempt backs off exponentially, and health reports FAILING', async () => {
   const { clock, queue, start, submit, ends } = setUp();
   const starts: number[] = [];
   await submit({ maxAttempts: 1 });
   start(async () => {
-    if (starts.push(clock.monotonic()) <= 5) throw unavailable(503);
+    if (starts.push(clock.monotonic()) <= 5) throw storeUnavailable('down');
     return ack();
   });
   await clock.advance(140_000);
@@ -152,51 +151,6 @@ test('a job that keeps getting HTTP 503 backs off exponentially, and health repo
   const pauses = starts.slice(1).map((atMs, index) => Math.floor((atMs - (starts[index] ?? 0)) / 1_000));
   assert.deepEqual([pauses, ends(), (await queue.health()).ok], [[10, 20, 40, 80, 160], ['done 1 0'], true]);
 });
-
-test('with countRemoteFailures, HTTP errors use a job attempt, but a store outage does not', async () => {
-  const { clock, table, start, submit, ends } = setUp();
-  await submit({ payload: 403 }, { payload: 503 }, { payload: 0 }, { kind: 'unknown' });
-  start(
-    ({ payload }) => Promise.reject(payload === 0 ? storeUnavailable('down') : unavailable(Number(payload))),
-    { countRemoteFailures: true },
-  );
-  await clock.advance(60_000);
-  assert.deepEqual(ends(), ['dead 3 0', 'dead 3 0']);
-  assert.deepEqual(
-    [...table.jobs.values()].map(({ attempts }) => attempts),
-    [0, 0],
-  );
-});
-
-const refused = Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' });
-const failedFetch = new TypeError('fetch failed', { cause: refused });
-
-for (const [name, error] of Object.entries({
-  fetch: failedFetch,
-  'an SDK': new Error('Connection error.', { cause: failedFetch }),
-  'an ORM': new Error('Failed query.', { cause: refused }),
-}))
-  test(`a job uses no attempt during an outage of half an hour that ${name} wraps`, async () => {
-    const { clock, start, submit, ends } = setUp();
-    await submit({ maxAttempts: 1 });
-    start(async () => (clock.monotonic() < 1_800_000 ? Promise.reject(error) : ack()));
-    await clock.advance(2_400_000);
-    assert.deepEqual(ends(), ['done 1 0']);
-  });
-
-for (const [countRemoteFailures, expectedRuns] of [
-  [false, 33],
-  [true, 3],
-] as const)
-  test(`a job whose URL is gone is dead after ${expectedRuns} runs if countRemoteFailures is ${countRemoteFailures}`, async () => {
-    const { clock, start, submit, ends } = setUp();
-    let runs = 0;
-    await submit({});
-    const retry = { min: '1s', max: '1s' } as const;
-    start(() => ((runs += 1), Promise.reject(failedFetch)), { countRemoteFailures, retry });
-    await clock.advance(300_000);
-    assert.deepEqual([runs, ends()], [expectedRuns, ['dead 3 0']]);
-  });
 
 test("after a store conflict, the worker resends a job's result without running the handler again", async () => {
   const { clock, direct, start, submit, ends } = setUp();

@@ -87,7 +87,7 @@ test('a failing job is retried with backoff and is dead after its last attempt',
     at.push(clock.monotonic());
     throw new TransientError('BROKEN', 'it broke');
   });
-  await enqueue({});
+  await enqueue({ maxAttempts: 3 });
   await clock.advance(120_000);
   const pauses = at.slice(1).map((time, index) => time - (at[index] ?? 0));
   // With jitter, the backoffs are 75% of 10 s and of 20 s. A worker takes up to 2.4 s more to claim the job.

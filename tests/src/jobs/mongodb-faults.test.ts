@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { Long, MongoClient, type MongoClientOptions } from 'mongodb';
 import { until } from 'pubsub-guarantees-emulator';
-import { countsAsAttempt } from '#shared/core/errors.ts';
+import { codeOf, countsAsAttempt } from '#shared/core/errors.ts';
 import { jobKit, LEASE_MS } from '#shared/contracts/jobs/kit.ts';
 import type { ClaimedJob } from '#shared/jobs/job.ts';
 import { migrateMongodbJobs, mongodbJobs } from '#shared/jobs/mongodb/index.ts';
@@ -173,18 +173,24 @@ describe('the MongoDB job store recovers from write conflicts, hung connections 
     }
   });
 
-  test('an outage or an election that interrupts a handler uses up no attempt', async (t) => {
-    const run = await running({ maxAttempts: 1 });
-    const { tx, rollback } = await subject.store.begin(run);
-    await subject.put(tx, 'before');
+  test("an outage uses no attempt if it fails the store's own calls, but uses one if it fails the handler's", async (t) => {
+    const run = await running();
+    const db = connect(t, server.port, { serverSelectionTimeoutMS: 100 });
+    const store = mongodbJobs(db, subject.options);
+    const { tx, commit } = await store.begin(run);
+    const job = { role: roleOf(), kind: 'k', payload: 1 };
     await server.kill();
-    const unreachable = connect(t, server.port, { serverSelectionTimeoutMS: 100 });
-    assert.equal(countsAsAttempt(await errorOf(unreachable.command({ ping: 1 }))), false);
-    await server.restart();
-    await until(() => subject.store.look().catch(() => false), 'the store responds');
-    const error = await errorOf(subject.put(tx, 'after'));
-    await rollback();
-    const ending = { kind: 'failed', error: jobError(error), delayMs: 0, counts: true } as const;
-    assert.deepEqual(await settle(run, ending), { kind: 'settled', state: 'ready' });
+    t.after(() => server.restart());
+    const calls = [
+      () => store.submit([job]),
+      () => store.write(tx, [job]),
+      () => store.begin(run),
+      () => commit(PLAIN),
+    ];
+    for (const call of calls) {
+      const error = await errorOf(call());
+      assert.deepEqual([codeOf(error), countsAsAttempt(error)], ['STORE_UNAVAILABLE', false]);
+    }
+    assert.equal(countsAsAttempt(await errorOf(db.command({ ping: 1 }))), true);
   });
 });

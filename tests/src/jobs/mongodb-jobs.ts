@@ -12,7 +12,7 @@ export type OpenMongodbJobs = JobsUnderTest<ClientSession> &
   Readonly<{ db: Db; options: MongodbJobsOptions }>;
 
 const AGED = {
-  jobs: ['runAtMs', 'claimedMs', 'leaseUntilMs', 'createdMs', 'finishedMs', 'keyUntilMs'],
+  jobs: ['runAtMs', 'claimedMs', 'leaseUntilMs', 'createdMs', 'finishedMs', 'keyUntilMs', 'failingSinceMs'],
   jobs_lease: ['untilMs'],
   jobs_recurrence: ['madeMs'],
   jobs_start: ['atMs'],

@@ -21,7 +21,7 @@ const outbox: JobOutbox = {
 };
 
 const AGED = {
-  job: ['run_at', 'claimed_at', 'lease_until', 'created_at'],
+  job: ['run_at', 'claimed_at', 'lease_until', 'created_at', 'failing_since'],
   job_key: ['expires_at'],
   job_log: ['finished_at', 'created_at'],
   job_dead: ['died_at'],

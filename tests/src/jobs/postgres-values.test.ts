@@ -6,11 +6,9 @@ import { after, before, describe, type TestContext, test } from 'node:test';
 import type pg from 'pg';
 import { runJobs } from '#shared/cli/run-jobs.ts';
 import { NOTHING } from '#shared/contracts/jobs/kit.ts';
-import { retry } from '#shared/core/outcome.ts';
 import type { ClaimedJob } from '#shared/jobs/job.ts';
 import type { ClaimLimits, Ending } from '#shared/jobs/job-store.ts';
 import { jobs } from '#shared/jobs/jobs.ts';
-import { outcomeToEnding } from '#shared/jobs/outcome.ts';
 import { migrate, postgresJobs } from '#shared/jobs/postgres/index.ts';
 import { postgresJobViews } from '#shared/jobs/postgres/views.ts';
 import { readRecording } from '../compatibility/stored/format-2/recordings.ts';
@@ -178,7 +176,7 @@ describe('the Postgres job store preserves unusual job values and rejects invali
     }
   });
 
-  test('the store works on version 4 tables, and their migration keeps jobs and adds replica identities', async (t) => {
+  test('version 4 tables take jobs but allow no claim, and their migration keeps jobs and adds replica identities', async (t) => {
     await pool.query('create database published');
     await connect(t, { database: 'published' }).query(
       readRecording({ commit: 'ac5f078a', format: 2 }, 'postgres/schema.sql'),
@@ -189,23 +187,22 @@ describe('the Postgres job store preserves unusual job values and rejects invali
     );
     const store = postgresJobs(old);
     await store.submit([{ role: 'r', kind: 'k', payload: 1 }]);
-    const outage: Ending = { kind: 'failed', error: { code: 'DOWN', text: '' }, delayMs: 0, counts: false };
-    await settle(store, await claim(store, 'r'), outage);
-    const running = await claim(store, 'r');
-    assert.deepEqual(await store.adopt('r', 1), running);
-    assert.equal((await store.vitals(60_000)).failing, undefined);
-    // These tables count no failures, so a job whose URL is gone would be retried forever.
-    const failedFetch = retry(new TypeError('fetch failed', { cause: { code: 'ECONNREFUSED' } }));
-    const conclusion = outcomeToEnding(failedFetch, running[0]!, { minMs: 1, maxMs: 1 }, 0);
-    assert.partialDeepStrictEqual(conclusion, { ending: { kind: 'failed', counts: true } });
+    await old.query(`select from jobs.enqueue_job('r', 'k', '2')`);
+    await assert.rejects(claim(store, 'r'), { code: 'STORE_NOT_MIGRATED' });
+    assert.partialDeepStrictEqual(await store.vitals(60_000), { backlog: 2 });
 
     await old.query('create publication capture for all tables');
     await assert.rejects(store.tidy(), /replica identity/);
     await migrate(old);
     await store.tidy();
-    await settle(store, running, outage);
-    const [job] = await claim(store, 'r', { starts: { most: 1, perMs: 1_000 } });
-    assert.deepEqual([job?.id, job?.uncountedFailures], [running[0]?.id, 1]);
+    await old.query(`select from jobs.enqueue_job('r', 'k', '3');
+      select from jobs.enqueue_jobs('[{"role": "r", "kind": "k", "payload": 4}]');
+      select from jobs.enqueue_job('r', 'k', '5', max_attempts => 3)`);
+    const claimed = await claim(postgresJobs(old), 'r', { starts: { most: 9, perMs: 1_000 } });
+    assert.deepEqual(
+      claimed.map(({ maxAttempts }) => maxAttempts),
+      [100, 100, 100, 100, 3],
+    );
     const { rows } = await old.query(`select relname from pg_class c
       where relnamespace = 'jobs'::regnamespace and relkind = 'r' and relreplident <> 'f'
         and not exists (select from pg_index where indrelid = c.oid and indisprimary)`);

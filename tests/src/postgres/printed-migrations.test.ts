@@ -91,7 +91,7 @@ test('the SQL from migrate --print creates and upgrades the same schemas as migr
     const connections = connectionsOf(pool, systemClock(), 10_000);
     try {
       for (const [schema, table, releasedVersion] of [
-        ['jobs', 'job_version', 5],
+        ['jobs', 'job_version', 6],
         ['outbox', 'outbox_version', 4],
       ] as const) {
         const stops = (version: number): Promise<boolean> =>

@@ -9,6 +9,7 @@ import { keyContract } from './key.ts';
 import { limitsContract } from './limits.ts';
 import { operationsContract } from './operations.ts';
 import { recurringContract } from './recurring.ts';
+import { retriesContract } from './retries.ts';
 
 export type { JobsUnderTest } from './kit.ts';
 
@@ -23,6 +24,8 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
     after(() => subject.close());
     const kit = jobKit(() => subject);
     const { roleOf, enqueue, one, idOf, query, claim, settle, fail, rescueAll, running, expire } = kit;
+    // These cases age every stored job many times, so they run while there are few.
+    retriesContract(() => subject, kit);
     keyContract(() => subject, kit);
     operationsContract(() => subject, kit);
     recurringContract(() => subject, kit);

@@ -2,9 +2,10 @@
  * The committed data of the in-memory job store, which several simulated processes can share. Each function is
  * synchronous, and so atomic like a commit.
  */
+import { STALLED_RETRY_MS } from '../../core/retry-budget.ts';
 import { type JobChange, type JobRecord, relaunch } from '../decide.ts';
 import type { JobError, JobState } from '../job.ts';
-import { CONSECUTIVE_FAILURE_THRESHOLD, type Vitals, summarizePeriod } from '../health.ts';
+import { FAILURE_THRESHOLD, failureCounts, type Vitals, summarizePeriod } from '../health.ts';
 import { KEY_RETENTION_MS, MAX_JOB_COUNT } from '../job-store.ts';
 import { memoryTable, type Table } from '../../outbox/memory/table.ts';
 
@@ -111,15 +112,17 @@ export function vitalsOf(table: JobTable, nowMs: number, windowMs: number): Vita
   const pickUpWaitsMs = table.log
     .filter(({ finishedMs, claimedMs }) => claimedMs > 0 && finishedMs > nowMs - windowMs)
     .map(({ claimedMs, readyMs }) => claimedMs - readyMs);
-  const failingCount = [...table.jobs.values()].filter(
-    (job) => (job.uncountedFailures ?? 0) >= CONSECUTIVE_FAILURE_THRESHOLD,
-  ).length;
+  const isStalled = ({ uncountedFailures = 0, failingSinceMs = nowMs }: JobRecord): boolean =>
+    uncountedFailures >= FAILURE_THRESHOLD || nowMs - failingSinceMs >= STALLED_RETRY_MS;
+  const failingJobs = [...table.jobs.values()].filter(
+    (job) => isStalled(job) || (job.failingSinceMs !== undefined && job.attempts >= FAILURE_THRESHOLD),
+  );
   return {
     backlog: Math.min(MAX_JOB_COUNT, backlog.length),
     longestWaitMs: backlog.reduce((longest, { runAtMs }) => Math.max(longest, nowMs - runAtMs), 0),
     ...summarizePeriod(samples, pickUpWaitsMs),
     dead: Math.min(MAX_JOB_COUNT, table.dead.size),
-    ...(failingCount > 0 && { failing: Math.min(MAX_JOB_COUNT, failingCount) }),
+    ...failureCounts(failingJobs.length, failingJobs.filter(isStalled).length),
     snapshot: undefined,
     unseen: [],
   };

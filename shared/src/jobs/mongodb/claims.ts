@@ -20,7 +20,7 @@ import {
   isContention,
   mapConcurrently,
 } from './database.ts';
-import { documentOf, type JobDocument, recordOf } from './documents.ts';
+import { documentOf, type JobDocument, recordOf, recordToClaim } from './documents.ts';
 
 type Claimer = Omit<Claim, 'leaseMs'>;
 type ClaimRole = ClaimQuery['roles'][number];
@@ -166,14 +166,14 @@ async function chooseClaims(
       capacities.set(`${role} ${key ?? ''}`, capacityOf(role, key) - levelJobs.length);
   }
   if (candidates.length === 0) return [];
-  const { nowMs, election } = await db.primary();
+  const { nowMs } = await db.primary();
   return chooseDocuments(candidates).map((seen) => {
     const record = claim(
-      recordOf(seen),
+      recordToClaim(seen),
       { ...claimer, leaseMs: findRole(query, seen.role)?.leaseMs ?? 0 },
       nowMs,
     );
-    return { seen, next: documentOf({ ...seen, election }, { kind: 'kept', record }, nowMs) };
+    return { seen, next: documentOf(seen, { kind: 'kept', record }, nowMs) };
   });
 }
 

@@ -4,8 +4,9 @@
  */
 import { randomUUID } from 'node:crypto';
 import type { Db, IndexDescription } from 'mongodb';
-import type { JobChange, JobRecord } from '../decide.ts';
-import type { JobState, Json } from '../job.ts';
+import { DEFAULT_MAX_ATTEMPTS } from '../../core/retry-budget.ts';
+import { givesWay, type JobChange, type JobRecord } from '../decide.ts';
+import { type JobState, type Json, LEGACY_MAX_ATTEMPTS } from '../job.ts';
 import { type HeldJob, KEY_RETENTION_MS, type SettlementResult } from '../job-store.ts';
 
 type StoredJobEnd = Readonly<{
@@ -19,6 +20,8 @@ type StoredJobEnd = Readonly<{
 export type JobDocument = Omit<JobRecord, 'id' | 'state' | 'payload'> &
   Readonly<{
     _id: number;
+    /** Absent in a job that 0.17.0 or an earlier release enqueued. Those releases keep the fields that they don't know. */
+    v?: 2;
     /** Changes with each write, and each write is conditional on it. */
     revision: string;
     state: JobState | 'discarded';
@@ -30,8 +33,6 @@ export type JobDocument = Omit<JobRecord, 'id' | 'state' | 'payload'> &
     keyLevel?: string | undefined;
     /** For a running job: the ID of its lease document. */
     run?: string | undefined;
-    /** For a running job: the election ID of the primary that granted its claim. */
-    election?: string | undefined;
     /** Oldest first. A retried dead job has several entries. */
     ends: readonly StoredJobEnd[];
     finishedMs?: number | undefined;
@@ -99,16 +100,25 @@ export function recordOf({ _id, state, payload = 'null', ...rest }: JobDocument)
   return { ...rest, id: _id, state: unfinishedState, payload: JSON.parse(payload) as Json };
 }
 
+/** The record for a claim, which replaces the default attempts of an earlier release. */
+export const recordToClaim = (document: JobDocument): JobRecord =>
+  document.v === undefined && document.maxAttempts === LEGACY_MAX_ATTEMPTS
+    ? { ...recordOf(document), maxAttempts: DEFAULT_MAX_ATTEMPTS }
+    : recordOf(document);
+
 /** The document after a change. */
 export function documentOf(
-  { fingerprint, ends, election }: Pick<JobDocument, 'fingerprint' | 'ends' | 'election'>,
+  { fingerprint, ends }: Pick<JobDocument, 'fingerprint' | 'ends'>,
   change: JobChange,
   nowMs: number,
 ): JobDocument {
   const { id, ...record } = change.record;
   const { role, priority, crashes, limitKey = '', token, claimedMs, runAtMs } = record;
   const state = change.kind === 'kept' ? record.state : change.state;
-  const level = crashes > 0 ? suspectLevel(role, priority) : `${role} ${priority}`;
+  const level =
+    crashes > 0
+      ? suspectLevel(role, priority)
+      : `${role} ${givesWay(change.record) ? 'retry ' : ''}${priority}`;
   const document: JobDocument = {
     ...record,
     _id: id,
@@ -116,10 +126,11 @@ export function documentOf(
     state,
     payload: JSON.stringify(record.payload),
     fingerprint,
+    // A zero puts a failing job into this field's partial index, so that counting such jobs scans no others.
+    uncountedFailures: record.uncountedFailures ?? (record.failingSinceMs === undefined ? undefined : 0),
     level: state === 'ready' ? level : undefined,
     keyLevel: state === 'ready' ? `${level} ${limitKey}` : undefined,
     run: state === 'running' ? runIdOf({ id: String(id), token: String(token) }) : undefined,
-    election: state === 'running' ? election : undefined,
     ends,
     finishedMs: undefined,
   };
@@ -136,6 +147,7 @@ export const retireJob = (document: JobDocument, nowMs: number): JobDocument => 
   revision: randomUUID(),
   payload: undefined,
   error: undefined,
+  uncountedFailures: undefined,
   keyUntilMs: document.key === undefined ? undefined : nowMs + KEY_RETENTION_MS,
 });
 

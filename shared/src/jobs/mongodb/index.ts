@@ -25,7 +25,13 @@ import {
 import { checkVersion } from '../../postgres/migrations.ts';
 import { checkJobs } from '../job.ts';
 import type { JobOutboxWriter, JobStore } from '../job-store.ts';
-import { createJobDatabase, translateError, withErrorTranslation } from './database.ts';
+import {
+  createJobDatabase,
+  isContention,
+  isTransient,
+  translateError,
+  withErrorTranslation,
+} from './database.ts';
 import { DOCUMENT_FORMAT_VERSION, JOB_INDEXES } from './documents.ts';
 import { createLeaseOperations } from './leases.ts';
 import { createOperations } from './operations.ts';
@@ -98,7 +104,7 @@ export async function migrateMongodbJobs(
  * closing. Throws ConfigError for an invalid option. Calls reject with `STORE_NOT_MIGRATED` until you run
  * `migrateMongodbJobs`.
  *
- * `enqueue` rejects with the driver's own errors, so that `withTransaction` can retry.
+ * `enqueue` rejects with the driver's own error if `withTransaction` can retry it, and with `STORE_UNAVAILABLE` in an outage.
  *
  * The driver cannot interrupt a commit, an abort or a handshake, so only your client's settings close those
  * connections. Set `socketTimeoutMS` above your slowest request. Lower `connectTimeoutMS` and `heartbeatFrequencyMS` to
@@ -169,8 +175,12 @@ export function mongodbJobs(db: Db, options: MongodbJobsOptions = {}): JobStore<
           'not in a transaction',
           'a session inside withTransaction. To enqueue without a transaction, use submit',
         );
-      await ensureConnected();
-      return writeJobs(database, session, checkedJobs);
+      try {
+        await ensureConnected();
+        return await writeJobs(database, session, checkedJobs);
+      } catch (error) {
+        throw isTransient(error) || isContention(error) ? error : translateError('an enqueue', error);
+      }
     },
     async listen(onWake, signal) {
       let failureCount = 0;

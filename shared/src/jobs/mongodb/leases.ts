@@ -6,10 +6,10 @@
  * document before it takes the job, so a concurrent renewal and rescue cannot both succeed.
  */
 import type { ClientSession } from 'mongodb';
+import { textOf, TransientError } from '../../core/errors.ts';
 import { claimedJob, jobOf, promote, rescue, settle } from '../decide.ts';
 import type { JobState } from '../job.ts';
 import type {
-  Ending,
   Exchange,
   ExchangeResponse,
   JobStore,
@@ -98,7 +98,7 @@ export function createLeaseOperations(db: Database, electionGraceMs: number): Le
 async function renewAndSettle(db: Database, request: Exchange): Promise<Omit<ExchangeResponse, 'claimed'>> {
   const ids = [...request.renew, ...request.settle.map(({ held }) => held)].map(({ id }) => Number(id));
   if (ids.length === 0) return { renewed: [], settled: [] };
-  const [{ nowMs, election }, jobDocuments] = await Promise.all([
+  const [{ nowMs }, jobDocuments] = await Promise.all([
     db.primary(),
     db.jobs.find({ _id: { $in: ids } }).toArray(),
   ]);
@@ -118,22 +118,11 @@ async function renewAndSettle(db: Database, request: Exchange): Promise<Omit<Exc
         : { kind: 'lost' };
     },
   );
-  const settlementResults = await mapConcurrently(request.settle, ({ held, ending }) => {
-    const document = documents.get(held.id) ?? null;
-    const isCausedByElection = isDriverFailure(ending) && (document?.election ?? election) !== election;
-    return settleRun(
-      db,
-      document,
-      { held, ending: isCausedByElection ? { ...ending, counts: false } : ending },
-      nowMs,
-    );
-  });
+  const settlementResults = await mapConcurrently(request.settle, (settlement) =>
+    settleRun(db, documents.get(settlement.held.id) ?? null, settlement, nowMs),
+  );
   return { renewed: renewalResults, settled: settlementResults };
 }
-
-/** An election aborts the handler's transaction with the same error as an expired lifetime, which does count as an attempt. */
-const isDriverFailure = (ending: Ending): ending is Extract<Ending, { kind: 'failed' }> =>
-  ending.kind === 'failed' && ending.error.code.startsWith('Mongo');
 
 /**
  * A failure or a release may follow a lost commit whose transaction still locks the job. A plain write would wait a
@@ -163,7 +152,8 @@ async function settleRun(
       const markReleasedUpdate = { $set: { isReleased: true }, $max: { untilMs: nowMs } } as const;
       await db.leases.updateOne({ _id: runIdOf(held) }, markReleasedUpdate, { upsert: true });
     }
-    return { kind: 'refused', error };
+    const text = `MongoDB: a settlement: ${textOf(error)}`;
+    return { kind: 'refused', error: new TransientError('TRANSACTION_CONTENTION', text, { cause: error }) };
   }
 }
 

@@ -2,9 +2,11 @@
  * Operator actions and queries for jobs in MongoDB: cancellation, dead jobs, counts, health, cleanup and single jobs.
  */
 import type { Filter, Hint } from 'mongodb';
+import { STALLED_RETRY_MS } from '../../core/retry-budget.ts';
 import { cancel, CRASHED_ERROR, jobOf, relaunch } from '../decide.ts';
 import {
-  CONSECUTIVE_FAILURE_THRESHOLD,
+  FAILURE_THRESHOLD,
+  failureCounts,
   SAMPLE_INTERVAL_MS,
   SAMPLE_RETENTION_MS,
   summarizePeriod,
@@ -141,26 +143,41 @@ export function createOperations(db: Database): OperatorMethods {
         limit: MAX_SAMPLED_RUNS,
         projection: { 'ends.pickedUpMs': 1 },
       } as const;
-      const [backlog, deadCount, failingCount, samples, finishedJobs, longestReadyWaitMs, longestDueWaitMs] =
-        await Promise.all([
-          backlogAt(nowMs),
-          countJobs({ state: 'dead' }),
-          countJobs({
-            state: { $in: UNFINISHED_STATES },
-            uncountedFailures: { $gte: CONSECUTIVE_FAILURE_THRESHOLD },
-          }),
-          db.samples.find({ _id: windowFilter }).toArray(),
-          db.jobs.find({ finishedMs: windowFilter }, newestFirst).toArray(),
-          readLongestWaitMs({ state: 'ready' }, nowMs),
-          readLongestWaitMs({ state: 'waiting', runAtMs: { $lte: nowMs } }, nowMs),
-        ]);
+      const isStalled = [
+        { uncountedFailures: { $gte: FAILURE_THRESHOLD } },
+        { failingSinceMs: { $lte: nowMs - STALLED_RETRY_MS } },
+      ];
+      const countFailing = (...conditions: JobFilter[]): Promise<number> =>
+        countJobs({ state: { $in: UNFINISHED_STATES }, uncountedFailures: { $gte: 0 }, $or: conditions });
+      const [
+        backlog,
+        deadCount,
+        failingCount,
+        stalledCount,
+        samples,
+        finishedJobs,
+        longestReadyWaitMs,
+        longestDueWaitMs,
+      ] = await Promise.all([
+        backlogAt(nowMs),
+        countJobs({ state: 'dead' }),
+        countFailing(...isStalled, {
+          failingSinceMs: { $exists: true },
+          attempts: { $gte: FAILURE_THRESHOLD },
+        }),
+        countFailing(...isStalled),
+        db.samples.find({ _id: windowFilter }).toArray(),
+        db.jobs.find({ finishedMs: windowFilter }, newestFirst).toArray(),
+        readLongestWaitMs({ state: 'ready' }, nowMs),
+        readLongestWaitMs({ state: 'waiting', runAtMs: { $lte: nowMs } }, nowMs),
+      ]);
       const waitsMs = finishedJobs.flatMap(({ ends }) => ends.at(-1)?.pickedUpMs ?? []);
       const longestWaitMs = Math.max(longestReadyWaitMs, longestDueWaitMs);
       return {
         backlog,
         longestWaitMs,
         dead: deadCount,
-        ...(failingCount > 0 && { failing: failingCount }),
+        ...failureCounts(failingCount, stalledCount),
         ...summarizePeriod(samples, waitsMs),
         snapshot: undefined,
         unseen: [],

@@ -55,7 +55,10 @@ export async function writeJobs(
         : { kind: 'conflict', first: id };
     }
     const record = newRecord(job, firstId + index, key, nowMs);
-    const document = documentOf({ fingerprint, ends: [] }, { kind: 'kept', record }, nowMs);
+    const document: JobDocument = {
+      ...documentOf({ fingerprint, ends: [] }, { kind: 'kept', record }, nowMs),
+      v: 2,
+    };
     newDocuments.push(document);
     if (key !== undefined) jobsByKey.set(key, document);
     return { kind: 'enqueued', id: String(record.id) };

@@ -15,6 +15,7 @@ import type {
   SettlementResult,
   Settlement,
 } from '../job-store.ts';
+import { limitsForRetries } from '../limits.ts';
 import { jobJsonOf } from './json.ts';
 import type { Levels } from './levels.ts';
 import { toLimitRow } from './limits.ts';
@@ -59,7 +60,7 @@ export function createExchange(ports: ExchangePorts): ExchangeCall {
   const sendExchange = async (owner: string, call: number, { renew, settle, claim }: Exchange) => {
     const claimLevels = claim === undefined ? undefined : levels.next(claim);
     const limitRows = (claim?.roles ?? []).flatMap(({ role, limits }) =>
-      limits ? toLimitRow(role, limits) : [],
+      limits ? { ...toLimitRow(role, limits), retries: toLimitRow(role, limitsForRetries(limits)) } : [],
     );
     const startedMs = monotonic();
     const [row] = await query('an exchange', text, [
@@ -191,7 +192,10 @@ const toJsonOrNull = (entries: readonly object[]): string | null =>
   entries.length > 0 ? JSON.stringify(entries) : null;
 
 function toSettlementRow({ held, ending }: Settlement, n: number) {
-  const failureFields = ending.kind === 'failed' ? { delay_ms: ending.delayMs, counts: ending.counts } : {};
+  const failureFields =
+    ending.kind === 'failed'
+      ? { delay_ms: ending.delayMs, counts: ending.counts, failing_for_ms: ending.failingForMs }
+      : {};
   const error = 'error' in ending ? { error: ending.error } : {};
   return { n, id: held.id, token: held.token, ending: ending.kind, ...failureFields, ...error };
 }

@@ -11,11 +11,13 @@
  * Named statements would cache plans too, but PgBouncer may not support them. A claim reads each role and priority
  * separately, because with `role = any(…)`, finding a rare role can scan the backlog of a busy one.
  */
+import { DEFAULT_MAX_ATTEMPTS } from '../../core/retry-budget.ts';
 import { quote } from '../../postgres/names.ts';
+import { LEGACY_MAX_ATTEMPTS } from '../job.ts';
 import { chooseWithinLimitsSql, recordStartsSql } from './limits.ts';
-import { claimedJobSql, endedJobsSql } from './statements.ts';
+import { claimedJobSql, endedJobsSql, FORCE_INDEX_SCANS } from './statements.ts';
 
-/** The functions for version 4 or 5 of the tables. */
+/** The functions for version 4 or later of the tables. The text for a released version must not change. */
 export function exchangeFunctions(name: string, version: number): readonly string[] {
   const schema = quote(name);
   return [
@@ -23,12 +25,10 @@ export function exchangeFunctions(name: string, version: number): readonly strin
     settleFunction(schema, version),
     claimFunction(schema, version),
     claimWithinLimitsFunction(schema, version),
-    exchangeFunction(schema),
+    exchangeFunction(schema, version),
   ];
 }
 
-/** Each call reads only a few rows, and JIT compilation would take longer than the query. */
-const FORCE_INDEX_SCANS = `set jit = off set enable_seqscan = off set enable_bitmapscan = off`;
 /** Forces nested loops, so that one generic plan suits a table of any size. */
 const FORCE_NESTED_LOOPS = `${FORCE_INDEX_SCANS} set enable_hashjoin = off set enable_mergejoin = off set plan_cache_mode = force_generic_plan`;
 
@@ -72,9 +72,14 @@ const OUTCOME_SQL = `case when s.ending in ('done', 'dead') then s.ending
 const UNCOUNTED_FAILURES_SQL = `uncounted_failures = case when s.ending <> 'failed' then t.uncounted_failures
         when s.counts then 0 else t.uncounted_failures + 1 end,`;
 
+const FAILURE_HISTORY_SQL = `
+      timeouts = t.timeouts + case when s.ending = 'failed' and s.error->>'code' = 'RUN_TOO_LONG' then 1 else 0 end,
+      failing_since = case when s.ending <> 'failed' then t.failing_since when settlements->s.n ? 'failing_for_ms' then coalesce(
+        t.failing_since, clock_timestamp() - (settlements->s.n->>'failing_for_ms')::float8 ${TIMES_MILLISECOND_SQL}) end,`;
+
 /**
- * `settlements` has the fields n, id, token, ending, delay_ms, counts and error. Returns n and state for each settled
- * job.
+ * `settlements` has the fields n (its index), id, token, ending, delay_ms, counts, failing_for_ms and error. Returns n
+ * and state for each settled job.
  */
 const settleFunction = (schema: string, version: number): string => `
 create or replace function ${schema}.settle_jobs(settlements jsonb) returns text language plpgsql volatile ${FORCE_NESTED_LOOPS} as $$
@@ -98,7 +103,7 @@ begin
   kept as (update ${schema}.job t set
       state = case when s.ending = 'failed' and s.delay_ms > 0 then 2 else 0 end,
       attempts = t.attempts - case when s.ending = 'failed' and s.counts then 0 else 1 end,
-      ${version < 5 ? '' : UNCOUNTED_FAILURES_SQL}
+      ${version < 5 ? '' : UNCOUNTED_FAILURES_SQL}${version < 6 ? '' : FAILURE_HISTORY_SQL}
       error = case when s.ending = 'failed' then s.error else t.error end,
       run_at = case when s.ending = 'failed' then clock_timestamp() + s.delay_ms ${TIMES_MILLISECOND_SQL} else t.run_at end
     from unnest(places, ns, endings, delays, counted, errors) as s(place, n, ending, delay_ms, counts, error)
@@ -159,7 +164,7 @@ begin
     resumes := false;
   end loop;
   -- Another statement, which sees the rows as they were when they were locked.
-  with claimed as (update ${schema}.job t set ${CLAIM_ASSIGNMENTS}, lease_until = clock_timestamp() + c.lease_ms ${TIMES_MILLISECOND_SQL}
+  with claimed as (update ${schema}.job t set ${claimAssignments(version)}, lease_until = clock_timestamp() + c.lease_ms ${TIMES_MILLISECOND_SQL}
     from unnest(places, leases) with ordinality as c(place, lease_ms, ord) where t.ctid = c.place
     returning c.ord, ${claimedJobSql(version)} as job)
   ${SELECT_CLAIMED_SQL}
@@ -179,14 +184,21 @@ begin
   return answer;
 end $$`;
 
-const CLAIM_ASSIGNMENTS = `state = 1, owner = claimer, call = its_call, attempts = t.attempts + 1, claimed_at = clock_timestamp(),
-      token = greatest(t.token + 1, (date_part('epoch', clock_timestamp()) * 1e6)::bigint)`;
+/** For a job that was enqueued before version 6, including a dead job that is relaunched later. */
+const RAISE_LEGACY_ATTEMPTS_SQL = `,
+      max_attempts = case when t.v = 1 and t.max_attempts = ${LEGACY_MAX_ATTEMPTS}
+        then ${DEFAULT_MAX_ATTEMPTS} else t.max_attempts end`;
+
+const claimAssignments = (
+  version: number,
+): string => `state = 1, owner = claimer, call = its_call, attempts = t.attempts + 1, claimed_at = clock_timestamp(),
+      token = greatest(t.token + 1, (date_part('epoch', clock_timestamp()) * 1e6)::bigint)${version < 6 ? '' : RAISE_LEGACY_ATTEMPTS_SQL}`;
 
 /** Updates by an ID array, because a hash join could scan the whole table for a few rows. */
 const claimChosenSql = (
   schema: string,
   version: number,
-): string => `claimed as (update ${schema}.job t set ${CLAIM_ASSIGNMENTS},
+): string => `claimed as (update ${schema}.job t set ${claimAssignments(version)},
       lease_until = clock_timestamp() + (select c.lease_ms from chosen c where c.id = t.id) ${TIMES_MILLISECOND_SQL}
     where t.id = any (array(select c.id from chosen c))
     returning (select c.ord from chosen c where c.id = t.id) as ord, ${claimedJobSql(version)} as job, t.role, t.limit_key)`;
@@ -197,11 +209,11 @@ const SELECT_CLAIMED_SQL = `select coalesce(json_agg(c.job order by c.ord), '[]'
  * A null argument skips that part. The claim runs first, so it never takes a job that this call settles, and no rows
  * are locked while it waits for a limited role's lock.
  */
-const exchangeFunction = (schema: string): string => `
+const exchangeFunction = (schema: string, version: number): string => `
 create or replace function ${schema}.exchange_jobs(renewals jsonb, settlements jsonb, levels jsonb, most integer, ageing_ms float8,
   claimer text, its_call bigint, takes_suspect boolean, limited jsonb,
   out renewed text, out settled text, out claimed text) language plpgsql volatile as $$
-begin
+begin${version < 6 ? '' : `\n  if levels is not null then perform ${schema}.admit_retries(levels, most, limited); end if;`}
   if levels is null then
     claimed := '[]';
   elsif limited is null then

@@ -19,7 +19,7 @@ import {
 } from '../../core/options.ts';
 import { connectionsOf, type PostgresPool } from '../../postgres/connection.ts';
 import { type ListeningClient, listenForNotifications } from '../../postgres/listen.ts';
-import { MIGRATION_TIMEOUT_MS, runMigrationPlan } from '../../postgres/migrations.ts';
+import { checkVersion, MIGRATION_TIMEOUT_MS, runMigrationPlan } from '../../postgres/migrations.ts';
 import { checkIdentifier, isIdentifier, quote } from '../../postgres/names.ts';
 import { checkPool } from '../../postgres/pool.ts';
 import { openSchema } from '../../postgres/schema.ts';
@@ -179,12 +179,13 @@ export function postgresJobs(
 
   return {
     ...createOperations(quotedSchema, tables),
-    rescue: createRescue(quotedSchema, query, startupGraceMs),
+    rescue: createRescue(quotedSchema, tables, startupGraceMs),
     ...createRecurrenceOperations(quotedSchema, query),
     async exchange(owner, call, request) {
-      const version = await tables.version();
-      const response = await exchange(owner, call, request);
-      return { ...response, claimed: response.claimed.map((job) => withFailureCount(job, version)) };
+      // Older tables would give their jobs three attempts, which a short outage uses up.
+      if (request.claim !== undefined)
+        checkVersion(`schema ${schema}`, await tables.version(), TABLES_VERSION);
+      return exchange(owner, call, request);
     },
     begin: beginJobTransaction,
     reserve: tables.keepUntil,
@@ -195,7 +196,7 @@ export function postgresJobs(
       const text = `select ${claimedJobSql(version)}::text as job from ${quotedSchema}.job t where t.state = 1 and t.owner = $1 and t.call = $2
         order by t.id`;
       const rows = await query('an adoption', text, [owner, call]);
-      return rows.map((row) => withFailureCount(jobJsonOf<ClaimedJob>(row, 'job'), version));
+      return rows.map((row) => jobJsonOf<ClaimedJob>(row, 'job'));
     },
     async wake(role) {
       await query('a wake-up', 'select pg_notify($1, $2)', [channelOf(schema), role]);
@@ -211,10 +212,6 @@ export function postgresJobs(
     }),
   };
 }
-
-/** Tables before version 5 have no such count. They can be migrated before the store has read their new version. */
-const withFailureCount = (job: ClaimedJob, version: number): ClaimedJob =>
-  version < 5 ? { uncountedFailures: null, ...job } : job;
 
 /** `pg_notify` rejects a name of more than 63 bytes. */
 const channelOf = (schema: string): string => (isIdentifier(`${schema}_jobs`) ? `${schema}_jobs` : schema);

@@ -26,7 +26,7 @@ export function limitTableStatements(name: string): readonly string[] {
     ...rowSecurityStatements(schema, 'job_start'),
     `alter type ${schema}.new_job add attribute limit_key text`,
     `drop function if exists ${schema}.enqueue_job(text, text, jsonb, text, integer, timestamptz, integer)`,
-    ...enqueueFunctions(schema),
+    ...enqueueFunctions(schema, 3),
     capacityFunction(schema, name),
     oldestJobPerKeyFunction(schema),
   ];

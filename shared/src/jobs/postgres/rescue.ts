@@ -6,7 +6,8 @@
  * much longer, and Postgres does not record the time of a promotion. Its period begins when this store first sees the
  * new timeline, unless a backlog sample proves that the promotion is older. None of this needs a privilege.
  */
-import { jsonOf, type Statement } from '../../postgres/connection.ts';
+import { jsonOf } from '../../postgres/connection.ts';
+import type { Schema } from '../../postgres/schema.ts';
 import { isRetryable } from '../../postgres/errors.ts';
 import { CRASHED_ERROR } from '../decide.ts';
 import { MAX_CRASHES } from '../job.ts';
@@ -37,7 +38,11 @@ const primaryStatusStatement = (schema: string): string => `
 /** A rejected timeline check is retried about every ten minutes, so that it does not flood the server's log. */
 const PASSES_BETWEEN_TIMELINE_RETRIES = 600;
 
-export function createRescue(schema: string, query: Statement, graceMs: number): JobStore<unknown>['rescue'] {
+export function createRescue(
+  schema: string,
+  { query, version }: Schema,
+  graceMs: number,
+): JobStore<unknown>['rescue'] {
   let firstStatusOfTimeline: PrimaryStatus | undefined;
   let passesToSkip = 0;
 
@@ -60,7 +65,7 @@ export function createRescue(schema: string, query: Statement, graceMs: number):
   };
 
   return async (limit, { judgeLeases = true, onDead } = {}) => {
-    const promotedRows = await query('a promotion', promoteStatement(schema), [limit]);
+    const promotedRows = await query('a promotion', promoteStatement(schema, await version()), [limit]);
     const rescuedRows =
       judgeLeases && (await shouldRescueLeases())
         ? await query('a rescue', rescueStatement(schema), [

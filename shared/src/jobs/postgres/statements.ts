@@ -4,19 +4,30 @@
  * Comparisons use `statement_timestamp()`, which can use an index, and writes use `clock_timestamp()`. Results are
  * JSON, with 64-bit integers as strings and times as milliseconds, so client settings cannot change them.
  */
+import { PROMPT_RUNS } from '../job.ts';
 
 const TIMES_MILLISECOND_SQL = `* interval '1 ms'`;
+
+/** Each call reads only a few rows, and JIT compilation would take longer than the query. */
+export const FORCE_INDEX_SCANS = `set jit = off set enable_seqscan = off set enable_bitmapscan = off`;
+
+/** Whether the job in row `t` gives way to other jobs. */
+export const GIVES_WAY_SQL = `(t.failing_since is not null and t.crashes = 0 and t.attempts + t.uncounted_failures >= ${PROMPT_RUNS})`;
 
 const JOB_FIELDS = `'id', t.id::text, 'role', t.role, 'kind', t.kind, 'payload', t.payload,
   'priority', t.priority, 'attempt', t.attempts, 'maxAttempts', t.max_attempts, 'crashes', t.crashes,
   'createdMs', date_part('epoch', t.created_at) * 1000, 'readyMs', date_part('epoch', t.run_at) * 1000,
   'token', t.token::text, 'claimedMs', date_part('epoch', t.claimed_at) * 1000, 'traceparent', t.traceparent`;
 
+const WITH_TIMEOUTS_SQL = `when t.timeouts > 0
+        then json_build_object(${JOB_FIELDS}, 'uncountedFailures', t.uncounted_failures, 'timeouts', t.timeouts)
+        `;
+
 /** The claimed job of row `t` as a JSON object, for tables of the given version. */
 export const claimedJobSql = (version: number): string =>
   version < 5
     ? `json_build_object(${JOB_FIELDS})`
-    : `(case when t.uncounted_failures = 0 then json_build_object(${JOB_FIELDS})
+    : `(case ${version < 6 ? '' : WITH_TIMEOUTS_SQL}when t.uncounted_failures = 0 then json_build_object(${JOB_FIELDS})
         else json_build_object(${JOB_FIELDS}, 'uncountedFailures', t.uncounted_failures) end)`;
 
 /** For each ended job: writes its log row, and either stores it as dead or starts its key's expiry. */
@@ -44,9 +55,10 @@ export const earlierSettlementsStatement = (schema: string): string => `
   from jsonb_to_recordset($1::jsonb) as x(n integer, id bigint, token bigint)
   left join ${schema}.job t on t.id = x.id and t.token = x.token`;
 
-/** Makes up to `$1` due jobs ready, skipping rows that other workers have locked. */
-export const promoteStatement = (schema: string): string => `
-  with due as materialized (select id from ${schema}.job where state = 2 and run_at <= statement_timestamp()
+/** Makes up to `$1` due jobs ready. It skips rows that other workers have locked, and leaves retries to retries.ts. */
+export const promoteStatement = (schema: string, version: number): string => `
+  with due as materialized (select id from ${schema}.job t where state = 2 and run_at <= statement_timestamp()
+    ${version < 6 ? '' : `and not ${GIVES_WAY_SQL}`}
     order by run_at limit $1 for update skip locked)
   update ${schema}.job t set state = 0 from due where t.id = due.id returning 1 as promoted`;
 
