@@ -4,6 +4,7 @@
  */
 import { PermanentError } from '../core/errors.ts';
 import { type Attributes, byteLength, type Message } from '../core/message.ts';
+import { SAGA_ATTEMPT_ATTRIBUTE } from '../inbox/resent-command.ts';
 import type { Action, StepKind } from './instance.ts';
 
 export const SAGA_ATTRIBUTE = {
@@ -15,7 +16,7 @@ export const SAGA_ATTRIBUTE = {
   /** On a start: the version of the definition to run. */
   sagaVersion: 'sagaVersion',
   sagaStep: 'sagaStep',
-  sagaAttempt: 'sagaAttempt',
+  sagaAttempt: SAGA_ATTEMPT_ATTRIBUTE,
   /** On a command: the step's kind. It decides whether a rejection is final and what a missing record means. */
   sagaKind: 'sagaKind',
   /** On an undo: `true` if the orchestrator knows that the step was done. */

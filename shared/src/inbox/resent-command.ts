@@ -1,5 +1,5 @@
 /**
- * Lets a resent command run its step only once. Pub/Sub retries the first command, and the orchestrator resends it until a
+ * Lets a resent saga command run its step only once. Pub/Sub retries the first command, and the orchestrator resends it until a
  * reply arrives. If Pub/Sub also retried each resend, a failing step would run thousands of times.
  *
  * A resend is acknowledged only after the step itself has failed. It is still redelivered after a lease, a write conflict
@@ -11,14 +11,15 @@ import { attributeToHandler, countsAsAttempt, libraryCodeOf } from '../core/erro
 import { failureFields } from '../core/failure-fields.ts';
 import type { Context, Middleware } from '../core/handler.ts';
 import { ack, type Outcome, outcomeOf, retry } from '../core/outcome.ts';
-import { SAGA_ATTRIBUTE } from './attributes.ts';
+
+export const SAGA_ATTEMPT_ATTRIBUTE = 'sagaAttempt';
 
 /**
  * It changes only the outcome of a handler that calls `trackStep`. The inbox applies it for `participant`, because a
  * step's timeout or rejected commit shows only outside the transaction.
  */
 export const runResendOnce: Middleware = (next) => (message, context) => {
-  if (!(Number(message.attributes[SAGA_ATTRIBUTE.sagaAttempt]) > 1)) return next(message, context);
+  if (!(Number(message.attributes[SAGA_ATTEMPT_ATTRIBUTE]) > 1)) return next(message, context);
   const { signal, log } = context;
   if (signal.aborted) return Promise.resolve(retry(signal.reason));
   const stepRun: StepRun = { state: 'pending' };
