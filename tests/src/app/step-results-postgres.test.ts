@@ -60,15 +60,18 @@ test('a returned failure', needsPostgres, async (t) => {
     assert.deepEqual((await postgres.query('table moves')).rows, [{ name: 'do' }, { name: 'undo' }]);
   });
 
-  await t.test('of a step that no retry can change is a dead letter', async () => {
+  await t.test('of a step is a dead letter only if no retry can change it', async () => {
     const results = { status: new Response(null, { status: 402 }), uncalled: refused };
     const trip = defineSaga<string>('trip', { version: 1 }).pivot('book', { topic: 'hotel', do: (id) => id });
     const trips = app.saga(trip, { book: { call: (id) => results[id] } });
     for (const id of Object.keys(results)) await trips.start(id, id);
     await project.advance('1s');
+    results.status = new Response(null, { status: 200 });
+    await project.advance('30s');
+    assert.equal((await trips.result('status')).state, 'completed');
     assert.deepEqual(
       project.deadLetters('hotel').map(({ attributes }) => attributes.deadLetterReason),
-      ['NO_OUTCOME', 'NO_OUTCOME'],
+      ['NO_OUTCOME'],
     );
   });
 
