@@ -173,19 +173,6 @@ describe('jobs and stores of an app', { skip }, () => {
     assert.deepEqual(bodies, [{ id: 'a', cents: 0 }]);
   });
 
-  test('ready rejects if the app has a job handler and the job tables need a migration', async (t) => {
-    const { rows } = await postgres.query(
-      'delete from jobs.job_version where v = (select max(v) from jobs.job_version) returning v',
-    );
-    t.after(() => postgres.query('insert into jobs.job_version values ($1, now())', [rows[0].v]));
-    const app = open(t, { postgres });
-    await app.enqueue('before-the-migration', {});
-    await app.ready();
-    app.job('before-the-migration', () => {});
-    await assert.rejects(app.ready(), { code: 'STORE_NOT_MIGRATED' });
-    await app.close();
-  });
-
   test('ready rejects if a table that the app uses is missing, or Redis is down', async (t) => {
     await open(t, { postgres, redis }).ready();
     await postgres.query('alter schema jobs rename to hidden');

@@ -16,6 +16,7 @@ import { worker } from '#shared/jobs/worker.ts';
 import { silent } from '#shared/core/log.ts';
 import { ack } from '#shared/core/outcome.ts';
 import { type Closable, startPostgresPair } from '../chaos/postgres-pair.ts';
+import { readRecording } from '../compatibility/stored/format-2/recordings.ts';
 import { end, heard } from '../support/child-processes.ts';
 import { postgresBinaries, type RunningPostgres, startPostgres } from '../support/postgres-server.ts';
 import { startProxy } from '../support/proxy.ts';
@@ -247,11 +248,9 @@ describe('jobs in Postgres complete despite hung connections, paused workers and
         for (const resource of resources.toReversed()) await resource.close();
       });
       const pair = await startPostgresPair((resource) => (resources.push(resource), resource));
-      // Creates the job tables, and a database account without server privileges.
-      const owner = poolOf(pair.config);
-      await migrate(owner);
-      await owner.end();
-      await pair.query(`${EFFECT_TABLE};
+      // Creates the job tables at schema version 4, and a database account without server privileges.
+      await pair.query(readRecording({ commit: 'ac5f078a', format: 2 }, 'postgres/schema.sql'));
+      await pair.query(`insert into jobs.job_version values (4, now()) on conflict do nothing; ${EFFECT_TABLE};
         create role app login; grant all on public.effect to app; ${jobGrantStatements('jobs', { app: '*' }).join(';')}`);
       const app = poolOf({ ...pair.config, user: 'app', application_name: 'app' });
       const open = () => postgresJobs(app, { rescueAfterStart: '2s' });

@@ -17,7 +17,7 @@ import { poolOf } from './postgres-jobs.ts';
 
 type Store = ReturnType<typeof postgresJobs>;
 
-const DEAD: Ending = { kind: 'dead', error: { code: 'GONE', text: 'gone' } };
+const DEAD = { kind: 'dead', error: { code: 'GONE', text: 'gone' } } as const;
 
 async function claim(store: Store, role: string, limits?: ClaimLimits): Promise<readonly ClaimedJob[]> {
   const roles = [{ role, leaseMs: 600_000, ...(limits && { limits }) }];
@@ -176,7 +176,7 @@ describe('the Postgres job store preserves unusual job values and rejects invali
     }
   });
 
-  test('version 4 tables take jobs but allow no claim, and their migration keeps jobs and adds replica identities', async (t) => {
+  test('the store works on version 4 tables, and their migration keeps jobs and adds replica identities', async (t) => {
     await pool.query('create database published');
     await connect(t, { database: 'published' }).query(
       readRecording({ commit: 'ac5f078a', format: 2 }, 'postgres/schema.sql'),
@@ -188,8 +188,13 @@ describe('the Postgres job store preserves unusual job values and rejects invali
     const store = postgresJobs(old);
     await store.submit([{ role: 'r', kind: 'k', payload: 1 }]);
     await old.query(`select from jobs.enqueue_job('r', 'k', '2')`);
-    await assert.rejects(claim(store, 'r'), { code: 'STORE_NOT_MIGRATED' });
-    assert.partialDeepStrictEqual(await store.vitals(60_000), { backlog: 2 });
+    const running = await claim(store, 'r');
+    assert.partialDeepStrictEqual(running, [{ maxAttempts: 100 }, { maxAttempts: 100 }]);
+    assert.deepEqual(await store.adopt('r', 1), running);
+    await old.query('update jobs.job set attempts = 14');
+    await settle(store, running, { kind: 'failed', error: DEAD.error, delayMs: 600_000, counts: true });
+    assert.partialDeepStrictEqual(await store.vitals(60_000), { failing: 2, stalled: 2 });
+    await old.query(`select from jobs.enqueue_job('r', 'k', '0')`);
 
     await old.query('create publication capture for all tables');
     await assert.rejects(store.tidy(), /replica identity/);
@@ -198,10 +203,10 @@ describe('the Postgres job store preserves unusual job values and rejects invali
     await old.query(`select from jobs.enqueue_job('r', 'k', '3');
       select from jobs.enqueue_jobs('[{"role": "r", "kind": "k", "payload": 4}]');
       select from jobs.enqueue_job('r', 'k', '5', max_attempts => 3)`);
-    const claimed = await claim(postgresJobs(old), 'r', { starts: { most: 9, perMs: 1_000 } });
+    const claimed = await claim(store, 'r', { starts: { most: 9, perMs: 1_000 } });
     assert.deepEqual(
       claimed.map(({ maxAttempts }) => maxAttempts),
-      [100, 100, 100, 100, 3],
+      [100, 100, 100, 3],
     );
     const { rows } = await old.query(`select relname from pg_class c
       where relnamespace = 'jobs'::regnamespace and relkind = 'r' and relreplident <> 'f'

@@ -19,7 +19,7 @@ import {
 } from '../../core/options.ts';
 import { connectionsOf, type PostgresPool } from '../../postgres/connection.ts';
 import { type ListeningClient, listenForNotifications } from '../../postgres/listen.ts';
-import { checkVersion, MIGRATION_TIMEOUT_MS, runMigrationPlan } from '../../postgres/migrations.ts';
+import { MIGRATION_TIMEOUT_MS, runMigrationPlan } from '../../postgres/migrations.ts';
 import { checkIdentifier, isIdentifier, quote } from '../../postgres/names.ts';
 import { checkPool } from '../../postgres/pool.ts';
 import { openSchema } from '../../postgres/schema.ts';
@@ -37,6 +37,7 @@ import { createRescue } from './rescue.ts';
 import { claimedJobSql } from './statements.ts';
 import { JOB_TABLES, MIN_TABLES_VERSION, TABLES_VERSION } from './tables.ts';
 import { handlerTransaction, type JobOutbox, jobWriter, writeJobs } from './transaction.ts';
+import { upgradeClaimedJobs } from './unmigrated.ts';
 
 export { inTransaction, type PostgresTransaction } from '../../postgres/transaction.ts';
 export type { PostgresClient, PostgresPool, PostgresQueries } from '../../postgres/connection.ts';
@@ -182,10 +183,8 @@ export function postgresJobs(
     rescue: createRescue(quotedSchema, tables, startupGraceMs),
     ...createRecurrenceOperations(quotedSchema, query),
     async exchange(owner, call, request) {
-      // Older tables would give their jobs three attempts, which a short outage uses up.
-      if (request.claim !== undefined)
-        checkVersion(`schema ${schema}`, await tables.version(), TABLES_VERSION);
-      return exchange(owner, call, request);
+      const response = await exchange(owner, call, request);
+      return { ...response, claimed: await upgradeClaimedJobs(quotedSchema, tables, response.claimed) };
     },
     begin: beginJobTransaction,
     reserve: tables.keepUntil,
@@ -196,7 +195,11 @@ export function postgresJobs(
       const text = `select ${claimedJobSql(version)}::text as job from ${quotedSchema}.job t where t.state = 1 and t.owner = $1 and t.call = $2
         order by t.id`;
       const rows = await query('an adoption', text, [owner, call]);
-      return rows.map((row) => jobJsonOf<ClaimedJob>(row, 'job'));
+      return upgradeClaimedJobs(
+        quotedSchema,
+        tables,
+        rows.map((row) => jobJsonOf<ClaimedJob>(row, 'job')),
+      );
     },
     async wake(role) {
       await query('a wake-up', 'select pg_notify($1, $2)', [channelOf(schema), role]);

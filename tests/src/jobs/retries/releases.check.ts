@@ -31,7 +31,7 @@ const current = await partsOf(join(import.meta.dirname, '../../../..'));
 
 type Database = Readonly<{
   storeOf(release: Parts): Jobs.JobStore<never>;
-  /** The step of the upgrade that precedes the rollout. */
+  /** Migrates the tables, if the store needs that. */
   upgrade(): Promise<void>;
   /** Makes every waiting job due. */
   skipWaits(): Promise<unknown>;
@@ -116,11 +116,20 @@ for (const [name, open, options] of [
           await Promise.all(workers.map((running) => running.stop()));
         }
       };
+      const failMore = (releases: readonly Parts[], payloads: readonly string[]): Promise<void> => {
+        const before = new Map(runs);
+        return runWorkers(releases, () =>
+          payloads.every(
+            (payload) => (runs.get(payload) ?? 0) >= (before.get(payload) ?? 0) + RUNS_PER_PHASE,
+          ),
+        );
+      };
       const listDead = async () => (await newQueue.dead()).items;
 
       await oldQueue.submit(['waiting', 'dead 1', 'dead 2'].map((payload) => jobOf(payload)));
       await runWorkers([released], async () => (await listDead()).length === 2);
       await newQueue.submit([jobOf('new before the upgrade')]);
+      await failMore([current], ['waiting', 'new before the upgrade']);
       await upgrade();
       const [first, second] = await listDead();
       await oldQueue.relaunch([first!.id]);
@@ -136,14 +145,8 @@ for (const [name, open, options] of [
         'old during the rollout',
         'new',
       ];
-      for (const releases of [[released, current], [current], [released, current]]) {
-        const before = new Map(runs);
-        await runWorkers(releases, () =>
-          survivors.every(
-            (payload) => (runs.get(payload) ?? 0) >= (before.get(payload) ?? 0) + RUNS_PER_PHASE,
-          ),
-        );
-      }
+      for (const releases of [[released, current], [current], [released, current]])
+        await failMore(releases, survivors);
       isDown = false;
       await runWorkers([released], () => done.size === survivors.length);
       assert.deepEqual(
@@ -155,16 +158,6 @@ for (const [name, open, options] of [
       );
     },
   );
-
-test('a worker claims no job from the tables of the previous release', needsPostgres, async (t) => {
-  const store = (await openPostgres(t)).storeOf(current);
-  await store.submit([jobOf('waiting')]);
-  const claim = { roles: [{ role: 'r', leaseMs: 30_000 }], limit: 1, suspect: false, ageingMs: 0 };
-  await assert.rejects(store.exchange('worker', 1, { renew: [], settle: [], claim }), {
-    code: 'STORE_NOT_MIGRATED',
-  });
-  assert.equal((await store.look()).ready, 1);
-});
 
 test("the SQL of the previous release's migrations is unchanged", () => {
   const { migrations } = released.jobsMigrationPlan('jobs', {});

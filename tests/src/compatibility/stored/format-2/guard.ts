@@ -7,8 +7,15 @@ import type { TestContext } from 'node:test';
 import { type Release, readIndex, readScenario, scenariosOf } from './recordings.ts';
 import { type Backend, type Database, type Dump, type InTransit, type Run, startRun } from './scenario.ts';
 
-/** The previous release reads `where` as a list too, so it is only written as a list. */
-const REPLACED_FIELD = /\.input\.where: string$/;
+/** The recorded fields that the previous release does not need. */
+const REPLACED_FIELDS: readonly RegExp[] = [
+  // It reads `where` as a list too, so it is only written as a list.
+  /\.input\.where: string$/,
+  // It copies a job's `v` without reading it. New jobs have 2.
+  /^\.jobs\.job(?:\[\]|_dead\[\]\.job)\.v: 1$/,
+  // It reads a MongoDB job's `election` only for its own claims, which write the field.
+  /^\.jobs\.documents\[\]\.election: string$/,
+];
 
 export async function guardRecordings<Stores>(
   t: TestContext,
@@ -70,7 +77,7 @@ export async function guardRecordings<Stores>(
         const written = new Set([...inlineFields, ...listFields(await database.records())]);
         assert.notDeepEqual(recordedFields, []);
         const missing = [...new Set(recordedFields)].filter(
-          (field) => !written.has(field) && !REPLACED_FIELD.test(field),
+          (field) => !written.has(field) && !REPLACED_FIELDS.some((pattern) => pattern.test(field)),
         );
         assert.deepEqual(missing, []);
       }),

@@ -8,8 +8,9 @@ import type { Scenario } from '../scenario.ts';
 const WORKER = { poll: '10ms', log: silent, drainOnSigterm: false } as const;
 const KINDS = ['unreachable', 'failing', 'exhausted'];
 
-const fetchError = (): Error =>
-  new TypeError('fetch failed', { cause: Object.assign(new Error('refused'), { code: 'ECONNREFUSED' }) });
+/** A write conflict uses no attempt. */
+const conflictError = (): Error =>
+  Object.assign(new Error('deadlock detected'), { name: 'error', severity: 'ERROR', code: '40P01' });
 
 export function failedJobsScenario<Tx>(): Scenario<Readonly<{ jobs: JobStore<Tx> }>> {
   return {
@@ -26,7 +27,7 @@ export function failedJobsScenario<Tx>(): Scenario<Readonly<{ jobs: JobStore<Tx>
         return retry(error, runs.filter((kind) => kind === job.kind).length < 2 ? '1ms' : '3m');
       };
       const handle = {
-        unreachable: failTwice(fetchError()),
+        unreachable: failTwice(conflictError()),
         failing: failTwice(new Error('HTTP 500')),
         exhausted: async () => retry(new Error('HTTP 500'), '1ms'),
       };

@@ -1,0 +1,27 @@
+/** Applies the retry rule to job tables before version 6, which give a job three attempts and record no failures. */
+import { DEFAULT_MAX_ATTEMPTS } from '../../core/retry-budget.ts';
+import type { Schema } from '../../postgres/schema.ts';
+import { type ClaimedJob, LEGACY_MAX_ATTEMPTS } from '../job.ts';
+
+/** With the default backoff, this many attempts take an hour. */
+export const HAS_FAILED_FOR_AN_HOUR_SQL = `state = 2 and max_attempts = ${DEFAULT_MAX_ATTEMPTS} and attempts >= 14`;
+
+/** Raises the attempts of claimed jobs, as the claim of version 6 does. Any earlier run may have been a timeout. */
+export async function upgradeClaimedJobs(
+  schema: string,
+  { version, kept }: Schema,
+  jobs: readonly ClaimedJob[],
+): Promise<readonly ClaimedJob[]> {
+  if (jobs.length === 0 || (await version()) >= 6) return jobs;
+  const ids = jobs.filter(({ maxAttempts }) => maxAttempts === LEGACY_MAX_ATTEMPTS).map(({ id }) => id);
+  // The tables can be migrated before the store has read their new version, and then hold jobs with `v = 2`.
+  const text = `update ${schema}.job set max_attempts = ${DEFAULT_MAX_ATTEMPTS}
+    where id = any ($1::bigint[]) and v = 1 returning id::text as id`;
+  const rows = ids.length === 0 ? [] : await kept('a claim', text, [ids]);
+  const raisedIds = new Set(rows.map((row) => row['id']));
+  return jobs.map((job) => ({
+    timeouts: job.attempt - 1,
+    ...job,
+    ...(raisedIds.has(job.id) && { maxAttempts: DEFAULT_MAX_ATTEMPTS }),
+  }));
+}
