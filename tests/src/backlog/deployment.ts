@@ -89,7 +89,7 @@ export function deploy(given: DeploymentOptions) {
     longestMs: { delivery: 0, wake: 0, sweep: 0 },
   };
   /** A test sets these to start an outage. A service that is down rejects its pushes. */
-  const isDown = { store: false, queue: false, service: false };
+  const isDown = { store: false, queue: false, service: false, policyRole: false };
   const isRejected = (request: string): boolean =>
     request !== 'publish' && (request === 'create task' ? isDown.queue : isDown.store);
   const log: Log = given.log ?? {
@@ -118,6 +118,10 @@ export function deploy(given: DeploymentOptions) {
       died,
       byteBudget,
       ...clients,
+      maxDeliveries: (subscription: string) =>
+        isDown.policyRole
+          ? Promise.reject(Object.assign(new Error('PERMISSION_DENIED'), { code: 7 }))
+          : clients.maxDeliveries(subscription),
       payloads: { ...clients.payloads, ...payloadsThatFit(clients.payloads, byteBudget) },
       streams: { ...clients.streams, maxHeldBytes: MAX_HELD_BYTES / byteScale },
     };

@@ -118,6 +118,18 @@ for (const isPushed of [false, true]) {
   });
 }
 
+test('a subscriber forgets a lowered limit when it loses the role to read it', async () => {
+  const { clock, publish, seen, isDown, setMaxDeliveries } = deployFailing({}, true, THROWS, {}, 20);
+  publish('a');
+  await clock.advance(3 * HOUR);
+  assert.equal(seen.deadLetters, 1);
+  setMaxDeliveries(100);
+  isDown.policyRole = true;
+  publish('b');
+  await clock.advance(12 * HOUR);
+  assert.equal(seen.deadLetters, 1);
+});
+
 test('a handler that fails once after an outage gets a second try', async () => {
   const run = () => (lastTries.length === 1 ? THROWS() : undefined);
   const { clock, publish, seen, isDown, lastTries } = deployFailing({}, true, run, {}, 100);
