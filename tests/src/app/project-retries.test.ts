@@ -120,11 +120,7 @@ for (const name of ['pushed-keys', 'pulled-keys']) {
     await project.advance('4h');
     isDown = false;
     await project.advance('1h');
-    assert.deepEqual(
-      project.deadLetters(name).map(({ text }) => text),
-      ['1'],
-    );
-    assert.deepEqual(handled, [2, 3]);
+    assert.deepEqual([project.deadLetters(name), handled], [[], [1, 2, 3]]);
   });
 }
 
@@ -169,8 +165,8 @@ test('the last try is known without the role to read the subscription, as in a d
     throw new Error('The card was declined.');
   });
   await project.publish('pushed', 1);
-  await project.advance('3h');
-  assert.deepEqual(lastTries, [20]);
+  await project.advance('18h');
+  assert.deepEqual(lastTries, [90]);
 });
 
 test('apps take turns for each of their subscribers', async (t) => {

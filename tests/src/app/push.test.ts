@@ -69,7 +69,7 @@ test('with push backoff, ten failing messages delay the healthy ones of a subscr
 });
 
 for (const policy of ['later: true, once: true', 'debounce: { key: body:/id, wait: 1s, maxWait: 1m }']) {
-  test(`with ${policy}, a failing message backs off through the queue and the 20th failure is a dead letter`, async (t) => {
+  test(`with ${policy}, a failing message backs off through the queue and is reported after an hour`, async (t) => {
     const { app, clock } = await startService(t, policy);
     const timesMs: number[] = [];
     app.subscribe('billing', (_message, context) => {
@@ -77,11 +77,12 @@ for (const policy of ['later: true, once: true', 'debounce: { key: body:/id, wai
       throw new Error('The template is broken.');
     });
     await app.publish('orders', { id: 1 });
-    await clock.advance(6 * 3_600_000);
+    await clock.advance(75 * 60_000);
     const pausesSeconds = timesMs.slice(1).map((timeMs, index) => (timeMs - timesMs[index]) / 1_000);
-    assert.deepEqual(pausesSeconds, [10, 20, 40, 80, 160, 320, ...Array(13).fill(600)]);
+    assert.deepEqual(pausesSeconds, [10, 20, 40, 80, 160, 320, ...Array(6).fill(600)]);
     const failureLine = 'The delivery failed, and the message will be redelivered.';
-    assert.deepEqual(app.problems, [...Array(19).fill(failureLine), 'dead-lettered']);
+    const stallLine = 'A message has been failing for an hour, and is still retried.';
+    assert.deepEqual(app.problems, [...Array(11).fill(failureLine), stallLine, stallLine]);
   });
 }
 

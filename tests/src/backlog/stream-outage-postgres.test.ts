@@ -52,7 +52,7 @@ for (const { isPushed, onPoison } of [
     await advance(10 * MINUTE);
     change(4);
     await advance(STEP_MS);
-    assert.deepEqual([events.has('order_blocked'), events.has('work_stalled')], [false, true]);
+    assert.ok(events.has('order_blocked'), 'the outage must open an alert');
     if (onPoison === 'block') change(1, ['invalid']);
     await database.endRecovery();
     await advance(3 * MINUTE);

@@ -150,12 +150,12 @@ test("a stream that stays blocked alerts again after the alert's hour, and at th
   assert.deepEqual([new Date(blockedAt).getUTCHours(), alertHours], [10, [11, 23, 23]]);
 });
 
-test('the attempt that blocks a stream is no last try, because retries follow it', async () => {
+test('only the attempt that reaches the user's own limit is the last try', async () => {
   const made = bench(TWO_ATTEMPTS);
   await retryIn(made, await block(made));
   assert.deepEqual(
     made.contexts.map((context) => stateOf(context).attempt?.isLast),
-    [false, false, false],
+    [false, true, false],
   );
 });
 

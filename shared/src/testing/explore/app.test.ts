@@ -185,6 +185,16 @@ for (const [subscriber, sequence] of Object.entries({
   });
 }
 
+test('a handler that gives up in the last try of its stream ends within a run', async () => {
+  const handler =
+    () =>
+    (_message, { isLastTry }) => {
+      if (!isLastTry) throw new Error('The order is not paid.');
+    };
+  const messages = [{ ...order, sequenceKey: 'a', sequence: 1 }];
+  assert.deepEqual((await explore({ app, subscriber: 'inOrder', handler, messages, runs: 5, print })).notes, []);
+});
+
 test('a delayed message runs with `later: false`, and is given up if `later` is unset', async () => {
   const options = { app, handler: () => () => {}, messages: [{ ...order, delay: '1h' }], print };
   assert.deepEqual((await explore({ ...options, subscriber: 'audit' })).notes, []);

@@ -87,6 +87,8 @@ export function openStreams(
       createOrderedDelivery(withStreamSteps(simulatedProcess, store, runContext), {
         clock: simulatedProcess.clock,
         newId: simulatedProcess.newId,
+        // The default last try would come after the run's hour.
+        retry: { maxAttempts: 10 },
       }),
     inTurn: (handler) => async (message, context) => {
       const index = indexOf(message);
