@@ -12,12 +12,12 @@ import type { Stack } from './stack-types.ts';
 export type Extension = Readonly<{
   /** The extension's addresses, which are merged into the stack's addresses. */
   addresses: object;
-  /** Extra fields to include in the stack's saved state. */
-  saved: object;
+  /** Returns the extra fields of the stack's saved state. */
+  saved(): object;
   /** Adapts a saved state to this stack before it is loaded. */
   adopt(savedState: SavedStack): SavedStack;
-  /** Awaited after each load and reset. */
-  afterReplace?(): Promise<void>;
+  /** Awaited after each load and reset, with the state as it was saved. */
+  afterReplace?(savedState: SavedStack): Promise<void>;
   pushHolds?: PushHolds;
   /** If set, the reason why the state cannot be saved, loaded or reset. */
   unsavable?: string;

@@ -16,6 +16,8 @@ export type SavedStack = Readonly<{
    * the URLs of its own functions.
    */
   functions?: Readonly<Record<string, string>>;
+  /** The full names of the subscriptions whose pushes were paused, which otherwise look like pull subscriptions. */
+  pausedPushes?: readonly string[];
 }>;
 
 /** The stack's initial state is invalid. */
@@ -69,10 +71,15 @@ export function parseSavedStack(savedState: unknown, servers: StatefulServers): 
         throw new Error(`functions.${invalidName} is ${previewValue(url)}. Expected: a string.`);
       continue;
     }
+    if (name === 'pausedPushes') {
+      if (!Array.isArray(part) || part.some((value) => typeof value !== 'string'))
+        throw new Error(`pausedPushes is ${previewValue(part)}. Expected: an array of strings.`);
+      continue;
+    }
     const service = SERVICES.find((candidate) => candidate === name);
     if (service === undefined) {
       throw new Error(
-        `${name} is an unknown field. Expected: version, now, ${SERVICES.join(', ')}, functions.`,
+        `${name} is an unknown field. Expected: version, now, ${SERVICES.join(', ')}, functions, pausedPushes.`,
       );
     }
     if (servers[service] === undefined) {

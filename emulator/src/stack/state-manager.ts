@@ -64,7 +64,7 @@ export function createStateManager(ports: StateManagerPorts): StateManager {
   );
   const captureState = (): SavedStack => ({
     ...captureServers(statefulServers, movable.now()),
-    ...extension?.saved,
+    ...extension?.saved(),
   });
   const snapshot = (): SavedStack => toPlain(captureState());
   let savedEmptyState = unsupportedReason === undefined ? snapshot() : undefined;
@@ -118,7 +118,7 @@ export function createStateManager(ports: StateManagerPorts): StateManager {
       const parsedState = parseSavedStack(savedState, statefulServers);
       const adaptedState = extension?.adopt(parsedState) ?? parsedState;
       await replaceState(adaptedState, emptyState);
-      await extension?.afterReplace?.();
+      await extension?.afterReplace?.(parsedState);
     },
     async reset() {
       const emptyState = assertSupported('reset');
@@ -127,7 +127,7 @@ export function createStateManager(ports: StateManagerPorts): StateManager {
       // End simulated outages only after replacing the state, so that the services restart with the new state.
       await faults.up();
       movable.resume();
-      await extension?.afterReplace?.();
+      await extension?.afterReplace?.(stateAfterReset ?? emptyState);
     },
     recordEmptyState() {
       if (savedEmptyState !== undefined) savedEmptyState = snapshot();
