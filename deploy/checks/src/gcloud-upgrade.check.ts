@@ -12,7 +12,6 @@ import { listOf, objectOf, stringOf } from './google/call.ts';
 import { googleApis, needsGcloud } from './google/server.ts';
 import { checkChecklistUpgrade } from './upgrade-checklist.ts';
 import {
-  assertAnnouncedGrants,
   assertKeepsData,
   BEFORE_DESK_MIGRATION,
   checkOutPrevious,
@@ -21,26 +20,9 @@ import {
 } from './upgrade.ts';
 
 /** docs/upgrades.md must list each of these changes to a resource's settings. Empty this list after a release. */
-const ANNOUNCED_SETTINGS: readonly (readonly [resource: RegExp, setting: RegExp])[] = [
-  // A function's subscriptions lose their dead-letter policy and keep messages for 31 days. A saga's allow 100 attempts.
-  [
-    /^pubsub subscriptions (?!order-sagas).*-(push|return)$/,
-    /^--(dead-letter-topic|message-retention-duration)=/,
-  ],
-  [/^pubsub subscriptions .*-(push|return)$/, /^--max-delivery-attempts=/],
-  // A pipeline gets its return topic, and Desk's description repeats all these settings.
-  [/^functions (pay|desk-worker)$/, /^RETURN_(TOPIC|SUBSCRIPTION)=pay-return$/],
-  [/^(app service|functions desk-worker)/, /ALLOWED_TOPICS|^pay-return"?$|^payments"?$/],
-  [/^functions desk-worker$/, /^(retention=|"maxDeliveryAttempts":)/],
-];
-/** The same for the resources that come or go: the roles for that policy and that topic, and the topic's alert. */
-const ANNOUNCED_RESOURCES: readonly RegExp[] = [
-  /^grant pubsub \w+ on (?!order-sagas)\S+ roles\|pubsub\.\w+ \S+@gcp-sa-pubsub\./,
-  /^grant pubsub topics on pay-return roles\|pubsub\.publisher \S+:republisher-run@/,
-  /^alert .*: backlog of subscription \S+-return$/,
-  // A function with schedules gets the subscription for their changes, with a backlog alert.
-  /^(pubsub subscriptions|alert .*: backlog of subscription) (reminders|pay)-schedule-changes$/,
-];
+const ANNOUNCED_SETTINGS: readonly (readonly [resource: RegExp, setting: RegExp])[] = [];
+/** The same for the resources that come or go. */
+const ANNOUNCED_RESOURCES: readonly RegExp[] = [];
 
 const SAGAS = JSON.stringify(join(import.meta.dirname, '../../../examples/src/sagas/definitions.ts'));
 const CONFIG = `project: demo-project
@@ -98,16 +80,6 @@ test(`deploy upgrades a gcloud deployment of ${PREVIOUS.version} with only the a
   assert.equal(upgrade.code, 0, upgrade.output);
   assert.deepEqual(upgrade.output.match(/[Ww]arning:.*|^ {2}(replace|delete) .*/gm), null);
   assert.deepEqual(await readSettings(state), before);
-  const resources = await contents(state);
-  for (const id of ['pay-push', 'pay-return'])
-    assert.doesNotMatch(resources[`pubsub subscriptions ${id}`] ?? '', /dead-letter|604800s|^$/, id);
-  assert.match(resources['pubsub subscriptions order-sagas-push'] ?? '', /--max-delivery-attempts=100$/m);
-  assert.deepEqual(
-    list()
-      .match(/(?<=^grant pubsub \w+ on )\S+(?= .*@gcp-sa-pubsub\.)/gm)
-      ?.toSorted(),
-    ['order-sagas-dead-letters', 'order-sagas-push', 'order-sagas-return'],
-  );
 
   await t.test('--destroy removes the upgraded deployment', async () => {
     const removed =
@@ -127,7 +99,17 @@ test(`deploy migrates the subscriptions of a gcloud deployment of ${BEFORE_DESK_
   const { code, output } = await project.deploy(CONFIG, DEPLOY);
   assert.equal(code, 0, output);
   assert.doesNotMatch(list(), outdated);
-  assert.match((await contents(state))['pubsub subscriptions tracking'] ?? '', /duration=2678400s/);
+  const resources = await contents(state);
+  for (const id of ['pay-push', 'pay-return'])
+    assert.doesNotMatch(resources[`pubsub subscriptions ${id}`] ?? '', /dead-letter|604800s|^$/, id);
+  assert.match(resources['pubsub subscriptions order-sagas-push'] ?? '', /--max-delivery-attempts=100$/m);
+  assert.deepEqual(
+    list()
+      .match(/(?<=^grant pubsub \w+ on )\S+(?= .*@gcp-sa-pubsub\.)/gm)
+      ?.toSorted(),
+    ['order-sagas-dead-letters', 'order-sagas-push', 'order-sagas-return'],
+  );
+  assert.match(resources['pubsub subscriptions tracking'] ?? '', /duration=2678400s/);
 });
 
 test(`the script upgrades a deployment of ${PREVIOUS.version}'s script with only the announced changes`, async (t) => {
@@ -159,7 +141,7 @@ test(`with the real gcloud, an upgrade from ${PREVIOUS.version} keeps the data a
   const grants = listGrants(apis.resources);
   assert.match(grants.join('\n'), /taskDeleter \S+:desk-worker@/);
   await assertKeepsData(apis, async () => deploy(SCRIPT));
-  assertAnnouncedGrants(apis.resources, grants);
+  assert.deepEqual(listGrants(apis.resources), grants);
   assert.deepEqual(apis.strays, []);
 });
 

@@ -22,7 +22,6 @@ import { googleApis, needsGcloud, needsProvider } from './google/server.ts';
 import { checkChecklistUpgrade } from './upgrade-checklist.ts';
 import { withDeskKey } from './deploy-command/without-desk.ts';
 import {
-  assertAnnouncedGrants,
   assertKeepsData,
   BEFORE_DESK_MIGRATION,
   checkOutPrevious,
@@ -41,33 +40,7 @@ const CODE_CHANGES: readonly RegExp[] = [
 ];
 
 /** docs/upgrades.md must list each of these changes. Empty this list after a release. */
-const ANNOUNCED_CHANGES: readonly RegExp[] = [
-  // A function's subscriptions lose their dead-letter policy and keep messages for 31 days. Other policies allow 100 attempts.
-  /\.google_pubsub_subscription\.(push|return\[0]) (dead_letter_topic|message_retention_duration)$/,
-  /\.google_pubsub_subscription\.(push|return\[0]|pull\[\S+]) max_delivery_attempts$/,
-  // The roles for that policy are removed. Those of a saga function only get an index in the state.
-  /\.functions\[\S+]\.google_pubsub_(topic|subscription)_iam_member\.(pubsub_agent|return)(\[0])?$/,
-  // A pipeline gets its return topic.
-  /\.functions\[\S+]\.google_pubsub_(topic\.return|subscription\.return|topic_iam_member\.republisher)\[0]$/,
-  /\.(function|worker) RETURN_(TOPIC|SUBSCRIPTION)$/,
-  /\.(service\[0]|worker) ALLOWED_TOPICS$/,
-  /\.terraform_data\.topology (returns|debounces)$/,
-  // Desk's description repeats these settings.
-  /\.worker (retention|maxDeliveryAttempts)$/,
-  /\.(worker|web\["operate"]) DESK_DESCRIPTION$/,
-  // A function's return subscription gets a backlog alert and a place in the dashboard.
-  /\.google_monitoring_alert_policy\.backlog\["subscription [\w-]+-return"]$/,
-  /\.google_monitoring_dashboard\./,
-  // A consumer of schedules gets the subscription for their changes, with a backlog alert.
-  /\.google_pubsub_subscription\.schedule_changes\[\S+]$/,
-  /\.google_monitoring_alert_policy\.backlog\["subscription [\w-]+-schedule-changes"]$/,
-  // The programs that mount a store's secret record its version.
-  /\.(function|worker|web\["operate"]) GUARANTEES_SECRET_VERSIONS$/,
-  // The waits for a new database and a new push account run once.
-  /\.terraform_data\.(database\[0]|worker_push)$/,
-  // The alerts link directly to their runbooks, and two alerts describe the new limits.
-  /\.google_monitoring_alert_policy\..+ content$/,
-];
+const ANNOUNCED_CHANGES: readonly RegExp[] = [];
 
 /** The output of a `terraform_data` repeats its input, and the plan prints all of it if one key changes. */
 const UNKNOWN_OUTPUT = /^ +~ output += \{$.*?^ +\} -> \(known after apply\)$/gms;
@@ -170,7 +143,7 @@ async function checkUpgrade(t: TestContext, configFile: string) {
     changes.filter((change) => !expected.some((pattern) => pattern.test(change))),
     [],
   );
-  assertAnnouncedGrants(apis.resources, grants);
+  assert.deepEqual(listGrants(apis.resources), grants);
   assert.deepEqual(readDeskDescriptions(apis.resources).at(-1), descriptions.at(-1));
   assert.match((await project.deploy(config, { dryRun: true })).output, /No changes\./);
   assert.deepEqual(apis.strays, []);
@@ -233,6 +206,11 @@ subscriptions: { billing: { topic: unique } }
       assert.equal(code, 0, output);
     });
     assert.deepEqual(listOutdated(), []);
+    const push = apis.resources.get('pubsub/projects/demo-project/subscriptions/orders-push');
+    assert.deepEqual(
+      [push?.['deadLetterPolicy'], push?.['messageRetentionDuration']],
+      [undefined, '2678400s'],
+    );
     const billing = apis.resources.get('pubsub/projects/demo-project/subscriptions/billing');
     assert.equal(billing?.['messageRetentionDuration'], '2678400s');
   });

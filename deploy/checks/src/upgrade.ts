@@ -71,24 +71,6 @@ export const listGrants = (resources: Resources): readonly string[] =>
     ])
     .toSorted();
 
-/** Throws unless the grants differ from `before` only as docs/upgrades.md announces. */
-export function assertAnnouncedGrants(resources: Resources, before: readonly string[]): void {
-  // Pub/Sub's service agent loses the roles with which it forwarded a function's dead letters.
-  const isUnused = (grant: string): boolean => {
-    const [, name] =
-      /\/([\w-]+)-(?:push|return|dead-letters):\S* roles\/pubsub\.\S+ \S+@gcp-sa-pubsub\./.exec(grant) ?? [];
-    const subscription = resources.get(`pubsub/projects/demo-project/subscriptions/${name}-push`);
-    return subscription !== undefined && subscription['deadLetterPolicy'] === undefined;
-  };
-  // The republisher may publish to a pipeline's return topic.
-  const isNew = (grant: string): boolean =>
-    !before.includes(grant) && /-return:\S* roles\/pubsub\.publisher \S+:republisher[\w-]*-run@/.test(grant);
-  assert.deepEqual(
-    listGrants(resources).filter((grant) => !isNew(grant)),
-    before.filter((grant) => !isUnused(grant)),
-  );
-}
-
 /** Rejects if `update` deletes a topic, subscription, queue or database, even if it creates it again. */
 export async function assertKeepsData(apis: GoogleApis, update: () => Promise<unknown>): Promise<void> {
   assert.ok(
@@ -123,12 +105,6 @@ export async function upgradeExample(commit: string, name: string): Promise<read
     await rm(join(there.folder, 'modules'), { recursive: true });
     await cp(join(TERRAFORM_FOLDER, 'modules'), join(there.folder, 'modules'), { recursive: true });
     outputOf(await there.run(example, 'init', '-no-color'));
-    // This example has a pipeline. Its plan fails until the team connects the return topic, as today's example does.
-    if (name === 'redis') {
-      const refused = await runPlan(there, name);
-      assert.throws(() => outputOf(refused), /payments-pipe-return\s+to\s+return_topics/);
-      await cp(join(TERRAFORM_FOLDER, example), join(there.folder, example), { recursive: true });
-    }
     const plan = JSON.parse(await showPlan(there, name)) as ShownPlan;
     assert.deepEqual(lost(plan), []);
     await assertKeepsData(there.apis, async () => outputOf(await applyPlan()));

@@ -6,12 +6,11 @@ import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
 import { PREVIOUS } from '../../../../tests/src/support/release-table.ts';
 import { openPartlyRealProject } from '../deploy-command/without-readers.ts';
-import { type Call, failedPrecondition, objectOf, type Reply, stringOf } from '../google/call.ts';
+import { objectOf, stringOf } from '../google/call.ts';
 import { needsGcloud, needsProvider } from '../google/server.ts';
 import { deployPrevious } from '../upgrade.ts';
 
 const P = 'projects/demo-project';
-const WORKER = `cloudfunctions/${P}/locations/europe-west1/functions/desk-worker`;
 const CHANGES = `pubsub/${P}/subscriptions/remind-schedule-changes`;
 const REAL_CALLS =
   '^(functions|app|iam service-accounts|pubsub [a-z]+ (create|delete|describe|list|modify-push-config|seek|update)) ';
@@ -27,72 +26,48 @@ functions: { ${name}: { kind: delay, to: due, ${keys} } }
 
 async function checkLife(t: TestContext, tool: 'terraform' | 'gcloud'): Promise<void> {
   const violations = new Set<string>();
-  const oldRevisions = new Set<unknown>();
-  let rejects: ((call: Call) => boolean) | undefined;
   let checkedCount = 0;
-  const readRevision = (): unknown => objectOf(apis.resources.get(WORKER)?.['serviceConfig'])['revision'];
-  const checkRules = (): void => {
+  const checkRules = (): undefined => {
     const changes = apis.resources.get(CHANGES);
     if (changes === undefined) return;
     checkedCount += 1;
     const source = apis.resources.get(`pubsub/${P}/subscriptions/remind-push`);
     const ownFilter = stringOf(source?.['filter']);
-    if (oldRevisions.has(readRevision())) violations.add('it exists beside the old worker');
     if (changes['topic'] !== source?.['topic']) violations.add("it lacks its function's topic");
     if (changes['filter'] !== `attributes:scheduleKey${ownFilter && ` AND (${ownFilter})`}`)
       violations.add("it lacks its function's filter");
   };
-  const intercept = (call: Call): Reply | undefined => {
-    checkRules();
-    return rejects?.(call) ? failedPrecondition('The test interrupts the deployment.') : undefined;
-  };
-  const { apis, project } = await openPartlyRealProject(t, tool, REAL_CALLS, intercept);
+  const { apis, project } = await openPartlyRealProject(t, tool, REAL_CALLS, checkRules);
   const options = tool === 'gcloud' ? ({ with: tool } as const) : undefined;
-  const deploy = async (config: string, expectedCode: number, ...retire: string[]): Promise<void> => {
+  const deploy = async (config: string, ...retire: string[]): Promise<void> => {
     const { code, output } = await project.deploy(config, { ...options, yes: true, retire });
-    assert.equal(code, expectedCode, output);
+    assert.equal(code, 0, output);
     checkRules();
     assert.deepEqual([...violations], []);
   };
-  const deployOld = async (config: string): Promise<void> => {
-    await deployPrevious(project, config, options);
-    oldRevisions.add(readRevision() ?? assert.fail('The worker has no revision.'));
-  };
   const first = configOf('remind', 'from: carts');
-  await deployOld(first);
+  await deployPrevious(project, first, options);
 
-  await t.test("an upgrade that cannot update Desk's worker does not create it", async () => {
-    rejects = ({ method, path }) => method === 'PATCH' && path.endsWith('/functions/desk-worker');
-    await deploy(first, 1);
-    rejects = undefined;
-    assert.ok(oldRevisions.has(readRevision()) && !apis.resources.has(CHANGES));
-  });
-
-  await t.test('the next run creates it after that update', async () => {
-    await deploy(first, 0);
+  await t.test(`it stays through an upgrade from ${PREVIOUS.version} and a rollback`, async () => {
+    const firstCalls = apis.calls.length;
+    await deploy(first);
+    await deployPrevious(project, first, options);
+    await deploy(first);
+    const calls = apis.calls.slice(firstCalls);
+    assert.ok(!calls.some(({ method, path }) => method === 'DELETE' && path.endsWith('-schedule-changes')));
     assert.match(
       stringOf(objectOf(apis.resources.get(CHANGES)?.['pushConfig'])['pushEndpoint']),
       /\/remind$/,
     );
   });
 
-  await t.test(
-    `after its deletion, ${PREVIOUS.version} deploys again, and so does today's code`,
-    async () => {
-      apis.resources.delete(CHANGES);
-      await deployOld(first);
-      await deploy(first, 0);
-      assert.ok(apis.resources.has(CHANGES));
-    },
-  );
-
   await t.test("it follows an edit of its function's topic and filter", async () => {
-    await deploy(configOf('remind', "from: visits, filter: 'attributes:a'"), 0, 'remind');
+    await deploy(configOf('remind', "from: visits, filter: 'attributes:a'"), 'remind');
     assert.equal(apis.resources.get(CHANGES)?.['topic'], `${P}/topics/visits`);
   });
 
   await t.test('it is deleted before its retired function', async () => {
-    await deploy(configOf('notify', 'from: visits'), 0, 'remind');
+    await deploy(configOf('notify', 'from: visits'), 'remind');
     assert.ok(!apis.resources.has(CHANGES) && apis.resources.has(CHANGES.replace('remind', 'notify')));
   });
   assert.deepEqual(apis.strays, []);
@@ -103,7 +78,7 @@ async function checkLife(t: TestContext, tool: 'terraform' | 'gcloud'): Promise<
 describe(`NAME-schedule-changes in a deployment of ${PREVIOUS.version}`, { concurrency: true }, () => {
   for (const tool of ['terraform', 'gcloud'] as const) {
     const skip = tool === 'terraform' ? needsProvider.skip : needsGcloud.skip;
-    test(`with ${tool}, it never meets the old worker, or differs from its function`, {
+    test(`with ${tool}, it never differs from its function`, {
       skip,
       concurrency: 1,
     }, async (t) => {

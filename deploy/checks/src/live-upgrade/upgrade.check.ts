@@ -10,11 +10,10 @@ import { occurrenceMsOf } from '../../../../shared/src/core/attributes.ts';
 import { PREVIOUS } from '../../../../tests/src/support/release-table.ts';
 import { openPartlyRealProject } from '../deploy-command/partly-real-project.ts';
 import { needsGcloud, needsProvider } from '../google/server.ts';
-import { assertKeepsData, deployPrevious, listGrants } from '../upgrade.ts';
+import { assertKeepsData, deployPrevious } from '../upgrade.ts';
 import { startEmulatedProject } from './emulated-project.ts';
 import { readStage, type Stage } from './stage.ts';
 
-/** Without Desk, the previous release has no topic `pay-return`. */
 const CONFIG = `project: demo-project
 region: europe-west1
 alerts: false
@@ -45,12 +44,9 @@ async function record(t: TestContext, tool: 'terraform' | 'gcloud'): Promise<Upg
   const env = { ...apis.environment, PATH: process.env['PATH'] };
   const runByHand = async (command: string): Promise<unknown> =>
     promisify(execFile)('bash', ['-ec', command], { env });
-  const listForwardingGrants = (): readonly string[] =>
-    listGrants(apis.resources).filter((grant) => /roles\/pubsub\..*@gcp-sa-pubsub\./.test(grant));
   const options = tool === 'gcloud' ? ({ with: tool } as const) : undefined;
 
   await deployPrevious(project, CONFIG, options);
-  assert.equal(listForwardingGrants().length, 4);
   await runByHand(PAUSE);
   stages.push(readStage(apis.resources));
   let resumeCommands = new Set<string>();
@@ -62,7 +58,6 @@ async function record(t: TestContext, tool: 'terraform' | 'gcloud'): Promise<Upg
   });
   recordStage();
   const upgradeStages = [...stages];
-  assert.deepEqual(listForwardingGrants(), []);
   for (const command of resumeCommands) await runByHand(command);
   assert.deepEqual(apis.strays, []);
   return { stages: upgradeStages, resumed: readStage(apis.resources) };
@@ -144,10 +139,6 @@ describe(`an upgrade from ${PREVIOUS.version} with waiting work`, { concurrency:
       const [first, last] = [upgrade.stages[0]!, upgrade.stages.at(-1)!];
       for (const [name, { code }] of Object.entries(last.programs))
         assert.notEqual(code, first.programs[name]?.code, `${name} must get today's code`);
-      for (const id of ['orders-once-push', 'pay-push', 'pay-return']) {
-        const { deadLetterPolicy, messageRetentionDuration } = last.subscriptions[id]?.settings ?? {};
-        assert.deepEqual([deadLetterPolicy, messageRetentionDuration], [undefined, '2678400s'], id);
-      }
       await replay(t, upgrade);
     });
   }
