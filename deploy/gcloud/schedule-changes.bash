@@ -58,7 +58,6 @@ delete_outdated_change_subscriptions() {
   done
 }
 
-# This follows the worker's update, because the worker of release 0.16.0 would store each push as a dead letter.
 connect_change_subscriptions() { # the worker's URL
   local name flags
   for name in "${change_subscriptions[@]%-schedule-changes}"; do

@@ -3,7 +3,7 @@
  * stored schedules that name its source topic. Every other reader of that topic would receive their occurrences forever.
  *
  * Only the consumer has both topics, so it moves a schedule when an occurrence arrives through the source. The entry keeps
- * its format, its version and its pending occurrence, so any release's republisher continues it.
+ * its version and its pending occurrence.
  */
 import { randomUUID } from 'node:crypto';
 import { ATTRIBUTE, occurrenceMsOf } from '../core/attributes.ts';

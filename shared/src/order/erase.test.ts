@@ -213,7 +213,16 @@ test('a gap ends before an erased number, so a repair never asks for it', async 
   assert.deepEqual([ran, await deliver(3), await deliver(2)], [['1', '5'], 'ack', 'LATE_ARRIVAL']);
 });
 
-test('the sweep continues a stream that an older release left at an erased number, after any number of gaps', async () => {
+test('the sweep continues a stream that 0.16.0 has left at an erased number', async () => {
+  const { deliver, erase, write, sweepAfter, ran } = world();
+  for (const number of [1, 4]) await deliver(number);
+  await erase(3);
+  await write({ last: 2, gapAt: 2 });
+  for (const waitMs of [86_400_000, 60_000]) await sweepAfter(waitMs);
+  assert.deepEqual(ran, ['1', '4']);
+});
+
+test('a stream that 0.16.0 has left at an erased number continues with its next message, after any number of gaps', async () => {
   const { clock, deliver, erase, write, sweepAfter, ran } = world();
   for (const key of range(1, 30))
     await write(
@@ -224,8 +233,9 @@ test('the sweep continues a stream that an older release left at an erased numbe
   for (const number of [1, 4]) await deliver(number);
   await erase(3);
   await write({ last: 2, gapAt: 2 });
-  for (const waitMs of [86_400_000, 60_000]) await sweepAfter(waitMs);
-  assert.deepEqual(ran, ['1', '4']);
+  await deliver(5);
+  await sweepAfter(60_000);
+  assert.deepEqual(ran, ['1', '4', '5']);
 });
 
 test('a copy that an older release has held does not run', async () => {

@@ -4,7 +4,7 @@
  *
  * The instance returns to `compensating`, even if it has ended. The step is undone if that is possible and certainly
  * needed. Otherwise it parks the instance until an operator settles it as `undone`. It then keeps its stored status,
- * because release 0.16.0 would try to undo a pivot that is `done`.
+ * because compensation would try to undo a step that is `done`.
  */
 import type { Draft } from './draft.ts';
 import { hasLateSuccess, type Instance, LATE_SUCCESS, stepOf, wasSettledAs } from './instance.ts';

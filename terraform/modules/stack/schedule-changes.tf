@@ -31,7 +31,7 @@ resource "google_pubsub_subscription" "schedule_changes" {
     ttl = ""
   }
 
-  # The worker of release 0.16.0 would store each push as a dead letter. A change that only the worker gets would hold a
-  # wanted reminder, so this is also created after the consumer's subscription, and deleted before it.
+  # The worker must accept the pushes. A change that only the worker gets would hold a wanted reminder, so this is also
+  # created after the consumer's subscription, and deleted before it.
   depends_on = [module.desk, module.functions, module.subscribers]
 }

@@ -155,6 +155,14 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
       expected: 0,
     };
   },
+  async erase(world) {
+    await failOnce(world, { customer: '17' });
+    return {
+      input: { where: 'attribute:customer=17' },
+      observe: countDeadLetters(world, 'open'),
+      expected: 0,
+    };
+  },
   async 'dead-letters discard'(world) {
     await failOnce(world, { dedupId: 'a' });
     return { input: SHOP, observe: countDeadLetters(world, 'discarded'), expected: 1 };
@@ -246,8 +254,8 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
   },
 };
 
-/** The previous release does not know these, and leaves their plans alone. */
-const NEWER_KINDS = new Set(['erase']);
+/** The previous release does not know these, and leaves their plans alone. Empty this list after a release. */
+const NEWER_KINDS = new Set<string>();
 
 export const KINDS: readonly string[] = PLAN_KINDS.flatMap(({ name }) => (NEWER_KINDS.has(name) ? [] : name));
 

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { parseFunctionSettings } from '#shared/desk/core/consumer-settings.ts';
 import { progressOf } from '#shared/desk/plans/plan.ts';
 import { PREVIOUS } from '../support/release-table.ts';
 import { checkOutRelease } from '../support/releases.ts';
@@ -16,9 +15,6 @@ const { deskWorld } = await import(join(root, 'shared/src/fixtures/desk-world.ts
 for (const kind of KINDS) {
   test(`the previous release's worker finishes and shows a plan of "${kind}"`, async () => {
     const world = deskWorld();
-    // The command and the worker share one parsed description here, and only today's parser adds `settings`.
-    for (const each of world.desk.description.functions)
-      each.settings = parseFunctionSettings(each.environment, 'p', true);
     const { id, observe, expected } = await draftScenario(world, kind);
     assert.equal(
       progressOf(await applyForWorker(world, id)),

@@ -6,7 +6,7 @@ import { draftScenario, readStoredInput, KINDS } from './plan-scenarios.ts';
 
 /** The keys that each scenario stores. The previous release's worker must know them all. */
 const RELEASED_KEYS: Readonly<Record<string, string>> = {
-  'dead-letters relaunch': 'consumer force ids maxLateness maxLiveAge rate unordered',
+  'dead-letters relaunch': 'consumer force ids maxLateness maxLiveAge rate state unordered',
   'dead-letters edit': 'consumer ids newDedupIds rate set unset',
   'dead-letters erase': 'ids rate where',
   'dead-letters discard': 'consumer ids rate state',
@@ -24,6 +24,7 @@ const RELEASED_KEYS: Readonly<Record<string, string>> = {
   'sagas settle': 'instances maxLateness maxLiveAge outcome rate saga step',
   'jobs relaunch': 'ids maxLateness maxLiveAge rate role',
   'jobs discard': 'ids rate role',
+  erase: 'rate where',
   replay: 'consumer from maxLateness maxLiveAge newDedupIds rate to unverified',
 };
 

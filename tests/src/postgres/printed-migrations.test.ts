@@ -86,13 +86,13 @@ test('the SQL from migrate --print creates and upgrades the same schemas as migr
     assert.equal(psql('rolling', versions), '5|5\n');
   });
 
-  await t.test('a rolling migration may add one version to the tables of 0.16.0, but not two', async () => {
+  await t.test('a rolling migration may add one version to the tables of 0.17.0, but not two', async () => {
     const pool = new pg.Pool({ connectionString: urlOf('rolling') });
     const connections = connectionsOf(pool, systemClock(), 10_000);
     try {
       for (const [schema, table, releasedVersion] of [
-        ['jobs', 'job_version', 6],
-        ['outbox', 'outbox_version', 4],
+        ['jobs', 'job_version', 5],
+        ['outbox', 'outbox_version', 5],
       ] as const) {
         const stops = (version: number): Promise<boolean> =>
           stopsOlderRelease(connections, { schema, table, migrations: [{ version, statements: [] }] });

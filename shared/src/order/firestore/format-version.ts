@@ -9,7 +9,7 @@ export const HOLDS_ZERO_FORMAT_VERSION = 4;
 /** An older release would pass over inline messages, and this version makes it retry too. */
 export const HOLDS_INLINE_FORMAT_VERSION = 5;
 
-/** A reader accepts version 5 only with `inlineCommit`. Release 0.16.0 holds nothing inline if it differs from `commit`. */
+/** A reader accepts version 5 only with `inlineCommit`. */
 export function versionFields(change: StreamChange): DocumentData {
   const v = formatVersionAfter(change);
   return { inlineCommit: change.patch.commit, ...(v !== undefined && { v }) };

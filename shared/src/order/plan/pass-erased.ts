@@ -29,7 +29,7 @@ export function passErased(input: PlanInput, draft: Draft): PlanPrerequisite | u
     ];
     // Another message has the number, and runs in its place.
     if (!messages.every((message) => isErasedCopy(state, message))) break;
-    // Release 0.16.0 may have held a copy. The limit keeps the commit small.
+    // A stream that 0.16.0 has written can hold a copy. The limit keeps the commit small.
     if (held !== 'absent' && draft.remove.size >= MAX_BATCH_SIZE) break;
     if (held !== 'absent') draft.remove.set(number, held);
     last = number;

@@ -9,7 +9,7 @@ import { logRoutine } from '../../core/log.ts';
 import { ATTR, count } from '../../telemetry/instruments.ts';
 import { type StreamDecision, updateStreamAtomically, type DecisionInput } from '../stream/update-stream.ts';
 import type { StreamPolicy } from '../stream/options.ts';
-import { missingBefore } from '../stream/erased-numbers.ts';
+import { isNextErased, missingBefore } from '../stream/erased-numbers.ts';
 import { logFieldsOf } from '../worker/report.ts';
 import { advanceToStart, openAtCounter } from './start.ts';
 import {
@@ -20,7 +20,7 @@ import {
   skipToFields,
   type StreamState,
 } from '../stream/stream-state.ts';
-import type { HeldMessage, StreamRef } from '../stream/stream-store.ts';
+import type { HeldMessage, StreamPage, StreamRef } from '../stream/stream-store.ts';
 import type { VisitContext } from '../stream/mailbox.ts';
 
 /** The missing numbers before the first held message, including both ends. */
@@ -114,6 +114,21 @@ async function repairOrSkipGap(
     decideGapSkip(gapTimeoutMs, { from: missingRange.from, to: lastNumberToSkip }),
   );
   return gap === undefined ? NO_GAPS_CLOSED : reportSkippedGap(ref, beginsStream, gap, context);
+}
+
+/**
+ * Makes the listed streams due if their gap is an erased number. Release 0.16.0 stored a stream in that state, and only
+ * the stream's next message would end it.
+ */
+export async function continueAtErasedNumbers(policy: StreamPolicy, { streams }: StreamPage): Promise<void> {
+  const waitsForErased = (state: StreamState): boolean => state.readyAt === null && isNextErased(state);
+  for (const stream of streams) {
+    if (!('state' in stream) || !waitsForErased(stream.state)) continue;
+    await updateStreamAtomically(policy, stream.ref, ({ state, nowMs }) => ({
+      result: undefined,
+      ...(waitsForErased(state) && { fields: { readyAt: nowMs } }),
+    }));
+  }
 }
 
 function reportSkippedGap(

@@ -101,7 +101,7 @@ export function readManifest(snapshot: DocumentSnapshot): ManifestReadResult {
     isTimestamp(expiresAt);
   if (!isValid) return { kind: 'damaged', what: 'its manifest has an invalid field', updateTime };
   const isDone = isTimestamp(doneAt);
-  // Release 0.16.0 stores erased content again, and then leaves `erasedAt` but changes `doneAt`.
+  // If 0.16.0 has stored erased content again, the manifest still has `erasedAt`, but another `doneAt`.
   const isErased = isDone && isTimestamp(erasedAt) && erasedAt.isEqual(doneAt);
   const expiresAtMs = expiresAt.toMillis();
   return {
