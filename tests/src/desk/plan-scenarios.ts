@@ -206,6 +206,13 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
   },
   async 'schedules deliver'(world) {
     const effectsAfter = await schedule(world);
+    // The plan ends only when the message is published, which needs the consumer's next sweeps.
+    const { clock, ledger, queue } = world;
+    for (const minute of [1, 2, 3])
+      clock.after(
+        minute * 60_000,
+        () => void sweepSchedules(ledger, queue, { clock })(world.contextOf('shop')),
+      );
     return { input: { keys: 'k' }, observe: () => effectsAfter(1), expected: ['reminder'] };
   },
   async 'schedules cancel'(world) {

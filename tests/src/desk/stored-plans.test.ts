@@ -24,7 +24,7 @@ const RELEASED_KEYS: Readonly<Record<string, string>> = {
   'sagas settle': 'instances maxLateness maxLiveAge outcome rate saga step',
   'jobs relaunch': 'ids maxLateness maxLiveAge rate role',
   'jobs discard': 'ids rate role',
-  erase: 'rate where',
+  erase: 'ids rate where',
   replay: 'consumer from maxLateness maxLiveAge newDedupIds rate to unverified',
 };
 
