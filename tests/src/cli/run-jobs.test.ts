@@ -142,8 +142,8 @@ suite(
       assert.deepEqual([code, err], [0, '']);
       const lines = out.split('\n');
       assert.match(lines[0] ?? '', /^ID +ROLE +KIND +STATE +PRIORITY +RUNS +RUN AT$/);
-      assert.match(lines[1] ?? '', new RegExp(`^${second} +lists +b +waiting +2 +0/3 +20\\S+Z$`));
-      assert.match(lines[2] ?? '', new RegExp(`^${first} +lists +a +ready +5 +0/3 +20\\S+Z$`));
+      assert.match(lines[1] ?? '', new RegExp(`^${second} +lists +b +waiting +2 +0/100 +20\\S+Z$`));
+      assert.match(lines[2] ?? '', new RegExp(`^${first} +lists +a +ready +5 +0/100 +20\\S+Z$`));
       assert.deepEqual(lines.slice(3), ['']);
       const page = (await run('list', '--page-size', '2', '--json')).object as {
         jobs: readonly { id: string }[];
@@ -165,7 +165,7 @@ suite(
         delayMs: 0,
         counts: true,
       });
-      assert.match(await textOf('list', '--role', 'lists'), / 1\/3 .* GATEWAY_DOWN: no\\nanswer$/);
+      assert.match(await textOf('list', '--role', 'lists'), / 1\/100 .* GATEWAY_DOWN: no\\nanswer$/);
     });
 
     test("jobs show prints a job's details while it is ready, running and cancelled", async () => {
@@ -178,7 +178,7 @@ suite(
       assert.match(
         await textOf('show', id),
         new RegExp(
-          `^id +${id}\nrole +shows\nkind +scene\nstate +ready\npriority +5\nruns +0/3\ncreated .*Z\nrun at .*Z\npayload +\\{"scene":42\\}$`,
+          `^id +${id}\nrole +shows\nkind +scene\nstate +ready\npriority +5\nruns +0/100\ncreated .*Z\nrun at .*Z\npayload +\\{"scene":42\\}$`,
         ),
       );
       const claim = { roles: [{ role: 'shows', leaseMs: 30_000 }], limit: 1, suspect: false, ageingMs: 0 };
@@ -217,7 +217,7 @@ suite(
       assert.match(
         await textOf('dead'),
         new RegExp(
-          `^ID +ROLE +KIND +RUNS +DIED *\n${other} +dies +pdf +1/3 +20\\S+Z +BAD: no\\\\u001b\\[2J ink\n${one} .* BAD: no paper$`,
+          `^ID +ROLE +KIND +RUNS +DIED *\n${other} +dies +pdf +1/100 +20\\S+Z +BAD: no\\\\u001b\\[2J ink\n${one} .* BAD: no paper$`,
         ),
       );
       assert.match(await textOf('dead', '--page-size', '1'), new RegExp(`\nmore: --page ${other}$`));
@@ -228,7 +228,7 @@ suite(
       assert.deepEqual((await run('relaunch', one, '999999')).lines, [
         'relaunched 1 of 2; the other jobs are not dead or do not exist',
       ]);
-      assert.match(await textOf('show', one), /\nstate +ready\n[\s\S]*\nruns +0\/3\n/);
+      assert.match(await textOf('show', one), /\nstate +ready\n[\s\S]*\nruns +0\/100\n/);
       assert.deepEqual((await run('discard', other)).object, { ids: [other], discarded: 1 });
       assert.deepEqual((await run('dead', '--role', 'dies')).lines, ['no dead jobs']);
       assert.equal((await textOf('cancel', one)).split(':')[0], 'cancelled');

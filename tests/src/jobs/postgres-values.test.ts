@@ -188,6 +188,8 @@ describe('the Postgres job store preserves unusual job values and rejects invali
     const store = postgresJobs(old);
     await store.submit([{ role: 'r', kind: 'k', payload: 1 }]);
     await old.query(`select from jobs.enqueue_job('r', 'k', '2')`);
+    await store.submit([{ role: 'own', kind: 'k', payload: 1, maxAttempts: 3 }]);
+    assert.equal((await claim(store, 'own'))[0]?.maxAttempts, 3);
     const running = await claim(store, 'r');
     assert.partialDeepStrictEqual(running, [{ maxAttempts: 100 }, { maxAttempts: 100 }]);
     assert.deepEqual(await store.adopt('r', 1), running);

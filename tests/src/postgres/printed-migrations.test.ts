@@ -83,7 +83,7 @@ test('the SQL from migrate --print creates and upgrades the same schemas as migr
     psql('rolling', readFileSync(RELEASED, 'utf8'));
     assert.doesNotMatch(await cli(['migrate', '--url', urlOf('rolling'), '--rolling']), /unchanged/);
     const versions = 'select max(j.v), max(o.v) from jobs.job_version j, outbox.outbox_version o';
-    assert.equal(psql('rolling', versions), '5|5\n');
+    assert.equal(psql('rolling', versions), '6|5\n');
   });
 
   await t.test('a rolling migration may add one version to the tables of 0.17.0, but not two', async () => {

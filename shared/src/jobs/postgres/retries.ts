@@ -18,9 +18,11 @@ create function ${schema}.admit_retries(levels jsonb, most integer, limited json
 language plpgsql volatile ${FORCE_INDEX_SCANS} set plan_cache_mode = force_generic_plan as $$
 #variable_conflict use_column
 declare
-  roles text[] := array(select x.role from jsonb_to_recordset(levels) as x(role text, priority smallint) where x.priority = 0);
+  roles text[];
   rooms jsonb;
 begin
+  if not exists (select from ${schema}.job t where t.failing_since is not null) then return; end if;
+  roles := array(select x.role from jsonb_to_recordset(levels) as x(role text, priority smallint) where x.priority = 0);
   perform from unnest(roles) r(role) cross join lateral (select from ${schema}.job t
     where t.role = r.role and t.state = 2 and t.run_at <= statement_timestamp() and ${GIVES_WAY_SQL} limit 1) x limit 1;
   if not found then return; end if;

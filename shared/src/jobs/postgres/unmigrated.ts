@@ -1,10 +1,26 @@
 /** Applies the retry rule to job tables before version 6, which give a job three attempts and record no failures. */
 import { DEFAULT_MAX_ATTEMPTS } from '../../core/retry-budget.ts';
+import type { Statement } from '../../postgres/connection.ts';
 import type { Schema } from '../../postgres/schema.ts';
-import { type ClaimedJob, LEGACY_MAX_ATTEMPTS } from '../job.ts';
+import { type CheckedJob, type ClaimedJob, type Enqueued, LEGACY_MAX_ATTEMPTS } from '../job.ts';
 
 /** With the default backoff, this many attempts take an hour. */
 export const HAS_FAILED_FOR_AN_HOUR_SQL = `state = 2 and max_attempts = ${DEFAULT_MAX_ATTEMPTS} and attempts >= 14`;
+
+/** Marks the new jobs whose own limit equals the old default, as the enqueue function of version 6 does. */
+export async function keepOwnLimits(
+  schema: string,
+  query: Statement,
+  jobs: readonly CheckedJob[],
+  results: readonly Enqueued[],
+): Promise<void> {
+  const ids = results.flatMap((result, index) =>
+    result.kind === 'enqueued' && jobs[index]?.maxAttempts === LEGACY_MAX_ATTEMPTS ? [result.id] : [],
+  );
+  // Outside a transaction, a worker may already have raised the limit.
+  const text = `update ${schema}.job set v = 2, max_attempts = ${LEGACY_MAX_ATTEMPTS} where id = any ($1::text::bigint[])`;
+  await query('an enqueue', text, [`{${ids.join()}}`]);
+}
 
 /** Raises the attempts of claimed jobs, as the claim of version 6 does. Any earlier run may have been a timeout. */
 export async function upgradeClaimedJobs(
@@ -14,7 +30,6 @@ export async function upgradeClaimedJobs(
 ): Promise<readonly ClaimedJob[]> {
   if (jobs.length === 0 || (await version()) >= 6) return jobs;
   const ids = jobs.filter(({ maxAttempts }) => maxAttempts === LEGACY_MAX_ATTEMPTS).map(({ id }) => id);
-  // The tables can be migrated before the store has read their new version, and then hold jobs with `v = 2`.
   const text = `update ${schema}.job set max_attempts = ${DEFAULT_MAX_ATTEMPTS}
     where id = any ($1::bigint[]) and v = 1 returning id::text as id`;
   const rows = ids.length === 0 ? [] : await kept('a claim', text, [ids]);
