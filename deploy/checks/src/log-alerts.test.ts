@@ -102,16 +102,16 @@ async function entriesOf(resource: JsonObject, write: (log: unknown) => unknown)
 const ref = { consumer: 'ledger-fifo', source: 's', key: 'k' };
 /** Logs a poison message under the given `onPoison` setting. */
 const poison = (onPoison: 'block' | 'skip') => (log: unknown) => {
-  const verdict = { attempts: 10, isPoison: true, failure: { error: new Error('no') } };
+  const verdict = { attempts: 10, poisonAction: onPoison, failure: { error: new Error('no') } };
   const ended = { kind: onPoison === 'skip' ? 'skipped' : 'failed', entry: { number: 7 }, verdict };
   const events = { ended, takesOver: false, unknownStale: [], wasBlocked: false, nextTryAt: 60_000 };
-  return reportEvents({ onPoison }, { log }, ref, events);
+  return reportEvents({ log }, ref, events);
 };
 /** Logs a message's fifth consecutive timeout. None of the timeouts counted as an attempt. */
 const timedOut = (log: unknown) => {
-  const verdict = { attempts: 0, uncounted: 5, isPoison: false, failure: { error: new Error('late') } };
+  const verdict = { attempts: 0, uncounted: 5, failure: { error: new Error('late') } };
   const ended = { kind: 'failed', entry: { number: 7 }, verdict };
-  return reportEvents({ onPoison: 'skip' }, { log }, ref, { ended, takesOver: false, unknownStale: [] });
+  return reportEvents({ log }, ref, { ended, takesOver: false, unknownStale: [] });
 };
 const oldGap = (log: unknown) => {
   const state = { waitingSince: 0, last: 1 };

@@ -114,8 +114,8 @@ test('messages that get 429 together return at different times', async () => {
   const { publish, clock, calls } = deployProxy({ respond: () => 429 });
   const originPublishTime = new Date(clock.now() - 4_000_000).toISOString();
   for (let index = 0; index < 30; index += 1) publish(`${index}`, { originPublishTime });
-  await clock.advance(1_300_000);
+  await clock.advance(650_000);
   const seconds = calls.slice(30).map(({ atMs }) => Math.round(atMs / 1_000));
   assert.equal(seconds.length, 30);
-  assert.ok(seconds[0] >= 750 && seconds[0] < 850 && seconds.at(-1) > 1_150, seconds.join());
+  assert.ok(seconds[0] >= 360 && seconds[0] < 410 && seconds.at(-1) > 550, seconds.join());
 });

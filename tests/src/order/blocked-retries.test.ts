@@ -150,7 +150,7 @@ test("a stream that stays blocked alerts again after the alert's hour, and at th
   assert.deepEqual([new Date(blockedAt).getUTCHours(), alertHours], [10, [11, 23, 23]]);
 });
 
-test('only the attempt that reaches the user's own limit is the last try', async () => {
+test('only the attempt that reaches an explicit limit is the last try', async () => {
   const made = bench(TWO_ATTEMPTS);
   await retryIn(made, await block(made));
   assert.deepEqual(

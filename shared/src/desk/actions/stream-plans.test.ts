@@ -106,14 +106,14 @@ test('an erased number is not shown as missing, cannot be filled in, and ends a 
   assert.equal(await describe(), 'Waiting for message 3; message 4 is held.');
 });
 
-/** Message 1 of the stream `k` gets HTTP 403, which uses no attempt. */
+/** Message 1 of the stream `k` may not be published, which uses no attempt. */
 async function afterForbidden(failures: number) {
   const world = deskWorld();
   let runs = 0;
   world.state.refuse = ({ data }) => {
     if (String(data) !== '1') return undefined;
     runs += 1;
-    throw Object.assign(new Error('Forbidden'), { status: 403 });
+    throw new TransientError('PUBLISH_DENIED', 'Forbidden');
   };
   for (const sequence of ['2', '1']) await world.publish('shop', sequence, { sequenceKey: 'k', sequence });
   for (let minute = 0; minute < 30; minute += 1) if (runs < failures) await world.sweep();
