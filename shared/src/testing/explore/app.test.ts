@@ -192,7 +192,10 @@ test('a handler that gives up in the last try of its stream ends within a run', 
       if (!isLastTry) throw new Error('The order is not paid.');
     };
   const messages = [{ ...order, sequenceKey: 'a', sequence: 1 }];
-  assert.deepEqual((await explore({ app, subscriber: 'inOrder', handler, messages, runs: 5, print })).notes, []);
+  assert.deepEqual(
+    (await explore({ app, subscriber: 'inOrder', handler, messages, runs: 5, print })).notes,
+    [],
+  );
 });
 
 test('a delayed message runs with `later: false`, and is given up if `later` is unset', async () => {
