@@ -91,7 +91,8 @@ for (const isPushed of [false, true]) {
 }
 
 test('a blocked stream outlasts a weekend if its handler does not read isLastTry', async () => {
-  const handler = (clock) => () => clock.monotonic() < 60 * HOUR && Promise.reject(new Error('Down.'));
+  const handler = (clock) => (_message, context) =>
+    clock.monotonic() < 60 * HOUR && Promise.reject(Object.assign(new Error('Down.'), { ...context }));
   const { clock, publish, readStream } = deploy({ entry: { inOrder: true }, isPushed: false, handler });
   publish('17', NUMBERED);
   await clock.advance(60 * HOUR + 660_000);
