@@ -9,8 +9,7 @@
 import type { Clock } from '../core/clock.ts';
 import { stateOf } from '../core/delivery-state.ts';
 import type { Context } from '../core/handler.ts';
-import { MAX_RETRY_WAIT_MS, totalWaitMs } from '../core/retry-budget.ts';
-import { MIN_DELIVERY_ATTEMPTS } from '../receive/subscription-policy.ts';
+import { DEFAULT_MAX_ATTEMPTS, MAX_RETRY_WAIT_MS, totalWaitMs } from '../core/retry-budget.ts';
 
 /** A stream's handler has no delivery of its own, so its context has neither a timer nor a receiver. */
 export type StreamHandlerLimits = Readonly<{ timeoutMs: number; stop: AbortSignal }>;
@@ -30,7 +29,8 @@ export function overrunCheck(
   deliveryAttempt?: number,
 ): () => boolean {
   const startedAt = clock.monotonic();
-  const maxDeliveries = (): number => stateOf(context).knownMaxDeliveries?.() ?? MIN_DELIVERY_ATTEMPTS;
+  // The low-level push receivers cannot read a policy, so their users set the recommended one.
+  const maxDeliveries = (): number => stateOf(context).knownMaxDeliveries?.() ?? DEFAULT_MAX_ATTEMPTS;
   // After earlier failures, the lowest limit allows no overrun, so the real limit must be known by the timeout.
   if (deliveryAttempt !== undefined && deliveryAttempt > 1) maxDeliveries();
   return () => {
