@@ -13,7 +13,7 @@ test('a message that has only waited under its ordering key gets the spare deliv
   );
   const context = contextFor(virtualClock(), { consumer: 'audit' });
   async function lastDelivery(id, deliveryAttempt) {
-    const { kind } = await handler({ ...aMessage(), id, orderingKey: 'a', deliveryAttempt }, { ...context });
+    const { kind } = await handler(aMessage(id, { orderingKey: 'a', deliveryAttempt }), { ...context });
     return kind === 'retry' ? lastDelivery(id, deliveryAttempt + 1) : deliveryAttempt;
   }
   assert.deepEqual([await lastDelivery('poison', 1), await lastDelivery('next', 90)], [90, 98]);

@@ -44,6 +44,26 @@ test('a callback that Firestore reruns after a lost reply writes and publishes o
   assert.deepEqual([await rows('lost reply'), [...numbers]], [['lost reply'], ['1']]);
 });
 
+test("a commit that fails in an outage is the toolkit's failure, and a rejected write keeps its code", async (t) => {
+  const app = open(t, { firestore });
+  const document = collection.doc();
+  await document.create({ text: 'exists' });
+  await assert.rejects(
+    app.transaction(async (transaction) => transaction.create(document, {})),
+    { code: 6 },
+  );
+  await setFaults({
+    service: 'firestore',
+    method: 'Commit',
+    action: { type: 'fail', code: 'PERMISSION_DENIED' },
+  });
+  t.after(() => setFaults());
+  await assert.rejects(
+    app.transaction((transaction) => write(transaction, 'denied')),
+    { code: 'STORE_UNAVAILABLE' },
+  );
+});
+
 for (const rerun of ['uses another key', 'publishes nothing', 'throws'])
   test(`after a lost reply, a transaction returns the committed result although its rerun ${rerun}`, async (t) => {
     const app = open(t, { firestore });
