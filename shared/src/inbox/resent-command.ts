@@ -10,9 +10,19 @@ import { type StepRun, stateOf, withState } from '../core/delivery-state.ts';
 import { attributeToHandler, countsAsAttempt, libraryCodeOf } from '../core/errors.ts';
 import { failureFields } from '../core/failure-fields.ts';
 import type { Context, Middleware } from '../core/handler.ts';
+import type { Message } from '../core/message.ts';
 import { ack, type Outcome, outcomeOf, retry } from '../core/outcome.ts';
+import { attemptOf } from '../delay/reschedule.ts';
 
 export const SAGA_ATTEMPT_ATTRIBUTE = 'sagaAttempt';
+
+/**
+ * A step with three attempts, which sagas of 0.17.0 have stored, times out after seven minutes. Its two resends are retried
+ * five times, so that it still runs in the last of those minutes.
+ */
+const isEarlyRun = (message: Message): boolean =>
+  Number(message.attributes[SAGA_ATTEMPT_ATTRIBUTE]) <= 3 &&
+  (message.deliveryAttempt ?? Infinity) + attemptOf(message) <= 5;
 
 /**
  * It changes only the outcome of a handler that calls `trackStep`. The inbox applies it for `participant`, because a
@@ -43,7 +53,9 @@ export const runResendOnce: Middleware = (next) => (message, context) => {
       .finally(removeListener)
       .then((outcome) => {
         const hasFailed = outcome.kind !== 'ack' && stepRun.state !== 'pending' && !signal.aborted;
-        resolve(hasFailed && countsAsAttempt(outcome.error) ? leaveToOrchestrator(outcome.error) : outcome);
+        const isLeft =
+          hasFailed && countsAsAttempt(outcome.error) && !(outcome.kind === 'retry' && isEarlyRun(message));
+        resolve(isLeft ? leaveToOrchestrator(outcome.error) : outcome);
       })
       .catch(reject);
   });

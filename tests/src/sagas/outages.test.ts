@@ -65,7 +65,7 @@ test('a pushed step backs off like a pulled step', async () => {
   for (const route of ['call', 'pushed call'] as const) {
     const order = startOrder(plainError, { route });
     await order.runUntil(HOUR);
-    assert.ok(order.counts.failures < 25, `the ${route} ran ${order.counts.failures} times in an hour`);
+    assert.ok(order.counts.failures < 35, `the ${route} ran ${order.counts.failures} times in an hour`);
   }
 });
 
@@ -90,6 +90,19 @@ test('maxAttempts ends a saga at the same time and after the same runs, whatever
     results.add(`${order.minutes()} ${order.counts.failures}`);
   }
   assert.equal(results.size, 1);
+});
+
+test('a step with three attempts outlasts an outage of six minutes', async () => {
+  const order = startOrder(plainError, { step: { maxAttempts: 3 } });
+  await order.runUntil(6);
+  order.recover();
+  assert.equal(await order.runUntil(9), 'completed');
+});
+
+test('a slow step with its own limit is not parked', async () => {
+  const order = startOrder(plainError, { step: { replyTimeout: '30m', maxAttempts: 48 } });
+  await order.runUntil(3 * HOUR);
+  assert.equal(order.events.has('saga_parked'), false);
 });
 
 test('the first command does not run its step after the saga is compensated', async () => {
