@@ -25,6 +25,9 @@ import { connect } from '../combinations/service.ts';
 import { createWorld } from '../combinations/world.ts';
 import { pullBy, pushTo, type Reply } from './receivers.ts';
 
+/** The code that one instance runs. */
+export const THIS_RELEASE = { simulatedRuntime, subscriberConsumer, pushTo, pullBy };
+
 export type DeploymentOptions = Readonly<{
   /** The subscriber's entry in the config file. */
   entry: object;
@@ -36,6 +39,8 @@ export type DeploymentOptions = Readonly<{
   otherHandler?: AppHandler;
   /** The number of running instances, which is also the service's `maxInstances`. */
   instances?: number;
+  /** The code of each instance, by its index. */
+  releases?: readonly (typeof THIS_RELEASE)[];
   /** Divides the byte limits, so that a small message acts as a large message without its CPU time. */
   byteScale?: number;
   /** Lowers the subscription's longest backoff. */
@@ -126,12 +131,13 @@ export function deploy(given: DeploymentOptions) {
       streams: { ...clients.streams, maxHeldBytes: MAX_HELD_BYTES / byteScale },
     };
   }
-  function startInstance() {
+  function startInstance(index: number) {
+    const release = given.releases?.[index] ?? THIS_RELEASE;
     const started = startClients();
     const clients = { ...started, clock: given.wrapClock?.(started.clock) ?? started.clock };
-    const runtime = simulatedRuntime(settings, clients, log, isPushed ? wakeQueue : undefined);
+    const runtime = release.simulatedRuntime(settings, clients, log, isPushed ? wakeQueue : undefined);
     const consumer = mutate(
-      subscriberConsumer(runtime, subscriber, given.handler(clients.clock, subscriber), options),
+      release.subscriberConsumer(runtime, subscriber, given.handler(clients.clock, subscriber), options),
       clients.clock,
     );
     for (const sweep of consumer.sweeps) runtime.background.repeat(sweep);
@@ -139,11 +145,13 @@ export function deploy(given: DeploymentOptions) {
       ...clients,
       runtime,
       consumer,
-      receive: isPushed ? pushTo(runtime, consumer, clients.byteBudget) : pullBy(runtime, consumer),
+      receive: isPushed
+        ? release.pushTo(runtime, consumer, clients.byteBudget)
+        : release.pullBy(runtime, consumer),
       open: 0,
     };
   }
-  let instances = Array.from({ length: count }, startInstance);
+  let instances = Array.from({ length: count }, (_, index) => startInstance(index));
 
   /** Sends a request to one of the instances that have the fewest open requests. */
   async function request<Result>(
@@ -223,7 +231,7 @@ export function deploy(given: DeploymentOptions) {
     /** Kills and replaces every instance. */
     crash: (): void => {
       for (const { process } of instances) process.crash();
-      instances = instances.map(startInstance);
+      instances = instances.map((_, index) => startInstance(index));
     },
   };
 }
