@@ -14,8 +14,8 @@ import { deploySaga } from '../sagas/deployed-saga.ts';
 
 export const MINUTE_MS = 60_000;
 export const HOUR_MS = 60 * MINUTE_MS;
-/** The threshold of the backlog alert in terraform/modules/monitoring. */
-const BACKLOG_ALERT_MS = 10 * MINUTE_MS;
+/** The threshold of the alerts for a backlog and for a failing subscriber, in terraform/modules/monitoring. */
+const ALERT_WINDOW_MS = 10 * MINUTE_MS;
 const POLL_MS = 1_000;
 /** Shorter than a job's lease. */
 const JOB_STEP_MS = 20_000;
@@ -53,25 +53,34 @@ export function recordEvents(): Readonly<{
   };
 }
 
-function runMessage(start: (log: Log) => ReturnType<typeof deploy>, attributes = {}): RouteRun {
-  const { log, hasAlert } = recordEvents();
+function runMessage(start: (log: Log) => ReturnType<typeof deploy>, entry: object = {}): RouteRun {
+  const { log, events, hasAlert } = recordEvents();
   const { clock, seen, publish } = start(log);
-  publish('order', attributes, 'source', 'account-7');
-  const hasOldBacklog = (): boolean => clock.monotonic() > BACKLOG_ALERT_MS && !seen.replies.includes('ack');
+  publish(
+    'order',
+    'inOrder' in entry ? { sequenceKey: 'account-7', sequence: '1' } : {},
+    'source',
+    'account-7',
+  );
+  const hasOldBacklog = (): boolean => !seen.replies.includes('ack');
+  // A retry schedule has only this alert. The other routes must not need it, because any success closes it.
+  const hasOnlyFailures = (): boolean =>
+    'retry' in entry && events.has('subscriber_failed') && !events.has('subscriber_succeeded');
   return {
     elapsedMs: () => clock.monotonic(),
     advance: (milliseconds) => clock.advance(milliseconds),
     hasEnded: () => seen.deadLetters > 0,
-    hasAlert: () => hasAlert() || hasOldBacklog(),
+    hasAlert: () =>
+      hasAlert() || (clock.monotonic() > ALERT_WINDOW_MS && (hasOldBacklog() || hasOnlyFailures())),
   };
 }
 
-export const subscriberRoute =
+const subscriberRoute =
   (entry: object, given: Partial<DeploymentOptions> = {}) =>
   (work: Work): RouteRun =>
     runMessage(
       (log) => deploy({ entry, isPushed: false, handler: () => () => work() as never, log, ...given }),
-      'inOrder' in entry ? { sequenceKey: 'account-7', sequence: '1' } : {},
+      entry,
     );
 
 /** The endpoint responds with 500 if `work` throws, as a web framework does. */
@@ -93,9 +102,12 @@ const jobRoute =
     const job = { role: 'billing', kind: 'charge', payload: 'order' };
     worker(
       store,
-      { billing: { runTimeout: '10m', handle: { charge: async () => toOutcome(await work()) } } },
       {
-        clock,
+        billing: { runTimeout: '10m', lease: '2m', handle: { charge: async () => toOutcome(await work()) } },
+      },
+      {
+        // The worker checks for stalled jobs on its monotonic clock, which must follow the jumps below.
+        clock: { ...clock, monotonic: () => clock.now() - START_MS },
         log,
         random: () => random.upTo(999) / 1_000,
         drainOnSigterm: false,
@@ -105,7 +117,7 @@ const jobRoute =
     const submitted = cron ? undefined : jobs(store, { clock }).submit([job]);
     return {
       elapsedMs: () => clock.now() - START_MS,
-      // An idle worker polls every second, which would take most of a test's time. So only the store's time jumps.
+      // An idle worker polls every second, which would take most of a test's time. So the time jumps between polls.
       async advance(milliseconds) {
         for (let leftMs = milliseconds; leftMs > 0; leftMs -= JOB_STEP_MS) {
           await Promise.all([submitted, clock.advance(POLL_MS)]);
