@@ -39,6 +39,8 @@ export type JobRecord = Readonly<{
   /** When its failures began. Absent or undefined if it has not failed, or if its handler is polling. */
   failingSinceMs?: number | undefined;
   maxAttempts: number;
+  /** As in `CheckedJob`. */
+  hasOwnLimit?: true;
   /** 0 before the first claim. */
   token: number;
   /** The worker and the call that last claimed the job. A rescue clears both. */
@@ -177,7 +179,7 @@ export const relaunch = (record: JobRecord, nowMs: number): JobRecord => ({
 
 /** Builds the record for a new job. `key` is the hash of its key. */
 export function newRecord(job: CheckedJob, id: number, key: string | undefined, nowMs: number): JobRecord {
-  const { role, kind, payload, limitKey, priority, maxAttempts, traceparent } = job;
+  const { role, kind, payload, limitKey, priority, maxAttempts, hasOwnLimit, traceparent } = job;
   const runAtMs = Math.max(job.atMs ?? nowMs + job.delayMs, nowMs);
   return {
     id,
@@ -192,6 +194,7 @@ export function newRecord(job: CheckedJob, id: number, key: string | undefined, 
     attempts: 0,
     crashes: 0,
     maxAttempts,
+    ...(hasOwnLimit && { hasOwnLimit }),
     token: 0,
     owner: undefined,
     call: undefined,
@@ -224,6 +227,7 @@ export const claimedJob = (record: JobRecord): ClaimedJob => ({
   traceparent: record.traceparent ?? null,
   ...(record.uncountedFailures ? { uncountedFailures: record.uncountedFailures } : {}),
   ...(record.timeouts !== undefined && { timeouts: record.timeouts }),
+  ...(record.hasOwnLimit && { hasOwnLimit: true }),
 });
 
 /** Whether a job that is not running gives way to other jobs. Suspects have their own rule. */

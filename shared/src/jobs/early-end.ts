@@ -1,7 +1,6 @@
 /** Ends a job before its default attempts are used up, if more retries would only harm other work. */
-import { DEFAULT_MAX_ATTEMPTS } from '../core/retry-budget.ts';
 import type { Ending } from './job-store.ts';
-import { type ClaimedJob, PROMPT_RUNS } from './job.ts';
+import { type ClaimedJob, hasDefaultLimit, PROMPT_RUNS } from './job.ts';
 import { type CheckedRecurrence, isReplacedAt } from './recurrence.ts';
 
 /** A job that is too large for its `runTimeout` occupies a slot for that long in every attempt. */
@@ -18,7 +17,7 @@ export function applyEarlyEnd(
   recurring: readonly CheckedRecurrence[],
 ): Ending {
   if (ending.kind !== 'failed' || !ending.counts) return ending;
-  if (job.maxAttempts !== DEFAULT_MAX_ATTEMPTS || job.attempt < PROMPT_RUNS) return ending;
+  if (!hasDefaultLimit(job) || job.attempt < PROMPT_RUNS) return ending;
   const { error, delayMs } = ending;
   const keepsTimingOut = error.code === 'RUN_TOO_LONG' && (job.timeouts ?? 0) + 1 >= MAX_TIMEOUTS;
   const isReplaced = recurring.some((recurrence) => isReplacedAt(recurrence, job, endedMs + delayMs));

@@ -152,6 +152,13 @@ for (const [delay, readyMs, lateMs, job] of [
     assert.deepEqual([world.doneAt.size, world.logged('work_stalled')], [1, []]);
   });
 
+test('a job with its own limit of 100 attempts keeps its pace', async () => {
+  const world = setUp(() => (world.now() < 6 * MINUTE ? retry(new Error('Not ready.'), '5s') : undefined));
+  await world.submit('video', { maxAttempts: 100 });
+  await world.until(6 * MINUTE + 10 * SECOND);
+  assert.equal(world.doneAt.size, 1);
+});
+
 test('after their first three runs, failing jobs cause one warning a minute', async () => {
   const { submit, until, logged, runs } = setUp(fail);
   for (let index = 0; index < 100; index += 1) await submit(`job ${index}`);

@@ -117,6 +117,18 @@ export function retriesContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit
     assert.deepEqual(await readCounts(), [0, 0]);
   });
 
+  test("a user's own limit of 100 attempts stays distinct from the default", async () => {
+    const role = roleOf();
+    await enqueue(
+      { role, kind: 'k', payload: 'default' },
+      { role, kind: 'k', payload: 'own', maxAttempts: 100 },
+    );
+    for (const job of await claim(role)) await settle(job, FAILED);
+    await wait(MINUTE_MS);
+    const limits = (await claim(role)).map((job) => [job.payload, [job.maxAttempts, job.hasOwnLimit]]);
+    assert.deepEqual(Object.fromEntries(limits), { default: [100, undefined], own: [100, true] });
+  });
+
   test('a job keeps its count of timeouts between runs, and a relaunch resets it', async () => {
     const timedOut: Ending = { ...POLLED, error: { code: 'RUN_TOO_LONG', text: 'too long' } };
     let job = await running();

@@ -20,7 +20,7 @@ type StoredJobEnd = Readonly<{
 export type JobDocument = Omit<JobRecord, 'id' | 'state' | 'payload'> &
   Readonly<{
     _id: number;
-    /** Absent in a job that 0.17.0 or an earlier release enqueued. Those releases keep the fields that they don't know. */
+    /** Absent until the first claim of a job that 0.17.0 or an earlier release enqueued. Those releases keep the fields that they don't know. */
     v?: 2;
     /** Changes with each write, and each write is conditional on it. */
     revision: string;
@@ -100,11 +100,17 @@ export function recordOf({ _id, state, payload = 'null', ...rest }: JobDocument)
   return { ...rest, id: _id, state: unfinishedState, payload: JSON.parse(payload) as Json };
 }
 
-/** The record for a claim, which replaces the default attempts of an earlier release. */
-export const recordToClaim = (document: JobDocument): JobRecord =>
-  document.v === undefined && document.maxAttempts === LEGACY_MAX_ATTEMPTS
-    ? { ...recordOf(document), maxAttempts: DEFAULT_MAX_ATTEMPTS }
-    : recordOf(document);
+/** The record for a claim, which converts the limit that an earlier release has stored. */
+export function recordToClaim(document: JobDocument): JobRecord {
+  const { v, maxAttempts } = document;
+  if (v !== undefined) return recordOf(document);
+  return recordOf({
+    ...document,
+    v: 2,
+    ...(maxAttempts === LEGACY_MAX_ATTEMPTS && { maxAttempts: DEFAULT_MAX_ATTEMPTS }),
+    ...(maxAttempts === DEFAULT_MAX_ATTEMPTS && { hasOwnLimit: true }),
+  });
+}
 
 /** The document after a change. */
 export function documentOf(

@@ -186,6 +186,7 @@ end $$`;
 
 /** For a job that was enqueued before version 6, including a dead job that is relaunched later. */
 const RAISE_LEGACY_ATTEMPTS_SQL = `,
+      v = case when t.max_attempts = ${LEGACY_MAX_ATTEMPTS} then 2 else t.v end,
       max_attempts = case when t.v = 1 and t.max_attempts = ${LEGACY_MAX_ATTEMPTS}
         then ${DEFAULT_MAX_ATTEMPTS} else t.max_attempts end`;
 

@@ -4,6 +4,7 @@
  * Comparisons use `statement_timestamp()`, which can use an index, and writes use `clock_timestamp()`. Results are
  * JSON, with 64-bit integers as strings and times as milliseconds, so client settings cannot change them.
  */
+import { DEFAULT_MAX_ATTEMPTS } from '../../core/retry-budget.ts';
 import { PROMPT_RUNS } from '../job.ts';
 
 const TIMES_MILLISECOND_SQL = `* interval '1 ms'`;
@@ -19,7 +20,9 @@ const JOB_FIELDS = `'id', t.id::text, 'role', t.role, 'kind', t.kind, 'payload',
   'createdMs', date_part('epoch', t.created_at) * 1000, 'readyMs', date_part('epoch', t.run_at) * 1000,
   'token', t.token::text, 'claimedMs', date_part('epoch', t.claimed_at) * 1000, 'traceparent', t.traceparent`;
 
-const WITH_TIMEOUTS_SQL = `when t.timeouts > 0
+const VERSION_6_CASES_SQL = `when t.v = 1 and t.max_attempts = ${DEFAULT_MAX_ATTEMPTS}
+        then json_build_object(${JOB_FIELDS}, 'uncountedFailures', t.uncounted_failures, 'hasOwnLimit', true)
+        when t.timeouts > 0
         then json_build_object(${JOB_FIELDS}, 'uncountedFailures', t.uncounted_failures, 'timeouts', t.timeouts)
         `;
 
@@ -27,7 +30,7 @@ const WITH_TIMEOUTS_SQL = `when t.timeouts > 0
 export const claimedJobSql = (version: number): string =>
   version < 5
     ? `json_build_object(${JOB_FIELDS})`
-    : `(case ${version < 6 ? '' : WITH_TIMEOUTS_SQL}when t.uncounted_failures = 0 then json_build_object(${JOB_FIELDS})
+    : `(case ${version < 6 ? '' : VERSION_6_CASES_SQL}when t.uncounted_failures = 0 then json_build_object(${JOB_FIELDS})
         else json_build_object(${JOB_FIELDS}, 'uncountedFailures', t.uncounted_failures) end)`;
 
 /** For each ended job: writes its log row, and either stores it as dead or starts its key's expiry. */

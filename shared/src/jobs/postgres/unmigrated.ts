@@ -22,21 +22,22 @@ export async function keepOwnLimits(
   await query('an enqueue', text, [`{${ids.join()}}`]);
 }
 
-/** Raises the attempts of claimed jobs, as the claim of version 6 does. Any earlier run may have been a timeout. */
+/** Converts the limits of claimed jobs, as the claim of version 6 does. A job's first run needs no statement. */
 export async function upgradeClaimedJobs(
   schema: string,
   { version, kept }: Schema,
   jobs: readonly ClaimedJob[],
 ): Promise<readonly ClaimedJob[]> {
-  if (jobs.length === 0 || (await version()) >= 6) return jobs;
-  const ids = jobs.filter(({ maxAttempts }) => maxAttempts === LEGACY_MAX_ATTEMPTS).map(({ id }) => id);
-  const text = `update ${schema}.job set max_attempts = ${DEFAULT_MAX_ATTEMPTS}
-    where id = any ($1::bigint[]) and v = 1 returning id::text as id`;
-  const rows = ids.length === 0 ? [] : await kept('a claim', text, [ids]);
-  const raisedIds = new Set(rows.map((row) => row['id']));
+  const ids = jobs.filter(({ attempt }) => attempt > 1).map(({ id }) => id);
+  if (ids.length === 0 || (await version()) >= 6) return jobs;
+  const text = `update ${schema}.job set max_attempts = ${DEFAULT_MAX_ATTEMPTS},
+      v = case when max_attempts = ${LEGACY_MAX_ATTEMPTS} then 2 else 1 end
+    where id = any ($1::bigint[]) and v = 1 and max_attempts in (${LEGACY_MAX_ATTEMPTS}, ${DEFAULT_MAX_ATTEMPTS})
+    returning id::text as id, v::text as v`;
+  const versionsById = new Map((await kept('a claim', text, [ids])).map((row) => [row['id'], row['v']]));
   return jobs.map((job) => ({
-    timeouts: job.attempt - 1,
     ...job,
-    ...(raisedIds.has(job.id) && { maxAttempts: DEFAULT_MAX_ATTEMPTS }),
+    ...(versionsById.has(job.id) && { maxAttempts: DEFAULT_MAX_ATTEMPTS }),
+    ...(versionsById.get(job.id) === '1' && { hasOwnLimit: true }),
   }));
 }
