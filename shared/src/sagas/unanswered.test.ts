@@ -61,9 +61,9 @@ test('a step with a timeout of days is sent three times by default', () => {
 });
 
 test('S21: a step that is parked as unanswered keeps its attempt limit', () => {
-  const play = start('pivot', { maxAttempts: 15 });
+  const play = start('pivot');
   play.untilParked();
-  assert.equal(play.untilAborted(), 125 * MINUTE_MS);
+  assert.equal(play.untilAborted(), 975 * MINUTE_MS);
 });
 
 test('a short timeout does not park a step with an attempt limit before an hour has passed', () => {

@@ -220,6 +220,7 @@ test('log lines include their trace, and an unexpected failure also logs its sta
     outcome: 'retry',
     code: 'TypeError',
     error: 'oops',
+    attempt: 3,
     ...correlation,
   });
   assert.equal(span.status.code, SpanStatusCode.ERROR);
