@@ -35,7 +35,11 @@ const FAILURES: Readonly<Record<string, () => unknown>> = {
 };
 
 /** The handler succeeds if it returns undefined. Times count from the start. */
-function setUp(handle: (job: Job) => unknown, role: Partial<RoleOptions> = {}, options: WorkerOptions = {}) {
+function setUp(
+  handle: (job: Job, context) => unknown,
+  role: Partial<RoleOptions> = {},
+  options: WorkerOptions = {},
+) {
   const clock = virtualClock();
   const table = memoryJobTable();
   const store = memoryJobs({ clock, table });
@@ -47,9 +51,9 @@ function setUp(handle: (job: Job) => unknown, role: Partial<RoleOptions> = {}, o
   };
   const runs = new Map<unknown, number>();
   const doneAt = new Map<unknown, number>();
-  const k = async (job: Job): Promise<JobOutcome> => {
+  const k = async (job: Job, context): Promise<JobOutcome> => {
     runs.set(job.payload, (runs.get(job.payload) ?? 0) + 1);
-    const result = await handle(job);
+    const result = await handle(job, context);
     if (result !== undefined) return result as JobOutcome;
     doneAt.set(job.payload, clock.monotonic());
     return ack();
@@ -243,6 +247,18 @@ async function failThreeTimes(change: Partial<Recurrence>) {
 test("a cron job's failed time is dead with its error when the next time is due", async () => {
   for (const change of [{}, { payload: (dueTime: Date) => dueTime.toISOString() }])
     assert.deepEqual(await failThreeTimes(change), Array(3).fill('The column is missing.'));
+});
+
+test("a cron job's failed time is told of its last try once", async () => {
+  const recurring = { hourly: { cron: '0 * * * *', role: 'r', kind: 'k', payload: null } };
+  const lastTries = new Map<string, boolean[]>();
+  const handle = ({ id }, { isLastTry }) => (
+    lastTries.set(id, [...(lastTries.get(id) ?? []), isLastTry]), fail()
+  );
+  const world = setUp(handle, {}, { recurring });
+  await world.until(3 * HOUR);
+  const [first] = lastTries.values();
+  assert.deepEqual([first.length > 10, first.indexOf(true)], [true, first.length - 1]);
 });
 
 test('with missed: all or its own limit, a cron job keeps retrying each failed time', async () => {
