@@ -86,10 +86,12 @@ const subscriberRoute =
 /** The endpoint responds with 500 if `work` throws, as a web framework does. */
 export function runProxy(work: Work): RouteRun {
   const respond = () =>
-    Promise.try(work).then(
-      () => 204,
-      () => 500,
-    );
+    Promise.resolve()
+      .then(work)
+      .then(
+        () => 204,
+        () => 500,
+      );
   return runMessage((log) => deployProxy({ respond, log }));
 }
 
