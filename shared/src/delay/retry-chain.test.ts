@@ -114,9 +114,7 @@ test('failed deliveries add up across waits, and the last failure is the dead le
   for (const wait of [...WAITS, ...WAITS]) await deliver(wait, newest(), { deliveryAttempt: 1 });
   await deliver(WAITS[1], newest(), { deliveryAttempt: 2 });
   assert.equal(await deliver(THROWS, newest(), { deliveryAttempt: 1 }), 'Error');
-  // The redelivery first waits for the rest of its backoff.
-  assert.equal(await deliver(THROWS, newest(), { deliveryAttempt: 2 }), 'scheduled');
-  assert.equal(await deliver(THROWS, newest(), { deliveryAttempt: 1 }), 'RETRIES_EXHAUSTED');
+  assert.equal(await deliver(THROWS, newest(), { deliveryAttempt: 2 }), 'RETRIES_EXHAUSTED');
   assert.match(published[0]!.attributes['deadLetterError']!, /failed 100 times.*Unknown address/);
 });
 

@@ -91,12 +91,13 @@ for (const isPushed of [false, true]) {
       const entry = { throttle: { limit: 1, per: '90s' } };
       const { clock, publish, seen } = deployFailing(entry, isPushed, run, {}, 100);
       publish('a');
+      publish('reminder', { scheduleKey: 'b', delay: '1s' });
       await clock.advance(80 * MINUTE);
       assert.match(String(seen.errors), /failing for an hour/);
       await clock.advance(11 * HOUR);
       assert.equal(seen.deadLetters, 0);
-      await clock.advance(8 * HOUR);
-      assert.equal(seen.deadLetters, 1);
+      await clock.advance(10 * HOUR);
+      assert.equal(seen.deadLetters, 2);
     });
 
   test(`a lowered limit frees the ordering key of a ${route} poison message`, async () => {
