@@ -15,6 +15,8 @@ const REPLACED_FIELDS: readonly RegExp[] = [
   /^\.jobs\.job(?:\[\]|_dead\[\]\.job)\.v: 1$/,
   // It reads a MongoDB job's `election` only for its own claims, which write the field.
   /^\.jobs\.documents\[\]\.election: string$/,
+  // Without a stream's failed fetches, it only skips a message later.
+  /\.uncounted\.fetches\.(?:count|sinceMs): number$/,
 ];
 
 export async function guardRecordings<Stores>(

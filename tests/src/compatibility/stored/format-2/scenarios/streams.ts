@@ -317,18 +317,23 @@ const failFetch: Handler = async () =>
     new TypeError('fetch failed', { cause: Object.assign(new Error('refused'), { code: 'ECONNREFUSED' }) }),
   );
 
+const failPublish: Handler = async () => retry(new TransientError('PUBLISH_DENIED', 'Forbidden'));
+
+/** In the recordings up to format 19, the failure that used no attempt is a fetch, which has the field `fetches`. */
 export const failedFetchesScenario: Scenario<Stores> = {
   name: 'failed-fetches',
-  outcome: 'a message is skipped an hour after its first recorded failed fetch',
+  outcome: 'a message keeps its attempts after a failure that used none, and is then skipped',
   sinceFormat: 5,
 
   write: (stores, run) =>
-    withStreams(stores, run, skippingPoison(run), (streams) => deliver(streams, run, failFetch, 'hook', 1)),
+    withStreams(stores, run, skippingPoison(run), (streams) => deliver(streams, run, failPublish, 'hook', 1)),
 
   resume: (stores, run) =>
     withStreams(stores, run, skippingPoison(run), async (streams) => {
-      stores.advance(3_600_000);
-      await streams.sweep(failFetch)(run.context());
-      assert.deepEqual(run.publisher.published.map(textOf), ['hook 1']);
+      for (const deadLetters of [[], ['hook 1']]) {
+        stores.advance(3_600_000);
+        await streams.sweep(failFetch)(run.context());
+        assert.deepEqual(run.publisher.published.map(textOf), deadLetters);
+      }
     }),
 };
