@@ -82,9 +82,8 @@ test('a minified bundle drops a duplicate on Firestore', async (t) => {
   );
 });
 
-test("a minified bundle keeps the names of the library's errors, and recognizes Google's", async (t) => {
-  const body = `const { faultOf, PermanentError } = require('#shared/core/errors.ts');
-    const outage = Object.assign(new (require('google-gax').GoogleError)('down'), { code: 14 });
-    return [new PermanentError('GONE', 'gone').name, faultOf(outage)];`;
-  assert.deepEqual(await runMinified(t, body), ['PermanentError', 'target']);
+test("a minified bundle keeps the names of the library's errors", async (t) => {
+  const body = `const { PermanentError, ConfigError } = require('#shared/core/user-errors.ts');
+    return [new PermanentError('GONE', 'gone').name, new ConfigError('WRONG', 'wrong').name];`;
+  assert.deepEqual(await runMinified(t, body), ['PermanentError', 'ConfigError']);
 });

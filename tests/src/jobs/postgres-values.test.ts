@@ -189,6 +189,8 @@ describe('the Postgres job store preserves unusual job values and rejects invali
     await store.submit([{ role: 'r', kind: 'k', payload: 1 }]);
     await old.query(`select from jobs.enqueue_job('r', 'k', '2')`);
     await store.submit([{ role: 'own', kind: 'k', payload: 1, maxAttempts: 3 }]);
+    // On these tables, a job's limit is converted from its second run on.
+    await old.query('update jobs.job set attempts = 1');
     assert.equal((await claim(store, 'own'))[0]?.maxAttempts, 3);
     const running = await claim(store, 'r');
     assert.partialDeepStrictEqual(running, [{ maxAttempts: 100 }, { maxAttempts: 100 }]);
