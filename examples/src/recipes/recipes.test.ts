@@ -89,7 +89,7 @@ test("a customer's events from two publishers arrive in order even if the first 
   await allAcknowledged();
 });
 
-test('a message survives a one-hour outage with the retry policy, and is dead-lettered without it', async (t) => {
+test('a message survives a one-hour outage with the recommended policies, and is dead-lettered under the defaults', async (t) => {
   const endMs = toolkit.clock.now() + 3_600_000;
   const handled = new Set<string>();
   const url = await listen(
@@ -103,7 +103,8 @@ test('a message survives a one-hour outage with the retry policy, and is dead-le
   const [topic] = await pubsub.createTopic('outage');
   const options = { ...withRetries(`projects/${projectId}/topics/dead-letters`), pushEndpoint: url };
   const [patient] = await topic.createSubscription('patient', options);
-  await topic.createSubscription('hasty', { ...options, retryPolicy: null });
+  const deadLetterPolicy = { deadLetterTopic: options.deadLetterPolicy.deadLetterTopic };
+  await topic.createSubscription('hasty', { ...options, retryPolicy: null, deadLetterPolicy });
   await publisher.publish(outgoing('outage', { data: 'order' }));
   await toolkit.clock.advance(4_500_000);
   const dead = arrivals(t, 'dead-letters-sub');
